@@ -269,7 +269,7 @@ func (p xmlParam) parameter() Parameter {
 }
 
 // english returns the English text, or else the first one. Without any text it returns fallback.
-func english(texts []xmlText, or string) string {
+func english(texts []xmlText, fallback string) string {
 	for _, t := range texts {
 		if strings.HasPrefix(t.Lang, "en") {
 			return strings.TrimSpace(t.Text)
@@ -278,5 +278,5 @@ func english(texts []xmlText, or string) string {
 	if len(texts) > 0 {
 		return strings.TrimSpace(texts[0].Text)
 	}
-	return or
+	return fallback
 }

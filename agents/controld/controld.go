@@ -108,14 +108,14 @@ func (a Agent) start(ctx context.Context) error {
 	if err := a.Service.Obstacle(); err != nil {
 		return ocferr.With(resources.ErrConfigured, err)
 	}
-	if err := errors.Join(alone(), kernel.Load(ctx)); err != nil {
+	if err := errors.Join(checkNoForeignDaemon(), kernel.Load(ctx)); err != nil {
 		return ocferr.With(resources.ErrInstalled, err)
 	}
 	return a.Service.Start(ctx)
 }
 
 // checkNoForeignDaemon fails if dlm_controld is running, and so controls the lock manager.
-func alone() error {
+func checkNoForeignDaemon() error {
 	if found := proc.Named(foreignDaemon); len(found) > 0 {
 		const remedy = "unmount all GFS2 file systems, then stop and disable dlm.service"
 		return fmt.Errorf("dlm_controld is running (process %d): %s", found[0].PID, remedy)
@@ -126,7 +126,7 @@ func alone() error {
 // Running returns this node's id in the kernel's lock manager; 0 if that is not set up, or was set up by dlm_controld.
 func Running() (self int, err error) {
 	self, _, err = kernel.Comms()
-	if self != 0 && alone() != nil {
+	if self != 0 && checkNoForeignDaemon() != nil {
 		return 0, nil
 	}
 	return self, err

@@ -44,7 +44,7 @@ type Agent struct{ cfg Config }
 
 // New returns the agent.
 func New(cfg Config) *Agent {
-	cfg.Tools = cfg.Tools.system()
+	cfg.Tools = cfg.Tools.withDefaults()
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
@@ -52,7 +52,7 @@ func New(cfg Config) *Agent {
 }
 
 // withDefaults returns t with the system's paths in place of empty ones.
-func (t Tools) system() Tools {
+func (t Tools) withDefaults() Tools {
 	t.Setup, t.Adm, t.Kernel = cmp.Or(t.Setup, "/usr/sbin/drbdsetup"), cmp.Or(t.Adm, "/usr/sbin/drbdadm"), cmp.Or(t.Kernel, "/proc/drbd")
 	return t
 }
@@ -61,7 +61,7 @@ func (t Tools) system() Tools {
 func (*Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
 // pollInterval is the pause between two checks of DRBD's state.
-const pause = 100 * time.Millisecond
+const pollInterval = 100 * time.Millisecond
 
 // mirror is one DRBD resource as configured, during one operation.
 type mirror struct {
@@ -131,7 +131,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 func (m mirror) state(ctx context.Context) (State, error) { return m.State(ctx, m.name) }
 
 // requireUp returns the resource's state, or a NotRunning error if it is not up.
-func (m mirror) up(ctx context.Context) (State, error) {
+func (m mirror) requireUp(ctx context.Context) (State, error) {
 	s, err := m.state(ctx)
 	if err == nil && !s.Up {
 		err = ocferr.Errorf(resources.NotRunning, "%s is not up", m.name)
@@ -144,11 +144,11 @@ func (m mirror) validate(ctx context.Context) error {
 	if err := m.adm(ctx, "dump", m.name); err != nil {
 		return ocferr.With(resources.ErrInstalled, err)
 	}
-	return m.fits()
+	return m.checkVersion()
 }
 
 // checkVersion checks the version of the kernel module, if it is loaded, against the parameters.
-func (m mirror) fits() error {
+func (m mirror) checkVersion() error {
 	v, err := m.version()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -185,7 +185,7 @@ func (m mirror) start(ctx context.Context) error {
 			return ocferr.Errorf(resources.ErrInstalled, "the kernel has no DRBD support: %w", err)
 		}
 	}
-	if err := m.fits(); err != nil {
+	if err := m.checkVersion(); err != nil {
 		return err
 	}
 	if err := m.adm(ctx, "adjust", m.name); err != nil {
@@ -201,8 +201,8 @@ func (m mirror) start(ctx context.Context) error {
 		if !s.Up {
 			return fmt.Errorf("the DRBD resource %s was brought up, but DRBD does not list it", m.name)
 		}
-		if !s.unseen() || s.Alone || time.Now().After(until) || !rest(ctx) {
-			m.rate(ctx, s)
+		if !s.peerUnknown() || s.Alone || time.Now().After(until) || !sleepBriefly(ctx) {
+			m.updateScore(ctx, s)
 			return nil
 		}
 	}
@@ -214,7 +214,7 @@ func (m mirror) stop(ctx context.Context) error {
 	if err != nil || !s.Up {
 		return err
 	}
-	if err := m.resign(ctx, s); err != nil {
+	if err := m.stepDown(ctx, s); err != nil {
 		return err
 	}
 	if m.values.Bool("stop_outdates_secondary") && s.peerPromoted() {
@@ -231,52 +231,52 @@ func (m mirror) stop(ctx context.Context) error {
 	if s.Up {
 		return fmt.Errorf("the DRBD resource %s was taken down, but DRBD still lists it", m.name)
 	}
-	m.tell(ctx, -1, settled)
+	m.setScore(ctx, -1, scoreDelay)
 	return nil
 }
 
 // promote makes this side primary. It retries while DRBD still reports the peer as primary, which may just have died.
 func (m mirror) promote(ctx context.Context) error {
 	for first := true; ; first = false {
-		s, err := m.up(ctx)
+		s, err := m.requireUp(ctx)
 		if err != nil {
 			return err
 		}
-		if err := s.unfit(); err != nil {
+		if err := s.promotionBlocker(); err != nil {
 			return fmt.Errorf("%s cannot be promoted: %w", m.name, err)
 		}
 		if first {
 			m.dropDeadPrimary(ctx, s)
 		}
-		refused := m.role(ctx, primary, m.name, s)
+		refused := m.setRole(ctx, primary, m.name, s)
 		if refused == nil {
 			break
 		}
-		if !s.peerPromoted() || m.values.Bool("fail_promote_early_if_peer_primary") || !rest(ctx) {
+		if !s.peerPromoted() || m.values.Bool("fail_promote_early_if_peer_primary") || !sleepBriefly(ctx) {
 			return refused
 		}
 	}
-	s, err := m.up(ctx)
+	s, err := m.requireUp(ctx)
 	if err != nil {
 		return err
 	}
-	m.rate(ctx, s)
-	if err := s.broken(); err != nil {
+	m.updateScore(ctx, s)
+	if err := s.primaryFault(); err != nil {
 		return fmt.Errorf("%s is not working after being promoted: %w", m.name, err)
 	}
 	return nil
 }
 
 func (m mirror) demote(ctx context.Context) error {
-	s, err := m.up(ctx)
+	s, err := m.requireUp(ctx)
 	if err != nil {
 		return err
 	}
-	return m.resign(ctx, s)
+	return m.stepDown(ctx, s)
 }
 
 // stepDown makes this side secondary, and makes sure that no fence-peer handler is still running.
-func (m mirror) resign(ctx context.Context, s State) error {
+func (m mirror) stepDown(ctx context.Context, s State) error {
 	if s.Promoted() {
 		m.awaitHandlers(ctx) // one may be about to record that the peer lacks the last writes
 		if err := m.makeSecondary(ctx, s); err != nil {
@@ -289,7 +289,7 @@ func (m mirror) resign(ctx context.Context, s State) error {
 	if err := m.endHandlers(ctx); err != nil {
 		return err
 	}
-	s, err := m.up(ctx)
+	s, err := m.requireUp(ctx)
 	if err != nil || !s.Promoted() {
 		return err
 	}
@@ -299,15 +299,15 @@ func (m mirror) resign(ctx context.Context, s State) error {
 // makeSecondary retries the demotion until ctx ends, because a device may stay open briefly after an unmount.
 func (m mirror) makeSecondary(ctx context.Context, s State) (err error) {
 	for {
-		refused := m.role(ctx, secondary, m.name, s)
-		if refused != nil && !rest(ctx) {
+		refused := m.setRole(ctx, secondary, m.name, s)
+		if refused != nil && !sleepBriefly(ctx) {
 			return refused
 		}
-		switch s, err = m.up(ctx); {
+		switch s, err = m.requireUp(ctx); {
 		case err != nil:
 			return cmp.Or(refused, err)
 		case !s.Promoted():
-			m.whole(ctx, s) // the other side may be promoted next
+			m.reportIfInSync(ctx, s) // the other side may be promoted next
 			return nil
 		case refused == nil:
 			return fmt.Errorf("%s is still primary after being demoted", m.name)
@@ -316,16 +316,16 @@ func (m mirror) makeSecondary(ctx context.Context, s State) (err error) {
 }
 
 func (m mirror) monitor(ctx context.Context) error {
-	s, err := m.up(ctx)
+	s, err := m.requireUp(ctx)
 	if err == nil && !m.op.IsProbe() && m.waitsForDeadPeer(ctx, s) {
 		m.resetConnection(ctx)
-		s, err = m.up(ctx)
+		s, err = m.requireUp(ctx)
 	}
 	if err != nil {
 		return err
 	}
 	if !m.op.IsProbe() {
-		m.rate(ctx, s)
+		m.updateScore(ctx, s)
 	}
 	if !s.Promoted() {
 		if warning := m.warning(ctx, s); warning != nil {
@@ -333,11 +333,11 @@ func (m mirror) monitor(ctx context.Context) error {
 		}
 		return nil
 	}
-	if err := s.broken(); err != nil {
+	if err := s.primaryFault(); err != nil {
 		return ocferr.Errorf(resources.FailedPromoted, "%s is promoted, but %w", m.name, err)
 	}
 	if !m.op.IsProbe() {
-		m.whole(ctx, s)
+		m.reportIfInSync(ctx, s)
 	}
 	if warning := m.warning(ctx, s); warning != nil {
 		return ocferr.With(resources.DegradedPromoted, warning)
@@ -347,27 +347,27 @@ func (m mirror) monitor(ctx context.Context) error {
 
 // scoreDelay postpones changes of the score that are not urgent. Each change makes the cluster plan again, which would
 // delay the failover after a stop or the loss of the peer.
-const settled = 10 * time.Second
+const scoreDelay = 10 * time.Second
 
 // updateScore sets the promotion score that fits the state s.
-func (m mirror) rate(ctx context.Context, s State) {
+func (m mirror) updateScore(ctx context.Context, s State) {
 	score, delay := m.score(s), time.Duration(0)
-	if m.op.Action != resources.ActionStart && score > 0 && s.Current() && !s.Promoted() && s.unseen() {
-		delay = settled
+	if m.op.Action != resources.ActionStart && score > 0 && s.Current() && !s.Promoted() && s.peerUnknown() {
+		delay = scoreDelay
 	}
 	if score <= 0 {
 		score = -1 // none: without one an instance is not promoted
 	}
-	m.tell(ctx, score, delay)
+	m.setScore(ctx, score, delay)
 }
 
 // clusterTimeout bounds a request to the cluster.
-const tellWithin = time.Second
+const clusterTimeout = time.Second
 
 // setScore sets the score, or removes it if it is negative. An error is only logged, because a node that has lost the
 // cluster must still be able to stop its resources.
-func (m mirror) tell(ctx context.Context, score int, delay time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, tellWithin)
+func (m mirror) setScore(ctx context.Context, score int, delay time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
 	if err := m.cfg.Score(ctx, m.op, score, delay); err != nil {
 		m.cfg.Log.Warn("cannot set the promotion score", "rsc", m.op.Resource, "err", err)
@@ -376,11 +376,11 @@ func (m mirror) tell(ctx context.Context, score int, delay time.Duration) {
 
 // reportIfInSync calls Config.Whole if both sides are up to date. DRBD calls its own handler only after a resync, and
 // that call may be interrupted.
-func (m mirror) whole(ctx context.Context, s State) {
+func (m mirror) reportIfInSync(ctx context.Context, s State) {
 	if !s.Whole() || m.cfg.Whole == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*tellWithin)
+	ctx, cancel := context.WithTimeout(ctx, 2*clusterTimeout)
 	defer cancel()
 	if err := m.cfg.Whole(ctx, m.op, m.name); err != nil {
 		m.cfg.Log.Warn("both DRBD copies are up to date, but drbd-unfence-peer failed; a fencing constraint may still prevent a promotion", "rsc", m.op.Resource, "err", err)
@@ -390,17 +390,17 @@ func (m mirror) whole(ctx context.Context, s State) {
 // score returns the promotion score, which the worst volume determines.
 func (m mirror) score(s State) int {
 	switch hide, _ := resources.ParseBool(m.values.String("remove_master_score_if_peer_primary")); {
-	case hide && s.peerPromoted(), s.unfit() != nil:
+	case hide && s.peerPromoted(), s.promotionBlocker() != nil:
 		return 0
-	case s.Current() && (s.Promoted() || !s.unseen()):
+	case s.Current() && (s.Promoted() || !s.peerUnknown()):
 		return m.scores[3]
 	case s.Current():
 		return m.scores[2]
-	case s.each(Volume.served):
+	case s.each(Volume.hasCurrentData):
 		return m.scores[1]
 	}
 	return m.scores[0]
 }
 
 // sleepBriefly waits for pollInterval. It returns false if ctx ends first.
-func rest(ctx context.Context) bool { return retry.Sleep(ctx, pause) }
+func sleepBriefly(ctx context.Context) bool { return retry.Sleep(ctx, pollInterval) }

@@ -149,7 +149,7 @@ func TestLife(t *testing.T) {
 }
 
 // The side that was promoted reports that the mirror is whole, so that the other side may be promoted next; only if it is so.
-func TestWholeIsTold(t *testing.T) {
+func TestWholeIsReported(t *testing.T) {
 	for state, want := range map[string]int{
 		with("role:Secondary", "role:Primary"):                                                      2,
 		with("role:Secondary", "role:Primary", "replication:Established", "replication:SyncSource"): 0,

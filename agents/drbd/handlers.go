@@ -31,7 +31,7 @@ func (m mirror) awaitHandlers(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, handlerGrace)
 	defer cancel()
 	for len(m.helpers()) > 0 {
-		if !rest(ctx) {
+		if !sleepBriefly(ctx) {
 			return false
 		}
 	}

@@ -85,12 +85,12 @@ func (v Volume) hasCopy(disk string) bool {
 }
 
 // hasCurrentData reports whether the volume is up to date, or can use a connected copy that is.
-func (v Volume) served() bool {
+func (v Volume) hasCurrentData() bool {
 	return v.Disk == upToDate || slices.Contains(stale, v.Disk) && v.hasCopy(upToDate)
 }
 
 // peerUnknown reports whether the state of some copy is unknown, as it is without a connection.
-func (s State) unseen() bool {
+func (s State) peerUnknown() bool {
 	return slices.ContainsFunc(s.Volumes, func(v Volume) bool { return v.hasCopy(unknown) })
 }
 
@@ -98,9 +98,9 @@ func (s State) peerPromoted() bool { return slices.Contains(s.Peers, primary) }
 
 // promotionBlocker returns why this side could not write as the primary; nil if DRBD may allow it. I/O that is suspended for
 // the fence-peer handler, as after each loss of the peer, or by an administrator's suspend-io, does not count.
-func (s State) unfit() error {
+func (s State) promotionBlocker() error {
 	switch {
-	case !s.each(func(v Volume) bool { return v.served() || v.Disk == consistent }):
+	case !s.each(func(v Volume) bool { return v.hasCurrentData() || v.Disk == consistent }):
 		return fmt.Errorf("the local disk is %s, and no up-to-date copy is reachable", s.Disks())
 	case !s.each(func(v Volume) bool { return v.Quorum }):
 		return errors.New("the device does not have DRBD quorum")
@@ -113,13 +113,13 @@ func (s State) unfit() error {
 }
 
 // primaryFault returns why a promoted side does not work; nil if it does.
-func (s State) broken() error {
+func (s State) primaryFault() error {
 	for _, v := range s.Volumes {
 		if role := cmp.Or(v.Role, s.Role); role != primary {
 			return fmt.Errorf("its volume /dev/drbd%s is %s", v.Minor, role)
 		}
 	}
-	return s.unfit()
+	return s.promotionBlocker()
 }
 
 // parse reads what `drbdsetup events2 --now` prints, with DRBD 8.4 and 9 alike: a line for each

@@ -104,7 +104,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(nine)
 	f.Add(together)
 	f.Fuzz(func(t *testing.T, text string) {
-		if s, err := parse(text); err == nil && s.broken() == nil && len(s.Volumes) == 0 {
+		if s, err := parse(text); err == nil && s.primaryFault() == nil && len(s.Volumes) == 0 {
 			t.Errorf("a resource without volumes works: %q", text)
 		}
 	})

@@ -17,12 +17,12 @@ import (
 // mistaken "stonith_admin --confirm". So the connection is kept if the peer answers a TCP probe.
 
 const (
-	// knocks is more than one, because a packet may be lost.
-	knocks = 2
-	// knockWithin is far longer than a round trip on a network that is fit for synchronous replication.
-	knockWithin = 100 * time.Millisecond
-	// reconnectWithin bounds a command that must run even if the operation's time is over.
-	reconnectWithin = 10 * time.Second
+	// probeCount is more than one, because a packet may be lost.
+	probeCount = 2
+	// probeTimeout is far longer than a round trip on a network that is fit for synchronous replication.
+	probeTimeout = 100 * time.Millisecond
+	// reconnectTimeout bounds a command that must run even if the operation's time is over.
+	reconnectTimeout = 10 * time.Second
 )
 
 // dropDeadPrimary ends the connection to a primary that is off. If that fails, the promotion waits for DRBD.
@@ -49,7 +49,7 @@ func (m mirror) awaitDeadPeer(ctx context.Context) bool {
 		if down && m.peerDead(ctx) {
 			return true
 		}
-		if !rest(ctx) { // a busy cluster changes far more often
+		if !sleepBriefly(ctx) { // a busy cluster changes far more often
 			return false
 		}
 		select {
@@ -69,7 +69,7 @@ func (m mirror) peerDead(ctx context.Context) bool { return m.onlyInstance(ctx) 
 
 func (m mirror) resetConnection(ctx context.Context) {
 	dropped := m.adm(ctx, "disconnect", "--force", m.name)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reconnectWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reconnectTimeout)
 	defer cancel()
 	listens := m.adm(ctx, "connect", m.name) // for the peer's return
 	if err := errors.Join(dropped, listens); err != nil {
@@ -82,7 +82,7 @@ func (m mirror) onlyInstance(ctx context.Context) bool {
 	if m.cfg.Active == nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, tellWithin)
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
 	active, err := m.cfg.Active(ctx, m.op)
 	return err == nil && slices.Equal(active, []string{m.op.Node})
@@ -95,7 +95,7 @@ func (m mirror) peerSilent(ctx context.Context) bool {
 	if err != nil || len(peers) == 0 {
 		return false
 	}
-	for _, peer := range slices.Repeat(peers, knocks) {
+	for _, peer := range slices.Repeat(peers, probeCount) {
 		if !unanswered(ctx, peer) {
 			return false
 		}
@@ -105,7 +105,7 @@ func (m mirror) peerSilent(ctx context.Context) bool {
 
 // unanswered reports whether a TCP connection to peer times out or has no route. A refusal counts as an answer.
 func unanswered(ctx context.Context, peer netip.AddrPort) bool {
-	dialer := net.Dialer{Timeout: knockWithin}
+	dialer := net.Dialer{Timeout: probeTimeout}
 	conn, err := dialer.DialContext(ctx, "tcp", peer.String())
 	if err == nil {
 		conn.Close()

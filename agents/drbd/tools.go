@@ -30,7 +30,7 @@ var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/b
 
 // State returns the kernel's state of a resource. Without the DRBD module, the resource is not up.
 func (t Tools) State(ctx context.Context, resource string) (State, error) {
-	t = t.system()
+	t = t.withDefaults()
 	if _, err := t.version(); errors.Is(err, fs.ErrNotExist) {
 		return State{}, nil
 	}
@@ -73,12 +73,12 @@ func (t Tools) version() (string, error) {
 
 // adm runs drbdadm, and discards its output.
 func (t Tools) adm(ctx context.Context, args ...string) error {
-	_, err := t.ask(ctx, args...)
+	_, err := t.admOutput(ctx, args...)
 	return err
 }
 
 // admOutput runs drbdadm, and returns its output.
-func (t Tools) ask(ctx context.Context, args ...string) (string, error) {
+func (t Tools) admOutput(ctx context.Context, args ...string) (string, error) {
 	if t.conf != "" {
 		args = append([]string{"--config-file=" + t.conf}, args...)
 	}
@@ -87,12 +87,12 @@ func (t Tools) ask(ctx context.Context, args ...string) (string, error) {
 
 // settings returns the settings that the kernel uses now.
 func (t Tools) settings(ctx context.Context, resource string) (settings, error) {
-	out, err := run(ctx, t.system().Setup, "show", "--show-defaults", resource)
+	out, err := run(ctx, t.withDefaults().Setup, "show", "--show-defaults", resource)
 	return parseSettings(out), err
 }
 
 // setRole changes the role of all volumes. It never forces that, so a side with outdated data is not promoted.
-func (t Tools) role(ctx context.Context, to, resource string, s State) (refused error) {
+func (t Tools) setRole(ctx context.Context, to, resource string, s State) (refused error) {
 	if !t.rolePerVolume() {
 		_, err := run(ctx, t.Setup, strings.ToLower(to), resource)
 		return err

@@ -22,7 +22,7 @@ import (
 const manual = "/usr/share/doc/systole/docs/operating/mirror.md"
 
 // reviewTimeout bounds the check of the settings, which must never make a monitor time out.
-const reviewWithin = 10 * time.Second
+const reviewTimeout = 10 * time.Second
 
 // warning returns the most serious warning, or nil. A probe reports only suspended I/O, since its result stays on record.
 func (m mirror) warning(ctx context.Context, s State) error {
@@ -35,7 +35,7 @@ func (m mirror) warning(ctx context.Context, s State) error {
 	if fault := s.fault(m.name); fault != nil {
 		return fault
 	}
-	limit := reviewWithin
+	limit := reviewTimeout
 	if end, bounded := ctx.Deadline(); bounded {
 		limit = min(limit, time.Until(end)/2)
 	}
@@ -97,7 +97,7 @@ func (s State) fault(name string) error {
 	case slices.Contains(s.Suspended, "user"):
 		return ocferr.Lastingf(`I/O on %s would hang after a promotion; run "drbdadm resume-io %[1]s" on this node`, name)
 	}
-	if err := s.unfit(); err != nil {
+	if err := s.promotionBlocker(); err != nil {
 		return fmt.Errorf("%s cannot be promoted: %v", mirror, err)
 	}
 	return nil
@@ -145,17 +145,17 @@ func (m mirror) review(ctx context.Context) error {
 
 // startable checks what a start and a promotion need, and returns the settings of the resource file.
 func (m mirror) startable(ctx context.Context) (settings, error) {
-	if err := m.fits(); err != nil {
+	if err := m.checkVersion(); err != nil {
 		return nil, err
 	}
-	dump, err := m.ask(ctx, "dump", m.name)
+	dump, err := m.admOutput(ctx, "dump", m.name)
 	if ocferr.Is(err, resources.ErrInstalled) { // drbdsetup has just answered, so their package is being replaced
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	disks, err := m.ask(ctx, "sh-ll-dev", m.name)
+	disks, err := m.admOutput(ctx, "sh-ll-dev", m.name)
 	if err != nil {
 		return nil, err
 	}

@@ -45,10 +45,10 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
 		return false
 	}
 	if s.Up {
-		m.rate(ctx, s)
+		m.updateScore(ctx, s)
 	}
 	if s.Promoted() {
-		m.whole(ctx, s)
+		m.reportIfInSync(ctx, s)
 	}
 	if m.cfg.NodeDown == nil || !s.writesToPeer() {
 		return awaitChange(lines)

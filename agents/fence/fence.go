@@ -151,14 +151,14 @@ func (a *Agent) Use(ctx context.Context, c Call) resources.Result {
 		return resources.Result{Stdout: doc}
 	}
 	if c.Action != "reboot" || meta.Offers("reboot") {
-		return a.sparingly(ctx, meta, c, func() resources.Result { return a.once(ctx, meta, c) })
+		return a.rateLimited(ctx, meta, c, func() resources.Result { return a.once(ctx, meta, c) })
 	}
-	c.Action = word(c.Params, "off")
+	c.Action = actionName(c.Params, "off")
 	res := a.once(ctx, meta, c)
 	if res.Status != resources.StatusDone || res.Code != resources.OK {
 		return res
 	}
-	c.Action = word(c.Params, "on")
+	c.Action = actionName(c.Params, "on")
 	if on := a.once(ctx, meta, c); on.Code != resources.OK || on.Status != resources.StatusDone {
 		res.Output = fmt.Sprintf("%s was powered off, but could not be powered back on: %s", c.Target, on.Reason)
 	}
@@ -166,7 +166,7 @@ func (a *Agent) Use(ctx context.Context, c Call) resources.Result {
 }
 
 // actionName returns the device's name for an action, which pcmk_off_action and the like can change.
-func word(params map[string]string, action string) string {
+func actionName(params map[string]string, action string) string {
 	return cmp.Or(params["pcmk_"+action+"_action"], action)
 }
 
@@ -184,8 +184,8 @@ func (a *Agent) once(ctx context.Context, meta *resources.Metadata, c Call) reso
 	if err != nil {
 		res := failure(ctx, err)
 		res.Output = exit.Text()
-		if said := lastError(res.Output); said != "" { // anything else that it has printed, such as Python's warnings, is not the cause
-			res.Reason += ": " + said
+		if logged := lastError(res.Output); logged != "" { // anything else that it has printed, such as Python's warnings, is not the cause
+			res.Reason += ": " + logged
 		}
 		if res.Status == resources.StatusTimeout {
 			res.Reason += advice(login)
@@ -195,12 +195,12 @@ func (a *Agent) once(ctx context.Context, meta *resources.Metadata, c Call) reso
 	res := resources.Result{Output: exit.Text(), Stdout: exit.Stdout}
 	switch {
 	case exit.Code == 0:
-	case exit.Code == statusOff && c.Action == word(c.Params, "status"):
+	case exit.Code == statusOff && c.Action == actionName(c.Params, "status"):
 		res.Code = statusOff
 	default:
 		res.Code, res.Reason = resources.ErrGeneric, fmt.Sprintf("%s %s: exit %d: %s", a.typ, c.Action, exit.Code, reason(res.Output))
 		// A monitor only logs in. After a hint on usage, the agent has not even tried that.
-		if c.Action == word(c.Params, "monitor") && login != nil && !usageHint.MatchString(res.Output) {
+		if c.Action == actionName(c.Params, "monitor") && login != nil && !usageHint.MatchString(res.Output) {
 			res.Reason += advice(login)
 		}
 	}
@@ -261,7 +261,7 @@ func Input(meta *resources.Metadata, c Call) (string, error) {
 	}
 	argument := hostArgument(meta, c.Params)
 	for _, name := range slices.Sorted(maps.Keys(c.Params)) {
-		if kept(name) || name == "action" || (name == argument && c.Params[name] == "dynamic") {
+		if isClusterParam(name) || name == "action" || (name == argument && c.Params[name] == "dynamic") {
 			continue
 		}
 		line(name, c.Params[name])
@@ -289,7 +289,7 @@ func hostArgument(meta *resources.Metadata, params map[string]string) string {
 }
 
 // isClusterParam reports whether a parameter is for the cluster, and not for the device.
-func kept(name string) bool {
+func isClusterParam(name string) bool {
 	return strings.HasPrefix(name, "pcmk_") || strings.HasPrefix(name, "CRM_meta_") ||
 		name == "provides" || name == "stonith-timeout" || name == "crm_feature_set"
 }
@@ -336,7 +336,7 @@ func (a *Agent) monitor(ctx context.Context, params map[string]string, check Che
 		tries = monitorTries
 	}
 	for {
-		res := a.Use(ctx, Call{Params: params, Action: word(params, "monitor"), Check: check})
+		res := a.Use(ctx, Call{Params: params, Action: actionName(params, "monitor"), Check: check})
 		if tries--; tries <= 0 || res.Status != resources.StatusDone || res.Code != resources.ErrGeneric {
 			return res
 		}

@@ -179,13 +179,13 @@ func TestDeviceAsResource(t *testing.T) {
 
 // What a recovery waits for goes before what keeps the machine busy; a look at the device does not.
 func TestFencingIsUrgent(t *testing.T) {
-	said := filepath.Join(t.TempDir(), "nice")
-	a, _ := device(t, true, "nice >"+said+"; exit 0")
+	logged := filepath.Join(t.TempDir(), "nice")
+	a, _ := device(t, true, "nice >"+logged+"; exit 0")
 	niceOf := func(c Call) string {
 		if res := a.Use(t.Context(), c); res.Code != resources.OK {
 			t.Fatalf("%+v", res)
 		}
-		out, err := os.ReadFile(said)
+		out, err := os.ReadFile(logged)
 		if err != nil {
 			t.Fatal(err)
 		}

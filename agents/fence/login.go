@@ -96,7 +96,7 @@ func (a *Agent) loginOf(params map[string]string) *login {
 }
 
 // rateLimited calls run, unless a concurrent check of the same login has just succeeded, or the login is backing off.
-func (a *Agent) sparingly(ctx context.Context, meta *resources.Metadata, c Call, run func() resources.Result) resources.Result {
+func (a *Agent) rateLimited(ctx context.Context, meta *resources.Metadata, c Call, run func() resources.Result) resources.Result {
 	l := a.loginOf(c.Params)
 	if l == nil || c.Action == "validate-all" {
 		return run()
@@ -112,7 +112,7 @@ func (a *Agent) sparingly(ctx context.Context, meta *resources.Metadata, c Call,
 	}
 	if c.Check != 0 {
 		crowded := a.cfg.Nodes != nil && (*a.cfg.Nodes)() > 2
-		if res, known := l.answer(c, asked, crowded); known {
+		if res, known := l.cachedResult(c, asked, crowded); known {
 			return res
 		}
 	}
@@ -141,7 +141,7 @@ func mayBeRefusal(meta *resources.Metadata, res resources.Result) bool {
 }
 
 // cachedResult returns the result for a check that need not or must not log in. known is false if it has to.
-func (l *login) answer(c Call, asked time.Time, crowded bool) (_ resources.Result, known bool) {
+func (l *login) cachedResult(c Call, asked time.Time, crowded bool) (_ resources.Result, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.failures == 0 {
@@ -157,13 +157,13 @@ func (l *login) answer(c Call, asked time.Time, crowded bool) (_ resources.Resul
 // must be held.
 func (l *login) nextTry(c Check, crowded bool) time.Time {
 	// Polling happens during network faults, so its failure must not fail the next monitor.
-	looksRefused := l.failedCheck != Polling && aboutALogin().MatchString(l.failure.Output)
+	seemsRefused := l.failedCheck != Polling && aboutALogin().MatchString(l.failure.Output)
 	switch {
 	case c == Fencing:
 		return l.nextFencing()
 	case c == Routine && l.failures > 1:
 		return l.failed[0].Add(min(time.Duration(l.failures-1)*lockWindow, longestBackOff))
-	case c == Polling, crowded && looksRefused:
+	case c == Polling, crowded && seemsRefused:
 		return l.failed[0].Add(lockWindow)
 	}
 	return l.failed[1].Add(lockWindow)

@@ -62,7 +62,7 @@ func TestLoginsInAnHour(t *testing.T) {
 			meta := &resources.Metadata{Actions: []resources.ActionSpec{{Name: "list"}}}
 			logins := 0
 			for range 360 {
-				a.sparingly(t.Context(), meta, Call{Params: map[string]string{"password": "p"}, Action: "status", Check: c.check}, func() resources.Result {
+				a.rateLimited(t.Context(), meta, Call{Params: map[string]string{"password": "p"}, Action: "status", Check: c.check}, func() resources.Result {
 					logins++
 					return resources.Result{Code: resources.ErrGeneric, Output: c.output}
 				})
@@ -81,7 +81,7 @@ func TestFencingLocksNoAccount(t *testing.T) {
 		var logins []time.Time
 		for range 1200 {
 			for _, check := range []Check{Polling, Routine, Fencing} {
-				a.sparingly(t.Context(), &resources.Metadata{}, Call{Params: map[string]string{"password": "p"}, Check: check}, func() resources.Result {
+				a.rateLimited(t.Context(), &resources.Metadata{}, Call{Params: map[string]string{"password": "p"}, Check: check}, func() resources.Result {
 					logins = append(logins, time.Now())
 					return resources.Result{Code: resources.ErrGeneric, Output: refusal}
 				})

@@ -31,8 +31,8 @@ type Beneath struct {
 	found   []proc.Process
 }
 
-// resolveWithin bounds the lookup of a path, which may hang in a file system whose server is gone.
-const resolveWithin = 2 * time.Second
+// resolveTimeout bounds the lookup of a path, which may hang in a file system whose server is gone.
+const resolveTimeout = 2 * time.Second
 
 // LookBeneath finds the servers that use local files below dir, whether or not something is mounted on it. After an
 // error, the caller must assume that there may be some.
@@ -57,7 +57,7 @@ func LookBeneath(ctx context.Context, dir string, servers Servers) (b Beneath, e
 
 // resolve returns "" for a directory that does not exist.
 func resolve(ctx context.Context, dir string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, resolveWithin)
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	return unlessDone(ctx, func() string {
 		real, _ := filepath.EvalSymlinks(dir)
@@ -66,9 +66,9 @@ func resolve(ctx context.Context, dir string) (string, error) {
 }
 
 // unlessDone returns the result of query, or ctx's error if that comes first. A query that hangs in the kernel is abandoned.
-func unlessDone[T any](ctx context.Context, look func() T) (found T, err error) {
+func unlessDone[T any](ctx context.Context, query func() T) (found T, err error) {
 	answer := make(chan T, 1)
-	go func() { answer <- look() }()
+	go func() { answer <- query() }()
 	select {
 	case found = <-answer:
 		return found, nil

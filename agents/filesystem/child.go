@@ -33,7 +33,7 @@ const ChildName = "filesystem"
 const unknownError = 255
 
 // inChild runs one of the verbs of work in a child process, and returns its output. A failed system call gives its errno.
-func (a *Agent) try(ctx context.Context, args ...string) (string, error) {
+func (a *Agent) inChild(ctx context.Context, args ...string) (string, error) {
 	exit, err := process.Run(ctx, process.Command{Path: a.cfg.Self, Args: args, Env: []string{"SYSTOLE_CHILD=" + ChildName}})
 	switch {
 	case errors.Is(err, process.ErrStuck):

@@ -32,7 +32,7 @@ const (
 	onCluster             // a block device many nodes may have mounted
 	onNetwork             // a file server, which protects the data but may hang
 	onMemory              // no device
-	onTree                // a bind mount
+	onBind                // a bind mount
 )
 
 var kinds = map[string]kind{
@@ -45,7 +45,7 @@ var kinds = map[string]kind{
 
 func (c config) kind() kind {
 	if c.has("bind") || c.has("rbind") {
-		return onTree
+		return onBind
 	}
 	return kinds[c.fstype]
 }
@@ -55,7 +55,7 @@ func (c config) has(option string) bool { return slices.Contains(c.options, opti
 // unjournaled are the types that get an fsck before each mount by default. The others replay their journal when mounted.
 var unjournaled = []string{"ext2", "vfat", "msdos", "exfat", "minix", "hfs"}
 
-func (c config) checked() bool {
+func (c config) needsFsck() bool {
 	switch {
 	case c.kind() != onBlock, c.fsck == "no":
 		return false
@@ -104,7 +104,7 @@ func read(params map[string]string) (config, error) {
 		}
 	}
 	switch c.kind() {
-	case onTree:
+	case onBind:
 		if !filepath.IsAbs(c.device) {
 			problem("device", "%q must be the absolute path of a directory when the mount options are %q", c.device, strings.Join(c.options, ","))
 		}
@@ -151,7 +151,7 @@ func (c config) sharedByClone(op resources.Op) bool {
 }
 
 // checkClone fails for a clone that would mount a local file system read-write on several nodes.
-func (c config) allowed(op resources.Op) error {
+func (c config) checkClone(op resources.Op) error {
 	if c.kind() != onBlock || !c.sharedByClone(op) {
 		return nil
 	}

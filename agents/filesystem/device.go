@@ -29,7 +29,7 @@ func (c config) find(ctx context.Context) (device, error) {
 	path := c.device
 	if tag, ok := c.tag(); ok {
 		var err error
-		if path, err = tagged(ctx, tag); err != nil {
+		if path, err = findByTag(ctx, tag); err != nil {
 			return device{}, err
 		}
 	}
@@ -48,11 +48,11 @@ func (c config) find(ctx context.Context) (device, error) {
 	if err != nil {
 		return device{}, fmt.Errorf("cannot access the device: %w", err)
 	}
-	return device{real, number(real)}, nil
+	return device{real, deviceNumber(real)}, nil
 }
 
 // findByTag returns the path of the device with a tag: udev's link if there is one, or else the result of findfs.
-func tagged(ctx context.Context, tag string) (string, error) {
+func findByTag(ctx context.Context, tag string) (string, error) {
 	name, value, _ := strings.Cut(tag, "=")
 	link := filepath.Join("/dev/disk/by-"+strings.ToLower(name), udevEscape(strings.Trim(value, `"`)))
 	if _, err := os.Lstat(link); err == nil {
@@ -72,7 +72,7 @@ func tagged(ctx context.Context, tag string) (string, error) {
 // hasTag reports whether a device has the configured UUID or label. A snapshot has it too, and may have taken over udev's link.
 func (c config) hasTag(ctx context.Context, path string) (bool, error) {
 	tag, ok := c.tag()
-	if !ok || number(path) == "" {
+	if !ok || deviceNumber(path) == "" {
 		return false, nil
 	}
 	exit, err := run(ctx, "blkid", "--cache-file", os.DevNull, "--match-token", tag, path)
@@ -96,7 +96,7 @@ func udevEscape(s string) string {
 }
 
 // deviceNumber returns a block device's "major:minor"; "" if path is not one.
-func number(path string) string {
+func deviceNumber(path string) string {
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil || st.Mode&unix.S_IFMT != unix.S_IFBLK {
 		return ""

@@ -25,7 +25,7 @@ func (a *Agent) drift(ctx context.Context, c config, op resources.Op, m mounts.M
 
 // unsynced is the option for synchronous writes that is configured and that the mount lacks; "" if there is none.
 func (c config) unsynced(m mounts.Mount) string {
-	if c.kind() == onTree || !c.writable() || slices.Contains(m.Super, "sync") { // sync includes dirsync
+	if c.kind() == onBind || !c.writable() || slices.Contains(m.Super, "sync") { // sync includes dirsync
 		return ""
 	}
 	sync := false

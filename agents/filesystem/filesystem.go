@@ -35,8 +35,8 @@ type Config struct {
 
 // Agent is safe for concurrent use.
 type Agent struct {
-	cfg    Config
-	gauges gauges
+	cfg   Config
+	space spaceCache
 }
 
 // New returns the agent.
@@ -78,24 +78,24 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 	switch {
 	case err != nil:
 		return err
-	case p.state == seen:
-		return c.sound(p.Mount)
+	case p.state == visible:
+		return c.checkUsable(p.Mount)
 	case p.state != absent:
 		return fmt.Errorf("%s: unmount it", p.why)
 	}
-	if err := c.unfinished(ctx); err != nil {
+	if err := c.checkPendingMount(ctx); err != nil {
 		return err
 	}
 	if err := a.awaitDevice(ctx, c, op); err != nil {
 		return err
 	}
 	if c.dir != configured {
-		if _, err := a.try(ctx, "reach", configured); err != nil {
+		if _, err := a.inChild(ctx, "reach", configured); err != nil {
 			return fmt.Errorf("cannot use the mount point: %w", err)
 		}
 	}
 	if !c.real { // it does not exist
-		if _, err := a.try(ctx, "mkdir", c.dir); err != nil {
+		if _, err := a.inChild(ctx, "mkdir", c.dir); err != nil {
 			return fmt.Errorf("cannot create the mount point: %w", err)
 		}
 	}
@@ -108,17 +108,17 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 		}
 		source = d.path
 		if k == onBlock && c.writable() {
-			if flags, err = a.alone(ctx, c, d); err != nil {
+			if flags, err = a.requireUnused(ctx, c, d); err != nil {
 				return err
 			}
 		}
 	}
 	if c.fstype == "gfs2" && c.kind() == onCluster {
-		if err := a.lockable(ctx, c, op, source); err != nil {
+		if err := a.checkLocking(ctx, c, op, source); err != nil {
 			return err
 		}
 	}
-	if c.checked() {
+	if c.needsFsck() {
 		if err := check(ctx, c.fstype, source); err != nil {
 			return err
 		}
@@ -136,11 +136,11 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 }
 
 // deviceTimeout is how long udev may take to name a device that the preceding resource has just created.
-const deviceWithin = 2 * time.Second
+const deviceTimeout = 2 * time.Second
 
 // awaitDevice runs validate, and retries for up to deviceTimeout while the device is missing.
 func (a *Agent) awaitDevice(ctx context.Context, c config, op resources.Op) error {
-	soon, cancel := context.WithTimeout(ctx, deviceWithin)
+	soon, cancel := context.WithTimeout(ctx, deviceTimeout)
 	defer cancel()
 	return retry.Until(soon, 50*time.Millisecond, func(context.Context) error {
 		err := a.validate(ctx, c, op)
@@ -152,17 +152,17 @@ func (a *Agent) awaitDevice(ctx context.Context, c config, op resources.Op) erro
 }
 
 // requireUnused fails if anything in this kernel uses the device. Otherwise it returns the flags of its ext superblock.
-func (a *Agent) alone(ctx context.Context, c config, d device) (extFlags, error) {
+func (a *Agent) requireUnused(ctx context.Context, c config, d device) (extFlags, error) {
 	t, err := mounts.Read()
 	if err != nil {
 		return 0, err
 	}
 	for _, m := range t {
-		if d.dev != "" && (m.Dev == d.dev || number(m.Source) == d.dev) {
+		if d.dev != "" && (m.Dev == d.dev || deviceNumber(m.Source) == d.dev) {
 			return 0, fmt.Errorf("%s is already mounted on %s; unmount it first", c.device, m.Point)
 		}
 	}
-	printed, err := a.try(ctx, "claim", d.path)
+	printed, err := a.inChild(ctx, "claim", d.path)
 	switch {
 	case errors.Is(err, unix.EBUSY):
 		return 0, fmt.Errorf("%s is in use: either it is mounted in another mount namespace%s, or it is part of another device, such as a RAID array or an LVM volume", c.device, inNamespaces(d.dev))
@@ -205,7 +205,7 @@ func check(ctx context.Context, fstype, device string) error {
 // result, and undoes a wrong mount. hint is appended to the error if the command fails.
 func (a *Agent) mount(ctx context.Context, c config, source, hint string) error {
 	var args []string
-	if c.kind() != onTree {
+	if c.kind() != onBind {
 		args = append(args, "-t", c.fstype)
 	}
 	if len(c.options) > 0 {
@@ -219,32 +219,32 @@ func (a *Agent) mount(ctx context.Context, c config, source, hint string) error 
 	if err != nil {
 		return err
 	}
-	if exit.Code == 0 && p.state == stranger { // no stop would find it
-		_, err = a.try(context.WithoutCancel(ctx), "unmount", "0", c.dir)
+	if exit.Code == 0 && p.state == foreign { // no stop would find it
+		_, err = a.inChild(context.WithoutCancel(ctx), "unmount", "0", c.dir)
 		return errors.Join(fmt.Errorf("%s: set device and fstype as the kernel names them", p.why), err)
 	}
-	if mine := p.state == seen; exit.Code != 0 || !mine {
+	if mine := p.state == visible; exit.Code != 0 || !mine {
 		if mine { // a helper complained of something else, or mount was ended too late
-			_, err = a.try(context.WithoutCancel(ctx), "unmount", "0", c.dir)
+			_, err = a.inChild(context.WithoutCancel(ctx), "unmount", "0", c.dir)
 		}
-		return errors.Join(fmt.Errorf("cannot mount %s on %s: %s%s", c.device, c.dir, complaint(exit.Text()), hint), err)
+		return errors.Join(fmt.Errorf("cannot mount %s on %s: %s%s", c.device, c.dir, mountError(exit.Text()), hint), err)
 	}
-	if err := c.sound(p.Mount); err != nil {
-		_, again := a.try(ctx, "unmount", "0", c.dir)
+	if err := c.checkUsable(p.Mount); err != nil {
+		_, again := a.inChild(ctx, "unmount", "0", c.dir)
 		return errors.Join(err, again)
 	}
 	return nil
 }
 
 // mountError turns the output of mount(8) into one line.
-func complaint(text string) string {
+func mountError(text string) string {
 	return cmp.Or(strings.Join(strings.Fields(strings.ReplaceAll(text, "dmesg(1) may have more information after failed mount system call.", "")), " "), "the command failed or was killed, and printed nothing")
 }
 
 // checkUsable fails for a withdrawn GFS2, and for a mount that is read-only against its configuration. mount falls back
 // to that on a write-protected device, and the kernel does after errors.
-func (c config) sound(m mounts.Mount) error {
-	if c.kind() != onTree && c.writable() && m.ReadOnly() {
+func (c config) checkUsable(m mounts.Mount) error {
+	if c.kind() != onBind && c.writable() && m.ReadOnly() {
 		return fmt.Errorf("%s on %s is read-only but is configured as read-write: either the device is write-protected, or the kernel found errors in the file system", c.device, c.dir)
 	}
 	if m.Type == "gfs2" && withdrawn(m) {
@@ -254,7 +254,7 @@ func (c config) sound(m mounts.Mount) error {
 }
 
 // checkPendingMount fails while a mount command of an earlier start still runs. It may yet succeed, so the state is unknown.
-func (c config) unfinished(ctx context.Context) error {
+func (c config) checkPendingMount(ctx context.Context) error {
 	var mounting []int
 	for pid := range process.ScopeOf(ctx).Commands() {
 		if name := proc.Name(pid); name == "mount" || strings.HasPrefix(name, "mount.") {
@@ -278,14 +278,14 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) error {
 	switch {
 	case err != nil:
 		return err
-	case p.state == absent, p.state == stranger:
+	case p.state == absent, p.state == foreign:
 		return ocferr.Errorf(resources.NotRunning, "%s", p.why)
-	case p.state != seen:
+	case p.state != visible:
 		return errors.New(p.why)
 	case op.IsProbe():
 		return nil
 	}
-	if err := c.sound(p.Mount); err != nil {
+	if err := c.checkUsable(p.Mount); err != nil {
 		return err
 	}
 	if op.CheckLevel >= 10 {
@@ -294,7 +294,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) error {
 		}
 	}
 	if op.CheckLevel >= 20 && c.writable() {
-		if _, err := a.try(ctx, "write", c.statusFile(op), c.dir); err != nil {
+		if _, err := a.inChild(ctx, "write", c.statusFile(op), c.dir); err != nil {
 			return fmt.Errorf("the write test failed: %w", err)
 		}
 	}
@@ -311,7 +311,7 @@ func (a *Agent) readTest(ctx context.Context, c config) error {
 		}
 		path = d.path
 	}
-	if _, err := a.try(ctx, "read", path); err != nil {
+	if _, err := a.inChild(ctx, "read", path); err != nil {
 		return fmt.Errorf("the read test failed: %w", err)
 	}
 	return nil
@@ -319,7 +319,7 @@ func (a *Agent) readTest(ctx context.Context, c config) error {
 
 // validate checks what can be checked without mounting.
 func (a *Agent) validate(ctx context.Context, c config, op resources.Op) error {
-	if err := c.allowed(op); err != nil {
+	if err := c.checkClone(op); err != nil {
 		return ocferr.Errorf(resources.ErrConfigured, "%w", err)
 	}
 	if k := c.kind(); k == onBlock || k == onCluster {
@@ -333,7 +333,7 @@ func (a *Agent) validate(ctx context.Context, c config, op resources.Op) error {
 // Watch implements [resources.Watcher]. It returns true when the file system is unmounted or hidden by another mount.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	c, err := read(op.Params)
-	var p place
+	var p location
 	if err == nil {
 		p, err = a.locate(ctx, &c)
 	}

@@ -39,7 +39,7 @@ func TestParameters(t *testing.T) {
 		{params("-L data", "/srv", "xfs", ""), onBlock},
 		{params("host:/export", "/srv", "nfs", "vers=4.2"), onNetwork},
 		{params("[2001:db8::1]:/", "/srv", "nfs4", ""), onNetwork},
-		{params("/a", "/b", "none", "bind,ro"), onTree},
+		{params("/a", "/b", "none", "bind,ro"), onBind},
 		{params("scratch", "/b", "tmpfs", ""), onMemory},
 		{params("/dev/x", "/b", "gfs2", ""), onCluster},
 	} {
@@ -76,10 +76,10 @@ func TestWhoIsCheckedAndCloned(t *testing.T) {
 		{config{fstype: "none", fsck: "force", options: []string{"bind"}}, false, true},
 		{config{fstype: "ocfs2", fsck: "auto"}, false, true},
 	} {
-		if got := c.config.checked(); got != c.checked {
+		if got := c.config.needsFsck(); got != c.checked {
 			t.Errorf("%+v checked: %v", c.config, got)
 		}
-		if err := c.config.allowed(clone); (err == nil) != c.allowed {
+		if err := c.config.checkClone(clone); (err == nil) != c.allowed {
 			t.Errorf("%+v as a clone: %v", c.config, err)
 		}
 	}
@@ -185,7 +185,7 @@ func TestLife(t *testing.T) {
 }
 
 // What is mounted there by somebody else is neither taken for ours nor unmounted.
-func TestStranger(t *testing.T) {
+func TestForeignMount(t *testing.T) {
 	if !nstest.IsolatedRoot(t) {
 		return
 	}
@@ -248,7 +248,7 @@ func (w world) holder(dir string, deaf bool) *exec.Cmd {
 	return cmd
 }
 
-func TestStopLadder(t *testing.T) {
+func TestStopEscalation(t *testing.T) {
 	if !nstest.IsolatedRoot(t) {
 		return
 	}
@@ -291,8 +291,8 @@ func TestSlowStopKillsAllTheSame(t *testing.T) {
 		t.Fatal(err)
 	}
 	m, _ := table.At(dir)
-	late := ladder{agent: w.Agent, dir: dir, end: true} // all its times are over
-	if err := late.climb(t.Context(), m); err != nil {
+	late := escalation{agent: w.Agent, dir: dir, mayKill: true} // all its times are over
+	if err := late.run(t.Context(), m); err != nil {
 		t.Error(err)
 	}
 }
@@ -325,7 +325,7 @@ func TestStopFindsItDone(t *testing.T) {
 	if !nstest.IsolatedRoot(t) {
 		return
 	}
-	l := New(Config{}).ladder(t.Context(), config{dir: t.TempDir()})
+	l := New(Config{}).escalation(t.Context(), config{dir: t.TempDir()})
 	for _, flags := range []int{0, unix.MNT_FORCE, unix.MNT_DETACH} {
 		if err := l.unmount(t.Context(), mounts.Mount{ID: -1, Point: l.dir}, flags); err != nil {
 			t.Errorf("unmount with flags %d of what is not mounted any more: %v", flags, err)

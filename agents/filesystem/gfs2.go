@@ -44,8 +44,8 @@ func printLocking(device string) error {
 }
 
 // checkLocking returns why a GFS2 must not or cannot be mounted. The kernel would give only an error number.
-func (a *Agent) lockable(ctx context.Context, c config, op resources.Op, device string) error {
-	found, err := a.try(ctx, "locking", device)
+func (a *Agent) checkLocking(ctx context.Context, c config, op resources.Op, device string) error {
+	found, err := a.inChild(ctx, "locking", device)
 	if err != nil {
 		return err
 	}

@@ -34,9 +34,9 @@ func Holders(ctx context.Context, params map[string]string, first []string) ([]H
 	}
 	p, err := New(Config{}).locate(ctx, &c)
 	switch {
-	case err != nil, p.state == absent, p.state == stranger:
+	case err != nil, p.state == absent, p.state == foreign:
 		return nil, err
-	case p.state == buried && !slices.ContainsFunc(first, func(dir string) bool { return dir != c.dir && mounts.Under(c.dir, dir) }):
+	case p.state == unreachable && !slices.ContainsFunc(first, func(dir string) bool { return dir != c.dir && mounts.Under(c.dir, dir) }):
 		return []Holder{{Text: p.why, Blocks: true}}, nil
 	}
 	t, err := mounts.Read()

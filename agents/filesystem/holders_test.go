@@ -69,11 +69,11 @@ func TestHoldersForeseeTheStop(t *testing.T) {
 		stop := w.op(resources.ActionStop, params...)
 		found, err := Holders(t.Context(), stop.Params, nil)
 		foreseen := slices.ContainsFunc(found, func(h Holder) bool { return h.Blocks })
-		patience := time.Minute
+		timeout := time.Minute
 		if c.blocks {
-			patience = 2 * time.Second
+			timeout = 2 * time.Second
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		if res := w.Execute(ctx, stop); err != nil || foreseen != c.blocks || res.Failed(stop) != c.blocks {
 			t.Errorf("%+v: found %+v (%v), and the stop says %q", c, found, err, res.Reason)

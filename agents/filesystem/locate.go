@@ -16,33 +16,33 @@ import (
 type state int
 
 const (
-	absent   state = iota // nothing is mounted on the directory
-	stranger              // it is not mounted, but something else is
-	buried                // it is mounted, but unreachable under a later mount on a directory above
-	astray                // it is mounted and can be unmounted, but the directory shows other files
-	seen                  // it is mounted, and is what the directory shows
+	absent      state = iota // nothing is mounted on the directory
+	foreign                  // it is not mounted, but something else is
+	unreachable              // it is mounted, but unreachable under a later mount on a directory above
+	shadowed                 // it is mounted and can be unmounted, but the directory shows other files
+	visible                  // it is mounted, and is what the directory shows
 )
 
 // location is the result of the search for the configured mount.
-type place struct {
+type location struct {
 	mounts.Mount
 	state state
 	why   string // a description, unless the state is visible
 }
 
 // locate finds the configured mount, and makes c.dir a real path.
-func (a *Agent) locate(ctx context.Context, c *config) (place, error) {
+func (a *Agent) locate(ctx context.Context, c *config) (location, error) {
 	t, err := mounts.Read()
 	if err != nil {
-		return place{}, err
+		return location{}, err
 	}
-	found := place{why: "nothing is mounted on " + c.dir}
+	found := location{why: "nothing is mounted on " + c.dir}
 	if _, mounted := t.At(c.dir); mounted {
 		c.real = true // the table of mounts has real paths only
 	}
 	c.real = c.real || knownReal(c.dir)
 	if !c.real {
-		switch real, err := a.try(ctx, "realpath", c.dir); {
+		switch real, err := a.inChild(ctx, "realpath", c.dir); {
 		case err == nil:
 			c.dir, c.real = real, true
 		case !errors.Is(err, unix.ENOENT): // a mount point that is covered may seem not to exist
@@ -53,7 +53,7 @@ func (a *Agent) locate(ctx context.Context, c *config) (place, error) {
 		if m.Point != c.dir {
 			continue
 		}
-		p, err := a.judge(ctx, *c, t, m)
+		p, err := a.classify(ctx, *c, t, m)
 		if err != nil {
 			return found, err
 		}
@@ -88,23 +88,23 @@ func knownReal(path string) bool {
 }
 
 // classify returns the state of m, one of the mounts on the configured directory.
-func (a *Agent) judge(ctx context.Context, c config, t mounts.Table, m mounts.Mount) (place, error) {
+func (a *Agent) classify(ctx context.Context, c config, t mounts.Table, m mounts.Mount) (location, error) {
 	top, _ := t.At(c.dir)
 	is, err := a.identify(ctx, c, t, m, m.ID == top.ID)
 	cover, covered := t.Cover(m)
 	switch {
-	case err != nil, is == stranger && m.ID != top.ID:
-		return place{}, err
-	case is == stranger:
-		return place{m, stranger, fmt.Sprintf("%s (%s) is mounted on %s, but this resource expects %s there", m.Source, m.Type, c.dir, c.device)}, nil
+	case err != nil, is == foreign && m.ID != top.ID:
+		return location{}, err
+	case is == foreign:
+		return location{m, foreign, fmt.Sprintf("%s (%s) is mounted on %s, but this resource expects %s there", m.Source, m.Type, c.dir, c.device)}, nil
 	case covered:
-		return place{m, buried, fmt.Sprintf("%s is mounted on %s, but is hidden by a later mount of %s on %s", c.device, c.dir, cover.Source, cover.Point)}, nil
+		return location{m, unreachable, fmt.Sprintf("%s is mounted on %s, but is hidden by a later mount of %s on %s", c.device, c.dir, cover.Source, cover.Point)}, nil
 	case m.ID != top.ID:
-		return place{m, astray, fmt.Sprintf("%s is mounted on %s, but is hidden by a later mount of %s (%s)", c.device, c.dir, top.Source, top.Type)}, nil
-	case is == astray:
-		return place{m, astray, fmt.Sprintf("the bind mount on %s is out of date: another file system has since been mounted over its source, %s", c.dir, c.device)}, nil
+		return location{m, shadowed, fmt.Sprintf("%s is mounted on %s, but is hidden by a later mount of %s (%s)", c.device, c.dir, top.Source, top.Type)}, nil
+	case is == shadowed:
+		return location{m, shadowed, fmt.Sprintf("the bind mount on %s is out of date: another file system has since been mounted over its source, %s", c.dir, c.device)}, nil
 	}
-	return place{Mount: m, state: seen}, nil
+	return location{Mount: m, state: visible}, nil
 }
 
 // identify returns visible if m is the configured mount, foreign if it is not, and shadowed for a bind mount whose
@@ -117,17 +117,17 @@ func (a *Agent) identify(ctx context.Context, c config, t mounts.Table, m mounts
 		mine = m.Type == c.fstype && (onTop || m.Source == c.device)
 	case onNetwork:
 		mine = c.isExport(m)
-	case onTree:
+	case onBind:
 		source := filepath.Clean(c.device)
 		if mine = t.Binds(m, source); mine {
 			break
 		}
-		real, err := a.try(ctx, "realpath", c.device)
+		real, err := a.inChild(ctx, "realpath", c.device)
 		if mine = err == nil && t.Binds(m, real); mine {
 			break
 		}
 		if t.Bound(m, source) || err == nil && t.Bound(m, real) {
-			return astray, nil
+			return shadowed, nil
 		}
 		mine = err != nil && onTop
 	default:
@@ -137,15 +137,15 @@ func (a *Agent) identify(ctx context.Context, c config, t mounts.Table, m mounts
 		case err != nil:
 			return absent, err
 		default: // btrfs and others have a number of their own instead of their device's
-			mine = d.dev != "" && (m.Dev == d.dev || number(m.Source) == d.dev)
+			mine = d.dev != "" && (m.Dev == d.dev || deviceNumber(m.Source) == d.dev)
 		}
 	}
 	if mine {
-		return seen, nil
+		return visible, nil
 	}
 	tagged, err := c.hasTag(ctx, m.Source)
 	if tagged {
-		return seen, nil
+		return visible, nil
 	}
-	return stranger, err
+	return foreign, err
 }

@@ -15,18 +15,18 @@ import (
 
 const (
 	// measureInterval saves most monitors a child process, as long as there is enough free space.
-	gaugeEvery  = time.Minute
-	gaugeWithin = 2 * time.Second
+	measureInterval = time.Minute
+	measureTimeout  = 2 * time.Second
 )
 
 // localTypes are the file system types that know their free space without asking another machine.
-var gauged = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "tmpfs"}
+var localTypes = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "tmpfs"}
 
 // inMemoryStatfs are the types that answer statfs from counters in memory, even if their disk hangs.
-var counted = []string{"ext2", "ext3", "ext4", "tmpfs"}
+var inMemoryStatfs = []string{"ext2", "ext3", "ext4", "tmpfs"}
 
 // spaceCache has the last reading of each mount point.
-type gauges struct {
+type spaceCache struct {
 	mu   sync.Mutex
 	last *map[string]reading // a pointer, because Agent was released as a comparable type
 }
@@ -36,7 +36,7 @@ type reading struct {
 	expires  time.Time
 }
 
-func (g *gauges) get(dir string) reading {
+func (g *spaceCache) get(dir string) reading {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.last == nil {
@@ -45,7 +45,7 @@ func (g *gauges) get(dir string) reading {
 	return (*g.last)[dir]
 }
 
-func (g *gauges) set(dir string, r reading) {
+func (g *spaceCache) set(dir string, r reading) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.last == nil {
@@ -55,16 +55,16 @@ func (g *gauges) set(dir string, r reading) {
 }
 
 func (a *Agent) checkSpace(ctx context.Context, t mounts.Table, m mounts.Mount) error {
-	if m.ReadOnly() || !slices.Contains(gauged, m.Type) {
+	if m.ReadOnly() || !slices.Contains(localTypes, m.Type) {
 		return nil
 	}
-	if slices.Contains(counted, m.Type) && isBelowLocal(t, m) {
+	if slices.Contains(inMemoryStatfs, m.Type) && isBelowLocal(t, m) {
 		return space.Measure(m.Point).Warning(origin(t, m))
 	}
-	r := a.gauges.get(m.Point)
+	r := a.space.get(m.Point)
 	if time.Now().After(r.expires) {
-		r = a.gauge(ctx, m.Point, r)
-		a.gauges.set(m.Point, r)
+		r = a.measure(ctx, m.Point, r)
+		a.space.set(m.Point, r)
 	}
 	return r.shortage.Warning(origin(t, m))
 }
@@ -72,7 +72,7 @@ func (a *Agent) checkSpace(ctx context.Context, t mounts.Table, m mounts.Mount) 
 // isBelowLocal reports whether the path to a mount point leads only through local file systems, so that its lookup cannot hang.
 func isBelowLocal(t mounts.Table, m mounts.Mount) bool {
 	return !slices.ContainsFunc(t, func(above mounts.Mount) bool {
-		isLocal := slices.Contains(gauged, above.Type) || above.Type == "overlay" || above.Type == "rootfs"
+		isLocal := slices.Contains(localTypes, above.Type) || above.Type == "overlay" || above.Type == "rootfs"
 		return !isLocal && strings.HasPrefix(m.Point, strings.TrimSuffix(above.Point, "/")+"/")
 	})
 }
@@ -88,15 +88,15 @@ func origin(t mounts.Table, m mounts.Mount) string {
 }
 
 // measure reads the free space in a child process. A shortage is not cached, and an error keeps the last result.
-func (a *Agent) gauge(ctx context.Context, dir string, last reading) reading {
-	within := gaugeWithin
+func (a *Agent) measure(ctx context.Context, dir string, last reading) reading {
+	within := measureTimeout
 	if end, bounded := ctx.Deadline(); bounded {
 		within = min(within, time.Until(end)/4)
 	}
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	later := time.Now().Add(gaugeEvery)
-	switch shortage, err := a.try(ctx, "space", dir); {
+	later := time.Now().Add(measureInterval)
+	switch shortage, err := a.inChild(ctx, "space", dir); {
 	case err != nil:
 		return reading{last.shortage, later}
 	case shortage != "":

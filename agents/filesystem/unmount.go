@@ -21,7 +21,7 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 	if _, err := a.locate(ctx, &c); err != nil { // a start gives mount the real path
 		return err
 	}
-	if err := c.unfinished(ctx); err != nil {
+	if err := c.checkPendingMount(ctx); err != nil {
 		return err
 	}
 	unmounted := false
@@ -30,15 +30,15 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 		switch {
 		case err != nil:
 			return err
-		case p.state == buried:
+		case p.state == unreachable:
 			return fmt.Errorf("%s; unmount that first", p.why)
-		case p.state == absent, p.state == stranger: // somebody else's mount is left alone
+		case p.state == absent, p.state == foreign: // somebody else's mount is left alone
 			if c.kind() == onBlock {
-				return a.released(ctx, c, unmounted)
+				return a.checkReleased(ctx, c, unmounted)
 			}
 			return nil
 		}
-		if err := a.ladder(ctx, c).climb(ctx, p.Mount); err != nil {
+		if err := a.escalation(ctx, c).run(ctx, p.Mount); err != nil {
 			return err
 		}
 		unmounted = true
@@ -47,7 +47,7 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 
 // checkReleased fails if the file system is still in use in this kernel: through a bind mount, an overlay or another
 // namespace. If this stop has unmounted it, it also waits for open files that a lazy unmount has left.
-func (a *Agent) released(ctx context.Context, c config, unmounted bool) error {
+func (a *Agent) checkReleased(ctx context.Context, c config, unmounted bool) error {
 	d, err := c.find(ctx)
 	if errors.Is(err, errNoDevice) {
 		return nil
@@ -64,7 +64,7 @@ func (a *Agent) released(ctx context.Context, c config, unmounted bool) error {
 	}
 	wasBusy := false
 	if unmounted {
-		if _, err = a.try(ctx, "claim", d.path); err == nil {
+		if _, err = a.inChild(ctx, "claim", d.path); err == nil {
 			return nil // which rules out a mount in any namespace, without a search
 		}
 		wasBusy = errors.Is(err, unix.EBUSY)
@@ -78,7 +78,7 @@ func (a *Agent) released(ctx context.Context, c config, unmounted bool) error {
 	tick := time.NewTicker(releasePoll)
 	defer tick.Stop()
 	for ; ; wasBusy = true {
-		_, err = a.try(ctx, "claim", d.path)
+		_, err = a.inChild(ctx, "claim", d.path)
 		_, refused := errors.AsType[unix.Errno](err)
 		unanswered := err != nil && !refused // as when the stop times out during the call
 		if busy := errors.Is(err, unix.EBUSY) || wasBusy && unanswered; !busy {
@@ -96,15 +96,15 @@ func (a *Agent) released(ctx context.Context, c config, unmounted bool) error {
 const releasePoll = 50 * time.Millisecond
 
 // escalation is the schedule of an unmount: which measures it may take against a busy mount, and from when on.
-type ladder struct {
-	agent  *Agent
-	dir    string
-	end    bool      // processes in the way may be ended
-	lazy   bool      // a network file system, which may be unmounted lazily
-	kill   time.Time // when SIGKILL replaces SIGTERM
-	force  time.Time // when the unmount of a network file system is forced
-	giveUp time.Time // when the stop fails
-	last   time.Time // the latest time to which a slow search may postpone kill and giveUp
+type escalation struct {
+	agent   *Agent
+	dir     string
+	mayKill bool      // processes in the way may be ended
+	lazy    bool      // a network file system, which may be unmounted lazily
+	kill    time.Time // when SIGKILL replaces SIGTERM
+	force   time.Time // when the unmount of a network file system is forced
+	giveUp  time.Time // when the stop fails
+	last    time.Time // the latest time to which a slow search may postpone kill and giveUp
 }
 
 // The times of an escalation. Without fast_stop, fractions of the stop's timeout apply instead of the first two.
@@ -116,18 +116,18 @@ const (
 	// busyPoll is the pause between two attempts when there is no process to wait for.
 	busyPoll = 200 * time.Millisecond
 	// finalReserve is the part of the timeout that is kept for the last steps, after giveUp.
-	lastWords = 3 * time.Second
+	finalReserve = 3 * time.Second
 )
 
-func (a *Agent) ladder(ctx context.Context, c config) ladder {
+func (a *Agent) escalation(ctx context.Context, c config) escalation {
 	now := time.Now()
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = now.Add(longest)
 	}
 	whole := deadline.Sub(now)
-	l := ladder{agent: a, dir: c.dir, end: c.force, lazy: c.kind() == onNetwork,
-		kill: now.Add(min(whole/3, longest)), force: now.Add(whole / 2), giveUp: deadline.Add(-min(lastWords, whole/4))}
+	l := escalation{agent: a, dir: c.dir, mayKill: c.force, lazy: c.kind() == onNetwork,
+		kill: now.Add(min(whole/3, longest)), force: now.Add(whole / 2), giveUp: deadline.Add(-min(finalReserve, whole/4))}
 	l.last = l.giveUp
 	if c.fast {
 		l.kill, l.force = now.Add(min(fastGrace, whole/3)), now.Add(min(2*fastGrace, whole/2))
@@ -142,8 +142,8 @@ func (a *Agent) ladder(ctx context.Context, c config) ladder {
 // run unmounts m. While it is busy, it signals the processes that use it, first with SIGTERM and then with SIGKILL. A
 // network file system is finally forced and detached. A slow step never causes SIGKILL to be skipped, unless ctx ends.
 // The error names the processes that remain.
-func (l ladder) climb(ctx context.Context, m mounts.Mount) error {
-	told, killed := map[int]unix.Signal{}, false
+func (l escalation) run(ctx context.Context, m mounts.Mount) error {
+	sent, killed := map[int]unix.Signal{}, false
 	for {
 		err := l.unmount(ctx, m, 0)
 		if !errors.Is(err, unix.EBUSY) && !errors.Is(err, errHangs) {
@@ -152,19 +152,19 @@ func (l ladder) climb(ctx context.Context, m mounts.Mount) error {
 		users := l.users(ctx)
 		now := time.Now()
 		switch {
-		case !l.end:
-			return l.held(m, users)
+		case !l.mayKill:
+			return l.busyError(m, users)
 		case l.lazy && now.After(l.force):
-			l.signal(users, unix.SIGKILL, told)
+			l.signal(users, unix.SIGKILL, sent)
 			return l.abandon(ctx, m)
 		case killed && now.After(l.giveUp) || ctx.Err() != nil:
-			return l.held(m, users)
+			return l.busyError(m, users)
 		}
 		signal, until := unix.SIGTERM, l.kill
 		if !now.Before(l.kill) {
 			signal, until, killed = unix.SIGKILL, latest(l.giveUp, now.Add(fastGrace)), true
 		}
-		if l.signal(users, signal, told) == 0 { // no new process: the user is the kernel, or one that is spared
+		if l.signal(users, signal, sent) == 0 { // no new process: the user is the kernel, or one that is spared
 			until = now.Add(busyPoll)
 		}
 		await(ctx, users, until)
@@ -172,7 +172,7 @@ func (l ladder) climb(ctx context.Context, m mounts.Mount) error {
 }
 
 // users finds the processes that use the mount. The search can be slow, so its time is added to the deadlines.
-func (l *ladder) users(ctx context.Context) []mounts.User {
+func (l *escalation) users(ctx context.Context) []mounts.User {
 	began := time.Now()
 	overdue := !began.Before(l.kill)
 	users, _ := mounts.LikelyUsers(ctx, l.dir) // the caller checks ctx too
@@ -198,7 +198,7 @@ func earliest(a, b time.Time) time.Time {
 
 // unmount unmounts what is on a mount, then the mount. It reads the table before each step: an unmount may take others with
 // it, and the same path would then lead to another mount. For a network file system it is given up at the time of force.
-func (l ladder) unmount(ctx context.Context, m mounts.Mount, flags int) error {
+func (l escalation) unmount(ctx context.Context, m mounts.Mount, flags int) error {
 	if l.lazy && flags == 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, latest(l.force, time.Now().Add(busyPoll)))
@@ -221,7 +221,7 @@ func (l ladder) unmount(ctx context.Context, m mounts.Mount, flags int) error {
 			return failed
 		}
 		tried = left[0]
-		_, failed = l.agent.try(ctx, "unmount", strconv.Itoa(flags), tried.Point)
+		_, failed = l.agent.inChild(ctx, "unmount", strconv.Itoa(flags), tried.Point)
 	}
 }
 
@@ -234,7 +234,7 @@ func latest(a, b time.Time) time.Time {
 
 // abandon forces the unmount of a network file system: pending requests to its server fail (MNT_FORCE), and if it is
 // still busy, it is detached (MNT_DETACH).
-func (l ladder) abandon(ctx context.Context, m mounts.Mount) error {
+func (l escalation) abandon(ctx context.Context, m mounts.Mount) error {
 	l.agent.cfg.Log.Warn("the file server is not responding, or processes that use the mount will not exit: forcing the unmount", "dev", m.Source, "dir", l.dir)
 	first, cancel := context.WithTimeout(ctx, forceGrace)
 	defer cancel()
@@ -246,10 +246,10 @@ func (l ladder) abandon(ctx context.Context, m mounts.Mount) error {
 
 // signal sends s to each user that sent does not list with it yet, and returns how many got it. It spares this process,
 // its ancestors and init.
-func (l ladder) signal(users []mounts.User, s unix.Signal, told map[int]unix.Signal) (n int) {
+func (l escalation) signal(users []mounts.User, s unix.Signal, sent map[int]unix.Signal) (n int) {
 	spared := ancestors()
 	for _, u := range users {
-		if slices.Contains(spared, u.PID) || told[u.PID] == s {
+		if slices.Contains(spared, u.PID) || sent[u.PID] == s {
 			continue
 		}
 		h, err := proc.Open(u.PID)
@@ -258,7 +258,7 @@ func (l ladder) signal(users []mounts.User, s unix.Signal, told map[int]unix.Sig
 		}
 		l.agent.cfg.Log.Warn("killing a process that blocks the unmount", "dir", l.dir, "process", u.String(), "signal", unix.SignalName(s))
 		if h.Signal(s) == nil {
-			told[u.PID] = s
+			sent[u.PID] = s
 			n++
 		}
 		if s == unix.SIGTERM {
@@ -318,7 +318,7 @@ func await(ctx context.Context, users []mounts.User, until time.Time) {
 const maxNamed = 5
 
 // busyError returns the error for a busy mount, with the processes that use it.
-func (l ladder) held(m mounts.Mount, users []mounts.User) error {
+func (l escalation) busyError(m mounts.Mount, users []mounts.User) error {
 	if len(users) == 0 {
 		return fmt.Errorf("%s on %s is busy, but no visible process is using it: look for an NFS export, a loop device, a swap file, or a process in another namespace", m.Source, l.dir)
 	}

@@ -16,7 +16,7 @@ func TestUnansweredClaimIsNotFree(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
-	if New(Config{Self: child}).released(ctx, config{device: child, dir: "/nowhere"}, true) == nil {
+	if New(Config{Self: child}).checkReleased(ctx, config{device: child, dir: "/nowhere"}, true) == nil {
 		t.Error("the stop has succeeded, although the device was last seen busy")
 	}
 }

@@ -92,7 +92,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if !vanished {
 		return res
 	}
-	pause := restartWithin
+	pause := restartGap
 	if end, bounded := ctx.Deadline(); bounded {
 		pause = min(pause, time.Until(end)/3)
 	}
@@ -109,7 +109,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 
 // restartGap is how long a monitor waits before it checks a stopped service again. A script's restart usually sleeps
 // for a second.
-const restartWithin = 1500 * time.Millisecond
+const restartGap = 1500 * time.Millisecond
 
 func (a *Agent) run(ctx context.Context, op resources.Op) resources.Result {
 	verb := string(op.Action)

@@ -34,7 +34,7 @@ import (
 func (c *clone) withDaemons() {
 	for _, m := range c.machines {
 		m.supervise()
-		m.agent.Daemon = &Daemon{Open: c.open, Manages: func(string) bool { return true }, RideOut: func() time.Duration { return timing.LongestHiccup }}
+		m.agent.Daemon = &Daemon{Open: c.open, Manages: func(string) bool { return true }, RideOut: func() time.Duration { return timing.MaxBriefOutage }}
 		c.t.Cleanup(m.agent.Close)
 	}
 }

@@ -17,12 +17,12 @@ func TestPausedReplicaStaysAMember(t *testing.T) {
 		c, a, b := newPair(t)
 		before := c.note("a").String()
 		b.hang()
-		told := a.commit("CREATE DATABASE shop")
+		committed := a.commit("CREATE DATABASE shop")
 		resume := time.AfterFunc(4*time.Second, func() { b.signal(unix.SIGCONT) })
 		defer resume.Stop()
 		a.do(resources.ActionMonitor, resources.RunningPromoted)
 		b.do(resources.ActionMonitor, resources.OK)
-		if err := <-told; err != nil || c.note("a").String() != before {
+		if err := <-committed; err != nil || c.note("a").String() != before {
 			t.Errorf("the commit returns %v, and the note %q has become %q", err, before, c.note("a"))
 		}
 	})
@@ -47,7 +47,7 @@ func TestBusyServerHasTheMonitorsTimeout(t *testing.T) {
 	m := newMachine(t, "a")
 	m.do(resources.ActionStart, resources.OK)
 	m.hang()
-	resume := time.AfterFunc(timing.AskWithin+2*time.Second, func() { m.signal(unix.SIGCONT) })
+	resume := time.AfterFunc(timing.QueryTimeout+2*time.Second, func() { m.signal(unix.SIGCONT) })
 	defer resume.Stop()
 	m.do(resources.ActionMonitor, resources.OK)
 }
@@ -56,7 +56,7 @@ func TestPausedPrimaryStaysPromoted(t *testing.T) {
 	long(t)
 	_, a, _ := newPair(t)
 	a.hang()
-	resume := time.AfterFunc(timing.AskWithin+2*time.Second, func() { a.signal(unix.SIGCONT) })
+	resume := time.AfterFunc(timing.QueryTimeout+2*time.Second, func() { a.signal(unix.SIGCONT) })
 	defer resume.Stop()
 	a.do(resources.ActionMonitor, resources.RunningPromoted)
 }

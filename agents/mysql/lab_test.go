@@ -349,13 +349,13 @@ func testStandalone(t *testing.T) {
 	if got := m.word("SHOW DATABASES LIKE 'shop'"); got != "shop" {
 		t.Errorf("after a crash there is %q", got)
 	}
-	if strings.Contains(m.said(), cleanEnd) {
+	if strings.Contains(m.output(), cleanEnd) {
 		t.Error("a power cut looks like a clean end: what follows proves nothing")
 	}
 	m.do(resources.ActionStop, resources.OK)
 	m.probe(resources.NotRunning)
-	if said := m.said(); !strings.Contains(said, cleanEnd) {
-		t.Errorf("a stop with a minute of time did not let the server end by itself:\n%s", said)
+	if output := m.output(); !strings.Contains(output, cleanEnd) {
+		t.Errorf("a stop with a minute of time did not let the server end by itself:\n%s", output)
 	}
 }
 
@@ -363,7 +363,7 @@ func testStandalone(t *testing.T) {
 const cleanEnd = "Shutdown complete"
 
 // said is the server's log.
-func (m *machine) said() string {
+func (m *machine) output() string {
 	m.t.Helper()
 	text, err := os.ReadFile(m.params["log"])
 	if err != nil {
@@ -478,16 +478,16 @@ func (c *clone) running(nodes ...string) {
 // settle runs the monitors of the nodes until cond holds.
 func (c *clone) settle(what string, cond func() bool, nodes ...string) {
 	c.t.Helper()
-	said := map[string]string{}
+	output := map[string]string{}
 	for until := time.Now().Add(time.Minute); time.Now().Before(until); {
 		if cond() {
 			return
 		}
 		for _, node := range nodes {
-			said[node] = c.machines[node].try(resources.ActionMonitor).Reason
+			output[node] = c.machines[node].try(resources.ActionMonitor).Reason
 		}
 	}
-	c.t.Fatalf("never: %s; monitors say %v; kept %v", what, said, c.kept)
+	c.t.Fatalf("never: %s; monitors say %v; kept %v", what, output, c.kept)
 }
 
 func (c *clone) note(node string) Note {
@@ -574,11 +574,11 @@ func TestNotifications(t *testing.T) {
 	c, a, b := newPair(t)
 	for _, n := range []struct {
 		operation, promoted, demote, promote string
-		looks                                []*machine
+		readers                              []*machine
 	}{
-		{operation: "promote", promote: "a", looks: []*machine{b}}, // to follow
-		{operation: "start", promoted: "a", looks: []*machine{a}},  // to take the new one in
-		{operation: "stop", promoted: "a", looks: []*machine{a}},
+		{operation: "promote", promote: "a", readers: []*machine{b}}, // to follow
+		{operation: "start", promoted: "a", readers: []*machine{a}},  // to take the new one in
+		{operation: "stop", promoted: "a", readers: []*machine{a}},
 		{operation: "demote", promoted: "a", demote: "a"},
 		{operation: "stop", promoted: "a", demote: "a"},
 	} {
@@ -588,7 +588,7 @@ func TestNotifications(t *testing.T) {
 			}
 			before := c.reads
 			m.do(resources.ActionNotify, resources.OK)
-			if got, want := c.reads > before, slices.Contains(n.looks, m); got != want {
+			if got, want := c.reads > before, slices.Contains(n.readers, m); got != want {
 				t.Errorf("%+v: %s looked at the cluster: %v, want %v", n, m.op.Node, got, want)
 			}
 		}

@@ -49,19 +49,19 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.IsRunning()) {
 		return ocferr.Absent(op, err)
 	}
-	care := inspect.Checks(s, op, a.Dir)
-	care.Unreadable = err
+	checks := inspect.Checks(s, op, a.Dir)
+	checks.Unreadable = err
 	if op.Action == resources.ActionStart {
-		care.Forget()                                                   // a restart needs no new check until a file has changed
+		checks.Forget()                                                 // a restart needs no new check until a file has changed
 		if err := s.CheckDataDir(ctx, op); err != nil && a.Log != nil { // only a warning: the default directory may have the data by now
 			a.Log.Warn("mysql overrides the configured data directory", "reason", err)
 		}
 	}
 	res := a.execute(ctx, s, op)
 	if !a.operation(s, op).Starting() {
-		res = care.Review(ctx, res)
+		res = checks.Review(ctx, res)
 	}
-	return a.operation(s, op).WithEvents(ctx, s.WithRoom(op, res))
+	return a.operation(s, op).WithEvents(ctx, s.WithDiskSpace(op, res))
 }
 
 func (a Agent) execute(ctx context.Context, s server.Server, op resources.Op) resources.Result {
@@ -108,7 +108,7 @@ func (a Agent) CheckSwitch(ctx context.Context, op resources.Op) error {
 	if err != nil {
 		return err
 	}
-	return retry.Until(ctx, timing.AskAgain, a.operation(s, op).ObstacleToSwitch)
+	return retry.Until(ctx, timing.RetryInterval, a.operation(s, op).CheckSwitchover)
 }
 
 // Watch implements [resources.Watcher]. It returns true when the server exits or, in a promotable clone, replication
@@ -120,7 +120,7 @@ func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 		return false
 	}
 	if a.operation(s, op).Starting() {
-		return retry.Sleep(ctx, timing.Briefly)
+		return retry.Sleep(ctx, timing.ShortWait)
 	}
 	p, running := s.Process()
 	if !running {
@@ -136,6 +136,6 @@ func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 	}
 	alive, release := server.WhileAlive(ctx, h)
 	defer release()
-	a.operation(s, op).AwaitNews(alive, p)
+	a.operation(s, op).AwaitChange(alive, p)
 	return ctx.Err() == nil
 }

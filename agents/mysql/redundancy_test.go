@@ -41,12 +41,12 @@ func TestSilentReplicaIsDropped(t *testing.T) {
 	longBoth(t, func(t *testing.T) {
 		c, a, b := newPair(t)
 		b.hang()
-		var told <-chan error
-		a.notices(func() { told = a.commit("CREATE DATABASE shop") })
+		var committed <-chan error
+		a.notices(func() { committed = a.commit("CREATE DATABASE shop") })
 		for range 3 { // the silent connection does not make it a member again
 			a.says(resources.ActionMonitor, resources.DegradedPromoted, "no replica can take over")
 		}
-		if err := <-told; err != nil || len(c.note("a").With) > 0 {
+		if err := <-committed; err != nil || len(c.note("a").With) > 0 {
 			t.Errorf("the commit returns %v, and the note is %v", err, c.note("a"))
 		}
 		a.exec("CREATE TABLE shop.t (n INT PRIMARY KEY)")
@@ -59,9 +59,9 @@ func TestCommitThatReturnsUnconfirmedIsNoticed(t *testing.T) {
 	_, a, b := newPair(t)
 	a.shop()
 	b.hang()
-	told := a.commit("INSERT INTO shop.t VALUES (1)")
+	committed := a.commit("INSERT INTO shop.t VALUES (1)")
 	a.exec("KILL QUERY " + a.word("SELECT id FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'"))
-	if err := <-told; err != nil {
+	if err := <-committed; err != nil {
 		t.Fatal("docs/safety.md says that this commit returns: ", err)
 	}
 	a.says(resources.ActionMonitor, resources.DegradedPromoted, "no replica can take over")

@@ -17,10 +17,10 @@ import (
 // commit has the primary begin a commit that no replica confirms, and returns what its client is told.
 func (m *machine) commit(statement string) <-chan error {
 	m.t.Helper()
-	c, told := m.session(), make(chan error, 1)
-	go func() { told <- c.Exec(context.Background(), statement) }()
+	c, committed := m.session(), make(chan error, 1)
+	go func() { committed <- c.Exec(context.Background(), statement) }()
 	m.awaitWord("SELECT COUNT(*) FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'", "1")
-	return told
+	return committed
 }
 
 // A primary that lost its power while a commit waited comes back without that
@@ -95,9 +95,9 @@ func returnStory(t *testing.T, end func(primary *machine)) {
 	a.shop()
 	a.exec("INSERT INTO shop.t VALUES (1)")
 	b.stopReplica("IO_THREAD")
-	told := a.commit("INSERT INTO shop.t VALUES (2)")
+	committed := a.commit("INSERT INTO shop.t VALUES (2)")
 	end(a)
-	if err := <-told; err == nil {
+	if err := <-committed; err == nil {
 		t.Fatal("the client was told that its transaction is stored")
 	}
 	c.running("b")
@@ -241,11 +241,11 @@ func testReplicaThatDoesNotApplyKeepsItsWord(t *testing.T) {
 	}
 }
 
-func TestReplicaResignsBeforeItFetchesAnew(t *testing.T) {
-	both(t, testReplicaResignsBeforeItFetchesAnew)
+func TestReplicaResignsBeforeItFetchesAgain(t *testing.T) {
+	both(t, testReplicaResignsBeforeItFetchesAgain)
 }
 
-func testReplicaResignsBeforeItFetchesAnew(t *testing.T) {
+func testReplicaResignsBeforeItFetchesAgain(t *testing.T) {
 	c, a, b := newPair(t)
 	b.stopReplica("SQL_THREAD")
 	a.exec("CREATE DATABASE shop") // confirmed by b
@@ -277,10 +277,10 @@ func TestPrimaryGoesOnWithoutTheDead(t *testing.T) { both(t, testPrimaryGoesOnWi
 func testPrimaryGoesOnWithoutTheDead(t *testing.T) {
 	c, a, b := newPair(t)
 	b.hang()
-	told := a.commit("CREATE DATABASE shop")
+	committed := a.commit("CREATE DATABASE shop")
 	c.running("a")
 	a.do(resources.ActionMonitor, resources.DegradedPromoted)
-	if err := <-told; err != nil || len(c.note("a").With) > 0 {
+	if err := <-committed; err != nil || len(c.note("a").With) > 0 {
 		t.Errorf("the commit ends with %v, note %v", err, c.note("a"))
 	}
 	a.do(resources.ActionMonitor, resources.DegradedPromoted)

@@ -31,13 +31,13 @@ func isNamed(pid int, name string) bool {
 }
 
 // checkDaemon fails unless the named daemon runs, and keeps its state where this server does.
-func (a *Server) serves(name string) error {
+func (a *Server) checkDaemon(name string) error {
 	found := daemons(name)
 	if len(found) == 0 {
 		return fmt.Errorf("%s is not running", name)
 	}
 	for _, p := range found {
-		if place := a.astray(p); place != "" {
+		if place := a.foreignStatePath(p); place != "" {
 			return fmt.Errorf("%s keeps its state in %s, separately from this NFS server, so clients would not be able to reclaim their locks after a failover; "+
 				"disable the unit that started that process", proc.Describe(p), place)
 		}
@@ -46,7 +46,7 @@ func (a *Server) serves(name string) error {
 }
 
 // foreignStatePath returns where a daemon keeps its state, if that is not this server's directory or is hidden beneath it.
-func (a *Server) astray(p proc.Process) string {
+func (a *Server) foreignStatePath(p proc.Process) string {
 	var links []string
 	switch p.Name {
 	case "nfsdcld":
@@ -80,12 +80,12 @@ func spawn(ctx context.Context, name string, ready func(files []string) bool, ar
 	if len(daemons(name)) > 0 {
 		return nil
 	}
-	said, err := process.NewTranscript()
+	transcript, err := process.NewTranscript()
 	if err != nil {
 		return err
 	}
-	defer said.Close()
-	pid, err := process.Spawn(ctx, process.Command{Path: tool(name), Args: args, Env: environment, Said: said, Service: true})
+	defer transcript.Close()
+	pid, err := process.Spawn(ctx, process.Command{Path: tool(name), Args: args, Env: environment, Said: transcript, Service: true})
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func spawn(ctx context.Context, name string, ready func(files []string) bool, ar
 			return nil
 		}
 		_, alive := proc.Find(pid)
-		reason := cmp.Or(said.Text(), "see the system log for the reason")
+		reason := cmp.Or(transcript.Text(), "see the system log for the reason")
 		if !alive {
 			return retry.Final(fmt.Errorf("%s %s exited immediately: %s", name, strings.Join(args, " "), reason))
 		}
@@ -106,7 +106,7 @@ func spawn(ctx context.Context, name string, ready func(files []string) bool, ar
 const pollInterval = 10 * time.Millisecond
 
 // hasOpen returns a test for spawn that passes once a file with part in its name is open.
-func holds(part string) func([]string) bool {
+func hasOpen(part string) func([]string) bool {
 	return func(files []string) bool {
 		return slices.ContainsFunc(files, func(f string) bool { return strings.Contains(f, part) })
 	}
@@ -120,11 +120,11 @@ const (
 
 // stopDaemons stops the named daemons in order, and then what is left in the resource's scope. spareOthers, for when no
 // server runs, leaves those of other system services alone: the NFS client has an rpc.statd too.
-func end(ctx context.Context, spareRivals bool, names ...string) error {
+func stopDaemons(ctx context.Context, spareOthers bool, names ...string) error {
 	scope := process.ScopeOf(ctx)
 	for _, name := range names {
 		for _, p := range daemons(name) {
-			if spareRivals && scope.Rival(p.PID) != "" {
+			if spareOthers && scope.Rival(p.PID) != "" {
 				continue
 			}
 			if !endProcess(ctx, p.PID) {
@@ -146,7 +146,7 @@ func endProcess(ctx context.Context, pid int) (ended bool) {
 }
 
 // stopOrder lists the daemons that stop with the server, in order.
-func (s server) ending() []string {
+func (s server) stopOrder() []string {
 	names := []string{"rpc.mountd", "nfsdcld", "rpc.idmapd"}
 	if s.v3 {
 		names = append(names, "sm-notify", "rpc.statd")

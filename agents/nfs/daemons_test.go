@@ -26,7 +26,7 @@ func TestDaemonWithItsStateElsewhere(t *testing.T) {
 		}
 		t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
 		p := proc.Process{PID: cmd.Process.Pid, Name: name}
-		if place := a.astray(p); place != "" {
+		if place := a.foreignStatePath(p); place != "" {
 			t.Errorf("the server's own %s is said to be astray in %s", name, place)
 		}
 		if name == "nfsdcld" {
@@ -34,7 +34,7 @@ func TestDaemonWithItsStateElsewhere(t *testing.T) {
 		} else {
 			err = os.RemoveAll(dir)
 		}
-		if err != nil || a.astray(p) == "" {
+		if err != nil || a.foreignStatePath(p) == "" {
 			t.Errorf("%s with its state elsewhere is taken for the server's: %v", name, err)
 		}
 	}
@@ -47,7 +47,7 @@ func TestDaemonThatEndsSaysWhy(t *testing.T) {
 	if len(daemons("nfsdcld")) > 0 {
 		t.Skip("needs a machine whose own NFS server does not run")
 	}
-	err := spawn(t.Context(), "nfsdcld", holds(clientDatabase), "--nonsense")
+	err := spawn(t.Context(), "nfsdcld", hasOpen(clientDatabase), "--nonsense")
 	if err == nil || !strings.Contains(err.Error(), "unrecognized option") {
 		t.Errorf("got %v, want the program's own words", err)
 	}

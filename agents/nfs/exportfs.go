@@ -102,7 +102,7 @@ func readExports(params map[string]string) (exports, error) {
 			if strings.ContainsAny(client, "()") || strings.HasPrefix(client, "-") {
 				problem("clientspec", "%q is not a valid NFS client; specify a host, a network or *, and put export options in the options parameter", client)
 			}
-			x.want = append(x.want, export{filepath.Clean(dir), bare(client), []string{"fsid=" + id}})
+			x.want = append(x.want, export{filepath.Clean(dir), unbracket(client), []string{"fsid=" + id}})
 		}
 	}
 	if len(x.want) == 0 {
@@ -112,7 +112,7 @@ func readExports(params map[string]string) (exports, error) {
 }
 
 // unbracket removes the brackets from an IPv6 address or network, as etab does.
-func bare(client string) string {
+func unbracket(client string) string {
 	if strings.HasPrefix(client, "[") {
 		return strings.NewReplacer("[", "", "]", "").Replace(client)
 	}
@@ -143,7 +143,7 @@ func find(ctx context.Context, have []export, want export) (export, bool) {
 	if strings.ContainsAny(want.client, "/*?@") {
 		return export{}, false
 	}
-	for _, name := range alsoCalled(ctx, want.client) {
+	for _, name := range hostAliases(ctx, want.client) {
 		if i := at(name); i >= 0 {
 			return have[i], true
 		}
@@ -161,11 +161,11 @@ func canonical(client string) string {
 }
 
 // resolveTimeout bounds the DNS lookups for a host's names.
-const resolveWithin = 2 * time.Second
+const resolveTimeout = 2 * time.Second
 
 // hostAliases returns the addresses of a host, and the names to which they resolve.
-func alsoCalled(ctx context.Context, host string) (names []string) {
-	ctx, cancel := context.WithTimeout(ctx, resolveWithin)
+func hostAliases(ctx context.Context, host string) (names []string) {
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	var r net.Resolver
 	addrs := []string{host}

@@ -102,7 +102,7 @@ func (p paths) awaitLease(ctx context.Context) error {
 }
 
 // ensureMounted mounts a kernel file system on dir, unless it is there already.
-func mounted(fstype, dir string) error {
+func ensureMounted(fstype, dir string) error {
 	t, err := mounts.Read()
 	if err != nil {
 		return err
@@ -146,10 +146,10 @@ func installed(names ...string) error {
 // run runs a program that must succeed.
 func run(ctx context.Context, name string, args ...string) error {
 	exit, err := process.Run(ctx, process.Command{Path: tool(name), Args: args, Env: environment})
-	return verdict(name, args, exit, err)
+	return exitError(name, args, exit, err)
 }
 
-func verdict(name string, args []string, exit process.Exit, err error) error {
+func exitError(name string, args []string, exit process.Exit, err error) error {
 	switch {
 	case err != nil:
 		return err

@@ -22,7 +22,7 @@ func ping(ctx context.Context, addr string, version uint32) error {
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
 	xid := uint32(os.Getpid())
-	if _, err := conn.Write(question(xid, version)); err != nil {
+	if _, err := conn.Write(nullCall(xid, version)); err != nil {
 		return err
 	}
 	head := make([]byte, 4)
@@ -50,7 +50,7 @@ const (
 )
 
 // nullCall returns the RPC call with its record mark. It has no credentials and no arguments.
-func question(xid, version uint32) []byte {
+func nullCall(xid, version uint32) []byte {
 	var b bytes.Buffer
 	words := []uint32{xid, call, rpcVersion, nfsProgram, version, 0, 0, 0, 0, 0}
 	binary.Write(&b, binary.BigEndian, uint32(4*len(words))|lastFragment)

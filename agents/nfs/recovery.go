@@ -56,14 +56,14 @@ func realPath(path string) string {
 }
 
 // mountRecovery bind-mounts the recovery directory, if there is one, on /var/lib/nfs, and clears outdated exports.
-func (a *Server) recall(s server) error {
+func (a *Server) mountRecovery(s server) error {
 	if s.infodir == "" {
 		if a.paths.stale() {
 			return a.forgetExports()
 		}
 		return nil
 	}
-	if err := a.furnish(s.infodir); err != nil {
+	if err := a.populate(s.infodir); err != nil {
 		return err
 	}
 	if err := unix.Mount(s.infodir, a.paths.lib, "", unix.MS_BIND, ""); err != nil {
@@ -81,7 +81,7 @@ func (a *Server) forgetExports() error {
 }
 
 // populate creates the files that the daemons expect in a recovery directory. Directories get the owners of the local ones.
-func (a *Server) furnish(infodir string) error {
+func (a *Server) populate(infodir string) error {
 	for _, dir := range []string{"", "nfsdcld", "v4recovery", "sm", "sm.bak"} {
 		path := filepath.Join(infodir, dir)
 		if err := nofollow.MkdirAll(path, 0o755); err != nil {
@@ -106,7 +106,7 @@ func (a *Server) furnish(infodir string) error {
 }
 
 // unmountRecovery unmounts the recovery directory and what is mounted on it, but no mount that it hides.
-func (a *Server) letGo(ctx context.Context, s server) error {
+func (a *Server) unmountRecovery(ctx context.Context, s server) error {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {

@@ -27,7 +27,7 @@ func TestLetGoOfRecoveryDirectory(t *testing.T) {
 	}
 	mount("covered", "/rpc_pipefs")
 	defer unix.Unmount(a.paths.lib+"/rpc_pipefs", 0)
-	if err := a.recall(s); err != nil {
+	if err := a.mountRecovery(s); err != nil {
 		t.Fatal(err)
 	}
 	statd := exec.Command("sleep", "60")
@@ -40,7 +40,7 @@ func TestLetGoOfRecoveryDirectory(t *testing.T) {
 	if ours, other, err := a.bound(s); ours || other != "" || err == nil {
 		t.Errorf("under another mount: ours %v, other %q, %v", ours, other, err)
 	}
-	if err := a.letGo(t.Context(), s); err != nil {
+	if err := a.unmountRecovery(t.Context(), s); err != nil {
 		t.Error(err)
 	}
 	if statd.Wait() == nil {

@@ -26,7 +26,7 @@ func (a *Server) nfsd(ctx context.Context, scope string, args ...string) error {
 		c.Env = append([]string{"SYSTOLE_CHILD=" + ChildName, envScope + "=" + scope}, environment...)
 	}
 	exit, err := process.Run(ctx, c)
-	return verdict("rpc.nfsd", args, exit, err)
+	return exitError("rpc.nfsd", args, exit, err)
 }
 
 // Child sets the scope as its host name, and executes rpc.nfsd. It returns only if that fails.

@@ -73,7 +73,7 @@ func (a *Server) Execute(ctx context.Context, op resources.Op) resources.Result 
 func (a *Server) monitor(ctx context.Context, s server, op resources.Op) error {
 	running, err := a.running(s)
 	switch {
-	case errors.Is(err, errAnother):
+	case errors.Is(err, errForeignServer):
 		return ocferr.Errorf(resources.NotRunning, "%w", err)
 	case err != nil:
 		return err
@@ -87,7 +87,7 @@ func (a *Server) monitor(ctx context.Context, s server, op resources.Op) error {
 }
 
 // errForeignServer means that the kernel's only server belongs to somebody else, and so is left alone.
-var errAnother = errors.New("the NFS server is running with a recovery directory other than the configured one")
+var errForeignServer = errors.New("the NFS server is running with a recovery directory other than the configured one")
 
 // running reports whether all parts of the server run. If only some do, the error says which are missing.
 func (a *Server) running(s server) (bool, error) {
@@ -104,12 +104,12 @@ func (a *Server) running(s server) (bool, error) {
 	case threads == 0:
 		return false, nil
 	case other != "":
-		return false, fmt.Errorf("%w (%s is mounted on %s, but this resource expects %s there); stop the running NFS server first", errAnother, other, a.paths.lib, s.infodir)
+		return false, fmt.Errorf("%w (%s is mounted on %s, but this resource expects %s there); stop the running NFS server first", errForeignServer, other, a.paths.lib, s.infodir)
 	case !ours:
 		return false, fmt.Errorf("the server is running without the recovery directory %s, so it has no record of clients from before a failover", s.infodir)
 	}
 	for _, name := range s.daemons() {
-		if err := a.serves(name); err != nil {
+		if err := a.checkDaemon(name); err != nil {
 			return false, err
 		}
 	}
@@ -124,7 +124,7 @@ func (a *Server) start(ctx context.Context, s server) error {
 	if running {
 		return nil
 	}
-	if errors.Is(err, errAnother) {
+	if errors.Is(err, errForeignServer) {
 		return err
 	}
 	if err != nil { // the parts that run may use the wrong directory
@@ -142,13 +142,13 @@ func (a *Server) up(ctx context.Context, s server) error {
 			return fmt.Errorf("the kernel has no NFS server: %w", err)
 		}
 	}
-	if err := errors.Join(mounted("nfsd", a.paths.nfsd), mounted("nfsd", a.paths.anchor)); err != nil {
+	if err := errors.Join(ensureMounted("nfsd", a.paths.nfsd), ensureMounted("nfsd", a.paths.anchor)); err != nil {
 		return err
 	}
-	if err := a.recall(s); err != nil {
+	if err := a.mountRecovery(s); err != nil {
 		return err
 	}
-	if err := mounted("rpc_pipefs", s.pipes); err != nil { // only now: the recovery directory may cover its mount point
+	if err := ensureMounted("rpc_pipefs", s.pipes); err != nil { // only now: the recovery directory may cover its mount point
 		return err
 	}
 	if s.v3 {
@@ -157,16 +157,16 @@ func (a *Server) up(ctx context.Context, s server) error {
 		}
 	}
 	if tool("nfsdcld") != "" {
-		if err := spawn(ctx, "nfsdcld", holds(clientDatabase), "-F", "-p", s.pipes, "-s", a.paths.state("nfsdcld")); err != nil {
+		if err := spawn(ctx, "nfsdcld", hasOpen(clientDatabase), "-F", "-p", s.pipes, "-s", a.paths.state("nfsdcld")); err != nil {
 			return err
 		}
 	}
 	mountd, nfsd := s.arguments()
-	if err := spawn(ctx, "rpc.mountd", holds("/net/rpc/"), mountd...); err != nil {
+	if err := spawn(ctx, "rpc.mountd", hasOpen("/net/rpc/"), mountd...); err != nil {
 		return err
 	}
 	if slices.Contains(s.daemons(), "rpc.idmapd") {
-		if err := spawn(ctx, "rpc.idmapd", holds("/net/rpc/"), "-f", "-S", "-p", s.pipes); err != nil {
+		if err := spawn(ctx, "rpc.idmapd", hasOpen("/net/rpc/"), "-f", "-S", "-p", s.pipes); err != nil {
 			return err
 		}
 	}
@@ -209,10 +209,10 @@ func seconds(d time.Duration) string { return strconv.Itoa(int(d / time.Second))
 
 func (a *Server) stop(ctx context.Context, s server) error {
 	switch running, err := a.running(s); {
-	case errors.Is(err, errAnother):
+	case errors.Is(err, errForeignServer):
 		return nil
 	case !running && err == nil:
-		return end(ctx, true, s.ending()...)
+		return stopDaemons(ctx, true, s.stopOrder()...)
 	}
 	if err := a.down(ctx, s); err != nil {
 		return err
@@ -238,12 +238,12 @@ func (a *Server) down(ctx context.Context, s server) error {
 			return errors.Join(fmt.Errorf("the server still has %d threads", threads), err)
 		}
 	}
-	if err := end(ctx, false, s.ending()...); err != nil {
+	if err := stopDaemons(ctx, false, s.stopOrder()...); err != nil {
 		return err
 	}
 	_ = unix.Unmount(a.paths.anchor, unix.MNT_DETACH) // it may not be mounted, and holds no data
 	if s.infodir == "" {
 		return nil
 	}
-	return a.letGo(ctx, s)
+	return a.unmountRecovery(ctx, s)
 }

@@ -14,14 +14,14 @@ const rpcbindSocket = "/run/rpcbind.sock"
 func (a *Server) beginV3(ctx context.Context, s server) error {
 	if conn, err := net.Dial("unix", rpcbindSocket); err == nil {
 		conn.Close()
-	} else if err := spawn(ctx, "rpcbind", holds("socket:"), "-f", "-w"); err != nil {
+	} else if err := spawn(ctx, "rpcbind", hasOpen("socket:"), "-f", "-w"); err != nil {
 		return err
 	}
 	args := []string{"-F", "-L"}
 	if len(s.ips) > 0 {
 		args = append(args, "-n", s.ips[0])
 	}
-	return spawn(ctx, "rpc.statd", holds("socket:"), args...)
+	return spawn(ctx, "rpc.statd", hasOpen("socket:"), args...)
 }
 
 // notifyV3 runs sm-notify for each address, so that NFS 3 clients reclaim their locks.

@@ -9,31 +9,31 @@ import (
 )
 
 // metaVariables returns the CRM_meta_* variables of an operation, by their names without that prefix.
-func metaFacts(op resources.Op) map[string]string {
-	facts := maps.Clone(op.Meta)
-	if facts == nil {
-		facts = map[string]string{}
+func metaVariables(op resources.Op) map[string]string {
+	vars := maps.Clone(op.Meta)
+	if vars == nil {
+		vars = map[string]string{}
 	}
 	timeout := op.Timeout
 	if timeout == 0 {
 		timeout = resources.DefaultTimeout
 	}
-	facts["timeout"] = strconv.FormatInt(timeout.Milliseconds(), 10)
+	vars["timeout"] = strconv.FormatInt(timeout.Milliseconds(), 10)
 	// Agents recognise a probe by the absence of an interval.
-	delete(facts, "interval")
-	delete(facts, "name")
+	delete(vars, "interval")
+	delete(vars, "name")
 	if op.Interval > 0 {
-		facts["interval"] = strconv.FormatInt(op.Interval.Milliseconds(), 10)
-		facts["name"] = string(op.Action)
+		vars["interval"] = strconv.FormatInt(op.Interval.Milliseconds(), 10)
+		vars["name"] = string(op.Action)
 	}
-	if facts["on_node"] == "" && op.Node != "" {
-		facts["on_node"] = op.Node
+	if vars["on_node"] == "" && op.Node != "" {
+		vars["on_node"] = op.Node
 	}
 	for _, pair := range [][2]string{{"promoted_max", "master_max"}, {"promoted_node_max", "master_node_max"}} {
-		twin(facts, pair[0], pair[1])
+		setBoth(vars, pair[0], pair[1])
 	}
-	notifyFacts(op, facts)
-	return facts
+	addNotifyVariables(op, vars)
+	return vars
 }
 
 // notifyLists are the lists of instances that the agent of a clone with notify=true gets. Two also have a legacy name.
@@ -44,9 +44,9 @@ var notifyLists = []struct{ name, twin string }{
 
 // addNotifyVariables completes the notify_* variables: it sets both names of a list, and an empty list to one space,
 // because agents treat an empty variable as unset.
-func notifyFacts(op resources.Op, facts map[string]string) {
+func addNotifyVariables(op resources.Op, vars map[string]string) {
 	notify := op.Action == resources.ActionNotify
-	for name := range facts {
+	for name := range vars {
 		notify = notify || strings.HasPrefix(name, "notify_")
 	}
 	if !notify {
@@ -59,29 +59,29 @@ func notifyFacts(op resources.Op, facts map[string]string) {
 			}
 			name := "notify_" + l.name + part
 			if l.twin != "" {
-				twin(facts, name, "notify_"+l.twin+part)
+				setBoth(vars, name, "notify_"+l.twin+part)
 			}
-			if strings.TrimSpace(facts[name]) == "" {
-				facts[name] = " "
+			if strings.TrimSpace(vars[name]) == "" {
+				vars[name] = " "
 			}
 			if l.twin != "" {
-				twin(facts, name, "notify_"+l.twin+part)
+				setBoth(vars, name, "notify_"+l.twin+part)
 			}
 		}
 	}
 	for _, name := range []string{"notify_all_uname", "notify_available_uname"} {
-		if facts[name] == "" {
-			facts[name] = " "
+		if vars[name] == "" {
+			vars[name] = " "
 		}
 	}
 }
 
 // setBoth copies the value of a to b, or that of b to a if a is empty.
-func twin(facts map[string]string, a, b string) {
+func setBoth(vars map[string]string, a, b string) {
 	switch {
-	case facts[a] == "" && facts[b] != "":
-		facts[a] = facts[b]
-	case facts[a] != "":
-		facts[b] = facts[a]
+	case vars[a] == "" && vars[b] != "":
+		vars[a] = vars[b]
+	case vars[a] != "":
+		vars[b] = vars[a]
 	}
 }

@@ -194,7 +194,7 @@ func (c Config) Environ(op resources.Op) []string {
 	for name, value := range op.Params {
 		env["OCF_RESKEY_"+name] = value
 	}
-	for name, value := range metaFacts(op) {
+	for name, value := range metaVariables(op) {
 		env["OCF_RESKEY_CRM_meta_"+name] = value
 	}
 	list := make([]string, 0, len(env)+len(c.Env))

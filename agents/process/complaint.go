@@ -7,19 +7,19 @@ func (e Exit) Complaint() string {
 	if line, found := Gravest(string(e.Stderr)); found {
 		return line
 	}
-	var said []string
+	var output []string
 	for line := range strings.Lines(string(e.Stderr)) {
 		line = strings.TrimSpace(line)
 		if line == "" || strings.Contains(line, "warn]") || strings.Contains(line, "notice]") || isApacheWarning(line) {
 			continue
 		}
-		if said = append(said, line); !strings.HasSuffix(line, ":") { // else it goes on in the next line
+		if output = append(output, line); !strings.HasSuffix(line, ":") { // else it goes on in the next line
 			break
 		}
 	}
 	switch {
-	case said != nil:
-		return strings.ToValidUTF8(strings.Join(said, " "), "?")
+	case output != nil:
+		return strings.ToValidUTF8(strings.Join(output, " "), "?")
 	case e.Killed:
 		return "it did not finish in time"
 	}

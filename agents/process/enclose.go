@@ -16,10 +16,10 @@ import (
 
 const (
 	// encloseTimeout outlasts a re-execution of systemd on a busy machine.
-	encloseWithin = 20 * time.Second
-	// askWithin bounds one request.
-	askWithin = 2 * time.Second
-	askAgain  = 20 * time.Millisecond
+	encloseTimeout = 20 * time.Second
+	// requestTimeout bounds one request.
+	requestTimeout = 2 * time.Second
+	retryInterval  = 20 * time.Millisecond
 )
 
 type logKey struct{}
@@ -35,14 +35,14 @@ func (s Scope) enclose(ctx context.Context, pid int) {
 	if s.name == "" {
 		return
 	}
-	patience := encloseWithin
+	timeout := encloseTimeout
 	if end, bounded := ctx.Deadline(); bounded {
-		patience = min(patience, time.Until(end)/2)
+		timeout = min(timeout, time.Until(end)/2)
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := s.ask(ctx, pid)
-	for err != nil && !refusal(err) && retry.Sleep(ctx, askAgain) {
+	for err != nil && !refusal(err) && retry.Sleep(ctx, retryInterval) {
 		err = s.ask(ctx, pid)
 	}
 	if log, ok := ctx.Value(logKey{}).(*slog.Logger); ok && log != nil && err != nil {
@@ -52,7 +52,7 @@ func (s Scope) enclose(ctx context.Context, pid int) {
 
 // ask asks systemd once, and waits until the process is in the scope.
 func (s Scope) ask(ctx context.Context, pid int) error {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	conn, err := pid1.Dial(ctx)
 	if err != nil {

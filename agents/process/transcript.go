@@ -35,6 +35,6 @@ func (t *Transcript) Close() { t.file.Close() }
 
 // Text is the end of what was written, in one line.
 func (t *Transcript) Text() string {
-	said, _ := io.ReadAll(io.NewSectionReader(t.file, 0, MaxStderr))
-	return strings.ReplaceAll(Exit{Stderr: bytes.TrimRight(said, "\x00")}.Text(), "\n", "; ")
+	output, _ := io.ReadAll(io.NewSectionReader(t.file, 0, MaxStderr))
+	return strings.ReplaceAll(Exit{Stderr: bytes.TrimRight(output, "\x00")}.Text(), "\n", "; ")
 }

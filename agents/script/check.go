@@ -69,19 +69,19 @@ func NewChecker(cfg Config) *Checker { return &Checker{cfg: cfg, tallies: map[st
 func (*Checker) MetaData(context.Context) ([]byte, error) { return CheckMetadata.XML(), nil }
 
 // checkParams are the parsed parameters of a check resource.
-type inquiry struct {
+type checkParams struct {
 	spec      check.Spec
 	at        netip.AddrPort
 	attribute string
 	primary   bool
 }
 
-func readInquiry(params map[string]string) (inquiry, error) {
+func readCheckParams(params map[string]string) (checkParams, error) {
 	v, err := CheckMetadata.Resolve(params)
 	if err != nil {
-		return inquiry{}, err
+		return checkParams{}, err
 	}
-	q := inquiry{attribute: v.String(resources.CheckAttributeParam), primary: v.Bool(resources.CheckPrimaryParam)}
+	q := checkParams{attribute: v.String(resources.CheckAttributeParam), primary: v.Bool(resources.CheckPrimaryParam)}
 	if q.spec, err = check.ForAddress(q.primary).Parse(v.String("check")); err != nil {
 		return q, CheckMetadata.Wrong("check", "%v", err)
 	}
@@ -93,7 +93,7 @@ func readInquiry(params map[string]string) (inquiry, error) {
 
 // Execute runs one operation.
 func (c *Checker) Execute(ctx context.Context, op resources.Op) resources.Result {
-	q, err := readInquiry(op.Params)
+	q, err := readCheckParams(op.Params)
 	if err != nil {
 		return ocferr.Configured(err)
 	}
@@ -109,12 +109,12 @@ func (c *Checker) Execute(ctx context.Context, op resources.Op) resources.Result
 		if err := file.write(nil); err != nil {
 			return ocferr.Result(ctx, err)
 		}
-		return c.look(ctx, op, q)
+		return c.runCheck(ctx, op, q)
 	case resources.ActionMonitor, resources.ActionReloadAgent:
 		if !runs {
 			return resources.Result{Code: resources.NotRunning}
 		}
-		return c.look(ctx, op, q)
+		return c.runCheck(ctx, op, q)
 	case resources.ActionStop:
 		if !runs {
 			return resources.Result{}
@@ -123,32 +123,32 @@ func (c *Checker) Execute(ctx context.Context, op resources.Op) resources.Result
 		if err := file.remove(); err != nil {
 			return ocferr.Result(ctx, err)
 		}
-		return told(c.cfg.publish(ctx, op, q.attribute, ""))
+		return successWith(c.cfg.publish(ctx, op, q.attribute, ""))
 	}
 	unsupported := ocferr.Unsupported(resources.CheckAgent, op.Action)
 	return resources.Result{Code: resources.ErrUnimplemented, Reason: unsupported.Error()}
 }
 
 // runCheck runs the check once. It always writes the attribute, because the cluster may have forgotten it.
-func (c *Checker) look(ctx context.Context, op resources.Op, q inquiry) resources.Result {
+func (c *Checker) runCheck(ctx context.Context, op resources.Op, q checkParams) resources.Result {
 	answer := q.ask(ctx)
 	if ctx.Err() != nil { // that says nothing about the server
 		return ocferr.Result(ctx, ctx.Err())
 	}
 	before := c.recall(op)
-	now := before.after(q.standingOf(answer), answer, q.spec.Timing)
+	now := before.after(q.statusOf(answer), answer, q.spec.Timing)
 	c.remember(op, now)
-	if now.standing != before.standing && c.cfg.Log != nil {
-		c.cfg.Log.Info("check result changed", "rsc", instance(op), "value", now.standing, "reason", c.cfg.loggable(op, now.why))
+	if now.status != before.status && c.cfg.Log != nil {
+		c.cfg.Log.Info("check result changed", "rsc", instance(op), "value", now.status, "reason", c.cfg.loggable(op, now.why))
 	}
-	res := told(c.cfg.publish(ctx, op, q.attribute, string(now.standing)))
+	res := successWith(c.cfg.publish(ctx, op, q.attribute, string(now.status)))
 	if q.primary {
 		return res
 	}
 	return ocferr.Warn(op, res, now.why)
 }
 
-func (q inquiry) ask(ctx context.Context) error {
+func (q checkParams) ask(ctx context.Context) error {
 	ctx, cancel := early(ctx)
 	defer cancel()
 	err := probe.Foreign(ctx, q.spec, q.at, q.primary)
@@ -159,7 +159,7 @@ func (q inquiry) ask(ctx context.Context) error {
 }
 
 // statusOf classifies the error of one check as pass, fail or silent.
-func (q inquiry) standingOf(answer error) resources.Standing {
+func (q checkParams) statusOf(answer error) resources.Standing {
 	unanswered := errors.Is(answer, context.DeadlineExceeded) || errors.Is(answer, probe.ErrUnusable)
 	switch {
 	case answer == nil:
@@ -184,7 +184,7 @@ func (c *Checker) remember(op resources.Op, t tally) {
 
 // tally is the state of a check after the results so far. The zero value has had none.
 type tally struct {
-	standing resources.Standing
+	status resources.Standing
 	// why is the error that led to the status. Later ones do not replace it, because each new text would be written to
 	// the CIB.
 	why error
@@ -194,16 +194,16 @@ type tally struct {
 
 // after returns the tally after one more result. The first one decides at once. Silent never replaces Failing.
 func (t tally) after(seen resources.Standing, answer error, timing check.Timing) tally {
-	next := tally{standing: t.standing, why: t.why}
+	next := tally{status: t.status, why: t.why}
 	switch {
-	case seen == t.standing, seen == resources.Silent && t.standing == resources.Failing:
+	case seen == t.status, seen == resources.Silent && t.status == resources.Failing:
 	case seen == resources.Passing:
 		next.good = t.good + 1
 	default:
 		next.bad = t.bad + 1
 	}
-	if t.standing == "" || next.good >= timing.Rise || next.bad >= timing.Fall {
-		return tally{standing: seen, why: answer}
+	if t.status == "" || next.good >= timing.Rise || next.bad >= timing.Fall {
+		return tally{status: seen, why: answer}
 	}
 	return next
 }

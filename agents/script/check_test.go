@@ -53,7 +53,7 @@ func (k checked) after(status int32, action resources.Action, code resources.Cod
 	return res.Reason
 }
 
-func TestOrdinaryCheckTellsSilenceFromFailure(t *testing.T) {
+func TestOrdinaryCheckDistinguishesSilenceFromFailure(t *testing.T) {
 	t.Parallel()
 	k := newChecked(t, "false")
 	k.after(200, "monitor", resources.NotRunning, "")
@@ -105,8 +105,8 @@ func TestTally(t *testing.T) {
 		for _, letter := range answers {
 			got = got.after(letters[letter], errors.New("an answer"), check.Timing{Rise: 2, Fall: 2})
 		}
-		if got.standing != want {
-			t.Errorf("after %s: %s, want %s", answers, got.standing, want)
+		if got.status != want {
+			t.Errorf("after %s: %s, want %s", answers, got.status, want)
 		}
 	}
 }

@@ -57,33 +57,33 @@ const (
 )
 
 // notifyRecord is the state file of an instance.
-type standing struct {
-	Promoted bool  `json:"promoted"`
-	Told     state `json:"told"` // the last state whose programs were started
+type notifyRecord struct {
+	Promoted  bool  `json:"promoted"`
+	Announced state `json:"told"` // the last state whose programs were started
 }
 
 // after returns the record after an action, and the states to announce, in order. leaving means that a stop will follow.
-func (s standing) after(action resources.Action, unpromoted state, leaving bool) (standing, []state) {
+func (s notifyRecord) after(action resources.Action, unpromoted state, leaving bool) (notifyRecord, []state) {
 	s.Promoted = action == resources.ActionPromote || s.Promoted && action != resources.ActionDemote
-	var tell []state
+	var announce []state
 	switch {
 	case action == resources.ActionStop:
-		tell = []state{stopped}
-	case s.Promoted && s.Told == master, leaving:
+		announce = []state{stopped}
+	case s.Promoted && s.Announced == master, leaving:
 	case s.Promoted:
-		tell = []state{backup, master}
+		announce = []state{backup, master}
 	case unpromoted != unknown:
-		tell = []state{unpromoted}
-	case s.Told == master:
-		tell = []state{backup}
+		announce = []state{unpromoted}
+	case s.Announced == master:
+		announce = []state{backup}
 	}
-	if len(tell) > 0 && tell[0] == s.Told {
-		tell = tell[1:]
+	if len(announce) > 0 && announce[0] == s.Announced {
+		announce = announce[1:]
 	}
-	if len(tell) > 0 {
-		s.Told = tell[len(tell)-1]
+	if len(announce) > 0 {
+		s.Announced = announce[len(announce)-1]
 	}
-	return s, tell
+	return s, announce
 }
 
 // Notifier is the agent ocf:systole:notify. It is safe for concurrent use.
@@ -115,7 +115,7 @@ func (n *Notifier) Execute(ctx context.Context, op resources.Op) resources.Resul
 	if err != nil {
 		return ocferr.Configured(err)
 	}
-	var s standing
+	var s notifyRecord
 	file := n.cfg.state("notify", op)
 	runs, err := file.read(&s)
 	switch action := op.Action; {
@@ -125,7 +125,7 @@ func (n *Notifier) Execute(ctx context.Context, op resources.Op) resources.Resul
 		return resources.Result{}
 	case action == resources.ActionRemind:
 		if s.Promoted {
-			n.tell(ctx, op, v, master)
+			n.announce(ctx, op, v, master)
 		}
 		return resources.Result{}
 	case !slices.ContainsFunc(NotifyMetadata.Actions, func(a resources.ActionSpec) bool { return a.Name == string(action) }):
@@ -139,7 +139,7 @@ func (n *Notifier) Execute(ctx context.Context, op resources.Op) resources.Resul
 	}
 	leaving := op.Action == resources.ActionDemote && slices.Contains(strings.Fields(op.Meta["notify_stop_uname"]), op.Node)
 	was := s
-	s, tell := s.after(op.Action, state(v.String("unpromoted")), leaving)
+	s, announce := s.after(op.Action, state(v.String("unpromoted")), leaving)
 	if op.Action == resources.ActionStop {
 		err = file.remove()
 	} else if s != was || !runs {
@@ -148,8 +148,8 @@ func (n *Notifier) Execute(ctx context.Context, op resources.Op) resources.Resul
 	if err != nil {
 		return ocferr.Result(ctx, err)
 	}
-	for _, now := range tell {
-		n.tell(ctx, op, v, now)
+	for _, now := range announce {
+		n.announce(ctx, op, v, now)
 	}
 	return resources.Result{}
 }
@@ -160,7 +160,7 @@ const headStart = 3 * time.Second
 
 // announce starts the programs of a state in the background, once those of the previous state have ended or had their
 // headStart.
-func (n *Notifier) tell(ctx context.Context, op resources.Op, v resources.Values, now state) {
+func (n *Notifier) announce(ctx context.Context, op resources.Op, v resources.Values, now state) {
 	var programs [][]string
 	if words, _ := command(v.String(strings.ToLower(string(now)))); len(words) > 0 {
 		programs = append(programs, words)

@@ -25,13 +25,13 @@ func TestStates(t *testing.T) {
 		"start/BACKUP promote/BACKUP demote/leaving stop/BACKUP":                      "[BACKUP MASTER STOP]",
 		"start/BACKUP promote/BACKUP demote/leaving reload-agent/BACKUP":              "[BACKUP MASTER BACKUP]",
 	} {
-		var s standing
+		var s notifyRecord
 		var all []state
 		for word := range strings.FieldsSeq(story) {
 			action, h, _ := strings.Cut(word, "/")
-			var tell []state
-			s, tell = s.after(resources.Action(action), state(h), h == "leaving")
-			all = append(all, tell...)
+			var announce []state
+			s, announce = s.after(resources.Action(action), state(h), h == "leaving")
+			all = append(all, announce...)
 		}
 		if got := fmt.Sprint(all); got != want {
 			t.Errorf("%s: %s, want %s", story, got, want)

@@ -66,7 +66,7 @@ func run(ctx context.Context, op resources.Op, line string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", words[0], err)
 	}
-	return verdict(words[0], exit)
+	return exitError(words[0], exit)
 }
 
 // launch begins a program that takes as long as it likes, also beyond the life of the daemon. The
@@ -78,7 +78,7 @@ func (c Config) launch(ctx context.Context, op resources.Op, words []string) <-c
 	result := make(chan error, 1)
 	go func() {
 		if err == nil {
-			err = verdict(words[0], <-ended)
+			err = exitError(words[0], <-ended)
 		}
 		result <- c.logged(op, err)
 	}()
@@ -107,7 +107,7 @@ func (c Config) logged(op resources.Op, err error) error {
 }
 
 // exitError returns an error unless the program has exited with status 0.
-func verdict(program string, exit process.Exit) error {
+func exitError(program string, exit process.Exit) error {
 	if exit.Code == 0 {
 		return nil
 	}
@@ -127,7 +127,7 @@ func (f failed) with(words string) string {
 }
 
 // successWith returns a successful result that has note, if it is not nil, as its reason.
-func told(note error) resources.Result {
+func successWith(note error) resources.Result {
 	if note == nil {
 		return resources.Result{}
 	}

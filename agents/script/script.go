@@ -57,8 +57,8 @@ type Agent struct {
 
 // results is the state of an instance's check, with the hysteresis of rise and fall.
 type results struct {
-	well bool // the state in effect
-	row  int  // how many consecutive results have contradicted it
+	healthy bool // the state in effect
+	streak  int  // how many consecutive results have contradicted it
 }
 
 // New returns the agent.
@@ -103,7 +103,7 @@ func (a *Agent) start(ctx context.Context, op resources.Op, v resources.Values) 
 	if err := a.cfg.state("script", op).write(nil); err != nil {
 		return ocferr.Result(ctx, err)
 	}
-	return told(note)
+	return successWith(note)
 }
 
 func (a *Agent) stop(ctx context.Context, op resources.Op, v resources.Values) resources.Result {
@@ -121,7 +121,7 @@ func (a *Agent) stop(ctx context.Context, op resources.Op, v resources.Values) r
 	if err := a.cfg.state("script", op).remove(); err != nil {
 		return ocferr.Result(ctx, err)
 	}
-	return told(note)
+	return successWith(note)
 }
 
 func (a *Agent) monitor(ctx context.Context, op resources.Op, v resources.Values) resources.Result {
@@ -136,50 +136,50 @@ func (a *Agent) monitor(ctx context.Context, op resources.Op, v resources.Values
 	}
 	// A probe writes the attribute too, because the cluster may have forgotten it together with the resource.
 	var failure error
-	well, known := a.counted(instance(op))
+	healthy, known := a.counted(instance(op))
 	if !known || !op.IsProbe() {
 		failure = run(ctx, op, v.String("check"))
-		well = a.count(instance(op), failure == nil, v.Int("rise"), v.Int("fall"))
+		healthy = a.count(instance(op), failure == nil, v.Int("rise"), v.Int("fall"))
 	}
 	name := v.String("attribute")
 	if name == "" {
-		res := told(failure)
-		if !well {
+		res := successWith(failure)
+		if !healthy {
 			res.Code = resources.ErrGeneric
 		}
 		return res
 	}
-	value := map[bool]string{true: "1", false: "0"}[well]
-	return told(errors.Join(failure, a.cfg.publish(ctx, op, name, value)))
+	value := map[bool]string{true: "1", false: "0"}[healthy]
+	return successWith(errors.Join(failure, a.cfg.publish(ctx, op, name, value)))
 }
 
 // counted returns the state in effect. known is false before the first result.
-func (a *Agent) counted(instance string) (well, known bool) {
+func (a *Agent) counted(instance string) (healthy, known bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r := a.checks[instance]
-	return r != nil && r.well, r != nil
+	return r != nil && r.healthy, r != nil
 }
 
 // count adds a result, and returns the state in effect. The first result takes effect at once.
-func (a *Agent) count(instance string, well bool, rise, fall int) bool {
+func (a *Agent) count(instance string, healthy bool, rise, fall int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r := a.checks[instance]
 	if r == nil {
-		r = &results{well: well}
+		r = &results{healthy: healthy}
 		a.checks[instance] = r
 	}
-	if well == r.well {
-		r.row = 0
-		return well
+	if healthy == r.healthy {
+		r.streak = 0
+		return healthy
 	}
 	need := fall
-	if well {
+	if healthy {
 		need = rise
 	}
-	if r.row++; r.row >= need {
-		r.well, r.row = well, 0
+	if r.streak++; r.streak >= need {
+		r.healthy, r.streak = healthy, 0
 	}
-	return r.well
+	return r.healthy
 }

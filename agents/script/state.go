@@ -84,12 +84,12 @@ func (f stateFile) remove() error {
 	return nil
 }
 
-// publishWithin bounds the wait for a cluster that has no DC at the moment. The next monitor writes the attribute again.
-const publishWithin = 3 * time.Second
+// publishTimeout bounds the wait for a cluster that has no DC at the moment. The next monitor writes the attribute again.
+const publishTimeout = 3 * time.Second
 
 // publish sets an attribute of this node, or removes it when value is "".
 func (c Config) publish(ctx context.Context, op resources.Op, name, value string) error {
-	end := time.Now().Add(publishWithin)
+	end := time.Now().Add(publishTimeout)
 	if deadline, ok := ctx.Deadline(); ok && deadline.Add(-margin/5).Before(end) {
 		end = deadline.Add(-margin / 5)
 	}

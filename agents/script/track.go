@@ -52,7 +52,7 @@ var TrackMetadata = resources.Metadata{
 }
 
 // maxTracked bounds the number, so that a score made from it is not INFINITY.
-const mostTracked = 500_000
+const maxTracked = 500_000
 
 // reading is the state file of an instance.
 type reading struct {
@@ -122,7 +122,7 @@ func (t Tracker) Execute(ctx context.Context, op resources.Op) resources.Result 
 		if err := file.remove(); err != nil {
 			return ocferr.Result(ctx, err)
 		}
-		return told(t.cfg.publish(ctx, op, v.String("attribute"), ""))
+		return successWith(t.cfg.publish(ctx, op, v.String("attribute"), ""))
 	case action == resources.ActionStart && !runs:
 		note = initialise(v)
 		r.Counts, r.Seen = v.Int("initial"), v.Int("initial")
@@ -135,7 +135,7 @@ func (t Tracker) Execute(ctx context.Context, op resources.Op) resources.Result 
 	if op.Action != resources.ActionMonitor {
 		r.Value = v.Int("value")
 	}
-	r, why := r.look(v)
+	r, why := r.sample(v)
 	if !runs && v.String("initial") == "" {
 		r.Counts = r.Seen
 	}
@@ -147,7 +147,7 @@ func (t Tracker) Execute(ctx context.Context, op resources.Op) resources.Result 
 	if r.Counts != was.Counts && runs && t.cfg.Log != nil {
 		t.cfg.Log.Info("tracked value changed", "rsc", instance(op), "attribute", v.String("attribute"), "value", r.Counts, "reason", why)
 	}
-	return told(errors.Join(note, why, t.cfg.publish(ctx, op, v.String("attribute"), strconv.Itoa(r.Counts))))
+	return successWith(errors.Join(note, why, t.cfg.publish(ctx, op, v.String("attribute"), strconv.Itoa(r.Counts))))
 }
 
 // initialise gives the file its first content, if there is one.
@@ -164,7 +164,7 @@ func initialise(v resources.Values) error {
 }
 
 // sample returns the reading as of now. why is set if the number is 0 because the link is down or the file unreadable.
-func (r reading) look(v resources.Values) (_ reading, why error) {
+func (r reading) sample(v resources.Values) (_ reading, why error) {
 	n := r.Value
 	switch {
 	case v.String("nic") != "":
@@ -172,7 +172,7 @@ func (r reading) look(v resources.Values) (_ reading, why error) {
 	case v.String("file") != "":
 		n, why = number(v.String("file"))
 	}
-	limit := func(n int64) int64 { return max(-mostTracked, min(n, mostTracked)) }
+	limit := func(n int64) int64 { return max(-maxTracked, min(n, maxTracked)) }
 	var now unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // every kernel has this clock
 	tracked := int(limit(limit(int64(n)) * limit(int64(v.Int("factor")))))
@@ -217,7 +217,7 @@ func number(path string) (int, error) {
 }
 
 // pollInterval is the time between two samples of a file, or of a number with a rise or fall delay.
-const glance = 100 * time.Millisecond
+const pollInterval = 100 * time.Millisecond
 
 // Watch notices that the number has changed, or that a delay is over.
 func (t Tracker) Watch(ctx context.Context, op resources.Op) bool {
@@ -226,12 +226,12 @@ func (t Tracker) Watch(ctx context.Context, op resources.Op) bool {
 	changed := func() bool {
 		var r reading
 		runs, err := t.cfg.state("track", op).read(&r)
-		now, _ := r.look(v)
+		now, _ := r.sample(v)
 		return err == nil && runs && now != r
 	}
 	switch {
 	case err == nil && (delayed || v.String("file") != ""):
-		for tick := time.Tick(glance); ; {
+		for tick := time.Tick(pollInterval); ; {
 			select {
 			case <-ctx.Done():
 				return false

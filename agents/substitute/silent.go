@@ -19,15 +19,15 @@ import (
 // the storage over, but every operation that touches their NFS mount would hang. So the server is probed by TCP first.
 
 const (
-	answerWithin = 500 * time.Millisecond
-	askEvery     = 200 * time.Millisecond
-	abortEvery   = 20 * time.Millisecond
+	dialTimeout   = 500 * time.Millisecond
+	probeInterval = 200 * time.Millisecond
+	abortEvery    = 20 * time.Millisecond
 	// attributeCache is for how long a mount with actimeo=1 may still show a replaced file.
 	attributeCache = time.Second
 	// changeTolerance is how long a start or a reload waits for a server that does not answer.
-	changePatience = 5 * time.Second
+	changeTolerance = 5 * time.Second
 	// monitorTolerance is how long monitors ignore such a server. It is more than a move of the storage takes.
-	monitorPatience = 30 * time.Second
+	monitorTolerance = 30 * time.Second
 )
 
 // share is a substitute's NFS mount.
@@ -51,7 +51,7 @@ func (a Agent) shares() (all []share) {
 
 // silentShare returns a share whose server accepts no connection.
 func (a Agent) silentShare(ctx context.Context) (share, bool) {
-	dialer := net.Dialer{Timeout: answerWithin}
+	dialer := net.Dialer{Timeout: dialTimeout}
 	for _, s := range a.shares() {
 		conn, err := dialer.DialContext(ctx, "tcp", s.server)
 		if err != nil {
@@ -89,15 +89,15 @@ func (a Agent) unlessSilent(ctx context.Context, op resources.Op) resources.Resu
 			heard = time.Now()
 			os.Remove(a.silenceMark()) // mostly there is none
 			begin()
-		case !changes || time.Since(heard) > changePatience:
-			return s.holdsUp(op, a.silentFor())
+		case !changes || time.Since(heard) > changeTolerance:
+			return s.blockedResult(op, a.silentFor())
 		}
 		select {
 		case res := <-done:
 			if !a.isExcused(op) {
 				return res
 			}
-		case <-time.After(askEvery):
+		case <-time.After(probeInterval):
 		}
 	}
 	return resources.Result{}
@@ -115,16 +115,16 @@ func (a Agent) silentFor() time.Duration {
 	_ = os.Mkdir(a.silenceMark(), 0o755) // it may exist
 	mark, err := os.Stat(a.silenceMark())
 	if err != nil {
-		return monitorPatience
+		return monitorTolerance
 	}
 	return time.Since(mark.ModTime())
 }
 
 // blockedResult returns the result of an operation that cannot run, because the server has not answered for a time.
-func (s share) holdsUp(op resources.Op, silence time.Duration) resources.Result {
+func (s share) blockedResult(op resources.Op, silence time.Duration) resources.Result {
 	why := "it is waiting for the NFS server " + s.server + ", which does not answer"
 	switch {
-	case op.IsProbe(), op.Action == resources.ActionMonitor && silence < monitorPatience:
+	case op.IsProbe(), op.Action == resources.ActionMonitor && silence < monitorTolerance:
 		return resources.Result{}
 	case op.Action == resources.ActionMonitor:
 		return resources.Result{Code: resources.Degraded, Reason: why, Impact: resources.ImpactCutOff}
@@ -168,7 +168,7 @@ func (a Agent) stopServer(ctx context.Context, op resources.Op) resources.Result
 // awaitSilence returns false if ctx ends first.
 func (a Agent) awaitSilence(ctx context.Context) (share, bool) {
 	s, silent := a.silentShare(ctx)
-	for !silent && pause(ctx, askEvery) {
+	for !silent && pause(ctx, probeInterval) {
 		s, silent = a.silentShare(ctx)
 	}
 	return s, silent

@@ -52,7 +52,7 @@ func TestReloadOutlastsAShortSilence(t *testing.T) {
 	select {
 	case got := <-result:
 		t.Fatalf("it gave up at once: %+v", got)
-	case <-time.After(attributeCache + 2*askEvery):
+	case <-time.After(attributeCache + 2*probeInterval):
 	}
 	back, err := net.Listen("tcp", nfs.Addr().String())
 	if err != nil {

@@ -21,9 +21,9 @@ import (
 // package check for its syntax). The check goes to this machine, unless it names another.
 
 const (
-	askEvery = 250 * time.Millisecond
+	retryInterval = 250 * time.Millisecond
 	// listenGrace is how long after its unit became active a server may take to open its port.
-	listensWithin = time.Minute
+	listenGrace = time.Minute
 )
 
 // serverCheck is what the parameters of a monitor ask for.
@@ -53,7 +53,7 @@ func parseCheck(params map[string]string) (c serverCheck, err error) {
 var errChanged = errors.New("the unit has changed")
 
 // checkServer runs the health check. It returns nil, a warning, errChanged, or why the server has failed.
-func (a *Agent) answers(ctx context.Context, bus Bus, op resources.Op, st State) error {
+func (a *Agent) checkServer(ctx context.Context, bus Bus, op resources.Op, st State) error {
 	if !expectsRunning(op) || cmp.Or(op.Params["check"], "none") == "none" {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (a *Agent) answers(ctx context.Context, bus Bus, op resources.Op, st State)
 		err = a.awaitAnswer(ctx, bus, server, c, st)
 	}
 	if errors.Is(err, silence.ErrHung) && a.isLastCopy(ctx, op) {
-		return a.revive(ctx, bus, op, err)
+		return a.restartInPlace(ctx, bus, op, err)
 	}
 	return err
 }
@@ -99,7 +99,7 @@ func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server silence.Server,
 			return ocferr.Errorf(resources.Degraded, "the server is not checked: %v", complaint)
 		case errors.Is(complaint, syscall.ECONNREFUSED) && c.toleratesRefusal(st):
 			return ocferr.Errorf(resources.Degraded, "unit %s is active, but does not listen on port %d", a.unit, c.address.Port())
-		case errors.Is(complaint, silence.ErrHung), !retry.Sleep(asking, askEvery):
+		case errors.Is(complaint, silence.ErrHung), !retry.Sleep(asking, retryInterval):
 			return fmt.Errorf("unit %s is active, but fails the check on port %d: %w", a.unit, c.address.Port(), complaint)
 		}
 	}
@@ -108,7 +108,7 @@ func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server silence.Server,
 // toleratesRefusal reports whether a closed port is only a warning. The default check, which the user did not choose,
 // must not stop a server that was moved to another port on all nodes.
 func (c serverCheck) toleratesRefusal(st State) bool {
-	return c.spec.Kind == check.Alive || time.Since(st.Since) < listensWithin || !probe.IsLocal(c.address.Addr())
+	return c.spec.Kind == check.Alive || time.Since(st.Since) < listenGrace || !probe.IsLocal(c.address.Addr())
 }
 
 // whileAwake is a timeout that does not count a pause of the machine, in which the server could not answer either.
@@ -116,11 +116,11 @@ func whileAwake(ctx context.Context, timeout time.Duration) (context.Context, co
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		defer cancel()
-		for range timeout / askEvery {
+		for range timeout / retryInterval {
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(askEvery):
+			case <-time.After(retryInterval):
 			}
 		}
 	}()
@@ -130,7 +130,7 @@ func whileAwake(ctx context.Context, timeout time.Duration) (context.Context, co
 // ask runs the check once.
 func (c serverCheck) ask(ctx context.Context) error {
 	spec := c.spec
-	spec.Timeout = c.patience(ctx)
+	spec.Timeout = c.attemptTimeout(ctx)
 	err := probe.Here(ctx, spec, c.address)
 	switch {
 	case errors.Is(err, probe.ErrOutOfReach):
@@ -143,7 +143,7 @@ func (c serverCheck) ask(ctx context.Context) error {
 
 // attemptTimeout returns how long one attempt may take. A connection gets all the remaining time, but a datagram may be
 // lost, and must be sent again.
-func (c serverCheck) patience(ctx context.Context) time.Duration {
+func (c serverCheck) attemptTimeout(ctx context.Context) time.Duration {
 	end, bounded := ctx.Deadline()
 	switch {
 	case c.spec.Kind.SendsDatagrams():

@@ -73,13 +73,13 @@ func (b *systemBus) call(ctx context.Context, path dbus.ObjectPath, method strin
 }
 
 // unavailableErrors are the D-Bus errors that mean that systemd cannot be reached at the moment.
-var absences = []string{"NoReply", "Disconnected", "ServiceUnknown", "NameHasNoOwner", "Timeout", "TimedOut", "LimitsExceeded", "Spawn"}
+var unavailableErrors = []string{"NoReply", "Disconnected", "ServiceUnknown", "NameHasNoOwner", "Timeout", "TimedOut", "LimitsExceeded", "Spawn"}
 
 // refusal reports whether an error is systemd's own answer.
 func refusal(err error) bool {
 	e, ok := errors.AsType[dbus.Error](err)
 	kind, _, _ := strings.Cut(strings.TrimPrefix(e.Name, "org.freedesktop.DBus.Error."), ".")
-	return ok && !slices.Contains(absences, kind)
+	return ok && !slices.Contains(unavailableErrors, kind)
 }
 
 func (b *systemBus) Queue(ctx context.Context, verb Verb, unit string, order Order) error {
@@ -147,10 +147,10 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 	st.activation = activation{time.UnixMicro(int64(property[uint64](p, "StateChangeTimestamp"))), property[uint64](p, "TimeoutStartUSec")}
 	st.ID = property[string](p, "Id")
 	st.Parts = property[[]string](p, "Triggers")
-	st.ties = ties{wants: property[[]string](p, "Wants"), consistsOf: property[[]string](p, "ConsistsOf"),
+	st.deps = dependencies{wants: property[[]string](p, "Wants"), consistsOf: property[[]string](p, "ConsistsOf"),
 		requires: slices.Concat(property[[]string](p, "Requires"), property[[]string](p, "Requisite"), property[[]string](p, "BindsTo"))}
 	if st.launch.oneshot {
-		st.Parts = st.ties.consistsOf
+		st.Parts = st.deps.consistsOf
 	}
 	for _, c := range property[[][]any](p, "Conditions") { // name, triggering, negated, argument, outcome
 		if plain := !field[bool](c, 1) && !field[bool](c, 2); plain && field[int32](c, 4) < 0 {

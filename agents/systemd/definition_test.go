@@ -19,7 +19,7 @@ func TestDefinition(t *testing.T) {
 	}
 }
 
-func TestSharedFilesAreNoObstacle(t *testing.T) {
+func TestSharedFilesAreNoBlocker(t *testing.T) {
 	nginx := t.TempDir() + "/nginx"
 	if err := os.Symlink("/bin/false", nginx); err != nil {
 		t.Fatal(err)
@@ -31,7 +31,7 @@ func TestSharedFilesAreNoObstacle(t *testing.T) {
 		"/srv/env":   {main: []commandLine{{path: nginx}}, environmentFiles: []environmentFile{{path: "/srv/env/app"}}},
 	} {
 		shared := WithShared(t.Context(), func(path string) bool { return strings.HasPrefix(path, dir) })
-		if with, without := l.obstacle(shared, false), l.obstacle(t.Context(), false); with != nil || without == nil {
+		if with, without := l.blocker(shared, false), l.blocker(t.Context(), false); with != nil || without == nil {
 			t.Errorf("%s: got %v if it is shared, and %v if not", dir, with, without)
 		}
 	}

@@ -25,7 +25,7 @@ func (a *Agent) claim(ctx context.Context, bus Bus, st State) error {
 			return nil
 		}
 	}
-	hold, err := a.hold(ctx, bus, st)
+	hold, err := a.shutdownSetting(ctx, bus, st)
 	if err != nil {
 		return err
 	}
@@ -39,13 +39,13 @@ func (a *Agent) claim(ctx context.Context, bus Bus, st State) error {
 	if err := os.WriteFile(a.dropIn(), []byte(text), 0o644); err != nil {
 		return err
 	}
-	return a.inform(ctx, bus, true)
+	return a.reloadIfStale(ctx, bus, true)
 }
 
 // shutdownSetting returns the setting that keeps systemd from stopping the unit at shutdown before the daemon does.
 // That is usually Before=, since units stop in reverse order. For a unit that is already ordered after the daemon, as
 // through multi-user.target, that would be a cycle, so DefaultDependencies=no takes it out of the shutdown instead.
-func (a *Agent) hold(ctx context.Context, bus Bus, st State) (string, error) {
+func (a *Agent) shutdownSetting(ctx context.Context, bus Bus, st State) (string, error) {
 	later := []string{a.cfg.daemon()}
 	for i := 0; i < len(later); i++ {
 		if slices.Contains(st.After, later[i]) {
@@ -70,12 +70,12 @@ func (a *Agent) release(ctx context.Context, bus Bus) error {
 		return err
 	}
 	_ = os.Remove(filepath.Dir(a.dropIn())) // others may have drop-ins there
-	return a.inform(ctx, bus, false)
+	return a.reloadIfStale(ctx, bus, false)
 }
 
 // reloadIfStale runs a daemon-reload if systemd's view of the drop-in does not match there. That is rarely needed,
 // because systemd unloads a stopped unit that nothing refers to, and reads its files again on demand.
-func (a *Agent) inform(ctx context.Context, bus Bus, there bool) error {
+func (a *Agent) reloadIfStale(ctx context.Context, bus Bus, there bool) error {
 	st, err := bus.State(ctx, a.unit)
 	if err != nil || slices.Contains(st.DropIns, a.dropIn()) == there {
 		return err

@@ -13,7 +13,7 @@ import (
 // This file asks the journal why a unit is down, and when it ran. systemd itself forgets a unit as soon as it is inactive.
 
 // evidenceTimeout bounds a query of the journal or of dpkg, for which a recovery may be waiting.
-const evidenceWithin = 5 * time.Second
+const evidenceTimeout = 5 * time.Second
 
 // ending is how a unit's last run ended.
 type ending struct {
@@ -30,7 +30,7 @@ const (
 )
 
 func lastEnding(ctx context.Context, unit string) ending {
-	ctx, cancel := context.WithDeadline(ctx, share(ctx, evidenceWithin))
+	ctx, cancel := context.WithDeadline(ctx, waitDeadline(ctx, evidenceTimeout))
 	defer cancel()
 	return parseEnding(journal(ctx, "--boot", "--lines=10", "--output=json", "--output-fields=JOB_TYPE", "_PID=1", "UNIT="+unit))
 }

@@ -54,7 +54,7 @@ func (a *Agent) isLastCopy(ctx context.Context, op resources.Op) bool {
 }
 
 // restartInPlace restarts a hung unit without reporting a failure, so that the resources that depend on it keep running.
-func (a *Agent) revive(ctx context.Context, bus Bus, op resources.Op, hung error) error {
+func (a *Agent) restartInPlace(ctx context.Context, bus Bus, op resources.Op, hung error) error {
 	a.endIfHung(ctx, bus, op)
 	err := a.stop(ctx, bus)
 	if err == nil && !a.cfg.Copies.Managed(op) {

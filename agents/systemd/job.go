@@ -39,8 +39,8 @@ type Job struct {
 }
 
 // runJob queues a job, waits for it, and returns the unit's state afterwards.
-func (a *Agent) carryOut(ctx context.Context, bus Bus, verb Verb) (st State, err error) {
-	a.giveWay(ctx, bus)
+func (a *Agent) runJob(ctx context.Context, bus Bus, verb Verb) (st State, err error) {
+	a.awaitOtherJob(ctx, bus)
 	if err := bus.Queue(ctx, verb, a.unit, InTurn); err != nil {
 		return st, err
 	}

@@ -56,7 +56,7 @@ func isHalfInstalled(ctx context.Context, file string) bool {
 	if file == "" {
 		return false
 	}
-	ctx, cancel := context.WithDeadline(ctx, share(ctx, evidenceWithin))
+	ctx, cancel := context.WithDeadline(ctx, waitDeadline(ctx, evidenceTimeout))
 	defer cancel()
 	query := func(args ...string) string {
 		exit, _ := process.Run(ctx, process.Command{Path: "/usr/bin/dpkg-query", Args: args}) // no answer is no evidence

@@ -18,34 +18,34 @@ import (
 
 const (
 	// candidateAge excludes processes that exit a moment after the start, such as a logger.
-	newcomerAge = 500 * time.Millisecond
+	candidateAge = 500 * time.Millisecond
 	// A process without a port counts as a daemon at these ages. Type=forking announces one, so it takes less.
 	forkedDaemonAge = 5 * time.Second
 	daemonAge       = 30 * time.Second
 	// respawnGrace is how long a daemon that replaces itself may leave the unit empty.
-	successorWithin = time.Second
-	// recoveryWithin is how soon after a server's death a new run of the unit counts as its recovery.
-	recoveryWithin = time.Minute
+	respawnGrace = time.Second
+	// recoveryWindow is how soon after a server's death a new run of the unit counts as its recovery.
+	recoveryWindow = time.Minute
 )
 
 // processKind classifies what a run of a unit has left running. The values are stored in a state file.
-type occupant string
+type processKind string
 
 const (
-	undecided     occupant = ""         // at most a process that may soon end
-	nobody        occupant = "nobody"   // long after the start, there was no process
-	newcomer      occupant = "newcomer" // a process that may be a daemon, or a job in the background
-	job           occupant = "job"      // the same, in a unit whose last candidate exited early
-	lastingDaemon occupant = "daemon"   // an old process without a port
-	portServer    occupant = "server"   // a daemon with a port
+	undecided      processKind = ""         // at most a process that may soon end
+	noProcess      processKind = "nobody"   // long after the start, there was no process
+	candidate      processKind = "newcomer" // a process that may be a daemon, or a job in the background
+	job            processKind = "job"      // the same, in a unit whose last candidate exited early
+	portlessDaemon processKind = "daemon"   // an old process without a port
+	portServer     processKind = "server"   // a daemon with a port
 )
 
-func (o occupant) isDaemon() bool { return o == lastingDaemon || o == portServer }
+func (o processKind) isDaemon() bool { return o == portlessDaemon || o == portServer }
 
-func (o occupant) mustLive() bool { return o.isDaemon() || o == newcomer }
+func (o processKind) mustLive() bool { return o.isDaemon() || o == candidate }
 
 // after returns the kind once a new sample has shown seen. Only a daemon overrides what earlier runs have established.
-func (o occupant) after(seen occupant) occupant {
+func (o processKind) after(seen processKind) processKind {
 	if o == undecided || seen.isDaemon() {
 		return seen
 	}
@@ -53,9 +53,9 @@ func (o occupant) after(seen occupant) occupant {
 }
 
 // runRecord is what is stored about one run of a unit.
-type occupancy struct {
+type runRecord struct {
 	Invocation string
-	Occupant   occupant
+	Occupant   processKind
 	// Oldest is the unit's oldest process, which is tracked even if it leaves the control group.
 	Oldest proc.Birth
 	// Died is when the daemon was found dead; zero while it lives.
@@ -64,31 +64,31 @@ type occupancy struct {
 
 // forRun returns the record for the unit's present run, which inherits from the previous one. After a server has died,
 // its recovery must bring a server back. A unit that only starts a background job is restarted for that only once.
-func (o occupancy) of(st State) occupancy {
+func (o runRecord) forRun(st State) runRecord {
 	switch {
 	case o.Invocation == st.Invocation:
 		return o
-	case o.Occupant == portServer && st.Since.Sub(o.Died).Abs() < recoveryWithin:
-		return occupancy{Invocation: st.Invocation, Occupant: portServer}
+	case o.Occupant == portServer && st.Since.Sub(o.Died).Abs() < recoveryWindow:
+		return runRecord{Invocation: st.Invocation, Occupant: portServer}
 	case o.Occupant.isDaemon() && o.Died.IsZero():
-		return occupancy{Invocation: st.Invocation, Occupant: newcomer}
-	case o.Occupant == job, o.Occupant == newcomer && !o.Died.IsZero():
-		return occupancy{Invocation: st.Invocation, Occupant: job}
+		return runRecord{Invocation: st.Invocation, Occupant: candidate}
+	case o.Occupant == job, o.Occupant == candidate && !o.Died.IsZero():
+		return runRecord{Invocation: st.Invocation, Occupant: job}
 	}
-	return occupancy{Invocation: st.Invocation}
+	return runRecord{Invocation: st.Invocation}
 }
 
 // classify returns the kind of a unit's processes, from the age of the oldest and from whether any listens on a port.
-func (st State) occupant(age time.Duration, listens bool) occupant {
+func (st State) classify(age time.Duration, listens bool) processKind {
 	switch {
 	case listens:
 		return portServer
 	case st.MainPID != 0 && !st.launch.forking: // Type=simple also serves for a long job
 		return undecided
 	case age >= daemonAge, st.launch.forking && age >= forkedDaemonAge:
-		return lastingDaemon
-	case age >= newcomerAge:
-		return newcomer
+		return portlessDaemon
+	case age >= candidateAge:
+		return candidate
 	}
 	return undecided
 }
@@ -96,40 +96,40 @@ func (st State) occupant(age time.Duration, listens bool) occupant {
 // hidesDeath means that systemd would keep the unit active without a process.
 func (st State) hidesDeath() bool { return st.Active == "active" && st.launch.remains }
 
-func (a *Agent) occupancy() note[occupancy] {
-	return note[occupancy]{a.cfg.StateDir, "occupancy-" + a.unit}
+func (a *Agent) runRecord() stateFile[runRecord] {
+	return stateFile[runRecord]{a.cfg.StateDir, "occupancy-" + a.unit}
 }
 
 // lostDaemon samples the processes of an active unit, updates its record, and reports whether its daemon has died.
-func (a *Agent) deserted(st State) bool {
+func (a *Agent) lostDaemon(st State) bool {
 	if !st.hidesDeath() {
 		return false
 	}
-	past, _ := a.occupancy().read()
-	now := past.of(st)
+	past, _ := a.runRecord().read()
+	now := past.forRun(st)
 	pids := a.processes(st, now)
 	switch oldest, found := oldestOf(pids); {
 	case found:
 		now.Oldest, now.Died = oldest, time.Time{}
 		if !now.Occupant.isDaemon() {
-			now.Occupant = now.Occupant.after(st.occupant(oldest.Age(), daemon.AnyListens(pids)))
+			now.Occupant = now.Occupant.after(st.classify(oldest.Age(), daemon.AnyListens(pids)))
 		}
 	case len(pids) > 0: // they have just ended, and may have left others
 	case now.Occupant.mustLive() && now.Died.IsZero():
 		now.Died = time.Now()
 	case now.Occupant == undecided && time.Since(st.Since) > daemonAge:
-		now.Occupant = nobody
+		now.Occupant = noProcess
 	}
 	if now != past {
-		a.occupancy().write(now)
+		a.runRecord().write(now)
 	}
 	return !now.Died.IsZero()
 }
 
 // processes are those of the control group or, failing that, those that have left it. su(1) moves its command
 // to a login session, where only the environment shows which unit has started it.
-func (a *Agent) processes(st State, known occupancy) []int {
-	if pids := a.members(st); len(pids) > 0 || known.Occupant == nobody || known.Occupant == job {
+func (a *Agent) processes(st State, known runRecord) []int {
+	if pids := a.members(st); len(pids) > 0 || known.Occupant == noProcess || known.Occupant == job {
 		return pids
 	}
 	if known.Oldest.Lives() {
@@ -158,17 +158,17 @@ func oldestOf(pids []int) (oldest proc.Birth, found bool) {
 
 // checkAlive fails if the daemon of an active unit has died, and is not replaced within respawnGrace. It may return
 // errChanged.
-func (a *Agent) lives(ctx context.Context, bus Bus, st State) error {
-	if !a.deserted(st) {
+func (a *Agent) checkAlive(ctx context.Context, bus Bus, st State) error {
+	if !a.lostDaemon(st) {
 		return nil
 	}
-	retry.Sleep(ctx, time.Until(share(ctx, successorWithin)))
+	retry.Sleep(ctx, time.Until(waitDeadline(ctx, respawnGrace)))
 	now, err := bus.State(ctx, a.unit)
 	switch {
 	case err != nil:
 		return err
-	case now.Invocation != st.Invocation || !a.deserted(now):
+	case now.Invocation != st.Invocation || !a.lostDaemon(now):
 		return errChanged
 	}
-	return fmt.Errorf("unit %s is active, but %s", a.unit, now.withLastWords(ctx, "all its processes have ended"))
+	return fmt.Errorf("unit %s is active, but %s", a.unit, now.withLogExcerpt(ctx, "all its processes have ended"))
 }

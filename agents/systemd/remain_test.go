@@ -57,15 +57,15 @@ func TestDeadDaemonInActiveUnit(t *testing.T) {
 
 func TestNextRun(t *testing.T) {
 	for why, c := range map[string]struct {
-		last occupancy
-		want occupant
+		last runRecord
+		want processKind
 	}{
-		"a daemon is restarted by hand": {occupancy{Occupant: lastingDaemon}, newcomer},
-		"a process has ended young":     {occupancy{Occupant: newcomer, Died: time.Now()}, job},
-		"that is known already":         {occupancy{Occupant: job}, job},
+		"a daemon is restarted by hand": {runRecord{Occupant: portlessDaemon}, candidate},
+		"a process has ended young":     {runRecord{Occupant: candidate, Died: time.Now()}, job},
+		"that is known already":         {runRecord{Occupant: job}, job},
 	} {
-		next := c.last.of(State{Invocation: "2"}).Occupant
-		if next != c.want || next.after(newcomer) != c.want || next.after(portServer) != portServer {
+		next := c.last.forRun(State{Invocation: "2"}).Occupant
+		if next != c.want || next.after(candidate) != c.want || next.after(portServer) != portServer {
 			t.Errorf("%s: %q, want %q until it proves to be a daemon", why, next, c.want)
 		}
 	}
@@ -81,7 +81,7 @@ func TestDaemonReplacesItself(t *testing.T) {
 	_, cfg, kill := remaining(t)
 	kill()
 	synctest.Test(t, func(t *testing.T) {
-		back := time.Now().Add(successorWithin / 2)
+		back := time.Now().Add(respawnGrace / 2)
 		cfg.members = func() []int {
 			if time.Now().Before(back) {
 				return nil
@@ -97,24 +97,24 @@ func TestDaemonWithoutPort(t *testing.T) {
 	for name, c := range map[string]struct {
 		st   State
 		age  time.Duration
-		want occupant
+		want processKind
 	}{
-		"young fork": {forking, 2 * time.Second, newcomer},
-		"fork":       {forking, 10 * time.Second, lastingDaemon},
+		"young fork": {forking, 2 * time.Second, candidate},
+		"fork":       {forking, 10 * time.Second, portlessDaemon},
 		"straggler":  {State{}, 100 * time.Millisecond, undecided},
-		"one-shot":   {State{}, time.Minute, lastingDaemon},
+		"one-shot":   {State{}, time.Minute, portlessDaemon},
 		"long job":   {State{MainPID: 9}, time.Hour, undecided},
 	} {
-		if got := c.st.occupant(c.age, false); got != c.want {
+		if got := c.st.classify(c.age, false); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
 }
 
 func TestRecoveryMustBringTheServerBack(t *testing.T) {
-	dead := occupancy{Invocation: "1", Occupant: portServer, Died: time.Now()}
-	for later, want := range map[time.Duration]occupant{time.Second: portServer, time.Hour: undecided} {
-		if got := dead.of(State{Invocation: "2", Since: dead.Died.Add(later)}); got.Occupant != want {
+	dead := runRecord{Invocation: "1", Occupant: portServer, Died: time.Now()}
+	for later, want := range map[time.Duration]processKind{time.Second: portServer, time.Hour: undecided} {
+		if got := dead.forRun(State{Invocation: "2", Since: dead.Died.Add(later)}); got.Occupant != want {
 			t.Errorf("a start after %v: %+v", later, got)
 		}
 	}

@@ -12,13 +12,13 @@ import (
 
 const (
 	// restartGap covers "systemctl stop; systemctl start". It delays the recovery from a clean exit, but not from a crash.
-	startFollowsWithin = time.Second
-	// othersJobWithin bounds the wait for a job that ours would cancel. That job may hang, and ours must still succeed in time.
-	othersJobWithin = 15 * time.Second
+	restartGap = time.Second
+	// otherJobTimeout bounds the wait for a job that ours would cancel. That job may hang, and ours must still succeed in time.
+	otherJobTimeout = 15 * time.Second
 )
 
 // waitDeadline returns when a wait ends: after limit, or after a third of the operation's remaining time if that is less.
-func share(ctx context.Context, limit time.Duration) time.Time {
+func waitDeadline(ctx context.Context, limit time.Duration) time.Time {
 	if end, bounded := ctx.Deadline(); bounded {
 		limit = min(limit, time.Until(end)/3)
 	}
@@ -44,7 +44,7 @@ func (a *Agent) settled(ctx context.Context, bus Bus, op resources.Op) (st State
 		case st.Active != "inactive" || !expectsRunning(op):
 			return st, nil
 		case startBy.IsZero():
-			startBy = share(ctx, startFollowsWithin)
+			startBy = waitDeadline(ctx, restartGap)
 		}
 		if time.Now().After(startBy) {
 			return st, nil
@@ -62,8 +62,8 @@ func (a *Agent) waitsForDaemon(ctx context.Context, bus Bus, st State) bool {
 }
 
 // awaitOtherJob waits a while for a job that the unit already has. Errors are left to the caller's next request.
-func (a *Agent) giveWay(ctx context.Context, bus Bus) {
-	end := share(ctx, othersJobWithin)
+func (a *Agent) awaitOtherJob(ctx context.Context, bus Bus) {
+	end := waitDeadline(ctx, otherJobTimeout)
 	for range polls(ctx) {
 		st, err := bus.State(ctx, a.unit)
 		if err != nil || st.Job == 0 || time.Now().After(end) || a.waitsForDaemon(ctx, bus, st) {
@@ -79,5 +79,5 @@ func (c Config) AwaitJob(ctx context.Context, name string) {
 		return
 	}
 	defer bus.Close()
-	(&Agent{c, unitName(name)}).giveWay(ctx, bus)
+	(&Agent{c, unitName(name)}).awaitOtherJob(ctx, bus)
 }

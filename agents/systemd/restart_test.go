@@ -123,7 +123,7 @@ func FuzzParseCheck(f *testing.F) {
 	f.Add("/health", "[::1]:443", "5s")
 	f.Fuzz(func(t *testing.T, kind, address, timeout string) {
 		c, err := parseCheck(map[string]string{"check": kind, "check_address": address, "check_timeout": timeout})
-		if err == nil && (!c.address.IsValid() || c.within < askEvery) {
+		if err == nil && (!c.address.IsValid() || c.within < retryInterval) {
 			t.Errorf("accepted as %+v", c)
 		}
 	})

@@ -28,14 +28,14 @@ func (a *Agent) startable(ctx context.Context, bus Bus) error {
 	case st.Load != "loaded":
 		return fmt.Errorf("unit %[1]s cannot be loaded (%[2]s); see \"systemctl status %[1]s\"", a.unit, st.Load)
 	}
-	if err := cmp.Or(st.ties.obstacle(ctx, bus), st.launch.missingAccount(ctx), st.launch.obstacle(ctx, st.phase() == running)); err != nil {
+	if err := cmp.Or(st.deps.blocker(ctx, bus), st.launch.missingAccount(ctx), st.launch.blocker(ctx, st.phase() == running)); err != nil {
 		return fmt.Errorf("unit %s: %w", a.unit, err)
 	}
 	return nil
 }
 
 // blocker returns an error for a required service or socket that cannot start. Mounts and devices may be cluster resources.
-func (t ties) obstacle(ctx context.Context, bus Bus) error {
+func (t dependencies) blocker(ctx context.Context, bus Bus) error {
 	for _, unit := range t.requires {
 		if kind := filepath.Ext(unit); kind != ".service" && kind != ".socket" {
 			continue
@@ -67,7 +67,7 @@ func (l launch) missingAccount(ctx context.Context) error {
 
 // blocker checks the unit's programs and environment files, and runs the server's configuration test if that is known
 // and safe. runs means that the unit is active.
-func (l launch) obstacle(ctx context.Context, runs bool) error {
+func (l launch) blocker(ctx context.Context, runs bool) error {
 	if l.ownFiles || len(l.main) == 0 {
 		return nil
 	}
@@ -106,11 +106,11 @@ func (l launch) obstacle(ctx context.Context, runs bool) error {
 	if err != nil || exit.Code == 0 {
 		return err
 	}
-	said := testComplaint(exit)
-	if l.awaitsDirectory(said) {
+	output := testComplaint(exit)
+	if l.awaitsDirectory(output) {
 		return nil
 	}
-	return fmt.Errorf("%s %s: %s", filepath.Base(server.path), test.Flag, said)
+	return fmt.Errorf("%s %s: %s", filepath.Base(server.path), test.Flag, output)
 }
 
 // testComplaint is the reason why a test has failed. HAProxy begins its lines with a level and its process ID.

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestObstacleToAStart(t *testing.T) {
+func TestBlockerOfAStart(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"haproxy": "#!/bin/sh\necho '[NOTICE]   (7) : version' >&2; echo \"[ALERT]    (7) : $*.\" >&2; exit 1",
@@ -35,7 +35,7 @@ func TestObstacleToAStart(t *testing.T) {
 			environment: []string{"CONFIG=/etc/cfg"}, environmentFiles: []environmentFile{{path: dir + "/default"}},
 		}
 		row.change(&l)
-		if got := fmt.Sprint(l.obstacle(t.Context(), false)); !strings.Contains(got, row.want) {
+		if got := fmt.Sprint(l.blocker(t.Context(), false)); !strings.Contains(got, row.want) {
 			t.Errorf("row %d: got %s, want %s", i, got, row.want)
 		}
 	}

@@ -34,7 +34,7 @@ type State struct {
 	source     string // the file from which that was generated
 	launch     launch
 	mainExit   mainExit
-	ties       ties
+	deps       dependencies
 	activation activation
 }
 

@@ -223,8 +223,8 @@ func (a *Agent) start(ctx context.Context, bus Bus) error {
 	if st.missing() {
 		return a.notInstalled()
 	}
-	if a.deserted(st) { // systemd ignores the start of an active unit
-		if st, err = a.carryOut(ctx, bus, Stop); err != nil {
+	if a.lostDaemon(st) { // systemd ignores the start of an active unit
+		if st, err = a.runJob(ctx, bus, Stop); err != nil {
 			return err
 		}
 	}
@@ -232,26 +232,26 @@ func (a *Agent) start(ctx context.Context, bus Bus) error {
 		return err
 	}
 	defer headway.Watch(ctx, st.members)()
-	if st, err = a.carryOut(ctx, bus, Start); err != nil {
+	if st, err = a.runJob(ctx, bus, Start); err != nil {
 		return err
 	}
 	if st.phase() == running {
-		_ = a.deserted(st) // for the first monitor, which may come too late to see the daemon
+		_ = a.lostDaemon(st) // for the first monitor, which may come too late to see the daemon
 		return nil
 	}
 	if st.Unmet != "" {
 		return fmt.Errorf("unit %s did not start, because %s is not met", a.unit, st.Unmet)
 	}
-	return fmt.Errorf("unit %s did not start and is now %s: %s", a.unit, st, cmp.Or(st.lastWords(ctx), "see systemctl status "+a.unit))
+	return fmt.Errorf("unit %s did not start and is now %s: %s", a.unit, st, cmp.Or(st.logExcerpt(ctx), "see systemctl status "+a.unit))
 }
 
-// mostStops bounds how often a stop is repeated because somebody's restart has replaced it. A failed stop gets the node fenced.
-const mostStops = 5
+// maxStops bounds how often a stop is repeated because somebody's restart has replaced it. A failed stop gets the node fenced.
+const maxStops = 5
 
 func (a *Agent) stop(ctx context.Context, bus Bus) error {
 	st, err := bus.State(ctx, a.unit)
-	for stops := 0; stops < mostStops && err == nil && !st.missing(); stops++ {
-		st, err = a.carryOut(ctx, bus, Stop)
+	for stops := 0; stops < maxStops && err == nil && !st.missing(); stops++ {
+		st, err = a.runJob(ctx, bus, Stop)
 		if st.phase() != running {
 			break
 		}
@@ -260,7 +260,7 @@ func (a *Agent) stop(ctx context.Context, bus Bus) error {
 		return err
 	}
 	if st.phase() != stopped {
-		return errors.New(st.withLastWords(ctx, fmt.Sprintf("unit %s failed to stop and is %s", a.unit, st)))
+		return errors.New(st.withLogExcerpt(ctx, fmt.Sprintf("unit %s failed to stop and is %s", a.unit, st)))
 	}
 	return a.release(ctx, bus)
 }
@@ -276,12 +276,12 @@ func (a *Agent) reload(ctx context.Context, bus Bus) error {
 	case !st.CanReload:
 		return ocferr.Errorf(resources.ErrUnimplemented, "unit %s cannot be reloaded", a.unit)
 	}
-	st, err = a.carryOut(ctx, bus, Reload)
+	st, err = a.runJob(ctx, bus, Reload)
 	if err != nil {
 		return err
 	}
 	if st.phase() != running || cmp.Or(st.ReloadResult, "success") != "success" {
-		return errors.New(st.withLastWords(ctx, fmt.Sprintf("unit %s failed to reload and is %s", a.unit, st)))
+		return errors.New(st.withLogExcerpt(ctx, fmt.Sprintf("unit %s failed to reload and is %s", a.unit, st)))
 	}
 	return nil
 }
@@ -315,7 +315,7 @@ func (a *Agent) monitor(ctx context.Context, bus Bus, op resources.Op) resources
 	case st.phase() == stopped:
 		res := resources.Result{Code: resources.NotRunning, Reason: fmt.Sprintf("unit %s is %s", a.unit, st)}
 		if st.Active == "failed" && res.Failed(op) {
-			res.Reason = st.withLastWords(ctx, res.Reason)
+			res.Reason = st.withLogExcerpt(ctx, res.Reason)
 		}
 		return res
 	case complaint != nil && !ocferr.Is(complaint, resources.Degraded):
@@ -336,8 +336,8 @@ func (a *Agent) examine(ctx context.Context, bus Bus, op resources.Op) (st State
 		if err != nil || st.phase() != running {
 			return st, nil, err
 		}
-		if complaint = a.lives(ctx, bus, st); complaint == nil {
-			complaint = a.answers(ctx, bus, op, st)
+		if complaint = a.checkAlive(ctx, bus, st); complaint == nil {
+			complaint = a.checkServer(ctx, bus, op, st)
 		}
 		if !errors.Is(complaint, errChanged) {
 			return st, complaint, nil

@@ -33,7 +33,7 @@ func realUnits(ctx context.Context, bus Bus, umbrella string) (names []string, _
 		name, isService := strings.CutSuffix(units[i], ".service")
 		switch {
 		case filepath.Ext(units[i]) == ".target", st.launch.idles():
-			units = append(units, slices.DeleteFunc(st.ties.grouped(), func(u string) bool { return slices.Contains(units, u) })...)
+			units = append(units, slices.DeleteFunc(st.deps.grouped(), func(u string) bool { return slices.Contains(units, u) })...)
 		case i > 0 && isService && st.Load == "loaded":
 			names = append(names, name)
 		}
@@ -43,13 +43,13 @@ func realUnits(ctx context.Context, bus Bus, umbrella string) (names []string, _
 }
 
 // dependencies are the units that a unit pulls in or consists of (systemd.unit(5)).
-type ties struct {
+type dependencies struct {
 	wants, consistsOf []string
 	requires          []string // also by Requisite and BindsTo
 }
 
 // grouped returns the parts that an umbrella starts. Failing that, it returns its other parts, or else the services that it starts.
-func (t ties) grouped() []string {
+func (t dependencies) grouped() []string {
 	started := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.wants, t.requires))))
 	startedParts := slices.DeleteFunc(slices.Clone(started), func(u string) bool { return !slices.Contains(t.consistsOf, u) })
 	switch {

@@ -15,8 +15,8 @@ import (
 // This file starts a unit again that a package upgrade has stopped, since packages do not start a disabled unit.
 // Meanwhile, each monitor reports an outage and returns, so that it neither times out nor holds up a stop.
 
-// upgradeWithin bounds the wait for the package manager, which may be waiting for an answer, and then for the start.
-const upgradeWithin = 10 * time.Minute
+// upgradeTimeout bounds the wait for the package manager, which may be waiting for an answer, and then for the start.
+const upgradeTimeout = 10 * time.Minute
 
 // upgrade is the stored state of a unit that waits for an upgrade. It is removed when the unit runs or has failed, and
 // at the cluster's own start or stop.
@@ -32,7 +32,9 @@ const (
 	unitStart      awaited = "the start"
 )
 
-func (a *Agent) upgrade() note[upgrade] { return note[upgrade]{a.cfg.StateDir, "upgrade-" + a.unit} }
+func (a *Agent) upgrade() stateFile[upgrade] {
+	return stateFile[upgrade]{a.cfg.StateDir, "upgrade-" + a.unit}
+}
 
 func (a *Agent) mayStart(op resources.Op) bool {
 	return a.cfg.Copies == nil || a.cfg.Copies.Managed(op)
@@ -76,10 +78,10 @@ func (a *Agent) followUpgrade(ctx context.Context, bus Bus, op resources.Op) (re
 	case st.phase() == running, !a.mayStart(op), op.Meta["role"] == "Stopped":
 		a.upgrade().remove()
 		return resources.Result{}, false
-	case time.Since(wait.Since).Abs() > upgradeWithin:
-		return a.abandonUpgrade(st, fmt.Sprintf("%s took over %g minutes", wait.Awaits, upgradeWithin.Minutes())), true
+	case time.Since(wait.Since).Abs() > upgradeTimeout:
+		return a.abandonUpgrade(st, fmt.Sprintf("%s took over %g minutes", wait.Awaits, upgradeTimeout.Minutes())), true
 	case wait.Awaits == unitStart && st.phase() == stopped:
-		return a.abandonUpgrade(st, st.withLastWords(ctx, "it did not start")), true
+		return a.abandonUpgrade(st, st.withLogExcerpt(ctx, "it did not start")), true
 	case finished && expectsRunning(op) && a.isNext(ctx, bus, op):
 		if err := bus.Queue(ctx, Start, a.unit, InTurn); err != nil {
 			return a.abandonUpgrade(st, err.Error()), true
@@ -99,7 +101,7 @@ func (a *Agent) isNext(ctx context.Context, bus Bus, op resources.Op) bool {
 
 // staysIdle means that no package manager is at work, and that none follows at once, as in a script.
 func (c Config) staysIdle(ctx context.Context) bool {
-	return !c.installing() && retry.Sleep(ctx, time.Until(share(ctx, startFollowsWithin))) && !c.installing()
+	return !c.installing() && retry.Sleep(ctx, time.Until(waitDeadline(ctx, restartGap))) && !c.installing()
 }
 
 // upgrading returns the result during the wait. To a probe the unit is running, or the cluster would start it too early.

@@ -69,7 +69,7 @@ func TestWaitForUpgrade(t *testing.T) {
 				expect(resources.Degraded)
 				f.set("failed")
 			case "endless":
-				time.Sleep(upgradeWithin)
+				time.Sleep(upgradeTimeout)
 			case "stopped":
 				f.slow = 0
 				run(t, cfg, "web", resources.ActionStop, resources.OK)

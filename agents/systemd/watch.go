@@ -10,7 +10,7 @@ import (
 )
 
 // recheckInterval is the time between monitors while it is undecided whether a unit's process is a daemon.
-const lookAgainAfter = time.Second
+const recheckInterval = time.Second
 
 // Watch implements [resources.Watcher]. It returns true when the unit's main process exits, or its oldest if it has no
 // main one.
@@ -21,25 +21,25 @@ func (a *Agent) Watch(ctx context.Context, _ resources.Op) bool {
 		return false
 	}
 	if _, waits := a.upgrade().read(); waits || st.Active == "reloading" && st.MainPID == 0 {
-		return retry.Sleep(ctx, askEvery)
+		return retry.Sleep(ctx, retryInterval)
 	}
 	if st.phase() != running {
 		return ctx.Err() == nil
 	}
-	past, _ := a.occupancy().read()
-	known := past.of(st)
+	past, _ := a.runRecord().read()
+	known := past.forRun(st)
 	pid := st.MainPID
 	if pid == 0 {
 		oldest, _ := oldestOf(a.processes(st, known))
 		pid = oldest.PID
 	}
-	isYoung := time.Since(st.Since) < daemonAge+lookAgainAfter
+	isYoung := time.Since(st.Since) < daemonAge+recheckInterval
 	switch {
 	case pid == 0:
 		<-ctx.Done()
 		return false
 	case isYoung && st.hidesDeath() && !known.Occupant.isDaemon():
-		return retry.Sleep(ctx, lookAgainAfter)
+		return retry.Sleep(ctx, recheckInterval)
 	}
 	h, err := proc.Open(pid)
 	if err != nil {

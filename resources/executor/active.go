@@ -48,10 +48,10 @@ func (m *machine) active() []*Active {
 			inFlight = r.current.order.Op.Action
 		}
 		leaving := r.sentTo != "" || inFlight == resources.ActionMigrateTo
-		if r.shown == nil || r.shown.Role != r.role || r.shown.InFlight != inFlight || r.shown.Leaving != leaving {
-			r.shown = &Active{ID: r.id, Op: r.op, Role: r.role, InFlight: inFlight, StopTimeout: r.stopTimeout, Leaving: leaving}
+		if r.published == nil || r.published.Role != r.role || r.published.InFlight != inFlight || r.published.Leaving != leaving {
+			r.published = &Active{ID: r.id, Op: r.op, Role: r.role, InFlight: inFlight, StopTimeout: r.stopTimeout, Leaving: leaving}
 		}
-		as = append(as, r.shown)
+		as = append(as, r.published)
 	}
 	listed := map[*resource]bool{}
 	for _, j := range m.queue {

@@ -19,7 +19,7 @@ func TestRestartAdopts(t *testing.T) {
 		synctest.Wait()
 		n.stop()
 		w.took()
-		w.told()
+		w.reported()
 		w.fatal["start"], w.fatal["stop"] = true, true
 		w.set(func() { delete(w.up, "gone") })
 
@@ -27,7 +27,7 @@ func TestRestartAdopts(t *testing.T) {
 		synctest.Wait()
 		want(t, "probed, by the recurring monitor where there is one", sorted(w.took()),
 			"+monitor gone", "+monitor vip", "+monitor web", "-monitor gone", "-monitor vip", "-monitor web")
-		want(t, "only what is not as recorded is told", w.told(), "5 monitor gone rc=7 status=0")
+		want(t, "only what is not as recorded is told", w.reported(), "5 monitor gone rc=7 status=0")
 		time.Sleep(11 * time.Second)
 		want(t, "the monitor goes on", w.took(), "+monitor web", "-monitor web")
 		want(t, "active, in the order of start", roles(n), "vip Started", "web Started")
@@ -49,18 +49,18 @@ func TestVouchedAgainAfterARestart(t *testing.T) {
 		}
 		synctest.Wait()
 		n.stop()
-		w.told()
+		w.reported()
 
 		w.boot("i2", state, 0)
 		synctest.Wait()
-		var told []string
-		for _, report := range w.told() {
+		var reported []string
+		for _, report := range w.reported() {
 			_, what, _ := strings.Cut(report, " ")
-			told = append(told, what)
+			reported = append(reported, what)
 		}
-		want(t, "told again", sorted(told), "monitor vip rc=0 status=0", "monitor web rc=0 status=0")
+		want(t, "told again", sorted(reported), "monitor vip rc=0 status=0", "monitor web rc=0 status=0")
 		time.Sleep(time.Minute)
-		want(t, "told later", w.told())
+		want(t, "told later", w.reported())
 	})
 	bubble(t, func(t *testing.T, w *world) {
 		w.vouches = func(resources.AgentID) bool { return true }
@@ -69,11 +69,11 @@ func TestVouchedAgainAfterARestart(t *testing.T) {
 		n.order("start vip")
 		synctest.Wait()
 		n.stop()
-		w.told()
+		w.reported()
 		w.lease.end(true)
 		w.boot("i2", state, 0)
 		synctest.Wait()
-		want(t, "told without a lease", w.told())
+		want(t, "told without a lease", w.reported())
 	})
 }
 
@@ -95,7 +95,7 @@ func TestRestartInTheMiddle(t *testing.T) {
 		synctest.Wait()
 		n.stop()
 		w.took()
-		first := w.told()
+		first := w.reported()
 		w.set(func() { w.refuse, w.slow = nil, map[string]time.Duration{}; w.fatal["start"] = true })
 
 		n = w.boot("i2", state, 0)
@@ -106,7 +106,7 @@ func TestRestartInTheMiddle(t *testing.T) {
 			"+monitor a", "+monitor c", "+stop a", "+stop b", "-monitor a", "-monitor c", "-stop a", "-stop b")
 		want(t, "committed before", first, "1 start b rc=0 status=0", "2 start c rc=0 status=0")
 		var answers []string
-		for _, line := range w.told() {
+		for _, line := range w.reported() {
 			answers = append(answers, line[2:])
 		}
 		want(t, "every order has its answer", sorted(answers),
@@ -189,7 +189,7 @@ func TestMonitorWithoutTheLease(t *testing.T) {
 	if n := run(Order{}, gone, false); n != 1 {
 		t.Errorf("%d reports with the lease, want 1", n)
 	}
-	m.resources["a"].unvouched = true
+	m.resources["a"].mustReport = true
 	if without, with := run(Order{}, gone, true), run(Order{}, gone, false); without != 0 || with != 1 {
 		t.Errorf("reported once more %d times without the lease and %d times with it, want 0 and 1", without, with)
 	}

@@ -38,7 +38,7 @@ func (m *machine) expect(o Order, leased bool, now time.Time) error {
 	r.stopTimeout = cmp.Or(o.StopTimeout, r.stopTimeout)
 	if r.seq == 0 {
 		m.seq++
-		r.standing = standing{op: o.Op, role: RoleUnknown, seq: m.seq}
+		r.runState = runState{op: o.Op, role: RoleUnknown, seq: m.seq}
 	}
 	r.expected = now.Add(cmp.Or(o.Op.Timeout, resources.DefaultTimeout) + hungGrace + arrivalSlack)
 	return nil
@@ -52,7 +52,7 @@ const arrivalSlack = 10 * time.Second
 func (r *resource) mayArrive() bool { return !r.expected.IsZero() }
 
 // expireArrival stops expecting a migration whose time is over, and probes the resource once more.
-func (m *machine) unexpected(r *resource, now time.Time) {
+func (m *machine) expireArrival(r *resource, now time.Time) {
 	if r.mayArrive() && !r.expected.After(now) {
 		r.expected = time.Time{}
 		m.queue = append(m.queue, r.adoptingProbe(now))

@@ -89,7 +89,7 @@ func TestArrivalAfterAPolicyStop(t *testing.T) {
 			want(t, "agent called", w.took(), "+stop a ip=1", "-stop a ip=1")
 			w.set(func() { w.up["a ip=1"] = resources.OK })
 		}
-		want(t, "told", w.told())
+		want(t, "told", w.reported())
 	})
 }
 
@@ -106,7 +106,7 @@ func TestPolicyStopAfterTheArrival(t *testing.T) {
 			t.Error(err)
 		}
 		synctest.Wait()
-		want(t, "told", w.told(), "1 monitor a rc=0 status=0", "2 stop a rc=0 status=0")
+		want(t, "told", w.reported(), "1 monitor a rc=0 status=0", "2 stop a rc=0 status=0")
 	})
 }
 
@@ -132,11 +132,11 @@ func TestNothingArrived(t *testing.T) {
 			}
 		}
 		n.run("stop a")
-		want(t, "told", w.told(), "1 stop a rc=0 status=0")
+		want(t, "told", w.reported(), "1 stop a rc=0 status=0")
 		w.took()
 		time.Sleep(time.Minute)
 		want(t, "agent called", w.took(), "+monitor a ip=1", "-monitor a ip=1")
-		want(t, "told", w.told())
+		want(t, "told", w.reported())
 		want(t, "agent called", n.run("stop a ip=2"), "stop a ip=2")
 	})
 }
@@ -154,7 +154,7 @@ func TestSourceAnnouncesFirst(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		w.told()
+		w.reported()
 		w.took()
 		leave := func() {
 			if err := n.Execute(t.Context(), Order{Op: op("migrate_to a ip=1 speed=9"), Own: []string{"speed"}}); err != nil {
@@ -167,7 +167,7 @@ func TestSourceAnnouncesFirst(t *testing.T) {
 		refuse = errors.New("b does not answer")
 		leave()
 		want(t, "done", w.took(), "announced a ip=1 1m0s")
-		want(t, "told", w.told(), "2 migrate_to a rc=0 status=0", "3 migrate_to a rc=1 status=4")
+		want(t, "told", w.reported(), "2 migrate_to a rc=0 status=0", "3 migrate_to a rc=1 status=4")
 		want(t, "it runs here still", roles(n), "a Started")
 	})
 }
@@ -185,11 +185,11 @@ func TestRepeatedMigrationRunsOnce(t *testing.T) {
 		}
 		order("start a", "")
 		order("migrate_to a", "b")
-		w.told()
+		w.reported()
 		w.took()
 		order("migrate_to a", "b")
 		want(t, "to the same node", w.took())
-		want(t, "told", w.told(), "3 migrate_to a rc=0 status=0")
+		want(t, "told", w.reported(), "3 migrate_to a rc=0 status=0")
 		order("migrate_to a", "c")
 		want(t, "to another node", w.took(), "+migrate_to a", "-migrate_to a")
 	})

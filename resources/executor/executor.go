@@ -133,13 +133,13 @@ func (e *Executor) Execute(ctx context.Context, o Order) error {
 // report: the cluster notices the change by its own monitors. Recurring operations go on. When ctx is done, Try stops waiting,
 // and the operation goes on.
 func (e *Executor) Try(ctx context.Context, o Order) (resources.Result, error) {
-	return e.answered(ctx, func(m *machine, now time.Time, answer func(resources.Result)) error {
+	return e.runUnreported(ctx, func(m *machine, now time.Time, answer func(resources.Result)) error {
 		return m.try(o, e.leased(), now, answer)
 	})
 }
 
 // runUnreported lets accept submit an operation that produces no report, and waits for its result.
-func (e *Executor) answered(ctx context.Context, accept func(*machine, time.Time, func(resources.Result)) error) (resources.Result, error) {
+func (e *Executor) runUnreported(ctx context.Context, accept func(*machine, time.Time, func(resources.Result)) error) (resources.Result, error) {
 	var refused error
 	ended := make(chan resources.Result, 1)
 	if err := e.ask(ctx, func(m *machine, now time.Time) {
@@ -204,11 +204,11 @@ func (e *Executor) policy(ctx context.Context, p policyRun) error {
 	e.log.Warn("stopping resources without instructions from the DC", "reason", p.reason, "demote", p.demote)
 	done := make(chan error, 1)
 	if err := e.ask(ctx, func(m *machine, now time.Time) {
-		silent := e.cfg.Guarded
+		blocked := e.cfg.Guarded
 		if e.leased() {
-			silent = nil
+			blocked = nil
 		}
-		m.stopAll(p, silent, now, func(err error) { done <- err })
+		m.stopAll(p, blocked, now, func(err error) { done <- err })
 	}); err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func TestOneResourceIsSerialOthersRunBeside(t *testing.T) {
 			t.Fatal(err)
 		}
 		want(t, "a's monitor after its start", w.took(), "-start a", "+monitor a", "-monitor a")
-		want(t, "reports in the order of ending, numbered in it", w.told(),
+		want(t, "reports in the order of ending, numbered in it", w.reported(),
 			"1 start b rc=0 status=0", "2 start c rc=0 status=0", "3 start a rc=0 status=0", "4 monitor a rc=0 status=0")
 	})
 }
@@ -36,18 +36,18 @@ func TestRecurringMonitorReportsFirstAndChanges(t *testing.T) {
 		time.Sleep(35 * time.Second)
 		want(t, "four runs", w.took(), "+start a", "-start a", "+monitor a", "-monitor a", "+monitor a", "-monitor a",
 			"+monitor a", "-monitor a", "+monitor a", "-monitor a")
-		want(t, "one report of the monitor", w.told(), "1 start a rc=0 status=0", "2 monitor a rc=0 status=0")
+		want(t, "one report of the monitor", w.reported(), "1 start a rc=0 status=0", "2 monitor a rc=0 status=0")
 		w.set(func() { delete(w.up, "a") })
 		time.Sleep(20 * time.Second)
-		want(t, "the change, once", w.told(), "3 monitor a rc=7 status=0")
+		want(t, "the change, once", w.reported(), "3 monitor a rc=7 status=0")
 		w.set(func() { w.up["a"] = resources.OK })
 		time.Sleep(10 * time.Second)
-		want(t, "and back", w.told(), "4 monitor a rc=0 status=0")
+		want(t, "and back", w.reported(), "4 monitor a rc=0 status=0")
 		w.took()
 		n.order("cancel a 10s")
 		time.Sleep(time.Minute)
 		want(t, "no run after cancel", w.took())
-		want(t, "confirmed", w.told(), "5 monitor a rc=0 status=1")
+		want(t, "confirmed", w.reported(), "5 monitor a rc=0 status=1")
 	})
 }
 
@@ -96,9 +96,9 @@ func TestTimeoutAndHungAgent(t *testing.T) {
 		n := w.boot("i1", nil, 0)
 		n.order("start a", "start b", "stop b")
 		time.Sleep(5*time.Second + time.Millisecond)
-		want(t, "a timed out", w.told(), "1 start a rc=1 status=2")
+		want(t, "a timed out", w.reported(), "1 start a rc=1 status=2")
 		time.Sleep(hungGrace)
-		want(t, "b given up, and its stop ran", w.told(), "2 start b rc=1 status=2", "3 stop b rc=0 status=0")
+		want(t, "b given up, and its stop ran", w.reported(), "2 start b rc=1 status=2", "3 stop b rc=0 status=0")
 		want(t, "what is unknown stays so", roles(n), "a Unknown")
 		time.Sleep(time.Minute) // lets the deaf agent end
 	})
@@ -155,7 +155,7 @@ func TestUnknownAgentAndRefusals(t *testing.T) {
 			t.Error(err)
 		}
 		synctest.Wait()
-		want(t, "a result, not an error", w.told(), "1 start a rc=5 status=7")
+		want(t, "a result, not an error", w.reported(), "1 start a rc=5 status=7")
 		want(t, "nothing was begun", roles(n))
 		for _, o := range []Order{{}, {Op: op("start a"), StartDelay: -1}} {
 			if err := n.Execute(t.Context(), o); !errors.Is(err, ErrInvalid) {
@@ -192,7 +192,7 @@ func TestRepeatedKeyIsOneOrder(t *testing.T) {
 		if w.committed[0].Key != "5:1:0:x" || w.committed[0].Extra["op-digest"] != "d" {
 			t.Errorf("report %+v", w.committed[0])
 		}
-		want(t, "one run", w.told(), "1 start a rc=0 status=0")
+		want(t, "one run", w.reported(), "1 start a rc=0 status=0")
 	})
 }
 
@@ -236,7 +236,7 @@ func TestWatchRunsTheMonitorAtOnce(t *testing.T) {
 		w.set(func() { delete(w.up, "a") })
 		w.watch <- "a"
 		synctest.Wait()
-		want(t, "a real one", w.told()[2:], "3 monitor a rc=7 status=0")
+		want(t, "a real one", w.reported()[2:], "3 monitor a rc=7 status=0")
 		n.order("stop a", "start a", "monitor a 1h")
 		synctest.Wait()
 		w.took()

@@ -24,7 +24,7 @@ const (
 	hungGrace = 3 * time.Second
 	// retryFirst and retryMost are the shortest and the longest pause after a failed delivery of reports.
 	retryFirst = 20 * time.Millisecond
-	retryMost  = time.Second
+	retryMax   = time.Second
 	// eventsAtOnce is how many events are handled before the state is saved and new operations begin.
 	eventsAtOnce = 256
 )
@@ -73,7 +73,7 @@ func (e *Executor) Run(ctx context.Context) error {
 		if n := len(l.m.resources); n > 0 {
 			e.log.Info("taking over running resources", "count", n, "undelivered", len(l.m.out))
 		}
-		l.m.blind = l.m.blind || len(data) == 0 && !e.cfg.Fresh
+		l.m.incomplete = l.m.incomplete || len(data) == 0 && !e.cfg.Fresh
 	}
 	active := l.m.active()
 	e.active.Store(&active)
@@ -351,7 +351,7 @@ func (l *loop) deliver() {
 	l.delivering = true
 	batch := l.m.undelivered()
 	l.tasks.Go(func() {
-		for wait := retryFirst; ; wait = min(2*wait, retryMost) {
+		for wait := retryFirst; ; wait = min(2*wait, retryMax) {
 			err := l.cfg.Sink(l.ctx, batch)
 			if err == nil {
 				break

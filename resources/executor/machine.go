@@ -16,14 +16,14 @@ type machine struct {
 	parallel    int    // Config.Parallel
 	incarnation string // Config.Incarnation
 	owner       string // first part of the marks of all operations on this node since the boot
-	blind       bool   // the saved state may be incomplete: something may run that is not in it
+	incomplete  bool   // the saved state may be incomplete: something may run that is not in it
 
 	call       int // number of the last report
 	seq        int // number of the last start, for the order of stops
 	resources  map[string]*resource
 	sorted     []*resource                  // the same resources, as last sorted by ordered; new ones at the end
 	queue      []*job                       // accepted and not begun yet, in order
-	flying     int                          // number of running operations, without those of policy
+	inFlight   int                          // number of running operations, without those of policy
 	out        []pending                    // reports that are not delivered yet, oldest first
 	keys       keyRing                      // of recent orders, to ignore repetitions
 	frozen     bool                         // see Executor.Freeze
@@ -43,7 +43,7 @@ type machine struct {
 // resource is one instance on this node.
 type resource struct {
 	id string
-	standing
+	runState
 	stopTimeout time.Duration
 	last        resources.Result // its latest result
 	monitors    []*monitor       // its recurring operations
@@ -51,10 +51,10 @@ type resource struct {
 	failed      time.Time        // when its last reported result came, if that is a failure
 	watchAfter  time.Time        // after a false alarm the next watch begins at this time
 	noticed     bool             // a watch has reported something; the monitor has not answered yet
-	unvouched   bool             // this run of the daemon has not reported it yet, and must (see Config.Vouches)
+	mustReport  bool             // this run of the daemon has not reported it yet, and must (see Config.Vouches)
 	sentTo      string           // the target, if its last operation was a successful migrate_to
 	saved       []byte           // its part of the saved state; nil when it has changed (see touch)
-	shown       *Active          // what Executor.Active says of it; nil when it has changed
+	published   *Active          // what Executor.Active says of it; nil when it has changed
 }
 
 // monitor is one recurring operation.
@@ -70,27 +70,27 @@ type monitor struct {
 
 // job is one execution of an operation.
 type job struct {
-	res       *resource
-	order     Order
-	run       resources.Op // what is really run, once it has begun (see asRun)
-	cleared   bool         // another operation was run first, now the ordered one follows (see orderStillDue)
-	monitor   *monitor     // nil for a one-shot operation
-	cause     string       // why this node does it without an order; "" if it was ordered
-	adopting  bool         // a probe after a restart of the daemon: reported only if something has changed
-	cut       *jobRecord   // the operation that the restart has interrupted; this probe finds out what it did
-	queued    time.Time
-	due       time.Time // it begins no earlier
-	began     time.Time
-	before    standing               // the resource's state before, needed if the operation was not run after all
-	abandoned string                 // why its result is ignored; "" if it counts
-	cutShort  string                 // why it was made to fail; "" if it was not
-	answer    func(resources.Result) // gets the result of a try, which has no report; must not wait
-	reload    bool                   // a try by Executor.Reload
-	lapsed    bool                   // the node was without a lease for some of its time
+	res            *resource
+	order          Order
+	run            resources.Op // what is really run, once it has begun (see asRun)
+	cleared        bool         // another operation was run first, now the ordered one follows (see orderStillDue)
+	monitor        *monitor     // nil for a one-shot operation
+	cause          string       // why this node does it without an order; "" if it was ordered
+	adopting       bool         // a probe after a restart of the daemon: reported only if something has changed
+	interruptedJob *jobRecord   // the operation that the restart has interrupted; this probe finds out what it did
+	queued         time.Time
+	due            time.Time // it begins no earlier
+	began          time.Time
+	before         runState               // the resource's state before, needed if the operation was not run after all
+	abandoned      string                 // why its result is ignored; "" if it counts
+	cutShort       string                 // why it was made to fail; "" if it was not
+	answer         func(resources.Result) // gets the result of a try, which has no report; must not wait
+	reload         bool                   // a try by Executor.Reload
+	lapsed         bool                   // the node was without a lease for some of its time
 }
 
 // runState is what the executor knows about the state of a resource.
-type standing struct {
+type runState struct {
 	op   resources.Op // the operation that may have started it, with the agent and parameters that it runs with
 	role Role
 	seq  int // its place in the order of starts; 0 if nothing has started or found it here
@@ -192,7 +192,7 @@ func (o Order) check() error {
 
 // touch notes that the saved state of a resource is out of date.
 func (m *machine) touch(r *resource) {
-	r.saved, r.shown = nil, nil
+	r.saved, r.published = nil, nil
 	m.dirty = true
 }
 
@@ -200,7 +200,7 @@ func (m *machine) touch(r *resource) {
 func (m *machine) resource(id string, op resources.Op) *resource {
 	r := m.resources[id]
 	if r == nil {
-		r = &resource{id: id, standing: standing{op: op}, stopTimeout: resources.DefaultTimeout}
+		r = &resource{id: id, runState: runState{op: op}, stopTimeout: resources.DefaultTimeout}
 		m.resources[id] = r
 		m.sorted = append(m.sorted, r)
 	}
@@ -260,12 +260,12 @@ func (m *machine) endMonitor(r *resource, mon *monitor) {
 
 // tick queues the monitors that are due, then begins every operation that may begin.
 func (m *machine) tick(now time.Time) {
-	if !m.stale.IsZero() && now.Sub(m.stale) >= staleMost {
+	if !m.stale.IsZero() && now.Sub(m.stale) >= maxStale {
 		m.dirty = true
 	}
 	if len(m.out) < MaxUndelivered && m.policy == nil {
 		for _, r := range m.ordered() {
-			m.unexpected(r, now)
+			m.expireArrival(r, now)
 			for _, mon := range r.monitors {
 				if mon.job == nil && !mon.due.After(now) {
 					mon.job = &job{res: r, order: mon.order, monitor: mon, queued: now}
@@ -282,7 +282,7 @@ func (m *machine) tick(now time.Time) {
 		} else {
 			j.due = time.Time{}
 		}
-		if j.res.current != nil || slices.Contains(delayed, j.res) || (j.cause == "" && m.flying >= m.parallel) {
+		if j.res.current != nil || slices.Contains(delayed, j.res) || (j.cause == "" && m.inFlight >= m.parallel) {
 			return false
 		}
 		if j.reload && !j.reloadable() {
@@ -293,10 +293,10 @@ func (m *machine) tick(now time.Time) {
 		if j.run = j.order.Op; !j.cleared {
 			j.run = j.res.asRun(j.order)
 		}
-		j.before = j.res.standing
+		j.before = j.res.runState
 		j.res.current = j
 		if j.cause == "" {
-			m.flying++
+			m.inFlight++
 		}
 		if j.monitor == nil {
 			m.touch(j.res)
@@ -304,7 +304,7 @@ func (m *machine) tick(now time.Time) {
 		if activatesHere(j.run.Action) {
 			m.seq++
 			unpromoted := j.run.Action == resources.ActionStart && (j.before.role == RoleStopped || j.before.unpromoted)
-			j.res.standing = standing{op: j.runsWith(), role: RoleUnknown, seq: m.seq, unpromoted: unpromoted}
+			j.res.runState = runState{op: j.runsWith(), role: RoleUnknown, seq: m.seq, unpromoted: unpromoted}
 		}
 		m.launch = append(m.launch, j)
 		return true
@@ -316,31 +316,31 @@ func (m *machine) tick(now time.Time) {
 
 // next returns when tick or watched will have something to do.
 func (m *machine) next() (at time.Time, ok bool) {
-	see := func(t time.Time) {
+	consider := func(t time.Time) {
 		if !ok || t.Before(at) {
 			at, ok = t, true
 		}
 	}
 	if !m.stale.IsZero() {
-		see(m.stale.Add(staleMost))
+		consider(m.stale.Add(maxStale))
 	}
 	for _, j := range m.queue {
 		if !j.due.IsZero() {
-			see(j.due)
+			consider(j.due)
 		}
 	}
 	paused := len(m.out) >= MaxUndelivered || m.policy != nil
 	for _, r := range m.resources {
 		for _, mon := range r.monitors {
 			if mon.job == nil && !paused {
-				see(mon.due)
+				consider(mon.due)
 			}
 		}
 		if r.mayArrive() && !paused {
-			see(r.expected)
+			consider(r.expected)
 		}
 		if !r.watchAfter.IsZero() {
-			see(r.watchAfter)
+			consider(r.watchAfter)
 		}
 	}
 	return at, ok
@@ -357,7 +357,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 	r := j.res
 	r.current = nil
 	if j.cause == "" {
-		m.flying--
+		m.inFlight--
 	}
 	if mon := j.monitor; mon != nil {
 		mon.job = nil
@@ -372,7 +372,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 		m.forget(r)
 		return
 	}
-	if j.run.Action == resources.ActionStop && refused(res) && !m.blind && r.neverRan() {
+	if j.run.Action == resources.ActionStop && refused(res) && !m.incomplete && r.neverRan() {
 		res = resources.Result{Reason: "no stop is needed, because the resource has not been started on this node since boot or since its last successful stop; the agent reported: " + res.Reason, Output: res.Output}
 	}
 	was := r.role
@@ -381,7 +381,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 		res = resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: j.abandoned}
 		r.role = RoleUnknown
 	case res.Status == resources.StatusCancelled || neverBegun(res):
-		r.standing = j.before // it was not run
+		r.runState = j.before // it was not run
 	default:
 		r.role = roleAfter(r.role, j.run, res)
 		r.unpromoted = unpromotedAfter(r.unpromoted, j.run, res)
@@ -390,16 +390,16 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 			r.sentTo = destination(j.run)
 		}
 		if reloaded(j.run, res) {
-			r.op.Params = j.order.lasting()
+			r.op.Params = j.order.resourceParams()
 		}
 	}
-	if j.cut != nil && !j.cut.tookEffect(r.role) {
+	if j.interruptedJob != nil && !j.interruptedJob.tookEffect(r.role) {
 		r.role = RoleUnknown // parts of it may be running
 	}
 	if r.role == RoleStopped {
 		r.seq = 0
 	}
-	if j.abandoned == "" && j.instead(r.role) {
+	if j.abandoned == "" && j.orderStillDue(r.role) {
 		j.began, j.cleared = time.Time{}, true
 		m.queue = slices.Insert(m.queue, 0, j)
 		m.touch(r)
@@ -420,7 +420,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 		r.seq, r.op = m.seq, j.runsWith()
 		m.touch(r)
 	}
-	if j.cut == nil || m.conclude(j, res, now) {
+	if j.interruptedJob == nil || m.conclude(j, res, now) {
 		m.record(j, res, was, unleased, now)
 	}
 	if outlived && r.role != RoleStopped && m.policy == nil {
@@ -445,7 +445,7 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 		rep.Op = j.order.Op
 		rep.Result.Reason = "the resource is running on this node with different parameters and could not be stopped: " + res.Reason
 	}
-	renews := j.res.unvouched && !unleased
+	renews := j.res.mustReport && !unleased
 	mon := j.monitor
 	switch {
 	case j.reload:
@@ -463,12 +463,12 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 			return
 		}
 	case mon != nil:
-		if mon.reported && (unleased || j.lapsed || alike(mon.last, res) && !renews) {
+		if mon.reported && (unleased || j.lapsed || sameResult(mon.last, res) && !renews) {
 			return
 		}
 		mon.reported, mon.last, mon.since = true, res, now
 	}
-	j.res.last, j.res.unvouched = res, false
+	j.res.last, j.res.mustReport = res, false
 	j.res.noteOutcome(j.run, res, now)
 	m.touch(j.res)
 	m.report(rep)
@@ -476,7 +476,7 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 
 // sameResult reports whether a monitor's result is unchanged. For a degraded resource the reason counts too: the status
 // shows it.
-func alike(a, b resources.Result) bool {
+func sameResult(a, b resources.Result) bool {
 	degraded := a.Code == resources.Degraded || a.Code == resources.DegradedPromoted
 	return a.Code == b.Code && a.Status == b.Status && a.Impact == b.Impact && (!degraded || a.Reason == b.Reason)
 }
@@ -492,7 +492,7 @@ func (m *machine) report(r Report) {
 }
 
 // maxStale is how long the saved state may still contain delivered reports. At worst, a restart delivers them once more.
-const staleMost = 50 * time.Millisecond
+const maxStale = 50 * time.Millisecond
 
 // delivered drops the n oldest reports.
 func (m *machine) delivered(n int, now time.Time) {

@@ -13,7 +13,7 @@ import (
 
 // recoveryWindow is for how long after a failure stops count as a recovery. A failure that lasts longer is ignored or
 // blocked.
-const recoveryWithin = 30 * time.Second
+const recoveryWindow = 30 * time.Second
 
 func (l *loop) withOccasion(ctx context.Context, j *job) context.Context {
 	if j.run.Action != resources.ActionStop || j.unorderedStop() {
@@ -53,7 +53,7 @@ func (m *machine) givingUp() bool {
 
 // recovering reports whether a resource on this node has failed recently.
 func (m *machine) recovering(now time.Time) bool {
-	return slices.ContainsFunc(m.ordered(), func(r *resource) bool { return now.Sub(r.failed) < recoveryWithin })
+	return slices.ContainsFunc(m.ordered(), func(r *resource) bool { return now.Sub(r.failed) < recoveryWindow })
 }
 
 // noteOutcome remembers a failure that the DC will act on, until the resource's next result.

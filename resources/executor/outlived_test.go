@@ -48,12 +48,12 @@ func TestOperationOutlivesTheDaemon(t *testing.T) {
 	up := func(w *world) func() { return func() { w.up["a"] = resources.OK } }
 	down := func(w *world) func() { return func() { delete(w.up, "a") } }
 	for _, c := range []struct {
-		name   string
-		before string // ordered before
-		cut    string // by the end of the daemon
-		effect func(*world) func()
-		did    []string
-		told   []string
+		name     string
+		before   string // ordered before
+		cut      string // by the end of the daemon
+		effect   func(*world) func()
+		did      []string
+		reported []string
 	}{
 		{"start that succeeds", "", "start a", up, []string{"old one done", "+monitor a", "-monitor a"},
 			[]string{"start a rc=193 status=1", "monitor a rc=0 status=0"}},
@@ -74,19 +74,19 @@ func TestOperationOutlivesTheDaemon(t *testing.T) {
 					n.run(c.before)
 				}
 				w.crash(n, c.cut, 3*time.Second, c.effect(w))
-				w.told()
+				w.reported()
 				n = w.boot("i2", state, 0)
 				n.order("monitor b") // others need not wait
 				time.Sleep(2 * time.Second)
 				want(t, "nothing happens to it before the end", w.took(), "+monitor b", "-monitor b")
 				time.Sleep(2 * time.Second)
 				want(t, "then", w.took(), c.did...)
-				var told []string
-				for _, line := range w.told()[1:] { // after b's
+				var reported []string
+				for _, line := range w.reported()[1:] { // after b's
 					_, what, _ := strings.Cut(line, " ")
-					told = append(told, what)
+					reported = append(reported, what)
 				}
-				want(t, "told", told, c.told...)
+				want(t, "told", reported, c.reported...)
 			})
 		})
 	}
@@ -114,7 +114,7 @@ func TestOutlivingStartWithoutLease(t *testing.T) {
 				t.Error(err)
 			}
 			if len(roles(n)) != 0 || w.committed[0].Key != "cut" {
-				t.Errorf("left %v; told %v", roles(n), w.told())
+				t.Errorf("left %v; told %v", roles(n), w.reported())
 			}
 		})
 	}
@@ -137,10 +137,10 @@ func TestOutlivingProcessIsStuck(t *testing.T) {
 		}
 		n = w.boot("i2", state, 0)
 		n.run("stop a")
-		want(t, "told", w.told(), "1 start a rc=1 status=4", "2 stop a rc=1 status=4")
+		want(t, "told", w.reported(), "1 start a rc=1 status=4", "2 stop a rc=1 status=4")
 		stuck = false
 		want(t, "agent called", n.run("stop a"), "stop a")
-		want(t, "told", w.told(), "3 stop a rc=0 status=0")
+		want(t, "told", w.reported(), "3 stop a rc=0 status=0")
 	})
 }
 

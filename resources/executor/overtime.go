@@ -12,31 +12,31 @@ import (
 // This file gives a start more time while it shows progress (DESIGN.md, rule 14). No other operation ever gets more than its timeout.
 
 // maxExtension is the longest time by which one sign of progress extends the deadline.
-const longestLull = time.Minute
+const maxExtension = time.Minute
 
 // overtime is the context of a start. Its deadline moves with each sign of progress, up to a limit.
 type overtime struct {
 	context.Context
 	cancel context.CancelCauseFunc
 	// done is not the channel of the embedded context, so that derived contexts take their error from Err.
-	done  chan struct{}
-	began time.Time            // when the start began
-	limit func() time.Duration // returns the longest total time of the start
-	lull  time.Duration        // how far each sign of progress moves the deadline ahead
-	tell  func(reason string)  // notifies the DC that the start is still under way
+	done      chan struct{}
+	began     time.Time            // when the start began
+	limit     func() time.Duration // returns the longest total time of the start
+	extension time.Duration        // how far each sign of progress moves the deadline ahead
+	report    func(reason string)  // notifies the DC that the start is still under way
 
 	mu       sync.Mutex
 	timer    *time.Timer
 	deadline time.Time
-	told     time.Time // when report was last called
+	reported time.Time // when report was last called
 	wanted   time.Time // the deadline if there were no limit
 }
 
 // newOvertime returns the context for a start. It calls report so often that the deadline is never more than timeout
 // after the last call.
-func newOvertime(parent context.Context, timeout time.Duration, limit func() time.Duration, tell func(reason string)) *overtime {
+func newOvertime(parent context.Context, timeout time.Duration, limit func() time.Duration, report func(reason string)) *overtime {
 	now := time.Now()
-	o := &overtime{done: make(chan struct{}), began: now, limit: limit, lull: min(timeout/2, longestLull), tell: tell, deadline: now.Add(timeout)}
+	o := &overtime{done: make(chan struct{}), began: now, limit: limit, extension: min(timeout/2, maxExtension), report: report, deadline: now.Add(timeout)}
 	o.Context, o.cancel = context.WithCancelCause(resources.WithProgress(parent, o.progress))
 	o.timer = time.AfterFunc(timeout, func() { o.cancel(context.DeadlineExceeded) })
 	context.AfterFunc(o.Context, func() {
@@ -68,7 +68,7 @@ func (o *overtime) Err() error {
 func (o *overtime) progress(sign string) {
 	latest := o.began.Add(o.limit())
 	if o.postpone(time.Now(), latest) {
-		o.tell(fmt.Sprintf("making progress: %s; the cluster waits until %s UTC at most", sign, latest.UTC().Format(time.TimeOnly)))
+		o.report(fmt.Sprintf("making progress: %s; the cluster waits until %s UTC at most", sign, latest.UTC().Format(time.TimeOnly)))
 	}
 }
 
@@ -76,17 +76,17 @@ func (o *overtime) progress(sign string) {
 func (o *overtime) postpone(now, latest time.Time) (report bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.wanted = now.Add(o.lull)
-	left := min(o.lull, latest.Sub(now))
+	o.wanted = now.Add(o.extension)
+	left := min(o.extension, latest.Sub(now))
 	if left <= o.deadline.Sub(now) || !o.timer.Stop() {
 		return false
 	}
 	o.timer.Reset(left)
 	o.deadline = now.Add(left)
-	if now.Sub(o.told) < o.lull {
+	if now.Sub(o.reported) < o.extension {
 		return false
 	}
-	o.told = now
+	o.reported = now
 	return true
 }
 

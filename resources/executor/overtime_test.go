@@ -23,15 +23,15 @@ func TestOvertime(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			told := began
-			o := newOvertime(t.Context(), timeout, func() time.Duration { return c.limit }, func(string) { told = time.Now() })
+			reported := began
+			o := newOvertime(t.Context(), timeout, func() time.Duration { return c.limit }, func(string) { reported = time.Now() })
 			ctx, cancel := context.WithCancel(o)
 			defer cancel()
 			for ; ctx.Err() == nil; synctest.Wait() {
 				if time.Since(began) <= c.works {
 					resources.Progress(ctx, "reading")
 				}
-				if end, _ := ctx.Deadline(); end.Sub(told) > timeout {
+				if end, _ := ctx.Deadline(); end.Sub(reported) > timeout {
 					t.Fatalf("%s: the DC does not know that it may take until %v", name, end)
 				}
 				time.Sleep(s)

@@ -29,7 +29,7 @@ type policyRun struct {
 
 // stopAll begins a policyRun, or merges p with the one under way; the stricter of the two counts. blocked reports which
 // resources the kernel guard has blocked; nil means none.
-func (m *machine) stopAll(p policyRun, silent func(resources.AgentID) bool, now time.Time, reply func(error)) {
+func (m *machine) stopAll(p policyRun, blocked func(resources.AgentID) bool, now time.Time, reply func(error)) {
 	p.tried = map[string][]resources.Action{}
 	if m.policy != nil {
 		p.reply = m.policy.reply
@@ -39,11 +39,11 @@ func (m *machine) stopAll(p policyRun, silent func(resources.AgentID) bool, now 
 	p.reply = append(p.reply, reply)
 	m.policy = &p
 	for _, r := range slices.Backward(m.ordered()) {
-		if m.passesOver(r) {
+		if m.skips(r) {
 			continue
 		}
 		lane := 1
-		if silent != nil && silent(r.op.Agent) {
+		if blocked != nil && blocked(r.op.Agent) {
 			lane = 0
 		}
 		p.lanes[lane] = append(p.lanes[lane], r.id)
@@ -72,8 +72,8 @@ func (m *machine) policyUnreported() bool {
 	return slices.ContainsFunc(m.out, func(p pending) bool { return p.Cause != "" })
 }
 
-// passesOver reports whether the policyRun leaves a resource alone.
-func (m *machine) passesOver(r *resource) bool { return m.policy.sparing && m.spared(r.id) }
+// skips reports whether the policyRun leaves a resource alone.
+func (m *machine) skips(r *resource) bool { return m.policy.sparing && m.spared(r.id) }
 
 func noneSpared(string) bool { return false }
 
@@ -84,7 +84,7 @@ func (m *machine) dropQueue(why string, now time.Time) {
 	for _, j := range waiting {
 		m.touch(j.res)
 		switch {
-		case m.passesOver(j.res):
+		case m.skips(j.res):
 			m.queue = append(m.queue, j)
 		case j.monitor != nil:
 			j.monitor.job = nil

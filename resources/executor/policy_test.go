@@ -23,7 +23,7 @@ func TestStopAllInReverseOrderOfStart(t *testing.T) {
 		n.order("start late", "start never")
 		synctest.Wait()
 		w.took()
-		w.told()
+		w.reported()
 		err := n.StopAll(t.Context(), "lease ended")
 		if err == nil || !strings.Contains(err.Error(), "vip: busy") || strings.Contains(err.Error(), "web") {
 			t.Errorf("StopAll = %v", err)
@@ -38,7 +38,7 @@ func TestStopAllInReverseOrderOfStart(t *testing.T) {
 				t.Errorf("cause of %s %s is %q", r.Op.Action, r.Op.Resource, r.Cause)
 			}
 		}
-		want(t, "everything is reported", w.told(),
+		want(t, "everything is reported", w.reported(),
 			"6 start never rc=193 status=1", "7 start late rc=193 status=1", "8 stop late rc=0 status=0",
 			"9 stop web rc=0 status=0", "10 stop vip rc=1 status=0", "11 stop fs rc=0 status=0")
 		want(t, "what failed to stop is not forgotten", roles(n), "vip Unknown")

@@ -73,7 +73,7 @@ func (m *machine) encode() ([]byte, error) {
 		return nil, err
 	}
 	fmt.Fprintf(b, `{"Version":%d,"Incarnation":%s,"Call":%d,"Seq":%d,"Owner":%q,"Blind":%t,"Resources":[`,
-		recordVersion, incarnation, m.call, m.seq, m.owner, m.blind)
+		recordVersion, incarnation, m.call, m.seq, m.owner, m.incomplete)
 	for i, r := range m.ordered() {
 		if r.saved == nil {
 			saved, err := json.Marshal(m.recordOf(r))
@@ -128,8 +128,8 @@ func (m *machine) recordOf(r *resource) resourceRecord {
 // record appends the job to jobs, unless the next run of the daemon need not know of it.
 func (j *job) record(jobs []jobRecord) []jobRecord {
 	switch {
-	case j.cut != nil:
-		return append(jobs, *j.cut)
+	case j.interruptedJob != nil:
+		return append(jobs, *j.interruptedJob)
 	case j.monitor != nil || j.adopting || j.reload:
 		return jobs
 	}
@@ -146,18 +146,18 @@ func (m *machine) adopt(data []byte, now time.Time) error {
 	if rec.Version > recordVersion {
 		return fmt.Errorf("the list of active resources was saved by a newer systoled (in format %d, but this version reads format %d); start the newer systoled", rec.Version, recordVersion)
 	}
-	m.call, m.seq, m.owner, m.blind, m.dirty = rec.Call, rec.Seq, rec.Owner, rec.Blind, true
+	m.call, m.seq, m.owner, m.incomplete, m.dirty = rec.Call, rec.Seq, rec.Owner, rec.Blind, true
 	for _, rep := range rec.Undelivered {
 		m.out = append(m.out, pending{Report: rep, delivered: make(chan struct{})})
 		m.keys.add(instanceID(rep.Op), rep.Key)
 	}
 	for _, rr := range rec.Resources {
 		r := m.resource(rr.ID, rr.Op)
-		rr.Op.Params = Order{Op: rr.Op}.lasting() // older releases have saved all parameters
-		r.standing = standing{op: rr.Op, role: rr.Role, seq: rr.Seq, expected: rr.Expected, unpromoted: rr.Unpromoted}
+		rr.Op.Params = Order{Op: rr.Op}.resourceParams() // older releases have saved all parameters
+		r.runState = runState{op: rr.Op, role: rr.Role, seq: rr.Seq, expected: rr.Expected, unpromoted: rr.Unpromoted}
 		r.stopTimeout, r.last = rr.StopTimeout, rr.Last
 		// Without a monitor a probe would be reported, and in the CIB it would take the place of a promotion that has just been ordered.
-		r.unvouched = m.vouches != nil && m.vouches(r.op.Agent) && (len(rr.Monitors) > 0 || !promotable(r.op))
+		r.mustReport = m.vouches != nil && m.vouches(r.op.Agent) && (len(rr.Monitors) > 0 || !promotable(r.op))
 		for _, mr := range rr.Monitors {
 			r.monitors = append(r.monitors, &monitor{
 				order: mr.Order, due: now, reported: mr.Reported, last: mr.Last, since: mr.Since,
@@ -190,7 +190,7 @@ func (m *machine) adoptJob(r *resource, jr jobRecord, now time.Time) {
 	case a == resources.ActionStart || a == resources.ActionPromote:
 		r.role = RoleUnknown
 		probe := r.adoptingProbe(now)
-		probe.cut = &jr
+		probe.interruptedJob = &jr
 		m.queue = append(m.queue, probe)
 		return
 	default:
@@ -223,8 +223,8 @@ func (jr jobRecord) tookEffect(role Role) bool {
 // conclude reports an interrupted operation after its probe. The operation's own result is lost, so the probe's result
 // decides. It returns whether the probe must be reported too.
 func (m *machine) conclude(j *job, probed resources.Result, now time.Time) bool {
-	rep := j.cut.report(now)
-	found := j.cut.tookEffect(j.res.role)
+	rep := j.interruptedJob.report(now)
+	found := j.interruptedJob.tookEffect(j.res.role)
 	if found {
 		rep.Result = resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: "the daemon was restarted during the operation; a probe found that the operation had taken effect"}
 	} else {
@@ -236,8 +236,8 @@ func (m *machine) conclude(j *job, probed resources.Result, now time.Time) bool 
 
 // drop reports an interrupted operation whose probe is not run, or does not count.
 func (m *machine) drop(j *job, why string, now time.Time) {
-	if j.cut != nil {
-		rep := j.cut.report(now)
+	if j.interruptedJob != nil {
+		rep := j.interruptedJob.report(now)
 		rep.Result = resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: why}
 		m.report(rep)
 	}

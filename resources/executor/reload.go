@@ -23,7 +23,7 @@ func (e *Executor) Remind(ctx context.Context, instance string) (resources.Resul
 
 // unreported runs the action of asked, with its timeout, on the running instance, and returns the result.
 func (e *Executor) unreported(ctx context.Context, instance string, asked resources.Op) (resources.Result, error) {
-	return e.answered(ctx, func(m *machine, now time.Time, answer func(resources.Result)) error {
+	return e.runUnreported(ctx, func(m *machine, now time.Time, answer func(resources.Result)) error {
 		if !e.leased() {
 			return ErrLease // some agents reload by starting the service again
 		}

@@ -17,13 +17,13 @@ func TestRefusedReloadIsNoFailure(t *testing.T) {
 		n.order("monitor a 10s")
 		synctest.Wait()
 		w.took()
-		w.told()
+		w.reported()
 		if res, err := n.Reload(t.Context(), "a", time.Minute); err != nil || res.Reason != "syntax error" {
 			t.Errorf("got %+v, %v", res, err)
 		}
 		synctest.Wait()
 		want(t, "the monitor follows at once", w.took(), "+reload a", "-reload a", "+monitor a", "-monitor a")
-		want(t, "nothing is reported", w.told())
+		want(t, "nothing is reported", w.reported())
 	})
 }
 

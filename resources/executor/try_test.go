@@ -22,7 +22,7 @@ func TestTryWaitsItsTurn(t *testing.T) {
 		}
 		want(t, "one after the other", w.took(), "+start a", "-start a", "+monitor a", "-monitor a")
 		synctest.Wait() // reports are sent in the background
-		want(t, "only what was ordered is reported", w.told(), "1 start a rc=0 status=0")
+		want(t, "only what was ordered is reported", w.reported(), "1 start a rc=0 status=0")
 	})
 }
 

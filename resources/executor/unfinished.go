@@ -29,7 +29,7 @@ func (e *Executor) Unfinished(ctx context.Context) ([]Order, error) {
 
 // Occupation names a running operation that a restart of the daemon would interrupt; "" if there is none.
 func (e *Executor) Occupation() (what string) {
-	e.atOnce(func(m *machine) { what = m.occupation() })
+	e.callNow(func(m *machine) { what = m.occupation() })
 	return what
 }
 
@@ -37,7 +37,7 @@ func (e *Executor) Occupation() (what string) {
 // Occupation names an operation.
 func (e *Executor) Retire() bool {
 	idle := true
-	e.atOnce(func(m *machine) {
+	e.callNow(func(m *machine) {
 		idle = m.occupation() == ""
 		m.restarting = idle
 	})
@@ -45,11 +45,11 @@ func (e *Executor) Retire() bool {
 }
 
 // Stay ends Retire.
-func (e *Executor) Stay() { e.atOnce(func(m *machine) { m.restarting = false }) }
+func (e *Executor) Stay() { e.callNow(func(m *machine) { m.restarting = false }) }
 
 // callNow runs do, which must not block, in Run's goroutine. It does nothing when Run has ended, since no operation
 // runs then.
-func (e *Executor) atOnce(do func(*machine)) {
+func (e *Executor) callNow(do func(*machine)) {
 	_ = e.ask(context.Background(), func(m *machine, _ time.Time) { do(m) })
 }
 

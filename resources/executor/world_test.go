@@ -171,7 +171,7 @@ func (w *world) took() []string {
 }
 
 // told returns and clears the committed reports, as "call op rsc code status".
-func (w *world) told() []string {
+func (w *world) reported() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var lines []string

@@ -10,7 +10,7 @@ import (
 const (
 	longestLine = 4096 // bytes; more than any message has by itself
 	clippedEnd  = 150  // bytes that remain at each end of a longer line: the place, and the remedy
-	mostErrors  = 50   // more than a person makes in one file
+	maxErrors   = 50   // more than a person makes in one file
 	firstErrors = 5    // that remain of a longer list
 )
 
@@ -36,7 +36,7 @@ func (a abridged) Unwrap() error { return a.whole }
 
 func (a abridged) Error() string {
 	lines := strings.Split(a.whole.Error(), "\n")
-	if len(lines) > mostErrors {
+	if len(lines) > maxErrors {
 		rest := fmt.Sprintf("%d more errors are not shown; check that this is the right file", len(lines)-firstErrors)
 		lines = append(lines[:firstErrors], rest)
 	}

@@ -24,7 +24,7 @@ var mark = []byte("\ufeff")
 // form, it is returned without copying. Bytes of an unknown encoding stay: see [Comment] and [Problem].
 func Read(doc []byte) []byte {
 	doc = bytes.TrimRight(doc, "\x1a") // the end of a text on DOS
-	doc = declared(bytes.TrimPrefix(wide(doc), mark))
+	doc = decodeDeclared(bytes.TrimPrefix(decodeUTF16(doc), mark))
 	if ordinary(doc) {
 		return doc
 	}
@@ -67,7 +67,7 @@ const windowsEnds = `\r+\n`
 const xmlComment = `(?s)<!--.*?-->`
 
 // decodeUTF16 converts a UTF-16 document, recognised by its byte-order mark or a zero byte in its first character, to UTF-8.
-func wide(doc []byte) []byte {
+func decodeUTF16(doc []byte) []byte {
 	var order binary.ByteOrder
 	switch {
 	case len(doc) < 2 || len(doc)%2 != 0:
@@ -91,7 +91,7 @@ const declaration = `^\s*<\?xml\s[^>]*?encoding=["']([A-Za-z0-9._-]+)["']`
 
 // decodeDeclared converts an XML document that declares Latin-1 to UTF-8, and corrects the declaration, also one of
 // UTF-16. Documents in other encodings stay as they are; the XML parser will refuse them.
-func declared(doc []byte) []byte {
+func decodeDeclared(doc []byte) []byte {
 	head := doc[:min(len(doc), 256)]
 	if !bytes.Contains(head, []byte("encoding")) {
 		return doc
@@ -103,7 +103,7 @@ func declared(doc []byte) []byte {
 	switch name := strings.ToLower(string(doc[m[2]:m[3]])); name {
 	case "iso-8859-1", "latin1", "windows-1252":
 		if !utf8.Valid(doc) {
-			doc = []byte(western(string(doc)))
+			doc = []byte(decodeWindows1252(string(doc)))
 		}
 	case "utf-16", "utf-16le", "utf-16be":
 	default:
@@ -123,7 +123,7 @@ func Comment(s string) string {
 			return -1
 		}
 		return r
-	}, western(s))
+	}, decodeWindows1252(s))
 }
 
 // control reports whether a character is a control character, which no text should have.
@@ -132,7 +132,7 @@ func control(r rune) bool {
 }
 
 // decodeWindows1252 decodes the bytes that are not valid UTF-8 as Windows-1252.
-func western(s string) string {
+func decodeWindows1252(s string) string {
 	if utf8.ValidString(s) {
 		return s
 	}

@@ -13,7 +13,7 @@ func TestRead(t *testing.T) {
 	const want = "a ü\nb\n"
 	for name, doc := range map[string]string{
 		"plain": want, "byte-order mark": "\ufeffa ü\nb\n", "Windows": "a ü\r\nb\r\n", "old Mac": "a ü\rb\r", "DOS": "a ü\r\nb\r\n\x1a", "copied from a terminal": "\x1b[01;32ma\x1b[0m ü\x1b[K\nb\n", "transferred as text": "a ü\r\r\nb\r\r\n",
-		"joined files": "\ufeffa ü\n\ufeffb\n", "UTF-16": wide("\ufeffa ü\r\nb\r\n", false), "UTF-16, big end first": wide("\ufeffa ü\nb\n", true), "UTF-16 without a mark": wide(want, false),
+		"joined files": "\ufeffa ü\n\ufeffb\n", "UTF-16": decodeUTF16("\ufeffa ü\r\nb\r\n", false), "UTF-16, big end first": decodeUTF16("\ufeffa ü\nb\n", true), "UTF-16 without a mark": decodeUTF16(want, false),
 	} {
 		got := plaintext.Read([]byte(doc))
 		if string(got) != want {
@@ -35,7 +35,7 @@ func TestReadReturns(t *testing.T) {
 	}
 }
 
-func wide(s string, big bool) string {
+func decodeUTF16(s string, big bool) string {
 	var b []byte
 	for _, u := range utf16.Encode([]rune(s)) {
 		if big {
@@ -49,7 +49,7 @@ func wide(s string, big bool) string {
 
 func TestReadDeclared(t *testing.T) {
 	const want = `<?xml version="1.0" encoding="UTF-8"?><a b="ü€"/>`
-	for _, doc := range []string{want, "<?xml version=\"1.0\" encoding=\"ISO-8859-1\"?><a b=\"\xfc\x80\"/>", wide("\ufeff"+`<?xml version="1.0" encoding="UTF-16"?><a b="ü€"/>`, true)} {
+	for _, doc := range []string{want, "<?xml version=\"1.0\" encoding=\"ISO-8859-1\"?><a b=\"\xfc\x80\"/>", decodeUTF16("\ufeff"+`<?xml version="1.0" encoding="UTF-16"?><a b="ü€"/>`, true)} {
 		if got := plaintext.Read([]byte(doc)); string(got) != want {
 			t.Errorf("%q: %q", doc, got)
 		}

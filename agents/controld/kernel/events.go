@@ -29,7 +29,7 @@ const (
 // Events follows the kernel's events. It is safe for concurrent use.
 type Events struct {
 	socket *os.File
-	news   func()
+	notify func()
 
 	mu     sync.Mutex // guards what follows, and is held while the socket is read, which never waits
 	buffer []byte
@@ -38,17 +38,17 @@ type Events struct {
 
 // Listen subscribes to the events, and finds the operations that already wait. notify is called after each event of the
 // lock manager or GFS2.
-func Listen(news func()) (*Events, error) {
+func Listen(notify func()) (*Events, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_KOBJECT_UEVENT)
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen for kernel events: %w", err)
 	}
-	e := &Events{socket: os.NewFile(uintptr(fd), "uevents"), news: news, buffer: make([]byte, 16<<10), waits: map[Space]Wait{}}
+	e := &Events{socket: os.NewFile(uintptr(fd), "uevents"), notify: notify, buffer: make([]byte, 16<<10), waits: map[Space]Wait{}}
 	if err := unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: 1}); err != nil {
 		e.Close()
 		return nil, fmt.Errorf("cannot listen for kernel events: %w", err)
 	}
-	e.recall()
+	e.recoverWaits()
 	return e, nil
 }
 
@@ -93,8 +93,8 @@ func (e *Events) drain(fd uintptr) {
 			for err = nil; err == nil; {
 				_, _, err = unix.Recvfrom(int(fd), e.buffer, 0)
 			}
-			e.recall()
-			e.news()
+			e.recoverWaits()
+			e.notify()
 		case err != nil:
 			return
 		case sender != nil && sender.Pid == 0:
@@ -102,7 +102,7 @@ func (e *Events) drain(fd uintptr) {
 				if space != "" {
 					e.waits[space] = wait
 				}
-				e.news()
+				e.notify()
 			}
 		}
 	}
@@ -123,7 +123,7 @@ func parseEvent(text string) (_ Space, _ Wait, ours bool) {
 
 // recoverWaits finds the operations that began to wait while nobody listened, from the kernel's log. Without the log,
 // it finds only a mount that has no id yet.
-func (e *Events) recall() {
+func (e *Events) recoverWaits() {
 	clear(e.waits)
 	spaces, _ := Spaces() // the caller that acts on them gets the error too
 	for _, s := range spaces {

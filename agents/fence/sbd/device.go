@@ -27,41 +27,41 @@ type Target struct {
 // Fence sends the message m to the target, and returns nil once the target is certain to be down.
 func (d Device) Fence(ctx context.Context, t Target, m Message) error {
 	own, _ := d.running()
-	disks, err := d.reach(ctx, t, own.node)
+	disks, err := d.watchedDisks(ctx, t, own.node)
 	if err != nil {
 		return err
 	}
 	if deadline, limited := ctx.Deadline(); limited && time.Until(deadline) <= msgwait(disks) {
 		return fmt.Errorf("no message was sent, because the timeout ends before the disk's msgwait of %v; raise stonith-timeout", msgwait(disks))
 	}
-	return inOneLine(atOnce(disks, func(to disk) error { return d.Run.send(ctx, to.path, slot{t.Node, m, own.node}) }))
+	return inOneLine(inParallel(disks, func(to disk) error { return d.Run.send(ctx, to.path, slot{t.Node, m, own.node}) }))
 }
 
 // A node that has just joined, or has just learned of the device, needs some seconds to start sbd.
 const (
-	markWithin = 25 * time.Second
-	askEvery   = 2 * time.Second
+	markTimeout   = 25 * time.Second
+	retryInterval = 2 * time.Second
 )
 
 // Check returns how long a fencing would take, or why it would fail. It writes nothing.
 func (d Device) Check(ctx context.Context, t Target) (time.Duration, error) {
 	began := time.Now()
 	for {
-		disks, err := d.reach(ctx, t, "")
-		if err == nil || time.Since(began) >= markWithin {
+		disks, err := d.watchedDisks(ctx, t, "")
+		if err == nil || time.Since(began) >= markTimeout {
 			return msgwait(disks), err
 		}
 		select {
 		case <-ctx.Done():
 			return 0, err
-		case <-time.After(askEvery):
+		case <-time.After(retryInterval):
 		}
 	}
 }
 
 // watchedDisks returns a majority of the disks that the target watches. It does not wait for the rest, because a disk
 // that hangs would delay the message until the peer fences back. self is this node's name, if it runs sbd.
-func (d Device) reach(ctx context.Context, t Target, self string) ([]disk, error) {
+func (d Device) watchedDisks(ctx context.Context, t Target, self string) ([]disk, error) {
 	if t.Boot == 0 {
 		return nil, fmt.Errorf("%s is not known to run sbd: it has never joined the cluster, or the DC runs an older release", t.Node)
 	}
@@ -122,7 +122,7 @@ func msgwait(disks []disk) (longest time.Duration) {
 	return longest
 }
 
-func atOnce[T any](all []T, do func(T) error) []error {
+func inParallel[T any](all []T, do func(T) error) []error {
 	faults := make([]error, len(all))
 	var wait sync.WaitGroup
 	for i, one := range all {

@@ -46,7 +46,7 @@ func (k Keeper) Tend(ctx context.Context, devices []string) error {
 	if !k.holdsWatchdog() {
 		return fmt.Errorf("sbd does not hold a watchdog; see journalctl -u %s", unit)
 	}
-	return inOneLine(atOnce(paths, func(path string) error { return k.leaveMark(ctx, path, w) }))
+	return inOneLine(inParallel(paths, func(path string) error { return k.leaveMark(ctx, path, w) }))
 }
 
 // onlySet returns the sorted disks on which all resources agree.

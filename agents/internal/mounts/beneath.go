@@ -33,7 +33,7 @@ func (t Table) Beneath(pid int, dir string) bool {
 		}
 		return known && found && !Under(m.Point, dir)
 	}
-	for _, fd := range proc.Descriptors(pid, mostFiles) {
+	for _, fd := range proc.Descriptors(pid, maxFiles) {
 		if within(fmt.Sprint(process, "/fd/", fd)) && onMountAbove(fmt.Sprint(process, "/fdinfo/", fd)) {
 			return true
 		}
@@ -59,4 +59,4 @@ func (t Table) byID(id int) (Mount, bool) {
 
 // maxFiles bounds the descriptors that are read, so that a busy server does not delay its own stop. An idle one has far
 // fewer.
-const mostFiles = 1000
+const maxFiles = 1000

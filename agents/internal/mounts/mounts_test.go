@@ -203,11 +203,11 @@ func TestGone(t *testing.T) {
 	if err := unix.Mount("x", dir, "tmpfs", 0, ""); err != nil {
 		t.Fatal(err)
 	}
-	looked, result := make(chan struct{}, 8), make(chan bool)
+	polled, result := make(chan struct{}, 8), make(chan bool)
 	go func() {
 		gone, err := Gone(t.Context(), func(table Table) bool {
 			_, there := table.At(dir)
-			looked <- struct{}{}
+			polled <- struct{}{}
 			return there
 		})
 		if err != nil {
@@ -215,7 +215,7 @@ func TestGone(t *testing.T) {
 		}
 		result <- gone
 	}()
-	<-looked
+	<-polled
 	if err := unix.Unmount(dir, 0); err != nil {
 		t.Fatal(err)
 	}

@@ -60,28 +60,28 @@ func (t Table) Remains(dev string, unmounted []Mount) (here []Mount, elsewhere [
 	}
 	left := func(in Table) []Mount {
 		return slices.DeleteFunc(in.Of(dev), func(m Mount) bool {
-			return slices.ContainsFunc(unmounted, func(u Mount) bool { return u.ID == m.ID || in.seat(m).follows(t.seat(u), masters) })
+			return slices.ContainsFunc(unmounted, func(u Mount) bool { return u.ID == m.ID || in.attachment(m).follows(t.attachment(u), masters) })
 		})
 	}
 	return left(t), slices.DeleteFunc(others, func(ns *Namespace) bool { return len(left(ns.table)) == 0 })
 }
 
-// seat is where a mount is attached: its parent, and the path within the parent's file system.
-type seat struct {
+// attachment is where a mount is attached: its parent, and the path within the parent's file system.
+type attachment struct {
 	parent Mount
 	path   string
 }
 
-func (t Table) seat(m Mount) seat {
+func (t Table) attachment(m Mount) attachment {
 	i := slices.IndexFunc(t, m.on)
 	if i < 0 {
-		return seat{}
+		return attachment{}
 	}
-	return seat{t[i], filepath.Join(t[i].Root, strings.TrimPrefix(m.Point, t[i].Point))}
+	return attachment{t[i], filepath.Join(t[i].Root, strings.TrimPrefix(m.Point, t[i].Point))}
 }
 
 // follows reports whether an unmount at origin propagates to s. masters has the master of each peer group.
-func (s seat) follows(origin seat, masters map[int]int) bool {
+func (s attachment) follows(origin attachment, masters map[int]int) bool {
 	if s.path != origin.path || origin.parent.shared == 0 {
 		return false
 	}

@@ -9,19 +9,19 @@ import (
 
 // This file attaches a severity, the [resources.Impact], to a warning.
 
-type weighed struct {
+type withImpact struct {
 	error
 	impact resources.Impact
 }
 
-func (w weighed) Unwrap() error { return w.error }
+func (w withImpact) Unwrap() error { return w.error }
 
 // WithImpact gives an error an impact, in place of any that it has. Its code stays.
-func WithImpact(impact resources.Impact, err error) error { return weighed{err, impact} }
+func WithImpact(impact resources.Impact, err error) error { return withImpact{err, impact} }
 
 // Impact returns the impact that [WithImpact] has set; "" for any other error.
 func Impact(err error) resources.Impact {
-	w, _ := errors.AsType[weighed](err)
+	w, _ := errors.AsType[withImpact](err)
 	return w.impact
 }
 
@@ -33,7 +33,7 @@ func Advisef(format string, args ...any) error {
 	return WithImpact(resources.ImpactAdvisory, Lastingf(format, args...))
 }
 
-func gravest(impacts []resources.Impact) resources.Impact {
+func mostSevere(impacts []resources.Impact) resources.Impact {
 	switch {
 	case slices.Contains(impacts, resources.ImpactOutage):
 		return resources.ImpactOutage

@@ -24,7 +24,7 @@ func Warn(op resources.Op, res resources.Result, warning error) resources.Result
 	if res.Code != res.Code.Plain() {
 		impacts = append(impacts, res.Impact)
 	}
-	res.Impact = gravest(impacts)
+	res.Impact = mostSevere(impacts)
 	res.Reason = strings.TrimPrefix(res.Reason+"; "+warning.Error(), "; ")
 	res.NeedsPerson = res.NeedsPerson || needsPerson(warning)
 	res.Busy = cmp.Or(res.Busy, Busy(warning))
@@ -52,7 +52,7 @@ func Warnings(errs ...error) error {
 		return nil
 	}
 	all := Errorf(resources.Degraded, "%s", strings.Join(reasons, ". Also, "))
-	all = WithImpact(gravest(impacts), all)
+	all = WithImpact(mostSevere(impacts), all)
 	all = WithAdvice(advice(errors.Join(errs...)), all)
 	if degree := Busy(errors.Join(errs...)); degree != "" {
 		all = busy{all, degree}
@@ -98,11 +98,11 @@ func Busy(err error) resources.Busy {
 }
 
 // NextStart wraps the reason why a running service could not be started again as a warning. It returns nil for nil.
-func NextStart(obstacle error) error {
-	if obstacle == nil {
+func NextStart(blocker error) error {
+	if blocker == nil {
 		return nil
 	}
-	return Lastingf("the next start would fail: %w", obstacle)
+	return Lastingf("the next start would fail: %w", blocker)
 }
 
 // Worst runs checks until one fails or finds the server busy. If none does, it returns the first warning among their errors.

@@ -17,11 +17,11 @@ const (
 )
 
 const (
-	// answerWithin bounds the handshake: a connection that systemd accepted just before it re-executed is never answered.
-	answerWithin = 2 * time.Second
+	// handshakeTimeout bounds the handshake: a connection that systemd accepted just before it re-executed is never answered.
+	handshakeTimeout = 2 * time.Second
 	// pingInterval is the first timeout of a ping. systemd overlooks a message that arrives together with the end of
 	// the authentication, until another follows.
-	knockEvery = 5 * time.Millisecond
+	pingInterval = 5 * time.Millisecond
 )
 
 // Dial returns a connection on which systemd has answered. It ends with ctx.
@@ -30,10 +30,10 @@ func Dial(ctx context.Context) (*dbus.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	giveUp := time.AfterFunc(answerWithin, func() { conn.Close() })
+	giveUp := time.AfterFunc(handshakeTimeout, func() { conn.Close() })
 	defer giveUp.Stop()
 	if err = conn.Auth([]dbus.Auth{dbus.AuthExternal("0")}); err == nil {
-		err = knock(ctx, conn)
+		err = ping(ctx, conn)
 	}
 	if err != nil {
 		conn.Close()
@@ -42,8 +42,8 @@ func Dial(ctx context.Context) (*dbus.Conn, error) {
 	return conn, nil
 }
 
-func knock(ctx context.Context, conn *dbus.Conn) error {
-	for wait := knockEvery; ; wait *= 2 {
+func ping(ctx context.Context, conn *dbus.Conn) error {
+	for wait := pingInterval; ; wait *= 2 {
 		once, cancel := context.WithTimeout(ctx, wait)
 		err := conn.Object(Service, Path).CallWithContext(once, "org.freedesktop.DBus.Peer.Ping", 0).Err
 		cancel()

@@ -87,11 +87,11 @@ func TestAProcessThatBecomesAServerIsFound(t *testing.T) {
 }
 
 func TestFamily(t *testing.T) {
-	stranger, _ := waiting(t, ":")
+	unrelated, _ := waiting(t, ":")
 	master, wake := waiting(t, "(sleep 60 &); exec 3<&0; setsid cat <&3 & :")
 	wake()
 	eventually(t, "the orphan and the child are listed", func() bool { return len(Living(Family(master))) == 3 })
-	if family := Family(master); slices.Contains(family, stranger) || !slices.Contains(family, master) {
+	if family := Family(master); slices.Contains(family, unrelated) || !slices.Contains(family, master) {
 		t.Errorf("the family of %d is %v", master, family)
 	}
 }

@@ -132,8 +132,8 @@ type Step struct {
 }
 
 // End sends the signals one after the other until the process has exited, and reports whether it has.
-func (h *Handle) End(ctx context.Context, ladder ...Step) bool {
-	for _, s := range ladder {
+func (h *Handle) End(ctx context.Context, steps ...Step) bool {
+	for _, s := range steps {
 		if h.Ended() {
 			return true
 		}

@@ -43,8 +43,8 @@ func (m *Memo[T]) Of(pid int, read func() (fact T, ok bool)) (fact T, ok bool) {
 	return fact, ok
 }
 
-// leastSweep is how many processes a Memo may know before it looks for outdated ones.
-const leastSweep = 1024
+// minSweep is how many processes a Memo may know before it looks for outdated ones.
+const minSweep = 1024
 
 func (m *Memo[T]) keep(pid int, r remembered[T]) {
 	m.mu.Lock()
@@ -52,7 +52,7 @@ func (m *Memo[T]) keep(pid int, r remembered[T]) {
 	if m.known == nil {
 		m.known = map[int]remembered[T]{}
 	}
-	if len(m.known) >= max(leastSweep, 2*m.swept) {
+	if len(m.known) >= max(minSweep, 2*m.swept) {
 		maps.DeleteFunc(m.known, func(pid int, r remembered[T]) bool {
 			ran, _ := RunTime(pid)
 			return ran != r.ran
@@ -65,7 +65,7 @@ func (m *Memo[T]) keep(pid int, r remembered[T]) {
 // RunTime returns the CPU time of all threads of a process. It grows whenever the process runs, at the latest with the
 // kernel's next tick. ok is false for a process that is gone or has not yet run, and where the clock is too coarse.
 func RunTime(pid int) (ran time.Duration, ok bool) {
-	if pid <= 0 || !clocksTell() {
+	if pid <= 0 || !clocksUsable() {
 		return 0, false
 	}
 	const schedulerTime = 2 // the kind of clock that clock_getcpuclockid(3) returns
@@ -80,7 +80,7 @@ func readClock(id int32) time.Duration {
 }
 
 // clocksUsable reports whether even the shortest run shows in a process's CPU clock, and /proc has this process's pids.
-var clocksTell = sync.OnceValue(func() bool {
+var clocksUsable = sync.OnceValue(func() bool {
 	const readings = 8
 	seen := map[time.Duration]bool{}
 	for range readings {

@@ -71,7 +71,7 @@ func TestWithoutPidfd(t *testing.T) {
 		t.Run(errno.Error(), func(t *testing.T) {
 			withoutPidfd(t, errno)
 			TestWaitAndEnd(t)
-			TestLadder(t)
+			TestEndEscalates(t)
 
 			gone, h := child(t, "true")
 			gone.Wait()
@@ -95,7 +95,7 @@ func TestWithoutPidfd(t *testing.T) {
 	}
 }
 
-func TestLadder(t *testing.T) {
+func TestEndEscalates(t *testing.T) {
 	_, h := child(t, "sleep", "60")
 	began := time.Now()
 	if !h.End(t.Context(), Step{unix.SIGSTOP, 30 * time.Millisecond}, Step{unix.SIGKILL, 0}) {

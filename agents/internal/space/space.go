@@ -14,7 +14,7 @@ const (
 	// plenty is the free space, in bytes, that is enough on a disk of any size.
 	plenty = 20 << 30
 	// With fewer bytes or inodes than these, a file system is full. Its last ones come and go with temporary files.
-	leastBytes, leastInodes = 1 << 20, 8
+	minBytes, minInodes = 1 << 20, 8
 )
 
 // Shortage describes what a file system lacks, to follow "the file system /srv"; "" for nothing. It has no exact
@@ -62,9 +62,9 @@ func shortage(fs unix.Statfs_t) Shortage {
 	usable, free := fs.Blocks-fs.Bfree+fs.Bavail, fs.Bavail*uint64(fs.Bsize)
 	lacksBlocks, lacksInodes := fs.Bavail < usable/10, fs.Ffree < fs.Files/10
 	switch {
-	case lacksBlocks && free < leastBytes:
+	case lacksBlocks && free < minBytes:
 		return noBlocks
-	case lacksInodes && fs.Ffree < leastInodes:
+	case lacksInodes && fs.Ffree < minInodes:
 		return noInodes
 	case lacksBlocks && free < plenty:
 		return fewBlocks

@@ -15,20 +15,20 @@ import (
 // always the map of all of them, by node and name, that [Store.Notes] returns.
 
 // RequirePrimary fails unless this instance is the primary on record.
-func (a Store) RequirePrimary(ctx context.Context) (kept map[string]map[string]string, err error) {
-	notes, kept, err := a.Notes(ctx)
+func (a Store) RequirePrimary(ctx context.Context) (permanent map[string]map[string]string, err error) {
+	notes, permanent, err := a.Notes(ctx)
 	if node, last, _ := lineage.Latest(notes); err == nil && (node != a.op.Node || last.Role != lineage.RolePrimary) {
 		err = fmt.Errorf("%s is not the primary", a.String())
 	}
-	return kept, err
+	return permanent, err
 }
 
 // TablesAttr is the attribute that says whether a node's server has tables.
 func (a Store) TablesAttr() string { return a.Resource() + "-has-tables" }
 
 // WriteHasTables records whether this node's server has tables, if that has changed.
-func (a Store) WriteHasTables(ctx context.Context, has bool, kept map[string]map[string]string) error {
-	if has == (kept[a.op.Node][a.TablesAttr()] == "true") {
+func (a Store) WriteHasTables(ctx context.Context, has bool, permanent map[string]map[string]string) error {
+	if has == (permanent[a.op.Node][a.TablesAttr()] == "true") {
 		return nil
 	}
 	return a.cluster.Keep(ctx, a.op, a.TablesAttr(), strconv.FormatBool(has))
@@ -37,13 +37,13 @@ func (a Store) WriteHasTables(ctx context.Context, has bool, kept map[string]map
 func (a Store) filteredAttr() string { return a.Resource() + "-filtered" }
 
 // IsFlawed reports whether a node has recorded that its data is flawed, for example by a replication filter.
-func (a Store) IsFlawed(node string, kept map[string]map[string]string) bool {
-	return kept[node][a.filteredAttr()] == "true"
+func (a Store) IsFlawed(node string, permanent map[string]map[string]string) bool {
+	return permanent[node][a.filteredAttr()] == "true"
 }
 
 // WriteFlawed records whether this instance's data is flawed, if that has changed.
-func (a Store) WriteFlawed(ctx context.Context, is bool, kept map[string]map[string]string) error {
-	if is == a.IsFlawed(a.op.Node, kept) {
+func (a Store) WriteFlawed(ctx context.Context, is bool, permanent map[string]map[string]string) error {
+	if is == a.IsFlawed(a.op.Node, permanent) {
 		return nil
 	}
 	return a.cluster.Keep(ctx, a.op, a.filteredAttr(), strconv.FormatBool(is))
@@ -53,15 +53,15 @@ func (a Store) WriteFlawed(ctx context.Context, is bool, kept map[string]map[str
 func (a Store) lineageAttr() string { return a.Resource() + "-lineage" }
 
 // Notes returns the note of each node that has one, and all permanent attributes, by node and name.
-func (a Store) Notes(ctx context.Context) (notes map[string]lineage.Note, kept map[string]map[string]string, err error) {
+func (a Store) Notes(ctx context.Context) (notes map[string]lineage.Note, permanent map[string]map[string]string, err error) {
 	if a.cluster == nil {
 		return nil, nil, ocferr.Errorf(resources.ErrConfigured, "a promotable clone of mysql can only run in a cluster")
 	}
-	if kept, err = a.cluster.Kept(ctx, a.op); err != nil {
+	if permanent, err = a.cluster.Kept(ctx, a.op); err != nil {
 		return nil, nil, err
 	}
 	notes = map[string]lineage.Note{}
-	for node, attrs := range kept {
+	for node, attrs := range permanent {
 		text, ok := attrs[a.lineageAttr()]
 		if !ok {
 			continue
@@ -70,7 +70,7 @@ func (a Store) Notes(ctx context.Context) (notes map[string]lineage.Note, kept m
 			return nil, nil, fmt.Errorf("attribute %s of node %s: %w", a.lineageAttr(), node, err)
 		}
 	}
-	return notes, kept, nil
+	return notes, permanent, nil
 }
 
 // WriteNote replaces this node's note. When it succeeds, the cluster has it.

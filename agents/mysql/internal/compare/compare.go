@@ -79,7 +79,7 @@ type comparison struct {
 
 // CompareAll compares each running replica with this instance, which must be the primary.
 func (m *Comparer) CompareAll(ctx context.Context) (all []Comparison, err error) {
-	kept, err := m.Attrs.RequirePrimary(ctx)
+	permanent, err := m.Attrs.RequirePrimary(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func (m *Comparer) CompareAll(ctx context.Context) (all []Comparison, err error)
 	}
 	slices.Sort(peers)
 	for _, node := range peers {
-		c := comparison{m, node, m.Server.Connect(), m.Peers.Connect(m.Peers.Address(node, kept))}
+		c := comparison{m, node, m.Server.Connect(), m.Peers.Connect(m.Peers.Address(node, permanent))}
 		found := Comparison{Primary: m.Node, Replica: node}
 		if err := c.run(ctx, &found); err != nil {
 			found.Error = err.Error()
@@ -173,7 +173,7 @@ func checkSteady(t session.Table, first, second checksums) error {
 
 func (c comparison) sumsOf(ctx context.Context, t session.Table) (sums checksums, err error) {
 	for range lockAttempts {
-		if err := c.level(ctx, timing.ToleratedLag); err != nil {
+		if err := c.awaitReplica(ctx, timing.ToleratedLag); err != nil {
 			return sums, fmt.Errorf("%w (%w)", errBehind, err)
 		}
 		if sums, err = c.snapshotSums(ctx, t); err == nil || !retry.Sleep(ctx, holdFor) {
@@ -184,8 +184,8 @@ func (c comparison) sumsOf(ctx context.Context, t session.Table) (sums checksums
 }
 
 // awaitReplica waits until the replica has applied what the primary has now.
-func (c comparison) level(ctx context.Context, within time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, within+timing.AskWithin)
+func (c comparison) awaitReplica(ctx context.Context, within time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, within+timing.QueryTimeout)
 	defer cancel()
 	target, err := c.here.Logged(ctx)
 	if err != nil {
@@ -235,7 +235,7 @@ func (c comparison) pinBoth(ctx context.Context, t session.Table, reader *sessio
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := c.level(ctx, holdFor); err != nil {
+	if err := c.awaitReplica(ctx, holdFor); err != nil {
 		return nil, nil, err
 	}
 	answer, err := c.Daemons.Stream(ctx, c.replica,

@@ -22,7 +22,7 @@ import (
 // those that were enabled before, which record.go keeps track of.
 
 // Manager parks and restores the scheduled events of one server as its role changes.
-type Keeper struct {
+type Manager struct {
 	// Node determines the ids that the server has had.
 	Node   string
 	Server *server.Server
@@ -133,7 +133,7 @@ func parkEnabledEvents(ctx context.Context, c *session.Session) (parked int, err
 }
 
 // Restore gives the parked events the status that they had on the last primary, as far as it is known.
-func (k *Keeper) Restore(ctx context.Context, c *session.Session, term uint64) (errs error) {
+func (m *Manager) Restore(ctx context.Context, c *session.Session, term uint64) (errs error) {
 	events, err := WithStatus(ctx, c, Parked)
 	if len(events) == 0 {
 		return err
@@ -142,7 +142,7 @@ func (k *Keeper) Restore(ctx context.Context, c *session.Session, term uint64) (
 	if err != nil {
 		return err
 	}
-	own, err := c.ServerIDs(ctx, k.Node, term)
+	own, err := c.ServerIDs(ctx, m.Node, term)
 	if err != nil {
 		return err
 	}
@@ -159,19 +159,19 @@ func (k *Keeper) Restore(ctx context.Context, c *session.Session, term uint64) (
 }
 
 // Check warns of events that are still parked on a primary.
-func (k *Keeper) Check(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, min(timing.GlanceWithin, timing.Remaining(ctx)/2))
+func (m *Manager) Check(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, min(timing.WarningTimeout, timing.Remaining(ctx)/2))
 	defer cancel()
-	if k.Server.Dialect, err = k.Server.Ping(ctx); err != nil {
+	if m.Server.Dialect, err = m.Server.Ping(ctx); err != nil {
 		return nil // the next monitor checks again
 	}
-	c := k.Server.Connect()
+	c := m.Server.Connect()
 	defer c.Close()
 	parked, _ := WithStatus(ctx, c, Parked)
 	if len(parked) == 0 {
 		return nil
 	}
-	if self, err := c.Instance(ctx, k.Node); err != nil || lineage.IsCopy(self) {
+	if self, err := c.Instance(ctx, m.Node); err != nil || lineage.IsCopy(self) {
 		return nil
 	}
 	which := parked[0].name
@@ -183,11 +183,11 @@ func (k *Keeper) Check(ctx context.Context) (err error) {
 }
 
 // Park parks the events. It returns only a lock timeout; other errors are logged, so that they do not prevent a demotion.
-func (k *Keeper) Park(ctx context.Context, c *session.Session) error {
+func (m *Manager) Park(ctx context.Context, c *session.Session) error {
 	err := Park(ctx, c)
 	if err == nil || session.IsLockTimeout(err) {
 		return err
 	}
-	k.Log.Warn("cannot disable the scheduled events on this server, so they may still modify data", "err", err)
+	m.Log.Warn("cannot disable the scheduled events on this server, so they may still modify data", "err", err)
 	return nil
 }

@@ -74,7 +74,7 @@ func readRecord(ctx context.Context, c *session.Session) (eventRecord, error) {
 
 // recordEvents brings the record up to date, on a primary. It writes only if an event has changed.
 func recordEvents(ctx context.Context, c *session.Session) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Second+timing.ProbeWithin)
+	ctx, cancel := context.WithTimeout(ctx, time.Second+timing.ProbeTimeout)
 	defer cancel()
 	events, err := listEvents(ctx, c)
 	if slices.ContainsFunc(events, func(e Event) bool { return e.fresh }) {
@@ -92,11 +92,11 @@ func recordEvents(ctx context.Context, c *session.Session) error {
 }
 
 // Record stores the status of the primary's events in Table. A failure is only logged: the next monitor tries again.
-func (k *Keeper) Record(ctx context.Context) {
-	c := k.Server.Connect() // a write that times out costs the connection
+func (m *Manager) Record(ctx context.Context) {
+	c := m.Server.Connect() // a write that times out costs the connection
 	defer c.Close()
 	if err := recordEvents(ctx, c); err != nil {
-		k.Log.Warn("cannot record which scheduled events are enabled", "err", err)
+		m.Log.Warn("cannot record which scheduled events are enabled", "err", err)
 	}
 }
 

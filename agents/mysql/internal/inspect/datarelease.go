@@ -27,7 +27,7 @@ func (n inspector) checkDataRelease(ctx context.Context) error {
 	if i < 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, timing.GlanceWithin)
+	ctx, cancel := context.WithTimeout(ctx, timing.WarningTimeout)
 	defer cancel()
 	c := n.server.Connect()
 	defer c.Close()

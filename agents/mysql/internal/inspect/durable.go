@@ -17,7 +17,7 @@ import (
 
 // checkSettings warns of unsafe variables. It asks the running server, so it also sees SET GLOBAL.
 func (n inspector) checkSettings(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, timing.GlanceWithin)
+	ctx, cancel := context.WithTimeout(ctx, timing.WarningTimeout)
 	defer cancel()
 	c := n.server.Connect()
 	defer c.Close()

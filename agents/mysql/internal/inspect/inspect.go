@@ -60,7 +60,7 @@ func (n inspector) checks(op resources.Op, dir string) upkeep.Server {
 
 // checkConnections notices that the agent has got the connection that is reserved for administrators.
 func (n inspector) checkConnections(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, timing.GlanceWithin)
+	ctx, cancel := context.WithTimeout(ctx, timing.WarningTimeout)
 	defer cancel()
 	c := n.server.Connect()
 	defer c.Close()
@@ -183,8 +183,8 @@ func (n inspector) testOptions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	said := strings.ReplaceAll(string(exit.Stderr), empty, n.server.DataDir)
-	if err := refusedOption(exit.Code, said, func(option string) bool { return n.knows(ctx, option) }); err != nil {
+	stderr := strings.ReplaceAll(string(exit.Stderr), empty, n.server.DataDir)
+	if err := refusedOption(exit.Code, stderr, func(option string) bool { return n.knows(ctx, option) }); err != nil {
 		return fmt.Errorf("%w (check %s and the files that it includes)", err, n.server.Config)
 	}
 	return nil
@@ -201,18 +201,18 @@ var (
 
 // refusedOption reads the outcome of testOptions. The program has not loaded the plugins that are installed in the real data
 // directory, so an option counts as unknown only if the running server does not know it either.
-func refusedOption(code int, said string, known func(option string) bool) error {
-	if complaint := badValue().FindString(said); complaint != "" { // for an engine's option, MariaDB still exits with status 0
+func refusedOption(code int, stderr string, known func(option string) bool) error {
+	if complaint := badValue().FindString(stderr); complaint != "" { // for an engine's option, MariaDB still exits with status 0
 		return errors.New(complaint)
 	}
-	unknown := unknownOption().FindAllStringSubmatch(said, -1)
+	unknown := unknownOption().FindAllStringSubmatch(stderr, -1)
 	for _, m := range unknown {
 		if !known(m[1]) {
 			return fmt.Errorf("unknown variable or option '%s'", m[1]) // its value may be a secret
 		}
 	}
 	if code != 0 && unknown == nil {
-		return errors.New(server.LastError([]byte(said)))
+		return errors.New(server.LastError([]byte(stderr)))
 	}
 	return nil
 }

@@ -84,11 +84,11 @@ func Latest(notes map[string]Note) (node string, note Note, ok bool) {
 // and one of them must have every write that the last primary acknowledged. An instance that has had a replication
 // filter counts only if f.Accept is set and the others give no proof. DESIGN.md has the reasons.
 func Judge(f Facts) (Verdict, error) {
-	whole := Facts{Self: f.Self, Notes: f.Notes}
+	unfiltered := Facts{Self: f.Self, Notes: f.Notes}
 	var filtered []string
 	for _, i := range f.Instances {
 		if i.Filter == "" {
-			whole.Instances = append(whole.Instances, i)
+			unfiltered.Instances = append(unfiltered.Instances, i)
 		} else {
 			filtered = append(filtered, i.Node)
 		}
@@ -97,7 +97,7 @@ func Judge(f Facts) (Verdict, error) {
 		return judge(f)
 	}
 	why := strings.Join(filtered, " and ") + " had a replication filter or data of its own, and may lack acknowledged writes"
-	v, err := judge(whole)
+	v, err := judge(unfiltered)
 	switch self := slices.Contains(filtered, f.Self); {
 	case self && !f.Accept:
 		return Verdict{}, fmt.Errorf("%s: rebuild %s, or set accept_data_loss=true", why, f.Self)
@@ -118,41 +118,41 @@ func judge(f Facts) (v Verdict, err error) {
 	for _, i := range f.Instances {
 		term = max(term, i.Term)
 	}
-	line := lineage(f, last, known)
-	if !slices.ContainsFunc(line, func(i Instance) bool { return i.Node == f.Self }) {
+	candidates := descendants(f, last, known)
+	if !slices.ContainsFunc(candidates, func(i Instance) bool { return i.Node == f.Self }) {
 		lacks := fmt.Sprintf("%s may be missing writes that %s accepted while it was the primary", f.Self, node)
 		switch {
-		case len(line) > 0: // accept_data_loss does not apply
-			return Verdict{}, fmt.Errorf("%s; %s has newer data and must be promoted instead", lacks, line[0].Node)
+		case len(candidates) > 0: // accept_data_loss does not apply
+			return Verdict{}, fmt.Errorf("%s; %s has newer data and must be promoted instead", lacks, candidates[0].Node)
 		case !f.Accept:
 			return Verdict{}, fmt.Errorf("%s; repair the database on %s, or set accept_data_loss=true if you can afford to lose those writes", lacks, node)
 		}
-		line, v.Loss = f.Instances, true
+		candidates, v.Loss = f.Instances, true
 	}
-	best, found := furthest(line, f.Self)
+	best, found := furthest(candidates, f.Self)
 	if !found {
 		if !f.Accept {
-			return Verdict{}, fmt.Errorf("the histories of %s have diverged, and no instance has all the transactions; put the nodes whose data you do not want in standby, and rebuild their instances later", describe(line))
+			return Verdict{}, fmt.Errorf("the histories of %s have diverged, and no instance has all the transactions; put the nodes whose data you do not want in standby, and rebuild their instances later", describe(candidates))
 		}
-		best, v.Loss = line[slices.IndexFunc(line, func(i Instance) bool { return i.Node == f.Self })], true
+		best, v.Loss = candidates[slices.IndexFunc(candidates, func(i Instance) bool { return i.Node == f.Self })], true
 	}
 	v.Source, v.Target, v.Term = best.Node, Reach(best), term+1
-	why, err := complete(f, line, best, node, last, known)
+	why, err := proveComplete(f, candidates, best, node, last, known)
 	if err != nil {
 		if !f.Accept {
 			return Verdict{}, fmt.Errorf("%w; bring the missing instance back, or set accept_data_loss=true if you can afford to lose any writes that exist only on that instance", err)
 		}
 		why, v.Loss = "accept_data_loss=true allows the promotion, although "+err.Error(), true
 	}
-	v.Proof = fmt.Sprintf("%s is at position %q and is the most up-to-date instance (compared: %s); %s", best.Node, v.Target, describe(line), why)
-	if !v.Loss && (last.State == StateIn || !behind(f.Notes, last.Term)) {
+	v.Proof = fmt.Sprintf("%s is at position %q and is the most up-to-date instance (compared: %s); %s", best.Node, v.Target, describe(candidates), why)
+	if !v.Loss && (last.State == StateIn || !hasOlderNote(f.Notes, last.Term)) {
 		v.State = StateIn
 	}
 	return v, nil
 }
 
 // hasOlderNote reports whether any note is of a term before the given one.
-func behind(notes map[string]Note, term uint64) bool {
+func hasOlderNote(notes map[string]Note, term uint64) bool {
 	for _, n := range notes {
 		if n.Term < term {
 			return true
@@ -171,19 +171,19 @@ func MayCut(node string, notes map[string]Note) bool {
 
 // descendants returns the instances that have the row of the last recorded promotion. That includes one with a higher
 // term, which wrote its own row and died before it could write its note.
-func lineage(f Facts, last Note, known bool) (line []Instance) {
+func descendants(f Facts, last Note, known bool) (candidates []Instance) {
 	for _, i := range f.Instances {
 		if !known || DescendsFrom(i, last) {
-			line = append(line, i)
+			candidates = append(candidates, i)
 		}
 	}
-	return line
+	return candidates
 }
 
 // furthest returns an instance that has all transactions of the others, preferably self. found is false if they diverge.
-func furthest(line []Instance, self string) (best Instance, found bool) {
-	for _, i := range line {
-		if !slices.ContainsFunc(line, func(other Instance) bool { return !Reach(i).Covers(Reach(other)) }) &&
+func furthest(candidates []Instance, self string) (best Instance, found bool) {
+	for _, i := range candidates {
+		if !slices.ContainsFunc(candidates, func(other Instance) bool { return !Reach(i).Covers(Reach(other)) }) &&
 			(!found || i.Node == self) {
 			best, found = i, true
 		}
@@ -192,9 +192,9 @@ func furthest(line []Instance, self string) (best Instance, found bool) {
 }
 
 // proveComplete returns the proof, as a sentence, that best has every write that the last primary, on node, acknowledged.
-func complete(f Facts, line []Instance, best Instance, node string, last Note, known bool) (why string, err error) {
+func proveComplete(f Facts, candidates []Instance, best Instance, node string, last Note, known bool) (why string, err error) {
 	present := func(node string) bool {
-		return slices.ContainsFunc(line, func(i Instance) bool { return i.Node == node })
+		return slices.ContainsFunc(candidates, func(i Instance) bool { return i.Node == node })
 	}
 	switch {
 	case !known && best.Term == 0:
@@ -229,9 +229,9 @@ func complete(f Facts, line []Instance, best Instance, node string, last Note, k
 	return fmt.Sprintf("every write that %s acknowledged had first been received by %s", node, strings.Join(in, " or ")), nil
 }
 
-func describe(line []Instance) string {
+func describe(candidates []Instance) string {
 	var parts []string
-	for _, i := range slices.SortedFunc(slices.Values(line), func(a, b Instance) int { return cmp.Compare(a.Node, b.Node) }) {
+	for _, i := range slices.SortedFunc(slices.Values(candidates), func(a, b Instance) int { return cmp.Compare(a.Node, b.Node) }) {
 		parts = append(parts, fmt.Sprintf("%s (%q)", i.Node, Reach(i)))
 	}
 	return strings.Join(parts, ", ")

@@ -90,12 +90,12 @@ func TestJudge(t *testing.T) {
 			f.Notes[node] = n
 		}
 		v, err := Judge(f)
-		said := v.Proof
+		message := v.Proof
 		if err != nil {
-			said = err.Error()
+			message = err.Error()
 		}
-		if v.Source != c.source || !strings.Contains(said, c.says) || v.Loss != c.accept {
-			t.Errorf("%s: %q, loss %t: %s; want %q and %q", c.name, v.Source, v.Loss, said, c.source, c.says)
+		if v.Source != c.source || !strings.Contains(message, c.says) || v.Loss != c.accept {
+			t.Errorf("%s: %q, loss %t: %s; want %q and %q", c.name, v.Source, v.Loss, message, c.source, c.says)
 		}
 	}
 }
@@ -143,7 +143,7 @@ func TestPlanMembers(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		with  string
-		sight Sight
+		view  Sight
 		want  string
 		probe bool
 		wait  bool
@@ -164,7 +164,7 @@ func TestPlanMembers(t *testing.T) {
 		{"one has stopped, one is cut off", "b:1,c:2", Sight{Waiting: true, Stopped: []string{"b"}}, "b:1:leaving,c:2:leaving", false, true},
 		{"it never waited", "b:1,c:2", Sight{Connected: []string{"c"}, Stopped: []string{"b"}}, "c:2", false, false},
 	} {
-		p := PlanMembers(note(c.with), c.sight)
+		p := PlanMembers(note(c.with), c.view)
 		var with []string
 		for _, m := range p.Note.With {
 			with = append(with, m.String())

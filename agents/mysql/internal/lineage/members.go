@@ -70,13 +70,13 @@ func PlanMembers(note Note, s Sight) Plan {
 	}
 	// The server also counts dead connections, so a member must have recorded that it confirms.
 	begun := slices.ContainsFunc(stays, func(m Member) bool { return StateOf(note, m, s.Notes) != "" })
-	p.Wait = len(stays) > 0 && s.Waiting || begun && s.Confirming > 0 && !lingers(note, s)
+	p.Wait = len(stays) > 0 && s.Waiting || begun && s.Confirming > 0 && !formerMemberConfirms(note, s)
 	return p
 }
 
 // formerMemberConfirms reports whether a dropped replica may still confirm. A commit could then return although no
 // member has it.
-func lingers(note Note, s Sight) bool {
+func formerMemberConfirms(note Note, s Sight) bool {
 	for node, its := range s.Notes {
 		m, _ := note.Member(node)
 		confirms := its.Role == RoleReplica && note.Is(its.Term, its.Nonce) && its.State != StateOut

@@ -23,7 +23,7 @@ type world struct {
 	notes   map[string]Note
 	primary string // "" while there is none
 	count   int
-	told    []txn // confirmed to clients
+	acked   []txn // confirmed to clients
 	given   []txn // and given up by a promotion without proof
 	events  []string
 	proofs  int
@@ -124,13 +124,13 @@ func (w *world) write() {
 		p.pending = append(p.pending, x)
 		return
 	}
-	w.told = append(w.told, x)
+	w.acked = append(w.acked, x)
 }
 
 // confirmed tells the clients what a replica that reaches seq lets the primary tell.
 func (w *world) confirmed(p *simulated, seq uint64) {
 	for len(p.pending) > 0 && (p.pending[0].seq <= seq || !p.waiting) {
-		w.told = append(w.told, p.pending[0])
+		w.acked = append(w.acked, p.pending[0])
 		p.pending = p.pending[1:]
 	}
 }
@@ -201,7 +201,7 @@ func (w *world) cut(s *simulated) {
 	have := numbers(w.servers[last].log[:at.Seq])
 	for _, x := range s.log[s.solid:] {
 		confirmed := func(y txn) bool { return x.id == y.id }
-		if !slices.Contains(have, x.id) && (slices.ContainsFunc(w.told, confirmed) || slices.ContainsFunc(w.given, confirmed)) {
+		if !slices.Contains(have, x.id) && (slices.ContainsFunc(w.acked, confirmed) || slices.ContainsFunc(w.given, confirmed)) {
 			w.fail("%s cuts %d, which was confirmed, and %s did not begin with it", s.name, x.id, last)
 		}
 	}
@@ -220,24 +220,24 @@ func (w *world) follows(s *simulated, from Instance) {
 // monitorPrimary is tend, in its steps.
 func (w *world) monitorPrimary(s *simulated) {
 	note := w.notes[s.name]
-	sight := Sight{Waiting: s.waiting, Notes: copied(w.notes)}
+	view := Sight{Waiting: s.waiting, Notes: copied(w.notes)}
 	for _, n := range w.names {
 		o := w.servers[n]
 		if o != s && o.link != cut {
-			sight.Connected = append(sight.Connected, n)
+			view.Connected = append(view.Connected, n)
 		}
 		if o != s && o.link == semi {
-			sight.Confirming++
+			view.Confirming++
 		}
 		if !o.up && o.stopped {
-			sight.Stopped = append(sight.Stopped, n)
+			view.Stopped = append(view.Stopped, n)
 		}
 	}
-	sight.Stalled = len(s.pending) > 0 && w.r.IntN(20) == 0 // also where the members are only slow
+	view.Stalled = len(s.pending) > 0 && w.r.IntN(20) == 0 // also where the members are only slow
 	if w.r.IntN(200) == 0 {
-		sight.Unsound = errors.New("a setting was changed")
+		view.Unsound = errors.New("a setting was changed")
 	}
-	plan := PlanMembers(note, sight)
+	plan := PlanMembers(note, view)
 	probed := true
 	if plan.Probe {
 		s.steps = append(s.steps, func() {
@@ -384,7 +384,7 @@ func (w *world) promote(s *simulated, step int) {
 	w.event("%s is promoted: %s", s.name, v.Proof)
 	have := numbers(s.log)
 	if v.Loss {
-		w.told = slices.DeleteFunc(w.told, func(x txn) bool {
+		w.acked = slices.DeleteFunc(w.acked, func(x txn) bool {
 			gone := !slices.Contains(have, x.id)
 			if gone {
 				w.given = append(w.given, x)
@@ -397,7 +397,7 @@ func (w *world) promote(s *simulated, step int) {
 	if strings.Contains(v.Proof, "first") && !strings.Contains(v.Proof, "first promotion") {
 		w.taken++
 	}
-	for _, x := range w.told {
+	for _, x := range w.acked {
 		if !slices.Contains(have, x.id) {
 			w.fail("%s was promoted without %d, which was confirmed: %s", s.name, x.id, v.Proof)
 		}
@@ -474,17 +474,17 @@ func (w *world) step() {
 }
 
 func TestNothingConfirmedIsLost(t *testing.T) {
-	proofs, taken, refused, told, cuts := 0, 0, 0, 0, 0
+	proofs, taken, refused, acked, cuts := 0, 0, 0, 0, 0
 	for seed := range uint64(8000) {
 		w := newWorld(t, seed, []string{"a", "b", "c"}[:2+min(seed%3, 1)]...)
 		w.event("seed %d", seed)
 		for range 600 {
 			w.step()
 		}
-		proofs, taken, refused, told, cuts = proofs+w.proofs, taken+w.taken, refused+w.refused, told+len(w.told), cuts+w.cuts
+		proofs, taken, refused, acked, cuts = proofs+w.proofs, taken+w.taken, refused+w.refused, acked+len(w.acked), cuts+w.cuts
 	}
-	t.Logf("%d promotions, %d of them by confirmations, %d refusals, %d transactions confirmed, %d starts that cut", proofs, taken, refused, told, cuts)
-	if taken < 1000 || refused < 1000 || told < 10_000 || cuts < 1000 {
+	t.Logf("%d promotions, %d of them by confirmations, %d refusals, %d transactions confirmed, %d starts that cut", proofs, taken, refused, acked, cuts)
+	if taken < 1000 || refused < 1000 || acked < 10_000 || cuts < 1000 {
 		t.Error("too little happened to show anything")
 	}
 }

@@ -39,11 +39,11 @@ type Link struct {
 	TLS        bool
 }
 
-// LinkVariables are what [Settings.LinkObstacle] reads.
+// LinkVariables are what [Settings.LinkBlocker] reads.
 var LinkVariables = []string{"skip_networking", "port", "bind_address", "require_secure_transport"}
 
-// LinkObstacle names the setting that keeps the other instances from connecting.
-func (s Settings) LinkObstacle(l Link) error {
+// LinkBlocker names the setting that keeps the other instances from connecting.
+func (s Settings) LinkBlocker(l Link) error {
 	port := s["port"]
 	switch {
 	case Normalize(s["skip-networking"]) == "ON":

@@ -24,7 +24,7 @@ func TestAdmission(t *testing.T) {
 	} {
 		s := Settings{}
 		s.AddArgs(strings.Fields(args))
-		err := cmp.Or(s.Conflict(), s.LinkObstacle(Link{Host: "a", Port: "3306"}))
+		err := cmp.Or(s.Conflict(), s.LinkBlocker(Link{Host: "a", Port: "3306"}))
 		if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: %v, want %q", args, err, want)
 		}

@@ -66,8 +66,8 @@ func (a Accepted) Has(name string) bool {
 }
 
 // FragileSettings returns an error that names the unsafe variables and their safe values, except for the accepted ones.
-func FragileSettings(variables map[string]string, but Accepted, config string) error {
-	if variables[RedoLog] == "OFF" && !but.Has(RedoLog) {
+func FragileSettings(variables map[string]string, accepted Accepted, config string) error {
+	if variables[RedoLog] == "OFF" && !accepted.Has(RedoLog) {
 		return errors.New("a power failure would destroy the database, because its redo log is disabled; run \"ALTER INSTANCE ENABLE INNODB REDO_LOG\"")
 	}
 	// Crash recovery rolls back what the binary log lacks, unless InnoDB has synced the commit itself, as MariaDB does with the value 3.
@@ -75,7 +75,7 @@ func FragileSettings(variables map[string]string, but Accepted, config string) e
 	var found, repairs []string
 	for _, name := range slices.Sorted(maps.Keys(Hazards)) {
 		matters := name != "sync_binlog" || binlogDecides
-		if matters && Hazards[name].has(variables[name]) && !but.Has(name) {
+		if matters && Hazards[name].has(variables[name]) && !accepted.Has(name) {
 			found = append(found, name+"="+variables[name])
 			repairs = append(repairs, name+"="+Hazards[name].safe)
 		}

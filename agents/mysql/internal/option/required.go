@@ -9,16 +9,16 @@ import (
 // Option is a server option that the agent sets on every instance, whatever its configuration file says.
 type Option struct {
 	Name, Value string
-	Holds       Firmness
+	Holds       Strictness
 }
 
 // Strictness reports whether additional_parameters, SET PERSIST or SET GLOBAL may override an option.
-type Firmness int
+type Strictness int
 
 const (
-	advised Firmness = iota // they may
-	AtStart                 // the server must begin with it; the agent changes it later
-	Always                  // no write is safe without it
+	advised Strictness = iota // they may
+	AtStart                   // the server must begin with it; the agent changes it later
+	Always                    // no write is safe without it
 )
 
 // Forever is the longest semi-sync timeout that both dialects accept, in milliseconds.

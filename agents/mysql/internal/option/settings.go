@@ -111,7 +111,7 @@ func (s Settings) Filter() string {
 }
 
 // Check names the first setting with which an acknowledged write could be lost. Options that are less firm than least may differ.
-func (s Settings) Check(d dialect.Dialect, least Firmness) error {
+func (s Settings) Check(d dialect.Dialect, least Strictness) error {
 	if filter := s.Filter(); filter != "" {
 		return fmt.Errorf("the setting %s prevents acknowledged writes from reaching the replicas; remove that setting", filter)
 	}

@@ -38,7 +38,7 @@ func (g *Group) EnsureAccounts(ctx context.Context, within time.Duration) error 
 
 // RefreshAccounts is a quick EnsureAccounts that only logs errors. A role may change before a monitor sees a new password.
 func (g *Group) RefreshAccounts(ctx context.Context) {
-	if err := g.EnsureAccounts(ctx, 2*timing.Briefly); err != nil {
+	if err := g.EnsureAccounts(ctx, 2*timing.ShortWait); err != nil {
 		g.Log.Info("the accounts are left to the next monitor", "reason", err.Error())
 	}
 }

@@ -39,7 +39,7 @@ type Group struct {
 
 // AskAll asks some instances at the same time. One that does not answer in time is left out, and then proves nothing.
 func (g *Group) AskAll(
-	ctx context.Context, nodes []string, kept map[string]map[string]string, within time.Duration,
+	ctx context.Context, nodes []string, permanent map[string]map[string]string, within time.Duration,
 ) []lineage.Instance {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -47,7 +47,7 @@ func (g *Group) AskAll(
 	var asking sync.WaitGroup
 	for at, node := range nodes {
 		asking.Go(func() {
-			if i, err := g.Ask(ctx, node, kept); err == nil {
+			if i, err := g.Ask(ctx, node, permanent); err == nil {
 				answers[at] = i
 			}
 		})
@@ -57,16 +57,16 @@ func (g *Group) AskAll(
 }
 
 // Ask returns the replication state of the instance on a node. permanent has the node attributes from Attrs.Notes.
-func (g *Group) Ask(ctx context.Context, node string, kept map[string]map[string]string) (lineage.Instance, error) {
+func (g *Group) Ask(ctx context.Context, node string, permanent map[string]map[string]string) (lineage.Instance, error) {
 	if node == g.Node {
 		c := g.Server.Connect()
 		defer c.Close()
 		return g.AskSelf(ctx, c)
 	}
-	c := g.Connect(g.Address(node, kept))
+	c := g.Connect(g.Address(node, permanent))
 	defer c.Close()
 	i, err := c.Instance(ctx, node)
-	if g.Attrs.IsFlawed(node, kept) {
+	if g.Attrs.IsFlawed(node, permanent) {
 		i.Filter = cmp.Or(i.Filter, "on record")
 	}
 	return i, err
@@ -74,7 +74,7 @@ func (g *Group) Ask(ctx context.Context, node string, kept map[string]map[string
 
 // MayHaveOnlyCopy reports whether this instance may have transactions of the last primary that it could not fetch again.
 func (g *Group) MayHaveOnlyCopy(ctx context.Context) bool {
-	notes, kept, err := g.Attrs.Notes(ctx)
+	notes, permanent, err := g.Attrs.Notes(ctx)
 	if err != nil {
 		return !ocferr.Is(err, resources.ErrConfigured)
 	}
@@ -84,7 +84,7 @@ func (g *Group) MayHaveOnlyCopy(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)/2)
 	defer cancel()
-	if i, err := g.Ask(ctx, node, kept); err == nil && last.Is(i.Term, i.Nonce) {
+	if i, err := g.Ask(ctx, node, permanent); err == nil && last.Is(i.Term, i.Nonce) {
 		return false
 	}
 	return true
@@ -92,32 +92,32 @@ func (g *Group) MayHaveOnlyCopy(ctx context.Context) bool {
 
 // AwaitSuccessor waits until some replica has received everything up to p, and returns its node. It returns "" if none
 // has within half of the remaining time.
-func (g *Group) AwaitSuccessor(ctx context.Context, p gtid.Position, kept map[string]map[string]string) string {
+func (g *Group) AwaitSuccessor(ctx context.Context, p gtid.Position, permanent map[string]map[string]string) string {
 	wait, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)/2)
 	defer cancel()
 	peers, err := g.Attrs.RemainingPeers(ctx)
 	if err != nil {
 		g.Log.Warn("cannot check whether a replica has all the data, because the other instances cannot be listed", "err", err)
 	}
-	heirs := make(chan string, len(peers))
+	successors := make(chan string, len(peers))
 	var asking sync.WaitGroup
 	for _, node := range peers {
 		asking.Go(func() {
-			if g.awaitReceived(wait, node, p, kept) {
-				heirs <- node
+			if g.awaitReceived(wait, node, p, permanent) {
+				successors <- node
 				cancel()
 			}
 		})
 	}
 	asking.Wait()
-	close(heirs)
-	return <-heirs
+	close(successors)
+	return <-successors
 }
 
 // awaitReceived waits until a node's instance has received everything up to p. It gives up on one that does not answer.
-func (g *Group) awaitReceived(ctx context.Context, node string, p gtid.Position, kept map[string]map[string]string) bool {
+func (g *Group) awaitReceived(ctx context.Context, node string, p gtid.Position, permanent map[string]map[string]string) bool {
 	for {
-		i, err := g.Ask(ctx, node, kept)
+		i, err := g.Ask(ctx, node, permanent)
 		if err == nil && lineage.Reach(i).Covers(p) {
 			return true
 		}
@@ -128,11 +128,11 @@ func (g *Group) awaitReceived(ctx context.Context, node string, p gtid.Position,
 }
 
 // RecordTables asks the running server whether it has tables, and stores the answer in a node attribute.
-func (g *Group) RecordTables(ctx context.Context, c *session.Session, kept map[string]map[string]string) (has bool, err error) {
+func (g *Group) RecordTables(ctx context.Context, c *session.Session, permanent map[string]map[string]string) (has bool, err error) {
 	if has, err = g.Server.HasTables(ctx, c); err != nil {
 		return false, err
 	}
-	return has, g.Attrs.WriteHasTables(ctx, has, kept)
+	return has, g.Attrs.WriteHasTables(ctx, has, permanent)
 }
 
 // AskSelf returns the local server's replication state. If it is a replica with a filter, its data is marked as flawed.
@@ -150,7 +150,7 @@ func (g *Group) AskSelf(ctx context.Context, c *session.Session) (lineage.Instan
 // LivePrimary returns the other node whose server acts as the primary now, or an error. That server has every
 // acknowledged write, so this instance's data may be replaced.
 func (g *Group) LivePrimary(ctx context.Context) (string, error) {
-	notes, kept, err := g.Attrs.Notes(ctx)
+	notes, permanent, err := g.Attrs.Notes(ctx)
 	node, last, _ := lineage.Latest(notes)
 	switch {
 	case err != nil:
@@ -163,7 +163,7 @@ func (g *Group) LivePrimary(ctx context.Context) (string, error) {
 	if err := g.Server.LearnDialect(ctx); err != nil {
 		return "", err
 	}
-	primary, err := g.Ask(ctx, node, kept)
+	primary, err := g.Ask(ctx, node, permanent)
 	if err != nil {
 		return "", fmt.Errorf("the primary on %s does not answer: %w", node, err)
 	}
@@ -174,7 +174,7 @@ func (g *Group) LivePrimary(ctx context.Context) (string, error) {
 func (g *Group) KeepsUp(ctx context.Context, c *session.Session, addr string) bool {
 	p := g.Connect(addr)
 	defer p.Close()
-	ask, cancel := context.WithTimeout(ctx, timing.AskWithin)
+	ask, cancel := context.WithTimeout(ctx, timing.QueryTimeout)
 	defer cancel()
 	target, err := p.Logged(ask)
 	for until := time.Now().Add(timing.StallTime / 2); err == nil && time.Now().Before(until); time.Sleep(timing.PollInterval) {
@@ -187,9 +187,9 @@ func (g *Group) KeepsUp(ctx context.Context, c *session.Session, addr string) bo
 }
 
 // AnotherIsReady reports whether another instance is the primary, or could be promoted without this one.
-func (g *Group) AnotherIsReady(ctx context.Context, notes map[string]lineage.Note, kept map[string]map[string]string) bool {
+func (g *Group) AnotherIsReady(ctx context.Context, notes map[string]lineage.Note, permanent map[string]map[string]string) bool {
 	peers, _ := g.Attrs.ActivePeers(ctx) // then none is known to be ready
-	others := g.AskAll(ctx, peers, kept, timing.Briefly)
+	others := g.AskAll(ctx, peers, permanent, timing.ShortWait)
 	return slices.ContainsFunc(others, func(i lineage.Instance) bool {
 		_, err := lineage.Judge(lineage.Facts{Self: i.Node, Instances: others, Notes: notes})
 		return err == nil
@@ -198,7 +198,7 @@ func (g *Group) AnotherIsReady(ctx context.Context, notes map[string]lineage.Not
 
 // PositionAt returns the position of the server at addr. It logs in as a replica does, so it also tests that login.
 func (g *Group) PositionAt(ctx context.Context, addr string) (gtid.Position, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*timing.Briefly)
+	ctx, cancel := context.WithTimeout(ctx, 2*timing.ShortWait)
 	defer cancel()
 	c := g.Connect(addr)
 	defer c.Close()

@@ -30,28 +30,28 @@ func (g *Group) ChangeMaster(host, port string) string {
 }
 
 // Address returns host:port of a node's instance. The host is the attribute RSC_mysql_master_IP, or else the node's name.
-func (g *Group) Address(node string, kept map[string]map[string]string) string {
-	return net.JoinHostPort(g.host(node, kept), g.Port)
+func (g *Group) Address(node string, permanent map[string]map[string]string) string {
+	return net.JoinHostPort(g.host(node, permanent), g.Port)
 }
 
-func (g *Group) host(node string, kept map[string]map[string]string) string {
-	return cmp.Or(kept[node][g.Attrs.Resource()+"_mysql_master_IP"], node)
+func (g *Group) host(node string, permanent map[string]map[string]string) string {
+	return cmp.Or(permanent[node][g.Attrs.Resource()+"_mysql_master_IP"], node)
 }
 
 // Link is how the others connect to this node's instance.
-func (g *Group) Link(kept map[string]map[string]string) option.Link {
-	return option.Link{Host: g.host(g.Node, kept), Port: g.Port, TLS: g.TLS.Require}
+func (g *Group) Link(permanent map[string]map[string]string) option.Link {
+	return option.Link{Host: g.host(g.Node, permanent), Port: g.Port, TLS: g.TLS.Require}
 }
 
-// LinkObstacle names the setting of this node's server that keeps other instances from connecting to it; "" if none is found.
-func (g *Group) LinkObstacle(ctx context.Context, c *session.Session) string {
+// LinkBlocker names the setting of this node's server that keeps other instances from connecting to it; "" if none is found.
+func (g *Group) LinkBlocker(ctx context.Context, c *session.Session) string {
 	variables, _ := c.Show(ctx, "VARIABLES", option.LinkVariables...) // on error, no blocker is found
 	set := option.Settings{}
 	for name, value := range variables {
 		set.Set(name, value)
 	}
-	_, kept, _ := g.Attrs.Notes(ctx) // on error, the node's name is its address
-	if err := set.LinkObstacle(g.Link(kept)); err != nil {
+	_, permanent, _ := g.Attrs.Notes(ctx) // on error, the node's name is its address
+	if err := set.LinkBlocker(g.Link(permanent)); err != nil {
 		return fmt.Sprintf("on %s, %v", g.Node, err)
 	}
 	return ""
@@ -60,7 +60,7 @@ func (g *Group) LinkObstacle(ctx context.Context, c *session.Session) string {
 // LinkAdvice returns advice for a replica that cannot reach its primary. It checks the local settings, which are most
 // likely the primary's too.
 func (g *Group) LinkAdvice(ctx context.Context, c *session.Session) string {
-	return cmp.Or(g.LinkObstacle(ctx, c), "check the network, name resolution for the primary's node, and the primary's bind-address setting")
+	return cmp.Or(g.LinkBlocker(ctx, c), "check the network, name resolution for the primary's node, and the primary's bind-address setting")
 }
 
 // Connect opens a session to the instance at addr, with the replication account.

@@ -57,14 +57,14 @@ func (g *Group) hasPassword(ctx context.Context, c *session.Session) bool {
 		return true
 	}
 	// The account may require TLS, or one for localhost may hide it.
-	_, kept, err := g.Attrs.Notes(ctx)
-	return err == nil && g.admitsReplica(ctx, g.Connect(g.Address(g.Node, kept)))
+	_, permanent, err := g.Attrs.Notes(ctx)
+	return err == nil && g.admitsReplica(ctx, g.Connect(g.Address(g.Node, permanent)))
 }
 
 // admitsReplica tries a login, and closes it.
 func (g *Group) admitsReplica(ctx context.Context, login *session.Session) bool {
 	defer login.Close()
-	ctx, cancel := context.WithTimeout(ctx, min(timing.AskWithin, timing.Remaining(ctx)/3))
+	ctx, cancel := context.WithTimeout(ctx, min(timing.QueryTimeout, timing.Remaining(ctx)/3))
 	defer cancel()
 	who, _ := login.Value(ctx, "SELECT CURRENT_USER()")
 	return who == g.Account.User+"@%"

@@ -68,7 +68,7 @@ func (f *fake) primary(meta map[string]string) *Primary {
 	s := &server.Server{DataDir: dir, Socket: filepath.Join(dir, "sock")}
 	store := attrs.New(f, resources.Op{Node: "a", Resource: "db", Meta: meta}, "readable")
 	return &Primary{Node: "a", Server: s, Attrs: store, SemiSync: true, Log: log,
-		Peers: &peer.Group{Node: "a", Server: s, Attrs: store}, Events: &event.Keeper{Server: s, Log: log}}
+		Peers: &peer.Group{Node: "a", Server: s, Attrs: store}, Events: &event.Manager{Server: s, Log: log}}
 }
 
 func (f *fake) monitor(p *Primary) error {

@@ -32,7 +32,7 @@ type Primary struct {
 	// Peers is used to explain why no replica connects.
 	Peers *peer.Group
 	// Events records the scheduled events for the next primary.
-	Events *event.Keeper
+	Events *event.Manager
 	// SemiSync means that commits are to wait for a member. Without it, nobody becomes one.
 	SemiSync bool
 	// Single means that the clone has only one instance, so no replica is expected.
@@ -48,7 +48,7 @@ func (p *Primary) Monitor(ctx context.Context, c *session.Session) error {
 	if err != nil {
 		return err
 	}
-	notes, kept, err := p.Attrs.Notes(ctx)
+	notes, permanent, err := p.Attrs.Notes(ctx)
 	if err != nil {
 		return err
 	}
@@ -67,25 +67,25 @@ func (p *Primary) Monitor(ctx context.Context, c *session.Session) error {
 		}
 	}
 	if !stalled {
-		defer p.recordContent(ctx, c, kept) // last, because commits may be waiting for what follows
+		defer p.recordContent(ctx, c, permanent) // last, because commits may be waiting for what follows
 	}
-	sight, err := p.observeReplicas(ctx, c, notes, now)
+	view, err := p.observeReplicas(ctx, c, notes, now)
 	if err != nil {
 		return err
 	}
-	sight.Stalled = stalled
-	sight.Filtered = slices.DeleteFunc(slices.Clone(sight.Connected),
-		func(node string) bool { return !p.Attrs.IsFlawed(node, kept) })
+	view.Stalled = stalled
+	view.Filtered = slices.DeleteFunc(slices.Clone(view.Connected),
+		func(node string) bool { return !p.Attrs.IsFlawed(node, permanent) })
 	switch {
 	case p.Single:
 		return nil
 	case p.SemiSync:
-		err = p.updateMembers(ctx, c, note, sight)
-	case len(sight.Connected) == 0:
+		err = p.updateMembers(ctx, c, note, view)
+	case len(view.Connected) == 0:
 		err = errors.New("no replica is connected to this primary")
 	}
-	if err != nil && len(sight.Connected) == 0 {
-		if why := p.Peers.LinkObstacle(ctx, c); why != "" {
+	if err != nil && len(view.Connected) == 0 {
+		if why := p.Peers.LinkBlocker(ctx, c); why != "" {
 			return fmt.Errorf("%w; %s", err, why)
 		}
 	}
@@ -93,16 +93,16 @@ func (p *Primary) Monitor(ctx context.Context, c *session.Session) error {
 }
 
 // recordContent records for the next primary whether there are tables, and which events are enabled.
-func (p *Primary) recordContent(ctx context.Context, c *session.Session, kept map[string]map[string]string) {
-	if _, err := p.Peers.RecordTables(ctx, c, kept); err != nil {
+func (p *Primary) recordContent(ctx context.Context, c *session.Session, permanent map[string]map[string]string) {
+	if _, err := p.Peers.RecordTables(ctx, c, permanent); err != nil {
 		p.Log.Info("cannot record whether the database has tables", "err", err)
 	}
 	p.Events.Record(ctx)
 }
 
 // updateMembers carries out the plan for the members.
-func (p *Primary) updateMembers(ctx context.Context, c *session.Session, note lineage.Note, sight lineage.Sight) error {
-	plan := lineage.PlanMembers(note, sight)
+func (p *Primary) updateMembers(ctx context.Context, c *session.Session, note lineage.Note, view lineage.Sight) error {
+	plan := lineage.PlanMembers(note, view)
 	if plan.Probe {
 		if err := c.TestWrite(ctx); err != nil {
 			return fmt.Errorf("no replica is acknowledging writes: %w", err)
@@ -114,40 +114,40 @@ func (p *Primary) updateMembers(ctx context.Context, c *session.Session, note li
 		}
 		p.Log.Info("updated the list of replicas that acknowledge writes", "with", fmt.Sprint(plan.Note.With))
 	}
-	if plan.Wait != sight.Waiting {
+	if plan.Wait != view.Waiting {
 		if err := c.SetSwitch(ctx, dialect.Waits, plan.Wait); err != nil {
 			return err
 		}
 	}
-	if sight.Stalled && !plan.Wait { // else dead connections count until TCP gives up; a live replica reconnects
+	if view.Stalled && !plan.Wait { // else dead connections count until TCP gives up; a live replica reconnects
 		if err := c.Kill(ctx, "command LIKE 'Binlog Dump%'"); err != nil {
 			return err
 		}
 	}
-	return plan.Exposure(sight)
+	return plan.Exposure(view)
 }
 
 // outageTolerance returns how long commits may wait while the cause may be a brief network outage.
-func (p *Primary) hiccupTime() time.Duration {
+func (p *Primary) outageTolerance() time.Duration {
 	if p.RideOut == nil {
-		return timing.LongestHiccup + timing.RetransmitTime
+		return timing.MaxBriefOutage + timing.RetransmitTime
 	}
-	return min(p.RideOut(), timing.LongestHiccup) + timing.RetransmitTime
+	return min(p.RideOut(), timing.MaxBriefOutage) + timing.RetransmitTime
 }
 
 // detectStall reports whether commits are stalled. It watches the counters, because a cut connection still counts as open.
 func (p *Primary) detectStall(ctx context.Context, c *session.Session) (now session.Commits, stalled bool, err error) {
 	first, err := c.Commits(ctx)
 	now = first
-	var before, patience time.Duration
+	var before, limit time.Duration
 	if first.Waiting > 0 {
 		before = waitedSoFar(ctx, c)
-		patience = max(timing.StallTime, min(p.hiccupTime(), timing.Remaining(ctx)/2))
+		limit = max(timing.StallTime, min(p.outageTolerance(), timing.Remaining(ctx)/2))
 	}
 	for began := time.Now(); err == nil && now.Stuck(first); now, err = c.Commits(ctx) {
 		waited := before + time.Since(began)
-		overdue := waited > patience || waited > timing.StallTime && !p.mayBeHiccup(ctx, now)
-		if overdue && time.Since(began) > timing.Briefly/2 {
+		overdue := waited > limit || waited > timing.StallTime && !p.mayBeBriefOutage(ctx, now)
+		if overdue && time.Since(began) > timing.ShortWait/2 {
 			return now, true, nil
 		}
 		time.Sleep(5 * timing.PollInterval) // the next query fails when ctx is done
@@ -168,7 +168,7 @@ func waitedSoFar(ctx context.Context, c *session.Session) time.Duration {
 }
 
 // mayBeBriefOutage reports whether the members that commits wait for are still connected, and none is known to be gone.
-func (p *Primary) mayBeHiccup(ctx context.Context, now session.Commits) bool {
+func (p *Primary) mayBeBriefOutage(ctx context.Context, now session.Commits) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	notes, _, _ := p.Attrs.Notes(ctx) // the outage may affect the cluster too

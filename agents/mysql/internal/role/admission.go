@@ -23,27 +23,27 @@ func (o *Operation) admit(ctx context.Context, set option.Settings) error {
 	if stoppedByAgent || o.hasRunInClone() {
 		return nil
 	}
-	notes, kept, err := o.attrs.Notes(ctx)
+	notes, permanent, err := o.attrs.Notes(ctx)
 	if err != nil || len(notes) > 0 {
 		return err
 	}
-	if o.passesOverData(ctx) {
+	if o.hidesExistingData(ctx) {
 		return ocferr.Errorf(resources.ErrInstalled, "%s has datadir=%s, but the server would start on %s, which has "+
 			"no tables: set the resource's datadir parameter", o.server.Config, set["datadir"], o.server.DataDir)
 	}
-	obstacle := set.Conflict()
-	if obstacle == nil && !o.primary.Single {
-		obstacle = set.LinkObstacle(o.peers.Link(kept))
+	blocker := set.Conflict()
+	if blocker == nil && !o.primary.Single {
+		blocker = set.LinkBlocker(o.peers.Link(permanent))
 	}
-	if obstacle == nil {
+	if blocker == nil {
 		return nil
 	}
 	return ocferr.Errorf(resources.ErrInstalled, "%w (check %s and the parameter additional_parameters)",
-		obstacle, o.server.Config)
+		blocker, o.server.Config)
 }
 
 // hidesExistingData reports whether the default datadir is empty, while the option file names a directory with tables.
-func (o *Operation) passesOverData(ctx context.Context) bool {
+func (o *Operation) hidesExistingData(ctx context.Context) bool {
 	if o.op.Params["datadir"] != "" || o.server.HasTableFiles() || o.hasRunInClone() {
 		return false
 	}
@@ -58,16 +58,16 @@ func (o *Operation) hasRunInClone() bool {
 
 // checkTableNames fails if the primary has another lower_case_table_names, so that this server would not find its tables.
 func (o *Operation) checkTableNames(
-	ctx context.Context, c *session.Session, primary string, kept map[string]map[string]string,
+	ctx context.Context, c *session.Session, primary string, permanent map[string]map[string]string,
 ) error {
 	const ask = "SELECT @@global.lower_case_table_names"
-	ctx, cancel := context.WithTimeout(ctx, timing.AskWithin)
+	ctx, cancel := context.WithTimeout(ctx, timing.QueryTimeout)
 	defer cancel()
 	own, err := c.Value(ctx, ask)
 	if err != nil {
 		return err
 	}
-	p := o.peers.Connect(o.peers.Address(primary, kept))
+	p := o.peers.Connect(o.peers.Address(primary, permanent))
 	defer p.Close()
 	theirs, err := p.Value(ctx, ask)
 	if err != nil || own == theirs {

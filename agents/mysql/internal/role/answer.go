@@ -46,7 +46,7 @@ func (o *Operation) Answer(ctx context.Context, q rpc.Request, w io.Writer) (err
 	case rpc.TaskChecksum:
 		return o.comparer.SendChecksum(ctx, q.Table, w)
 	case rpc.TaskVouch:
-		return rpc.Reply(ctx, w, o.vouch)
+		return rpc.Reply(ctx, w, o.confirmIntact)
 	case rpc.TaskVerdict:
 		return rpc.Reply(ctx, w, func(context.Context) (struct{}, error) {
 			return struct{}{}, o.comparer.TakeVerdict(q.Different)

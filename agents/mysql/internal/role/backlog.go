@@ -102,7 +102,7 @@ func inLongTransaction(ctx context.Context, c *session.Session, now session.Repl
 		return false
 	}
 	before, _ := c.Instance(ctx, "") // whatever fails here fails again in what follows
-	if done, _ := c.AwaitPosition(ctx, now.Received, timing.Briefly/2); done {
+	if done, _ := c.AwaitPosition(ctx, now.Received, timing.ShortWait/2); done {
 		return false
 	}
 	after, err := c.Instance(ctx, "")

@@ -67,7 +67,7 @@ func TestCustodyOfTheBacklog(t *testing.T) {
 		{"both have stopped", threadSet{"1/11", "1/12"}, nil, false},
 		{"the server has restarted", threadSet{"1/11", "1/12"}, threadSet{"2/11", "2/12"}, false},
 	} {
-		if got := c.now.succeed(c.earlier); got != c.want {
+		if got := c.now.continues(c.earlier); got != c.want {
 			t.Errorf("%s: got %t, want %t", c.name, got, c.want)
 		}
 	}

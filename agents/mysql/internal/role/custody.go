@@ -21,7 +21,7 @@ import (
 type threadSet []string
 
 // continues reports whether one of the earlier threads is still alive, or there were none. The backlog is then intact.
-func (now threadSet) succeed(earlier threadSet) bool {
+func (now threadSet) continues(earlier threadSet) bool {
 	return len(earlier) == 0 || slices.ContainsFunc(now, func(thread string) bool { return slices.Contains(earlier, thread) })
 }
 
@@ -33,8 +33,8 @@ func (o *Operation) checkCustody(ctx context.Context, c *session.Session) error 
 	if err != nil || slices.Equal(recorded, now) {
 		return err
 	}
-	if !now.succeed(recorded) {
-		if err := o.retract(ctx); err != nil {
+	if !now.continues(recorded) {
+		if err := o.downgradeToAcking(ctx); err != nil {
 			return err
 		}
 	}
@@ -45,7 +45,7 @@ func (o *Operation) checkCustody(ctx context.Context, c *session.Session) error 
 }
 
 // downgradeToAcking changes this replica's note from StateIn to StateAcking. It stays a member, so no commit has to wait.
-func (o *Operation) retract(ctx context.Context) error {
+func (o *Operation) downgradeToAcking(ctx context.Context) error {
 	notes, _, err := o.attrs.Notes(ctx)
 	own := notes[o.op.Node]
 	if own.Role != lineage.RoleReplica || own.State != lineage.StateIn {
@@ -58,7 +58,7 @@ func (o *Operation) retract(ctx context.Context) error {
 
 // confirmIntact answers [rpc.TaskVouch]: it reports whether this replica is StateIn and still has its backlog. A
 // monitor may run meanwhile, so it reads in the reverse order of checkCustody's writes.
-func (o *Operation) vouch(ctx context.Context) (bool, error) {
+func (o *Operation) confirmIntact(ctx context.Context) (bool, error) {
 	c := o.server.Connect()
 	defer c.Close()
 	recorded, now, err := o.files.custody(ctx, c)
@@ -66,17 +66,17 @@ func (o *Operation) vouch(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	notes, _, err := o.attrs.Notes(ctx)
-	return now.succeed(recorded) && notes[o.op.Node].State == lineage.StateIn, err
+	return now.continues(recorded) && notes[o.op.Node].State == lineage.StateIn, err
 }
 
 // verifiedNotes returns a copy of notes in which other members are StateIn only if their agents confirm that now.
-func (o *Operation) vouched(
+func (o *Operation) verifiedNotes(
 	ctx context.Context, instances []lineage.Instance, notes map[string]lineage.Note,
 ) map[string]lineage.Note {
 	_, last, _ := lineage.Latest(notes)
 	notes = maps.Clone(notes)
 	for _, i := range instances {
-		if i.Node != o.op.Node && lineage.Relies(last, i.Node, notes) && !o.vouches(ctx, i.Node) {
+		if i.Node != o.op.Node && lineage.Relies(last, i.Node, notes) && !o.peerIsIntact(ctx, i.Node) {
 			its := notes[i.Node]
 			its.State = lineage.StateAcking
 			notes[i.Node] = its
@@ -86,15 +86,15 @@ func (o *Operation) vouched(
 }
 
 // peerIsIntact asks a node's agent for confirmIntact. It returns true if there is no daemon, or one of 1.1.0 or earlier.
-func (o *Operation) vouches(ctx context.Context, node string) bool {
+func (o *Operation) peerIsIntact(ctx context.Context, node string) bool {
 	if o.cfg.Daemon == nil {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, timing.AskWithin)
+	ctx, cancel := context.WithTimeout(ctx, timing.QueryTimeout)
 	defer cancel()
-	stands, err := rpc.Ask[bool](ctx, o.daemons, node, rpc.Request{Task: rpc.TaskVouch})
+	intact, err := rpc.Ask[bool](ctx, o.daemons, node, rpc.Request{Task: rpc.TaskVouch})
 	if err != nil {
 		o.log.Info("cannot ask a replica whether it still has all that it acknowledged", "peer", node, "err", err)
 	}
-	return stands || errors.Is(err, errors.ErrUnsupported)
+	return intact || errors.Is(err, errors.ErrUnsupported)
 }

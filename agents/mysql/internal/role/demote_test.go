@@ -23,9 +23,9 @@ import (
 
 // recorded is a server that answers as one of its version does. It remembers what it was told.
 type recorded struct {
-	readOnly []string // the values of read_only it knows, the present one first
-	clients  []string // ids of connections
-	told     []string
+	readOnly   []string // the values of read_only it knows, the present one first
+	clients    []string // ids of connections
+	statements []string
 }
 
 func (r *recorded) session() *session.Session {
@@ -43,7 +43,7 @@ func (r *recorded) Begin() (driver.Tx, error) { return nil, errors.ErrUnsupporte
 func (r *recorded) Close() error { return nil }
 
 func (r *recorded) ExecContext(_ context.Context, statement string, _ []driver.NamedValue) (driver.Result, error) {
-	r.told = append(r.told, statement)
+	r.statements = append(r.statements, statement)
 	if value, ok := strings.CutPrefix(statement, "SET GLOBAL read_only="); ok {
 		i := slices.Index(r.readOnly, value)
 		if i < 0 {
@@ -119,7 +119,7 @@ func TestDemotionEndsExemptWriters(t *testing.T) {
 			t.Errorf("%s: %v", c.version, err)
 		}
 		if s.readOnly[0] != c.want || len(s.clients) > 0 {
-			t.Errorf("%s: read_only is %s, want %s; connections %v are left\n%s", c.version, s.readOnly[0], c.want, s.clients, strings.Join(s.told, "\n"))
+			t.Errorf("%s: read_only is %s, want %s; connections %v are left\n%s", c.version, s.readOnly[0], c.want, s.clients, strings.Join(s.statements, "\n"))
 		}
 	}
 }

@@ -19,14 +19,14 @@ import (
 
 // announceTables records during a probe that this node has tables, so the others know even if its server never starts.
 func (o *Operation) announceTables(ctx context.Context) {
-	if !o.server.HasTableFiles() && !o.passesOverData(ctx) {
+	if !o.server.HasTableFiles() && !o.hidesExistingData(ctx) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(timing.AskWithin, timing.Remaining(ctx)/4))
+	ctx, cancel := context.WithTimeout(ctx, min(timing.QueryTimeout, timing.Remaining(ctx)/4))
 	defer cancel()
-	notes, kept, err := o.attrs.Notes(ctx)
+	notes, permanent, err := o.attrs.Notes(ctx)
 	if err == nil && len(notes) == 0 {
-		err = o.attrs.WriteHasTables(ctx, true, kept)
+		err = o.attrs.WriteHasTables(ctx, true, permanent)
 	}
 	if err != nil {
 		o.log.Info("cannot record that this node's database has tables", "err", err)
@@ -34,16 +34,16 @@ func (o *Operation) announceTables(ctx context.Context) {
 }
 
 // otherNodes is what an empty server must know about the other nodes before it is promoted.
-type rivals struct {
+type otherNodes struct {
 	withTables []string // have recorded that they have tables
-	unseen     []string // offline before the first promotion
+	offline    []string // offline before the first promotion
 	active     []string // run an instance
-	// absentCount means that nodes without a running instance matter: the clone has room for them, and no loss is accepted.
-	absentCount bool
+	// stoppedMatter means that nodes without a running instance matter: the clone has room for them, and no loss is accepted.
+	stoppedMatter bool
 }
 
 // refusal returns why the empty server must not be promoted; "" if it may.
-func (v rivals) objection() string {
+func (v otherNodes) refusal() string {
 	for _, node := range v.withTables {
 		if slices.Contains(v.active, node) {
 			return fmt.Sprintf("the server on %s has data; if replication does not deliver it, use \"crm database rebuild\"", node)
@@ -51,11 +51,11 @@ func (v rivals) objection() string {
 	}
 	const remedy = "; start the database there, or set accept_data_loss=true to begin with an empty database"
 	switch {
-	case !v.absentCount:
+	case !v.stoppedMatter:
 	case len(v.withTables) > 0:
 		return "there is data on " + strings.Join(v.withTables, " and ") + remedy
-	case len(v.unseen) > 0:
-		return "there may be data on " + strings.Join(v.unseen, " and ") + " (offline)" + remedy
+	case len(v.offline) > 0:
+		return "there may be data on " + strings.Join(v.offline, " and ") + " (offline)" + remedy
 	}
 	return ""
 }
@@ -74,9 +74,9 @@ func isEmpty(err error) bool {
 
 // checkEmpty records whether this server has tables. It returns an [emptyError] if it has none, and must leave the promotion to another.
 func (o *Operation) checkEmpty(
-	ctx context.Context, c *session.Session, self lineage.Instance, notes map[string]lineage.Note, kept map[string]map[string]string,
+	ctx context.Context, c *session.Session, self lineage.Instance, notes map[string]lineage.Note, permanent map[string]map[string]string,
 ) error {
-	has, err := o.peers.RecordTables(ctx, c, kept)
+	has, err := o.peers.RecordTables(ctx, c, permanent)
 	if err != nil {
 		return err
 	}
@@ -85,28 +85,28 @@ func (o *Operation) checkEmpty(
 	if has || wasPrimary {
 		return nil
 	}
-	others, err := o.rivals(ctx, kept)
+	others, err := o.otherNodes(ctx, permanent)
 	if err != nil {
 		return err
 	}
 	if !known {
-		if others.unseen, err = o.attrs.Offline(ctx); err != nil {
+		if others.offline, err = o.attrs.Offline(ctx); err != nil {
 			return err
 		}
 	}
-	if why := others.objection(); why != "" {
+	if why := others.refusal(); why != "" {
 		return emptyError(why)
 	}
 	return nil
 }
 
-func (o *Operation) rivals(ctx context.Context, kept map[string]map[string]string) (v rivals, err error) {
+func (o *Operation) otherNodes(ctx context.Context, permanent map[string]map[string]string) (v otherNodes, err error) {
 	active, err := o.attrs.Active(ctx)
-	for _, node := range slices.Sorted(maps.Keys(kept)) {
+	for _, node := range slices.Sorted(maps.Keys(permanent)) {
 		if node == o.op.Node {
 			continue
 		}
-		if kept[node][o.attrs.TablesAttr()] == "true" {
+		if permanent[node][o.attrs.TablesAttr()] == "true" {
 			v.withTables = append(v.withTables, node)
 		}
 		if slices.Contains(active, node) {
@@ -114,6 +114,6 @@ func (o *Operation) rivals(ctx context.Context, kept map[string]map[string]strin
 		}
 	}
 	allRun := o.op.Meta["clone_max"] == strconv.Itoa(len(v.active)+1)
-	v.absentCount = !allRun && !o.cfg.AcceptDataLoss
+	v.stoppedMatter = !allRun && !o.cfg.AcceptDataLoss
 	return v, err
 }

@@ -23,7 +23,7 @@ func (o *Operation) follow(ctx context.Context) error {
 	if err := o.seeder.Accept(); err != nil { // an undo would lose what is confirmed from here on
 		return err
 	}
-	notes, kept, err := o.attrs.Notes(ctx)
+	notes, permanent, err := o.attrs.Notes(ctx)
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (o *Operation) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	attached := now.Source == o.peers.Address(node, kept)
+	attached := now.Source == o.peers.Address(node, permanent)
 	if attached && !needsSetup(now) {
 		o.files.noteFollowing(last)
 		return nil
@@ -52,7 +52,7 @@ func (o *Operation) follow(ctx context.Context) error {
 	if !slices.Contains(active, node) {
 		return fmt.Errorf("the last primary, %s, is not running", node)
 	}
-	primary, err := o.peers.Ask(ctx, node, kept)
+	primary, err := o.peers.Ask(ctx, node, permanent)
 	if err != nil {
 		return fmt.Errorf("%w: %s", err, o.peers.LinkAdvice(ctx, c))
 	}
@@ -60,7 +60,7 @@ func (o *Operation) follow(ctx context.Context) error {
 		return err
 	}
 	if _, joined := notes[o.op.Node]; !joined {
-		if err := o.checkTableNames(ctx, c, node, kept); err != nil {
+		if err := o.checkTableNames(ctx, c, node, permanent); err != nil {
 			return err
 		}
 	}
@@ -75,7 +75,7 @@ func (o *Operation) follow(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := o.replicateFrom(ctx, notes[o.op.Node], primary, kept); err != nil {
+	if err := o.replicateFrom(ctx, notes[o.op.Node], primary, permanent); err != nil {
 		return err
 	}
 	o.files.noteFollowing(last)
@@ -96,7 +96,7 @@ func needsSetup(now session.Replication) bool {
 
 // replicateFrom makes this instance, whose note is own, a replica of from. It fails if their histories have diverged.
 func (o *Operation) replicateFrom(
-	ctx context.Context, own lineage.Note, from lineage.Instance, kept map[string]map[string]string,
+	ctx context.Context, own lineage.Note, from lineage.Instance, permanent map[string]map[string]string,
 ) error {
 	self, err := o.peers.Ask(ctx, o.op.Node, nil)
 	if err != nil {
@@ -108,8 +108,8 @@ func (o *Operation) replicateFrom(
 	c := o.server.Connect()
 	defer c.Close()
 	if self.Term == 0 {
-		p := o.peers.Connect(o.peers.Address(from.Node, kept))
-		err := o.checkOrigin(ctx, c, p, self, from.Node, kept)
+		p := o.peers.Connect(o.peers.Address(from.Node, permanent))
+		err := o.checkOrigin(ctx, c, p, self, from.Node, permanent)
 		p.Close()
 		if err != nil {
 			return err
@@ -121,7 +121,7 @@ func (o *Operation) replicateFrom(
 			return err
 		}
 	}
-	host, port, err := net.SplitHostPort(o.peers.Address(from.Node, kept))
+	host, port, err := net.SplitHostPort(o.peers.Address(from.Node, permanent))
 	if err != nil {
 		return ocferr.Errorf(resources.ErrConfigured, "invalid address for node %s: %w", from.Node, err)
 	}

@@ -16,12 +16,12 @@ import (
 
 // transientErrors are the SQL errors that a retry may cure: a full disk, a lock, a killed thread, a damaged relay log,
 // and a stray transaction that has been removed.
-var passingErrors = []string{"3", "1021", "1026", "1114", "1205", "1213", "1317", "1927", "1594", "13121", stray.OutOfOrder}
+var transientErrors = []string{"3", "1021", "1026", "1114", "1205", "1213", "1317", "1927", "1594", "13121", stray.OutOfOrder}
 
 // haltReason says why replication is left stopped; nil if it is to be set up again.
 func haltReason(now session.Replication, d dialect.Dialect, rebuilding string) error {
 	switch {
-	case now.ApplyError != "" && !now.Applying && !slices.Contains(passingErrors, now.ApplyErrno):
+	case now.ApplyError != "" && !now.Applying && !slices.Contains(transientErrors, now.ApplyErrno):
 		return ocferr.Lastingf("replication has stopped at an error (%s); repair the data and run %q, or %s",
 			stray.WithoutQuery(now.ApplyError), dialect.StartReplica[d], rebuilding)
 	case now.ApplyError != "", now.FetchError != "":

@@ -121,13 +121,13 @@ func (o *Operation) monitorRole(ctx context.Context) (primary bool, err error) {
 	case o.op.IsProbe():
 		return primary, nil
 	case primary: // its error says why writes wait, or why a failover would not work
-		return true, cmp.Or(o.primary.Monitor(ctx, c), o.peers.EnsureAccounts(ctx, timing.AskWithin))
+		return true, cmp.Or(o.primary.Monitor(ctx, c), o.peers.EnsureAccounts(ctx, timing.QueryTimeout))
 	case !self.ReadOnly:
 		if err := o.restoreReadOnly(ctx, c); err != nil {
 			return false, err
 		}
 	}
-	outdated := o.peers.EnsureAccounts(ctx, timing.AskWithin)
+	outdated := o.peers.EnsureAccounts(ctx, timing.QueryTimeout)
 	return false, cmp.Or(o.monitorReplica(ctx, c), ocferr.Warnings(outdated))
 }
 

@@ -16,7 +16,7 @@ func (o *Operation) notify(ctx context.Context) {
 	if task == nil || o.Starting() || o.server.Diagnosis.Hung() {
 		return
 	}
-	o.server.AnswerWithin = timing.Briefly
+	o.server.AnswerWithin = timing.ShortWait
 	var err error
 	if o.server.Dialect, err = o.server.Ping(ctx); err == nil {
 		err = task(ctx)
@@ -54,12 +54,12 @@ func (o *Operation) followSoon(ctx context.Context) error {
 	if !o.supervised(ctx) {
 		return o.follow(ctx)
 	}
-	return nofollow.Replace(o.files.newsFile(), nil, 0o600)
+	return nofollow.Replace(o.files.monitorRequestFile(), nil, 0o600)
 }
 
 // prepareToBeAsked removes or marks stray transactions before another node's promotion can fetch them from here.
 func (o *Operation) prepareToBeAsked(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*timing.Briefly)
+	ctx, cancel := context.WithTimeout(ctx, 2*timing.ShortWait)
 	defer cancel()
 	o.peers.RefreshAccounts(ctx)
 	c := o.server.Connect()

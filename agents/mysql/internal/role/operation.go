@@ -86,7 +86,7 @@ type Operation struct {
 	// strays handles transactions that were run on the replica itself, before it follows or is promoted.
 	strays *stray.Cleaner
 	// events disables the scheduled events whenever the server is not the primary.
-	events *event.Keeper
+	events *event.Manager
 }
 
 // New returns an operation on its own copy of s. It does no I/O.
@@ -107,7 +107,7 @@ func New(s server.Server, cfg Config) *Operation {
 	}
 	o.comparer = &compare.Comparer{Node: node, Server: &s, Attrs: o.attrs, Peers: o.peers, Daemons: o.daemons, Log: log}
 	o.strays = &stray.Cleaner{Node: node, Server: &s, Log: log}
-	o.events = &event.Keeper{Node: node, Server: &s, Log: log}
+	o.events = &event.Manager{Node: node, Server: &s, Log: log}
 	o.primary = &primary.Primary{
 		Node: node, Server: &s, Attrs: o.attrs, Peers: o.peers, Events: o.events, Log: log,
 		SemiSync: cfg.SemiSync, Single: cfg.Op.Meta["clone_max"] == "1", RideOut: daemon.RideOut,

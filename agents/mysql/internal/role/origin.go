@@ -18,24 +18,24 @@ import (
 // OriginTable has one row about the first primary: whether it had tables, and their digest if another server had some too.
 const OriginTable = "systole.origin"
 
-// digestWithin is how long the first promotion may read its tables. A larger copy has to be rebuilt.
-const digestWithin = 10 * time.Second
+// digestTimeout is how long the first promotion may read its tables. A larger copy has to be rebuilt.
+const digestTimeout = 10 * time.Second
 
 // recordOrigin fills OriginTable at the first promotion. It must run before anything else is written.
 func (o *Operation) recordOrigin(
-	ctx context.Context, c *session.Session, self lineage.Instance, kept map[string]map[string]string,
+	ctx context.Context, c *session.Session, self lineage.Instance, permanent map[string]map[string]string,
 ) error {
 	has, err := o.server.HasTables(ctx, c)
 	if err != nil {
 		return err
 	}
-	others, err := o.rivals(ctx, kept)
+	others, err := o.otherNodes(ctx, permanent)
 	if err != nil {
 		return err
 	}
 	var digest string
 	if has && len(others.withTables) > 0 {
-		digest = o.comparer.ContentDigest(ctx, self, min(digestWithin, timing.Remaining(ctx)/2))
+		digest = o.comparer.ContentDigest(ctx, self, min(digestTimeout, timing.Remaining(ctx)/2))
 	}
 	return c.Exec(ctx, "CREATE DATABASE IF NOT EXISTS systole",
 		"CREATE TABLE IF NOT EXISTS "+OriginTable+" (had_tables BOOL PRIMARY KEY, digest VARCHAR(64) NOT NULL) ENGINE=InnoDB",
@@ -45,16 +45,16 @@ func (o *Operation) recordOrigin(
 // checkOrigin refuses a server that is new to the clone, unless replication will make it equal to the primary at p.
 func (o *Operation) checkOrigin(
 	ctx context.Context, c, p *session.Session, self lineage.Instance, primary string,
-	kept map[string]map[string]string,
+	permanent map[string]map[string]string,
 ) error {
-	ask, cancel := context.WithTimeout(ctx, timing.AskWithin)
+	ask, cancel := context.WithTimeout(ctx, timing.QueryTimeout)
 	defer cancel()
 	origin, err := p.Rows(ask, "SELECT * FROM "+OriginTable)
 	if err != nil && !session.IsMissing(err) {
 		return err
 	}
 	// Releases up to 1.1.0 record neither origin nor tables, and give no copies.
-	mayHaveOlderData, digest := o.cfg.Daemon != nil && kept[primary][o.attrs.TablesAttr()] == "true", ""
+	mayHaveOlderData, digest := o.cfg.Daemon != nil && permanent[primary][o.attrs.TablesAttr()] == "true", ""
 	if len(origin) > 0 {
 		mayHaveOlderData, digest = option.IsOn(origin[0]["had_tables"]), origin[0]["digest"]
 	}
@@ -69,7 +69,7 @@ func (o *Operation) checkOrigin(
 	if related, err := relatedByReplication(ask, self, c, p); err != nil || related {
 		return err
 	}
-	if digest != "" && digest == o.comparer.ContentDigest(ctx, self, 2*digestWithin) {
+	if digest != "" && digest == o.comparer.ContentDigest(ctx, self, 2*digestTimeout) {
 		return nil
 	}
 	return lineage.DivergedError{Node: o.op.Node, Primary: primary,

@@ -56,8 +56,8 @@ var errLater = errors.New("not promoted yet")
 // errUnproven marks the refusal of [lineage.Judge], which no restart would change.
 var errUnproven = errors.New("not promoted")
 
-// takeOverWithin is how long a promotion waits for a backlog while no primary runs, before the status says why.
-const takeOverWithin = 5 * time.Second
+// takeOverTimeout is how long a promotion waits for a backlog while no primary runs, before the status says why.
+const takeOverTimeout = 5 * time.Second
 
 // preparePromotion applies the backlog and stops fetching. It returns the instance's state after that.
 func (o *Operation) preparePromotion(ctx context.Context) (self lineage.Instance, err error) {
@@ -73,7 +73,7 @@ func (o *Operation) preparePromotion(ctx context.Context) (self lineage.Instance
 	// Give up early only in a daemon, which understands a cancellation, and not after a demotion, or the role would flap.
 	within := timing.Remaining(ctx) * 3 / 4
 	if _, last, _ := lineage.Latest(notes); last.Role != lineage.RoleDemoted && resources.Mark(ctx) != "" {
-		within = min(within, takeOverWithin)
+		within = min(within, takeOverTimeout)
 	}
 	c := o.server.Connect()
 	defer c.Close()
@@ -98,7 +98,7 @@ func (o *Operation) promote(ctx context.Context) error {
 	}
 	c := o.server.Connect()
 	defer c.Close()
-	notes, kept, err := o.attrs.Notes(ctx)
+	notes, permanent, err := o.attrs.Notes(ctx)
 	if err != nil {
 		return err
 	}
@@ -118,18 +118,18 @@ func (o *Operation) promote(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	instances := o.gatherInstances(ctx, self, peers, notes, kept)
+	instances := o.gatherInstances(ctx, self, peers, notes, permanent)
 	v, err := lineage.Judge(lineage.Facts{Self: o.op.Node, Instances: instances,
-		Notes: o.vouched(ctx, instances, notes), Accept: o.cfg.AcceptDataLoss})
+		Notes: o.verifiedNotes(ctx, instances, notes), Accept: o.cfg.AcceptDataLoss})
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUnproven, err)
 	}
-	if err := o.checkEmpty(ctx, c, self, notes, kept); err != nil {
+	if err := o.checkEmpty(ctx, c, self, notes, permanent); err != nil {
 		return fmt.Errorf("%w: %w", errLater, err)
 	}
 	if v.Source != o.op.Node {
 		i := slices.IndexFunc(instances, func(i lineage.Instance) bool { return i.Node == v.Source })
-		if err := o.replicateFrom(ctx, notes[o.op.Node], instances[i], kept); err != nil {
+		if err := o.replicateFrom(ctx, notes[o.op.Node], instances[i], permanent); err != nil {
 			return fmt.Errorf("%w: %s has more transactions than this instance, and fetching the missing transactions failed: %w", errUnproven, v.Source, err)
 		}
 		if done, err := c.AwaitPosition(ctx, v.Target, timing.Remaining(ctx)/3); !done {
@@ -145,7 +145,7 @@ func (o *Operation) promote(ctx context.Context) error {
 	} else {
 		o.log.Info("promoted", "reason", v.Proof, "term", v.Term)
 	}
-	if err := o.clearFlaw(ctx, kept); err != nil {
+	if err := o.clearFlaw(ctx, permanent); err != nil {
 		return err
 	}
 	if err := o.seeder.Accept(); err != nil {
@@ -154,7 +154,7 @@ func (o *Operation) promote(ctx context.Context) error {
 	if err := o.seeder.Discard(); err != nil {
 		o.log.Warn("cannot remove a copy of the former primary's data", "err", err)
 	}
-	return o.becomePrimary(ctx, c, v, kept)
+	return o.becomePrimary(ctx, c, v, permanent)
 }
 
 // isPromoted reports whether an instance's own note calls it the primary of the term that its data has.
@@ -166,27 +166,27 @@ func isPromoted(self lineage.Instance, notes map[string]lineage.Note) bool {
 // gatherInstances returns self and those of the pending nodes' instances that answer. It waits for the others only
 // while the promotion cannot be proven safe without them.
 func (o *Operation) gatherInstances(
-	ctx context.Context, self lineage.Instance, silent []string, notes map[string]lineage.Note, kept map[string]map[string]string,
+	ctx context.Context, self lineage.Instance, pending []string, notes map[string]lineage.Note, permanent map[string]map[string]string,
 ) []lineage.Instance {
 	_, _, known := lineage.Latest(notes)
-	patience := timing.Remaining(ctx) / 3
+	timeout := timing.Remaining(ctx) / 3
 	if known && !o.cfg.AcceptDataLoss { // a refusal loses nothing, and monitors ask again
-		patience = min(patience, timing.AskWithin)
+		timeout = min(timeout, timing.QueryTimeout)
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	all := []lineage.Instance{self}
-	for within := timing.Briefly; ; within = timing.AskWithin {
-		for _, i := range o.peers.AskAll(ctx, silent, kept, within) {
+	for within := timing.ShortWait; ; within = timing.QueryTimeout {
+		for _, i := range o.peers.AskAll(ctx, pending, permanent, within) {
 			all = append(all, i)
-			silent = slices.DeleteFunc(silent, func(node string) bool { return node == i.Node })
+			pending = slices.DeleteFunc(pending, func(node string) bool { return node == i.Node })
 		}
-		if len(silent) == 0 {
+		if len(pending) == 0 {
 			return all
 		}
 		_, refusal := lineage.Judge(lineage.Facts{Self: self.Node, Instances: all, Notes: notes})
-		if known && refusal == nil || !retry.Sleep(ctx, timing.AskAgain) {
-			o.log.Warn("instance is not responding", "peer", strings.Join(silent, ","))
+		if known && refusal == nil || !retry.Sleep(ctx, timing.RetryInterval) {
+			o.log.Warn("instance is not responding", "peer", strings.Join(pending, ","))
 			return all
 		}
 	}
@@ -194,14 +194,14 @@ func (o *Operation) gatherInstances(
 
 // stillRefused returns why a promotion that was refused would be refused again. It is nil if none was refused.
 func (o *Operation) stillRefused(
-	ctx context.Context, self lineage.Instance, notes map[string]lineage.Note, kept map[string]map[string]string,
+	ctx context.Context, self lineage.Instance, notes map[string]lineage.Note, permanent map[string]map[string]string,
 ) error {
 	attributes, _ := o.attrs.Transient(ctx) // a promotion judges for itself
 	if attributes[o.op.Node][o.attrs.ScoreAttr()] != strconv.Itoa(attrs.ScoreNever) {
 		return nil
 	}
 	peers, _ := o.attrs.ActivePeers(ctx)
-	instances := append(o.peers.AskAll(ctx, peers, kept, 2*timing.Briefly), self)
+	instances := append(o.peers.AskAll(ctx, peers, permanent, 2*timing.ShortWait), self)
 	if _, err := lineage.Judge(lineage.Facts{Self: self.Node, Instances: instances, Notes: notes,
 		Accept: o.cfg.AcceptDataLoss}); err != nil {
 		return ocferr.Lastingf("%w: %w", errUnproven, err)
@@ -213,7 +213,7 @@ func (o *Operation) stillRefused(
 // row and note leaves a harmless row on this node alone. The other order would leave a term in which nobody could rule
 // out writes.
 func (o *Operation) becomePrimary(
-	ctx context.Context, c *session.Session, v lineage.Verdict, kept map[string]map[string]string,
+	ctx context.Context, c *session.Session, v lineage.Verdict, permanent map[string]map[string]string,
 ) error {
 	if err := c.StopApplying(ctx); err != nil {
 		return err
@@ -226,7 +226,7 @@ func (o *Operation) becomePrimary(
 		return err
 	}
 	if len(self.History) == 0 {
-		if err := o.recordOrigin(ctx, c, self, kept); err != nil {
+		if err := o.recordOrigin(ctx, c, self, permanent); err != nil {
 			return err
 		}
 		if err := c.Exec(ctx,
@@ -263,9 +263,9 @@ func (o *Operation) becomePrimary(
 }
 
 // clearFlaw removes the flaw mark. After a promotion by accept_data_loss, this instance's data is the reference.
-func (o *Operation) clearFlaw(ctx context.Context, kept map[string]map[string]string) error {
+func (o *Operation) clearFlaw(ctx context.Context, permanent map[string]map[string]string) error {
 	if err := o.server.SetFlaw(""); err != nil {
 		return err
 	}
-	return o.attrs.WriteFlawed(ctx, false, kept)
+	return o.attrs.WriteFlawed(ctx, false, permanent)
 }

@@ -69,7 +69,7 @@ func TestOtherMembersMustVouch(t *testing.T) {
 		}
 		notes := notesOf(t, primaryWithB+",c:5", replicaIn, "replica term=2 nonce=x gen=5 state=in")
 		f := newFixture(t, Config{Daemon: &Daemon{Open: open}})
-		got := f.vouched(t.Context(), []lineage.Instance{{Node: "b"}, {Node: "c"}}, notes)
+		got := f.verifiedNotes(t.Context(), []lineage.Instance{{Node: "b"}, {Node: "c"}}, notes)
 		if got["c"].State != c.want || got["b"].State != lineage.StateIn {
 			t.Errorf("%s: b is %s and c is %s, want in and %s", c.name, got["b"].State, got["c"].State, c.want)
 		}

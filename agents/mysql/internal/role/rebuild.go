@@ -28,22 +28,22 @@ func (o *Operation) permitInstall(ctx context.Context, notes map[string]lineage.
 
 // undoRebuild handles a failed start on a copy: it restores the old files, and begins the start again.
 func (o *Operation) undoRebuild(ctx context.Context, st startup, cause error) error {
-	unhurried, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // the start may have timed out
+	undoCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // the start may have timed out
 	defer cancel()
-	err := o.server.Stop(unhurried, 0)
+	err := o.server.Stop(undoCtx, 0)
 	if err == nil {
-		err = o.seeder.Undo(unhurried, cause)
+		err = o.seeder.Undo(undoCtx, cause)
 	}
 	if err != nil {
 		err = fmt.Errorf("%w; the old files cannot be put back: %w", cause, err)
-		o.seeder.NoteFailure(err)
+		o.seeder.RecordFailure(err)
 		return err
 	}
-	again := startup{Phase: phaseWaiting, Patience: st.Patience, Since: time.Now()}
+	again := startup{Phase: phaseWaiting, Timeout: st.Timeout, Since: time.Now()}
 	if !o.supervised(ctx) {
 		return o.tryStart(ctx, again)
 	}
-	return o.postponeStart(unhurried, again, fmt.Errorf("the server is being restarted with its old data: %v", cause))
+	return o.postponeStart(undoCtx, again, fmt.Errorf("the server is being restarted with its old data: %v", cause))
 }
 
 // needsRebuild says why this instance cannot rejoin, and what to do.
@@ -71,10 +71,10 @@ func (o *Operation) awaitsCopy(ctx context.Context) bool {
 
 // cannotRejoin returns the monitor's error for an instance that cannot follow the primary. It seeds one that is empty.
 func (o *Operation) cannotRejoin(ctx context.Context, why error, primary string) error {
-	untold := o.attrs.Publish(ctx, attrs.ScoreNever, lagText(""), false)
+	publishErr := o.attrs.Publish(ctx, attrs.ScoreNever, lagText(""), false)
 	now, due := o.seeder.Progress()
 	if !o.awaitsCopy(ctx) {
-		return errors.Join(o.needsRebuild(why), untold)
+		return errors.Join(o.needsRebuild(why), publishErr)
 	}
 	if due || now.From != primary {
 		o.seeder.Begin(primary)
@@ -115,7 +115,7 @@ func (o *Operation) rebuildProgress(ctx context.Context) (seed.Seeding, error) {
 	}
 	notes, _, err := o.attrs.Notes(ctx) // the command asks again
 	_, last, _ := lineage.Latest(notes)
-	if err == nil && (!o.cfg.SemiSync || lineage.Relies(last, o.op.Node, notes)) && o.ObstacleToSwitch(ctx) == nil {
+	if err == nil && (!o.cfg.SemiSync || lineage.Relies(last, o.op.Node, notes)) && o.CheckSwitchover(ctx) == nil {
 		now.Stage = seed.StageDone
 	}
 	return now, nil

@@ -21,8 +21,8 @@ import (
 
 // This file monitors a replica, and maintains its membership: whether it may confirm the primary's commits.
 
-// backlogWithin is how long one monitor waits for a backlog.
-const backlogWithin = 2 * time.Second
+// backlogTimeout is how long one monitor waits for a backlog.
+const backlogTimeout = 2 * time.Second
 
 // monitorReplica makes the replica follow the primary, publishes its score and lag, and updates its membership. It
 // returns a Degraded error for a replica that runs but could not take over.
@@ -34,7 +34,7 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 	if d, diverged := errors.AsType[lineage.DivergedError](notFollowing); diverged {
 		return o.cannotRejoin(ctx, d, d.Primary)
 	}
-	notes, kept, err := o.attrs.Notes(ctx)
+	notes, permanent, err := o.attrs.Notes(ctx)
 	if err != nil {
 		return clusterFault(err)
 	}
@@ -44,13 +44,13 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 	}
 	node, last, _ := lineage.Latest(notes)
 	f := replicaFacts{notes: notes, notFollowing: notFollowing, dialect: c.Dialect}
-	f.led = hasPrimary(o.op.Node, notes) && slices.Contains(active, node)
-	if !f.led { // it may have to take over
-		if f.backlog = o.applyBacklog(ctx, c, backlogWithin); f.backlog != nil && !errors.Is(f.backlog, errBacklog) {
+	f.hasPrimary = hasPrimary(o.op.Node, notes) && slices.Contains(active, node)
+	if !f.hasPrimary { // it may have to take over
+		if f.backlog = o.applyBacklog(ctx, c, backlogTimeout); f.backlog != nil && !errors.Is(f.backlog, errBacklog) {
 			return f.backlog
 		}
 	}
-	if f.now, err = awaitConnection(ctx, c, f.led && notFollowing == nil); err != nil {
+	if f.now, err = awaitConnection(ctx, c, f.hasPrimary && notFollowing == nil); err != nil {
 		return err
 	}
 	if f.now.Refused {
@@ -59,16 +59,16 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 	if f.self, err = o.peers.AskSelf(ctx, c); err != nil {
 		return err
 	}
-	untold := o.attrs.WriteFlawed(ctx, f.self.Filter != "", kept)
+	publishErr := o.attrs.WriteFlawed(ctx, f.self.Filter != "", permanent)
 	set, err := c.Variables(ctx)
 	if err != nil {
 		return err
 	}
 	f.unfit = cmp.Or(o.explainFlaw(f.self.Filter), set.Check(c.Dialect, option.Always))
-	if !f.led && f.backlog == nil {
-		f.refused = o.stillRefused(ctx, f.self, notes, kept)
+	if !f.hasPrimary && f.backlog == nil {
+		f.refused = o.stillRefused(ctx, f.self, notes, permanent)
 	}
-	f.empty = o.checkEmpty(ctx, c, f.self, notes, kept)
+	f.empty = o.checkEmpty(ctx, c, f.self, notes, permanent)
 
 	v := f.judge(o.cfg)
 	if errors.Is(v.fault, errNoLink) {
@@ -80,11 +80,11 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 	switch {
 	case v.evict:
 		return fmt.Errorf("%s is %s seconds behind the primary, which is more than max_slave_lag allows", o.attrs.String(), f.now.Lag)
-	case !f.led:
+	case !f.hasPrimary:
 	case f.unfit != nil:
 		err = o.withdraw(ctx, c, notes, f.self.Filter != "")
 	default:
-		if err = o.updateMembership(ctx, c, f.now, notes, kept); err == nil && o.cfg.SemiSync &&
+		if err = o.updateMembership(ctx, c, f.now, notes, permanent); err == nil && o.cfg.SemiSync &&
 			!lineage.Relies(last, o.op.Node, notes) {
 			err = o.checkMembership(ctx)
 		}
@@ -93,7 +93,7 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 		v.fault = fmt.Errorf("this instance is being rebuilt (%v)", copying)
 	}
 	// A membership update mostly fails because of the primary, so a restart would not help.
-	if fault := cmp.Or(v.fault, err, untold); fault != nil {
+	if fault := cmp.Or(v.fault, err, publishErr); fault != nil {
 		return ocferr.With(resources.Degraded, fault)
 	}
 	return nil
@@ -131,12 +131,12 @@ func (o *Operation) withdraw(ctx context.Context, c *session.Session, notes map[
 	return o.attrs.Resign(ctx, notes)
 }
 
-// connectWithin is how long a replica may take to connect before that is reported.
-const connectWithin = time.Second
+// connectTimeout is how long a replica may take to connect before that is reported.
+const connectTimeout = time.Second
 
 // awaitConnection returns the state of replication. If a connection is expected, it waits briefly for the first attempt.
 func awaitConnection(ctx context.Context, c *session.Session, expected bool) (session.Replication, error) {
-	for until := time.Now().Add(connectWithin); ; time.Sleep(timing.PollInterval) {
+	for until := time.Now().Add(connectTimeout); ; time.Sleep(timing.PollInterval) {
 		now, err := c.Replication(ctx)
 		if err != nil || !expected || now.Connected || !now.Fetching || now.FetchError != "" || time.Now().After(until) {
 			return now, err
@@ -148,14 +148,14 @@ func lagText(lag string) string { return cmp.Or(lag, "unknown") }
 
 // updateMembership does what the primary's record asks of this replica.
 func (o *Operation) updateMembership(
-	ctx context.Context, c *session.Session, now session.Replication, notes map[string]lineage.Note, kept map[string]map[string]string,
+	ctx context.Context, c *session.Session, now session.Replication, notes map[string]lineage.Note, permanent map[string]map[string]string,
 ) error {
 	node, primary, _ := lineage.Latest(notes)
 	m, _ := primary.Member(o.op.Node)
 	own := lineage.Note{Role: lineage.RoleReplica, Term: primary.Term, Nonce: primary.Nonce, Gen: m.Gen}
 	switch lineage.ReplicaDuty(o.op.Node, primary, notes[o.op.Node]) {
 	case lineage.DutyConfirm:
-		if !now.Connected || !now.Applying || !o.peers.KeepsUp(ctx, c, o.peers.Address(node, kept)) {
+		if !now.Connected || !now.Applying || !o.peers.KeepsUp(ctx, c, o.peers.Address(node, permanent)) {
 			return nil // commits would wait for it
 		}
 		own.State = lineage.StateAcking // on record before it confirms anything
@@ -175,7 +175,7 @@ func (o *Operation) updateMembership(
 			return err
 		}
 		own.State = lineage.StateIn
-		return o.catchUp(ctx, c, o.peers.Address(node, kept), own)
+		return o.catchUp(ctx, c, o.peers.Address(node, permanent), own)
 	case lineage.DutyResign:
 		if err := o.setConfirming(ctx, c, false); err != nil {
 			return err
@@ -233,7 +233,7 @@ func (o *Operation) catchUp(ctx context.Context, c *session.Session, addr string
 	}
 	p := o.peers.Connect(addr)
 	defer p.Close()
-	ask, cancel := context.WithTimeout(ctx, timing.AskWithin)
+	ask, cancel := context.WithTimeout(ctx, timing.QueryTimeout)
 	defer cancel()
 	if waiting, err := p.IsOn(ask, dialect.Waits); !waiting {
 		return err
@@ -242,7 +242,7 @@ func (o *Operation) catchUp(ctx context.Context, c *session.Session, addr string
 	if err != nil {
 		return err
 	}
-	if done, err := c.AwaitPosition(ctx, target, catchUpWithin); !done {
+	if done, err := c.AwaitPosition(ctx, target, catchUpTimeout); !done {
 		// A replica that applies more slowly than the primary writes can only receive the target in time. That is
 		// enough, since lineage.Judge counts received transactions too.
 		self, unknown := c.Instance(ctx, o.op.Node)
@@ -257,5 +257,5 @@ func (o *Operation) catchUp(ctx context.Context, c *session.Session, addr string
 	return nil
 }
 
-// catchUpWithin bounds the wait of one monitor; the next one tries again.
-const catchUpWithin = time.Second
+// catchUpTimeout bounds the wait of one monitor; the next one tries again.
+const catchUpTimeout = time.Second

@@ -83,4 +83,4 @@ func (f runFiles) forgetFollowing() {
 }
 
 // monitorRequestFile returns the agent's Watch request a monitor, by existing.
-func (f runFiles) newsFile() string { return f.server.PIDFile + ".news" }
+func (f runFiles) monitorRequestFile() string { return f.server.PIDFile + ".news" }

@@ -15,11 +15,11 @@ func (o *Operation) updateScore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	notes, kept, err := o.attrs.Notes(ctx)
+	notes, permanent, err := o.attrs.Notes(ctx)
 	if err != nil {
 		return err
 	}
-	switch err := o.checkEmpty(ctx, c, self, notes, kept); {
+	switch err := o.checkEmpty(ctx, c, self, notes, permanent); {
 	case isEmpty(err):
 		return o.attrs.SetScore(ctx, attrs.ScoreNever)
 	case err != nil:

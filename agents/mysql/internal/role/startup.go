@@ -37,11 +37,11 @@ const (
 
 // startup is the state of an unfinished start. It is stored as JSON in startupFile.
 type startup struct {
-	Phase    phase
-	Patience time.Duration   `json:"Patience"` // the start's timeout
-	Since    time.Time       // of the start, or of its last progress
-	Work     headway.Reading // the server's I/O counters at Since
-	Logged   int64           // the size of the error log before the launch
+	Phase   phase
+	Timeout time.Duration   `json:"Patience"` // the start's timeout
+	Since   time.Time       // of the start, or of its last progress
+	Work    headway.Reading // the server's I/O counters at Since
+	Logged  int64           // the size of the error log before the launch
 }
 
 const (
@@ -101,7 +101,7 @@ func (o *Operation) start(ctx context.Context) error {
 	if o.supervised(ctx) {
 		o.server.Detach = o.awaitReasonToDetach
 	}
-	err := o.advanceStart(ctx, startup{Phase: phaseWaiting, Patience: cmp.Or(o.op.Timeout, resources.DefaultTimeout),
+	err := o.advanceStart(ctx, startup{Phase: phaseWaiting, Timeout: cmp.Or(o.op.Timeout, resources.DefaultTimeout),
 		Since: time.Now()})
 	if ocferr.Is(err, resources.Degraded) {
 		o.log.Info("the start continues in the background", "reason", err.Error())
@@ -116,16 +116,16 @@ func (o *Operation) resumeStart(ctx context.Context, st startup) error {
 	if _, _, err := o.attrs.Notes(ctx); err != nil {
 		return clusterFault(err)
 	}
-	patience := timing.Briefly
+	timeout := timing.ShortWait
 	if server.Listens(o.server.Socket) { // it has recovered, and a login may take its time on a busy machine
-		patience = timing.AskWithin
+		timeout = timing.QueryTimeout
 	}
-	o.server.Detach = func(ctx context.Context) bool { return retry.Sleep(ctx, patience) }
+	o.server.Detach = func(ctx context.Context) bool { return retry.Sleep(ctx, timeout) }
 	err := o.advanceStart(ctx, st)
 	if _, coded := errors.AsType[ocferr.Error](err); err == nil || coded {
 		return err
 	}
-	if _, silent := o.server.Ping(ctx); silent == nil && time.Since(st.Since) < st.Patience { // the cluster may have had a brief outage
+	if _, pingErr := o.server.Ping(ctx); pingErr == nil && time.Since(st.Since) < st.Timeout { // the cluster may have had a brief outage
 		return ocferr.With(resources.Degraded, err)
 	}
 	return ocferr.With(resources.ErrPerm, err)
@@ -155,8 +155,8 @@ func (o *Operation) lacksOptions(ctx context.Context) bool {
 
 // restart stops the server, and leaves its start to the next monitor.
 func (o *Operation) restart(ctx context.Context, why string) error {
-	const patience = 2 * time.Minute // the advised timeout of a start; a monitor does not know the configured one
-	warning := o.postponeStart(ctx, startup{Phase: phaseWaiting, Patience: patience, Since: time.Now()},
+	const timeout = 2 * time.Minute // the advised timeout of a start; a monitor does not know the configured one
+	warning := o.postponeStart(ctx, startup{Phase: phaseWaiting, Timeout: timeout, Since: time.Now()},
 		errors.New("the server is being restarted "+why))
 	return cmp.Or(o.server.Stop(ctx, min(o.prepareStop(ctx), timing.Remaining(ctx)/2)), warning)
 }
@@ -170,7 +170,7 @@ func (o *Operation) advanceStart(ctx context.Context, st startup) error {
 	case o.seeder.OnTrial():
 		return o.undoRebuild(ctx, st, err)
 	}
-	o.seeder.NoteFailure(err)
+	o.seeder.RecordFailure(err)
 	return err
 }
 
@@ -210,14 +210,14 @@ func (o *Operation) reasonToWait(ctx context.Context, st startup) error {
 	if st.Phase != phaseWaiting || !o.supervised(ctx) || o.server.IsRunning() {
 		return nil
 	}
-	notes, kept, _ := o.attrs.Notes(ctx) // the launch reports what fails here
+	notes, permanent, _ := o.attrs.Notes(ctx) // the launch reports what fails here
 	node, last, known := lineage.Latest(notes)
 	crashed := node == o.op.Node && last.Role == lineage.RolePrimary
 	switch {
 	case known && o.server.DiskFull():
 		return ocferr.Lastingf("the server starts as soon as there is room")
 	case crashed && time.Since(st.Since) < yieldFor && o.server.LearnDialect(ctx) == nil &&
-		o.peers.AnotherIsReady(ctx, notes, kept):
+		o.peers.AnotherIsReady(ctx, notes, permanent):
 		return errors.New("the server starts as soon as a replica has taken over")
 	}
 	return nil
@@ -229,8 +229,8 @@ func (o *Operation) awaitRecovery(ctx context.Context, st startup) error {
 	if work := headway.Read(p.PID); work.Beyond(st.Work) {
 		st.Work, st.Since = work, time.Now()
 	}
-	if time.Since(st.Since) > st.Patience {
-		return fmt.Errorf("the server has not started, and has made no progress for %v (set by op start timeout=); see %s", st.Patience, o.server.ErrorLog)
+	if time.Since(st.Since) > st.Timeout {
+		return fmt.Errorf("the server has not started, and has made no progress for %v (set by op start timeout=); see %s", st.Timeout, o.server.ErrorLog)
 	}
 	return o.postponeStart(ctx, st, fmt.Errorf("%w, and may be recovering from a crash; see %s", server.ErrDetached,
 		o.server.ErrorLog))
@@ -240,9 +240,9 @@ func (o *Operation) awaitRecovery(ctx context.Context, st startup) error {
 // nearly up. It never does before the first promotion, which has to compare all servers.
 func (o *Operation) awaitReasonToDetach(ctx context.Context) bool {
 	late := time.Now().Add(timing.Remaining(ctx) * 3 / 4)
-	for pause := promptStart; retry.Sleep(ctx, pause); pause = timing.Briefly {
-		notes, kept, _ := o.attrs.Notes(ctx)
-		if _, _, known := lineage.Latest(notes); known && (time.Now().After(late) || o.peers.AnotherIsReady(ctx, notes, kept)) {
+	for pause := promptStart; retry.Sleep(ctx, pause); pause = timing.ShortWait {
+		notes, permanent, _ := o.attrs.Notes(ctx)
+		if _, _, known := lineage.Latest(notes); known && (time.Now().After(late) || o.peers.AnotherIsReady(ctx, notes, permanent)) {
 			return true
 		}
 	}

@@ -10,10 +10,10 @@ import (
 // This file stops an instance without losing a backlog or completing an unconfirmed commit.
 
 // scoreTimeout bounds a stop's requests to the cluster, which may have no DC.
-const scoreWithin = 2 * time.Second
+const scoreTimeout = 2 * time.Second
 
 // scoreDelay postpones a change of score that is not urgent, so that the cluster first takes the next step of a switchover.
-const soon = 100 * time.Millisecond
+const scoreDelay = 100 * time.Millisecond
 
 // stop stops the server. It succeeds even if the promotion score cannot be removed.
 func (o *Operation) stop(ctx context.Context) error {
@@ -25,9 +25,9 @@ func (o *Operation) stop(ctx context.Context) error {
 		return err
 	}
 	if o.attrs.InCluster() {
-		ctx, cancel := context.WithTimeout(ctx, scoreWithin)
+		ctx, cancel := context.WithTimeout(ctx, scoreTimeout)
 		defer cancel()
-		if err := o.attrs.ScoreLater(ctx, -1, soon); err != nil {
+		if err := o.attrs.ScoreLater(ctx, -1, scoreDelay); err != nil {
 			o.log.Info("cannot remove the promotion score", "err", err)
 		}
 	}
@@ -62,7 +62,7 @@ func (o *Operation) prepareStop(ctx context.Context) (grace time.Duration) {
 
 // isDispensable reports whether the server is known to have no backlog that only it has.
 func (o *Operation) isDispensable(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, scoreWithin)
+	ctx, cancel := context.WithTimeout(ctx, scoreTimeout)
 	defer cancel()
 	return o.server.LearnDialect(ctx) == nil && !o.peers.MayHaveOnlyCopy(ctx)
 }

@@ -18,8 +18,8 @@ import (
 const switchLag = time.Second
 
 // CheckSwitchover returns why a planned promotion of this replica would fail, or keep clients waiting.
-func (o *Operation) ObstacleToSwitch(ctx context.Context) (err error) {
-	notes, kept, err := o.attrs.Notes(ctx)
+func (o *Operation) CheckSwitchover(ctx context.Context) (err error) {
+	notes, permanent, err := o.attrs.Notes(ctx)
 	node, last, _ := lineage.Latest(notes)
 	if !hasPrimary(o.op.Node, notes) { // there is nothing to interrupt
 		return err
@@ -48,10 +48,10 @@ func (o *Operation) ObstacleToSwitch(ctx context.Context) (err error) {
 	if !now.Fetching || !now.Applying {
 		return errors.New(`its replication has stopped; see "crm health"`)
 	}
-	if _, err := o.peers.PositionAt(ctx, o.peers.Address(o.op.Node, kept)); err != nil {
+	if _, err := o.peers.PositionAt(ctx, o.peers.Address(o.op.Node, permanent)); err != nil {
 		return fmt.Errorf("the other servers could not log in to replicate from it (%w); check its bind-address, or wait for a new password to take effect", err)
 	}
-	target, err := o.peers.PositionAt(ctx, o.peers.Address(node, kept))
+	target, err := o.peers.PositionAt(ctx, o.peers.Address(node, permanent))
 	switch {
 	case lineage.Relies(last, o.op.Node, notes) && now.Connected && !session.IsDenied(err): // a failing primary may be the reason for the switch
 		target = now.Received

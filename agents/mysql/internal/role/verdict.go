@@ -17,11 +17,11 @@ import (
 
 // replicaFacts are the results of a monitor's queries.
 type replicaFacts struct {
-	self    lineage.Instance
-	now     session.Replication
-	notes   map[string]lineage.Note
-	dialect dialect.Dialect
-	led     bool // another instance is the primary, and is not on record as stopped
+	self       lineage.Instance
+	now        session.Replication
+	notes      map[string]lineage.Note
+	dialect    dialect.Dialect
+	hasPrimary bool // another instance is the primary, and is not on record as stopped
 
 	backlog, refused error // why it cannot be promoted now; only without a primary
 	unfit            error // a mark or a setting that keeps it from being a member
@@ -48,7 +48,7 @@ func (f replicaFacts) judge(cfg Config) replicaVerdict {
 	lag, known := session.Seconds(f.now.Lag)
 	late := known && lag > cfg.MaxLag
 	v.readable = !late && v.fault == nil
-	v.evict = late && cfg.EvictLagging && f.led
+	v.evict = late && cfg.EvictLagging && f.hasPrimary
 	// The text does not name the lag, because each new text of a monitor is an event.
 	if limit := min(cfg.MaxLag, int(timing.ToleratedLag.Seconds())); v.fault == nil && lag > max(limit, 0) {
 		v.fault = fmt.Errorf(`this replica is more than %d seconds behind the primary, and a failover would wait for it to catch up; "crm status" shows the lag`, limit)
@@ -65,7 +65,7 @@ func (f replicaFacts) fault() error {
 	switch now := f.now; {
 	case f.backlog != nil:
 		return fmt.Errorf("no primary is running, and this replica cannot take over now: %w", f.backlog)
-	case !f.led, f.unfit != nil:
+	case !f.hasPrimary, f.unfit != nil:
 		return cmp.Or(f.refused, f.unfit)
 	case f.notFollowing != nil:
 		return fmt.Errorf("this replica is not following the primary (%s): %w", node, f.notFollowing)

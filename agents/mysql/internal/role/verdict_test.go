@@ -54,21 +54,21 @@ func TestVerdictOnAReplica(t *testing.T) {
 		{name: "healthy", change: func(*facts) {}, score: in, readable: true},
 
 		{name: "a dead primary is no fault", score: in, readable: true, change: func(f *facts) {
-			f.led, f.now.Connected, f.notFollowing = false, false, errors.New("the primary is not running")
+			f.hasPrimary, f.now.Connected, f.notFollowing = false, false, errors.New("the primary is not running")
 		}},
 		{name: "a backlog removes the score", score: none, fault: "cannot take over now",
-			change: func(f *facts) { f.led, f.backlog = false, errBacklog }},
+			change: func(f *facts) { f.hasPrimary, f.backlog = false, errBacklog }},
 		{name: "a refused promotion", score: never, fault: "not promoted",
-			change: func(f *facts) { f.led, f.refused, f.unfit = false, errUnproven, unfit }},
+			change: func(f *facts) { f.hasPrimary, f.refused, f.unfit = false, errUnproven, unfit }},
 		{name: "unfit without a primary", score: in, fault: "unfit",
-			change: func(f *facts) { f.led, f.unfit = false, unfit }},
+			change: func(f *facts) { f.hasPrimary, f.unfit = false, unfit }},
 		{name: "the only copy is not evicted", score: in, fault: "more than 30 seconds",
-			change: func(f *facts) { f.led, f.now.Lag = false, "61" }},
+			change: func(f *facts) { f.hasPrimary, f.now.Lag = false, "61" }},
 
 		{name: "empty", score: never, fault: "it is empty",
 			change: func(f *facts) { f.empty = emptyError("a has data") }},
 		{name: "empty with a backlog", score: never, fault: "cannot take over now",
-			change: func(f *facts) { f.led, f.backlog, f.empty = false, errBacklog, emptyError("a has data") }},
+			change: func(f *facts) { f.hasPrimary, f.backlog, f.empty = false, errBacklog, emptyError("a has data") }},
 		{name: "tables unknown", score: in, fault: "no DC", change: func(f *facts) { f.empty = errNoDC }},
 
 		{name: "unfit comes first", score: in, fault: "unfit",
@@ -91,7 +91,7 @@ func TestVerdictOnAReplica(t *testing.T) {
 			change: func(f *facts) { f.now.Lag = "61" }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			f := facts{self: instanceOf(2, "x", "a"), notes: notesOf(t, primaryWithB, replicaIn), led: true,
+			f := facts{self: instanceOf(2, "x", "a"), notes: notesOf(t, primaryWithB, replicaIn), hasPrimary: true,
 				now: session.Replication{Source: "a:3306", Fetching: true, Connected: true, Applying: true, Lag: "0"}}
 			c.change(&f)
 			v := f.judge(Config{MaxLag: 60, EvictLagging: true})

@@ -19,13 +19,13 @@ import (
 
 // sample is the state of replication at one moment.
 type sample struct {
-	links
+	steadyState
 	session.Commits
 	notes map[string]lineage.Note // nil if they were not read
 }
 
 // steadyState is the part of a sample that stays the same while all is well. It is only ever compared as a whole.
-type links struct {
+type steadyState struct {
 	source, mark, events, seeding, threads    string
 	strays                                    uint64
 	replicas, delay                           int
@@ -34,8 +34,8 @@ type links struct {
 
 // needsMonitor reports whether the state has changed since an earlier sample, or only a monitor can unblock somebody:
 // commits are stuck, or a member has lost its connection.
-func (s sample) news(before sample) bool {
-	return s.links != before.links || s.Confirmers != before.Confirmers || s.Unconfirmed != before.Unconfirmed ||
+func (s sample) needsMonitor(before sample) bool {
+	return s.steadyState != before.steadyState || s.Confirmers != before.Confirmers || s.Unconfirmed != before.Unconfirmed ||
 		s.Stuck(before.Commits) || s.confirming && !s.connected
 }
 
@@ -52,10 +52,10 @@ func (s sample) joining(node string, before sample) bool {
 }
 
 // samplesWithNotes is for how many samples after the last change the notes are read too.
-const settling = 20
+const samplesWithNotes = 20
 
 // AwaitChange returns when a monitor is needed or ctx is done. A server that does not answer is left to the regular monitor.
-func (o *Operation) AwaitNews(ctx context.Context, p proc.Process) {
+func (o *Operation) AwaitChange(ctx context.Context, p proc.Process) {
 	err := retry.Until(ctx, timing.SampleInterval, func(ctx context.Context) (err error) {
 		o.server.Dialect, err = o.server.Identify(ctx, p)
 		return err
@@ -64,14 +64,14 @@ func (o *Operation) AwaitNews(ctx context.Context, p proc.Process) {
 	defer tick.Stop()
 	var before *sample
 	for n := 0; err == nil; n++ {
-		if nofollow.Remove(o.files.newsFile()) == nil {
+		if nofollow.Remove(o.files.monitorRequestFile()) == nil {
 			return
 		}
 		if now, err := o.sample(ctx); err == nil {
-			if n < settling && o.cfg.SemiSync {
+			if n < samplesWithNotes && o.cfg.SemiSync {
 				now.notes, _, _ = o.attrs.Notes(ctx) // without them there is no step
 			}
-			if before != nil && (now.news(*before) || now.joining(o.op.Node, *before)) {
+			if before != nil && (now.needsMonitor(*before) || now.joining(o.op.Node, *before)) {
 				return
 			}
 			before = &now
@@ -86,7 +86,7 @@ func (o *Operation) AwaitNews(ctx context.Context, p proc.Process) {
 
 // sample takes one sample. It keeps no connection open, because a server at max_connections has only one for the agent.
 func (o *Operation) sample(ctx context.Context) (s sample, err error) {
-	ctx, cancel := context.WithTimeout(ctx, timing.AskWithin)
+	ctx, cancel := context.WithTimeout(ctx, timing.QueryTimeout)
 	defer cancel()
 	c := o.server.Connect()
 	defer c.Close()
@@ -114,7 +114,7 @@ func (o *Operation) sample(ctx context.Context) (s sample, err error) {
 	}
 	confirming, err := c.IsOn(ctx, dialect.Confirms)
 	seeding, _ := o.seeder.Progress()
-	s.links = links{now.Source, o.server.Flaw(), events, seeding.String(), threads.String(), stray.Count, len(hosts),
+	s.steadyState = steadyState{now.Source, o.server.Flaw(), events, seeding.String(), threads.String(), stray.Count, len(hosts),
 		now.Delay, now.Connected, now.Applying, confirming, replica}
 	return s, err
 }

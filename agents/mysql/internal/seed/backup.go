@@ -30,25 +30,25 @@ func (s *Seeder) sendBackup(ctx context.Context, w io.Writer) error {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	var read atomic.Int64
-	var unsent error
+	var sendErr error
 	var helpers sync.WaitGroup
 	urgent := make(chan struct{})
 	helpers.Go(func() { cancel(s.guardClients(ctx, &read, sync.OnceFunc(func() { close(urgent) }))) })
 	helpers.Go(func() {
 		defer out.Close()
-		unsent = forward(w, io.TeeReader(out, meter(func(n int64) { read.Add(n) })), urgent)
+		sendErr = forward(w, io.TeeReader(out, meter(func(n int64) { read.Add(n) })), urgent)
 	})
 	command.Output = in
 	err = s.runTool(ctx, backupTool, command)
 	in.Close()
 	cancel(nil)
 	helpers.Wait()
-	return cmp.Or(unsent, err)
+	return cmp.Or(sendErr, err)
 }
 
 // backupCommand returns the command for mariadb-backup. It skips the option files, which are for the user's own backups.
 func (s *Seeder) backupCommand(ctx context.Context) (process.Command, error) {
-	set, unasked := s.runningLayout(ctx)
+	set, queryErr := s.runningLayout(ctx)
 	foreign, err := s.foreignDirs()
 	tmp, _, _ := strings.Cut(set["tmpdir"], ":")
 	tmp = s.inData(tmp)
@@ -59,7 +59,7 @@ func (s *Seeder) backupCommand(ctx context.Context) (process.Command, error) {
 		args = append(args, "--databases-exclude="+strings.Join(foreign, " "))
 	}
 	env := []string{"MYSQL_PWD=" + s.Server.AgentAccount().Password, "TMPDIR=" + tmp}
-	return process.Command{Args: args, Env: env}, cmp.Or(unasked, err)
+	return process.Command{Args: args, Env: env}, cmp.Or(queryErr, err)
 }
 
 // guardClients polls for clients that wait for the backup's lock, and then calls hurry. It returns an error if they
@@ -67,19 +67,19 @@ func (s *Seeder) backupCommand(ctx context.Context) (process.Command, error) {
 func (s *Seeder) guardClients(ctx context.Context, read *atomic.Int64, hurry func()) error {
 	const blocked = "SELECT COUNT(*) FROM information_schema.processlist " +
 		"WHERE state = 'Waiting for backup lock' AND time >= 1 AND user <> '" + server.AgentUser + "'"
-	const mostLooks = 4
+	const maxPolls = 4
 	c := s.Server.Connect()
 	defer c.Close()
-	looks := 0
+	polls := 0
 	for before := read.Load(); retry.Sleep(ctx, time.Second); before = read.Load() {
 		clients, err := c.Value(ctx, blocked)
 		if err != nil || clients == "0" {
-			looks = 0
+			polls = 0
 			continue
 		}
 		hurry()
-		looks++
-		if looks >= mostLooks && read.Load() == before {
+		polls++
+		if polls >= maxPolls && read.Load() == before {
 			return errors.New("it had stalled, and was holding up the primary's clients")
 		}
 	}
@@ -87,12 +87,12 @@ func (s *Seeder) guardClients(ctx context.Context, read *atomic.Int64, hurry fun
 }
 
 // maxReadAhead bounds the memory for a backup's last part, which the backup writes while it holds its lock.
-const reserve = 64 << 20
+const maxReadAhead = 64 << 20
 
 // forward copies at the writer's pace. Once urgent is closed, it buffers up to maxReadAhead, so that the backup can finish.
 func forward(to io.Writer, from io.Reader, urgent <-chan struct{}) error {
 	const piece = 64 << 10
-	queue := make(chan []byte, reserve/piece)
+	queue := make(chan []byte, maxReadAhead/piece)
 	taken, failed := make(chan struct{}, 1), make(chan error, 1)
 	go func() {
 		defer close(failed)

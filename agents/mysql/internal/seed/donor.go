@@ -215,7 +215,7 @@ func (s *Seeder) sendClone(ctx context.Context, w io.Writer) error {
 	c := s.Server.Connect()
 	defer c.Close()
 	if err := c.Exec(ctx, "CLONE LOCAL DATA DIRECTORY="+session.Quote(filepath.Join(dir, "data"))); err != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timing.AskWithin)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timing.QueryTimeout)
 		defer cancel()
 		_ = c.Kill(ctx, "user = '"+server.AgentUser+"' AND info LIKE 'CLONE LOCAL%'") // it would go on without its client
 		return err

@@ -48,7 +48,7 @@ func formatOf(set option.Settings) Format {
 }
 
 // mismatch returns the option that keeps a server with format f from opening data, and the value that data needs; or "".
-func (f Format) misfit(data Format) (name, value string) {
+func (f Format) mismatch(data Format) (name, value string) {
 	opens := func(own, file SpaceFile) bool {
 		sizeFits := own.Size>>20 == file.Size>>20 || own.Grows && own.Size < file.Size
 		return filepath.Base(own.Name) == filepath.Base(file.Name) && sizeFits

@@ -113,9 +113,9 @@ func (s *Seeder) resume(w workspace, set option.Settings) error {
 			return err
 		}
 	}
-	p, unread := w.readPlan()
+	p, readErr := w.readPlan()
 	owner, err := s.Server.Owner()
-	if err := errors.Join(unread, err); err != nil {
+	if err := errors.Join(readErr, err); err != nil {
 		return err
 	}
 	x := swap{workspace: w, plan: p, owner: owner, outsideNow: func() []string { return s.outsideFiles(set) }}

@@ -84,13 +84,13 @@ type job struct {
 }
 
 // A copy is work for the primary, so the pause doubles after each one that has begun and failed.
-const leastPause, mostPause = 5 * time.Second, time.Hour
+const minPause, maxPause = 5 * time.Second, time.Hour
 
 // reporter changes the state of a seeding.
 type reporter func(change func(*Seeding))
 
 // latest returns a resource's current seeding. due means that an automatic attempt may begin now.
-func (all *Jobs) of(resource string) (_ Seeding, due bool) {
+func (all *Jobs) latest(resource string) (_ Seeding, due bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	j := all.jobs[resource]
@@ -104,7 +104,7 @@ func (all *Jobs) of(resource string) (_ Seeding, due bool) {
 func (all *Jobs) begin(resource, from string, fetch func(context.Context, reporter) error) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	j := &job{Seeding: Seeding{Stage: StageCopying, From: from}, ended: make(chan struct{}), pause: leastPause}
+	j := &job{Seeding: Seeding{Stage: StageCopying, From: from}, ended: make(chan struct{}), pause: minPause}
 	if last := all.jobs[resource]; last != nil {
 		if IsRunning(last.Seeding) {
 			return
@@ -141,7 +141,7 @@ func (j *job) finish(err error) {
 
 func (j *job) fail(err error) {
 	if j.Size > 0 {
-		j.pause = min(2*j.pause, mostPause)
+		j.pause = min(2*j.pause, maxPause)
 	}
 	j.Stage, j.Old, j.Error, j.next = StageFailed, "", err.Error(), time.Now().Add(j.pause)
 }

@@ -59,14 +59,14 @@ func TestSystemTablespaceMustFit(t *testing.T) {
 		"": true, "ibdata1:76m": true, "ibdata1:10M:autoextend:max:1G": true,
 		"ibdata1:12M": false, "ibdata1:1G:autoextend": false, "other:76M": false, "ibdata1:76M;ibdata2:1M": false,
 	} {
-		if name, _ := formatOf(option.Settings{dataFilePath: value, pageSize: "16k"}).misfit(data); (name == "") != fits {
+		if name, _ := formatOf(option.Settings{dataFilePath: value, pageSize: "16k"}).mismatch(data); (name == "") != fits {
 			t.Errorf("%q: the misfit is %q", value, name)
 		}
 	}
 }
 
 func TestLastWordsKeepTheCause(t *testing.T) {
-	got := lastWords("[00] 2025-01-01 10:00:00 Streaming ./a/error.ibd\nCan't open dir ./x\n" +
+	got := summarizeErrors("[00] 2025-01-01 10:00:00 Streaming ./a/error.ibd\nCan't open dir ./x\n" +
 		"[00] 2025-01-01 10:00:00 it failed with error Generic error\nStopping\n")
 	if want := "Can't open dir ./x; it failed with error Generic error"; got != want {
 		t.Errorf("%q, want %q", got, want)
@@ -85,7 +85,7 @@ func FuzzParseSpace(f *testing.F) {
 func FuzzLastWords(f *testing.F) {
 	f.Add("a\nerror: b\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		if got := lastWords(text); got == "" || strings.Contains(got, "\n") {
+		if got := summarizeErrors(text); got == "" || strings.Contains(got, "\n") {
 			t.Errorf("%q", got)
 		}
 	})

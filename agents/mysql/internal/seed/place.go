@@ -28,7 +28,7 @@ const (
 )
 
 // maxCrossMountBytes bounds what is copied to other file systems, because that must finish within one operation.
-const mostCarried = 1 << 30
+const maxCrossMountBytes = 1 << 30
 
 // place is a directory that an option names for the files that match pattern, such as the redo log.
 type place struct{ option, dir, pattern string }
@@ -102,8 +102,8 @@ func (s *Seeder) incoming(set option.Settings, copyDir string) (all []string, er
 		for _, path := range paths {
 			carried += disk.Size(filepath.Join(copyDir, filepath.Base(path)))
 		}
-		if carried > mostCarried {
-			return nil, s.refusePlace(p, "and at most "+mebibytes(mostCarried)+" can go to other file systems")
+		if carried > maxCrossMountBytes {
+			return nil, s.refusePlace(p, "and at most "+mebibytes(maxCrossMountBytes)+" can go to other file systems")
 		}
 		if err := s.needRoom(p.dir, 0, demand{p.option, carried}); err != nil {
 			return nil, err
@@ -154,14 +154,14 @@ func (x swap) deliver(dir *os.Root, name string) error {
 	if err := unix.Renameat(int(from.Fd()), name, int(to.Fd()), name); err != unix.EXDEV {
 		return os.NewSyscallError("rename "+name, err)
 	}
-	if err := cmp.Or(x.carry(x.path(source), dir, name), to.Sync()); err != nil {
+	if err := cmp.Or(x.copyAcross(x.path(source), dir, name), to.Sync()); err != nil {
 		return err
 	}
 	return x.Remove(x.prefix + source)
 }
 
 // copyAcross copies a file to another file system, through a temporary name.
-func (x swap) carry(source string, dir *os.Root, name string) error {
+func (x swap) copyAcross(source string, dir *os.Root, name string) error {
 	const unfinished = ".systole-incoming"
 	from, err := nofollow.Open(source)
 	if err != nil {

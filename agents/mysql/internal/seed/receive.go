@@ -79,7 +79,7 @@ func (s *Seeder) acceptOffer(ctx context.Context, from string, set option.Settin
 		return o, fmt.Errorf("%s runs %s, but %s has %s: install the same release series", from, o.Series, s.Node, series)
 	}
 	if o.Format != nil {
-		if name, value := formatOf(set).misfit(*o.Format); name != "" {
+		if name, value := formatOf(set).mismatch(*o.Format); name != "" {
 			return o, fmt.Errorf("%s on %s does not fit the data on %s, which has %s: set it as on %[3]s",
 				option.VariableName(name), s.Node, from, value)
 		}
@@ -155,7 +155,7 @@ func readCopy(stream io.Reader, unpack func(io.Reader) error) error {
 }
 
 // copyBuffered is io.Copy with large writes, for a reader that yields little at a time.
-func pour(to io.Writer, from io.Reader) error {
+func copyBuffered(to io.Writer, from io.Reader) error {
 	buffered := bufio.NewWriterSize(struct{ io.Writer }{to}, chunk) // a file's ReadFrom would bypass the buffer
 	_, err := buffered.ReadFrom(from)
 	return cmp.Or(err, buffered.Flush())
@@ -169,7 +169,7 @@ func (s *Seeder) unstream(ctx context.Context, data io.Reader, dir string) error
 	fed := make(chan error, 1)
 	go func() {
 		defer in.Close()
-		fed <- pour(in, data)
+		fed <- copyBuffered(in, data)
 	}()
 	err = s.runTool(ctx, streamTool, process.Command{Args: []string{"-x", "-C", dir}, Input: out})
 	out.Close()
@@ -204,7 +204,7 @@ func extract(root *os.Root, entry *tar.Header, content io.Reader) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(pour(f, content), f.Close())
+	return cmp.Or(copyBuffered(f, content), f.Close())
 }
 
 // prepareCopy makes the fetched files ready for a server, and syncs them.

@@ -38,14 +38,14 @@ func (s *Seeder) Progress() (_ Seeding, due bool) {
 	if s.Jobs == nil {
 		return Seeding{}, false
 	}
-	return s.Jobs.of(s.Resource)
+	return s.Jobs.latest(s.Resource)
 }
 
 // Outcome is like Progress, but also returns why a seeding was abandoned, for a command to show. It needs Jobs.
 func (s *Seeder) Outcome() Seeding { return s.Jobs.outcome(s.Resource) }
 
 // RecordFailure keeps the error of a start for Outcome, since the stop that follows abandons the seeding.
-func (s *Seeder) NoteFailure(err error) {
+func (s *Seeder) RecordFailure(err error) {
 	s.Jobs.update(s.Resource, func(j *job) {
 		if j.Stage == StageReady || j.Stage == StageInstalled {
 			j.Error = err.Error()

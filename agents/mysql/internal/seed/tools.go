@@ -72,33 +72,33 @@ func (s *Seeder) runTool(ctx context.Context, name string, c process.Command) er
 	case exit.Signal != 0:
 		return fmt.Errorf("%s was ended by a signal (%v)", name, exit.Signal)
 	}
-	return fmt.Errorf("%s: %s", name, lastWords(string(exit.Stderr)))
+	return fmt.Errorf("%s: %s", name, summarizeErrors(string(exit.Stderr)))
 }
 
 var (
 	lineStamp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\[\d+\] )?[\d-]{10} +[\d:]{7,8} `) })
-	complaint = sync.OnceValue(func() *regexp.Regexp {
+	errorLine = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)(^|[ \[(])(error|errcode|errno|failed|can't|cannot|denied)\b`)
 	})
 )
 
 // summarizeErrors returns a tool's first error line and its last few, or else its last lines, joined into one line.
-func lastWords(output string) string {
+func summarizeErrors(output string) string {
 	const most = 4
-	var lines, complaints []string
+	var lines, errorLines []string
 	for line := range strings.Lines(strings.ToValidUTF8(output, "?")) {
 		line = strings.TrimSpace(lineStamp().ReplaceAllString(line, ""))
 		switch {
-		case line == "", slices.Contains(complaints, line):
-		case complaint().MatchString(line):
-			complaints = append(complaints, line)
+		case line == "", slices.Contains(errorLines, line):
+		case errorLine().MatchString(line):
+			errorLines = append(errorLines, line)
 		default:
 			lines = append(lines, line)
 		}
 	}
-	if len(complaints) > most {
-		complaints = slices.Delete(complaints, 1, len(complaints)-most+1)
+	if len(errorLines) > most {
+		errorLines = slices.Delete(errorLines, 1, len(errorLines)-most+1)
 	}
 	lines = lines[max(0, len(lines)-most):]
-	return cmp.Or(strings.Join(complaints, "; "), strings.Join(lines, "; "), "it printed no message")
+	return cmp.Or(strings.Join(errorLines, "; "), strings.Join(lines, "; "), "it printed no message")
 }

@@ -31,13 +31,13 @@ func (s *Seeder) Verify(ctx context.Context, primary func(context.Context) (stri
 		return err
 	}
 	for _, i := range rand.Perm(len(tables)) {
-		unread := readRow(reading, c, tables[i])
+		readErr := readRow(reading, c, tables[i])
 		if reading.Err() != nil {
 			break
 		}
-		if unread != nil && !s.isBrokenOn(ctx, primary, tables[i]) {
+		if readErr != nil && !s.isBrokenOn(ctx, primary, tables[i]) {
 			return fmt.Errorf("%s cannot read %s in the copy; give it the primary's plugins and keys (%s): %w",
-				s.Node, tables[i], keySetting[s.Server.Dialect], unread)
+				s.Node, tables[i], keySetting[s.Server.Dialect], readErr)
 		}
 	}
 	if reading.Err() != nil {

@@ -15,8 +15,8 @@ import (
 // This file reports a disk that is full or nearly so. On a full disk the server blocks in every write but still answers
 // queries, and its errors do not name the cause. A full disk is never by itself a reason to restart the server.
 
-// leastRoom is the free space, in bytes, below which a file system counts as full.
-const leastRoom = 1 << 20
+// minFreeBytes is the free space, in bytes, below which a file system counts as full.
+const minFreeBytes = 1 << 20
 
 // DiskFull reports whether there is no room for the data or the binary log.
 func (s Server) DiskFull() bool { return s.fullDir() != "" }
@@ -24,7 +24,7 @@ func (s Server) DiskFull() bool { return s.fullDir() != "" }
 // fullDir returns the directory of the data or of the binary log if its file system is full, and otherwise "".
 func (s Server) fullDir() string {
 	for _, dir := range s.writtenDirs() {
-		if free, known := disk.Free(dir); known && free < leastRoom {
+		if free, known := disk.Free(dir); known && free < minFreeBytes {
 			return dir
 		}
 	}
@@ -38,8 +38,8 @@ func (s Server) writtenDirs() []string {
 	return []string{s.DataDir}
 }
 
-// WithRoom adds to the result of an operation that the disk of the data or of the binary log is full, or nearly so.
-func (s Server) WithRoom(op resources.Op, res resources.Result) resources.Result {
+// WithDiskSpace adds to the result of an operation that the disk of the data or of the binary log is full, or nearly so.
+func (s Server) WithDiskSpace(op resources.Op, res resources.Result) resources.Result {
 	if op.IsProbe() || op.Action != resources.ActionMonitor && res.Code == resources.OK {
 		return res
 	}

@@ -28,11 +28,11 @@ import (
 // Process finds the server's process by the pid file, or else by its options or its working directory. The second way
 // finds a server in crash recovery, which has no pid file yet but must not count as stopped.
 func (s Server) Process() (proc.Process, bool) {
-	if p, ok := s.named(); ok && s.owns(p) {
+	if p, ok := s.fromPIDFile(); ok && s.usesDataDir(p) {
 		return p, true
 	}
 	for _, p := range proc.Select(func(pid int) bool { return s.isServer(proc.Process{Name: proc.Name(pid)}) }) {
-		if HasOption(p, "pid-file", s.PIDFile) && s.owns(p) || s.occupies(p) {
+		if HasOption(p, "pid-file", s.PIDFile) && s.usesDataDir(p) || s.provablyInDataDir(p) {
 			return p, true
 		}
 	}
@@ -40,7 +40,7 @@ func (s Server) Process() (proc.Process, bool) {
 }
 
 // fromPIDFile returns the database server that the pid file names. It may be a foreign one.
-func (s Server) named() (proc.Process, bool) {
+func (s Server) fromPIDFile() (proc.Process, bool) {
 	p, ok := proc.Find(proc.ReadPIDFile(s.PIDFile))
 	return p, ok && s.isServer(p)
 }
@@ -53,7 +53,7 @@ func (s Server) isServer(p proc.Process) bool {
 
 // usesDataDir reports whether p works in the data directory, or was started for it and has lost it since. If that
 // cannot be found out, it returns true rather than guess that p is foreign.
-func (s Server) owns(p proc.Process) bool {
+func (s Server) usesDataDir(p proc.Process) bool {
 	switch {
 	case HasOption(p, "datadir", s.DataDir):
 		return !disk.Exists(inProc(p, "root")) || disk.Same(inProc(p, "root"), "/") // not in a container
@@ -72,7 +72,7 @@ func (s Server) owns(p proc.Process) bool {
 
 // provablyInDataDir reports whether p is proven to work in the data directory. The path alone is no proof: under other
 // mounts, as in a container, it leads to other data.
-func (s Server) occupies(p proc.Process) bool {
+func (s Server) provablyInDataDir(p proc.Process) bool {
 	if strings.Contains(p.Command+" ", " --help ") { // such a process enters the directory, but opens nothing
 		return false
 	}
@@ -89,9 +89,9 @@ func (s Server) checkPaths(p proc.Process) error {
 	const text = "%w: process %d is using the data directory %s but not the configured %s %s; stop that process, and disable the unit that starts it"
 	switch {
 	case !HasOption(p, "pid-file", s.PIDFile) && proc.ReadPIDFile(s.PIDFile) != p.PID:
-		return fmt.Errorf(text, errOther, p.PID, s.DataDir, "pid file", s.PIDFile)
+		return fmt.Errorf(text, errWrongServer, p.PID, s.DataDir, "pid file", s.PIDFile)
 	case !HasOption(p, "socket", s.Socket) && !Listens(s.Socket):
-		return fmt.Errorf(text, errOther, p.PID, s.DataDir, "socket", s.Socket)
+		return fmt.Errorf(text, errWrongServer, p.PID, s.DataDir, "socket", s.Socket)
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func inProc(p proc.Process, name string) string { return fmt.Sprintf("/proc/%d/%
 // checkForeignServer fails if another program has the pid file or the socket. Call it only while the server is stopped.
 func (s Server) checkForeignServer() error {
 	const remedy = "stop and disable that service (check units such as mariadb.service and mariadb.socket), or give this resource a pid file and a socket of its own"
-	if p, ok := s.named(); ok {
+	if p, ok := s.fromPIDFile(); ok {
 		data, _ := os.Readlink(inProc(p, "cwd")) // else it stays unnamed
 		return fmt.Errorf("%s belongs to another server (process %d), whose data directory is %q instead of %q: %s",
 			s.PIDFile, p.PID, data, s.DataDir, remedy)
@@ -127,7 +127,7 @@ func Listens(path string) bool {
 }
 
 // errWrongServer marks an error about a running server that does not match the configuration.
-var errOther = errors.New("not the configured server")
+var errWrongServer = errors.New("not the configured server")
 
 // defaultConfigs are the option files that a server reads without --defaults-file.
 var defaultConfigs = []string{"/etc/my.cnf", "/etc/mysql/my.cnf"}
@@ -135,13 +135,13 @@ var defaultConfigs = []string{"/etc/my.cnf", "/etc/mysql/my.cnf"}
 // Identify queries the server through its socket, and returns its dialect. It fails unless the server that answers is
 // the process p, with the configured data directory and option file.
 func (s Server) Identify(ctx context.Context, p proc.Process) (dialect.Dialect, error) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.AnswerWithin, timing.AskWithin))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.AnswerWithin, timing.QueryTimeout))
 	defer cancel()
 	c := s.Connect()
 	defer c.Close()
 	rows, err := c.Rows(ctx, "SELECT @@global.datadir AS datadir, "+dialect.AskDialect+" AS dialect")
 	if listener := int(c.Listener.Load()); listener > 1 && listener != p.PID { // 1 is systemd, which hands sockets over
-		return 0, fmt.Errorf("%w: process %d is answering on %s, but the server for %s is process %d", errOther,
+		return 0, fmt.Errorf("%w: process %d is answering on %s, but the server for %s is process %d", errWrongServer,
 			listener, s.Socket, s.DataDir, p.PID)
 	}
 	answered := err == nil || s.LoginOptional && session.IsDenied(err)
@@ -150,11 +150,11 @@ func (s Server) Identify(ctx context.Context, p proc.Process) (dialect.Dialect, 
 	}
 	if err == nil && !disk.Same(rows[0]["datadir"], s.DataDir) {
 		data := rows[0]["datadir"]
-		return 0, fmt.Errorf("%w: the server on %s has the data directory %q instead of %q", errOther, s.Socket, data,
+		return 0, fmt.Errorf("%w: the server on %s has the data directory %q instead of %q", errWrongServer, s.Socket, data,
 			s.DataDir)
 	}
 	if cwd := inProc(p, "cwd"); disk.Exists(cwd) && !disk.Same(cwd, s.DataDir) {
-		return 0, fmt.Errorf("%w: %s has been moved, mounted or unmounted since process %d opened it", errOther,
+		return 0, fmt.Errorf("%w: %s has been moved, mounted or unmounted since process %d opened it", errWrongServer,
 			s.DataDir, p.PID)
 	}
 	files := defaultConfigs
@@ -163,7 +163,7 @@ func (s Server) Identify(ctx context.Context, p proc.Process) (dialect.Dialect, 
 		files = []string{file}
 	}
 	if disk.Exists(s.Config) && !slices.ContainsFunc(files, func(f string) bool { return disk.Same(f, s.Config) }) {
-		return 0, fmt.Errorf("%w: process %d was started with the configuration file %s instead of %s", errOther, p.PID,
+		return 0, fmt.Errorf("%w: process %d was started with the configuration file %s instead of %s", errWrongServer, p.PID,
 			strings.Join(files, " or "), s.Config)
 	}
 	if err == nil && rows[0]["dialect"] == "0" {

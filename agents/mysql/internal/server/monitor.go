@@ -15,15 +15,15 @@ import (
 // This file monitors the server. Package silence decides whether one that does not answer is busy or hung.
 
 // minSilenceLimit is longer than the usual pause for a snapshot or a checkpoint.
-const leastRound = 15 * time.Second
+const minSilenceLimit = 15 * time.Second
 
 // silenceLimit returns how long a server may neither answer nor make progress. A single server gets nearly the whole
 // timeout, because a restart means crash recovery. A replicated one gets less, because a replica can take over.
-func round(ctx context.Context, op resources.Op) time.Duration {
+func silenceLimit(ctx context.Context, op resources.Op) time.Duration {
 	if Promotable(op) {
-		return max(leastRound, op.Timeout/3)
+		return max(minSilenceLimit, op.Timeout/3)
 	}
-	return max(silence.Most(ctx), timing.Remaining(ctx)-timing.AskWithin)
+	return max(silence.Most(ctx), timing.Remaining(ctx)-timing.QueryTimeout)
 }
 
 // Monitor checks that the server answers and, from check level 10 on, that it can read TestTable. It returns the dialect.
@@ -32,14 +32,14 @@ func (s Server) Monitor(ctx context.Context, op resources.Op) (d dialect.Dialect
 		return s.Ping(ctx)
 	}
 	s.AnswerWithin = timing.Remaining(ctx)
-	err = s.Diagnosis.Ping(ctx, round(ctx, op), func(ctx context.Context) (err error) {
+	err = s.Diagnosis.Ping(ctx, silenceLimit(ctx, op), func(ctx context.Context) (err error) {
 		d, err = s.Ping(ctx)
-		return excused(err)
+		return markBusy(err)
 	})
 	if err != nil || op.CheckLevel < 10 {
 		return d, err
 	}
-	return d, s.Diagnosis.Page(ctx, round(ctx, op), func(ctx context.Context) error { return excused(s.readTable(ctx)) })
+	return d, s.Diagnosis.Page(ctx, silenceLimit(ctx, op), func(ctx context.Context) error { return markBusy(s.readTable(ctx)) })
 }
 
 // recovered reports whether a server that was found hung answers again, and so deserves a clean shutdown.
@@ -62,7 +62,7 @@ func (s Server) readTable(ctx context.Context) error {
 }
 
 // markBusy wraps the errors that mean "too many connections" or "locked", so that they do not count as failures.
-func excused(err error) error {
+func markBusy(err error) error {
 	switch {
 	case session.IsCrowded(err):
 		return silence.NoRoom(fmt.Errorf(session.NoRoom, err))

@@ -44,15 +44,15 @@ func (s Server) Start(ctx context.Context) error {
 		if err := s.makeReady(ctx); err != nil {
 			return err
 		}
-		said, err := process.NewTranscript()
+		transcript, err := process.NewTranscript()
 		if err != nil {
 			return err
 		}
-		defer said.Close()
-		from := Output{disk.Size(s.ErrorLog), said}
+		defer transcript.Close()
+		from := Output{disk.Size(s.ErrorLog), transcript}
 		as, _, _ := s.StartAs(ctx) // the server reports what is wrong with its options
 		pid, err := process.Spawn(ctx, process.Command{Path: s.Program, Args: s.arguments(), Env: Environment,
-			Dir: s.DataDir, Service: true, Said: said, User: as})
+			Dir: s.DataDir, Service: true, Said: transcript, User: as})
 		if as != nil && errors.Is(err, fs.ErrPermission) { // that user has just run the program
 			err = fmt.Errorf("the user %s may not enter the data directory %s; correct its owner, or the mode of the directories above it", s.User, s.DataDir)
 		}
@@ -141,7 +141,7 @@ func (s Server) await(ctx context.Context, p proc.Process, from Output) error {
 		switch _, err := s.Identify(ctx, p); {
 		case err == nil, session.IsCrowded(err) && s.CloneArgs == nil: // clients were faster; only a replica needs a connection to go on
 			return nil
-		case errors.Is(err, errOther):
+		case errors.Is(err, errWrongServer):
 			return retry.Final(err)
 		case session.IsDenied(err):
 			return retry.Final(fmt.Errorf("the server refused the agent's login; correct test_user and test_passwd: %w", err))
@@ -177,15 +177,15 @@ func (s Server) detachable(ctx context.Context) (_ context.Context, detached fun
 
 // Output locates the messages of a starting server.
 type Output struct {
-	Logged int64               // the size of the error log before the launch
-	said   *process.Transcript // what it prints before it has opened the log; nil if it was found running
+	Logged     int64               // the size of the error log before the launch
+	transcript *process.Transcript // what it prints before it has opened the log; nil if it was found running
 }
 
 // ExitError returns the error for a server that has exited by itself, with the cause from its output.
 func (s Server) ExitError(from Output) error {
 	logged := tail(s.ErrorLog, from.Logged)
-	if len(logged) == 0 && from.said != nil && from.said.Text() != "" {
-		return fmt.Errorf("the server exited: %s", from.said.Text())
+	if len(logged) == 0 && from.transcript != nil && from.transcript.Text() != "" {
+		return fmt.Errorf("the server exited: %s", from.transcript.Text())
 	}
 	return fmt.Errorf("the server exited: %s (see %s)", LastError(logged), s.ErrorLog)
 }
@@ -224,7 +224,7 @@ var TableName = regexp.MustCompile(`^[A-Za-z0-9_$]+(\.[A-Za-z0-9_$]+)?$`)
 
 // notRunningError returns the error for a server that does not run. It mentions a crash, because the demotion that
 // begins the recovery fails with this error too, and replaces the monitor's failure in the status.
-func (s Server) absent() error {
+func (s Server) notRunningError() error {
 	why := fmt.Errorf("the server is not running: the pid file %s does not identify a running server process", s.PIDFile)
 	if disk.Exists(s.PIDFile) { // a clean shutdown and a stop both remove it
 		why = fmt.Errorf("the database server crashed or was killed; see %s and the kernel log", s.ErrorLog)
@@ -236,7 +236,7 @@ func (s Server) absent() error {
 func (s Server) Ping(ctx context.Context) (dialect.Dialect, error) {
 	p, running := s.Process()
 	if !running {
-		return 0, s.absent()
+		return 0, s.notRunningError()
 	}
 	if err := s.checkPaths(p); err != nil {
 		return 0, err
@@ -286,11 +286,11 @@ func (s Server) Terminate(ctx context.Context, pid int, grace time.Duration) err
 		return err
 	}
 	defer h.Close()
-	ladder := []proc.Step{{Signal: unix.SIGKILL, Grace: timing.KillGrace}}
+	steps := []proc.Step{{Signal: unix.SIGKILL, Grace: timing.KillGrace}}
 	if grace > 0 {
-		ladder = slices.Insert(ladder, 0, proc.Step{Signal: unix.SIGTERM, Grace: grace})
+		steps = slices.Insert(steps, 0, proc.Step{Signal: unix.SIGTERM, Grace: grace})
 	}
-	if !h.End(ctx, ladder...) {
+	if !h.End(ctx, steps...) {
 		return fmt.Errorf("the server process %d did not exit", pid)
 	}
 	return nil

@@ -168,13 +168,13 @@ func (s Server) Install(ctx context.Context, owner disk.Owner) error {
 	if _, err = run(ctx, process.Command{Path: installer, Args: args, Env: env, User: as}); err == nil {
 		return nil
 	}
-	entries, unread := s.entries()
+	entries, cleanupErr := s.entries()
 	for _, name := range entries { // the next start would take half a database for a whole one
 		if !slices.Contains(before, name) {
-			unread = errors.Join(unread, os.RemoveAll(filepath.Join(s.DataDir, name)))
+			cleanupErr = errors.Join(cleanupErr, os.RemoveAll(filepath.Join(s.DataDir, name)))
 		}
 	}
-	return errors.Join(err, unread)
+	return errors.Join(err, cleanupErr)
 }
 
 func (s Server) isEmptyDir(name string) bool {

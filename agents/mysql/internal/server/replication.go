@@ -49,7 +49,7 @@ func (s *Server) SettleLog(ctx context.Context, joined bool, log *slog.Logger) (
 }
 
 // checkPlugins fails if the binary cannot load the plugins for semi-synchronous replication.
-func (s Server) hasPlugins(ctx context.Context, set option.Settings) error {
+func (s Server) checkPlugins(ctx context.Context, set option.Settings) error {
 	for _, p := range dialect.Traits[s.Dialect].Plugins {
 		args := []string{"--no-defaults", "--plugin-load-add=" + p.File, "--verbose", "--help"}
 		for _, name := range []string{"basedir", "plugin-dir"} {
@@ -96,5 +96,5 @@ func (s *Server) ConfigureReplication(ctx context.Context, node string) (option.
 	if set["binlog-format"] == "" && d == dialect.MariaDB { // it is MySQL's default; DESIGN.md has the reasons
 		s.CloneArgs = append(s.CloneArgs, "--binlog-format=ROW")
 	}
-	return set, s.hasPlugins(ctx, set)
+	return set, s.checkPlugins(ctx, set)
 }

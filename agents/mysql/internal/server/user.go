@@ -84,7 +84,7 @@ func (s Server) StartAs(ctx context.Context) (_ *syscall.Credential, defaults []
 	// own user.
 	ofOwn, err := read(own)
 	missesOptions := err != nil || !isSubsequence(ofRoot, ofOwn)
-	if missesOptions && (files.closed || !files.changeable) {
+	if missesOptions && (files.unreadable || !files.changeable) {
 		return nil, ofRoot, cmp.Or(rootErr, ctx.Err())
 	}
 	return own, ofOwn, err
@@ -95,7 +95,7 @@ type optionFiles struct {
 	user       disk.Owner
 	seen       []string
 	changeable bool // the user can change or replace one
-	closed     bool // the user cannot read a file that only root can have named
+	unreadable bool // the user cannot read a file that only root can have named
 }
 
 // add adds a file or a directory, with all that it includes. It does not read what the user can change.
@@ -108,7 +108,7 @@ func (f *optionFiles) add(path string) {
 		f.changeable = true
 		return
 	}
-	f.closed = f.closed || f.user.IsClosed(path)
+	f.unreadable = f.unreadable || f.user.IsClosed(path)
 	text, _ := os.ReadFile(path) // the server reports what it cannot read
 	included, _ := option.ParseFile(string(text))
 	below, _ := filepath.Glob(filepath.Join(path, "*.cnf"))

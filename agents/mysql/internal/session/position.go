@@ -32,7 +32,7 @@ const (
 
 // Instance returns the server's position, promotions and read-only state. node is copied into the result.
 func (c *Session) Instance(ctx context.Context, node string) (lineage.Instance, error) {
-	ctx, cancel := context.WithTimeout(ctx, timing.AskWithin)
+	ctx, cancel := context.WithTimeout(ctx, timing.QueryTimeout)
 	defer cancel()
 	i := lineage.Instance{Node: node}
 	first, err := c.Rows(ctx, dialect.AskPosition[c.Dialect])

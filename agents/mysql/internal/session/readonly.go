@@ -27,7 +27,7 @@ func (c *Session) WhileAdmitted(ctx context.Context, write func() error) error {
 		return err
 	}
 	err = write()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timing.AskWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timing.QueryTimeout)
 	defer cancel()
 	return errors.Join(err, c.RefuseWrites(ctx))
 }

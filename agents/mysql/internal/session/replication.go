@@ -148,7 +148,7 @@ func (c *Session) Commits(ctx context.Context) (Commits, error) {
 
 // TestWrite commits a dummy row. If commits wait for a confirmation, success proves that a replica has all earlier writes.
 func (c *Session) TestWrite(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, timing.ProbeWithin)
+	ctx, cancel := context.WithTimeout(ctx, timing.ProbeTimeout)
 	defer cancel()
 	return c.Exec(ctx, "INSERT INTO "+BeatTable+" VALUES (1, 1) ON DUPLICATE KEY UPDATE beat = beat + 1")
 }

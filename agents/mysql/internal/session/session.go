@@ -74,7 +74,7 @@ func Open(d dialect.Dialect, network, addr string, o TLS, accounts ...Account) *
 	c := &Session{where: addr, Dialect: d}
 	cfg := driver.NewConfig()
 	cfg.Net, cfg.Addr = network, addr
-	cfg.Timeout = timing.AskWithin
+	cfg.Timeout = timing.QueryTimeout
 	cfg.InterpolateParams = true // one round trip
 	cfg.Logger = quiet{}
 	cfg.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -89,7 +89,7 @@ const OutOfOrder = "1950"
 
 // dropStrays starts the binary log afresh. The replica goes on fetching, and so keeps what it has confirmed.
 func (s *Cleaner) dropStrays(ctx context.Context, c *session.Session, count uint64, statement string) (err error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*timing.AskWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*timing.QueryTimeout)
 	defer cancel()
 	now, err := c.Replication(ctx)
 	if err != nil {
@@ -121,7 +121,7 @@ func (s *Cleaner) dropStrays(ctx context.Context, c *session.Session, count uint
 }
 
 // logScan collects the stray transactions while the binary log is read.
-type strayReading struct {
+type logScan struct {
 	without           gtid.Position // the replica's position without them
 	inside            bool          // the last event belonged to one
 	count             uint64
@@ -129,8 +129,8 @@ type strayReading struct {
 }
 
 // readStrays reads the logs from the newest on, until it has seen all stray transactions.
-func readStrays(ctx context.Context, c *session.Session, found Found) (strayReading, error) {
-	seen := strayReading{without: found.without}
+func readStrays(ctx context.Context, c *session.Session, found Found) (logScan, error) {
+	seen := logScan{without: found.without}
 	logs, err := c.Rows(ctx, "SHOW BINARY LOGS")
 	for _, log := range slices.Backward(logs) {
 		if err != nil || seen.count >= found.Count {
@@ -150,7 +150,7 @@ func readStrays(ctx context.Context, c *session.Session, found Found) (strayRead
 var neutralEvents = []string{"Xid", "Rotate", "Stop", "Format_desc", "Gtid_list", "Previous_gtids", "Binlog_checkpoint", "Start_encryption", "Intvar", "RAND", "User var"}
 
 // add takes one row of SHOW BINLOG EVENTS.
-func (s *strayReading) add(kind, info string) {
+func (s *logScan) add(kind, info string) {
 	if _, statement, qualified := strings.Cut(info, "`; "); qualified && strings.HasPrefix(info, "use `") {
 		info = statement
 	}

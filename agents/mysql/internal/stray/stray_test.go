@@ -19,7 +19,7 @@ func TestStrayStatements(t *testing.T) {
 		"ANALYZE DELETE FROM t":                             "ANALYZE DELETE FROM t",
 		"CREATE USER u IDENTIFIED BY 'secret'":              "CREATE USER u IDENTIFIED BY …",
 	} {
-		seen := strayReading{without: gtidIn("0-1-5")}
+		seen := logScan{without: gtidIn("0-1-5")}
 		seen.add("Gtid", "GTID 0-2-4")
 		seen.add("Query", "DROP TABLE earlier")
 		seen.add("Gtid", "BEGIN GTID 0-2-6 cid=7")
@@ -33,7 +33,7 @@ func TestStrayStatements(t *testing.T) {
 func FuzzStrayReading(f *testing.F) {
 	f.Add("GTID 0-2-6", "use `a`; SET PASSWORD = 'x'")
 	f.Fuzz(func(t *testing.T, gtid, statement string) {
-		var seen strayReading
+		var seen logScan
 		seen.add("Gtid", gtid)
 		seen.add("Query", statement)
 		if strings.ContainsAny(seen.harmful+seen.harmless, "'\"\n") {

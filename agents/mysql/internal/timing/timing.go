@@ -15,10 +15,10 @@ func StopGrace(op resources.Op) time.Duration {
 }
 
 // ShortWait is how long a healthy server waits for one that it can do without.
-const Briefly = 500 * time.Millisecond
+const ShortWait = 500 * time.Millisecond
 
 // RetryInterval is the pause before another instance is queried again.
-const AskAgain = 200 * time.Millisecond
+const RetryInterval = 200 * time.Millisecond
 
 // Remaining returns the time until ctx's deadline, or the default timeout if it has none.
 func Remaining(ctx context.Context) time.Duration {
@@ -35,7 +35,7 @@ const ToleratedLag = 30 * time.Second
 const PollInterval = 20 * time.Millisecond
 
 // QueryTimeout bounds one query.
-const AskWithin = 5 * time.Second
+const QueryTimeout = 5 * time.Second
 
 // KillGrace is how long the kernel may take to end a killed server.
 const KillGrace = 5 * time.Second
@@ -45,14 +45,14 @@ const (
 	StallTime = 2 * time.Second
 	// RetransmitTime is how long TCP may need to retransmit after a network outage of MaxBriefOutage.
 	RetransmitTime = 1500 * time.Millisecond
-	LongestHiccup  = 5 * time.Second // what the default ride-out covers
+	MaxBriefOutage = 5 * time.Second // what the default ride-out covers
 )
 
 // ProbeTimeout bounds the wait for a replica to confirm a test write.
-const ProbeWithin = 3 * time.Second
+const ProbeTimeout = 3 * time.Second
 
 // WarningTimeout bounds a query that can only lead to a warning.
-const GlanceWithin = 2 * time.Second
+const WarningTimeout = 2 * time.Second
 
 // SampleInterval is how often the replication of an instance is sampled between monitors.
 const SampleInterval = time.Second

@@ -69,14 +69,14 @@ func TestWhatRunsKeepsItsParameters(t *testing.T) {
 
 // The resource does not run with its old parameters any more. So it is probed with the configured ones, because
 // somebody may have started it.
-func TestProbeLooksForBoth(t *testing.T) {
+func TestProbeTriesBoth(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.boot("i1", nil, 0)
 		n.run("start a ip=1")
-		w.told()
+		w.reported()
 		w.set(func() { delete(w.up, "a ip=1"); w.up["a ip=2"] = resources.OK })
 		want(t, "agent called", n.run("monitor a ip=2", "stop a ip=3"), "monitor a ip=1", "monitor a ip=2", "stop a ip=2")
-		want(t, "one answer each", w.told(), "2 monitor a rc=0 status=0", "3 stop a rc=0 status=0")
+		want(t, "one answer each", w.reported(), "2 monitor a rc=0 status=0", "3 stop a rc=0 status=0")
 	})
 }
 
@@ -119,7 +119,7 @@ func TestParametersOfOneOperation(t *testing.T) {
 
 // An agent gets the meta attributes of the clone also when the clone was deleted from the configuration.
 func TestOrphanOfAClone(t *testing.T) {
-	r := &resource{standing: standing{seq: 1, role: RolePromoted}, stopTimeout: time.Minute}
+	r := &resource{runState: runState{seq: 1, role: RolePromoted}, stopTimeout: time.Minute}
 	r.op = op("start a ip=1")
 	r.op.Agent.Type = "Old"
 	r.op.Meta = map[string]string{"promoted_max": "1", "notify_start_uname": "x", "timeout": "1"}
@@ -136,10 +136,10 @@ func TestStartOverWhatDoesNotStop(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.boot("i1", nil, 0)
 		n.run("start a ip=1")
-		w.told()
+		w.reported()
 		w.fail["stop a"] = resources.Result{Code: resources.ErrGeneric, Reason: "busy"}
 		want(t, "agent called", n.run("start a ip=2"), "stop a ip=1")
-		want(t, "the start has failed", w.told(), "2 start a rc=1 status=0")
+		want(t, "the start has failed", w.reported(), "2 start a rc=1 status=0")
 		delete(w.fail, "stop a")
 		want(t, "agent called", n.run("stop a ip=2"), "stop a ip=1")
 		want(t, "left", roles(n))
@@ -189,7 +189,7 @@ func TestRefusedStop(t *testing.T) {
 						})
 						n.run(o)
 					}
-					w.told()
+					w.reported()
 					w.set(func() { w.fail["stop a"] = refusal })
 					n.run("stop a")
 					if got := w.committed[0].Result; (got.Code == resources.OK) != c.stopped {

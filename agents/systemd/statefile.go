@@ -10,11 +10,11 @@ import (
 
 // stateFile is a JSON file in [Config.StateDir], which carries what one operation has found out about a unit to the
 // next, also across a restart of the daemon. Without that directory, nothing is stored.
-type note[T any] struct{ dir, name string }
+type stateFile[T any] struct{ dir, name string }
 
-func (n note[T]) path() string { return filepath.Join(n.dir, n.name) }
+func (n stateFile[T]) path() string { return filepath.Join(n.dir, n.name) }
 
-func (n note[T]) read() (value T, found bool) {
+func (n stateFile[T]) read() (value T, found bool) {
 	if n.dir == "" {
 		return value, false
 	}
@@ -23,7 +23,7 @@ func (n note[T]) read() (value T, found bool) {
 	return value, found
 }
 
-func (n note[T]) write(value T) (kept bool) {
+func (n stateFile[T]) write(value T) (kept bool) {
 	text, err := json.Marshal(value)
 	if err != nil || n.dir == "" || os.MkdirAll(n.dir, 0o755) != nil {
 		return false
@@ -31,7 +31,7 @@ func (n note[T]) write(value T) (kept bool) {
 	return renameio.WriteFile(n.path(), text, 0o600, renameio.WithTempDir(n.dir)) == nil
 }
 
-func (n note[T]) remove() {
+func (n stateFile[T]) remove() {
 	if n.dir != "" {
 		_ = os.Remove(n.path()) // mostly there is none
 	}

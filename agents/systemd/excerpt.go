@@ -36,21 +36,21 @@ func (st State) howItEnded() string {
 }
 
 // journalTimeout bounds logExcerpt, which only improves a message.
-const journalPatience = time.Second
+const journalTimeout = time.Second
 
 // logExcerpt returns the most useful of the last lines that the unit's latest run has logged, or "".
-func (st State) lastWords(ctx context.Context) string {
+func (st State) logExcerpt(ctx context.Context) string {
 	if st.Invocation == "" {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, journalPatience)
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	return quote(string(journal(ctx, "--lines=20", "--output=cat", "_SYSTEMD_INVOCATION_ID="+st.Invocation)))
 }
 
 // withLogExcerpt appends the logExcerpt to a message, if there is one.
-func (st State) withLastWords(ctx context.Context, message string) string {
-	return strings.TrimSuffix(message+": "+st.lastWords(ctx), ": ")
+func (st State) withLogExcerpt(ctx context.Context, message string) string {
+	return strings.TrimSuffix(message+": "+st.logExcerpt(ctx), ": ")
 }
 
 // longestQuote is in characters. It leaves most of a screen of 80 by 24 for the rest of a problem.

@@ -13,7 +13,7 @@ import (
 
 // cloneMetaKeys are the meta attributes that describe a clone instance. Agents need them, but the orders for a resource
 // that was deleted from the configuration lack them.
-var instanceFacts = []string{
+var cloneMetaKeys = []string{
 	"clone", "clone_max", "clone_node_max", "globally_unique", "notify", "promoted_max", "promoted_node_max", "master_max", "master_node_max",
 }
 
@@ -42,7 +42,7 @@ func (r *resource) asRun(o Order) resources.Op {
 		}
 	}
 	op.Meta = maps.Clone(op.Meta)
-	for _, fact := range instanceFacts {
+	for _, fact := range cloneMetaKeys {
 		if value, kept := r.op.Meta[fact]; kept && op.Meta[fact] == "" {
 			if op.Meta == nil {
 				op.Meta = map[string]string{}
@@ -65,19 +65,19 @@ func (r *resource) ownStop() resources.Op {
 
 // differs reports whether an order has another agent or other parameters than what runs here.
 func (r *resource) differs(o Order) bool {
-	return o.Op.Agent != r.op.Agent || !maps.Equal(o.lasting(), r.op.Params)
+	return o.Op.Agent != r.op.Agent || !maps.Equal(o.resourceParams(), r.op.Params)
 }
 
 // runsWith returns the agent and the parameters that the resource runs with after this job has started it.
 func (j *job) runsWith() resources.Op {
 	op := j.run
-	op.Params = Order{Op: op, Own: j.order.Own}.lasting()
+	op.Params = Order{Op: op, Own: j.order.Own}.resourceParams()
 	return op
 }
 
 // orderStillDue reports whether the job ran a stop or probe with the old parameters in place of its order, and found
 // the resource stopped. The ordered operation must then follow.
-func (j *job) instead(role Role) bool {
+func (j *job) orderStillDue(role Role) bool {
 	return role == RoleStopped && j.cause == "" &&
 		(j.run.Action != j.order.Op.Action || j.run.IsProbe() && (j.run.Agent != j.order.Op.Agent || !maps.Equal(j.run.Params, j.order.Op.Params)))
 }
@@ -88,7 +88,7 @@ func (o Order) owns(name string) bool {
 }
 
 // resourceParams returns the parameters that belong to the resource, and not only to this operation.
-func (o Order) lasting() map[string]string {
+func (o Order) resourceParams() map[string]string {
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(o.Op.Params)), o.owns) {
 		return o.Op.Params
 	}
