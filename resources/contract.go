@@ -233,7 +233,8 @@ func (r Result) Failed(op Op) bool {
 		return r.Status != StatusCancelled && r.Status != StatusPending
 	}
 	code := r.Code.Plain()
-	return code != OK && !(code == RunningPromoted && op.Action == ActionMonitor) && !(code == NotRunning && op.IsProbe())
+	expected := code == RunningPromoted && op.Action == ActionMonitor || code == NotRunning && op.IsProbe()
+	return code != OK && !expected
 }
 
 // Late returns r with a reason that explains a timeout: the time that the operation had, the setting that raises it

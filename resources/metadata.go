@@ -2,6 +2,7 @@ package resources
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"io"
@@ -150,10 +151,7 @@ func tag(b *bytes.Buffer, indent int, name string, as attrs, end string) {
 }
 
 func desc(b *bytes.Buffer, indent int, long, short string) {
-	if long == "" {
-		long = short
-	}
-	fmt.Fprintf(b, "%*s<longdesc lang=\"en\">%s</longdesc>\n", indent, "", escape(long))
+	fmt.Fprintf(b, "%*s<longdesc lang=\"en\">%s</longdesc>\n", indent, "", escape(cmp.Or(long, short)))
 	fmt.Fprintf(b, "%*s<shortdesc lang=\"en\">%s</shortdesc>\n", indent, "", escape(short))
 }
 

@@ -19,11 +19,11 @@ import (
 
 // Service is the daemon's manager of lockspaces, which the agent starts and checks.
 type Service interface {
-	// Obstacle says why this cluster cannot have lockspaces; nil if it can.
+	// Obstacle returns why this cluster cannot have lockspaces; nil if it can.
 	Obstacle() error
 	// Start returns when the kernel is set up.
 	Start(ctx context.Context) error
-	// Check says why this node cannot do its part; nil if it can.
+	// Check returns why this node cannot do its part; nil if it can.
 	Check() error
 }
 

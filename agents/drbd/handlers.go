@@ -16,7 +16,7 @@ import (
 // handlerGrace is how long a handler gets to exit by itself. drbd-fence-peer polls DRBD at least once a second.
 const handlerGrace = 2 * time.Second
 
-// helpers are the processes `drbdadm fence-peer RESOURCE`, through which the kernel calls the handler.
+// helpers returns the processes `drbdadm fence-peer RESOURCE`, through which the kernel calls the handler.
 func (m mirror) helpers() []proc.Process {
 	isHelper := func(p proc.Process) bool {
 		return strings.HasSuffix(strings.TrimSpace(p.Command), " fence-peer "+m.name)

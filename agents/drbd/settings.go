@@ -41,7 +41,7 @@ func (all settings) values(name string) (values []string) {
 	return values
 }
 
-// peers are the addresses of the other sides. _remote_host is a section in DRBD 8 and a statement in DRBD 9.
+// peers returns the addresses of the other sides. _remote_host is a section in DRBD 8 and a statement in DRBD 9.
 func (all settings) peers() (peers []netip.AddrPort) {
 	for _, s := range all {
 		if s.section != "_remote_host" && s.name != "_remote_host" {

@@ -48,7 +48,7 @@ func (m mirror) warning(ctx context.Context, s State) error {
 	return warning
 }
 
-// fault says why the data is not on all disks, or why this side could not be promoted; nil if all is well.
+// fault returns why the data is not on all disks, or why this side could not be promoted; nil if all is well.
 func (s State) fault(name string) error {
 	detached := func(disk string) bool { return disk == "Diskless" || disk == "Failed" || disk == "Detaching" }
 	var own, peers, links []string

@@ -41,11 +41,9 @@ type Agent struct {
 func New(typ string, cfg Config) *Agent {
 	for _, m := range all {
 		if m.Name == typ {
-			a := &Agent{cfg: cfg, meta: m}
+			a := &Agent{cfg: cfg, meta: m, states: files(cfg.Dir)}
 			if cfg.Dir == "" {
 				a.states = &memory{m: map[string]string{}}
-			} else {
-				a.states = files(cfg.Dir)
 			}
 			return a
 		}
@@ -144,7 +142,7 @@ func failed(err error) resources.Result {
 	return resources.Result{Code: resources.ErrGeneric, Reason: err.Error()}
 }
 
-// pause is how long the operation is to take.
+// pause returns how long the operation is to take.
 func (a *Agent) pause(v resources.Values, op resources.Op) time.Duration {
 	if a.meta != &delayMeta {
 		return v.Duration("op_sleep")

@@ -11,7 +11,7 @@ var (
 		Short: "How long every operation takes", Long: "How long every operation takes"}
 )
 
-// actions are the ones that every agent here has, and those named.
+// actions returns the ones that every agent here has, and those named.
 func actions(names ...string) []resources.ActionSpec {
 	as := []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"}, {Name: "stop", Timeout: "20s"}, {Name: "monitor", Timeout: "20s", Interval: "10s", Depth: "0"},

@@ -65,7 +65,7 @@ type Agent struct {
 	logins sync.Map // from loginKey to *login
 }
 
-// Find looks an agent up by its type, as in "fence_ipmilan".
+// Find returns the agent of a type, such as "fence_ipmilan".
 func (c Config) Find(typ string) (*Agent, error) {
 	path := filepath.Join(c.sbin(), typ)
 	if !strings.HasPrefix(typ, prefix) || strings.ContainsRune(typ, '/') {
@@ -83,7 +83,7 @@ func (c Config) Find(typ string) (*Agent, error) {
 	return &Agent{cfg: c, typ: typ, path: path}, nil
 }
 
-// Types are the fence agents installed, sorted.
+// Types returns the fence agents installed, sorted.
 func (c Config) Types() (types []string) {
 	paths, _ := filepath.Glob(filepath.Join(c.sbin(), prefix+"*"))
 	for _, p := range paths {
@@ -210,7 +210,7 @@ func (a *Agent) once(ctx context.Context, meta *resources.Metadata, c Call) reso
 // ownTimeouts are the limits of a few seconds that disable_timeout sets to 0, which means none.
 var ownTimeouts = []string{"login_timeout", "power_timeout", "shell_timeout"}
 
-// withoutOwnTimeouts leaves it to the cluster's timeout how long a device may take, except for the limits that the user has set.
+// withoutOwnTimeouts disables the agent's own timeouts, except for those that the user has set, so that the cluster's applies.
 func withoutOwnTimeouts(meta *resources.Metadata, params map[string]string) map[string]string {
 	const disable = "disable_timeout"
 	isSet := func(name string) bool { return params[name] != "" }
@@ -273,7 +273,7 @@ func Input(meta *resources.Metadata, c Call) (string, error) {
 	return b.String(), errors.Join(errs...)
 }
 
-// hostArgument is the parameter that names the target, "" for none.
+// hostArgument returns the parameter that names the target, "" for none.
 func hostArgument(meta *resources.Metadata, params map[string]string) string {
 	switch arg := params["pcmk_host_argument"]; {
 	case arg == "none":

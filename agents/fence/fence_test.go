@@ -177,7 +177,7 @@ func TestDeviceAsResource(t *testing.T) {
 	run(resources.ErrUnimplemented, resources.Op{Action: "promote"})
 }
 
-// What a recovery waits for goes before what keeps the machine busy; a look at the device does not.
+// What a recovery waits for goes before what keeps the machine busy; a check of the device does not.
 func TestFencingIsUrgent(t *testing.T) {
 	logged := filepath.Join(t.TempDir(), "nice")
 	a, _ := device(t, true, "nice >"+logged+"; exit 0")

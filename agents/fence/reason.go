@@ -19,12 +19,12 @@ var (
 	warning = regexp.MustCompile(`WARNING:|\wWarning: `)
 )
 
-// reason is the line of an agent's output that says why it has failed.
+// reason returns the line of an agent's output that says why it has failed.
 func reason(output string) string {
 	return cmp.Or(lastError(output), lastRemark(output), "it printed no error message")
 }
 
-// lastError is the text of the last error that an agent has logged, "" if there is none.
+// lastError returns the text of the last error that an agent has logged, "" if there is none.
 func lastError(output string) (last string) {
 	for _, m := range errorLine.FindAllStringSubmatch(output, -1) {
 		if text := strings.TrimSpace(m[1]); text != "" && !usageHint.MatchString(text) {
@@ -34,7 +34,7 @@ func lastError(output string) (last string) {
 	return last
 }
 
-// lastRemark is the last line of an agent that does not mark its errors, leaving out warnings and help texts.
+// lastRemark returns the last line of an agent that does not mark its errors, leaving out warnings and help texts.
 func lastRemark(output string) (last string) {
 	var inHelp, skip bool
 	for line := range strings.Lines(output) {

@@ -136,7 +136,7 @@ func (c config) tag() (string, bool) {
 	return c.device, ok && value != "" && slices.Contains([]string{"UUID", "LABEL", "PARTUUID", "PARTLABEL"}, name)
 }
 
-// statusFile is what the write test writes.
+// statusFile returns what the write test writes.
 func (c config) statusFile(op resources.Op) string {
 	name := op.Resource
 	if op.Node != "" {

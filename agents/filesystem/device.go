@@ -24,7 +24,7 @@ type device struct {
 // errNoDevice means that the configured device does not exist on this node.
 var errNoDevice = errors.New("no such device on this node")
 
-// find looks for the configured device.
+// find resolves the configured device on this node.
 func (c config) find(ctx context.Context) (device, error) {
 	path := c.device
 	if tag, ok := c.tag(); ok {
@@ -104,7 +104,7 @@ func deviceNumber(path string) string {
 	return fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev))
 }
 
-// loopOf is the loop device a file is attached to, "" without one.
+// loopOf returns the loop device a file is attached to, "" without one.
 func loopOf(file string) string {
 	if real, err := filepath.EvalSymlinks(file); err == nil {
 		file = real // as the kernel names it

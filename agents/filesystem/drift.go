@@ -10,8 +10,7 @@ import (
 	"systole/resources"
 )
 
-// This file warns of a mount that works, but not as configured, or that could not be made again.
-
+// drift warns of a mount that works, but not as configured, or that could not be made again.
 func (a *Agent) drift(ctx context.Context, c config, op resources.Op, m mounts.Mount) error {
 	const lost = "%s is mounted without the configured option %s, so a power failure can lose acknowledged writes; run %q"
 	switch c.unsynced(m) {
@@ -23,7 +22,7 @@ func (a *Agent) drift(ctx context.Context, c config, op resources.Op, m mounts.M
 	return ocferr.NextStart(a.validate(ctx, c, op))
 }
 
-// unsynced is the option for synchronous writes that is configured and that the mount lacks; "" if there is none.
+// unsynced returns the option for synchronous writes that is configured and that the mount lacks; "" if there is none.
 func (c config) unsynced(m mounts.Mount) string {
 	if c.kind() == onBind || !c.writable() || slices.Contains(m.Super, "sync") { // sync includes dirsync
 		return ""

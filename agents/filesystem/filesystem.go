@@ -188,7 +188,7 @@ func inNamespaces(dev string) string {
 	return " (used by process " + strings.Join(names, ", ") + ")"
 }
 
-// check has fsck make the repairs that need no answer from a person.
+// check runs fsck, which makes the repairs that need no confirmation.
 func check(ctx context.Context, fstype, device string) error {
 	exit, err := run(ctx, "fsck", "-t", fstype, "-a", device)
 	if err != nil {

@@ -277,7 +277,7 @@ func TestStopEscalation(t *testing.T) {
 	w.left()
 }
 
-// On a busy machine the first try may take longer than the ladder has.
+// On a busy machine the first try may take longer than the escalation allows.
 func TestSlowStopKillsAllTheSame(t *testing.T) {
 	if !nstest.IsolatedRoot(t) {
 		return
@@ -320,7 +320,7 @@ func TestStopSparesItself(t *testing.T) {
 	w.must(resources.OK, w.op(resources.ActionStop, params...))
 }
 
-// An unmount that was given up may end by itself before the next rung.
+// An unmount that was given up may end by itself before the next step.
 func TestStopFindsItDone(t *testing.T) {
 	if !nstest.IsolatedRoot(t) {
 		return

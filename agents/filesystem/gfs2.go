@@ -87,7 +87,7 @@ func withdrawn(m mounts.Mount) bool {
 	return false
 }
 
-// sysText is the line in a file of the kernel; "" if there is none.
+// sysText returns the line in a file of the kernel; "" if there is none.
 func sysText(file string) string {
 	b, _ := os.ReadFile(file)
 	return strings.TrimSpace(string(b))

@@ -64,7 +64,7 @@ func (a *Agent) locate(ctx context.Context, c *config) (location, error) {
 	return found, nil
 }
 
-// mountedNowhere tells from the table alone that a network file system is not mounted. Resolving its directory could
+// mountedNowhere reports whether the table alone proves a network file system unmounted. Resolving its directory could
 // hang, because that may be below another mount whose server has died.
 func (c config) mountedNowhere(t mounts.Table) bool {
 	matters := func(m mounts.Mount) bool { return m.Point == c.dir || c.isExport(m) }

@@ -84,7 +84,7 @@ func TestCoveredStackedAndNested(t *testing.T) {
 	}
 	w.left("above", "ours")
 
-	// A stranger that is out of sight is not in the way.
+	// A foreign mount that is hidden is not in the way.
 	w.foreign("old", "/a/b")
 	w.foreign("above", "/a")
 	does("monitor", resources.NotRunning)

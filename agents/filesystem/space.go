@@ -54,6 +54,7 @@ func (g *spaceCache) set(dir string, r reading) {
 	(*g.last)[dir] = r
 }
 
+// checkSpace returns a warning if the file system is nearly full. It uses a child process wherever statfs could hang.
 func (a *Agent) checkSpace(ctx context.Context, t mounts.Table, m mounts.Mount) error {
 	if m.ReadOnly() || !slices.Contains(localTypes, m.Type) {
 		return nil

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"systole/agents/internal/retry"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -32,7 +33,7 @@ type Agent struct {
 	cfg  Config
 }
 
-// Find looks a script up.
+// Find returns the agent for an installed script.
 func (c Config) Find(name string) (*Agent, error) {
 	if name == "" || name[0] == '.' || strings.ContainsRune(name, '/') {
 		return nil, fmt.Errorf("lsb:%s: not a valid script name", name)
@@ -50,7 +51,7 @@ func (c Config) Find(name string) (*Agent, error) {
 	return &Agent{name, path, c}, nil
 }
 
-// Types are the scripts installed, sorted.
+// Types returns the scripts installed, sorted.
 func (c Config) Types() (names []string) {
 	entries, err := os.ReadDir(c.dir())
 	if err != nil {
@@ -96,10 +97,8 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if end, bounded := ctx.Deadline(); bounded {
 		pause = min(pause, time.Until(end)/3)
 	}
-	select {
-	case <-ctx.Done():
+	if !retry.Sleep(ctx, pause) {
 		return res
-	case <-time.After(pause):
 	}
 	if a.cfg.AwaitJob != nil {
 		a.cfg.AwaitJob(ctx, a.name)

@@ -91,7 +91,7 @@ func (m *machine) asRoot(statements ...string) {
 	}
 }
 
-// switchSays checks the obstacle to a switch; "" is none.
+// switchSays checks the blocker of a switch; "" is none.
 func (m *machine) switchSays(want string) {
 	m.t.Helper()
 	ctx, cancel := context.WithTimeout(m.t.Context(), 3*time.Second)

@@ -251,7 +251,7 @@ func (m *machine) do(action resources.Action, want resources.Code) resources.Res
 	return res
 }
 
-// says is do, with a look at the reason.
+// says is do, with a check of the reason.
 func (m *machine) says(action resources.Action, want resources.Code, words ...string) resources.Result {
 	m.t.Helper()
 	res := m.do(action, want)
@@ -362,7 +362,7 @@ func testStandalone(t *testing.T) {
 // cleanEnd is the last a server says that has ended by itself.
 const cleanEnd = "Shutdown complete"
 
-// said is the server's log.
+// output returns the server's log.
 func (m *machine) output() string {
 	m.t.Helper()
 	text, err := os.ReadFile(m.params["log"])
@@ -467,7 +467,7 @@ func (m *machine) shop() {
 	m.exec("CREATE TABLE shop.t (n INT PRIMARY KEY)")
 }
 
-// running tells the agents where instances run, as notifications do.
+// running shows the agents where instances run, as notifications do.
 func (c *clone) running(nodes ...string) {
 	c.active = nodes
 	for _, m := range c.machines {
@@ -569,7 +569,7 @@ func testFailover(t *testing.T) {
 	}
 }
 
-// The next step of a move waits until all have answered a notification: only who has something to do looks.
+// The next step of a move waits until all have answered a notification: only one with something to do reads the notes.
 func TestNotifications(t *testing.T) {
 	c, a, b := newPair(t)
 	for _, n := range []struct {

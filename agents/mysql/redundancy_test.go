@@ -53,7 +53,7 @@ func TestSilentReplicaIsDropped(t *testing.T) {
 	})
 }
 
-// MariaDB tells the client of a killed query that its commit is done. Nothing waits then, and the row has no copy.
+// MariaDB reports to the client of a killed query that its commit is done. Nothing waits then, and the row has no copy.
 func TestCommitThatReturnsUnconfirmedIsNoticed(t *testing.T) {
 	long(t)
 	_, a, b := newPair(t)

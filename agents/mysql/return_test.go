@@ -14,7 +14,7 @@ import (
 	"systole/resources"
 )
 
-// commit has the primary begin a commit that no replica confirms, and returns what its client is told.
+// commit has the primary begin a commit that no replica confirms, and returns its client's result.
 func (m *machine) commit(statement string) <-chan error {
 	m.t.Helper()
 	c, committed := m.session(), make(chan error, 1)
@@ -24,7 +24,7 @@ func (m *machine) commit(statement string) <-chan error {
 }
 
 // A primary that lost its power while a commit waited comes back without that
-// transaction, since nobody was told that it is stored.
+// transaction, since it was never acknowledged.
 func TestFormerPrimaryDropsWhatNobodyConfirmed(t *testing.T) { testReturn(t, (*machine).kill) }
 
 // The same holds when a node that is cut off stops its primary.
@@ -166,7 +166,7 @@ func (m *machine) copyOf(other *machine) {
 	}
 }
 
-// What was confirmed while the primary was alone is as much in doubt after its death, and
+// What was confirmed while the primary was alone is as uncertain after its death, and
 // is never cut: neither when it returns first, nor after others went on without it.
 func TestFormerPrimaryKeepsWhatItConfirmedAlone(t *testing.T) {
 	both(t, testFormerPrimaryKeepsWhatItConfirmedAlone)

@@ -21,7 +21,7 @@ import (
 // This file starts, finds and stops the daemons of nfs-utils. The kernel has one NFS server per network namespace, so a
 // daemon is identified by its name, namespace and root directory, whoever started it.
 
-// daemons are the living processes of a name, outside of containers.
+// daemons returns the living processes of a name, outside of containers.
 func daemons(name string) []proc.Process {
 	return proc.Select(func(pid int) bool { return isNamed(pid, name) && proc.Beside(pid) })
 }

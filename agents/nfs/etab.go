@@ -20,7 +20,7 @@ type export struct {
 	options []string
 }
 
-// fsid is the export's, "" without one.
+// fsid returns the export's fsid option; "" if it has none.
 func (e export) fsid() string {
 	for _, o := range e.options {
 		if id, ok := strings.CutPrefix(o, "fsid="); ok {

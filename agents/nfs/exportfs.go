@@ -119,7 +119,7 @@ func unbracket(client string) string {
 	return client
 }
 
-// spec is an export as the program exportfs takes it: CLIENT:DIRECTORY.
+// spec returns an export as the program exportfs takes it: CLIENT:DIRECTORY.
 func (e export) spec() string {
 	client := e.client
 	if strings.Contains(client, ":") {
@@ -151,7 +151,7 @@ func find(ctx context.Context, have []export, want export) (export, bool) {
 	return export{}, false
 }
 
-// canonical is the one spelling of a client.
+// canonical normalises the spelling of a client, for comparisons.
 func canonical(client string) string {
 	host, mask, _ := strings.Cut(strings.ToLower(client), "/")
 	if ip, err := netip.ParseAddr(host); err == nil {
@@ -234,7 +234,7 @@ func (a *Exporter) monitor(ctx context.Context, x exports, op resources.Op) erro
 	return nil
 }
 
-// backup keeps the NFS 3 mounts of the directories beside them.
+// backup saves the list of NFS 3 mounts of each exported directory in that directory.
 func (a *Exporter) backup(x exports) error {
 	for _, want := range x.want {
 		if err := a.paths.keepMounts(want.dir, filepath.Join(want.dir, x.backup)); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"systole/agents/internal/mounts"
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/retry"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -57,7 +58,7 @@ func threadsOf(file string) (int, error) {
 	return 0, err
 }
 
-// unlock has the kernel forget the clients' locks on a file system.
+// unlock releases the clients' locks on a file system.
 func (p paths) unlock(dir string) error {
 	err := os.WriteFile(filepath.Join(p.nfsd, "unlock_filesystem"), []byte(dir+"\n"), 0)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -91,14 +92,10 @@ func (p paths) awaitLease(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot read the NFS lease time: %w", err)
 	}
-	wait := time.NewTimer(time.Duration(seconds)*time.Second + leaseSlack)
-	defer wait.Stop()
-	select {
-	case <-wait.C:
-		return nil
-	case <-ctx.Done():
+	if !retry.Sleep(ctx, time.Duration(seconds)*time.Second+leaseSlack) {
 		return fmt.Errorf("the clients' leases have not expired yet; set the stop timeout higher than the NFS lease time (%d s)", seconds)
 	}
+	return nil
 }
 
 // ensureMounted mounts a kernel file system on dir, unless it is there already.
@@ -122,7 +119,7 @@ func ensureMounted(fstype, dir string) error {
 // environment is for the programs of nfs-utils.
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
 
-// tool is a program's path, "" if it is not installed.
+// tool returns a program's path, "" if it is not installed.
 func tool(name string) string {
 	for _, dir := range []string{"/usr/sbin", "/sbin", "/usr/bin", "/bin"} {
 		path := filepath.Join(dir, name)

@@ -19,6 +19,7 @@ const port = 2049
 // loopback is where rpc.nfsd itself makes the server listen, if not everywhere.
 var loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 
+// listen adds a socket for each address, except for loopback and repetitions.
 func (p paths) listen(addresses []netip.Addr) error {
 	for i, address := range addresses {
 		if address == loopback || slices.Contains(addresses[:i], address) {

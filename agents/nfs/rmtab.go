@@ -44,7 +44,7 @@ func (p paths) restoreMounts(backup string) error {
 	return writeLines(p.state("rmtab"), all)
 }
 
-// mountsOf are the lines of mounts at or below a directory, sorted.
+// mountsOf returns the lines of mounts at or below a directory, sorted.
 func mountsOf(lines []string, dir string) (of []string) {
 	for _, l := range lines {
 		start, end := strings.Index(l, ":/"), strings.LastIndexByte(l, ':')

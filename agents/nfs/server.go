@@ -190,7 +190,7 @@ func (a *Server) up(ctx context.Context, s server) error {
 	return nil
 }
 
-// arguments are what rpc.mountd and rpc.nfsd are started with.
+// arguments returns what rpc.mountd and rpc.nfsd are started with.
 func (s server) arguments() (mountd, nfsd []string) {
 	mountd, nfsd = []string{"-F"}, []string{"-G", seconds(cmp.Or(s.grace, s.lease)), "-L", seconds(s.lease), "-V", "4"}
 	if s.v3 {

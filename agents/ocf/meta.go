@@ -1,6 +1,7 @@
 package ocf
 
 import (
+	"cmp"
 	"maps"
 	"strconv"
 	"strings"
@@ -10,14 +11,9 @@ import (
 
 // metaVariables returns the CRM_meta_* variables of an operation, by their names without that prefix.
 func metaVariables(op resources.Op) map[string]string {
-	vars := maps.Clone(op.Meta)
-	if vars == nil {
-		vars = map[string]string{}
-	}
-	timeout := op.Timeout
-	if timeout == 0 {
-		timeout = resources.DefaultTimeout
-	}
+	vars := map[string]string{}
+	maps.Copy(vars, op.Meta)
+	timeout := cmp.Or(op.Timeout, resources.DefaultTimeout)
 	vars["timeout"] = strconv.FormatInt(timeout.Milliseconds(), 10)
 	// Agents recognise a probe by the absence of an interval.
 	delete(vars, "interval")

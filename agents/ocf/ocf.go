@@ -47,7 +47,7 @@ type Agent struct {
 	path string
 }
 
-// Find looks a script up; its error says where it was looked for.
+// Find returns the agent for an installed script. Its error names the expected path.
 func (c Config) Find(id resources.AgentID) (*Agent, error) {
 	path := filepath.Join(c.root(), "resource.d", id.Provider, id.Type)
 	if !plainName(id.Provider) || !plainName(id.Type) {
@@ -69,10 +69,10 @@ func plainName(s string) bool {
 	return s != "" && s[0] != '.' && !strings.ContainsRune(s, '/')
 }
 
-// Providers are the providers installed, sorted.
+// Providers returns the providers installed, sorted.
 func (c Config) Providers() []string { return list(filepath.Join(c.root(), "resource.d"), true) }
 
-// Types are the scripts of a provider, sorted.
+// Types returns the scripts of a provider, sorted.
 func (c Config) Types(provider string) []string {
 	if !plainName(provider) {
 		return nil
@@ -148,7 +148,7 @@ const maxParam = 128 << 10
 // exitReasonPrefix marks the reason on standard error (OCF_EXIT_REASON_PREFIX).
 const exitReasonPrefix = "ocf-exit-reason:"
 
-// ExitReason is the text of the last line with the prefix, "" without one.
+// ExitReason returns the text of the last line with the prefix, "" without one.
 func ExitReason(stderr []byte) string {
 	var reason []byte
 	for line := range bytes.Lines(stderr) {
@@ -159,7 +159,7 @@ func ExitReason(stderr []byte) string {
 	return strings.ToValidUTF8(strings.TrimSpace(string(reason)), "?")
 }
 
-// Environ is the complete environment of an operation.
+// Environ returns the complete environment of an operation.
 func (c Config) Environ(op resources.Op) []string {
 	env := map[string]string{
 		"OCF_ROOT":                   c.root(),

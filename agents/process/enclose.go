@@ -94,7 +94,7 @@ type auxiliary struct {
 	Properties []property
 }
 
-// properties are those of systemd.scope(5) and systemd.resource-control(5).
+// properties returns those of systemd.scope(5) and systemd.resource-control(5).
 func (s Scope) properties(pid int) []property {
 	before := []string{daemonUnit}
 	if s.owner != "" && s.owner != daemonUnit {

@@ -9,7 +9,7 @@ import (
 // This file keeps the output pipes of a [Command.Lasting] program open after this program has stopped reading them. A
 // file would need no reader, but it either grows without bound or makes writes fail when it is full.
 
-// lastingName is the variable that tells a later daemon not to kill the process; see [Command.Lasting].
+// lastingName is the environment variable that keeps a later daemon from killing the process; see [Command.Lasting].
 const lastingName = "SYSTOLE_LASTING"
 
 // drainLater starts a standby reader for a pipe. It is a cat that first waits for the end of its standard input, which comes when

@@ -36,7 +36,7 @@ func mark(ctx context.Context) []string {
 
 var marks proc.Memo[string]
 
-// markOf is the variable's value in a process; "" if it has none.
+// markOf returns the variable's value in a process; "" if it has none.
 func markOf(pid int) string {
 	value, _ := marks.Of(pid, func() (string, bool) {
 		env, readable := proc.Environment(pid)
@@ -106,7 +106,7 @@ func mayBeOperation(p proc.Process, owner int) bool {
 	return p.Group == p.PID && p.Session != p.PID && p.Parent != os.Getpid() && owner == os.Geteuid()
 }
 
-// owner is the user of a process; -1 when it has gone.
+// owner returns the user of a process; -1 when it has gone.
 func owner(pid int) int {
 	info, err := os.Stat(fmt.Sprint("/proc/", pid))
 	if err != nil {

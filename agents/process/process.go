@@ -317,18 +317,18 @@ func (c *collector) finish() []byte {
 // maxText bounds Text: enough for the last messages of a script.
 const maxText = 2 << 10
 
-// Text is the end of both outputs as valid text, for the log.
+// Text returns the end of both outputs as valid text, for the log.
 func (e Exit) Text() string {
 	return strings.ToValidUTF8(strings.TrimSpace(end(e.Stdout)+"\n"+end(e.Stderr)), "?")
 }
 
-// LastLine is the last line of the standard error, or of the standard output if nothing was written to the other.
+// LastLine returns the last line of the standard error, or of the standard output if nothing was written to the other.
 func (e Exit) LastLine() string {
 	text := cmp.Or(end(e.Stderr), end(e.Stdout))
 	return strings.ToValidUTF8(strings.TrimSpace(text[strings.LastIndexAny(text, "\r\n")+1:]), "?")
 }
 
-// end is the end of an output. It begins with a whole line if it can, or else with a whole word: the rest of a secret that
+// end returns the end of an output. It begins with a whole line if it can, or else with a whole word: the rest of a secret that
 // was cut in two would not be recognized as one.
 func end(output []byte) string {
 	output = bytes.TrimSpace(output)

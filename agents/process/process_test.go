@@ -51,7 +51,7 @@ func TestMain(m *testing.M) {
 		}
 	case "daemon":
 		daemon(os.Args[1:])
-	case "starter": // an operation that leaves a daemon behind when it is told to
+	case "starter": // an operation that leaves a daemon behind on request
 		writePID(os.Args[1])
 		for _, err := os.Stat(os.Args[1] + ".go"); err != nil; _, err = os.Stat(os.Args[1] + ".go") {
 			time.Sleep(time.Millisecond)

@@ -27,7 +27,7 @@ type Scope struct {
 	owner string // the unit of this program
 }
 
-// ScopeOf is the scope of the resource whose operation ctx belongs to. It is the zero value outside of an operation of a daemon,
+// ScopeOf returns the scope of the resource whose operation ctx belongs to. It is the zero value outside of an operation of a daemon,
 // without systemd, and for anyone but root.
 func ScopeOf(ctx context.Context) Scope {
 	mark := resources.Mark(ctx)
@@ -45,8 +45,8 @@ func ScopeOf(ctx context.Context) Scope {
 // maxScopeStem leaves room for the rest of a unit's name, which has 255 bytes at most.
 const maxScopeStem = 200
 
-// scopeName is systole-RESOURCE.scope for the machine's own daemon. Others (a demonstration, tests) may have resources of the
-// same name, so their scopes are told apart by a hash of the mark.
+// scopeName returns systole-RESOURCE.scope for the machine's own daemon. Others (a demonstration, tests) may have resources of the
+// same name, so their scopes are distinguished by a hash of the mark.
 func scopeName(mark string, packaged bool) string {
 	var stem strings.Builder
 	for _, c := range []byte(mark[strings.LastIndexByte(mark, '/')+1:]) {
@@ -76,7 +76,7 @@ func (s Scope) Rival(pid int) string {
 	return ""
 }
 
-// Processes are the living processes of the scope.
+// Processes returns the living processes of the scope.
 func (s Scope) Processes() []proc.Process { return proc.Living(s.members()) }
 
 func (s Scope) members() []int { return s.units.Members(s.name) }

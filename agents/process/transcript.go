@@ -33,7 +33,7 @@ func NewTranscript() (*Transcript, error) {
 // Close releases it; the daemon may go on writing.
 func (t *Transcript) Close() { t.file.Close() }
 
-// Text is the end of what was written, in one line.
+// Text returns the end of what was written, in one line.
 func (t *Transcript) Text() string {
 	output, _ := io.ReadAll(io.NewSectionReader(t.file, 0, MaxStderr))
 	return strings.ReplaceAll(Exit{Stderr: bytes.TrimRight(output, "\x00")}.Text(), "\n", "; ")

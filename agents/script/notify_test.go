@@ -14,7 +14,7 @@ import (
 	"systole/resources"
 )
 
-// Each story is actions with the parameter unpromoted, and what is told in the end.
+// Each story is actions with the parameter unpromoted, and what is announced in the end.
 func TestStates(t *testing.T) {
 	for story, want := range map[string]string{
 		"start/BACKUP promote/BACKUP demote/BACKUP stop/BACKUP":                       "[BACKUP MASTER BACKUP STOP]",
@@ -82,7 +82,7 @@ func TestProgramsRunInTurn(t *testing.T) {
 	}
 	await(t, log, "backup\nmaster\n")
 	await(t, log+".any", "INSTANCE WEB BACKUP 110\nINSTANCE WEB MASTER 110\n")
-	do("monitor", resources.RunningPromoted) // another daemon knows it, and tells nothing again
+	do("monitor", resources.RunningPromoted) // another daemon knows it, and announces nothing again
 	do("stop", resources.OK)
 	await(t, log+".any", "INSTANCE WEB BACKUP 110\nINSTANCE WEB MASTER 110\nINSTANCE WEB STOP 110\n")
 }

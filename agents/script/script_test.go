@@ -39,7 +39,7 @@ func (n node) run(t *testing.T, action resources.Action, want resources.Code, pa
 	return res
 }
 
-// What begins and ends is told to programs, once each; that one fails stops nothing.
+// What begins and ends is announced to programs, once each; that one fails stops nothing.
 func TestStartAndStop(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "log")
 	params := map[string]string{"start": "/bin/sh -c 'echo begins >>" + log + "; echo one; echo two; exit 3'", "stop": "/bin/sh -c 'echo ends >>" + log + "'"}

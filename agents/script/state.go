@@ -30,7 +30,7 @@ type Config struct {
 	Hide func(op resources.Op, text string) string
 }
 
-// loggable is the text of an error, which may quote a program or a server, without the operation's secrets.
+// loggable returns the text of an error, which may quote a program or a server, without the operation's secrets.
 func (c Config) loggable(op resources.Op, err error) string {
 	switch {
 	case err == nil:

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/mounts"
+	"systole/agents/internal/retry"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -62,23 +63,13 @@ func (a Agent) silentShare(ctx context.Context) (share, bool) {
 	return share{}, false
 }
 
-// pause returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 // unlessSilent runs any operation but a stop. If the NFS server stops answering, it abandons the wrapped agent, whose
 // context then ends, so that it starts nothing.
 func (a Agent) unlessSilent(ctx context.Context, op resources.Op) resources.Result {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if op.Action == resources.ActionReload && a.shares() != nil {
-		pause(ctx, attributeCache)
+		retry.Sleep(ctx, attributeCache)
 	}
 	done := make(chan resources.Result, 1)
 	begin := sync.OnceFunc(func() { go func() { done <- a.Watcher.Execute(ctx, op) }() })
@@ -168,7 +159,7 @@ func (a Agent) stopServer(ctx context.Context, op resources.Op) resources.Result
 // awaitSilence returns false if ctx ends first.
 func (a Agent) awaitSilence(ctx context.Context) (share, bool) {
 	s, silent := a.silentShare(ctx)
-	for !silent && pause(ctx, probeInterval) {
+	for !silent && retry.Sleep(ctx, probeInterval) {
 		s, silent = a.silentShare(ctx)
 	}
 	return s, silent
@@ -179,7 +170,7 @@ func (s share) keepAborting(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var aborting sync.WaitGroup
 	aborting.Go(func() {
-		for pause(ctx, abortEvery) {
+		for retry.Sleep(ctx, abortEvery) {
 			s.unmount(unix.MNT_FORCE)
 		}
 	})

@@ -1,7 +1,7 @@
 // Package substitute lets two resources take turns at one server or mount point of a node. The registry wraps agents with it.
 //
 // The original runs where the storage is. Its substitute, which has the parameter in_place_of, runs on other nodes, on an NFS mount of that
-// storage. An agent cannot tell the two apart, so a claim below /run says when the server is the substitute's. A claim is only made
+// storage. An agent cannot distinguish the two, so a claim below /run says when the server is the substitute's. A claim is only made
 // while the agent finds nothing running, so it never hides a running original.
 package substitute
 

@@ -8,7 +8,7 @@ import (
 	"systole/resources"
 )
 
-// server is an agent that cannot tell its resources apart.
+// server is an agent that cannot distinguish its resources.
 type server struct {
 	Watcher
 	running, stuck bool

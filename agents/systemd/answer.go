@@ -111,16 +111,14 @@ func (c serverCheck) toleratesRefusal(st State) bool {
 	return c.spec.Kind == check.Alive || time.Since(st.Since) < listenGrace || !probe.IsLocal(c.address.Addr())
 }
 
-// whileAwake is a timeout that does not count a pause of the machine, in which the server could not answer either.
+// whileAwake returns a timeout that does not count a pause of the machine, in which the server could not answer either.
 func whileAwake(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		defer cancel()
 		for range timeout / retryInterval {
-			select {
-			case <-ctx.Done():
+			if !retry.Sleep(ctx, retryInterval) {
 				return
-			case <-time.After(retryInterval):
 			}
 		}
 	}()

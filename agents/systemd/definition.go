@@ -24,7 +24,6 @@ type Definition struct {
 	// Places are the other paths: its working directory, and those of its conditions, variables and sandbox.
 	Places []string
 	// Made are the paths that its start may create.
-	// Made are the paths that its start may create.
 	Made []string
 	// State are its state directories, and User the account that it runs as, if that is not root.
 	State []string
@@ -131,7 +130,7 @@ func anyShared(ctx context.Context, paths ...string) bool {
 	return stated && slices.ContainsFunc(absolute(paths), shared)
 }
 
-// unshared is the launch without its shared environment files.
+// unshared returns the launch without its shared environment files.
 func (l launch) unshared(ctx context.Context) launch {
 	l.environmentFiles = slices.DeleteFunc(slices.Clone(l.environmentFiles), func(f environmentFile) bool { return anyShared(ctx, f.path) })
 	return l

@@ -85,7 +85,7 @@ func isWrapperError(line string) bool {
 
 func namesMistake(line string) bool { return specificity(line) == 2 }
 
-// specificity is 2 for a line that seems to name a mistake, 1 for one that only reports a failure, and otherwise 0.
+// specificity returns 2 for a line that seems to name a mistake, 1 for one that only reports a failure, and otherwise 0.
 func specificity(line string) int {
 	line = strings.ToLower(line)
 	has := func(words ...string) bool {

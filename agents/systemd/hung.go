@@ -25,6 +25,7 @@ type Copies interface {
 
 func (a *Agent) hasCopies(op resources.Op) bool { return a.cfg.Copies != nil && op.Meta["clone"] != "" }
 
+// server describes the unit's server to package silence.
 func (a *Agent) server(op resources.Op, st State, c serverCheck) silence.Server {
 	units, _ := proc.Systemd()
 	server := silence.Server{

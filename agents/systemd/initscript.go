@@ -9,7 +9,7 @@ import (
 
 // This file finds the init script behind a unit, and the files from which that takes its settings.
 
-// initScript is the script from which the unit was generated, or which it runs; "" if there is none.
+// initScript returns the script from which the unit was generated, or which it runs; "" if there is none.
 func (st State) initScript() string {
 	paths := []string{st.source}
 	for _, c := range st.launch.main {

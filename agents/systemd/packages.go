@@ -39,7 +39,7 @@ func isLocked(file string) bool {
 	return err == nil && lock.Type != unix.F_UNLCK
 }
 
-// lastInstalled is when a package manager last wrote to its database.
+// lastInstalled returns when a package manager last wrote to its database.
 func (c Config) lastInstalled() (last time.Time) {
 	for _, lock := range c.packageLocks() {
 		for _, database := range []string{"status", "rpmdb.sqlite", "Packages", "Packages.db"} {
@@ -51,7 +51,7 @@ func (c Config) lastInstalled() (last time.Time) {
 	return last
 }
 
-// isHalfInstalled means that dpkg is working on the package of a file. Its scripts may end a daemon without systemd.
+// isHalfInstalled reports whether dpkg is working on the package of a file. Its scripts may end a daemon without systemd.
 func isHalfInstalled(ctx context.Context, file string) bool {
 	if file == "" {
 		return false

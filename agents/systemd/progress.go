@@ -16,7 +16,7 @@ type activation struct {
 	timeout uint64    // TimeoutStartSec, in microseconds
 }
 
-// isExtended means that the unit has outlasted its own timeout. It can only do so by asking for more time again and again (sd_notify(3)).
+// isExtended reports whether the unit has outlasted its own timeout. It can only do so by asking for more time again and again (sd_notify(3)).
 func (st State) isExtended(now time.Time) bool {
 	lasted := now.Sub(st.activation.since).Microseconds()
 	return st.Active == "activating" && st.activation.timeout > 0 && lasted > 0 && uint64(lasted) > st.activation.timeout

@@ -14,7 +14,7 @@ import (
 
 // This file detects the death of a daemon whose unit stays active (RemainAfterExit=yes, as for an init script). Such a
 // unit may also just run a job and exit, so the agent classifies its processes by their age and ports, and reports only
-// the death of what looks like a daemon.
+// the death of a process that it has classified as a daemon.
 
 const (
 	// candidateAge excludes processes that exit a moment after the start, such as a logger.
@@ -93,7 +93,7 @@ func (st State) classify(age time.Duration, listens bool) processKind {
 	return undecided
 }
 
-// hidesDeath means that systemd would keep the unit active without a process.
+// hidesDeath reports whether systemd would keep the unit active without a process.
 func (st State) hidesDeath() bool { return st.Active == "active" && st.launch.remains }
 
 func (a *Agent) runRecord() stateFile[runRecord] {
@@ -126,7 +126,7 @@ func (a *Agent) lostDaemon(st State) bool {
 	return !now.Died.IsZero()
 }
 
-// processes are those of the control group or, failing that, those that have left it. su(1) moves its command
+// processes returns those of the control group or, failing that, those that have left it. su(1) moves its command
 // to a login session, where only the environment shows which unit has started it.
 func (a *Agent) processes(st State, known runRecord) []int {
 	if pids := a.members(st); len(pids) > 0 || known.Occupant == noProcess || known.Occupant == job {

@@ -113,7 +113,7 @@ func (l launch) blocker(ctx context.Context, runs bool) error {
 	return fmt.Errorf("%s %s: %s", filepath.Base(server.path), test.Flag, output)
 }
 
-// testComplaint is the reason why a test has failed. HAProxy begins its lines with a level and its process ID.
+// testComplaint returns the reason why a test has failed. HAProxy begins its lines with a level and its process ID.
 func testComplaint(exit process.Exit) string {
 	for line := range strings.Lines(string(exit.Stderr)) {
 		if _, text, ok := strings.Cut(line, ") : "); ok && strings.HasPrefix(line, "[ALERT]") {

@@ -59,7 +59,7 @@ func (st State) phase() phase {
 	return changing
 }
 
-// down means that nothing of the unit runs at this moment, as also in the middle of a restart.
+// down reports whether nothing of the unit runs at this moment, as also in the middle of a restart.
 func (st State) down() bool {
 	return st.Active == "inactive" || st.Active == "failed" && st.Abandoned == 0
 }

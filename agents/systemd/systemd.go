@@ -94,7 +94,7 @@ func (c Config) dial(ctx context.Context) (Bus, error) {
 
 func (c Config) daemon() string { return cmp.Or(c.Daemon, "systoled.service") }
 
-// Types are the services and other units installed, without ".service", sorted.
+// Types returns the services and other units installed, without ".service", sorted.
 // Templates are named "name@", ready for an instance to be added.
 func (c Config) Types(ctx context.Context) ([]string, error) {
 	bus, err := c.dial(ctx)

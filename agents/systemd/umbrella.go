@@ -61,6 +61,7 @@ func (t dependencies) grouped() []string {
 	return slices.DeleteFunc(started, func(u string) bool { return filepath.Ext(u) != ".service" || strings.HasPrefix(u, "systemd-") })
 }
 
+// idles reports whether the service is a oneshot whose commands do nothing, such as /bin/true.
 func (l launch) idles() bool { return l.oneshot && !slices.ContainsFunc(l.main, commandLine.works) }
 
 func (c commandLine) works() bool {

@@ -36,6 +36,7 @@ func (a *Agent) upgrade() stateFile[upgrade] {
 	return stateFile[upgrade]{a.cfg.StateDir, "upgrade-" + a.unit}
 }
 
+// mayStart reports whether the cluster manages the resource, so that the agent may start its unit.
 func (a *Agent) mayStart(op resources.Op) bool {
 	return a.cfg.Copies == nil || a.cfg.Copies.Managed(op)
 }
@@ -99,7 +100,7 @@ func (a *Agent) isNext(ctx context.Context, bus Bus, op resources.Op) bool {
 	})
 }
 
-// staysIdle means that no package manager is at work, and that none follows at once, as in a script.
+// staysIdle reports whether no package manager is at work, and that none follows at once, as in a script.
 func (c Config) staysIdle(ctx context.Context) bool {
 	return !c.installing() && retry.Sleep(ctx, time.Until(waitDeadline(ctx, restartGap))) && !c.installing()
 }

@@ -75,7 +75,7 @@ func TestArrivalAndTheLease(t *testing.T) {
 	})
 }
 
-// The node stops everything before the guest arrives. That is no news for the DC, and the next time the guest is stopped too.
+// The node stops everything before the guest arrives. That is not reported to the DC, and the next time the guest is stopped too.
 func TestArrivalAfterAPolicyStop(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.boot("i1", nil, 0)
@@ -93,7 +93,7 @@ func TestArrivalAfterAPolicyStop(t *testing.T) {
 	})
 }
 
-// Once the DC has been told that the guest runs here, it must learn of its stop too: nothing else would start it again.
+// Once the DC has learned that the guest runs here, it must learn of its stop too: nothing else would start it again.
 func TestPolicyStopAfterTheArrival(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.boot("i1", nil, 0)
@@ -141,7 +141,7 @@ func TestNothingArrived(t *testing.T) {
 	})
 }
 
-// The target is told before the migration begins, with the parameters that the resource runs with.
+// The target is notified before the migration begins, with the parameters that the resource runs with.
 func TestSourceAnnouncesFirst(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		var refuse error

@@ -172,7 +172,7 @@ func (e *Executor) StopUnspared(ctx context.Context, reason string) error {
 	return e.policy(ctx, policyRun{reason: reason, sparing: true})
 }
 
-// DemoteAll is for no-quorum-policy=demote. It demotes promoted instances and stops everything that is not an instance of a
+// DemoteAll implements no-quorum-policy=demote. It demotes promoted instances and stops everything that is not an instance of a
 // promotable clone. Otherwise it works like StopAll.
 func (e *Executor) DemoteAll(ctx context.Context, reason string) error {
 	return e.policy(ctx, policyRun{reason: reason, demote: true})

@@ -254,7 +254,7 @@ func TestNoticeWhileTheMonitorRuns(t *testing.T) {
 		w.set(func() { w.slow["monitor a"] = 10 * time.Millisecond })
 		n.order("monitor a 1h")
 		synctest.Wait()
-		w.watch <- "a" // it may have looked already
+		w.watch <- "a" // it may have checked already
 		time.Sleep(15 * time.Millisecond)
 		w.took()
 		time.Sleep(15 * time.Millisecond)

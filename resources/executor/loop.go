@@ -22,7 +22,7 @@ const (
 	// timed out, even if the agent has not returned. Otherwise an agent that hangs in the kernel would block the stop that must
 	// follow.
 	hungGrace = 3 * time.Second
-	// retryFirst and retryMost are the shortest and the longest pause after a failed delivery of reports.
+	// retryFirst and retryMax are the shortest and the longest pause after a failed delivery of reports.
 	retryFirst = 20 * time.Millisecond
 	retryMax   = time.Second
 	// eventsAtOnce is how many events are handled before the state is saved and new operations begin.
@@ -327,7 +327,7 @@ func (l *loop) watch(now time.Time) {
 		agent, err := l.cfg.Lookup(op.Agent)
 		watcher, ok := agent.(resources.Watcher)
 		if err != nil || !ok {
-			stop() // the entry stays, so that the agent is not looked up again
+			stop() // the entry stays, so that Lookup is not called again
 			continue
 		}
 		l.tasks.Go(func() {

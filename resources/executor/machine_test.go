@@ -164,7 +164,7 @@ func (p *play) crash(*rapid.T) {
 	p.inFlight, p.adopted = nil, true
 }
 
-// drain lets everything end well, then stops all and looks at what is left.
+// drain lets everything end well, then stops all and checks what is left.
 func (p *play) drain() {
 	p.adopted = false
 	p.run()

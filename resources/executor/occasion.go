@@ -41,12 +41,12 @@ func transitionIn(key string) string {
 	return parts[1] + ":" + parts[3]
 }
 
-// unorderedStop means that a job is a stop that no DC has asked for.
+// unorderedStop reports whether a job is a stop that no DC has asked for.
 func (j *job) unorderedStop() bool {
 	return j.order.Op.Action == resources.ActionStop && j.order.Key == ""
 }
 
-// givingUp means that the node is stopping resources by itself.
+// givingUp reports whether the node is stopping resources by itself.
 func (m *machine) givingUp() bool {
 	return m.policy != nil || slices.ContainsFunc(m.queue, (*job).unorderedStop)
 }

@@ -78,8 +78,9 @@ func (j *job) runsWith() resources.Op {
 // orderStillDue reports whether the job ran a stop or probe with the old parameters in place of its order, and found
 // the resource stopped. The ordered operation must then follow.
 func (j *job) orderStillDue(role Role) bool {
-	return role == RoleStopped && j.cause == "" &&
-		(j.run.Action != j.order.Op.Action || j.run.IsProbe() && (j.run.Agent != j.order.Op.Agent || !maps.Equal(j.run.Params, j.order.Op.Params)))
+	ordered := j.order.Op
+	probedOld := j.run.IsProbe() && (j.run.Agent != ordered.Agent || !maps.Equal(j.run.Params, ordered.Params))
+	return role == RoleStopped && j.cause == "" && (j.run.Action != ordered.Action || probedOld)
 }
 
 // owns reports whether a parameter belongs only to the ordered operation, not to the resource.

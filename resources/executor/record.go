@@ -247,7 +247,7 @@ func (m *machine) drop(j *job, why string, now time.Time) {
 func (r *resource) adoptingProbe(now time.Time) *job {
 	op := r.op
 	op.Action, op.Interval, op.Timeout, op.CheckLevel = resources.ActionMonitor, 0, resources.DefaultTimeout, 0
-	return &job{res: r, order: Order{Op: op}, cause: "", adopting: true, queued: now}
+	return &job{res: r, order: Order{Op: op}, adopting: true, queued: now}
 }
 
 // undelivered returns the next reports for Config.Sink.

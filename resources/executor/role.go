@@ -54,7 +54,7 @@ func reloaded(op resources.Op, res resources.Result) bool {
 	return (op.Action == resources.ActionReload || op.Action == resources.ActionReloadAgent) && succeeded(res)
 }
 
-// destination is the target of a migrate_to; "" for other operations.
+// destination returns the target of a migrate_to; "" for other operations.
 func destination(op resources.Op) string {
 	if op.Action != resources.ActionMigrateTo {
 		return ""

@@ -22,7 +22,7 @@ func (m *machine) watched(r *resource, now time.Time) bool {
 	return m.policy == nil && r.role >= RoleStarted && len(r.monitors) > 0 && !r.noticed && r.watchAfter.IsZero()
 }
 
-// watchOp is the operation that a watch gets: the monitor with the shortest interval.
+// watchOp returns the operation that a watch gets: the monitor with the shortest interval.
 func (r *resource) watchOp() resources.Op {
 	fastest := slices.MinFunc(r.monitors, func(a, b *monitor) int { return cmp.Compare(a.order.Op.Interval, b.order.Op.Interval) })
 	return r.asRun(Order{Op: fastest.order.Op})

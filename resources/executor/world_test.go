@@ -34,7 +34,7 @@ type world struct {
 	lease   leaseFake
 	// outlived finds what an earlier executor left running; nil for nothing.
 	outlived func(prefix string) map[string]func(context.Context) error
-	announce func(Order) error // nil tells nobody
+	announce func(Order) error // may be nil
 	// the log of the cluster
 	committed []Report
 	refuse    error // what the sink answers
@@ -170,7 +170,7 @@ func (w *world) took() []string {
 	return log
 }
 
-// told returns and clears the committed reports, as "call op rsc code status".
+// reported returns and clears the committed reports, as "call op rsc code status".
 func (w *world) reported() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

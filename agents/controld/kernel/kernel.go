@@ -53,7 +53,7 @@ func Load(ctx context.Context) error {
 // BootID names this boot of the machine.
 func BootID() (string, error) { return read("/proc/sys/kernel/random/boot_id") }
 
-// Cluster is the name that file systems must have before the colon of their lock table.
+// Cluster returns the name that file systems must have before the colon of their lock table.
 func Cluster() (string, error) { return read(clusterDir + "/cluster_name") }
 
 // Comms returns the nodes whose addresses the kernel has, and which of them is this machine; 0 if none is.
@@ -99,12 +99,12 @@ func AddComm(id int, addr netip.Addr) error {
 	return fill(commDir(id), "nodeid", strconv.Itoa(id), "addr", string(sockaddr(addr)))
 }
 
-// RemoveComm tells the kernel that a node has failed. It may panic if a lockspace that has the node is not stopped.
+// RemoveComm removes a failed node. The kernel may panic if a lockspace that has the node is not stopped.
 func RemoveComm(id int) error { return remove(commDir(id)) }
 
 func commDir(id int) string { return commsDir + "/" + strconv.Itoa(id) }
 
-// sockaddr is a struct sockaddr_storage without a port.
+// sockaddr returns a struct sockaddr_storage without a port.
 func sockaddr(addr netip.Addr) []byte {
 	b := make([]byte, 128)
 	family, at := unix.AF_INET6, 8

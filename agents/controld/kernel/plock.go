@@ -37,7 +37,7 @@ const (
 	Cancel
 )
 
-// Closes means that the owner has closed the file or was interrupted. Such a request takes no answer.
+// Closes reports whether the owner has closed the file or was interrupted. Such a request takes no answer.
 func (r Request) Closes() bool { return r.Flags&1 != 0 }
 
 // The mapped file has the number of a request, and then the request.

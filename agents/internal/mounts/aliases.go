@@ -30,7 +30,7 @@ func (t Table) Aliases(dir string) (aliases []string) {
 	return slices.DeleteFunc(slices.Compact(aliases), func(alias string) bool { return Under(alias, dir) })
 }
 
-// upperLayer is the directory to which an overlay writes; "" for any other mount.
+// upperLayer returns the directory to which an overlay writes; "" for any other mount.
 func (m Mount) upperLayer() string {
 	for _, option := range m.Super {
 		if dir, found := strings.CutPrefix(option, "upperdir="); found {

@@ -93,7 +93,7 @@ func Unescape(s string) string {
 	return b.String()
 }
 
-// Of are all mounts of a file system, by Dev.
+// Of returns all mounts of a file system, by Dev.
 func (t Table) Of(dev string) (of []Mount) {
 	for _, m := range t {
 		if m.Dev == dev {

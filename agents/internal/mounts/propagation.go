@@ -92,7 +92,7 @@ func (s attachment) follows(origin attachment, masters map[int]int) bool {
 	return slices.Contains(groups, origin.parent.shared)
 }
 
-// peerGroup is the number in a tag of mountinfo, such as "shared:3"; 0 without one.
+// peerGroup returns the number in a tag of mountinfo, such as "shared:3"; 0 without one.
 func peerGroup(tags []string, prefix string) (group int) {
 	for _, tag := range tags {
 		if number, found := strings.CutPrefix(tag, prefix); found {

@@ -74,13 +74,13 @@ func (t Table) byParent() map[int][]int {
 	return children
 }
 
-// Cover is a mount that hides m and is not on it, so that no path leads to m until somebody else unmounts it.
+// Cover returns a mount that hides m and is not on it, so that no path leads to m until somebody else unmounts it.
 func (t Table) Cover(m Mount) (Mount, bool) {
 	seen, ok := t.without(m).Holding(m.Point)
 	return seen, ok && !m.on(seen)
 }
 
-// without is the table as it would be after an unmount.
+// without returns the table as it would be after an unmount.
 func (t Table) without(m Mount) Table {
 	gone := map[int]bool{}
 	for _, g := range t.Unmounts(m) {
@@ -105,7 +105,7 @@ func (m Mount) binds(source Mount, path string) bool {
 	return Under(path, source.Point) && m.Dev == source.Dev && m.directory() == filepath.Join(source.directory(), rest)
 }
 
-// directory is the part of its file system that a mount shows. NFS names it in the source, and always has the root "/".
+// directory returns the part of its file system that a mount shows. NFS names it in the source, and always has the root "/".
 func (m Mount) directory() string {
 	if m.Type == "nfs" || m.Type == "nfs4" {
 		return filepath.Join(m.Source, m.Root)

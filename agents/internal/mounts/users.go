@@ -165,7 +165,7 @@ func (s scope) hasLink(process, link string) bool {
 	return s.has(process, "/proc/self/fdinfo/"+strconv.Itoa(fd))
 }
 
-// mappedFile is the path in a line of /proc/PID/maps, "" if it has none.
+// mappedFile returns the path in a line of /proc/PID/maps, "" if it has none.
 func mappedFile(line string) string {
 	i := strings.IndexByte(line, '/')
 	if i < 0 {

@@ -28,7 +28,7 @@ func Impact(err error) resources.Impact {
 // Outage marks an error as one with which the service serves no client.
 func Outage(err error) error { return WithImpact(resources.ImpactOutage, err) }
 
-// Advisef is a warning that needs an administrator, but does not endanger a failover.
+// Advisef returns a warning that needs an administrator, but does not endanger a failover.
 func Advisef(format string, args ...any) error {
 	return WithImpact(resources.ImpactAdvisory, Lastingf(format, args...))
 }

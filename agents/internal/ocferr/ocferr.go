@@ -41,7 +41,7 @@ func advice(err error) resources.Advice {
 	return a.advice
 }
 
-// Unsupported is the error of an agent that is asked for an action that it does not implement.
+// Unsupported returns the error of an agent that is asked for an action that it does not implement.
 func Unsupported(agent string, action resources.Action) error {
 	return Errorf(resources.ErrUnimplemented, "the %s agent does not support the action %q", agent, action)
 }

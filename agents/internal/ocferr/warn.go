@@ -86,7 +86,7 @@ type busy struct {
 
 func (b busy) Unwrap() error { return b.error }
 
-// Busyf is the warning of a busy server.
+// Busyf returns the warning of a busy server.
 func Busyf(degree resources.Busy, format string, args ...any) error {
 	return busy{Errorf(resources.Degraded, format, args...), degree}
 }

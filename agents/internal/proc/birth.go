@@ -37,7 +37,7 @@ func (b Birth) Lives() bool {
 	return alive && now == b
 }
 
-// Age is how long ago the process was started.
+// Age returns how long ago the process was started.
 func (b Birth) Age() time.Duration {
 	var up unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) // every supported kernel has this clock

@@ -100,7 +100,7 @@ func head(pid int, file string) (text string, ok bool) {
 	return string(buf[:max(n, 0)]), err == nil
 }
 
-// Family lists a master, its children, and the session that it leads. Under systemd, it looks only in the master's
+// Family lists a master, its children, and the session that it leads. Under systemd, it searches only the master's
 // unit.
 func Family(master int) []int {
 	if master <= 0 {
@@ -127,7 +127,7 @@ func isChild(pid, parent int) bool {
 // Descriptors returns the lowest descriptors of a process, up to a number.
 func Descriptors(pid, most int) []int { return numbersIn(fmt.Sprintf("/proc/%d/fd", pid), most) }
 
-// Files is what the descriptors of a process are: paths, or names such as socket:[INODE].
+// Files returns what the descriptors of a process are: paths, or names such as socket:[INODE].
 func Files(pid int) []string { return files(pid, unlimited) }
 
 func files(pid, most int) (targets []string) {

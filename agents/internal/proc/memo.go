@@ -43,7 +43,7 @@ func (m *Memo[T]) Of(pid int, read func() (fact T, ok bool)) (fact T, ok bool) {
 	return fact, ok
 }
 
-// minSweep is how many processes a Memo may know before it looks for outdated ones.
+// minSweep is how many processes a Memo may know before it removes outdated ones.
 const minSweep = 1024
 
 func (m *Memo[T]) keep(pid int, r remembered[T]) {

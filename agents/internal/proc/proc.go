@@ -137,7 +137,7 @@ func Is(pid int, kind func(Process) bool) bool {
 	return alive && kind(p)
 }
 
-// SessionOf is the session of a process; -1 if there is no such process.
+// SessionOf returns the session of a process; -1 if there is no such process.
 func SessionOf(pid int) int {
 	session, err := unix.Getsid(pid)
 	if err != nil {
@@ -146,7 +146,7 @@ func SessionOf(pid int) int {
 	return session
 }
 
-// ParentOf is the parent of a process; 0 if there is no such process.
+// ParentOf returns the parent of a process; 0 if there is no such process.
 func ParentOf(pid int) int {
 	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	p, _ := parseStat(string(stat))
@@ -181,7 +181,7 @@ func Describe(p Process) string {
 	return fmt.Sprintf("%s (process %d)", p.Name, p.PID)
 }
 
-// ReadPIDFile is the pid in a file; 0 when there is no file or no pid in it.
+// ReadPIDFile returns the pid in a file; 0 when there is no file or no pid in it.
 func ReadPIDFile(path string) int {
 	f, err := nofollow.Open(path)
 	if err != nil {

@@ -127,8 +127,8 @@ func FuzzStat(f *testing.F) {
 	f.Fuzz(func(t *testing.T, stat string) { parseStat(stat) })
 }
 
-// The kernel tells that execve has succeeded before it shows the new environment:
-// of some hundred children looked at at once, one has none yet.
+// The kernel reports that execve has succeeded before it shows the new environment:
+// of some hundred children read at once, one has none yet.
 func TestBeganIsKnownFromTheFirstMoment(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 4 { // they get in each other's way, which makes the moment longer

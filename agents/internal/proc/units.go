@@ -34,7 +34,7 @@ func parseUnits(groups string) (Units, bool) {
 	return Units{}, false
 }
 
-// groupIn is the path of a hierarchy in the text of /proc/PID/cgroup.
+// groupIn returns the path of a hierarchy in the text of /proc/PID/cgroup.
 func groupIn(groups, hierarchy string) string {
 	for line := range strings.Lines(groups) {
 		if f := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", 3); len(f) == 3 && f[1] == hierarchy {
@@ -44,7 +44,7 @@ func groupIn(groups, hierarchy string) string {
 	return ""
 }
 
-// Of is the unit of a process; "" if it has none. All of a container is in the container's unit.
+// Of returns the unit of a process; "" if it has none. All of a container is in the container's unit.
 func (u Units) Of(pid int) string {
 	if u.root == "" {
 		return ""

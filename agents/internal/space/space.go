@@ -74,7 +74,7 @@ func shortage(fs unix.Statfs_t) Shortage {
 	return ""
 }
 
-// top is the highest directory above dir that is on the same file system.
+// top returns the highest directory above dir that is on the same file system.
 func top(dir string) string {
 	if target, err := filepath.EvalSymlinks(dir); err == nil {
 		dir = target

@@ -23,7 +23,7 @@ func (a Store) RequirePrimary(ctx context.Context) (permanent map[string]map[str
 	return permanent, err
 }
 
-// TablesAttr is the attribute that says whether a node's server has tables.
+// TablesAttr returns the attribute that says whether a node's server has tables.
 func (a Store) TablesAttr() string { return a.Resource() + "-has-tables" }
 
 // WriteHasTables records whether this node's server has tables, if that has changed.
@@ -49,7 +49,7 @@ func (a Store) WriteFlawed(ctx context.Context, is bool, permanent map[string]ma
 	return a.cluster.Keep(ctx, a.op, a.filteredAttr(), strconv.FormatBool(is))
 }
 
-// lineageAttr is the node attribute that holds the [Note].
+// lineageAttr returns the node attribute that holds the [Note].
 func (a Store) lineageAttr() string { return a.Resource() + "-lineage" }
 
 // Notes returns the note of each node that has one, and all permanent attributes, by node and name.

@@ -17,7 +17,7 @@ const (
 	ScoreNever   = -1000000 // -INFINITY: unlike a missing score, it overrides every location constraint
 )
 
-// ScoreAttr is the attribute that crm_attribute --promotion sets.
+// ScoreAttr returns the attribute that crm_attribute --promotion sets.
 func (a Store) ScoreAttr() string { return "master-" + a.Resource() }
 
 // SetScore sets the promotion score. A negative one other than [ScoreNever] removes it.

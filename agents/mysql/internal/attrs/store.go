@@ -79,23 +79,23 @@ type Roster interface {
 	Offline(ctx context.Context, op resources.Op) ([]string, error)
 }
 
-// Resource is the name that the attributes are derived from.
+// Resource returns the name that the attributes are derived from.
 func (a Store) Resource() string { return cmp.Or(a.op.Instance, a.op.Resource) }
 
 func (a Store) String() string { return fmt.Sprintf("%s on %s", a.Resource(), a.op.Node) }
 
-// ActivePeers are the other nodes on which the instance is not on record as stopped.
+// ActivePeers returns the other nodes on which the instance is not on record as stopped.
 func (a Store) ActivePeers(ctx context.Context) ([]string, error) {
 	active, err := a.cluster.Active(ctx, a.op)
 	return slices.DeleteFunc(slices.Clone(active), func(node string) bool { return node == a.op.Node }), err
 }
 
-// NotifyList is one of the lists of nodes that the cluster gives to the operations of a clone, such as "stop".
+// NotifyList returns one of the lists of nodes that the cluster gives to the operations of a clone, such as "stop".
 func (a Store) NotifyList(name string) []string {
 	return strings.Fields(a.op.Meta["notify_"+name+"_uname"])
 }
 
-// RemainingPeers are the nodes where the cluster says instances run, except for this one.
+// RemainingPeers returns the nodes where the cluster says instances run, except for this one.
 func (a Store) RemainingPeers(ctx context.Context) (nodes []string, err error) {
 	list := a.NotifyList
 	stopping := list("stop")

@@ -47,7 +47,7 @@ func stemOf(d dialect.Dialect, name string) string {
 	return dir + base
 }
 
-// isUsableStem is false for a directory, and for a name with a dot, for which MySQL would overwrite a single file.
+// isUsableStem reports whether stem can name a log. A directory cannot, nor a name with a dot: MySQL would reuse one file.
 func isUsableStem(stem string) bool {
 	_, base := filepath.Split(stem)
 	return base != "" && !strings.Contains(base, ".")
@@ -61,7 +61,7 @@ func indexFile(value string) string {
 	return value + ".index"
 }
 
-// logIndex is the file that lists the binary logs.
+// logIndex returns the file that lists the binary logs.
 func logIndex(s option.Settings, d dialect.Dialect) string {
 	return cmp.Or(indexFile(s["log-bin-index"]), stemOf(d, s["log-bin"])+".index")
 }
@@ -118,14 +118,14 @@ func (s Store) firstLog(users option.Settings, joined bool) Log {
 	return Log{Stem: stem}
 }
 
-// parametersLog is the stem in additional_parameters, which override the agent's options; "" if there is none.
+// parametersLog returns the stem in additional_parameters, which override the agent's options; "" if there is none.
 func (s Store) parametersLog() string {
 	given := option.Settings{}
 	given.AddArgs(s.Args)
 	return s.LatestLog(NamedLogs(given, s.Dialect))
 }
 
-// usersLog is the stem that the server had without the agent.
+// usersLog returns the stem that the server had without the agent.
 func (s Store) usersLog(users option.Settings) string {
 	stems := NamedLogs(users, s.Dialect)
 	switch name, isSet := users["log-bin"]; {
@@ -137,7 +137,7 @@ func (s Store) usersLog(users option.Settings) string {
 	return cmp.Or(s.LatestLog(stems), option.DefaultLog)
 }
 
-// listedLogs are the stems in the indexes of binary logs. They show the name that a server has chosen by itself, which
+// listedLogs returns the stems in the indexes of binary logs. They show the name that a server has chosen by itself, which
 // may have come from another pid file or host name.
 func (s Store) listedLogs(users option.Settings) (stems []string) {
 	indexes, _ := fs.Glob(os.DirFS(s.DataDir), "*.index") // the pattern is valid
@@ -156,14 +156,14 @@ func (s Store) listedLogs(users option.Settings) (stems []string) {
 	return stems
 }
 
-// newestListed is the last file in an index.
+// newestListed returns the last file in an index.
 func (s Store) newestListed(index string) (string, error) {
 	text, err := nofollow.ReadFile(s.InData(index))
 	names := strings.Split(strings.TrimSpace(string(text)), "\n")
 	return names[len(names)-1], err
 }
 
-// LatestLog is the stem that was written last, or else the first; "" if there is none.
+// LatestLog returns the stem that was written last, or else the first; "" if there is none.
 func (s Store) LatestLog(stems []string) string {
 	if len(stems) == 0 {
 		return ""
@@ -171,7 +171,7 @@ func (s Store) LatestLog(stems []string) string {
 	return slices.MaxFunc(stems, func(a, b string) int { return s.lastWritten(a).Compare(s.lastWritten(b)) })
 }
 
-// lastWritten is zero for a log without files.
+// lastWritten returns when a log was last modified; zero if it has no files.
 func (s Store) lastWritten(stem string) (last time.Time) {
 	for _, file := range s.logFiles(stem) {
 		if info, err := os.Lstat(file); err == nil && info.ModTime().After(last) {
@@ -181,7 +181,7 @@ func (s Store) lastWritten(stem string) (last time.Time) {
 	return last
 }
 
-// logFiles are the paths of a log's numbered files, and of its index and state.
+// logFiles returns the paths of a log's numbered files, and of its index and state.
 func (s Store) logFiles(stem string) (files []string) {
 	if stem == "" {
 		return nil
@@ -198,7 +198,7 @@ func (s Store) logFiles(stem string) (files []string) {
 	return files
 }
 
-// outsideFiles are the files of a log, and the indexes, that do not travel with the data directory.
+// outsideFiles returns the files of a log, and the indexes, that do not travel with the data directory.
 func (s Store) outsideFiles(stem string, indexes ...string) (files []string) {
 	all := s.logFiles(stem)
 	for _, index := range indexes {
@@ -214,7 +214,7 @@ func (s Store) outsideFiles(stem string, indexes ...string) (files []string) {
 	return files
 }
 
-// mayWriteLog is false if a log has yet to be begun, in a directory that is missing or closed to the server.
+// mayWriteLog reports whether a log exists already, or the server can create it in its directory.
 func (s Store) mayWriteLog(stem string) bool {
 	dir := filepath.Dir(s.InData(stem))
 	if s.logFiles(stem) != nil || disk.Same(dir, s.DataDir) {

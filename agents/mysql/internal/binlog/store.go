@@ -15,7 +15,7 @@ type Store struct {
 	Dialect dialect.Dialect
 	// Args are additional_parameters. A log that they name overrides all others.
 	Args []string
-	// Owner looks up the server's user. Outside the data directory, only what that user could write is touched.
+	// Owner returns the server's user. Outside the data directory, only what that user could write is touched.
 	Owner func() (disk.Owner, error)
 }
 

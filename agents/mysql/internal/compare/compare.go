@@ -197,6 +197,7 @@ func (c comparison) awaitReplica(ctx context.Context, within time.Duration) erro
 	return nil
 }
 
+// snapshotSums returns the checksums of a table on both servers at the same position. It blocks writes for holdFor at most.
 func (c comparison) snapshotSums(ctx context.Context, t session.Table) (sums checksums, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

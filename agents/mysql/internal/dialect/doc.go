@@ -1,4 +1,4 @@
 // Package dialect has the statements, names and limits that differ between MariaDB and MySQL.
 //
-// Every package that writes SQL looks them up here. Its tables must never be changed at run time.
+// Every package that writes SQL takes them from here. Its tables must never be changed at run time.
 package dialect

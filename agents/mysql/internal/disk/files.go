@@ -22,7 +22,7 @@ func Sync(path string) error {
 	return f.Sync()
 }
 
-// Free is the free space of a directory's file system, in bytes.
+// Free returns the free space of a directory's file system, in bytes.
 func Free(dir string) (free int64, known bool) {
 	var fs unix.Statfs_t
 	err := unix.Statfs(dir, &fs)

@@ -31,7 +31,7 @@ func (record eventRecord) intended(e Event, own []string) Status {
 	return Parked
 }
 
-// updates are the statements that make the record describe a primary's events.
+// updates returns the statements that make the record describe a primary's events.
 func (record eventRecord) updates(events []Event) (statements []string) {
 	var changed, dropped []string
 	exists := map[string]bool{}

@@ -16,7 +16,7 @@ type GTID struct {
 	Seq            uint64
 }
 
-// String is domain-server-number.
+// String returns domain-server-number.
 func (g GTID) String() string { return fmt.Sprintf("%d-%d-%d", g.Domain, g.Server, g.Seq) }
 
 // Position is how far a server's history reaches; the zero value is the beginning. Of MariaDB it is the last transaction
@@ -68,7 +68,7 @@ func parseGTID(s string) (GTID, error) {
 	return GTID{uint32(domain), uint32(server), seq}, nil
 }
 
-// String is the server's own text, in order and without blanks.
+// String returns the server's own text, in order and without blanks.
 func (p Position) String() string {
 	items := p.set.items()
 	for _, d := range slices.Sorted(maps.Keys(p.domains)) {
@@ -100,7 +100,7 @@ func (p Position) Beyond(q Position) bool {
 	return p.set.covers(q.set)
 }
 
-// Outstanding is target without the domains that are applied in full. A former primary's own gtid_domain_id is such a
+// Outstanding returns target without the domains that are applied in full. A former primary's own gtid_domain_id is such a
 // domain, and no replica will ever get beyond it.
 func Outstanding(target, applied Position) Position {
 	target.domains = maps.Clone(target.domains)
@@ -108,7 +108,7 @@ func Outstanding(target, applied Position) Position {
 	return target
 }
 
-// Union is all that either holds.
+// Union returns all that either holds.
 func (p Position) Union(q Position) Position {
 	u := Position{map[uint32]GTID{}, p.set.union(q.set)}
 	maps.Copy(u.domains, p.domains)

@@ -15,7 +15,7 @@ import (
 // This file notices that MariaDB runs on the data of another release. The distribution's unit would run mariadb-upgrade, but the
 // cluster does not use that unit. MySQL upgrades its data by itself.
 
-// releaseFiles are where mariadb-install-db and mariadb-upgrade record their version: since 11.0, and before.
+// releaseFiles returns where mariadb-install-db and mariadb-upgrade record their version: since 11.0, and before.
 func (n inspector) releaseFiles() []string {
 	return []string{filepath.Join(n.server.DataDir, "mariadb_upgrade_info"),
 		filepath.Join(n.server.DataDir, "mysql_upgrade_info")}

@@ -33,10 +33,7 @@ type inspector struct{ server server.Server }
 
 // Checks returns the checks of a server. They remember their results in dir.
 func Checks(s server.Server, op resources.Op, dir string) upkeep.Server {
-	return inspector{s}.checks(op, dir)
-}
-
-func (n inspector) checks(op resources.Op, dir string) upkeep.Server {
+	n := inspector{s}
 	files := func() []string { return n.inputs().all() }
 	checks := map[string]upkeep.Check{
 		"datadir":     {Run: func(ctx context.Context) error { return n.server.CheckDataDir(ctx, op) }, Files: files},
@@ -125,7 +122,7 @@ func (in inputs) changedSince(then time.Time) bool {
 		slices.ContainsFunc(in.named, func(file string) bool { return !disk.Exists(file) })
 }
 
-// startable says why a start would fail.
+// startable returns why a start would fail.
 func (n inspector) startable(ctx context.Context, op resources.Op) error {
 	if _, err := n.server.Owner(); err != nil {
 		return err

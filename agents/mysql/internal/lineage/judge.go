@@ -34,7 +34,7 @@ type Promotion struct {
 	At    gtid.Position // where the term began
 }
 
-// Reach is the position that an instance has once it has applied its backlog.
+// Reach returns the position that an instance has once it has applied its backlog.
 func Reach(i Instance) gtid.Position { return i.Applied.Union(i.Received) }
 
 // IsCopy reports whether another server wrote the instance's newest term. It is no primary then, even if it is writable.
@@ -183,8 +183,8 @@ func descendants(f Facts, last Note, known bool) (candidates []Instance) {
 // furthest returns an instance that has all transactions of the others, preferably self. found is false if they diverge.
 func furthest(candidates []Instance, self string) (best Instance, found bool) {
 	for _, i := range candidates {
-		if !slices.ContainsFunc(candidates, func(other Instance) bool { return !Reach(i).Covers(Reach(other)) }) &&
-			(!found || i.Node == self) {
+		lacksSome := slices.ContainsFunc(candidates, func(other Instance) bool { return !Reach(i).Covers(Reach(other)) })
+		if !lacksSome && (!found || i.Node == self) {
 			best, found = i, true
 		}
 	}

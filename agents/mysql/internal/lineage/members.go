@@ -70,7 +70,9 @@ func PlanMembers(note Note, s Sight) Plan {
 	}
 	// The server also counts dead connections, so a member must have recorded that it confirms.
 	begun := slices.ContainsFunc(stays, func(m Member) bool { return StateOf(note, m, s.Notes) != "" })
-	p.Wait = len(stays) > 0 && s.Waiting || begun && s.Confirming > 0 && !formerMemberConfirms(note, s)
+	keepsWaiting := len(stays) > 0 && s.Waiting
+	beginsWaiting := begun && s.Confirming > 0 && !formerMemberConfirms(note, s)
+	p.Wait = keepsWaiting || beginsWaiting
 	return p
 }
 

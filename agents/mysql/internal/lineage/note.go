@@ -57,7 +57,7 @@ type Member struct {
 	Leaving bool   // the primary asks it to stop confirming
 }
 
-// String is the member as a note has it.
+// String returns the member as a note has it.
 func (m Member) String() string {
 	if m.Leaving {
 		return fmt.Sprintf("%s:%d:leaving", m.Node, m.Gen)
@@ -91,7 +91,7 @@ func Relies(n Note, node string, notes map[string]Note) bool {
 	return is && StateOf(n, m, notes) == StateIn
 }
 
-// String is the note as the CIB keeps it.
+// String returns the note as the CIB keeps it.
 func (n Note) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s term=%d nonce=%s", n.Role, n.Term, n.Nonce)

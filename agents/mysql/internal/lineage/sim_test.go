@@ -13,7 +13,7 @@ import (
 
 // world is a clone of simulated servers under the real decisions. Every
 // operation is cut into the steps between which a node can die; what the
-// clients were told is kept, and must never be missing after a promotion that
+// was acknowledged to clients is kept, and must never be missing after a promotion that
 // claims a proof.
 type world struct {
 	t       *testing.T
@@ -127,7 +127,7 @@ func (w *world) write() {
 	w.acked = append(w.acked, x)
 }
 
-// confirmed tells the clients what a replica that reaches seq lets the primary tell.
+// confirmed acknowledges to the clients the commits that a replica at seq has confirmed.
 func (w *world) confirmed(p *simulated, seq uint64) {
 	for len(p.pending) > 0 && (p.pending[0].seq <= seq || !p.waiting) {
 		w.acked = append(w.acked, p.pending[0])
@@ -173,7 +173,7 @@ func (w *world) crash(s *simulated) {
 		}
 	}
 	s.up, s.stopped, s.received, s.flag, s.link, s.waiting, s.steps = false, false, nil, false, cut, false, nil
-	// What waited for a confirmation was never told, and is in no table.
+	// What waited for a confirmation was never acknowledged, and is in no table.
 	s.solid += w.r.IntN(len(s.log) - len(s.pending) - s.solid + 1)
 	s.pending = nil
 }
@@ -276,7 +276,7 @@ func copied(notes map[string]Note) map[string]Note {
 	return out
 }
 
-// monitorReplica is follow and duty, in their steps.
+// monitorReplica is follow and updateMembership, in their steps.
 func (w *world) monitorReplica(s *simulated) {
 	p := w.servers[w.primary]
 	if p == nil {

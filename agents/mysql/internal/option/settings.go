@@ -100,7 +100,7 @@ func Normalize(value string) string {
 	return value
 }
 
-// Filter is the first filter that is set, with its value; "" if there is none.
+// Filter returns the first filter that is set, with its value; "" if there is none.
 func (s Settings) Filter() string {
 	for _, name := range filters {
 		if value := s[name]; value != "" && value != "OFF" {
@@ -131,7 +131,7 @@ func (s Settings) Check(d dialect.Dialect, least Strictness) error {
 	return nil
 }
 
-// VariableName is the name of the variable or plugin that an option sets.
+// VariableName returns the name of the variable or plugin that an option sets.
 func VariableName(option string) string {
 	return strings.ReplaceAll(negation().ReplaceAllString(option, ""), "-", "_")
 }

@@ -46,7 +46,7 @@ func (g *Group) RefreshAccounts(ctx context.Context) {
 // everyClass ends a generated password, for plugins that demand each kind of character.
 const everyClass = "-az-AZ-09"
 
-// Login is the replication account. A password that is too long for a replica's settings is replaced by its digest.
+// Login returns the replication account. A password that is too long for a replica's settings is replaced by its digest.
 func (g *Group) Login() session.Account {
 	if len(g.Account.Password) <= dialect.Traits[g.Server.Dialect].MaxPassword {
 		return g.Account

@@ -37,7 +37,7 @@ type Group struct {
 	Log *slog.Logger
 }
 
-// AskAll asks some instances at the same time. One that does not answer in time is left out, and then proves nothing.
+// AskAll is like Ask for several nodes in parallel. It leaves out those that do not answer within the given time.
 func (g *Group) AskAll(
 	ctx context.Context, nodes []string, permanent map[string]map[string]string, within time.Duration,
 ) []lineage.Instance {

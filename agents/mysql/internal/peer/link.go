@@ -38,7 +38,7 @@ func (g *Group) host(node string, permanent map[string]map[string]string) string
 	return cmp.Or(permanent[node][g.Attrs.Resource()+"_mysql_master_IP"], node)
 }
 
-// Link is how the others connect to this node's instance.
+// Link returns how the others connect to this node's instance.
 func (g *Group) Link(permanent map[string]map[string]string) option.Link {
 	return option.Link{Host: g.host(g.Node, permanent), Port: g.Port, TLS: g.TLS.Require}
 }

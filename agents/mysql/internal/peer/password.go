@@ -70,7 +70,7 @@ func (g *Group) admitsReplica(ctx context.Context, login *session.Session) bool 
 	return who == g.Account.User+"@%"
 }
 
-// nativeHash is what mysql_native_password stores.
+// nativeHash returns what mysql_native_password stores.
 func nativeHash(password string) string {
 	once := sha1.Sum([]byte(password))
 	return fmt.Sprintf("*%X", sha1.Sum(once[:]))

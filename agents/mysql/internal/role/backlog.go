@@ -28,8 +28,8 @@ func (o *Operation) applyBacklog(ctx context.Context, c *session.Session, d time
 		return err
 	}
 	if !now.Applying {
-		if self, err := c.Instance(ctx, o.op.Node); err != nil || self.Applied.Covers(now.Received) ||
-			now.ApplyError != "" && o.cfg.AcceptDataLoss {
+		givenUp := now.ApplyError != "" && o.cfg.AcceptDataLoss
+		if self, err := c.Instance(ctx, o.op.Node); err != nil || self.Applied.Covers(now.Received) || givenUp {
 			return err
 		}
 		if err := c.Exec(ctx, dialect.StartReplica[c.Dialect]+" SQL_THREAD"); err != nil {

@@ -21,7 +21,7 @@ import (
 	"systole/resources"
 )
 
-// recorded is a server that answers as one of its version does. It remembers what it was told.
+// recorded is a server that answers as one of its version does. It remembers the statements.
 type recorded struct {
 	readOnly   []string // the values of read_only it knows, the present one first
 	clients    []string // ids of connections

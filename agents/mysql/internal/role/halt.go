@@ -18,7 +18,7 @@ import (
 // and a stray transaction that has been removed.
 var transientErrors = []string{"3", "1021", "1026", "1114", "1205", "1213", "1317", "1927", "1594", "13121", stray.OutOfOrder}
 
-// haltReason says why replication is left stopped; nil if it is to be set up again.
+// haltReason returns why replication is left stopped; nil if it is to be set up again.
 func haltReason(now session.Replication, d dialect.Dialect, rebuilding string) error {
 	switch {
 	case now.ApplyError != "" && !now.Applying && !slices.Contains(transientErrors, now.ApplyErrno):

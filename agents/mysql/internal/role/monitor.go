@@ -93,7 +93,7 @@ func (o *Operation) codeWhileBusy(ctx context.Context) resources.Code {
 	return code
 }
 
-// codeFromNotes is the state of a running server that cannot be asked for its role.
+// codeFromNotes returns the state of a running server that cannot be asked for its role.
 func (o *Operation) codeFromNotes(notes map[string]lineage.Note) resources.Code {
 	node, last, _ := lineage.Latest(notes)
 	recorded := node == o.op.Node && last.Role == lineage.RolePrimary

@@ -46,7 +46,7 @@ func (o *Operation) undoRebuild(ctx context.Context, st startup, cause error) er
 	return o.postponeStart(undoCtx, again, fmt.Errorf("the server is being restarted with its old data: %v", cause))
 }
 
-// needsRebuild says why this instance cannot rejoin, and what to do.
+// needsRebuild returns why this instance cannot rejoin, and what to do.
 func (o *Operation) needsRebuild(why error) error {
 	return ocferr.WithAdvice(resources.AdviceRebuild, ocferr.Errorf(resources.ErrPerm, "%w; %s", why, o.rebuildAdvice()))
 }
@@ -115,7 +115,8 @@ func (o *Operation) rebuildProgress(ctx context.Context) (seed.Seeding, error) {
 	}
 	notes, _, err := o.attrs.Notes(ctx) // the command asks again
 	_, last, _ := lineage.Latest(notes)
-	if err == nil && (!o.cfg.SemiSync || lineage.Relies(last, o.op.Node, notes)) && o.CheckSwitchover(ctx) == nil {
+	caughtUp := !o.cfg.SemiSync || lineage.Relies(last, o.op.Node, notes)
+	if err == nil && caughtUp && o.CheckSwitchover(ctx) == nil {
 		now.Stage = seed.StageDone
 	}
 	return now, nil
@@ -130,7 +131,7 @@ func (o *Operation) mayInstallCopy(ctx context.Context) bool {
 	return err == nil
 }
 
-// explainFlaw says what a mark means for this replica; nil if it has none.
+// explainFlaw returns what a mark means for this replica; nil if it has none.
 func (o *Operation) explainFlaw(mark string) error {
 	const because = "this replica cannot take over, because "
 	if statement, is := strings.CutPrefix(mark, server.FlawStray); is {

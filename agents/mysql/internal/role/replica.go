@@ -84,8 +84,8 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 	case f.unfit != nil:
 		err = o.withdraw(ctx, c, notes, f.self.Filter != "")
 	default:
-		if err = o.updateMembership(ctx, c, f.now, notes, permanent); err == nil && o.cfg.SemiSync &&
-			!lineage.Relies(last, o.op.Node, notes) {
+		err = o.updateMembership(ctx, c, f.now, notes, permanent)
+		if err == nil && o.cfg.SemiSync && !lineage.Relies(last, o.op.Node, notes) {
 			err = o.checkMembership(ctx)
 		}
 	}

@@ -131,7 +131,7 @@ func (o *Operation) resumeStart(ctx context.Context, st startup) error {
 	return ocferr.With(resources.ErrPerm, err)
 }
 
-// reasonToRestart says why the agent restarts a replica without an order; "" if it does not.
+// reasonToRestart returns why the agent restarts a replica without an order; "" if it does not.
 func (o *Operation) reasonToRestart(ctx context.Context) string {
 	switch {
 	case !o.supervised(ctx) || o.op.IsProbe() || o.expectedPromoted() || !o.managed():
@@ -205,7 +205,7 @@ func (o *Operation) tryStart(ctx context.Context, st startup) error {
 	return o.forgetStart()
 }
 
-// reasonToWait says why the server is not launched yet. A crashed primary can cut its log only after another has been promoted.
+// reasonToWait returns why the server is not launched yet. A crashed primary can cut its log only after another has been promoted.
 func (o *Operation) reasonToWait(ctx context.Context, st startup) error {
 	if st.Phase != phaseWaiting || !o.supervised(ctx) || o.server.IsRunning() {
 		return nil

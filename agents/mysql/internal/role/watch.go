@@ -26,7 +26,7 @@ type sample struct {
 
 // steadyState is the part of a sample that stays the same while all is well. It is only ever compared as a whole.
 type steadyState struct {
-	source, mark, events, seeding, threads    string
+	source, mark, events, seeding, threads    string // mark is the flaw mark, and events a digest
 	strays                                    uint64
 	replicas, delay                           int
 	connected, applying, confirming, readOnly bool

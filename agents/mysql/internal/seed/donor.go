@@ -191,7 +191,7 @@ func (m meter) Write(p []byte) (int, error) {
 // cloning allows one clone at a time, because all of them use cloneDir.
 var cloning sync.Mutex
 
-// cloneDir is where MySQL writes its copy, which it refuses to do in the data directory.
+// cloneDir returns where MySQL writes its copy, which it refuses to do in the data directory.
 func (s *Seeder) cloneDir() string {
 	data, _ := filepath.EvalSymlinks(s.Server.DataDir)
 	return cmp.Or(data, s.Server.DataDir) + ".seed-clone"

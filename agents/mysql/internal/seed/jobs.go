@@ -83,7 +83,7 @@ type job struct {
 	next time.Time
 }
 
-// A copy is work for the primary, so the pause doubles after each one that has begun and failed.
+// minPause and maxPause bound the backoff. A copy loads the primary, so the pause doubles after each that began and failed.
 const minPause, maxPause = 5 * time.Second, time.Hour
 
 // reporter changes the state of a seeding.

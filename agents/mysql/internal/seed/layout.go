@@ -75,7 +75,7 @@ func (s *Seeder) keptNames(set option.Settings, copies ...string) ([]string, err
 	return names, err
 }
 
-// machinePaths are the paths that the server expects to find, each with a setting that names it.
+// machinePaths returns the paths that the server expects to find, each with a setting that names it.
 func (s *Seeder) machinePaths(set option.Settings) map[string]string {
 	paths := map[string]string{
 		s.Server.ErrorLog: "log-error", s.Server.PIDFile: "pid-file", s.Server.Socket: "socket", s.Server.Config: "config",

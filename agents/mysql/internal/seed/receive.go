@@ -26,6 +26,7 @@ import (
 
 // This file fetches a copy of the primary's data into the workspace. It touches neither the server nor its data.
 
+// fetchCopy downloads and prepares a copy from a node, and only then gives its directory the name copyReady.
 func (s *Seeder) fetchCopy(ctx context.Context, from string, report reporter) error {
 	w, err := s.workspace()
 	if err != nil {

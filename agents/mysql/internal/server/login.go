@@ -23,13 +23,12 @@ func (s Server) AgentAccount() session.Account {
 	return session.Account{User: AgentUser, Password: string(password)}
 }
 
-// logins are the accounts to try, in order.
+// logins returns the accounts to try, in order.
 func (s Server) logins() []session.Account {
-	if !s.Replicated {
-		return []session.Account{s.Account}
-	}
-	if own := s.AgentAccount(); own.Password != "" {
-		return []session.Account{own, s.Account}
+	if s.Replicated {
+		if own := s.AgentAccount(); own.Password != "" {
+			return []session.Account{own, s.Account}
+		}
 	}
 	return []session.Account{s.Account}
 }

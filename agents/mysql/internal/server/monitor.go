@@ -51,7 +51,7 @@ func (s Server) recovered(ctx context.Context) bool {
 func (s Server) readTable(ctx context.Context) error {
 	c := s.Connect()
 	defer c.Close()
-	err := c.Exec(ctx, fmt.Sprintf("SET SESSION lock_wait_timeout=%d", session.LockWait))
+	err := c.LimitLockWait(ctx)
 	if err == nil {
 		_, err = c.Value(ctx, "SELECT COUNT(*) FROM "+s.TestTable)
 	}

@@ -16,7 +16,7 @@ import (
 
 // This file gives a server the options for replication.
 
-// usersSettings are the settings without the agent's options.
+// usersSettings returns the settings without the agent's options.
 func (s Server) usersSettings(ctx context.Context) (option.Settings, error) {
 	s.CloneArgs = nil
 	return s.Settings(ctx)

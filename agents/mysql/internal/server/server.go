@@ -54,7 +54,7 @@ type Server struct {
 	Detach func(context.Context) bool
 }
 
-// Logs are the server's binary logs.
+// Logs returns the server's binary logs.
 func (s Server) Logs() binlog.Store {
 	return binlog.Store{DataDir: s.DataDir, Dialect: s.Dialect, Args: s.Args, Owner: s.Owner}
 }

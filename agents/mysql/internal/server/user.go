@@ -28,7 +28,7 @@ func (s Server) systemUser() (*user.User, error) {
 	return u, nil
 }
 
-// Owner is the system user and group of the server's files.
+// Owner returns the system user and group of the server's files.
 func (s Server) Owner() (disk.Owner, error) {
 	u, err := s.systemUser()
 	if err != nil {
@@ -42,7 +42,7 @@ func (s Server) Owner() (disk.Owner, error) {
 	return disk.Owner{UID: uid, GID: gid}, nil
 }
 
-// Credential is the server's user with all its groups. It is nil if the agent is that user, or cannot become another.
+// Credential returns the server's user with all its groups. It is nil if the agent is that user, or cannot become another.
 func (s Server) Credential() (*syscall.Credential, error) {
 	u, err := s.systemUser()
 	if err != nil || u.Uid == "0" || os.Geteuid() != 0 {

@@ -56,7 +56,7 @@ func (c *Session) Instance(ctx context.Context, node string) (lineage.Instance, 
 	return i, err
 }
 
-// history is the table of terms; empty where there is none yet.
+// history returns the table of terms; empty where there is none yet.
 func (c *Session) history(ctx context.Context) (out []lineage.Promotion, err error) {
 	rows, err := c.Rows(ctx, "SELECT term, node, nonce, at FROM "+TermTable+" ORDER BY term")
 	if IsMissing(err) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"systole/agents/internal/retry"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/option"
 	"systole/agents/mysql/internal/timing"
@@ -86,10 +87,8 @@ func (c *Session) EndClients(ctx context.Context) error {
 		if time.Now().After(until) || !slices.ContainsFunc(users, func(u map[string]string) bool { return ended[u["id"]] }) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, timing.PollInterval) {
 			return context.Cause(ctx)
-		case <-time.After(timing.PollInterval):
 		}
 	}
 }

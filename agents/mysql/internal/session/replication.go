@@ -107,7 +107,7 @@ func (c *Session) Replication(ctx context.Context) (r Replication, err error) {
 	return r, err
 }
 
-// Variables are the present values of the options that must always hold.
+// Variables returns the present values of the options that must always hold.
 func (c *Session) Variables(ctx context.Context) (option.Settings, error) {
 	var columns []string
 	for _, o := range option.Required[c.Dialect] {

@@ -129,7 +129,7 @@ func (c *Session) Exec(ctx context.Context, statements ...string) error {
 	return nil
 }
 
-// verb is the beginning of a statement: what follows may hold a password.
+// verb returns the beginning of a statement: what follows may hold a password.
 func verb(statement string) string {
 	words := strings.Fields(statement)
 	return strings.Join(words[:min(3, len(words))], " ")
@@ -254,7 +254,7 @@ func (c *Session) ExecUnlogged(ctx context.Context, statements ...string) error 
 // Identifier quotes a name for a statement.
 func Identifier(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
 
-// listenerOf is the process that listens at the other end of a local connection; 0 if that is not known.
+// listenerOf returns the process that listens at the other end of a local connection; 0 if that is not known.
 func listenerOf(c net.Conn) (pid int32) {
 	local, ok := c.(*net.UnixConn)
 	if !ok {

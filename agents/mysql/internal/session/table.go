@@ -5,7 +5,7 @@ import (
 	"regexp"
 )
 
-// UserTables are the tables, views and sequences that a replica must have too.
+// UserTables returns the tables, views and sequences that a replica must have too.
 func (c *Session) UserTables(ctx context.Context) ([]Table, error) {
 	return c.Tables(ctx, "table_schema NOT IN "+QuoteAll(BuiltInSchemas)+" AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED', 'SEQUENCE', 'VIEW') AND UPPER(IFNULL(engine, '')) <> 'MEMORY'")
 }
@@ -27,7 +27,7 @@ func (c *Session) Tables(ctx context.Context, condition string) (found []Table, 
 
 var plainName = regexp.MustCompile(`^[A-Za-z_]\w*\.\w+$`)
 
-// String is the name for a statement.
+// String returns the name for a statement.
 func (t Table) String() string {
 	if name := t.Schema + "." + t.Name; plainName.MatchString(name) {
 		return name

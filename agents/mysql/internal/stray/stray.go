@@ -180,7 +180,7 @@ func gtidIn(info string) gtid.Position {
 	return gtid.Position{}
 }
 
-// excerpt is the beginning of a statement. It ends before the first string, which may be a password.
+// excerpt returns the beginning of a statement. It ends before the first string, which may be a password.
 func excerpt(statement string) string {
 	if quoted := strings.IndexAny(statement, `'"`); quoted >= 0 {
 		statement = statement[:quoted] + "…"
