@@ -17,8 +17,8 @@ func (d *daemon) advertised() string {
 	return d.id.Addr
 }
 
-// reachable says why what is sent to the advertised address does not arrive at this daemon, unless the network translates it.
-func (d *daemon) reachable() error {
+// checkAdvertised says why what is sent to the advertised address does not arrive at this daemon, unless the network translates it.
+func (d *daemon) checkAdvertised() error {
 	addr, err := netip.ParseAddrPort(d.advertised())
 	if err != nil {
 		return nil // a name, which the others resolve

@@ -21,25 +21,25 @@ import (
 
 func (d *daemon) newClaimer() *claim.Claimer {
 	return claim.New(claim.Config{
-		Name: d.id.Node, Node: claimingNode{d}, Tell: d.tellProvider, Log: d.log.With("part", "claim"),
+		Name: d.id.Node, Node: claimingNode{d}, RunCommand: d.runClaimCommand, Log: d.log.With("part", "claim"),
 	})
 }
 
-// tellProvider uses a stored secret even if the configuration does not refer to it, as that of a template does not.
-func (d *daemon) tellProvider(ctx context.Context, op resources.Op) resources.Result {
+// runClaimCommand uses a stored secret even if the configuration does not refer to it, as that of a template does not.
+func (d *daemon) runClaimCommand(ctx context.Context, op resources.Op) resources.Result {
 	_, stored := d.vault.Get(secret.Key{Resource: op.Instance, Parameter: vip.ClaimSecretParam})
 	if stored && op.Params[vip.ClaimSecretParam] == "" {
 		op.Params = maps.Clone(op.Params)
 		op.Params[vip.ClaimSecretParam] = secret.Reference
 	}
-	tell := func(params map[string]string, missing []string) resources.Result {
+	run := func(params map[string]string, missing []string) resources.Result {
 		if len(missing) > 0 {
 			return resources.Result{Code: resources.ErrConfigured, Reason: "secret " + missing[0] + " is not known here"}
 		}
 		op.Params = params
 		return vip.TellProvider(ctx, op)
 	}
-	return d.secrets.Lend(ctx, op.Resource, op.Params, tell)
+	return d.secrets.Lend(ctx, op.Resource, op.Params, run)
 }
 
 // claimingNode implements claim.Node. The daemon's node is made after the claimer.
@@ -59,9 +59,9 @@ func (n claimingNode) Apart() bool {
 	return paired && report.State.Secluded() && report.Facts.Takeover > pair.Nothing
 }
 
-func (n claimingNode) Sight() claim.Sight {
+func (n claimingNode) View() claim.View {
 	d := n.d
-	s := claim.Sight{Lapses: d.node.Lapses(), Reunions: d.node.Reunions(), Others: map[string]claim.Presence{}}
+	s := claim.View{Lapses: d.node.Lapses(), Reunions: d.node.Reunions(), Others: map[string]claim.Presence{}}
 	if report, paired := d.node.Pair(); paired {
 		s.Peer = report.Peer
 	}
@@ -69,7 +69,7 @@ func (n claimingNode) Sight() claim.Sight {
 	for r := range command.Records(d.node.CIB()) {
 		if r.Name != d.id.Node {
 			heard := slices.ContainsFunc(d.fabric.Peer(r.Name).Links, works)
-			s.Others[r.Name] = claim.Presence{Heard: heard, Online: r.Online, Incarnation: r.Incarnation}
+			s.Others[r.Name] = claim.Presence{Reachable: heard, Online: r.Online, Incarnation: r.Incarnation}
 		}
 	}
 	return s

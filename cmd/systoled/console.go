@@ -48,14 +48,14 @@ func (d *daemon) serveConsole(ctx context.Context) error {
 	}
 	defer lifeline.Close()
 	defer ours.Close()
-	said, log, err := os.Pipe()
+	childLog, log, err := os.Pipe()
 	if err != nil {
 		return err
 	}
 	var relaying sync.WaitGroup
 	relaying.Go(func() {
-		defer said.Close()
-		relay(said, d.log)
+		defer childLog.Close()
+		relay(childLog, d.log)
 	})
 	defer relaying.Wait()
 	defer log.Close()

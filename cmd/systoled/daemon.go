@@ -93,7 +93,7 @@ type daemon struct {
 	mounts   *mountguard.Guard
 	claims   *claim.Claimer
 	drills   *conductor.Conductor
-	again    atomic.Bool // the program is to be re-executed; see reload.go
+	reexec   atomic.Bool // the program is to be re-executed; see reload.go
 
 	networks vip.Networks
 	sbdFault atomic.Pointer[error] // nil while all is well
@@ -114,7 +114,7 @@ func (d *daemon) run(ctx context.Context) error {
 	}
 	defer local.Close()
 
-	_, noteErr := os.Stat(d.watchdogNote())
+	_, noteErr := os.Stat(d.watchdogMarker())
 	if err := d.openWatchdog(); err != nil {
 		return err
 	}
@@ -177,8 +177,8 @@ func (d *daemon) socket() string { return filepath.Join(d.conf.RunDir, "api.sock
 func (d *daemon) state() executor.FileStore {
 	return executor.FileStore(filepath.Join(d.conf.RunDir, conf.RecordFile))
 }
-func (d *daemon) right() *rightFile {
-	return &rightFile{path: filepath.Join(d.conf.RunDir, conf.LeaseFile)}
+func (d *daemon) leaseFile() *leaseFile {
+	return &leaseFile{path: filepath.Join(d.conf.RunDir, conf.LeaseFile)}
 }
 
 // listen opens the local socket. Who may use it is decided by the kernel's word
@@ -218,17 +218,17 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 			d.log.Warn("the kernel guard could not be set up: if the daemon hangs, a virtual IP may stay active after this node's lease has expired", "err", err)
 		}
 	}
-	vault, spoilt, err := secret.Open(secret.Dir(d.conf.ClusterDir), d.dir.VaultKeys())
+	vault, discarded, err := secret.Open(secret.Dir(d.conf.ClusterDir), d.dir.VaultKeys())
 	if err != nil {
 		return err
 	}
-	if spoilt != nil {
-		d.log.Warn("this node has lost its copy of the secrets", "err", spoilt)
+	if discarded != nil {
+		d.log.Warn("this node has lost its copy of the secrets", "err", discarded)
 	}
 	d.vault = vault
 	own, _ := netip.ParseAddrPort(d.fabric.Addr()) // it is bound
 	d.dlm = dlm.New(dlm.Config{Name: d.id.Node, Cluster: d.id.Cluster, Addr: own.Addr(), Dir: d.conf.RunDir,
-		Peers: d.peerClient(), Patience: time.Second + d.timing.DetectWithin, Log: d.log.With("part", "dlm")})
+		Peers: d.peerClient(), PeerTimeout: time.Second + d.timing.DetectWithin, Log: d.log.With("part", "dlm")})
 	d.openAgents(late, addressGuard(d.guard), d.dir.Members, d.dlm)
 	if err := d.dir.Reseal(d.vault.Rekey); err != nil {
 		d.log.Warn("the secrets are still encrypted with an old key", "err", err)
@@ -259,21 +259,21 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	c := node.Config{
 		Name: d.id.Node, Cluster: d.id.Cluster, Version: release.Version(), Witness: d.conf.Witness || d.id.Witness,
 		Fabric: d.fabric, Clock: store.Boottime, Alarm: alarm, Ending: ending, Timing: d.timing, Planner: recheck.Planner(controller.Scheduler()), Log: d.log,
-		Load:   new(processors).load,
+		Load:   new(cpuSampler).load,
 		Store:  store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
-		Voters: d.conf.Voters, Gossip: d.opinions, Warnings: d.warnings, Problems: d.problems,
+		Voters: d.conf.Voters, Gossip: d.gossipStates, Warnings: d.warnings, Problems: d.problems,
 		LostAddress: d.lostAddress, Assess: d.assess,
 		Lookup: gate.Agents(d.claims.Agents(d.mounts.Lookup)), Catalog: d.agents, Fencer: gate.Fencer(fencer{d.agents, d.secrets, d.log}.Fence),
 		Harmless: harmless(d.guard != nil, d.agents.Runs),
 		State:    d.state(), Outlived: process.Outlived, Kill: d.agents.Kill,
-		Right:  d.right(),
+		Right:  d.leaseFile(),
 		Alerts: alerts.Deliverer{Lend: d.secrets.Lend}.Deliver,
 		Inputs: &inputDir{path: filepath.Join(d.conf.ClusterDir, "inputs"), keep: d.conf.Inputs},
 		Events: events.File(d.dir.EventsPath()),
 		Local:  local, Access: api.Access{UID: os.Getuid(), Group: d.conf.Group}, Directors: balancing.Everywhere,
-		Watchdog: d.watchdogTime(), Wire: wire{d.log, &d.networks, d.wire},
+		Watchdog: d.watchdogTime(), Wire: pairNetwork{d.log, &d.networks, d.wire},
 		Waiting: func(text string) { _, _ = sd.SdNotify(false, "STATUS="+text) },
-		Metrics: metrics.Handler(d.source), Realtime: realtime, Stop: func(cause string) { stop(ended(cause)) },
+		Metrics: metrics.Handler(d.metricsSource), Realtime: realtime, Stop: func(cause string) { stop(cleanStop(cause)) },
 	}
 	if d.guard != nil {
 		c.Guard, c.FlushGuard = d.guard, d.guard.Flush
@@ -305,11 +305,11 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		SyncSecrets: d.secrets.Sync, Events: d.node.Backend().Events,
 	})
 	lvs := doctor.NewServer(doctor.ServerOptions{Node: d.id.Node, Members: d.members, Peers: d.peerClient()})
-	asking := validate.NewServer(validate.ServerOptions{Local: validate.Local{Node: d.id.Node, Lookup: c.Lookup, Native: d.native},
+	validator := validate.NewServer(validate.ServerOptions{Local: validate.Local{Node: d.id.Node, Lookup: c.Lookup, Native: d.native},
 		Members: d.members, Peers: d.peerClient()})
-	packing := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Full(), Backend: d.node.Backend(), Private: d.node.Private, Log: report.DaemonLog}, Peers: d.peerClient()})
+	reporter := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Full(), Backend: d.node.Backend(), Private: d.node.Private, Log: report.DaemonLog}, Peers: d.peerClient()})
 	data := &datasearch.Searcher{Node: d.id.Node, CIB: d.node.CIB, Dir: d.conf.ClusterDir}
-	inspected := inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: wire{d.log, &d.networks, d.wire}, Data: data}
+	inspected := inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: pairNetwork{d.log, &d.networks, d.wire}, Data: data}
 	machine := inspect.Server{Local: inspected, Members: d.members, Peers: d.peerClient()}
 	files := &samefiles.Server{Node: d.id.Node, StateDir: d.conf.ClusterDir, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp,
 		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}
@@ -317,8 +317,8 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, InTouch: func() bool { return d.node.Remaining() > 0 },
 		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare, Strays: d.mounts.Strays,
 		Fence: fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence, Answers: d.node.Answers, Propose: d.node.Propose,
-		Rivals: wire{d.log, &d.networks, d.wire}.rivals, FullRunDir: d.fullRunDir,
-		Data: data, Reload: d.reloadResource, Promotion: databases.Obstacles, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
+		Rivals: pairNetwork{d.log, &d.networks, d.wire}.conflictingMACs, FullRunDir: d.fullRunDir,
+		Data: data, Reload: d.reloadResource, Promotion: databases.Blockers, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
 	files.Services = d.standby
 	d.drills = &conductor.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
 		Remember: d.node.Remember, Check: d.standby.Everywhere, Clients: d.standby, SameData: d.standby.SameData,
@@ -331,13 +331,13 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	servers := alerts.Servers{Node: d.id.Node, Tell: d.node.Tell}
 	d.node.Mount(node.Administration{
 		Admin: routes{
-			"/": d.admin.AdminHandler(), alerts.AdminPrefix: trial.Handler(), alerts.ServersPath: servers.Handler(), validate.AdminPrefix: asking.AdminHandler(),
-			report.AdminPrefix: packing.AdminHandler(), doctor.AdminPrefix: lvs.AdminHandler(), secret.AdminPrefix: d.secrets.AdminHandler(), inspect.AdminPath: machine.AdminHandler(),
+			"/": d.admin.AdminHandler(), alerts.AdminPrefix: trial.Handler(), alerts.ServersPath: servers.Handler(), validate.AdminPrefix: validator.AdminHandler(),
+			report.AdminPrefix: reporter.AdminHandler(), doctor.AdminPrefix: lvs.AdminHandler(), secret.AdminPrefix: d.secrets.AdminHandler(), inspect.AdminPath: machine.AdminHandler(),
 			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(), conductor.AdminPrefix: d.drills.AdminHandler(),
 			fencesetup.AdminPrefix: setupAdmin, standby.MoveAdminPath: moveAdmin, database.AdminPath: databases.AdminHandler(),
 		}.handler(),
 		Peers: routes{
-			"/": d.admin.PeerHandler(), validate.PeerPrefix: members(asking.PeerHandler()), report.PeerPrefix: members(packing.PeerHandler()), directors.PeerPath: members(balancing.PeerHandler()),
+			"/": d.admin.PeerHandler(), validate.PeerPrefix: members(validator.PeerHandler()), report.PeerPrefix: members(reporter.PeerHandler()), directors.PeerPath: members(balancing.PeerHandler()),
 			doctor.PeerPrefix: members(lvs.PeerHandler()), secret.PeerPrefix: members(d.secrets.PeerHandler()), inspect.PeerPath: members(machine.PeerHandler()),
 			dlm.PeerPrefix: members(d.dlm.PeerHandler()), samefiles.PeerPrefix: members(files.PeerHandler()),
 			standby.PeerPath: members(d.standby.PeerHandler()), standby.ControlPath: members(d.standby.ControlHandler()),
@@ -357,7 +357,7 @@ func (d *daemon) openAgents(late *lateNode, addresses resources.AddressGuard, me
 	d.agents = agents.New(agents.Config{
 		Hide:  withoutSecretsOf,
 		OCF:   ocf.Config{SbinDir: ocf.ToolDir(), Env: []string{api.SocketEnv + "=" + d.socket()}},
-		Lease: late, DataLease: dataLease{late}, LinkPatience: late.linkPatience, NodeDown: late.nodeDown,
+		Lease: late, DataLease: dataLease{late}, LinkPatience: late.linkTimeout, NodeDown: late.nodeDown,
 		Attribute: late.SetAttribute, Tool: runTool, Guard: addresses, Lockspaces: lockspaces, Log: d.log.With("part", "agents"),
 		Databases: &mysql.Daemon{Open: database.Opener(d.peerClient()), Manages: late.manages, RideOut: late.rideOut},
 		IsProxy:   d.networks.IsProxy, Manages: late.manages, Fence: fenceConfig(members),
@@ -432,8 +432,8 @@ func (d *daemon) seeds() []string {
 	return all
 }
 
-// opinions are what gossip thinks of each node.
-func (d *daemon) opinions() map[string]string {
+// gossipStates are what gossip thinks of each node.
+func (d *daemon) gossipStates() map[string]string {
 	out := map[string]string{}
 	if d.gossip == nil {
 		return out
@@ -472,7 +472,7 @@ func (d *daemon) restoreEvents() error {
 // warnings are about this node's address, and the administration's, for status.
 func (d *daemon) warnings(ctx context.Context) []string {
 	var out []string
-	if err := d.reachable(); err != nil {
+	if err := d.checkAdvertised(); err != nil {
 		out = append(out, "Other nodes may be unable to reach this one: "+err.Error()+".")
 	}
 	if d.admin == nil {
@@ -497,8 +497,8 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	part(d.node.Run)
 	part(d.admin.Run)
 	part(d.secrets.Run)
-	part(d.keepLinks)
-	part(d.tellLinks)
+	part(d.maintainLinks)
+	part(d.reportLinks)
 	if d.conf.Metrics.IsValid() {
 		part(d.keepServing("cannot serve metrics", d.serveMetrics))
 	}
@@ -509,7 +509,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 		part(d.guard.Run)
 	}
 	if d.deputy != nil {
-		part(d.deputy.keep)
+		part(d.deputy.supervise)
 	}
 	if d.watchdog != nil {
 		part(d.feedWatchdog)
@@ -519,17 +519,17 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	wait.Go(func() { d.standby.Run(ctx) })
 	wait.Go(func() { d.mounts.Run(ctx) })
 	wait.Go(func() { d.claims.Run(ctx) })
-	wait.Go(func() { d.keepSBD(ctx) })
+	wait.Go(func() { d.superviseSBD(ctx) })
 	wait.Go(func() { d.drills.Run(ctx) })
-	wait.Go(func() { d.obey(ctx, stop) })
+	wait.Go(func() { d.handleSignals(ctx, stop) })
 	d.log.Info("node started", "node", d.id.Node, "cluster", d.id.Cluster, "addr", d.fabric.Addr(), "version", release.Full())
-	if err := d.reachable(); err != nil {
+	if err := d.checkAdvertised(); err != nil {
 		d.log.Error("other nodes may be unable to reach this one", "err", err)
 	}
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady+"\nSTATUS=")
 
 	<-ctx.Done()
-	if !d.again.Load() {
+	if !d.reexec.Load() {
 		_, _ = sd.SdNotify(false, sd.SdNotifyStopping)
 	}
 	heard := d.node.Remaining() > 0
@@ -537,15 +537,15 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	d.agents.Close()
 	d.endGossip(heard)
 	cause := context.Cause(ctx)
-	if _, wanted := errors.AsType[ended](cause); wanted {
+	if _, wanted := errors.AsType[cleanStop](cause); wanted {
 		d.log.Info("node stopped", "cause", cause.Error())
 		return nil
 	}
 	return cause
 }
 
-// serveAgain is the pause before a server that has failed is started again.
-const serveAgain = 10 * time.Second
+// serverRetryDelay is the pause before a server that has failed is started again.
+const serverRetryDelay = 10 * time.Second
 
 // keepServing makes a part of a server that the cluster can do without. What goes wrong there is logged, and touches nothing else.
 func (d *daemon) keepServing(failure string, serve func(context.Context) error) func(context.Context) error {
@@ -555,9 +555,9 @@ func (d *daemon) keepServing(failure string, serve func(context.Context) error) 
 			if ctx.Err() != nil {
 				return nil
 			}
-			d.log.Error(failure, "again", serveAgain.String(), "err", err)
+			d.log.Error(failure, "again", serverRetryDelay.String(), "err", err)
 			select {
-			case <-time.After(serveAgain):
+			case <-time.After(serverRetryDelay):
 			case <-ctx.Done():
 				return nil
 			}
@@ -565,8 +565,8 @@ func (d *daemon) keepServing(failure string, serve func(context.Context) error) 
 	}
 }
 
-// goodbyeWithin is enough for gossip to tell the nodes that are there. It would go on trying those that have ended meanwhile.
-const goodbyeWithin = time.Second
+// gossipLeaveTimeout is enough for gossip to tell the nodes that are there. It would go on trying those that have ended meanwhile.
+const gossipLeaveTimeout = time.Second
 
 // endGossip says good-bye to the other nodes' gossip, if they have heard this node until now.
 func (d *daemon) endGossip(heard bool) {
@@ -578,14 +578,14 @@ func (d *daemon) endGossip(heard bool) {
 	go func() { ended <- end() }()
 	select {
 	case <-ended: // after an error the others show this node as failed, and no more
-	case <-time.After(goodbyeWithin):
+	case <-time.After(gossipLeaveTimeout):
 	}
 }
 
-// ended is a wanted end.
-type ended string
+// cleanStop is a wanted end.
+type cleanStop string
 
-func (e ended) Error() string { return string(e) }
+func (e cleanStop) Error() string { return string(e) }
 
 // addressGuard is nil as an interface when there is no guard.
 func addressGuard(g *guard.Guard) resources.AddressGuard {

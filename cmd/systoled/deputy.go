@@ -39,28 +39,28 @@ type deputy struct {
 	// file has what the deputy is told. The process that has its lock answers for what runs here. The kernel releases the lock when the process
 	// ends, and also if it closes this file in any way.
 	file *os.File
-	line *os.File // the deputy sees it closed when this process ends, and the other way round
-	// papers are in memory: a briefing in one line, and then the mirror of the secrets.
-	papers *os.File
-	log    *slog.Logger
+	conn *os.File // the deputy sees it closed when this process ends, and the other way round
+	// memfd are in memory: a briefing in one line, and then the mirror of the secrets.
+	memfd *os.File
+	log   *slog.Logger
 }
 
-// briefing is all that a deputy knows of the configuration. It reads none itself, and nothing in the cluster directory: a
+// deputyConfig is all that a deputy knows of the configuration. It reads none itself, and nothing in the cluster directory: a
 // broken disk, or a broken systole.conf, is a likely reason for a daemon that stays dead.
-type briefing struct {
+type deputyConfig struct {
 	Node, RunDir, LogFormat string
 	LogLevel                slog.Level
 	Timing                  lease.Timing
 	Guarded                 bool // the daemon has a guard of addresses
 }
 
-func openPost(runDir string) (*os.File, error) {
+func openDeputyFile(runDir string) (*os.File, error) {
 	return os.OpenFile(filepath.Join(runDir, conf.DeputyFile), os.O_RDWR|os.O_CREATE, 0o600)
 }
 
 // openDeputy prepares all that a deputy will need.
 func (d *daemon) openDeputy() (*deputy, error) {
-	file, err := openPost(d.conf.RunDir)
+	file, err := openDeputyFile(d.conf.RunDir)
 	if err != nil {
 		return nil, err
 	}
@@ -68,16 +68,16 @@ func (d *daemon) openDeputy() (*deputy, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot allocate memory for the deputy process, which stops resources if the daemon dies: %w", err)
 	}
-	papers := os.NewFile(uintptr(fd), "the deputy's papers")
+	memfd := os.NewFile(uintptr(fd), "the deputy's papers")
 	runDir, err := filepath.Abs(d.conf.RunDir)
 	if err != nil {
 		return nil, err
 	}
-	b := briefing{Node: d.id.Node, RunDir: runDir, LogFormat: d.conf.LogFormat, LogLevel: d.conf.LogLevel, Timing: d.timing, Guarded: d.guard != nil}
-	if err := json.NewEncoder(papers).Encode(b); err != nil {
+	b := deputyConfig{Node: d.id.Node, RunDir: runDir, LogFormat: d.conf.LogFormat, LogLevel: d.conf.LogLevel, Timing: d.timing, Guarded: d.guard != nil}
+	if err := json.NewEncoder(memfd).Encode(b); err != nil {
 		return nil, err
 	}
-	return &deputy{file: file, papers: papers, log: d.log}, d.vault.Mirror(papers)
+	return &deputy{file: file, memfd: memfd, log: d.log}, d.vault.Mirror(memfd)
 }
 
 // Save implements leaseholder.Note. The file is in memory, and its text always as long.
@@ -99,21 +99,21 @@ const (
 
 const noDeputy = "the deputy process is not running: if this daemon dies and is not restarted, the resources on this node will not be stopped"
 
-// killWithin bounds the end of an earlier deputy.
-const killWithin = 5 * time.Second
+// killTimeout bounds the end of an earlier deputy.
+const killTimeout = 5 * time.Second
 
 // takeOver ends the deputies of earlier daemons, which may be at work. What they have begun is adopted like the work of a dead daemon.
 // First there is a new deputy, as this daemon may die at any moment too.
 func (d *deputy) takeOver() error {
-	if err := d.appoint(); err != nil {
+	if err := d.spawn(); err != nil {
 		d.log.Error(noDeputy, "err", err)
 	}
-	return d.claim()
+	return d.acquireLock()
 }
 
-// claim gets the lock, from a deputy by force. A daemon that has it runs here already.
-func (d *deputy) claim() error {
-	for end := time.Now().Add(killWithin); ; time.Sleep(time.Millisecond) {
+// acquireLock gets the lock, from a deputy by force. A daemon that has it runs here already.
+func (d *deputy) acquireLock() error {
+	for end := time.Now().Add(killTimeout); ; time.Sleep(time.Millisecond) {
 		lock := unix.Flock_t{Type: unix.F_WRLCK, Len: daemonLock}
 		err := unix.FcntlFlock(d.file.Fd(), unix.F_SETLK, &lock)
 		if err == nil {
@@ -134,63 +134,63 @@ func (d *deputy) claim() error {
 	}
 }
 
-// appoint starts a deputy.
-func (d *deputy) appoint() error {
+// spawn starts a deputy.
+func (d *deputy) spawn() error {
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
 	theirs := os.NewFile(uintptr(ends[1]), deputyName)
 	defer theirs.Close()
-	d.line.Close()
+	d.conn.Close()
 	_ = unix.SetNonblock(ends[0], true) // so that nobody waits in the kernel
-	d.line = os.NewFile(uintptr(ends[0]), deputyName)
+	d.conn = os.NewFile(uintptr(ends[0]), deputyName)
 	_, err = process.Spawn(context.Background(), process.Command{
 		Path: runningProgram, Args: os.Args[1:], Env: append(os.Environ(), childEnv+"="+deputyName),
-		Files: []*os.File{theirs, os.Stderr, d.papers}, Urgent: true,
+		Files: []*os.File{theirs, os.Stderr, d.memfd}, Urgent: true,
 	})
 	return err
 }
 
-// appointAgain is the pause before a deputy that has ended is replaced.
-const appointAgain = time.Second
+// respawnDelay is the pause before a deputy that has ended is replaced.
+const respawnDelay = time.Second
 
-// keep replaces a deputy that has ended. When ctx ends, the deputy stays.
-func (d *deputy) keep(ctx context.Context) error {
+// supervise replaces a deputy that has ended. When ctx ends, the deputy stays.
+func (d *deputy) supervise(ctx context.Context) error {
 	for {
-		wake := context.AfterFunc(ctx, func() { _ = d.line.SetReadDeadline(time.Now()) })
-		_, _ = d.line.Read(make([]byte, 1)) // it never sends anything
+		wake := context.AfterFunc(ctx, func() { _ = d.conn.SetReadDeadline(time.Now()) })
+		_, _ = d.conn.Read(make([]byte, 1)) // it never sends anything
 		wake()
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(appointAgain):
+		case <-time.After(respawnDelay):
 		}
-		if err := d.appoint(); err != nil {
+		if err := d.spawn(); err != nil {
 			d.log.Error(noDeputy, "err", err)
 		}
 	}
 }
 
-// standIn is the main function of a deputy. It returns the exit status.
-func standIn() int {
+// deputyMain is the main function of a deputy. It returns the exit status.
+func deputyMain() int {
 	_ = os.WriteFile("/proc/self/comm", []byte("systole-deputy"), 0) // not the daemon's name: who kills by name shall not mean both
 	prioritize(false)
 	pinned := pinProgram()
 	_, _ = io.Copy(io.Discard, os.NewFile(3, "daemon"))
-	var b briefing
-	papers := os.NewFile(5, "papers")
-	all := io.NewSectionReader(papers, 0, math.MaxInt64) // other deputies share the file's position
+	var b deputyConfig
+	memfd := os.NewFile(5, "papers")
+	all := io.NewSectionReader(memfd, 0, math.MaxInt64) // other deputies share the file's position
 	first := json.NewDecoder(all)
 	err := first.Decode(&b)
 	d := &daemon{conf: conf.Config{RunDir: b.RunDir}, id: cluster.Identity{Node: b.Node}, timing: b.Timing, vault: secret.Mirrored(io.MultiReader(first.Buffered(), all))}
-	papers.Close() // no agent shall inherit it
+	memfd.Close() // no agent shall inherit it
 	d.log = newLog(os.NewFile(4, "log"), b.LogFormat, b.LogLevel).With("part", deputyName)
 	if pinned != nil {
 		d.log.Debug("the program is not locked in memory", "err", pinned)
 	}
 	if err == nil {
-		err = d.standIn(b.Guarded)
+		err = d.runDeputy(b.Guarded)
 	}
 	if err != nil {
 		d.log.Error("the resources on this node were not stopped; another node may start them too", "err", err)
@@ -216,8 +216,8 @@ func pinProgram() error {
 	return err
 }
 
-func (d *daemon) standIn(guarded bool) error {
-	file, err := openPost(d.conf.RunDir)
+func (d *daemon) runDeputy(guarded bool) error {
+	file, err := openDeputyFile(d.conf.RunDir)
 	if err != nil {
 		return err
 	}
@@ -231,7 +231,7 @@ func (d *daemon) standIn(guarded bool) error {
 	}
 	d.openAgents(&lateNode{}, guard.Leftover{}, func() []cluster.Member { return nil }, nil)
 	return node.StandIn(context.Background(), node.Config{
-		Name: d.id.Node, Timing: d.timing, Clock: store.Boottime, Log: d.log, Right: d.right(), State: d.state(), Deputy: post,
+		Name: d.id.Node, Timing: d.timing, Clock: store.Boottime, Log: d.log, Right: d.leaseFile(), State: d.state(), Deputy: post,
 		Lookup: d.secrets.Agents(d.agents.Lookup), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Harmless: harmless(guarded, d.agents.Runs),
 	})

@@ -56,7 +56,7 @@ func TestOneDaemon(t *testing.T) {
 			if line, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 				t.Fatal(line, err)
 			}
-			switch err := (&deputy{file: file}).claim(); {
+			switch err := (&deputy{file: file}).acquireLock(); {
 			case c.want == "" && err != nil:
 				t.Errorf("the lock of %s is not taken over: %v", c.holder, err)
 			case c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)):

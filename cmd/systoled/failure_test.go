@@ -75,10 +75,10 @@ func (d *disarmable) Disarm() error {
 func TestFailedStartDisarmsTheWatchdog(t *testing.T) {
 	device := &disarmable{}
 	d := daemon{conf: conf.Config{RunDir: t.TempDir()}, watchdog: device}
-	if err := errors.Join(os.WriteFile(d.watchdogNote(), nil, 0o600), d.disarmWatchdog()); err != nil {
+	if err := errors.Join(os.WriteFile(d.watchdogMarker(), nil, 0o600), d.disarmWatchdog()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(d.watchdogNote()); err == nil || !device.disarmed {
+	if _, err := os.Stat(d.watchdogMarker()); err == nil || !device.disarmed {
 		t.Errorf("disarmed: %v; the note: %v", device.disarmed, err)
 	}
 }

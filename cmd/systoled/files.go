@@ -43,7 +43,7 @@ func (l *lateNode) Remaining() time.Duration {
 	return 0
 }
 
-func (l *lateNode) linkPatience(resource string) time.Duration {
+func (l *lateNode) linkTimeout(resource string) time.Duration {
 	if n := l.node.Load(); n != nil {
 		return n.LinkPatience(resource)
 	}
@@ -121,30 +121,30 @@ func (l *lateNode) Remember(ctx context.Context, t command.Told) {
 	}
 }
 
-// rightFile keeps the lease in a few words of memory that are mapped from a file in /run:
+// leaseFile keeps the lease in a few words of memory that are mapped from a file in /run:
 // it is written for every grant, outlives this process and is of no use after a boot.
-type rightFile struct {
+type leaseFile struct {
 	path string
 	// mapped are incarnation, end, policy and index, in this machine's byte order; each is
 	// written in one piece. Above the policy, which is one byte, stands the usual length of a
 	// lease: a release that does not know it reads the policy alone.
-	mapped *rightWords
+	mapped *leaseWords
 
 	mu     sync.Mutex
 	spared sparedRecord // as it was last saved
 }
 
-type rightWords [4]uint64
+type leaseWords [4]uint64
 
-const rightSize = int(unsafe.Sizeof(rightWords{}))
+const leaseFileSize = int(unsafe.Sizeof(leaseWords{}))
 
 // longestLease is more than any lease or restart grant. A file with a later end is damaged.
 const longestLease = 24 * time.Hour
 
 // Load implements leaseholder.Store. It takes a damaged file for a missing one.
-func (f *rightFile) Load() (leaseholder.Kept, bool) {
+func (f *leaseFile) Load() (leaseholder.Kept, bool) {
 	b, err := os.ReadFile(f.path)
-	if err != nil || len(b) != rightSize {
+	if err != nil || len(b) != leaseFileSize {
 		return leaseholder.Kept{}, false
 	}
 	word := func(i int) uint64 { return binary.NativeEndian.Uint64(b[8*i:]) }
@@ -160,36 +160,36 @@ func (f *rightFile) Load() (leaseholder.Kept, bool) {
 }
 
 // Save implements leaseholder.Store.
-func (f *rightFile) Save(k leaseholder.Kept) error {
+func (f *leaseFile) Save(k leaseholder.Kept) error {
 	if f.mapped == nil {
 		if err := f.open(); err != nil {
 			return fmt.Errorf("cannot store the lease in %s: %w", f.path, err)
 		}
 	}
 	err := f.saveSpared(sparedRecord{k.Incarnation, k.Spared, k.Reprieve, k.Deferrable})
-	for i, word := range (rightWords{k.Incarnation, uint64(k.End), uint64(k.Usual)<<8 | uint64(k.Policy), k.Index}) {
+	for i, word := range (leaseWords{k.Incarnation, uint64(k.End), uint64(k.Usual)<<8 | uint64(k.Policy), k.Index}) {
 		atomic.StoreUint64(&f.mapped[i], word)
 	}
 	return err
 }
 
-func (f *rightFile) open() error {
+func (f *leaseFile) open() error {
 	file, err := os.OpenFile(f.path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	if err := file.Truncate(int64(rightSize)); err != nil { // nobody would load a longer file
+	if err := file.Truncate(int64(leaseFileSize)); err != nil { // nobody would load a longer file
 		return err
 	}
-	if err := unix.Fallocate(int(file.Fd()), 0, 0, int64(rightSize)); err != nil { // a hole could fail when it is written, with a signal
+	if err := unix.Fallocate(int(file.Fd()), 0, 0, int64(leaseFileSize)); err != nil { // a hole could fail when it is written, with a signal
 		return err
 	}
-	b, err := unix.Mmap(int(file.Fd()), 0, rightSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	b, err := unix.Mmap(int(file.Fd()), 0, leaseFileSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err != nil {
 		return err
 	}
-	f.mapped = (*rightWords)(unsafe.Pointer(&b[0]))
+	f.mapped = (*leaseWords)(unsafe.Pointer(&b[0]))
 	return nil
 }
 

@@ -15,35 +15,35 @@ import (
 // a file that was only made says nothing.
 func TestRightFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "lease")
-	f := &rightFile{path: path}
+	f := &leaseFile{path: path}
 	if k, ok := f.Load(); ok {
 		t.Errorf("without a file: %+v", k)
 	}
 	if err := f.open(); err != nil {
 		t.Fatal(err)
 	}
-	if k, ok := (&rightFile{path: path}).Load(); ok {
+	if k, ok := (&leaseFile{path: path}).Load(); ok {
 		t.Errorf("never saved: %+v", k)
 	}
 	for _, want := range []leaseholder.Kept{{Incarnation: 7, End: time.Hour}, {Incarnation: 7, End: 2 * time.Hour, Usual: 48 * time.Second, Policy: lease.PolicyIgnore, Index: 99}} {
 		if err := f.Save(want); err != nil {
 			t.Fatal(err)
 		}
-		if got, ok := (&rightFile{path: path}).Load(); !ok || got != want {
+		if got, ok := (&leaseFile{path: path}).Load(); !ok || got != want {
 			t.Errorf("saved %+v, loaded %+v, %v", want, got, ok)
 		}
 	}
 	if err := os.WriteFile(path+"2", []byte("short"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if k, ok := (&rightFile{path: path + "2"}).Load(); ok {
+	if k, ok := (&leaseFile{path: path + "2"}).Load(); ok {
 		t.Errorf("a torn file: %+v", k)
 	}
 }
 
 func TestDamagedRightFile(t *testing.T) {
-	for _, size := range []int{rightSize, 100} {
-		f := &rightFile{path: filepath.Join(t.TempDir(), "lease")}
+	for _, size := range []int{leaseFileSize, 100} {
+		f := &leaseFile{path: filepath.Join(t.TempDir(), "lease")}
 		if err := os.WriteFile(f.path, bytes.Repeat([]byte("x"), size), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -47,11 +47,11 @@ func (n network) Use(addrs []string) error {
 	return nil
 }
 
-// listenAgain is the pause between two attempts to listen on a link whose NIC is missing.
-const listenAgain = 15 * time.Second
+// listenRetryInterval is the pause between two attempts to listen on a link whose NIC is missing.
+const listenRetryInterval = 15 * time.Second
 
-// keepLinks listens on all links, also on one that appears later, and keeps this node's first address in raft's configuration.
-func (d *daemon) keepLinks(ctx context.Context) error {
+// maintainLinks listens on all links, also on one that appears later, and keeps this node's first address in raft's configuration.
+func (d *daemon) maintainLinks(ctx context.Context) error {
 	for entered := ""; ; {
 		if addr := d.fabric.Addr(); addr != entered {
 			if err := d.enter(ctx); err != nil {
@@ -60,7 +60,7 @@ func (d *daemon) keepLinks(ctx context.Context) error {
 			entered = addr
 		}
 		select {
-		case <-time.After(listenAgain):
+		case <-time.After(listenRetryInterval):
 		case <-ctx.Done():
 			return nil
 		}
@@ -82,9 +82,9 @@ func (d *daemon) assess(ctx context.Context, plain forecast.Forecast, open []pro
 	return d.standby.Assess(ctx, plain, open)
 }
 
-// tellLinks makes a line in the log, an alert and an event of each change of the links.
-func (d *daemon) tellLinks(ctx context.Context) error {
-	d.admin.WatchLinks(ctx, func(n cluster.LinkNews) {
+// reportLinks makes a line in the log, an alert and an event of each change of the links.
+func (d *daemon) reportLinks(ctx context.Context) error {
+	d.admin.WatchLinks(ctx, func(n cluster.LinkChange) {
 		e, log := alerts.Event{Kind: alerts.Link, Time: time.Now(), Node: d.id.Node, Desc: n.Text}, d.log.Info
 		if n.Broken {
 			e.RC, log = 1, d.log.Warn

@@ -33,13 +33,13 @@ func newLog(w io.Writer, format string, level slog.Level) *slog.Logger {
 			format = "text"
 		}
 	}
-	out := &lines{w: w, journal: journal}
+	out := &logWriter{w: w, journal: journal}
 	if format == "text" {
 		out.head = func(r slog.Record) string {
 			if journal {
 				return r.Message
 			}
-			return r.Time.Format("15:04:05.000 ") + word(r.Level) + " " + r.Message
+			return r.Time.Format("15:04:05.000 ") + levelName(r.Level) + " " + r.Message
 		}
 		return slog.New(handler{slog.NewTextHandler(&out.line, &slog.HandlerOptions{Level: level, ReplaceAttr: withoutHead}), out})
 	}
@@ -59,8 +59,8 @@ func inJournal(f *os.File, stream string) bool {
 	return ok && stream == fmt.Sprintf("%d:%d", s.Dev, s.Ino)
 }
 
-// lines writes whole lines, one at a time.
-type lines struct {
+// logWriter writes whole lines, one at a time.
+type logWriter struct {
 	mu        sync.Mutex
 	w         io.Writer
 	journal   bool
@@ -75,18 +75,18 @@ type lines struct {
 // A log may hang, with its disk or its journal. Whoever logs may be about to stop this node's resources, so a line is waited
 // for only a moment, counted from the first that hangs. An error may be the last word of the program, and has longer.
 const (
-	lineWait    = 50 * time.Millisecond
-	errorWait   = time.Second
-	mostBacklog = 4096 // further lines are lost
+	lineWait   = 50 * time.Millisecond
+	errorWait  = time.Second
+	maxBacklog = 4096 // further lines are lost
 )
 
 // queue needs the lock.
-func (l *lines) queue(line []byte) {
+func (l *logWriter) queue(line []byte) {
 	if l.backlog == nil {
-		l.backlog = make(chan []byte, mostBacklog)
+		l.backlog = make(chan []byte, maxBacklog)
 		go l.drain()
 	}
-	if len(l.backlog) == mostBacklog {
+	if len(l.backlog) == maxBacklog {
 		return
 	}
 	if l.unwritten.Add(1) == 1 {
@@ -96,7 +96,7 @@ func (l *lines) queue(line []byte) {
 }
 
 // await waits for the backlog. The caller must not hold the lock, which the goroutine that beats may need.
-func (l *lines) await(wait time.Duration) {
+func (l *logWriter) await(wait time.Duration) {
 	l.mu.Lock()
 	limit := time.After(wait - time.Since(l.busySince))
 	l.mu.Unlock()
@@ -114,7 +114,7 @@ func (l *lines) await(wait time.Duration) {
 }
 
 // drain runs as long as the program.
-func (l *lines) drain() {
+func (l *logWriter) drain() {
 	for line := range l.backlog {
 		_, _ = l.w.Write(line) // there is nowhere to say that it failed
 		l.unwritten.Add(-1)
@@ -125,7 +125,7 @@ func (l *lines) drain() {
 // handler has another one write the facts into out.line.
 type handler struct {
 	slog.Handler
-	out *lines
+	out *logWriter
 }
 
 func (h handler) WithAttrs(a []slog.Attr) slog.Handler { return handler{h.Handler.WithAttrs(a), h.out} }
@@ -181,7 +181,7 @@ func priority(l slog.Level) int {
 	return 7
 }
 
-func word(l slog.Level) string {
+func levelName(l slog.Level) string {
 	return map[int]string{3: "ERROR", 4: "WARN ", 5: "note ", 6: "info ", 7: "debug"}[priority(l)]
 }
 
@@ -222,8 +222,8 @@ func usualLevels(groups []string, a slog.Attr) slog.Attr {
 	return withoutPasswords(a)
 }
 
-// complain prints an error for which there is no log. In the journal, each of its lines has the priority of an error.
-func complain(stderr io.Writer, text string) {
+// printError prints an error for which there is no log. In the journal, each of its lines has the priority of an error.
+func printError(stderr io.Writer, text string) {
 	head := ""
 	if f, ok := stderr.(*os.File); ok && inJournal(f, os.Getenv("JOURNAL_STREAM")) {
 		head = fmt.Sprintf("<%d>", priority(slog.LevelError))

@@ -97,7 +97,7 @@ func TestLogThatHangs(t *testing.T) {
 	go func() {
 		defer close(done)
 		log := newLog(w, "text", slog.LevelInfo)
-		for range mostBacklog {
+		for range maxBacklog {
 			say(log)
 		}
 	}()
@@ -112,7 +112,7 @@ func TestHangingErrorHoldsUpNoOtherLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := newLog(io.Discard, "text", slog.LevelInfo)
 		out := log.Handler().(handler).out
-		out.backlog = make(chan []byte, mostBacklog) // nobody drains it
+		out.backlog = make(chan []byte, maxBacklog) // nobody drains it
 		go log.Error("the disk hangs")
 		synctest.Wait()
 		if out.mu.TryLock() {

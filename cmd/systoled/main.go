@@ -35,7 +35,7 @@ func main() {
 	}
 	switch os.Getenv(childEnv) {
 	case deputyName:
-		os.Exit(standIn())
+		os.Exit(deputyMain())
 	case datasearch.ChildName:
 		os.Exit(datasearch.RunChild())
 	}
@@ -48,7 +48,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	path := flags.String("config", envOr("SYSTOLE_CONF", conf.Path), "configuration `file`; a missing file is treated as empty")
 	witness := flags.Bool("witness", false, "vote, but run no resources (same as witness = yes in the configuration)")
 	format := flags.String("log-format", "", "log format, text or json; overrides the configuration file (default: text on a terminal and in the journal, json elsewhere)")
-	again := flags.Int("reload", 0, "restart the daemon that has this `PID`, using the installed binary, and wait until the node is back in the cluster")
+	reloadPID := flags.Int("reload", 0, "restart the daemon that has this `PID`, using the installed binary, and wait until the node is back in the cluster")
 	trial := flags.Bool(rehearseFlag, false, "check whether this binary could replace the running daemon (used by the daemon before a reload)")
 	version := flags.Bool("version", false, "print the version and exit")
 	switch err := flags.Parse(args); {
@@ -63,13 +63,13 @@ func run(args []string, stdout, stderr io.Writer) int {
 	}
 	cfg, err := conf.Load(*path)
 	if err != nil {
-		complain(stderr, err.Error())
+		printError(stderr, err.Error())
 		return int(exit.Config)
 	}
 	cfg.LogFormat = cmp.Or(*format, cfg.LogFormat)
 	cfg.Witness = cfg.Witness || *witness
-	if *again > 0 {
-		return reload(cfg, *again, stderr)
+	if *reloadPID > 0 {
+		return reload(cfg, *reloadPID, stderr)
 	}
 	if *trial {
 		return rehearse(cfg, os.Stdin, stdout, stderr)
@@ -82,15 +82,15 @@ func run(args []string, stdout, stderr io.Writer) int {
 	inheritSignal(signals)
 	d := daemon{conf: cfg, log: log, signals: signals}
 	err = d.run(context.Background())
-	if err == nil && d.again.Load() || errors.Is(err, store.ErrDiscarded) {
-		bequeathSignal(signals)
-		err = beginAnew(log)
+	if err == nil && d.reexec.Load() || errors.Is(err, store.ErrDiscarded) {
+		passOnSignal(signals)
+		err = execInstalled(log)
 	}
 	switch {
 	case err == nil:
 		return int(exit.OK)
 	case needsRepair(err) && !d.mustFeedWatchdog():
-		complain(stderr, err.Error())
+		printError(stderr, err.Error())
 		return int(exit.Config)
 	}
 	log.Error("the daemon is exiting with an error", "err", err)

@@ -18,8 +18,8 @@ import (
 	"systole/crm/service/metrics"
 )
 
-// source is what /metrics shows, gathered at each scrape.
-func (d *daemon) source() metrics.Source {
+// metricsSource is what /metrics shows, gathered at each scrape.
+func (d *daemon) metricsSource() metrics.Source {
 	st, dc, wire := d.node.Store().Stats(), d.node.Store().DC(), d.wire.Stats()
 	s := metrics.Source{
 		Now: time.Now(), CIB: d.node.Shown(),
@@ -84,7 +84,7 @@ func (d *daemon) serveMetrics(ctx context.Context) error {
 		return err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", metrics.Handler(d.source))
+	mux.Handle("GET /metrics", metrics.Handler(d.metricsSource))
 	srv := &http.Server{Handler: mux, ReadTimeout: 5 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 2 * time.Minute}
 	defer context.AfterFunc(ctx, func() { srv.Close() })()
 	if err := srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {

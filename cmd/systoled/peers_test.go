@@ -128,7 +128,7 @@ func startWitness(t *testing.T) *daemon {
 	served := make(chan error)
 	go func() { served <- d.serve(ctx, stop) }()
 	t.Cleanup(func() {
-		stop(ended("the test"))
+		stop(cleanStop("the test"))
 		if err := <-served; err != nil {
 			t.Errorf("the daemon: %v", err)
 		}

@@ -28,8 +28,8 @@ import (
 // rehearseFlag makes the program rehearse. It reads the [predecessor] from its standard input.
 const rehearseFlag = "rehearse"
 
-// rehearseWithin bounds a rehearsal, which takes some milliseconds.
-const rehearseWithin = 30 * time.Second
+// rehearseTimeout bounds a rehearsal, which takes some milliseconds.
+const rehearseTimeout = 30 * time.Second
 
 // predecessor is what the running daemon uses. Another release reads it: fields may be added, and no more.
 type predecessor struct {
@@ -44,8 +44,8 @@ func (d *daemon) describe() predecessor {
 
 func (p predecessor) known() bool { return p != predecessor{} }
 
-// auditionSuccessor has the installed program rehearse with the configuration as it is now.
-func (d *daemon) auditionSuccessor(ctx context.Context) error {
+// checkInstalledBinary has the installed program rehearse with the configuration as it is now.
+func (d *daemon) checkInstalledBinary(ctx context.Context) error {
 	installed, err := os.Executable() // its path, also when another file is there now
 	if err != nil {
 		return err
@@ -54,27 +54,27 @@ func (d *daemon) auditionSuccessor(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, rehearseWithin)
+	ctx, cancel := context.WithTimeout(ctx, rehearseTimeout)
 	defer cancel()
-	ask := func(program, flag string) (said string, code exit.Code, err error) {
+	ask := func(program, flag string) (output string, code exit.Code, err error) {
 		cmd := exec.CommandContext(ctx, program, append([]string{"--" + flag}, os.Args[1:]...)...)
 		cmd.Stdin, cmd.WaitDelay = bytes.NewReader(facts), time.Second
 		out, err := cmd.CombinedOutput()
 		return strings.TrimSpace(string(out)), exit.Code(cmd.ProcessState.ExitCode()), err
 	}
-	said, code, err := ask(installed, rehearseFlag)
+	output, code, err := ask(installed, rehearseFlag)
 	if code == exit.Usage { // an earlier release: if it runs at all, this one rehearses in its place
-		if said, code, err = ask(installed, "version"); err == nil {
-			said, code, err = ask(runningProgram, rehearseFlag)
+		if output, code, err = ask(installed, "version"); err == nil {
+			output, code, err = ask(runningProgram, rehearseFlag)
 		}
 	}
 	switch {
 	case code == exit.Config:
-		return errors.New(strings.TrimPrefix(said, "systoled: "))
+		return errors.New(strings.TrimPrefix(output, "systoled: "))
 	case err != nil:
-		first, _, _ := strings.Cut(said, "\n")
+		first, _, _ := strings.Cut(output, "\n")
 		return fmt.Errorf("the installed program %s cannot run: %s", installed, strings.TrimSpace(err.Error()+" "+first))
-	case said != rehearsed:
+	case output != rehearsed:
 		return fmt.Errorf("the installed program %s is not systoled: reinstall systoled", installed)
 	}
 	return nil
@@ -90,7 +90,7 @@ func rehearse(cfg conf.Config, stdin io.Reader, stdout, stderr io.Writer) int {
 	if err != nil {
 		err = fmt.Errorf("--%s is for internal use and expects the daemon's settings on standard input: %w", rehearseFlag, err)
 	} else {
-		err = before.succeedBy(cfg)
+		err = before.checkSuccessor(cfg)
 	}
 	if err != nil {
 		fmt.Fprintln(stderr, "systoled:", err)
@@ -100,9 +100,9 @@ func rehearse(cfg conf.Config, stdin io.Reader, stdout, stderr io.Writer) int {
 	return int(exit.OK)
 }
 
-// succeedBy says why a daemon with this configuration could not take the place of p. The zero p is a daemon of which nothing is known.
-func (p predecessor) succeedBy(cfg conf.Config) error {
-	if err := errors.Join(stays("cluster-dir", p.ClusterDir, cfg.ClusterDir), stays("run-dir", p.RunDir, cfg.RunDir)); err != nil {
+// checkSuccessor says why a daemon with this configuration could not take the place of p. The zero p is a daemon of which nothing is known.
+func (p predecessor) checkSuccessor(cfg conf.Config) error {
+	if err := errors.Join(checkSameDir("cluster-dir", p.ClusterDir, cfg.ClusterDir), checkSameDir("run-dir", p.RunDir, cfg.RunDir)); err != nil {
 		return err
 	}
 	d := &daemon{conf: cfg, log: slog.New(slog.DiscardHandler)}
@@ -118,8 +118,8 @@ func (p predecessor) succeedBy(cfg conf.Config) error {
 	return nil
 }
 
-// stays refuses another directory: the successor would know nothing of the lease, of what runs, or of the votes it has given.
-func stays(key, before, now string) error {
+// checkSameDir refuses another directory: the successor would know nothing of the lease, of what runs, or of the votes it has given.
+func checkSameDir(key, before, now string) error {
 	a, _ := os.Stat(before)
 	b, _ := os.Stat(now)
 	if before == "" || before == now || os.SameFile(a, b) {
@@ -134,7 +134,7 @@ func (p predecessor) tryNetwork(d *daemon) error {
 	} else if !p.holds(d.conf.Bind, err) {
 		return err
 	}
-	if err := d.reachable(); err != nil && p.known() && (p.Bind != d.conf.Bind || p.Advertised != d.advertised()) {
+	if err := d.checkAdvertised(); err != nil && p.known() && (p.Bind != d.conf.Bind || p.Advertised != d.advertised()) {
 		return fmt.Errorf("other nodes would not be able to reach this node after the reload: %w (if this node is behind NAT, use \"systemctl restart systoled\")", err)
 	}
 	return nil

@@ -60,7 +60,7 @@ func TestRehearsal(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			next := d.conf
 			c.change(t, &next)
-			if err := d.describe().succeedBy(next); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			if err := d.describe().checkSuccessor(next); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v, want %q", err, c.want)
 			}
 		})

@@ -26,12 +26,12 @@ const restartPause = 30 * time.Second
 
 // Files in the run directory that say why there was no restart, and why there is none yet.
 const (
-	refusalName  = "reload"
-	obstacleName = "reload-waits"
+	refusalName = "reload"
+	blockerName = "reload-waits"
 )
 
-// obey carries out signals until one has ended the daemon.
-func (d *daemon) obey(ctx context.Context, stop context.CancelCauseFunc) {
+// handleSignals carries out signals until one has ended the daemon.
+func (d *daemon) handleSignals(ctx context.Context, stop context.CancelCauseFunc) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -55,26 +55,26 @@ func (d *daemon) restart(ctx context.Context, stop context.CancelCauseFunc) os.S
 	defer cancel(nil)
 	prepared := make(chan error, 1)
 	go func() { prepared <- d.prepareRestart(ctx) }()
-	look := time.NewTicker(time.Second)
-	defer look.Stop()
-	defer os.Remove(filepath.Join(d.conf.RunDir, obstacleName))
-	said := ""
+	poll := time.NewTicker(time.Second)
+	defer poll.Stop()
+	defer os.Remove(filepath.Join(d.conf.RunDir, blockerName))
+	reported := ""
 	for {
 		select {
 		case err := <-prepared:
 			if err != nil {
 				d.log.Error("reload refused: the daemon keeps running unchanged", "err", err)
-				d.tellReload(refusalName, "Reload refused: ", err.Error())
+				d.reportReload(refusalName, "Reload refused: ", err.Error())
 				return nil
 			}
-			d.again.Store(true)
-			stop(ended("a restart was granted"))
+			d.reexec.Store(true)
+			stop(cleanStop("a restart was granted"))
 			return nil
-		case <-look.C:
-			if why := d.node.RestartObstacle(); why != said {
-				said = why
+		case <-poll.C:
+			if why := d.node.RestartObstacle(); why != reported {
+				reported = why
 				d.log.Warn("the reload is waiting", "reason", why)
-				d.tellReload(obstacleName, "The reload is waiting: ", why)
+				d.reportReload(blockerName, "The reload is waiting: ", why)
 			}
 		case sig := <-d.signals:
 			if sig == syscall.SIGHUP {
@@ -91,21 +91,21 @@ func (d *daemon) restart(ctx context.Context, stop context.CancelCauseFunc) os.S
 // prepareRestart returns nil when it is this node's turn and the installed program can start. The wait for the turn may be long, so
 // the program rehearses before and after it.
 func (d *daemon) prepareRestart(ctx context.Context) error {
-	if err := d.auditionSuccessor(ctx); err != nil {
+	if err := d.checkInstalledBinary(ctx); err != nil {
 		return err
 	}
 	if err := d.node.Restart(ctx, restartPause); err != nil {
 		return err
 	}
-	err := d.auditionSuccessor(ctx)
+	err := d.checkInstalledBinary(ctx)
 	if err != nil {
 		d.node.Stay()
 	}
 	return err
 }
 
-// tellReload tells "systoled --reload" and "systemctl status" what the log has too.
-func (d *daemon) tellReload(file, lead, why string) {
+// reportReload tells "systoled --reload" and "systemctl status" what the log has too.
+func (d *daemon) reportReload(file, lead, why string) {
 	_ = renameio.WriteFile(filepath.Join(d.conf.RunDir, file), []byte(why+"\n"), 0o644)
 	_, _ = sd.SdNotify(false, "STATUS="+lead+strings.ReplaceAll(why, "\n", "; "))
 }
@@ -123,11 +123,11 @@ func (d *daemon) leave(ctx context.Context, sig os.Signal, stop context.CancelCa
 			if err != nil {
 				d.log.Error("shutdown was not clean", "signal", sig.String(), "err", err)
 			}
-			stop(ended("signal " + sig.String()))
+			stop(cleanStop("signal " + sig.String()))
 			return
 		case again := <-d.signals:
 			if again != syscall.SIGHUP {
-				stop(ended("signal " + again.String() + " during shutdown"))
+				stop(cleanStop("signal " + again.String() + " during shutdown"))
 				return
 			}
 		case <-ctx.Done():
@@ -148,9 +148,9 @@ func (d *daemon) warnOfOutage() {
 // would not repeat it.
 const leaveEnv = "SYSTOLE_TOLD_TO_LEAVE"
 
-// bequeathSignal hands such a request on. One that comes from now until the next program listens ends the process, and the deputy
+// passOnSignal hands such a request on. One that comes from now until the next program listens ends the process, and the deputy
 // takes over: that is better than a request that nobody hears.
-func bequeathSignal(signals <-chan os.Signal) {
+func passOnSignal(signals <-chan os.Signal) {
 	signal.Reset(syscall.SIGTERM, syscall.SIGINT)
 	for len(signals) > 0 {
 		if <-signals != syscall.SIGHUP {
@@ -172,9 +172,9 @@ func inheritSignal(signals chan<- os.Signal) {
 // runningProgram is this program, also when another one is installed now.
 const runningProgram = "/proc/self/exe"
 
-// beginAnew puts the program that is installed now in the place of this one, or else this one again. It returns only
+// execInstalled puts the program that is installed now in the place of this one, or else this one again. It returns only
 // when both fail.
-func beginAnew(log *slog.Logger) error {
+func execInstalled(log *slog.Logger) error {
 	installed, err := os.Executable() // its path, also when another file is there now
 	if err == nil {
 		err = syscall.Exec(installed, os.Args, os.Environ())

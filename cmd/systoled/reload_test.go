@@ -11,7 +11,7 @@ import (
 // "systemctl reload" returns when the node has a new lease, not when a new program runs.
 func TestBackWithALeaseOfItsOwn(t *testing.T) {
 	before := leaseholder.Kept{Incarnation: 7, End: 10 * time.Second}
-	var w watch
+	var w renewalDetector
 	for _, step := range []struct {
 		what string
 		now  leaseholder.Kept
@@ -23,7 +23,7 @@ func TestBackWithALeaseOfItsOwn(t *testing.T) {
 		{"its first beat cuts it", leaseholder.Kept{Incarnation: 8, End: 12 * time.Second}, false},
 		{"the DC has answered", leaseholder.Kept{Incarnation: 8, End: 13 * time.Second}, true},
 	} {
-		if got := w.sees(before, step.now); got != step.want {
+		if got := w.renewed(before, step.now); got != step.want {
 			t.Errorf("%s: back is %v, want %v", step.what, got, step.want)
 		}
 	}
@@ -34,7 +34,7 @@ func TestTurnsOfAnEarlierRelease(t *testing.T) {
 	s := api.Status{Nodes: []api.NodeStatus{{Name: "a"}, {Name: "b"}, {Name: "c"}}}
 	for i, n := range s.Nodes {
 		s.Node = n.Name
-		if got, want := untilTurn(s), time.Duration(i)*turn; got != want {
+		if got, want := untilTurn(s), time.Duration(i)*restartSlot; got != want {
 			t.Errorf("%s waits for %v, want %v", n.Name, got, want)
 		}
 	}

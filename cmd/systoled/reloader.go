@@ -23,59 +23,59 @@ import (
 
 // reload returns when the node of that daemon is a member with its lease again. If it had none, it returns when the new program answers.
 func reload(cfg conf.Config, pid int, stderr io.Writer) int {
-	say := func(code exit.Code, format string, args ...any) int {
+	report := func(code exit.Code, format string, args ...any) int {
 		if text := fmt.Sprintf(format, args...); code == exit.OK {
 			fmt.Fprintln(stderr, "systoled:", text)
 		} else {
-			complain(stderr, text)
+			printError(stderr, text)
 		}
 		return int(code)
 	}
 	const refused = "reload refused; the daemon keeps running unchanged: %s"
 	d := &daemon{conf: cfg}
-	saved := d.right()
+	saved := d.leaseFile()
 	before, known := saved.Load()
 	socket, err := os.Stat(d.socket())
 	if err != nil && !known {
-		return say(exit.Config, refused, "no daemon uses the run-dir "+cfg.RunDir+`; if you have changed run-dir, run "systemctl restart systoled" instead of reloading`)
+		return report(exit.Config, refused, "no daemon uses the run-dir "+cfg.RunDir+`; if you have changed run-dir, run "systemctl restart systoled" instead of reloading`)
 	}
-	if err := (predecessor{}).succeedBy(cfg); err != nil { // an earlier release does not ask for a rehearsal
-		return say(exit.Config, refused, err)
+	if err := (predecessor{}).checkSuccessor(cfg); err != nil { // an earlier release does not ask for a rehearsal
+		return report(exit.Config, refused, err)
 	}
 	refusal := filepath.Join(cfg.RunDir, refusalName)
-	_ = os.Remove(refusal)              // an old one
-	early := known && before.Usual == 0 // a release whose DC lets all restart at once, and that ends for a restart
-	if early {
+	_ = os.Remove(refusal)                   // an old one
+	oldRelease := known && before.Usual == 0 // a release whose DC lets all restart at once, and that ends for a restart
+	if oldRelease {
 		awaitTurn(api.NewClient(d.socket()))
 	}
-	leased := before.End > store.Boottime() || early
+	leased := before.End > store.Boottime() || oldRelease
 	if err := syscall.Kill(pid, syscall.SIGHUP); err != nil {
-		return say(exit.Error, "cannot send SIGHUP to process %d: %v", pid, err)
+		return report(exit.Error, "cannot send SIGHUP to process %d: %v", pid, err)
 	}
-	var back watch
-	for obstacle := ""; ; time.Sleep(50 * time.Millisecond) {
+	var back renewalDetector
+	for blocker := ""; ; time.Sleep(50 * time.Millisecond) {
 		if why := readLine(refusal); why != "" {
-			return say(exit.TempFail, refused, why)
+			return report(exit.TempFail, refused, why)
 		}
-		if why := readLine(filepath.Join(cfg.RunDir, obstacleName)); why != "" && why != obstacle {
-			obstacle = why
-			say(exit.OK, "the reload is waiting: %s", why)
+		if why := readLine(filepath.Join(cfg.RunDir, blockerName)); why != "" && why != blocker {
+			blocker = why
+			report(exit.OK, "the reload is waiting: %s", why)
 		}
-		if now, ok := saved.Load(); ok && back.sees(before, now) {
+		if now, ok := saved.Load(); ok && back.renewed(before, now) {
 			return int(exit.OK)
 		}
 		if errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
-			if early {
+			if oldRelease {
 				return int(exit.OK) // systemd starts the new one when this has returned
 			}
-			return say(exit.Error, "the daemon has exited; see its log for the reason")
+			return report(exit.Error, "the daemon has exited; see its log for the reason")
 		}
 		switch now, err := os.Stat(d.socket()); {
 		case err != nil || socket != nil && now.ModTime().Equal(socket.ModTime()): // the new program does not listen yet
 		case !leased && answers(d.socket()):
-			return say(exit.OK, `reloaded, but this node still has no contact with a DC (as before the reload); see "crm cluster status"`)
+			return report(exit.OK, `reloaded, but this node still has no contact with a DC (as before the reload); see "crm cluster status"`)
 		case time.Since(now.ModTime()) > restartPause+2*cfg.DetectWithin:
-			return say(exit.TempFail, `reloaded, but this node has no contact with a DC; see "crm cluster status"`)
+			return report(exit.TempFail, `reloaded, but this node has no contact with a DC; see "crm cluster status"`)
 		}
 	}
 }
@@ -90,20 +90,20 @@ func readLine(path string) string {
 func answers(socket string) bool {
 	daemon := api.NewClient(socket)
 	defer daemon.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), turn)
+	ctx, cancel := context.WithTimeout(context.Background(), restartSlot)
 	defer cancel()
 	_, err := daemon.Status(ctx)
 	return err == nil
 }
 
-// turn is what one restart takes at most, unless the disk is very slow.
-const turn = 5 * time.Second
+// restartSlot is what one restart takes at most, unless the disk is very slow.
+const restartSlot = 5 * time.Second
 
 // awaitTurn has nodes that are upgraded from such a release at the same moment go one after the other.
 // Else the last would find nobody to hand over to, and end without a grant: it would be fenced.
 func awaitTurn(daemon *api.Client) {
 	defer daemon.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), turn)
+	ctx, cancel := context.WithTimeout(context.Background(), restartSlot)
 	defer cancel()
 	if s, err := daemon.Status(ctx); err == nil { // one that does not answer needs its restart
 		time.Sleep(untilTurn(s))
@@ -114,17 +114,17 @@ func awaitTurn(daemon *api.Client) {
 func untilTurn(s api.Status) (wait time.Duration) {
 	for _, n := range s.Nodes {
 		if n.Name < s.Node {
-			wait += turn
+			wait += restartSlot
 		}
 	}
 	return wait
 }
 
-// watch tells when another run of the daemon has got a lease of its own: what it has from the
+// renewalDetector tells when another run of the daemon has got a lease of its own: what it has from the
 // one before only becomes shorter.
-type watch struct{ last leaseholder.Kept }
+type renewalDetector struct{ last leaseholder.Kept }
 
-func (w *watch) sees(before, now leaseholder.Kept) bool {
+func (w *renewalDetector) renewed(before, now leaseholder.Kept) bool {
 	longer := now.Incarnation == w.last.Incarnation && now.End > w.last.End
 	w.last = now
 	return longer && now.Incarnation != before.Incarnation

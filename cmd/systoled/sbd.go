@@ -15,30 +15,30 @@ import (
 // This file runs sbd on a node that a fence_sbd resource may fence, and reports what stands in the way.
 
 const (
-	// sbdEvery is the pause between two looks at the disks, sbdAgain that after a fault.
-	sbdEvery = time.Minute
-	sbdAgain = 10 * time.Second
-	// sbdWithin is enough to start the unit and to wait for a long msgwait.
-	sbdWithin = 10 * time.Minute
+	// sbdCheckInterval is the pause between two looks at the disks, sbdAgain that after a fault.
+	sbdCheckInterval = time.Minute
+	sbdRetryInterval = 10 * time.Second
+	// sbdTimeout is enough to start the unit and to wait for a long msgwait.
+	sbdTimeout = 10 * time.Minute
 )
 
-// keepSBD leaves sbd running when ctx is done, as the resources do.
-func (d *daemon) keepSBD(ctx context.Context) {
+// superviseSBD leaves sbd running when ctx is done, as the resources do.
+func (d *daemon) superviseSBD(ctx context.Context) {
 	if d.conf.Witness || d.id.Witness {
 		return
 	}
-	keeper := sbd.Keeper{Machine: sbd.Machine{Run: sbd.Installed}, Self: sbd.Target{Node: d.id.Node, Boot: d.node.Boot()}, Provide: d.provideWatchdog}
+	reconciler := sbd.Keeper{Machine: sbd.Machine{Run: sbd.Installed}, Self: sbd.Target{Node: d.id.Node, Boot: d.node.Boot()}, Provide: d.provideWatchdog}
 	for ctx.Err() == nil {
 		devices := d.node.SBDDisks()
-		bounded, cancel := context.WithTimeout(ctx, sbdWithin)
-		err := keeper.Tend(bounded, devices)
+		bounded, cancel := context.WithTimeout(ctx, sbdTimeout)
+		err := reconciler.Tend(bounded, devices)
 		cancel()
 		if err == nil || ctx.Err() != nil {
 			d.sbdFault.Store(nil)
-			d.awaitOtherDisks(ctx, devices, sbdEvery)
+			d.awaitOtherDisks(ctx, devices, sbdCheckInterval)
 		} else {
 			d.sbdFault.Store(&err)
-			d.awaitOtherDisks(ctx, devices, sbdAgain)
+			d.awaitOtherDisks(ctx, devices, sbdRetryInterval)
 		}
 	}
 }

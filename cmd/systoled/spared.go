@@ -18,10 +18,10 @@ type sparedRecord struct {
 	Deferrable  lease.Primitives
 }
 
-func (f *rightFile) sparedPath() string { return f.path + "-spared" }
+func (f *leaseFile) sparedPath() string { return f.path + "-spared" }
 
 // loadSpared spares nothing if the file is missing or damaged.
-func (f *rightFile) loadSpared(incarnation uint64) sparedRecord {
+func (f *leaseFile) loadSpared(incarnation uint64) sparedRecord {
 	data, err := os.ReadFile(f.sparedPath())
 	if err != nil {
 		return sparedRecord{}
@@ -34,7 +34,7 @@ func (f *rightFile) loadSpared(incarnation uint64) sparedRecord {
 }
 
 // saveSpared writes the record if it has changed. After a failure the old one is removed, because it may spare too much.
-func (f *rightFile) saveSpared(r sparedRecord) error {
+func (f *leaseFile) saveSpared(r sparedRecord) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if r == f.spared {

@@ -17,14 +17,14 @@ import (
 // watchdogTimeout is asked of the device.
 const watchdogTimeout = 5 * time.Second
 
-// watchdogNote is the file that names the device left armed. It is gone after a boot.
-func (d *daemon) watchdogNote() string { return filepath.Join(d.conf.RunDir, "watchdog") }
+// watchdogMarker is the file that names the device left armed. It is gone after a boot.
+func (d *daemon) watchdogMarker() string { return filepath.Join(d.conf.RunDir, "watchdog") }
 
 // openWatchdog opens the configured device, or the one that the last run of the daemon left
 // armed: taken out of the configuration, it is still fed until nobody counts on it.
 func (d *daemon) openWatchdog() (err error) {
 	if d.conf.Watchdog == "" || d.conf.Witness {
-		note, err := os.ReadFile(d.watchdogNote())
+		note, err := os.ReadFile(d.watchdogMarker())
 		if err != nil {
 			return nil // none was left
 		}
@@ -36,7 +36,7 @@ func (d *daemon) openWatchdog() (err error) {
 	if d.watchdog, err = watchdog.Open(d.conf.Watchdog, watchdogTimeout); err != nil {
 		return err
 	}
-	return os.WriteFile(d.watchdogNote(), []byte(d.conf.Watchdog+"\n"), 0o644)
+	return os.WriteFile(d.watchdogMarker(), []byte(d.conf.Watchdog+"\n"), 0o644)
 }
 
 // disarmWatchdog undoes openWatchdog after a failed start, or each boot would end in a reset. It must not be called if
@@ -45,7 +45,7 @@ func (d *daemon) disarmWatchdog() error {
 	if d.watchdog == nil || d.mustFeedWatchdog() {
 		return nil
 	}
-	return errors.Join(d.watchdog.Disarm(), os.Remove(d.watchdogNote()))
+	return errors.Join(d.watchdog.Disarm(), os.Remove(d.watchdogMarker()))
 }
 
 // mustFeedWatchdog says whether only restarts of the daemon can prevent a reset after each boot.
@@ -58,7 +58,7 @@ func (d *daemon) tryWatchdog() error {
 	if d.conf.Watchdog == "" || d.conf.Witness {
 		return nil
 	}
-	note, err := os.ReadFile(d.watchdogNote())
+	note, err := os.ReadFile(d.watchdogMarker())
 	if err != nil {
 		return watchdog.Try(d.conf.Watchdog, watchdogTimeout)
 	}
@@ -82,7 +82,7 @@ func (d *daemon) whileStarting(start func() error) error {
 	if d.watchdog == nil {
 		return start()
 	}
-	last, ran := d.right().Load()
+	last, ran := d.leaseFile().Load()
 	may := func() bool { return !ran || last.Spared.Data || store.Boottime() < last.End+last.Reprieve.Span }
 	return watchdog.Watchdog{Device: d.watchdog, May: may, Log: slog.New(slog.DiscardHandler)}.During(start)
 }
@@ -90,13 +90,13 @@ func (d *daemon) whileStarting(start func() error) error {
 // feedWatchdog feeds until the daemon ends or, when the device is no longer configured,
 // until the cluster knows. One that may not stop is fed until the next boot.
 func (d *daemon) feedWatchdog(ctx context.Context) error {
-	note, _ := os.ReadFile(d.watchdogNote()) // openWatchdog has read or written it
+	note, _ := os.ReadFile(d.watchdogMarker()) // openWatchdog has read or written it
 	staysArmed := watchdog.MayStayArmed(strings.TrimSpace(string(note)))
 	retired := d.watchdogTime() == 0
-	may := d.mayLive
+	may := d.mayFeedWatchdog
 	if retired && staysArmed {
 		d.log.Warn("the watchdog is no longer configured, but its driver may refuse to stop (nowayout); it is fed until the next boot")
-		may = func() bool { return d.mayLive() || !d.countsOnWatchdog() }
+		may = func() bool { return d.mayFeedWatchdog() || !d.countsOnWatchdog() }
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -112,11 +112,11 @@ func (d *daemon) feedWatchdog(ctx context.Context) error {
 			cancel()
 		}()
 	}
-	handsOver := func() bool { return d.node.WatchdogCounts() || staysArmed && d.again.Load() } // a reload may take longer than one timeout
+	handsOver := func() bool { return d.node.WatchdogCounts() || staysArmed && d.reexec.Load() } // a reload may take longer than one timeout
 	err := watchdog.Watchdog{Device: d.extender, May: may, Counts: handsOver, Remaining: d.node.UntilDue,
 		Log: d.log.With("part", "watchdog")}.Run(ctx)
 	if err == nil && !staysArmed && !d.node.WatchdogCounts() {
-		err = os.Remove(d.watchdogNote())
+		err = os.Remove(d.watchdogMarker())
 	}
 	return err
 }
@@ -126,8 +126,8 @@ func (d *daemon) countsOnWatchdog() bool {
 	return d.node.WatchdogCounts() || d.node.Store().Snapshot().Index == 0
 }
 
-// mayLive says whether the watchdog is to be fed: the node has its lease or rides out, or has
+// mayFeedWatchdog says whether the watchdog is to be fed: the node has its lease or rides out, or has
 // promised to go on without, or nothing runs here that could hurt.
-func (d *daemon) mayLive() bool {
+func (d *daemon) mayFeedWatchdog() bool {
 	return d.node.UntilDue() > 0 || !d.node.NeedsReset()
 }

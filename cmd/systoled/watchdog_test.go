@@ -32,7 +32,7 @@ func TestWatchdogIsFedDuringAStartOnlyWithALease(t *testing.T) {
 		dog := &fedDog{}
 		d := &daemon{watchdog: dog}
 		d.conf.RunDir = t.TempDir()
-		if err := d.right().Save(c.last); err != nil {
+		if err := d.leaseFile().Save(c.last); err != nil {
 			t.Fatal(err)
 		}
 		if err := d.whileStarting(func() error { return nil }); err != nil || dog.fed != c.fed {

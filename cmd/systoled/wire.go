@@ -15,26 +15,26 @@ import (
 	"systole/crm/node/ethernet"
 )
 
-// wire is how a machine of a pair asks its real networks (pairloop.Wire).
-type wire struct {
+// pairNetwork is how a machine of a pair asks its real networks (pairloop.Wire).
+type pairNetwork struct {
 	log      *slog.Logger
 	networks *vip.Networks
 	links    *transport.Secure
 }
 
-func (w wire) Attachment(params map[string]string, hosts []string) pair.Attachment {
+func (w pairNetwork) Attachment(params map[string]string, hosts []string) pair.Attachment {
 	return pair.Attachment(w.networks.Of(params, hosts))
 }
 
-func (wire) Resolve(ctx context.Context, n pair.Neighbour) bool {
+func (pairNetwork) Resolve(ctx context.Context, n pair.Neighbour) bool {
 	return vip.Resolve(ctx, n.Device, n.Host) == nil
 }
 
-func (wire) Claimed(ctx context.Context, params map[string]string) (bool, error) {
+func (pairNetwork) Claimed(ctx context.Context, params map[string]string) (bool, error) {
 	return vip.Claimed(ctx, params)
 }
 
-func (wire) Stations(ctx context.Context, params map[string]string, verify bool) (all []pair.Station, err error) {
+func (pairNetwork) Stations(ctx context.Context, params map[string]string, verify bool) (all []pair.Station, err error) {
 	found, err := vip.Stations(ctx, params, verify)
 	for _, s := range found {
 		all = append(all, pair.Station(s))
@@ -42,11 +42,11 @@ func (wire) Stations(ctx context.Context, params map[string]string, verify bool)
 	return all, err
 }
 
-// rivals returns the MAC addresses of the other machines that answer for an address. A link that cannot be asked has none.
-func (w wire) rivals(ctx context.Context, params map[string]string) (macs, proxies []string) {
+// conflictingMACs returns the MAC addresses of the other machines that answer for an address. A link that cannot be asked has none.
+func (w pairNetwork) conflictingMACs(ctx context.Context, params map[string]string) (macs, proxies []string) {
 	ip, _ := netip.ParseAddr(params["ip"])
-	stations, _ := vip.Stations(ctx, params, true)
-	for _, s := range stations {
+	responders, _ := vip.Stations(ctx, params, true)
+	for _, s := range responders {
 		switch {
 		case s.Relayed, slices.Contains(vip.MACs(), s.MAC):
 		case w.networks.IsProxy(ip, s.MAC):
@@ -58,18 +58,18 @@ func (w wire) rivals(ctx context.Context, params map[string]string) (macs, proxi
 	return macs, proxies
 }
 
-func (wire) MACs() []string { return vip.MACs() }
+func (pairNetwork) MACs() []string { return vip.MACs() }
 
-func (w wire) SetProxies(macs map[string][]string) { w.networks.SetProxies(macs) }
+func (w pairNetwork) SetProxies(macs map[string][]string) { w.networks.SetProxies(macs) }
 
-func (w wire) Announce(params map[string]string) {
+func (w pairNetwork) Announce(params map[string]string) {
 	if err := vip.Announce(params); err != nil {
 		w.log.Warn("the virtual IP could not be announced", "vip", params["ip"], "err", err)
 	}
 }
 
 // Ping avoids a virtual IP as its source: the answer might go to the peer, or be blocked by the guard.
-func (w wire) Ping(ctx context.Context, host string) bool {
+func (w pairNetwork) Ping(ctx context.Context, host string) bool {
 	addr, _ := netip.ParseAddr(host) // New refuses one that is not valid
 	spec := check.Spec{Kind: check.Ping}
 	spec.Source = w.links.Source(addr)
@@ -77,20 +77,22 @@ func (w wire) Ping(ctx context.Context, host string) bool {
 	return err == nil && ask(ctx).OK
 }
 
-func (wire) Has(host string) bool {
+func (pairNetwork) Has(host string) bool {
 	ip, _ := netip.ParseAddr(host)    // nobody has an invalid one
 	there, _ := netquery.Assigned(ip) // then there is only no warning
 	return there
 }
 
-func (wire) Cabling(device string) pair.Cabling {
+func (pairNetwork) Cabling(device string) pair.Cabling {
 	return pair.Cabling{
 		Cable: ethernet.Cable(device), Private: ethernet.Private(device), Own: ethernet.Addresses(device),
 	}
 }
 
-func (wire) Broadcast(device string, beacon []byte) error { return ethernet.Broadcast(device, beacon) }
+func (pairNetwork) Broadcast(device string, beacon []byte) error {
+	return ethernet.Broadcast(device, beacon)
+}
 
-func (wire) Listen(ctx context.Context, take func(mac string, beacon []byte)) error {
+func (pairNetwork) Listen(ctx context.Context, take func(mac string, beacon []byte)) error {
 	return ethernet.Listen(ctx, take)
 }

@@ -191,7 +191,7 @@ func lines[T any](ctx context.Context, c *Client, path string) iter.Seq2[T, erro
 		for dec := json.NewDecoder(body); ; {
 			var v T
 			if err := dec.Decode(&v); err != nil {
-				yield(none, c.lost(err))
+				yield(none, c.connectionError(err))
 				return
 			}
 			if !yield(v, nil) {
@@ -247,7 +247,7 @@ func (c *Client) Open(ctx context.Context, method, path string, in any) (io.Read
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		return nil, c.lost(err)
+		return nil, c.connectionError(err)
 	}
 	if resp.StatusCode == http.StatusOK {
 		return resp.Body, nil
@@ -270,8 +270,8 @@ func (c *Client) raw(ctx context.Context, path string, pairs ...string) ([]byte,
 	return io.ReadAll(body)
 }
 
-// lost makes the error for a daemon that cannot be reached or has closed the connection.
-func (c *Client) lost(err error) error {
+// connectionError makes the error for a daemon that cannot be reached or has closed the connection.
+func (c *Client) connectionError(err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}

@@ -32,8 +32,8 @@ func (c *Client) Directors(ctx context.Context) ([]NodeDirectors, error) {
 }
 
 // Directors returns only the directors whose state the user may read in the CIB.
-func (l limited) Directors(ctx context.Context) ([]NodeDirectors, error) {
-	return within(ctx, l, nil, func() ([]NodeDirectors, error) { return l.Backend.Directors(ctx) }, func(s *acl.Sight, all []NodeDirectors) ([]NodeDirectors, error) {
+func (l aclBackend) Directors(ctx context.Context) ([]NodeDirectors, error) {
+	return withACL(ctx, l, nil, func() ([]NodeDirectors, error) { return l.Backend.Directors(ctx) }, func(s *acl.Sight, all []NodeDirectors) ([]NodeDirectors, error) {
 		reported := map[string]map[subject]bool{} // by node
 		for r := range command.RecordsIn(s.Shown()) {
 			reported[r.Name] = subjects(r.Element())

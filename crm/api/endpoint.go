@@ -40,12 +40,12 @@ func Endpoint[In, Out any](limit int64, f func(context.Context, In) (Out, error)
 func Stream[In any](limit int64, f func(context.Context, In, io.Writer) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		in, err := Decode[In](http.MaxBytesReader(w, r.Body, limit))
-		out := &writeNoter{Writer: w}
+		out := &trackingWriter{Writer: w}
 		if err == nil {
 			err = f(r.Context(), in, out)
 		}
 		switch {
-		case err != nil && out.yes:
+		case err != nil && out.written:
 			_ = http.NewResponseController(w).Flush() // the client must get what was written
 			panic(http.ErrAbortHandler)
 		case err != nil:
@@ -54,14 +54,14 @@ func Stream[In any](limit int64, f func(context.Context, In, io.Writer) error) h
 	})
 }
 
-// writeNoter notes whether something was written.
-type writeNoter struct {
+// trackingWriter notes whether something was written.
+type trackingWriter struct {
 	io.Writer
-	yes bool
+	written bool
 }
 
-func (b *writeNoter) Write(p []byte) (int, error) {
-	b.yes = true
+func (b *trackingWriter) Write(p []byte) (int, error) {
+	b.written = true
 	return b.Writer.Write(p)
 }
 

@@ -82,22 +82,22 @@ func TestEventsOfARole(t *testing.T) {
 		{HistoryEvent{Kind: EventChange, Objects: []string{"loc-gone"}}, false}, // nobody can say what it was
 	} {
 		tt.event.ID = "1.0"
-		s, err := limited{access: Access{CIB: nil}}.look(WithPeer(t.Context(), alice), c)
+		s, err := aclBackend{access: Access{CIB: nil}}.viewOf(WithPeer(t.Context(), alice), c)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := readable(s, c, EventQuery{}, []HistoryEvent{tt.event})
+		got, err := visibleEvents(s, c, EventQuery{}, []HistoryEvent{tt.event})
 		if err != nil || len(got) == 1 != tt.seen {
 			t.Errorf("%+v: %v, %v", tt.event, got, err)
 		}
 	}
 	// The loss of a node is shown, but not that a hidden resource ran there.
-	s, _ := limited{}.look(WithPeer(t.Context(), alice), c)
+	s, _ := aclBackend{}.viewOf(WithPeer(t.Context(), alice), c)
 	lost := []HistoryEvent{{Kind: EventNode, Nodes: []string{"node-aaa"}, Affected: []string{"rsc-aaa", "rsc-bbb"}}}
-	if got, _ := readable(s, c, EventQuery{Resource: "rsc-aaa"}, lost); len(got) != 1 || !reflect.DeepEqual(got[0].Affected, []string{"rsc-aaa"}) {
+	if got, _ := visibleEvents(s, c, EventQuery{Resource: "rsc-aaa"}, lost); len(got) != 1 || !reflect.DeepEqual(got[0].Affected, []string{"rsc-aaa"}) {
 		t.Errorf("the loss is shown as %+v", got)
 	}
-	if got, _ := readable(s, c, EventQuery{Resource: "rsc-bbb"}, lost); len(got) != 0 {
+	if got, _ := visibleEvents(s, c, EventQuery{Resource: "rsc-bbb"}, lost); len(got) != 0 {
 		t.Errorf("the loss is found under a hidden resource: %+v", got)
 	}
 }

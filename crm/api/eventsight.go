@@ -13,32 +13,32 @@ import (
 // This file shows users only the events about things that the access lists (ACLs) let them read.
 
 // Events implements Backend.
-func (l limited) Events(ctx context.Context, q EventQuery) ([]HistoryEvent, error) {
+func (l aclBackend) Events(ctx context.Context, q EventQuery) ([]HistoryEvent, error) {
 	all := q
 	all.Last = 0 // the limit counts only events that the user may see
-	return within(ctx, l, nil, func() ([]HistoryEvent, error) {
+	return withACL(ctx, l, nil, func() ([]HistoryEvent, error) {
 		if l.access.limits(PeerFrom(ctx)) {
 			return l.Backend.Events(ctx, all)
 		}
 		return l.Backend.Events(ctx, q)
 	}, func(s *acl.Sight, out []HistoryEvent) ([]HistoryEvent, error) {
-		out, err := readable(s, l.access.CIB(), q, out)
+		out, err := visibleEvents(s, l.access.CIB(), q, out)
 		return q.Newest(out), err
 	})
 }
 
-func (l limited) FollowEvents(ctx context.Context, q EventQuery) iter.Seq2[HistoryEvent, error] {
+func (l aclBackend) FollowEvents(ctx context.Context, q EventQuery) iter.Seq2[HistoryEvent, error] {
 	return func(yield func(HistoryEvent, error) bool) {
 		for e, err := range l.Backend.FollowEvents(ctx, q) {
-			s, refused := l.sight(ctx) // checked each time, because roles may change meanwhile
+			s, refused := l.userView(ctx) // checked each time, because roles may change meanwhile
 			seen := []HistoryEvent{e}
 			switch {
 			case refused != nil:
 				seen, err = make([]HistoryEvent, 1), refused
 			case s != nil && err != nil:
-				err = trimmedError(s, err)
+				err = redactError(s, err)
 			case s != nil:
-				seen, err = readable(s, l.access.CIB(), q, seen)
+				seen, err = visibleEvents(s, l.access.CIB(), q, seen)
 			}
 			for _, e := range seen {
 				if !yield(e, err) || err != nil {
@@ -49,10 +49,10 @@ func (l limited) FollowEvents(ctx context.Context, q EventQuery) iter.Seq2[Histo
 	}
 }
 
-// readable returns the events that do not name anything hidden, without hidden values. An event may name a node or a resource
+// visibleEvents returns the events that do not name anything hidden, without hidden values. An event may name a node or a resource
 // that no longer exists. To check whether the user may see it, the access lists are applied to a CIB that still
 // has it.
-func readable(s *acl.Sight, c *cib.CIB, q EventQuery, events []HistoryEvent) ([]HistoryEvent, error) {
+func visibleEvents(s *acl.Sight, c *cib.CIB, q EventQuery, events []HistoryEvent) ([]HistoryEvent, error) {
 	shown, err := s.Of(withSubjects(c, events))
 	if err != nil {
 		return nil, denied(err)
@@ -81,7 +81,7 @@ func readable(s *acl.Sight, c *cib.CIB, q EventQuery, events []HistoryEvent) ([]
 		e.Affected = slices.DeleteFunc(slices.Clone(e.Affected), hidden("resource"))
 		e.Text, e.User = s.Blot(e.Text), s.Blot(e.User)
 		if e.Problem != nil {
-			e.Problem = new(blotted(s, unreadable(), *e.Problem))
+			e.Problem = new(redactProblem(s, unreadable(), *e.Problem))
 			e.Text = e.Problem.String()
 		}
 		out = append(out, e)

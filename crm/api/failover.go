@@ -41,9 +41,9 @@ func failover(ctx context.Context, b Backend, plain bool) (forecast.Forecast, er
 }
 
 // Failover implements Forecaster. A user sees the services whose forecast names nothing that the access lists hide.
-func (l limited) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
+func (l aclBackend) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
 	whole := func() (forecast.Forecast, error) { return failover(ctx, l.Backend, plain) }
-	return within(ctx, l, nil, whole, func(s *acl.Sight, f forecast.Forecast) (forecast.Forecast, error) {
+	return withACL(ctx, l, nil, whole, func(s *acl.Sight, f forecast.Forecast) (forecast.Forecast, error) {
 		hidden := hiddenResources(s)
 		secret := func(name string) bool { return hidden[name] || s.Blot(name) != name }
 		var seen forecast.Forecast
@@ -58,21 +58,21 @@ func (l limited) Failover(ctx context.Context, plain bool) (forecast.Forecast, e
 		}
 		for _, c := range f.Conditions {
 			if !secret(c.Service) {
-				seen.Conditions = append(seen.Conditions, blottedConditions(s, hidden, c))
+				seen.Conditions = append(seen.Conditions, redactConditions(s, hidden, c))
 			}
 		}
 		return seen, nil
 	})
 }
 
-func blottedConditions(s *acl.Sight, hidden map[string]bool, c forecast.Conditions) forecast.Conditions {
+func redactConditions(s *acl.Sight, hidden map[string]bool, c forecast.Conditions) forecast.Conditions {
 	texts := []*string{&c.Serving.Evidence, &c.Serving.Node, &c.Ready.Evidence, &c.Ready.Node}
 	c.Notes = slices.Clone(c.Notes)
 	for i := range c.Notes {
 		texts = append(texts, &c.Notes[i])
 	}
 	for _, text := range texts {
-		*text = blotted(s, hidden, problem.Problem{Cause: *text}).Cause
+		*text = redactProblem(s, hidden, problem.Problem{Cause: *text}).Cause
 	}
 	return c
 }

@@ -32,7 +32,7 @@ type Handler struct {
 
 // Routes returns the http.Handler. The server must use [ConnContext].
 func (h Handler) Routes() http.Handler {
-	h.Backend = limited{h.Backend, h.Access}
+	h.Backend = aclBackend{h.Backend, h.Access}
 	b := h.Backend
 	mux := http.NewServeMux()
 	answer := func(pattern string, f func(r *http.Request) (any, error)) {
@@ -60,7 +60,7 @@ func (h Handler) Routes() http.Handler {
 	answer("GET "+PathAttrs, func(r *http.Request) (any, error) {
 		return b.Attrs(r.Context(), r.FormValue("node"), r.FormValue("name"))
 	})
-	answer("POST "+PathAttrs, body(silent(b.UpdateAttr)))
+	answer("POST "+PathAttrs, body(withoutResult(b.UpdateAttr)))
 	answer("POST "+PathResource, body(b.Resource))
 	answer("POST "+PathForce, body(b.Force))
 	answer("GET "+PathAgents, func(r *http.Request) (any, error) {
@@ -68,7 +68,7 @@ func (h Handler) Routes() http.Handler {
 	})
 	answer("GET "+PathAgentMeta, func(r *http.Request) (any, error) { return b.AgentMeta(r.Context(), r.FormValue("agent")) })
 	answer("POST "+PathFence, body(b.Fence))
-	answer("POST "+PathFenceConfirm, body(silent(func(ctx context.Context, r FenceRequest) error {
+	answer("POST "+PathFenceConfirm, body(withoutResult(func(ctx context.Context, r FenceRequest) error {
 		return b.ConfirmFence(ctx, r.Target)
 	})))
 	answer("GET "+PathFenceHistory, func(r *http.Request) (any, error) {
@@ -127,7 +127,7 @@ func (h Handler) guard(next http.Handler) http.Handler {
 			h.reply(w, r, nil, err)
 			return
 		}
-		r = r.WithContext(context.WithValue(r.Context(), sightKey{}, s))
+		r = r.WithContext(context.WithValue(r.Context(), viewKey{}, s))
 		r.Body = http.MaxBytesReader(w, r.Body, MaxBody)
 		next.ServeHTTP(w, r)
 	})
@@ -140,7 +140,7 @@ func (h Handler) checkOtherHandlers(r *http.Request) (*acl.Sight, error) {
 	if !inCluster && r.URL.Path != PathMetrics {
 		return nil, nil
 	}
-	s, err := limited{h.Backend, h.Access}.sight(r.Context())
+	s, err := aclBackend{h.Backend, h.Access}.userView(r.Context())
 	onlyReads := r.URL.Path == PathCluster+"status" || r.URL.Path == PathCluster+"readiness/move"
 	switch {
 	case err != nil || s == nil:
@@ -153,15 +153,15 @@ func (h Handler) checkOtherHandlers(r *http.Request) (*acl.Sight, error) {
 	return s, denied(needsAll("use "+r.URL.Path, writesAll)(s))
 }
 
-type sightKey struct{}
+type viewKey struct{}
 
 // Redact removes from a text what the access lists hide from the user of a request below [PathCluster].
 func Redact(ctx context.Context, text string) string {
-	s, _ := ctx.Value(sightKey{}).(*acl.Sight)
+	s, _ := ctx.Value(viewKey{}).(*acl.Sight)
 	if s == nil {
 		return text
 	}
-	return blotted(s, hiddenResources(s), problem.Problem{Cause: text}).Cause
+	return redactProblem(s, hiddenResources(s), problem.Problem{Cause: text}).Cause
 }
 
 // reply sends an answer: bytes as they are, an error as [Error], anything else as JSON.
@@ -180,20 +180,20 @@ func (h Handler) reply(w http.ResponseWriter, r *http.Request, out any, err erro
 	} else if raw, ok := out.([]byte); ok {
 		w.Header().Set("Content-Type", "application/xml")
 		_, err := w.Write(raw)
-		h.note(r, err)
+		h.logSendError(r, err)
 		return
 	} else {
 		w.Header().Set("Content-Type", "application/json")
 	}
 	if c, ok := out.(CIBReply); ok {
-		h.note(r, c.encode(w))
+		h.logSendError(r, c.encode(w))
 		return
 	}
-	h.note(r, json.NewEncoder(w).Encode(out))
+	h.logSendError(r, json.NewEncoder(w).Encode(out))
 }
 
-// note logs that an answer could not be sent, because the client has gone.
-func (h Handler) note(r *http.Request, err error) {
+// logSendError logs that an answer could not be sent, because the client has gone.
+func (h Handler) logSendError(r *http.Request, err error) {
 	if err != nil {
 		h.Log.Debug("a response could not be sent: the client has disconnected", "path", r.URL.Path, "err", err)
 	}
@@ -237,7 +237,7 @@ func Decode[T any](from io.Reader) (T, error) {
 	return in, nil
 }
 
-// silent gives a function that returns only an error the form that body needs.
-func silent[In any](f func(context.Context, In) error) func(context.Context, In) (struct{}, error) {
+// withoutResult gives a function that returns only an error the form that body needs.
+func withoutResult[In any](f func(context.Context, In) error) func(context.Context, In) (struct{}, error) {
 	return func(ctx context.Context, in In) (struct{}, error) { return struct{}{}, f(ctx, in) }
 }

@@ -19,22 +19,22 @@ import (
 
 // This file applies the access lists (ACLs, crm/acl) to every request and answer of the API.
 
-// limited is a Backend that lets each user see and change only what the access lists allow. Every answer to a user must
+// aclBackend is a Backend that lets each user see and change only what the access lists allow. Every answer to a user must
 // pass it. Requests that another node passes on were checked there.
-type limited struct {
+type aclBackend struct {
 	Backend
 	access Access
 }
 
-// sight returns what the user may see of this node's copy of the CIB; nil means everything.
-func (l limited) sight(ctx context.Context) (*acl.Sight, error) {
+// userView returns what the user may see of this node's copy of the CIB; nil means everything.
+func (l aclBackend) userView(ctx context.Context) (*acl.Sight, error) {
 	if !l.access.limits(PeerFrom(ctx)) {
 		return nil, nil
 	}
-	return l.look(ctx, l.access.CIB())
+	return l.viewOf(ctx, l.access.CIB())
 }
 
-func (l limited) look(ctx context.Context, c *cib.CIB) (*acl.Sight, error) {
+func (l aclBackend) viewOf(ctx context.Context, c *cib.CIB) (*acl.Sight, error) {
 	p := PeerFrom(ctx)
 	if p.Account && !acl.Enforced(c, time.Now()) {
 		s, err := acl.Visit(c, p.User, l.access.Private.In(ctx))
@@ -52,11 +52,11 @@ func denied(err error) error {
 	return &Error{Code: int(exit.Of(err)), Message: err.Error()}
 }
 
-// within answers a request of a limited user. may checks whether the user may ask; nil means always. trim removes from the
+// withACL answers a request of a limited user. may checks whether the user may ask; nil means always. trim removes from the
 // answer what the user may not see. Errors are handled here.
-func within[Out any](ctx context.Context, l limited, may func(*acl.Sight) error, ask func() (Out, error), trim func(*acl.Sight, Out) (Out, error)) (Out, error) {
+func withACL[Out any](ctx context.Context, l aclBackend, may func(*acl.Sight) error, ask func() (Out, error), trim func(*acl.Sight, Out) (Out, error)) (Out, error) {
 	var none Out
-	s, err := l.sight(ctx)
+	s, err := l.userView(ctx)
 	if err != nil {
 		return none, err
 	}
@@ -70,12 +70,12 @@ func within[Out any](ctx context.Context, l limited, may func(*acl.Sight) error,
 	}
 	out, err := ask()
 	if err != nil {
-		return none, trimmedError(s, err)
+		return none, redactError(s, err)
 	}
 	return trim(s, out)
 }
 
-func trimmedError(s *acl.Sight, err error) error {
+func redactError(s *acl.Sight, err error) error {
 	e, ok := errors.AsType[*Error](err)
 	if !ok {
 		e = &Error{Code: CodeError, Message: err.Error()}
@@ -86,7 +86,7 @@ func trimmedError(s *acl.Sight, err error) error {
 	return &Error{Code: e.Code, Message: s.Blot(e.Message)}
 }
 
-func untrimmed[Out any](_ *acl.Sight, out Out) (Out, error) { return out, nil }
+func unfiltered[Out any](_ *acl.Sight, out Out) (Out, error) { return out, nil }
 
 // needsAll refuses a request unless the user has access to the whole CIB, because the request could do or show anything.
 func needsAll(what string, has func(*acl.Sight) bool) func(*acl.Sight) error {
@@ -101,7 +101,7 @@ func needsAll(what string, has func(*acl.Sight) bool) func(*acl.Sight) error {
 func writesAll(s *acl.Sight) bool { return s.Writes() }
 func readsAll(s *acl.Sight) bool  { return s.Reads() }
 
-func (l limited) CIB(ctx context.Context, local bool) (CIBReply, error) {
+func (l aclBackend) CIB(ctx context.Context, local bool) (CIBReply, error) {
 	r, _, s, err := l.read(ctx, local)
 	if s != nil {
 		r.XML = s.Shown().String()
@@ -110,7 +110,7 @@ func (l limited) CIB(ctx context.Context, local bool) (CIBReply, error) {
 }
 
 // Configuration implements Backend. For limited users it needs the whole CIB, because access lists may depend on the status.
-func (l limited) Configuration(ctx context.Context) (CIBReply, error) {
+func (l aclBackend) Configuration(ctx context.Context) (CIBReply, error) {
 	if l.access.limits(PeerFrom(ctx)) {
 		return l.CIB(ctx, false)
 	}
@@ -118,15 +118,15 @@ func (l limited) Configuration(ctx context.Context) (CIBReply, error) {
 }
 
 // read returns the CIB, and what the user may see of it according to the access lists in the same copy.
-func (l limited) read(ctx context.Context, local bool) (CIBReply, *cib.CIB, *acl.Sight, error) {
+func (l aclBackend) read(ctx context.Context, local bool) (CIBReply, *cib.CIB, *acl.Sight, error) {
 	r, err := l.Backend.CIB(ctx, local)
 	if !l.access.limits(PeerFrom(ctx)) {
 		return r, nil, nil, err
 	}
 	if err != nil {
-		s, refused := l.sight(ctx)
+		s, refused := l.userView(ctx)
 		if s != nil {
-			err = trimmedError(s, err)
+			err = redactError(s, err)
 		}
 		return CIBReply{}, nil, nil, cmp.Or(refused, err)
 	}
@@ -134,7 +134,7 @@ func (l limited) read(ctx context.Context, local bool) (CIBReply, *cib.CIB, *acl
 	if err != nil {
 		return CIBReply{}, nil, nil, &Error{Code: CodeSoftware, Message: "this node's CIB cannot be read"}
 	}
-	s, err := l.look(ctx, c)
+	s, err := l.viewOf(ctx, c)
 	if err != nil {
 		return CIBReply{}, nil, nil, err
 	}
@@ -145,7 +145,7 @@ func (l limited) read(ctx context.Context, local bool) (CIBReply, *cib.CIB, *acl
 const proposeTries = 20
 
 // Propose applies a user's change to the part of the CIB that they see, and commits the difference.
-func (l limited) Propose(ctx context.Context, p Proposal) (ProposeReply, error) {
+func (l aclBackend) Propose(ctx context.Context, p Proposal) (ProposeReply, error) {
 	if p.Origin == "" || p.Origin == "systoled" { // the history would take the change for the cluster's own
 		p.Origin = "API"
 	}
@@ -166,7 +166,7 @@ func (l limited) Propose(ctx context.Context, p Proposal) (ProposeReply, error) 
 			return ProposeReply{Code: int(exit.Of(err)), Message: message(err), Version: r.Version, Index: r.Index}, nil
 		}
 		if reply, err = l.Backend.Propose(ctx, q); err != nil {
-			return ProposeReply{}, trimmedError(s, err)
+			return ProposeReply{}, redactError(s, err)
 		}
 		reply.Message, reply.Output = s.Blot(reply.Message), s.Blot(reply.Output)
 		if reply.Code != CodeOld || p.ExpectVersion != "" {
@@ -235,8 +235,8 @@ func permitted(s *acl.Sight, c *cib.CIB, p Proposal) (Proposal, error) {
 	return p, nil
 }
 
-func (l limited) Status(ctx context.Context) (Status, error) {
-	return within(ctx, l, nil, func() (Status, error) { return l.Backend.Status(ctx) }, func(s *acl.Sight, out Status) (Status, error) {
+func (l aclBackend) Status(ctx context.Context) (Status, error) {
+	return withACL(ctx, l, nil, func() (Status, error) { return l.Backend.Status(ctx) }, func(s *acl.Sight, out Status) (Status, error) {
 		out.Nodes = slices.DeleteFunc(slices.Clone(out.Nodes), func(n NodeStatus) bool { return !seesNode(s, n.Name) })
 		for i := range out.Nodes {
 			out.Nodes[i].Trouble = s.Blot(out.Nodes[i].Trouble)
@@ -279,22 +279,22 @@ func hideNamesIn(s *acl.Sight, texts []string) []string {
 	return out
 }
 
-func (l limited) Settle(ctx context.Context, timeout time.Duration) (Settled, error) {
-	return within(ctx, l, nil, func() (Settled, error) { return l.Backend.Settle(ctx, timeout) }, func(s *acl.Sight, out Settled) (Settled, error) {
+func (l aclBackend) Settle(ctx context.Context, timeout time.Duration) (Settled, error) {
+	return withACL(ctx, l, nil, func() (Settled, error) { return l.Backend.Settle(ctx, timeout) }, func(s *acl.Sight, out Settled) (Settled, error) {
 		out.Pending = hideNamesIn(s, out.Pending)
 		return out, nil
 	})
 }
 
-func (l limited) Watch(ctx context.Context, after uint64) iter.Seq2[Event, error] {
+func (l aclBackend) Watch(ctx context.Context, after uint64) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for e, err := range l.Backend.Watch(ctx, after) {
-			s, refused := l.sight(ctx) // roles may change while somebody watches
+			s, refused := l.userView(ctx) // roles may change while somebody watches
 			switch {
 			case refused != nil:
 				e, err = Event{}, refused
 			case s != nil && err != nil:
-				err = trimmedError(s, err)
+				err = redactError(s, err)
 			case s != nil:
 				e.DC = s.Blot(e.DC)
 			}
@@ -305,11 +305,11 @@ func (l limited) Watch(ctx context.Context, after uint64) iter.Seq2[Event, error
 	}
 }
 
-func (l limited) UpdateAttr(ctx context.Context, u AttrUpdate) error {
-	_, err := within(ctx, l, func(s *acl.Sight) error {
+func (l aclBackend) UpdateAttr(ctx context.Context, u AttrUpdate) error {
+	_, err := withACL(ctx, l, func(s *acl.Sight) error {
 		for _, value := range []string{"a", "b"} { // at least one of them differs from the present value
 			change := &command.Attrs{Node: cmp.Or(u.Node, l.access.Node), Changes: []command.AttrChange{{Name: u.Name, Value: value, Set: u.Set}}}
-			after, err := tried(s, func(*cib.CIB) command.Entry { return command.Entry{Kind: command.KindAttrs, Attrs: change} })
+			after, err := simulateEntry(s, func(*cib.CIB) command.Entry { return command.Entry{Kind: command.KindAttrs, Attrs: change} })
 			if err == nil {
 				err = s.May(after)
 			}
@@ -318,12 +318,12 @@ func (l limited) UpdateAttr(ctx context.Context, u AttrUpdate) error {
 			}
 		}
 		return nil
-	}, func() (struct{}, error) { return struct{}{}, l.Backend.UpdateAttr(ctx, u) }, untrimmed)
+	}, func() (struct{}, error) { return struct{}{}, l.Backend.UpdateAttr(ctx, u) }, unfiltered)
 	return err
 }
 
-// tried returns what an entry would make of the CIB that the user's rights were read from.
-func tried(s *acl.Sight, entry func(*cib.CIB) command.Entry) (*cib.Element, error) {
+// simulateEntry returns what an entry would make of the CIB that the user's rights were read from.
+func simulateEntry(s *acl.Sight, entry func(*cib.CIB) command.Entry) (*cib.Element, error) {
 	c, err := cib.FromRoot(s.Whole())
 	if err != nil {
 		return nil, err
@@ -343,8 +343,8 @@ func withAttrs(c *cib.CIB, all []Attr) *cib.CIB {
 	return c
 }
 
-func (l limited) Attrs(ctx context.Context, node, name string) ([]Attr, error) {
-	return within(ctx, l, nil, func() ([]Attr, error) { return l.Backend.Attrs(ctx, node, name) }, func(s *acl.Sight, out []Attr) ([]Attr, error) {
+func (l aclBackend) Attrs(ctx context.Context, node, name string) ([]Attr, error) {
+	return withACL(ctx, l, nil, func() ([]Attr, error) { return l.Backend.Attrs(ctx, node, name) }, func(s *acl.Sight, out []Attr) ([]Attr, error) {
 		shown, err := s.Of(withAttrs(l.access.CIB(), out).Root())
 		if err != nil {
 			return nil, denied(err)
@@ -359,19 +359,19 @@ func (l limited) Attrs(ctx context.Context, node, name string) ([]Attr, error) {
 	})
 }
 
-func (l limited) Resource(ctx context.Context, r ResourceRequest) (ResourceReply, error) {
+func (l aclBackend) Resource(ctx context.Context, r ResourceRequest) (ResourceReply, error) {
 	if r.Verb == ResourceReload { // the agent's answer may quote anything
-		return within(ctx, l, needsAll("reload a resource", writesAll), func() (ResourceReply, error) { return l.Backend.Resource(ctx, r) }, untrimmed)
+		return withACL(ctx, l, needsAll("reload a resource", writesAll), func() (ResourceReply, error) { return l.Backend.Resource(ctx, r) }, unfiltered)
 	}
-	return within(ctx, l, func(s *acl.Sight) error {
-		after, err := tried(s, func(c *cib.CIB) command.Entry {
+	return withACL(ctx, l, func(s *acl.Sight) error {
+		after, err := simulateEntry(s, func(c *cib.CIB) command.Entry {
 			return command.Entry{Kind: command.KindResult, Results: resultsFor(c, r)}
 		})
 		if err != nil {
 			return err
 		}
 		return s.MayWrite(after)
-	}, func() (ResourceReply, error) { return l.Backend.Resource(ctx, r) }, untrimmed)
+	}, func() (ResourceReply, error) { return l.Backend.Resource(ctx, r) }, unfiltered)
 }
 
 // resultsFor makes a result for each resource that a request is about. A user who may write these results may also delete
@@ -404,34 +404,34 @@ func resultsFor(c *cib.CIB, r ResourceRequest) (out []command.Result) {
 	return out
 }
 
-func (l limited) Force(ctx context.Context, r ForceRequest) (ForceReply, error) {
-	return within(ctx, l, needsAll("run an agent directly (crm_resource --force-start, --validate and the like)", writesAll), func() (ForceReply, error) { return l.Backend.Force(ctx, r) }, untrimmed)
+func (l aclBackend) Force(ctx context.Context, r ForceRequest) (ForceReply, error) {
+	return withACL(ctx, l, needsAll("run an agent directly (crm_resource --force-start, --validate and the like)", writesAll), func() (ForceReply, error) { return l.Backend.Force(ctx, r) }, unfiltered)
 }
 
-func (l limited) Agents(ctx context.Context, class, provider string) ([]string, error) {
-	return within(ctx, l, nil, func() ([]string, error) { return l.Backend.Agents(ctx, class, provider) }, untrimmed)
+func (l aclBackend) Agents(ctx context.Context, class, provider string) ([]string, error) {
+	return withACL(ctx, l, nil, func() ([]string, error) { return l.Backend.Agents(ctx, class, provider) }, unfiltered)
 }
 
-func (l limited) AgentMeta(ctx context.Context, agent string) ([]byte, error) {
-	return within(ctx, l, nil, func() ([]byte, error) { return l.Backend.AgentMeta(ctx, agent) }, untrimmed)
+func (l aclBackend) AgentMeta(ctx context.Context, agent string) ([]byte, error) {
+	return withACL(ctx, l, nil, func() ([]byte, error) { return l.Backend.AgentMeta(ctx, agent) }, unfiltered)
 }
 
-func (l limited) Fence(ctx context.Context, r FenceRequest) (FenceEvent, error) {
-	return within(ctx, l, needsAll("fence nodes", writesAll), func() (FenceEvent, error) { return l.Backend.Fence(ctx, r) }, untrimmed)
+func (l aclBackend) Fence(ctx context.Context, r FenceRequest) (FenceEvent, error) {
+	return withACL(ctx, l, needsAll("fence nodes", writesAll), func() (FenceEvent, error) { return l.Backend.Fence(ctx, r) }, unfiltered)
 }
 
-func (l limited) ConfirmFence(ctx context.Context, target string) error {
-	_, err := within(ctx, l, needsAll("confirm that a node is off", writesAll), func() (struct{}, error) { return struct{}{}, l.Backend.ConfirmFence(ctx, target) }, untrimmed)
+func (l aclBackend) ConfirmFence(ctx context.Context, target string) error {
+	_, err := withACL(ctx, l, needsAll("confirm that a node is off", writesAll), func() (struct{}, error) { return struct{}{}, l.Backend.ConfirmFence(ctx, target) }, unfiltered)
 	return err
 }
 
-func (l limited) ForgetFenceHistory(ctx context.Context, target string) error {
-	_, err := within(ctx, l, needsAll("delete the fencing history", writesAll), func() (struct{}, error) { return struct{}{}, l.Backend.ForgetFenceHistory(ctx, target) }, untrimmed)
+func (l aclBackend) ForgetFenceHistory(ctx context.Context, target string) error {
+	_, err := withACL(ctx, l, needsAll("delete the fencing history", writesAll), func() (struct{}, error) { return struct{}{}, l.Backend.ForgetFenceHistory(ctx, target) }, unfiltered)
 	return err
 }
 
-func (l limited) FenceHistory(ctx context.Context, target string) ([]FenceEvent, error) {
-	return within(ctx, l, nil, func() ([]FenceEvent, error) { return l.Backend.FenceHistory(ctx, target) }, func(s *acl.Sight, out []FenceEvent) ([]FenceEvent, error) {
+func (l aclBackend) FenceHistory(ctx context.Context, target string) ([]FenceEvent, error) {
+	return withACL(ctx, l, nil, func() ([]FenceEvent, error) { return l.Backend.FenceHistory(ctx, target) }, func(s *acl.Sight, out []FenceEvent) ([]FenceEvent, error) {
 		out = slices.DeleteFunc(slices.Clone(out), func(e FenceEvent) bool { return !seesNode(s, e.Target) })
 		for i := range out {
 			e := &out[i]
@@ -441,8 +441,8 @@ func (l limited) FenceHistory(ctx context.Context, target string) ([]FenceEvent,
 	})
 }
 
-func (l limited) FenceDevices(ctx context.Context, target string) ([]FenceDevice, error) {
-	return within(ctx, l, nil, func() ([]FenceDevice, error) { return l.Backend.FenceDevices(ctx, target) }, func(s *acl.Sight, out []FenceDevice) ([]FenceDevice, error) {
+func (l aclBackend) FenceDevices(ctx context.Context, target string) ([]FenceDevice, error) {
+	return withACL(ctx, l, nil, func() ([]FenceDevice, error) { return l.Backend.FenceDevices(ctx, target) }, func(s *acl.Sight, out []FenceDevice) ([]FenceDevice, error) {
 		out = slices.DeleteFunc(slices.Clone(out), func(d FenceDevice) bool {
 			return cib.FindID(s.Shown().Path("configuration", "resources"), d.Name) == nil
 		})
@@ -453,12 +453,12 @@ func (l limited) FenceDevices(ctx context.Context, target string) ([]FenceDevice
 	})
 }
 
-func (l limited) Timing(ctx context.Context) (Timing, error) {
-	return within(ctx, l, nil, func() (Timing, error) { return l.Backend.Timing(ctx) }, untrimmed)
+func (l aclBackend) Timing(ctx context.Context) (Timing, error) {
+	return withACL(ctx, l, nil, func() (Timing, error) { return l.Backend.Timing(ctx) }, unfiltered)
 }
 
-func (l limited) History(ctx context.Context) ([]Change, error) {
-	return within(ctx, l, nil, func() ([]Change, error) { return l.Backend.History(ctx) }, func(s *acl.Sight, out []Change) ([]Change, error) {
+func (l aclBackend) History(ctx context.Context) ([]Change, error) {
+	return withACL(ctx, l, nil, func() ([]Change, error) { return l.Backend.History(ctx) }, func(s *acl.Sight, out []Change) ([]Change, error) {
 		out = slices.Clone(out)
 		for i := range out {
 			out[i].User, out[i].Origin, out[i].Comment = s.Blot(out[i].User), s.Blot(out[i].Origin), s.Blot(out[i].Comment)
@@ -467,16 +467,16 @@ func (l limited) History(ctx context.Context) ([]Change, error) {
 	})
 }
 
-func (l limited) HistoryShow(ctx context.Context, version string) (CIBReply, error) {
-	return within(ctx, l, nil, func() (CIBReply, error) { return l.Backend.HistoryShow(ctx, version) }, func(s *acl.Sight, out CIBReply) (CIBReply, error) {
+func (l aclBackend) HistoryShow(ctx context.Context, version string) (CIBReply, error) {
+	return withACL(ctx, l, nil, func() (CIBReply, error) { return l.Backend.HistoryShow(ctx, version) }, func(s *acl.Sight, out CIBReply) (CIBReply, error) {
 		xml, err := asSeenToday(s, []byte(out.XML))
 		out.XML = string(xml)
 		return out, err
 	})
 }
 
-func (l limited) Input(ctx context.Context, name string) ([]byte, error) {
-	return within(ctx, l, nil, func() ([]byte, error) { return l.Backend.Input(ctx, name) }, asSeenToday)
+func (l aclBackend) Input(ctx context.Context, name string) ([]byte, error) {
+	return withACL(ctx, l, nil, func() ([]byte, error) { return l.Backend.Input(ctx, name) }, asSeenToday)
 }
 
 // asSeenToday removes from an old CIB, or an old configuration, what the user may not see today.
@@ -499,10 +499,10 @@ func asSeenToday(s *acl.Sight, doc []byte) ([]byte, error) {
 	return []byte(shown.String()), nil
 }
 
-func (l limited) Inputs(ctx context.Context) ([]InputFile, error) {
-	return within(ctx, l, nil, func() ([]InputFile, error) { return l.Backend.Inputs(ctx) }, untrimmed)
+func (l aclBackend) Inputs(ctx context.Context) ([]InputFile, error) {
+	return withACL(ctx, l, nil, func() ([]InputFile, error) { return l.Backend.Inputs(ctx) }, unfiltered)
 }
 
-func (l limited) TransitionGraph(ctx context.Context) ([]byte, error) {
-	return within(ctx, l, needsAll("see a transition with all its parameters", readsAll), func() ([]byte, error) { return l.Backend.TransitionGraph(ctx) }, untrimmed)
+func (l aclBackend) TransitionGraph(ctx context.Context) ([]byte, error) {
+	return withACL(ctx, l, needsAll("see a transition with all its parameters", readsAll), func() ([]byte, error) { return l.Backend.TransitionGraph(ctx) }, unfiltered)
 }

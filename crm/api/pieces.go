@@ -11,7 +11,7 @@ import (
 // This file sends a CIB piece by piece. Package json would build the whole answer in a buffer that grows, and to copy
 // dozens of megabytes in one go holds up the daemon's beats.
 
-const piece = 32 << 10
+const chunkSize = 32 << 10
 
 // encode writes what a json.Encoder would.
 func (r CIBReply) encode(to io.Writer) error {
@@ -19,7 +19,7 @@ func (r CIBReply) encode(to io.Writer) error {
 	xml, w := r.XML, bufio.NewWriter(to) // w keeps the first error
 	w.WriteString(head)
 	for xml != "" {
-		end := min(piece, len(xml))
+		end := min(chunkSize, len(xml))
 		for end < len(xml) && !utf8.RuneStart(xml[end]) {
 			end++
 		}

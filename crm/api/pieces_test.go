@@ -7,7 +7,7 @@ import (
 )
 
 func TestPiecesAreTheSameJSON(t *testing.T) {
-	for _, xml := range []string{"", "<cib a=\"\\\"/>\n", strings.Repeat("€", piece), strings.Repeat("<\x80", piece)} {
+	for _, xml := range []string{"", "<cib a=\"\\\"/>\n", strings.Repeat("€", chunkSize), strings.Repeat("<\x80", chunkSize)} {
 		r := CIBReply{XML: xml, Version: "0.1.2", Index: 3, Linearizable: true}
 		var got, want strings.Builder
 		json.NewEncoder(&want).Encode(r)

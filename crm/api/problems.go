@@ -25,12 +25,12 @@ func (c *Client) Problems(ctx context.Context) ([]problem.Problem, error) {
 }
 
 // Problems implements Backend. A user sees all problems except for those of a resource that the access lists hide.
-func (l limited) Problems(ctx context.Context) ([]problem.Problem, error) {
-	return within(ctx, l, nil, func() ([]problem.Problem, error) { return l.Backend.Problems(ctx) }, func(s *acl.Sight, all []problem.Problem) ([]problem.Problem, error) {
+func (l aclBackend) Problems(ctx context.Context) ([]problem.Problem, error) {
+	return withACL(ctx, l, nil, func() ([]problem.Problem, error) { return l.Backend.Problems(ctx) }, func(s *acl.Sight, all []problem.Problem) ([]problem.Problem, error) {
 		seen, hidden := []problem.Problem{}, hiddenResources(s)
 		for _, p := range all {
 			if !hidden[p.Subject] {
-				seen = append(seen, blotted(s, hidden, p))
+				seen = append(seen, redactProblem(s, hidden, p))
 			}
 		}
 		return seen, nil
@@ -79,9 +79,9 @@ var identifier = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`[\pL\pN_]+([.-]+[\pL\pN_]+)*`)
 })
 
-// blotted returns a problem without the resources and values that the user may not read.
-func blotted(s *acl.Sight, hidden map[string]bool, p problem.Problem) problem.Problem {
-	blot := func(text string) string {
+// redactProblem returns a problem without the resources and values that the user may not read.
+func redactProblem(s *acl.Sight, hidden map[string]bool, p problem.Problem) problem.Problem {
+	redactText := func(text string) string {
 		return identifier().ReplaceAllStringFunc(s.Blot(text), func(word string) string {
 			if hidden[word] {
 				return redact.Blotted
@@ -90,10 +90,10 @@ func blotted(s *acl.Sight, hidden map[string]bool, p problem.Problem) problem.Pr
 		})
 	}
 	for _, text := range []*string{&p.Subject, &p.SeenBy, &p.ActOn, &p.Summary, &p.Cause, &p.Remedy, &p.Command, &p.Fix.Target} {
-		*text = blot(*text)
+		*text = redactText(*text)
 	}
 	for _, names := range []*[]string{&p.Services, &p.Nodes, &p.Resources} {
-		*names = slices.DeleteFunc(slices.Clone(*names), func(name string) bool { return blot(name) != name })
+		*names = slices.DeleteFunc(slices.Clone(*names), func(name string) bool { return redactText(name) != name })
 	}
 	return p
 }

@@ -19,7 +19,7 @@ func (b troubled) Problems(context.Context) ([]problem.Problem, error) { return 
 // A role sees every problem that is not about a hidden resource, and never the name of one.
 func TestProblemsOfARole(t *testing.T) {
 	c := listed(t, `<acl_permission id="p1" kind="read" xpath="/cib"/><acl_permission id="p2" kind="deny" reference="rsc-bbb"/>`)
-	l := limited{access: Access{CIB: func() *cib.CIB { return c }}, Backend: troubled{all: []problem.Problem{
+	l := aclBackend{access: Access{CIB: func() *cib.CIB { return c }}, Backend: troubled{all: []problem.Problem{
 		{Kind: problem.Down, Subject: "rsc-bbb", Summary: "rsc-bbb runs nowhere", Resources: []string{"rsc-bbb", "rsc-aaa"}},
 		{Kind: problem.NoQuorum, Summary: "It still runs rsc-aaa and rsc-bbb.", Resources: []string{"rsc-bbb", "rsc-aaa"}},
 	}}}

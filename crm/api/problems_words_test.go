@@ -32,7 +32,7 @@ property enable-acl=true`, clitext.LoadUpdate)
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := blotted(sight, hiddenResources(sight), problem.Problem{Cause: "web (192.0.2.9, nginx, payroll)"}).Cause
+	got := redactProblem(sight, hiddenResources(sight), problem.Problem{Cause: "web (192.0.2.9, nginx, payroll)"}).Cause
 	if want := "web (" + redact.Blotted + ", nginx, " + redact.Blotted + ")"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

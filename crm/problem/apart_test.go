@@ -13,7 +13,7 @@ func TestOutageOutlastsTheReturnOfThePeer(t *testing.T) {
 	b.Adopt([]Problem{own})
 	now := time.Unix(1000, 0)
 	for range 5 {
-		now = now.Add(steady)
+		now = now.Add(debounce)
 		b.Prolong([]Problem{shared}, now)
 		if news := b.Step(nil, now); news != nil || !b.AwaitsRepair() {
 			t.Fatalf("while www is down: %v", news)
@@ -22,7 +22,7 @@ func TestOutageOutlastsTheReturnOfThePeer(t *testing.T) {
 	if all := Merge([]Problem{shared}, []Problem{own}, func(string) bool { return true }); len(all) != 1 {
 		t.Errorf("the peer lists %v", all)
 	}
-	if news := b.Step(nil, now.Add(settling)); len(news) != 1 || !news[0].Over() || b.AwaitsRepair() {
+	if news := b.Step(nil, now.Add(outageDebounce)); len(news) != 1 || !news[0].Over() || b.AwaitsRepair() {
 		t.Errorf("after the repair: %v", news)
 	}
 }

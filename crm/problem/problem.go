@@ -144,9 +144,9 @@ func (p Problem) Details() []string {
 }
 
 // Graver says whether p is more severe than q or, at the same severity, further beyond the cluster's own means.
-func (p Problem) Graver(q Problem) bool { return p.gravity() > q.gravity() }
+func (p Problem) Graver(q Problem) bool { return p.urgency() > q.urgency() }
 
-func (p Problem) gravity() int {
+func (p Problem) urgency() int {
 	n := slices.Index(handlings, p.Handling)
 	if p.Severity == Critical {
 		n += len(handlings)

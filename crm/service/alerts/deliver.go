@@ -45,9 +45,9 @@ func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 		c.Params = maps.Clone(params)
 		c.Recipient = params[c.ID]
 		delete(c.Params, c.ID)
-		does := run
+		does := runAgent
 		if c.Ready() {
-			does = ready[c.Path].deliver
+			does = builtins[c.Path].deliver
 		}
 		if failed = does(ctx, c); failed != nil {
 			return resources.Result{Reason: failed.Error()}
@@ -75,8 +75,8 @@ type busyError struct {
 // agentUser is whom alert agents run as, as they do under Pacemaker, if this program may choose.
 const agentUser = "hacluster"
 
-// run runs an alert agent. When its time is over, its process group is ended.
-func run(ctx context.Context, c Call) error {
+// runAgent runs an alert agent. When its time is over, its process group is ended.
+func runAgent(ctx context.Context, c Call) error {
 	command := process.Command{Path: c.Path, Env: append(c.Environment(), api.CallerEnv+"=alert "+c.Alert)}
 	if u, err := user.Lookup(agentUser); err == nil && os.Getuid() == 0 {
 		uid, _ := strconv.ParseUint(u.Uid, 10, 32)
@@ -96,24 +96,24 @@ func run(ctx context.Context, c Call) error {
 	return nil
 }
 
-// way is a ready way of telling people.
-type way struct {
+// builtinType is a ready way of telling people.
+type builtinType struct {
 	params    []string // that it takes
 	recipient string   // what that is
 	valid     func(Target) error
 	deliver   func(context.Context, Call) error
 }
 
-// ready are those for the path of an alert; all other paths are programs.
-var ready = map[string]way{
+// builtins are those for the path of an alert; all other paths are programs.
+var builtins = map[string]builtinType{
 	"mail":    {[]string{"from", "helo", "password", "server", "tls", "user"}, "an address", validMail, sendMail},
-	"webhook": {[]string{"authorization", "template"}, "a URL", validWebhook, post},
-	"snmp":    {[]string{"community", "inform", "oid"}, "a host that receives notifications", validSNMP, notify},
+	"webhook": {[]string{"authorization", "template"}, "a URL", validWebhook, postWebhook},
+	"snmp":    {[]string{"community", "inform", "oid"}, "a host that receives notifications", validSNMP, sendTrap},
 	"file":    {nil, "the path of a file", validFile, appendLine},
 }
 
-// check finds slips of the pen.
-func (w way) check(t Target) error {
+// validate finds slips of the pen.
+func (w builtinType) validate(t Target) error {
 	for _, name := range slices.Sorted(maps.Keys(t.Params)) {
 		if slices.Contains(w.params, name) {
 			continue
@@ -126,11 +126,11 @@ func (w way) check(t Target) error {
 	if t.Recipient == "" {
 		return fmt.Errorf("%s needs a recipient: %s", t.Path, w.recipient)
 	}
-	if t.Recipient == reference {
+	if t.Recipient == secretReference {
 		return nil
 	}
 	return w.valid(t)
 }
 
-// reference is what the CIB has in the place of a secret (crm/service/secret).
-const reference = "lrm://"
+// secretReference is what the CIB has in the place of a secret (crm/service/secret).
+const secretReference = "lrm://"

@@ -98,7 +98,7 @@ func Between(before, after *cib.CIB, now time.Time) []Event {
 			continue
 		}
 		of := Event{Time: now, Node: state.Name, NodeID: state.ID}
-		nodes = append(append(nodes, membership(of, old, state)...), fenced(of, old, state)...)
+		nodes = append(append(nodes, membershipEvents(of, old, state)...), fencingEvents(of, old, state)...)
 		attributes = append(attributes, attributeChanges(of, old, state)...)
 		ops = append(ops, operations(of, old, state)...)
 	}
@@ -114,8 +114,8 @@ func Between(before, after *cib.CIB, now time.Time) []Event {
 	return events
 }
 
-// entitle gives the events of resources their titles.
-func entitle(events []Event, services func() catalog.Index) {
+// addTitles gives the events of resources their titles.
+func addTitles(events []Event, services func() catalog.Index) {
 	for i, e := range events {
 		if e.Kind == Resource && !e.Routine() {
 			events[i].Title = services().Title(e.Resource)
@@ -123,8 +123,8 @@ func entitle(events []Event, services func() catalog.Index) {
 	}
 }
 
-// membership reports a node that takes orders now, or no longer.
-func membership(e Event, old, state command.NodeRecord) []Event {
+// membershipEvents reports a node that takes orders now, or no longer.
+func membershipEvents(e Event, old, state command.NodeRecord) []Event {
 	if old.Online == state.Online {
 		return nil
 	}
@@ -144,7 +144,7 @@ func attributeChanges(of Event, old, state command.NodeRecord) (events []Event) 
 	if old.SameAttributes(state) {
 		return nil
 	}
-	was, is := pairs(old), pairs(state)
+	was, is := transientAttributes(old), transientAttributes(state)
 	for _, p := range is {
 		if i := slices.IndexFunc(was, func(w cib.Attr) bool { return w.Name == p.Name }); i < 0 || was[i].Value != p.Value {
 			of.Attribute, of.Value, of.Desc = p.Name, redact.Value(p.Name, p.Value), "set"
@@ -160,7 +160,7 @@ func attributeChanges(of Event, old, state command.NodeRecord) (events []Event) 
 	return events
 }
 
-func pairs(r command.NodeRecord) (out []cib.Attr) {
+func transientAttributes(r command.NodeRecord) (out []cib.Attr) {
 	for name, value := range r.Attributes() {
 		out = append(out, cib.Attr{Name: name, Value: value})
 	}
@@ -185,7 +185,7 @@ func operations(of Event, old, state command.NodeRecord) (out []operation) {
 			if op.Pending() || op.Same(was.Operation(op.ID())) {
 				continue
 			}
-			if r := result(of, is.Resource(), op); !r.event.probe() || r.event.Failed() {
+			if r := result(of, is.Resource(), op); !r.event.isProbe() || r.event.Failed() {
 				out = append(out, r)
 			}
 		}
@@ -193,9 +193,9 @@ func operations(of Event, old, state command.NodeRecord) (out []operation) {
 	return out
 }
 
-// late is how much older than its entry in the log a result must be to be told with its own time: the
+// lateResultAge is how much older than its entry in the log a result must be to be told with its own time: the
 // log has whole seconds, and a node that was cut off delivers what it did meanwhile.
-const late = 5 * time.Second
+const lateResultAge = 5 * time.Second
 
 // result is one recorded operation as an event.
 func result(of Event, rsc string, op command.Operation) operation {
@@ -205,7 +205,7 @@ func result(of Event, rsc string, op command.Operation) operation {
 	if key, err := transition.ParseKey(op.Key()); err == nil {
 		e.TargetRC = int(key.TargetRC)
 	}
-	if ended := op.Changed().Local(); ended.Unix() > 0 && e.Time.Sub(ended) > late {
+	if ended := op.Changed().Local(); ended.Unix() > 0 && e.Time.Sub(ended) > lateResultAge {
 		e.Time = ended
 	}
 	e.Desc = outcome(e.Status, resources.Code(e.RC))
@@ -218,8 +218,8 @@ const OwnClient = "systoled"
 // By is what the log keeps of a fencing beside its cause ([command.Fencing.By]).
 func By(f fencing.Event) string { return f.Action + " " + f.Client + " " + f.Origin }
 
-// fenced reports a fencing that is recorded in the log.
-func fenced(e Event, old, state command.NodeRecord) []Event {
+// fencingEvents reports a fencing that is recorded in the log.
+func fencingEvents(e Event, old, state command.NodeRecord) []Event {
 	is := state.Fenced
 	if is.At.IsZero() || is == old.Fenced {
 		return nil
@@ -239,8 +239,8 @@ func NotFenced(f fencing.Event, err error, now time.Time) Event {
 		Desc: OneLine(fmt.Sprintf("%s of %s for %s on %s: %v", f.Action, f.Target, f.Client, f.Origin, err))}
 }
 
-// announced is the event of an announcement.
-func announced(node string, p problem.Problem, now time.Time) Event {
+// problemEvent is the event of an announcement.
+func problemEvent(node string, p problem.Problem, now time.Time) Event {
 	e := Event{Kind: Problem, Time: now, Node: node, Desc: OneLine(p.String()), RC: 1, Problem: p}
 	if p.Over() {
 		e.RC = 0
@@ -248,8 +248,8 @@ func announced(node string, p problem.Problem, now time.Time) Event {
 	return e
 }
 
-// notice is the event of a mail about incidents; false if the update is not worth one.
-func notice(node string, u incident.Update) (Event, bool) {
+// incidentEvent is the event of a mail about incidents; false if the update is not worth one.
+func incidentEvent(node string, u incident.Update) (Event, bool) {
 	incidents, rest := u.Notices()
 	if incidents == nil {
 		return Event{}, false
@@ -276,8 +276,8 @@ func (e Event) Routine() bool {
 // Left says that a node has left in good order.
 func (e Event) Left() bool { return e.Kind == Node && e.Desc != "member" && !e.Failed() }
 
-// probe says that somebody looked whether a resource runs. Nobody is told when it is as expected.
-func (e Event) probe() bool { return e.Task == string(resources.ActionMonitor) && e.Interval == 0 }
+// isProbe says that somebody looked whether a resource runs. Nobody is told when it is as expected.
+func (e Event) isProbe() bool { return e.Task == string(resources.ActionMonitor) && e.Interval == 0 }
 
 // Text is the event as a sentence for people, on one line.
 func (e Event) Text() string {

@@ -20,17 +20,17 @@ import (
 // maxSubject keeps the subject readable in a list of mails.
 const maxSubject = 150
 
-// letterWidth is below the length at which quoted-printable breaks a line.
-const letterWidth = 72
+// mailWidth is below the length at which quoted-printable breaks a line.
+const mailWidth = 72
 
-// letter is the mail. Whatever users' names hold, a header stays one header.
-func letter(c Call, from, to *mail.Address) []byte {
-	incidents, unresolved, others := sorted(c.events())
+// composeMail is the mail. Whatever users' names hold, a header stays one header.
+func composeMail(c Call, from, to *mail.Address) []byte {
+	incidents, unresolved, others := groupEvents(c.events())
 	more := ""
 	if n := len(incidents) + len(others) - 1; n > 0 {
 		more = fmt.Sprintf(" (and %d more)", n)
 	}
-	subject := []rune(OneLine("[" + c.Cluster + "] " + worst(incidents, unresolved, others)))
+	subject := []rune(OneLine("[" + c.Cluster + "] " + subjectLine(incidents, unresolved, others)))
 	if len(subject) > maxSubject {
 		subject = append(subject[:maxSubject], '…')
 	}
@@ -47,20 +47,20 @@ func letter(c Call, from, to *mail.Address) []byte {
 	header("Content-Transfer-Encoding", "quoted-printable")
 	b.WriteString("\r\n")
 	body := quotedprintable.NewWriter(&b) // a buffer takes everything
-	layout := incident.Layout{Now: time.Now(), Width: letterWidth, Brief: true}
+	layout := incident.Layout{Now: time.Now(), Width: mailWidth, Brief: true}
 	writeIncidents(body, layout, incidents, unresolved)
 	for _, e := range others {
-		fmt.Fprintf(body, "%s  %s\n", e.Time.Format(letterTime), e.Text())
+		fmt.Fprintf(body, "%s  %s\n", e.Time.Format(mailTimeFormat), e.Text())
 	}
 	fmt.Fprint(body, "\n", layout.Wrap("", "Sent by the cluster "+c.Cluster+`. "crm health" shows what is wrong now, and "crm history events" shows what happened.`))
 	body.Close()
 	return b.Bytes()
 }
 
-const letterTime = time.DateTime + " MST"
+const mailTimeFormat = time.DateTime + " MST"
 
-// sorted returns the last word about each incident, the worst first, the others that were open then, and the other events.
-func sorted(events []Event) (incidents, unresolved []incident.Incident, others []Event) {
+// groupEvents returns the last word about each incident, the worst first, the others that were open then, and the other events.
+func groupEvents(events []Event) (incidents, unresolved []incident.Incident, others []Event) {
 	for _, e := range events {
 		if e.Kind != Problem {
 			others = append(others, e)
@@ -75,9 +75,9 @@ func sorted(events []Event) (incidents, unresolved []incident.Incident, others [
 	return incidents, unresolved, others
 }
 
-// worst is the subject: an open incident, else something that failed, else an incident that is over, else the first event.
+// subjectLine is the subject: an open incident, else something that failed, else an incident that is over, else the first event.
 // An end names what is still open, which may have had no mail of its own.
-func worst(incidents, unresolved []incident.Incident, others []Event) string {
+func subjectLine(incidents, unresolved []incident.Incident, others []Event) string {
 	failed := slices.IndexFunc(others, Event.Failed)
 	switch {
 	case len(incidents) == 0, failed >= 0 && incidents[0].Over():
@@ -92,7 +92,7 @@ func worst(incidents, unresolved []incident.Incident, others []Event) string {
 func writeIncidents(w io.Writer, layout incident.Layout, incidents, unresolved []incident.Incident) {
 	for _, in := range incidents {
 		if in.Over() {
-			fmt.Fprintf(w, "%s  It began at %s.\n\n", layout.Wrap("", in.Headline()), in.Since.Local().Format(letterTime))
+			fmt.Fprintf(w, "%s  It began at %s.\n\n", layout.Wrap("", in.Headline()), in.Since.Local().Format(mailTimeFormat))
 		} else {
 			fmt.Fprintln(w, layout.Text(in))
 		}

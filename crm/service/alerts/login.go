@@ -18,7 +18,7 @@ func extension(s *smtp.Client, ehlo, keyword string) (has bool, params string) {
 	if has, params = s.Extension(keyword); has {
 		return has, strings.ToUpper(params)
 	}
-	if code, list, err := ask(s, "EHLO "+ehlo); err == nil && code == 250 {
+	if code, list, err := smtpCommand(s, "EHLO "+ehlo); err == nil && code == 250 {
 		for _, line := range strings.Split(strings.ToUpper(list), "\n")[1:] {
 			if word, rest, _ := strings.Cut(strings.Replace(line, "=", " ", 1), " "); word == keyword {
 				has, params = true, strings.TrimSpace(params+" "+rest)
@@ -36,8 +36,8 @@ func startTLS(s *smtp.Client, ehlo string, secure *tls.Config) error {
 	return s.StartTLS(secure)
 }
 
-// ask sends one line and reads the reply.
-func ask(s *smtp.Client, line string) (code int, text string, err error) {
+// smtpCommand sends one line and reads the reply.
+func smtpCommand(s *smtp.Client, line string) (code int, text string, err error) {
 	if err := s.Text.PrintfLine("%s", line); err != nil {
 		return 0, "", err
 	}
@@ -60,8 +60,8 @@ func login(s *smtp.Client, ehlo string, local bool, user, password string) error
 	_, list := extension(s, ehlo, "AUTH")
 	err := fmt.Errorf("the server offers %s, but Systole needs the login method PLAIN, LOGIN or CRAM-MD5; if the server needs no login, omit the user attribute", cmp.Or(OneLine(list), "no authentication"))
 	for _, a := range []smtp.Auth{
-		&answers{"PLAIN", []byte("\x00" + user + "\x00" + password), nil},
-		&answers{"LOGIN", nil, []string{user, password}},
+		&scriptedAuth{"PLAIN", []byte("\x00" + user + "\x00" + password), nil},
+		&scriptedAuth{"LOGIN", nil, []string{user, password}},
 		smtp.CRAMMD5Auth(user, password),
 	} {
 		mechanism, first, _ := a.Start(nil) // none of these can fail
@@ -79,7 +79,7 @@ func login(s *smtp.Client, ehlo string, local bool, user, password string) error
 // exchange sends an AUTH command and answers the challenges. Unlike [smtp.Client.Auth], it keeps the connection after a refusal.
 func exchange(s *smtp.Client, a smtp.Auth, line string) error {
 	for {
-		code, text, err := ask(s, line)
+		code, text, err := smtpCommand(s, line)
 		if err != nil || code == authAccepted {
 			return err
 		}
@@ -98,16 +98,18 @@ func exchange(s *smtp.Client, a smtp.Auth, line string) error {
 	}
 }
 
-// answers is a mechanism that does not depend on what the server asks: servers word the prompts of LOGIN as they like.
-type answers struct {
+// scriptedAuth is a mechanism that does not depend on what the server asks: servers word the prompts of LOGIN as they like.
+type scriptedAuth struct {
 	mechanism string
 	first     []byte
 	later     []string
 }
 
-func (a *answers) Start(*smtp.ServerInfo) (string, []byte, error) { return a.mechanism, a.first, nil }
+func (a *scriptedAuth) Start(*smtp.ServerInfo) (string, []byte, error) {
+	return a.mechanism, a.first, nil
+}
 
-func (a *answers) Next(_ []byte, _ bool) ([]byte, error) {
+func (a *scriptedAuth) Next(_ []byte, _ bool) ([]byte, error) {
 	if len(a.later) == 0 {
 		return nil, errors.New("the server asked for more than a user name and a password")
 	}

@@ -111,7 +111,7 @@ func TestNames(t *testing.T) {
 		{"c", "192.0.2.1", "c", "[192.0.2.1]"},
 		{"d", "fe80::1%eth0", "d", "[IPv6:fe80::1]"},
 	} {
-		if sender, ehlo := names(t.Context(), "", c[0], netip.MustParseAddr(c[1])); sender != c[2] || ehlo != c[3] {
+		if sender, ehlo := localNames(t.Context(), "", c[0], netip.MustParseAddr(c[1])); sender != c[2] || ehlo != c[3] {
 			t.Errorf("%q: got %s and %s", c, sender, ehlo)
 		}
 	}

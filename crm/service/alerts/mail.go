@@ -18,44 +18,44 @@ import (
 
 // validMail checks what people write: addresses and the server.
 func validMail(t Target) error {
-	if name := t.Params["helo"]; name != "" && !domain().MatchString(name) {
+	if name := t.Params["helo"]; name != "" && !hostNamePattern().MatchString(name) {
 		return fmt.Errorf("helo=%q is not a host name; use one such as node1.example.org", name)
 	}
 	_, _, err := addresses(t, "localhost")
 	if err == nil {
 		_, _, err = server(t)
 	}
-	if said := t.Params["tls"]; err == nil && said != "" && said != "no" {
-		err = fmt.Errorf("tls=%s: the only valid value is \"no\"; by default, TLS is used if the server supports it", said)
+	if value := t.Params["tls"]; err == nil && value != "" && value != "no" {
+		err = fmt.Errorf("tls=%s: the only valid value is \"no\"; by default, TLS is used if the server supports it", value)
 	}
 	return err
 }
 
-// domain is a host name as RFC 5321 has it.
-var domain = sync.OnceValue(func() *regexp.Regexp {
+// hostNamePattern is a host name as RFC 5321 has it.
+var hostNamePattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^[[:alnum:]]([-[:alnum:]]*[[:alnum:]])?(\.[[:alnum:]]([-[:alnum:]]*[[:alnum:]])?)*$`)
 })
 
 // canonicalName asks /etc/hosts and the DNS, as hostname -f does. Tests replace it.
 var canonicalName = net.DefaultResolver.LookupCNAME
 
-// resolveWithin bounds the search for this machine's name: the DNS may be what has just failed.
-const resolveWithin = 2 * time.Second
+// resolveTimeout bounds the search for this machine's name: the DNS may be what has just failed.
+const resolveTimeout = 2 * time.Second
 
-// names are what this machine calls itself in the default sender and in EHLO: its full name. If it has none, EHLO gets
+// localNames are what this machine calls itself in the default sender and in EHLO: its full name. If it has none, EHLO gets
 // its address (RFC 5321, 4.1.4).
-func names(ctx context.Context, given, host string, own netip.Addr) (sender, ehlo string) {
+func localNames(ctx context.Context, given, host string, own netip.Addr) (sender, ehlo string) {
 	if given != "" {
 		return given, given
 	}
 	name := host
 	if host != "" && !strings.Contains(host, ".") {
-		ctx, cancel := context.WithTimeout(ctx, resolveWithin)
+		ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 		defer cancel()
 		name, _ = canonicalName(ctx, host)
 		name = strings.TrimSuffix(name, ".")
 	}
-	if strings.Contains(name, ".") && !strings.HasPrefix(name, "localhost.") && domain().MatchString(name) {
+	if strings.Contains(name, ".") && !strings.HasPrefix(name, "localhost.") && hostNamePattern().MatchString(name) {
 		return name, name
 	}
 	if own = own.Unmap().WithZone(""); own.Is6() {
@@ -118,7 +118,7 @@ func sendMail(ctx context.Context, c Call) error {
 	}
 	defer s.Close()
 	short, _ := os.Hostname()
-	sender, ehlo := names(ctx, c.Params["helo"], short, conn.LocalAddr().(*net.TCPAddr).AddrPort().Addr())
+	sender, ehlo := localNames(ctx, c.Params["helo"], short, conn.LocalAddr().(*net.TCPAddr).AddrPort().Addr())
 	from, to, err := addresses(c.Target, sender)
 	if err != nil {
 		return err
@@ -146,7 +146,7 @@ func sendMail(ctx context.Context, c Call) error {
 	if err != nil {
 		return err
 	}
-	if _, err = w.Write(letter(c, from, to)); err != nil {
+	if _, err = w.Write(composeMail(c, from, to)); err != nil {
 		return err
 	}
 	if err := w.Close(); err != nil {

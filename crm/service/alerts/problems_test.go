@@ -42,7 +42,7 @@ func TestSubjectIsTheWorst(t *testing.T) {
 		{[]Event{started}, "start of cache on a: ok", "start of cache on a: ok"},
 	} {
 		somebody := &mail.Address{Address: "a@example.org"}
-		m, err := mail.ReadMessage(strings.NewReader(string(letter(Call{Event: c.events[0], Later: c.events[1:], Cluster: "shop"}, somebody, somebody))))
+		m, err := mail.ReadMessage(strings.NewReader(string(composeMail(Call{Event: c.events[0], Later: c.events[1:], Cluster: "shop"}, somebody, somebody))))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +96,7 @@ func TestUndelivered(t *testing.T) {
 			t.Errorf("while the server is down: %v", got)
 		}
 		teller.See(state0(t, strings.Replace(people, "a@b.c", "a@d.e", 1), state("a", `crmd="online"`, "")))
-		time.Sleep(again + time.Second)
+		time.Sleep(retryInterval + time.Second)
 		if got := teller.Undelivered(); got != nil || len(l.all()) != 1 {
 			t.Errorf("after the correction: %v, and heard %q", got, l.all())
 		}

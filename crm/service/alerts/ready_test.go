@@ -170,7 +170,7 @@ func FuzzTemplate(f *testing.F) {
 	f.Add(`{"text": "{text}", "x": [1, null, "{node}"]}`, `"}, {"`)
 	f.Fuzz(func(t *testing.T, template, text string) {
 		facts := map[string]string{"text": text, "node": "b"}
-		body, err := fill(template, maps.Clone(facts))
+		body, err := fillTemplate(template, maps.Clone(facts))
 		if err == nil && template != "" && !json.Valid(body) {
 			t.Errorf("%s with %q became %s", template, text, body)
 		}

@@ -21,8 +21,8 @@ type Report struct {
 	Changes  []director.Change `json:"changes"`
 }
 
-// ofServer is a change as an event. The director's node alone knows of it.
-func ofServer(node, resource string, c director.Change) Event {
+// serverEvent is a change as an event. The director's node alone knows of it.
+func serverEvent(node, resource string, c director.Change) Event {
 	e := Event{Kind: Server, Time: c.Time, Node: node, Resource: resource, Service: c.Service, Server: c.Server}
 	switch {
 	case c.Server != "" && c.Up:
@@ -57,7 +57,7 @@ func (s Servers) Handler() http.Handler {
 			return struct{}{}, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("too many real server changes (%d): at most %d can be reported at once", len(r.Changes), MaxReport)}
 		}
 		for _, c := range r.Changes {
-			s.Tell(ofServer(s.Node, r.Resource, c))
+			s.Tell(serverEvent(s.Node, r.Resource, c))
 		}
 		return struct{}{}, nil
 	})

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// ownUse is Net-SNMP's area for what people define for themselves: this project has no enterprise number.
-	ownUse = "1.3.6.1.4.1.8072.9999.9999"
+	// defaultOID is Net-SNMP's area for what people define for themselves: this project has no enterprise number.
+	defaultOID = "1.3.6.1.4.1.8072.9999.9999"
 
 	sysUpTime   = "1.3.6.1.2.1.1.3.0"
 	snmpTrapOID = "1.3.6.1.6.3.1.1.4.1.0"
@@ -26,22 +26,22 @@ const (
 	maxValue = 255
 	// maxParts of an object identifier (RFC 2578, 3.5), of which two are added.
 	maxParts = 128
-	// answerWithin is how long an inform waits for its answer before it is sent again.
-	answerWithin = 2 * time.Second
-	repeats      = 2
+	// informTimeout is how long an inform waits for its answer before it is sent again.
+	informTimeout = 2 * time.Second
+	informRetries = 2
 )
 
-// values are the facts of a notification by their numbers, from 1. Receivers are set up for them: add only at the end.
-var values = []string{"text", "failed", "cluster", "kind", "node", "desc", "rsc", "task", "rc", "attribute_name", "attribute_value", "service", "server"}
+// varbindNames are the facts of a notification by their numbers, from 1. Receivers are set up for them: add only at the end.
+var varbindNames = []string{"text", "failed", "cluster", "kind", "node", "desc", "rsc", "task", "rc", "attribute_name", "attribute_value", "service", "server"}
 
 func validSNMP(t Target) error {
 	if _, _, err := receiver(t); err != nil {
 		return err
 	}
-	if _, err := base(t); err != nil {
+	if _, err := baseOID(t); err != nil {
 		return err
 	}
-	_, err := inform(t)
+	_, err := wantsInform(t)
 	return err
 }
 
@@ -59,9 +59,9 @@ func receiver(t Target) (host string, port uint16, err error) {
 	return host, port, nil
 }
 
-// base is the object identifier below which the notification and its values lie.
-func base(t Target) (string, error) {
-	given := cmp.Or(t.Params["oid"], ownUse)
+// baseOID is the object identifier below which the notification and its values lie.
+func baseOID(t Target) (string, error) {
+	given := cmp.Or(t.Params["oid"], defaultOID)
 	parts := strings.Split(strings.TrimPrefix(given, "."), ".")
 	valid := len(parts) >= 2 && len(parts) <= maxParts-2
 	for i, p := range parts {
@@ -69,41 +69,41 @@ func base(t Target) (string, error) {
 		valid = valid && err == nil && (i > 0 || n <= 2) && (i != 1 || n < 40)
 	}
 	if !valid {
-		return "", fmt.Errorf("oid=%q is not a valid object identifier; use one such as %s", given, ownUse)
+		return "", fmt.Errorf("oid=%q is not a valid object identifier; use one such as %s", given, defaultOID)
 	}
 	return strings.Join(parts, "."), nil
 }
 
-// inform says that the receiver is to answer.
-func inform(t Target) (bool, error) {
-	said := t.Params["inform"]
-	if said == "" {
+// wantsInform says that the receiver is to answer.
+func wantsInform(t Target) (bool, error) {
+	value := t.Params["inform"]
+	if value == "" {
 		return false, nil
 	}
-	on, valid := cib.ParseBool(said)
+	on, valid := cib.ParseBool(value)
 	if !valid {
-		return false, fmt.Errorf("inform=%s: use \"yes\" to request an acknowledgment, or \"no\"", said)
+		return false, fmt.Errorf("inform=%s: use \"yes\" to request an acknowledgment, or \"no\"", value)
 	}
 	return on, nil
 }
 
-// notify sends the event as a notification of SNMPv2c. Without inform nobody learns whether it arrived.
-func notify(ctx context.Context, c Call) error {
+// sendTrap sends the event as a notification of SNMPv2c. Without inform nobody learns whether it arrived.
+func sendTrap(ctx context.Context, c Call) error {
 	host, port, err := receiver(c.Target)
 	if err != nil {
 		return err
 	}
-	oid, err := base(c.Target)
+	oid, err := baseOID(c.Target)
 	if err != nil {
 		return err
 	}
-	answer, err := inform(c.Target)
+	answer, err := wantsInform(c.Target)
 	if err != nil {
 		return err
 	}
 	s := &gosnmp.GoSNMP{
 		Context: ctx, Target: host, Port: port, Version: gosnmp.Version2c, Community: cmp.Or(c.Params["community"], "public"),
-		Timeout: answerWithin, Retries: repeats,
+		Timeout: informTimeout, Retries: informRetries,
 	}
 	if err := s.Connect(); err != nil {
 		return err
@@ -127,12 +127,12 @@ func notification(c Call, oid string, up time.Duration) []gosnmp.SnmpPDU {
 		{Name: sysUpTime, Type: gosnmp.TimeTicks, Value: uint32(up / (10 * time.Millisecond))}, // begins again after 497 days
 		{Name: snmpTrapOID, Type: gosnmp.ObjectIdentifier, Value: oid + ".0.1"},
 	}
-	facts := facts(c)
+	facts := eventValues(c)
 	facts["failed"] = "no"
 	if c.Failed() {
 		facts["failed"] = "yes"
 	}
-	for i, name := range values {
+	for i, name := range varbindNames {
 		if value := facts[name]; value != "" {
 			value = strings.ToValidUTF8(value[:min(len(value), maxValue)], "")
 			all = append(all, gosnmp.SnmpPDU{Name: fmt.Sprintf("%s.%d.0", oid, i+1), Type: gosnmp.OctetString, Value: value})

@@ -38,7 +38,7 @@ func TestSNMP(t *testing.T) {
 		if n.Kind != kind || n.Community != "hush" {
 			t.Errorf("inform=%s: %v for %q", inform, n.Kind, n.Community)
 		}
-		const own = "." + ownUse
+		const own = "." + defaultOID
 		for oid, want := range map[string]string{
 			"." + snmpTrapOID: own + ".0.1", own + ".2.0": "yes", own + ".3.0": "c1", own + ".4.0": "resource", own + ".5.0": "b",
 			own + ".6.0": strings.Repeat("ü", 127), own + ".7.0": "web", own + ".8.0": "start", own + ".9.0": "1",
@@ -70,11 +70,11 @@ func TestSNMPUnanswered(t *testing.T) {
 
 // FuzzOID wants every object identifier that is taken to be one that can be sent.
 func FuzzOID(f *testing.F) {
-	for _, s := range []string{ownUse, ".1.3", "2.39.4294967295", "1.40.1", "1..3", "1.3.+6", "."} {
+	for _, s := range []string{defaultOID, ".1.3", "2.39.4294967295", "1.40.1", "1..3", "1.3.+6", "."} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, given string) {
-		oid, err := base(Target{Params: map[string]string{"oid": given}})
+		oid, err := baseOID(Target{Params: map[string]string{"oid": given}})
 		if err != nil {
 			return
 		}

@@ -44,10 +44,10 @@ type Target struct {
 }
 
 // Ready says that its path names a way of telling that this program has in it.
-func (t Target) Ready() bool { return ready[t.Path].deliver != nil }
+func (t Target) Ready() bool { return builtins[t.Path].deliver != nil }
 
-// gathers says that events which come together are told together.
-func (t Target) gathers() bool { return t.Path == "mail" }
+// batches says that events which come together are told together.
+func (t Target) batches() bool { return t.Path == "mail" }
 
 // Targets reads the alerts of a configuration, in its order; those switched off are left out.
 func Targets(configuration *cib.Element, now time.Time) []Target {
@@ -55,7 +55,7 @@ func Targets(configuration *cib.Element, now time.Time) []Target {
 	v := effective.OnlySets(configuration, now)
 	for a := range configuration.Child("alerts").Each("alert") {
 		t := Target{Alert: a.ID(), ID: a.ID(), Path: a.Get("path")}
-		t.kinds, t.names = selected(a.Child("select"))
+		t.kinds, t.names = selectedKinds(a.Child("select"))
 		recipients := slices.Collect(a.Each("recipient"))
 		if len(recipients) == 0 {
 			recipients = []*cib.Element{nil}
@@ -80,8 +80,8 @@ func Targets(configuration *cib.Element, now time.Time) []Target {
 	return all
 }
 
-// selected are the kinds of events an alert wants; without a choice all but attributes.
-func selected(choice *cib.Element) (kinds []Kind, names []string) {
+// selectedKinds are the kinds of events an alert wants; without a choice all but attributes.
+func selectedKinds(choice *cib.Element) (kinds []Kind, names []string) {
 	if choice == nil || len(choice.Children()) == 0 {
 		return []Kind{Node, Fencing, Resource, Server, Link, Pair, Problem}, nil
 	}
@@ -112,8 +112,8 @@ func (t Target) Wants(e Event) bool {
 		!(t.Ready() && e.Routine())
 }
 
-// selects says whether a problem is to be told.
-func (t Target) selects(p problem.Problem) bool {
+// wantsProblem says whether a problem is to be told.
+func (t Target) wantsProblem(p problem.Problem) bool {
 	own := p.Kind == problem.Undelivered && p.Subject == t.ID && !t.Ready() // its failure would be news again
 	return !own && slices.ContainsFunc(topics(p.Kind), func(k Kind) bool { return slices.Contains(t.kinds, k) })
 }
@@ -208,11 +208,11 @@ func (t Target) Check() error {
 	if d, err := isotime.ParseInterval(t.timeout); t.timeout != "" && (err != nil || d <= 0) {
 		return fmt.Errorf("timeout=%s is not a duration; use a value such as 30s", t.timeout)
 	}
-	if w, ok := ready[t.Path]; ok {
-		return w.check(t)
+	if w, ok := builtins[t.Path]; ok {
+		return w.validate(t)
 	}
 	if !filepath.IsAbs(t.Path) {
-		return fmt.Errorf("%q is neither the absolute path of a program nor a built-in alert type (%s)", t.Path, strings.Join(slices.Sorted(maps.Keys(ready)), ", "))
+		return fmt.Errorf("%q is neither the absolute path of a program nor a built-in alert type (%s)", t.Path, strings.Join(slices.Sorted(maps.Keys(builtins)), ", "))
 	}
 	return nil
 }

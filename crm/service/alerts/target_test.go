@@ -60,7 +60,7 @@ func TestEnvironment(t *testing.T) {
 		{Event{Kind: Resource, Node: "b", Desc: "ok", Resource: "r", Task: "monitor", RC: 7, TargetRC: 0, Interval: 10 * time.Second, Took: time.Second},
 			"desc=ok exec_time=1000 interval=10000 kind=resource rc=7 rsc=r status=0 target_rc=0 task=monitor"},
 		{Event{Kind: Attribute, Node: "b", NodeID: "2", Attribute: "x", Value: "y z"}, "attribute_name=x attribute_value=y z kind=attribute nodeid=2"},
-		{ofServer("b", "lvs", director.Change{Service: "tcp 192.0.2.10:80", Server: "10.0.0.11:80", Reason: "connection\nrefused"}),
+		{serverEvent("b", "lvs", director.Change{Service: "tcp 192.0.2.10:80", Server: "10.0.0.11:80", Reason: "connection\nrefused"}),
 			"desc=Real server 10.0.0.11:80 of tcp 192.0.2.10:80 has failed: connection refused kind=server rc=1 rsc=lvs server=10.0.0.11:80 service=tcp 192.0.2.10:80"},
 	} {
 		c.event.Time = now

@@ -31,14 +31,14 @@ func (c Call) events() []Event { return append([]Event{c.Event}, c.Later...) }
 // Bounds of what waits. An alert nobody takes in time is worth less than the memory of a node in trouble.
 const (
 	maxWaiting = 1000 // calls for one target
-	maxStates  = 1000 // changes of the CIB, and events, that nobody has looked at yet
-	// kept is how long another than the DC keeps what the DC is to tell: longer than it takes to find a new one.
-	kept = 10 * time.Second
-	// gathering is the least time between two mails to somebody: the first comes at once, the second has all the rest.
+	maxInbox   = 1000 // changes of the CIB, and events, that nobody has looked at yet
+	// holdTime is how long another than the DC keeps what the DC is to tell: longer than it takes to find a new one.
+	holdTime = 10 * time.Second
+	// mailInterval is the least time between two mails to somebody: the first comes at once, the second has all the rest.
 	// A problem does not wait for it.
-	gathering = 10 * time.Second
-	// farewell is how long the end of the daemon waits for calls that are being ended.
-	farewell = 2 * time.Second
+	mailInterval = 10 * time.Second
+	// shutdownTimeout is how long the end of the daemon waits for calls that are being ended.
+	shutdownTimeout = 2 * time.Second
 )
 
 // Teller follows the CIB of one node and tells the targets, each in order. Its fields are set before Run,
@@ -61,8 +61,8 @@ type Teller struct {
 	Log   *slog.Logger
 
 	mu      sync.Mutex
-	inbox   []news
-	more    chan struct{}
+	inbox   []input
+	wakeup  chan struct{}
 	failing map[string]error // of the last attempt, by target
 
 	last    *cib.CIB // that was looked at; nil before the cluster knows this run
@@ -70,19 +70,19 @@ type Teller struct {
 	indexed *cib.Element // the configuration from which index was read
 	held    []Event
 	number  uint64
-	lines   map[string]*line // by target
+	queues  map[string]*targetQueue // by target
 	wait    sync.WaitGroup
 }
 
-// news is a state of the CIB, or events that the CIB does not have.
-type news struct {
+// input is a state of the CIB, or events that the CIB does not have.
+type input struct {
 	cib    *cib.CIB
 	events []Event
 	update incident.Update
 }
 
-// line is what waits for one target.
-type line struct {
+// targetQueue is what waits for one target.
+type targetQueue struct {
 	mu      sync.Mutex
 	waiting []Call
 	busy    bool
@@ -92,25 +92,25 @@ type line struct {
 
 // NewTeller makes one; set its fields and call Run.
 func NewTeller() *Teller {
-	return &Teller{more: make(chan struct{}, 1), lines: map[string]*line{}, failing: map[string]error{}}
+	return &Teller{wakeup: make(chan struct{}, 1), queues: map[string]*targetQueue{}, failing: map[string]error{}}
 }
 
 // See takes a new state of the CIB. It never waits.
-func (t *Teller) See(c *cib.CIB) { t.post(news{cib: c}) }
+func (t *Teller) See(c *cib.CIB) { t.post(input{cib: c}) }
 
 // Tell takes an event that only this node knows of. It never waits.
-func (t *Teller) Tell(e Event) { t.post(news{events: []Event{e}}) }
+func (t *Teller) Tell(e Event) { t.post(input{events: []Event{e}}) }
 
 // Announce takes problems that have opened or are over. It never waits. A nil Teller tells nobody.
 func (t *Teller) Announce(u incident.Update) {
 	if t != nil {
-		t.post(news{update: u})
+		t.post(input{update: u})
 	}
 }
 
-func (t *Teller) post(n news) {
+func (t *Teller) post(n input) {
 	t.mu.Lock()
-	full := len(t.inbox) >= maxStates
+	full := len(t.inbox) >= maxInbox
 	if last := len(t.inbox) - 1; full && n.cib != nil && t.inbox[last].cib != nil {
 		t.inbox = t.inbox[:last] // two changes are looked at as one
 	}
@@ -119,7 +119,7 @@ func (t *Teller) post(n news) {
 	}
 	t.mu.Unlock()
 	select {
-	case t.more <- struct{}{}:
+	case t.wakeup <- struct{}{}:
 	default:
 	}
 }
@@ -133,24 +133,24 @@ func (t *Teller) Run(ctx context.Context) {
 			go func() { t.wait.Wait(); close(ended) }()
 			select {
 			case <-ended:
-			case <-time.After(farewell): // a file on a dead disk
+			case <-time.After(shutdownTimeout): // a file on a dead disk
 			}
 			return
-		case <-t.more:
+		case <-t.wakeup:
 		}
 		t.mu.Lock()
 		inbox := t.inbox
 		t.inbox = nil
 		t.mu.Unlock()
 		for _, n := range inbox {
-			t.hear(n, time.Now())
+			t.process(n, time.Now())
 		}
 		t.dispatch(ctx)
 	}
 }
 
-// hear finds out what is new and hands it on.
-func (t *Teller) hear(n news, now time.Time) {
+// process finds out what is new and hands it on.
+func (t *Teller) process(n input, now time.Time) {
 	if n.update.Changed != nil {
 		t.announce(n.update, now)
 		return
@@ -165,34 +165,34 @@ func (t *Teller) hear(n news, now time.Time) {
 			return
 		}
 		events = Between(before, n.cib, now)
-		entitle(events, t.services)
+		addTitles(events, t.services)
 	}
 	if t.last == nil {
 		for _, e := range events {
 			if e.Kind == Pair {
-				t.tell(Targets(t.Known().Configuration(), now), e, func(Target) bool { return true })
+				t.queueForTargets(Targets(t.Known().Configuration(), now), e, func(Target) bool { return true })
 			}
 		}
 		return
 	}
 	dc := t.DC()
-	t.held = slices.DeleteFunc(t.held, func(e Event) bool { return now.Sub(e.Time) > kept })
+	t.held = slices.DeleteFunc(t.held, func(e Event) bool { return now.Sub(e.Time) > holdTime })
 	if len(events) == 0 && (!dc || len(t.held) == 0) {
 		return
 	}
 	targets := Targets(t.last.Configuration(), now)
 	if dc {
 		for _, e := range t.held {
-			t.tell(targets, e, func(to Target) bool { return to.once(e) })
+			t.queueForTargets(targets, e, func(to Target) bool { return to.sentByDC(e) })
 		}
 		t.held = nil
 	}
 	for _, e := range events {
-		t.tell(targets, e, func(to Target) bool {
+		t.queueForTargets(targets, e, func(to Target) bool {
 			switch {
 			case e.Kind.local(): // no other node knows of it
 				return true
-			case to.once(e):
+			case to.sentByDC(e):
 				return dc
 			}
 			return e.Kind != Resource || e.Node == t.Node
@@ -206,12 +206,12 @@ func (t *Teller) hear(n news, now time.Time) {
 // announce mails the incidents, and gives all other targets each problem.
 func (t *Teller) announce(u incident.Update, now time.Time) {
 	for _, to := range Targets(t.Known().Configuration(), now) {
-		selected := u.Only(to.selects)
-		if !to.gathers() {
+		selected := u.Only(to.wantsProblem)
+		if !to.batches() {
 			for _, p := range selected.Changed {
-				t.queue(to, announced(t.Node, p, u.At))
+				t.queue(to, problemEvent(t.Node, p, u.At))
 			}
-		} else if e, worthMail := notice(t.Node, selected); worthMail {
+		} else if e, worthMail := incidentEvent(t.Node, selected); worthMail {
 			t.queue(to, e)
 		}
 	}
@@ -226,11 +226,11 @@ func (t *Teller) services() catalog.Index {
 	return t.index
 }
 
-// once says that one node tells it for the whole cluster.
-func (t Target) once(e Event) bool { return t.Ready() || e.Kind == Attribute }
+// sentByDC says that one node tells it for the whole cluster.
+func (t Target) sentByDC(e Event) bool { return t.Ready() || e.Kind == Attribute }
 
-// tell queues one event for those of the targets that want it and are this node's to tell.
-func (t *Teller) tell(targets []Target, e Event, mine func(Target) bool) {
+// queueForTargets queues one event for those of the targets that want it and are this node's to tell.
+func (t *Teller) queueForTargets(targets []Target, e Event, mine func(Target) bool) {
 	for _, to := range targets {
 		if to.Wants(e) && mine(to) {
 			t.queue(to, e)
@@ -242,10 +242,10 @@ func (t *Teller) tell(targets []Target, e Event, mine func(Target) bool) {
 func (t *Teller) queue(to Target, e Event) {
 	t.number++
 	c := Call{Target: to, Event: e, Cluster: t.Cluster, Number: t.number}
-	l := t.lines[c.ID]
+	l := t.queues[c.ID]
 	if l == nil {
-		l = &line{urgent: make(chan struct{}, 1)}
-		t.lines[c.ID] = l
+		l = &targetQueue{urgent: make(chan struct{}, 1)}
+		t.queues[c.ID] = l
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -259,20 +259,20 @@ func (t *Teller) queue(to Target, e Event) {
 // dispatch gives each line in which something waits a goroutine, which lives until the line is empty. What was queued together is
 // in one mail.
 func (t *Teller) dispatch(ctx context.Context) {
-	for _, l := range t.lines {
+	for _, l := range t.queues {
 		l.mu.Lock()
 		if slices.ContainsFunc(l.waiting, func(c Call) bool { return c.Kind == Problem }) {
 			wake.Nudge(l.urgent)
 		}
 		if !l.busy && len(l.waiting) > 0 {
 			l.busy = true
-			t.wait.Go(func() { t.work(ctx, l) })
+			t.wait.Go(func() { t.drainQueue(ctx, l) })
 		}
 		l.mu.Unlock()
 	}
 }
 
-func (t *Teller) work(ctx context.Context, l *line) {
+func (t *Teller) drainQueue(ctx context.Context, l *targetQueue) {
 	for {
 		l.mu.Lock()
 		if len(l.waiting) == 0 || ctx.Err() != nil {
@@ -282,7 +282,7 @@ func (t *Teller) work(ctx context.Context, l *line) {
 		}
 		c, dropped := l.waiting[0], l.dropped
 		l.waiting, l.dropped = l.waiting[1:], 0
-		if c.gathers() {
+		if c.batches() {
 			for _, later := range l.waiting {
 				c.Later = append(c.Later, later.Event)
 			}
@@ -296,9 +296,9 @@ func (t *Teller) work(ctx context.Context, l *line) {
 		if err := t.deliver(ctx, c); err != nil && ctx.Err() == nil {
 			t.Log.Warn("alert not delivered", "alert", c.Alert, "recipient", c.ID, "event", c.Text(), "err", err)
 		}
-		if c.gathers() {
+		if c.batches() {
 			select {
-			case <-time.After(gathering):
+			case <-time.After(mailInterval):
 			case <-urgent:
 			case <-ctx.Done():
 			}

@@ -132,7 +132,7 @@ func TestOneTellsPeople(t *testing.T) {
 		}
 		teller.See(all("online", "online", "online"))
 		teller.See(all("offline", "online", "online"))
-		time.Sleep(2 * kept)
+		time.Sleep(2 * holdTime)
 		teller.See(all("offline", "offline", "online"))
 		time.Sleep(time.Second)
 		if len(l.all()) != 0 {
@@ -155,7 +155,7 @@ func TestServersAreToldHere(t *testing.T) {
 		teller.See(state0(t, `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`, state("a", `crmd="online"`, "")))
 		synctest.Wait()
 		for _, c := range []director.Change{{Service: "tcp 192.0.2.10:80", Server: "10.0.0.11:80"}, {Service: "tcp 192.0.2.10:80", Server: "10.0.0.11:80", Up: true}, {Service: "tcp 192.0.2.10:80"}, {Service: "tcp 192.0.2.10:80", Up: true}} {
-			teller.Tell(ofServer("a", "lvs", c))
+			teller.Tell(serverEvent("a", "lvs", c))
 			synctest.Wait()
 		}
 		time.Sleep(time.Minute)
@@ -182,10 +182,10 @@ func TestMailsAreFew(t *testing.T) {
 		}
 		see("online", "online", "online")
 		see("offline", "online", "online")
-		time.Sleep(again + time.Second)
+		time.Sleep(retryInterval + time.Second)
 		see("offline", "offline", "online")
 		see("offline", "offline", "offline")
-		time.Sleep(gathering)
+		time.Sleep(mailInterval)
 		see("online", "offline", "offline")
 		time.Sleep(time.Minute)
 		see("online", "online", "offline")
@@ -199,13 +199,13 @@ func TestMailsAreFew(t *testing.T) {
 func TestInboxIsBounded(t *testing.T) {
 	teller := NewTeller()
 	newest := &cib.CIB{}
-	for range 2 * maxStates {
+	for range 2 * maxInbox {
 		teller.See(newest)
 	}
-	for range 2 * maxStates {
+	for range 2 * maxInbox {
 		teller.Tell(Event{Kind: Server})
 	}
-	if n := len(teller.inbox); n > maxStates+1 || teller.inbox[n-1].cib != newest {
+	if n := len(teller.inbox); n > maxInbox+1 || teller.inbox[n-1].cib != newest {
 		t.Errorf("%d wait, the last of them %+v", n, teller.inbox[n-1])
 	}
 }

@@ -16,25 +16,25 @@ import (
 // This file tries a call until it is delivered, and keeps it known that an alert does not work: nobody else would notice.
 
 const (
-	// again is when this program tries once more, while the call has time: the network may be what has just failed.
-	again = 10 * time.Second
-	// maxPutOff bounds how long a receiver can make one call wait by Retry-After; all later events wait behind it.
-	maxPutOff = 5 * time.Minute
-	// insistFor is how long a problem is sent again. The mail server may be down for the same reason as the site.
-	insistFor = 24 * time.Hour
+	// retryInterval is when this program tries once more, while the call has time: the network may be what has just failed.
+	retryInterval = 10 * time.Second
+	// maxRetryAfter bounds how long a receiver can make one call wait by Retry-After; all later events wait behind it.
+	maxRetryAfter = 5 * time.Minute
+	// problemRetryPeriod is how long a problem is sent again. The mail server may be down for the same reason as the site.
+	problemRetryPeriod = 24 * time.Hour
 )
 
 // deliver tries until the call's time is over. A wait that the receiver asks for does not count, up to maxPutOff in all.
 func (t *Teller) deliver(ctx context.Context, c Call) error {
-	end, spare := time.Now().Add(c.timeLimit()), maxPutOff
+	end, spare := time.Now().Add(c.timeLimit()), maxRetryAfter
 	if c.Ready() && slices.ContainsFunc(c.events(), func(e Event) bool { return e.Kind == Problem }) {
-		end = time.Now().Add(insistFor)
+		end = time.Now().Add(problemRetryPeriod)
 	}
 	for {
 		attempt, cancel := context.WithTimeout(ctx, min(c.timeLimit(), time.Until(end)))
 		err := t.Try(attempt, c)
 		cancel()
-		wait := again
+		wait := retryInterval
 		if b, ok := errors.AsType[busyError](err); ok && spare > 0 {
 			wait = min(max(b.wait, time.Second), spare)
 			end, spare = end.Add(wait), spare-wait
@@ -43,7 +43,7 @@ func (t *Teller) deliver(ctx context.Context, c Call) error {
 			return err
 		}
 		var configured bool
-		if c.Target, configured = t.present(c.ID); !configured { // somebody may have corrected it meanwhile
+		if c.Target, configured = t.currentTarget(c.ID); !configured { // somebody may have corrected it meanwhile
 			return err
 		}
 	}
@@ -51,8 +51,8 @@ func (t *Teller) deliver(ctx context.Context, c Call) error {
 
 func (t Target) timeLimit() time.Duration { return cmp.Or(t.Timeout, DefaultTimeout) }
 
-// present returns a target as the configuration has it now.
-func (t *Teller) present(id string) (Target, bool) {
+// currentTarget returns a target as the configuration has it now.
+func (t *Teller) currentTarget(id string) (Target, bool) {
 	for _, to := range Targets(t.Known().Configuration(), time.Now()) {
 		if to.ID == id {
 			return to, true
@@ -67,11 +67,11 @@ func (t *Teller) Try(ctx context.Context, c Call) error {
 	if _, busy := errors.AsType[busyError](err); busy || errors.Is(ctx.Err(), context.Canceled) {
 		return err
 	}
-	t.note(c.ID, err)
+	t.recordAttempt(c.ID, err)
 	return err
 }
 
-func (t *Teller) note(target string, err error) {
+func (t *Teller) recordAttempt(target string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.failing[target] = err; err == nil {
@@ -88,9 +88,9 @@ func (t *Teller) Undelivered() (all []problem.Problem) {
 	failing := maps.Clone(t.failing)
 	t.mu.Unlock()
 	for id, err := range failing {
-		to, configured := t.present(id)
+		to, configured := t.currentTarget(id)
 		if !configured {
-			t.note(id, nil)
+			t.recordAttempt(id, nil)
 			continue
 		}
 		p := problem.Problem{Kind: problem.Undelivered, Subject: id, SeenBy: t.Node, Severity: problem.Warning, Handling: problem.NeedsPerson,

@@ -21,16 +21,16 @@ func validWebhook(t Target) error {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return errors.New("the recipient is not a URL that begins with http:// or https://")
 	}
-	_, err = fill(t.Params["template"], nil)
+	_, err = fillTemplate(t.Params["template"], nil)
 	return err
 }
 
 // maxAnswer of a server is read, for its error.
 const maxAnswer = 500
 
-// post sends the event as JSON. No error names the URL, which may hold what must not be known.
-func post(ctx context.Context, c Call) error {
-	body, err := document(c)
+// postWebhook sends the event as JSON. No error names the URL, which may hold what must not be known.
+func postWebhook(ctx context.Context, c Call) error {
+	body, err := webhookBody(c)
 	if err != nil {
 		return err
 	}
@@ -57,14 +57,14 @@ func post(ctx context.Context, c Call) error {
 	}
 	text, _ := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
 	err = fmt.Errorf("the server returned %s: %s", answer.Status, OneLine(strings.ToValidUTF8(redact.Blotter(c.Recipient).Replace(string(text)), "?")))
-	if wait, told := retryAfter(answer.Header, time.Now()); told && (answer.StatusCode == http.StatusTooManyRequests || answer.StatusCode == http.StatusServiceUnavailable) {
+	if wait, hasDelay := retryAfter(answer.Header, time.Now()); hasDelay && (answer.StatusCode == http.StatusTooManyRequests || answer.StatusCode == http.StatusServiceUnavailable) {
 		return busyError{err, wait}
 	}
 	return err
 }
 
 // retryAfter reads the header of that name (RFC 9110, 10.2.3): seconds, or a date on the server's clock.
-func retryAfter(h http.Header, now time.Time) (wait time.Duration, told bool) {
+func retryAfter(h http.Header, now time.Time) (wait time.Duration, present bool) {
 	value := h.Get("Retry-After")
 	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
 		return time.Duration(seconds) * time.Second, true
@@ -76,16 +76,16 @@ func retryAfter(h http.Header, now time.Time) (wait time.Duration, told bool) {
 	return max(at.Sub(now), 0), err == nil
 }
 
-// document is the body: the template's, or all there is to tell under the names of CRM_alert_*.
-func document(c Call) ([]byte, error) {
+// webhookBody is the body: the template's, or all there is to tell under the names of CRM_alert_*.
+func webhookBody(c Call) ([]byte, error) {
 	if template := c.Params["template"]; template != "" {
-		return fill(template, facts(c))
+		return fillTemplate(template, eventValues(c))
 	}
-	return json.Marshal(facts(c))
+	return json.Marshal(eventValues(c))
 }
 
-// facts are all the details of an event, by name.
-func facts(c Call) map[string]string {
+// eventValues are all the details of an event, by name.
+func eventValues(c Call) map[string]string {
 	facts := map[string]string{"text": c.Text(), "cluster": c.Cluster}
 	for _, f := range c.fields() {
 		facts[f.name] = f.value
@@ -93,9 +93,9 @@ func facts(c Call) map[string]string {
 	return facts
 }
 
-// fill puts facts into the strings of a JSON document, where it has their names in braces. It is JSON
+// fillTemplate puts facts into the strings of a JSON document, where it has their names in braces. It is JSON
 // before and after, whatever the facts are.
-func fill(template string, facts map[string]string) ([]byte, error) {
+func fillTemplate(template string, facts map[string]string) ([]byte, error) {
 	if template == "" {
 		return nil, nil
 	}

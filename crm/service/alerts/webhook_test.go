@@ -51,7 +51,7 @@ func TestRetryAfterIsKept(t *testing.T) {
 				return busyError{errors.New("busy"), asked}
 			}}
 			err := teller.deliver(t.Context(), Call{Target: Target{ID: "w", Path: "webhook"}})
-			if took := time.Since(began); err == nil || took != maxPutOff+DefaultTimeout || !slices.Equal(tries[:3], want) {
+			if took := time.Since(began); err == nil || took != maxRetryAfter+DefaultTimeout || !slices.Equal(tries[:3], want) {
 				t.Errorf("asked for %v: %v after %v, tried at %v", asked, err, took, tries)
 			}
 		})

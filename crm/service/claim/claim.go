@@ -23,8 +23,8 @@ import (
 	"systole/resources/executor"
 )
 
-// lookEvery is the pause between two looks at the cluster.
-const lookEvery = 500 * time.Millisecond
+// pollInterval is the pause between two looks at the cluster.
+const pollInterval = 500 * time.Millisecond
 
 // Lookup finds an agent, as executor.Config has it.
 type Lookup = func(resources.AgentID) (resources.Agent, error)
@@ -37,7 +37,7 @@ type Node interface {
 	Remind(ctx context.Context, instance string) (resources.Result, error)
 	// Announced returns the open problems.
 	Announced() []problem.Problem
-	Sight() Sight
+	View() View
 	// Apart says whether the other machine of a pair may hold this node's addresses too.
 	Apart() bool
 }
@@ -46,9 +46,9 @@ type Node interface {
 type Config struct {
 	Name string
 	Node Node
-	// Tell runs the claim command of an address once. Its result must be free of secrets.
-	Tell func(context.Context, resources.Op) resources.Result
-	Log  *slog.Logger
+	// RunCommand runs the claim command of an address once. Its result must be free of secrets.
+	RunCommand func(context.Context, resources.Op) resources.Result
+	Log        *slog.Logger
 }
 
 // Claimer makes the calls for this node's addresses. Have the executor get its agents from [Claimer.Agents], and call
@@ -56,26 +56,26 @@ type Config struct {
 type Claimer struct {
 	cfg Config
 
-	mu       sync.Mutex          // guards holdings
-	holdings map[string]*holding // by instance; nil once Run has ended
+	mu        sync.Mutex              // guards holdings
+	addresses map[string]*heldAddress // by instance; nil once Run has ended
 }
 
 // New makes a Claimer. It does not use the Node yet.
-func New(cfg Config) *Claimer { return &Claimer{cfg: cfg, holdings: map[string]*holding{}} }
+func New(cfg Config) *Claimer { return &Claimer{cfg: cfg, addresses: map[string]*heldAddress{}} }
 
 // Run follows the cluster until ctx is done. Then it kills the commands that still run.
 func (c *Claimer) Run(ctx context.Context) {
 	defer c.close()
 	var reminders sync.WaitGroup
 	defer reminders.Wait()
-	var l lookout
-	for wake.Next(ctx, lookEvery) {
+	var l changeDetector
+	for wake.Next(ctx, pollInterval) {
 		held, masters := c.held(), c.masters()
 		if len(held) == 0 && len(masters) == 0 {
-			l = lookout{}
+			l = changeDetector{}
 			continue
 		}
-		n := l.see(c.cfg.Node.Sight())
+		n := l.observe(c.cfg.Node.View())
 		if n == split {
 			reminders.Go(func() { c.remind(ctx) })
 		}
@@ -107,24 +107,24 @@ func (c *Claimer) Agents(lookup Lookup) Lookup {
 			return a, err
 		}
 		if w, watches := a.(resources.Watcher); watches {
-			return watchedAddress{address{a, c}, w}, nil
+			return trackedWatcher{trackedAgent{a, c}, w}, nil
 		}
-		return address{a, c}, nil
+		return trackedAgent{a, c}, nil
 	}
 }
 
-type address struct {
+type trackedAgent struct {
 	resources.Agent
 	claimer *Claimer
 }
 
-type watchedAddress struct {
-	address
+type trackedWatcher struct {
+	trackedAgent
 	resources.Watcher
 }
 
 // Execute runs the operation. No command outlasts the beginning of a stop.
-func (a address) Execute(ctx context.Context, op resources.Op) resources.Result {
+func (a trackedAgent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	op.Instance = cmp.Or(op.Instance, op.Resource)
 	if op.Action == resources.ActionStop || op.Action == resources.ActionStart {
 		a.claimer.release(op.Instance)
@@ -146,16 +146,16 @@ func (a address) Execute(ctx context.Context, op resources.Op) resources.Result 
 func (c *Claimer) hold(ctx context.Context, op resources.Op) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.holdings != nil && c.holdings[op.Instance] == nil {
-		c.holdings[op.Instance] = beginHolding(context.WithoutCancel(ctx), c.cfg, op)
+	if c.addresses != nil && c.addresses[op.Instance] == nil {
+		c.addresses[op.Instance] = startClaiming(context.WithoutCancel(ctx), c.cfg, op)
 	}
 }
 
 // release returns when no command runs for an address.
 func (c *Claimer) release(instance string) {
 	c.mu.Lock()
-	h := c.holdings[instance]
-	delete(c.holdings, instance)
+	h := c.addresses[instance]
+	delete(c.addresses, instance)
 	c.mu.Unlock()
 	if h != nil {
 		h.end()
@@ -164,18 +164,18 @@ func (c *Claimer) release(instance string) {
 
 func (c *Claimer) close() {
 	c.mu.Lock()
-	all := c.holdings
-	c.holdings = nil
+	all := c.addresses
+	c.addresses = nil
 	c.mu.Unlock()
 	for _, h := range all {
 		h.end()
 	}
 }
 
-func (c *Claimer) held() []*holding {
+func (c *Claimer) held() []*heldAddress {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Collect(maps.Values(c.holdings))
+	return slices.Collect(maps.Values(c.addresses))
 }
 
 func (c *Claimer) isUnanswered(instance string) bool {
@@ -198,7 +198,7 @@ func (c *Claimer) masters() (instances []string) {
 // remind has those that are still masters after a split run their programs again, as soon as there is a lease.
 func (c *Claimer) remind(ctx context.Context) {
 	leased := func() bool { return c.cfg.Node.Remaining() > 0 }
-	if !wake.Sleep(ctx, settling) || !wake.Until(ctx, lookEvery, leased) {
+	if !wake.Sleep(ctx, settleDelay) || !wake.Until(ctx, pollInterval, leased) {
 		return
 	}
 	for _, instance := range c.masters() {

@@ -24,7 +24,7 @@ type world struct {
 
 	mu                  sync.Mutex
 	unleased, unmanaged bool
-	sight               Sight
+	sight               View
 	open                []problem.Problem
 	active              []*executor.Active
 	code                resources.Code // of the agent
@@ -36,8 +36,8 @@ type world struct {
 
 func story(t *testing.T, want string, play func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, began: time.Now(), sight: Sight{Others: map[string]Presence{"b": {true, true, 1}}}}
-		w.claimer = New(Config{Name: "a", Node: w, Tell: w.tell, Log: slog.New(slog.DiscardHandler)})
+		w := &world{t: t, began: time.Now(), sight: View{Others: map[string]Presence{"b": {true, true, 1}}}}
+		w.claimer = New(Config{Name: "a", Node: w, RunCommand: w.tell, Log: slog.New(slog.DiscardHandler)})
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { w.claimer.Run(ctx) })
@@ -90,8 +90,8 @@ func (w *world) Announced() []problem.Problem {
 	return locked(w, func() []problem.Problem { return w.open })
 }
 
-func (w *world) Sight() Sight {
-	return locked(w, func() Sight {
+func (w *world) View() View {
+	return locked(w, func() View {
 		s := w.sight
 		s.Others = maps.Clone(s.Others)
 		return s
@@ -264,17 +264,17 @@ func TestWhatIsAReunion(t *testing.T) {
 	for name, c := range map[string]struct {
 		peer          string
 		during, after Presence
-		change        func(*Sight)
+		change        func(*View)
 		want          string
 	}{
 		"a node is lost":            {"", away, away, nil, nothing},
 		"it returns":                {"", away, back, nil, both},
 		"it has rebooted":           {"", away, rebooted, nil, again},
 		"it rides out":              {"", Presence{false, true, 1}, back, nil, again},
-		"the lease returns":         {"", back, back, func(s *Sight) { s.Lapses++ }, again},
-		"the peer is heard":         {"b", away, back, func(s *Sight) { s.Lapses++ }, nothing},
-		"the peer has rebooted":     {"b", away, rebooted, func(s *Sight) { s.Reunions.All++ }, again},
-		"the pair ends its meeting": {"b", away, back, func(s *Sight) { s.Reunions.All++; s.Reunions.Splits++ }, both},
+		"the lease returns":         {"", back, back, func(s *View) { s.Lapses++ }, again},
+		"the peer is heard":         {"b", away, back, func(s *View) { s.Lapses++ }, nothing},
+		"the peer has rebooted":     {"b", away, rebooted, func(s *View) { s.Reunions.All++ }, again},
+		"the pair ends its meeting": {"b", away, back, func(s *View) { s.Reunions.All++; s.Reunions.Splits++ }, both},
 	} {
 		t.Run(name, func(t *testing.T) {
 			story(t, c.want, func(w *world) {

@@ -15,16 +15,16 @@ import (
 // This file makes the calls for one address, for as long as this node holds it.
 
 const (
-	// checkEvery bounds how long a command outlasts the lease.
-	checkEvery = 100 * time.Millisecond
-	// alarmAfter lets one refusal, and the retry that succeeds, pass without an alert.
-	alarmAfter = 2 * time.Second
-	// longestQuote is how much of a command's last line a problem repeats.
-	longestQuote = 200
+	// leaseCheckInterval bounds how long a command outlasts the lease.
+	leaseCheckInterval = 100 * time.Millisecond
+	// alertDelay lets one refusal, and the retry that succeeds, pass without an alert.
+	alertDelay = 2 * time.Second
+	// maxQuoteLength is how much of a command's last line a problem repeats.
+	maxQuoteLength = 200
 )
 
-// holding is an address on this node. Its goroutine owns the schedule.
-type holding struct {
+// heldAddress is an address on this node. Its goroutine owns the schedule.
+type heldAddress struct {
 	cfg Config
 	op  resources.Op
 
@@ -38,8 +38,8 @@ type holding struct {
 	failingSince time.Time
 }
 
-func beginHolding(ctx context.Context, cfg Config, op resources.Op) *holding {
-	h := &holding{cfg: cfg, op: op, ended: make(chan struct{}), reunited: make(chan struct{}, 1)}
+func startClaiming(ctx context.Context, cfg Config, op resources.Op) *heldAddress {
+	h := &heldAddress{cfg: cfg, op: op, ended: make(chan struct{}), reunited: make(chan struct{}, 1)}
 	ctx, h.cancel = context.WithCancel(ctx)
 	h.schedule.bringForward(time.Now())
 	go h.run(ctx)
@@ -47,14 +47,14 @@ func beginHolding(ctx context.Context, cfg Config, op resources.Op) *holding {
 }
 
 // end returns when no command runs.
-func (h *holding) end() {
+func (h *heldAddress) end() {
 	h.cancel()
 	<-h.ended
 }
 
-func (h *holding) run(ctx context.Context) {
+func (h *heldAddress) run(ctx context.Context) {
 	defer close(h.ended)
-	tick := time.NewTicker(lookEvery)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
 		apart := h.cfg.Node.Apart()
@@ -62,7 +62,7 @@ func (h *holding) run(ctx context.Context) {
 		h.schedule.followAnswers(h.unanswered.Load() && !apart, time.Now())
 		if h.schedule.isDue(time.Now()) && h.mayCall() {
 			h.call(ctx)
-			tick.Reset(lookEvery) // pauses count from here
+			tick.Reset(pollInterval) // pauses count from here
 		}
 		select {
 		case <-ctx.Done():
@@ -73,19 +73,19 @@ func (h *holding) run(ctx context.Context) {
 	}
 }
 
-func (h *holding) mayCall() bool {
+func (h *heldAddress) mayCall() bool {
 	return h.cfg.Node.Remaining() > 0 && h.cfg.Node.Manages(h.op.Instance)
 }
 
 // call runs the command once, and kills it if it may not go on.
-func (h *holding) call(ctx context.Context) {
+func (h *heldAddress) call(ctx context.Context) {
 	ctx, kill := context.WithCancel(ctx)
 	defer kill()
 	began := time.Now()
 	h.schedule.begin()
 	result := make(chan resources.Result, 1)
-	go func() { result <- h.cfg.Tell(ctx, h.op) }()
-	tick := time.NewTicker(checkEvery)
+	go func() { result <- h.cfg.RunCommand(ctx, h.op) }()
+	tick := time.NewTicker(leaseCheckInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -109,19 +109,19 @@ func (h *holding) call(ctx context.Context) {
 	}
 }
 
-func (h *holding) succeeded(began time.Time) {
+func (h *heldAddress) succeeded(began time.Time) {
 	h.schedule.succeed(time.Now())
 	h.problem.Store(nil)
 	h.cfg.Log.Info("address claimed", "rsc", h.op.Instance, "took", time.Since(began).Round(time.Millisecond))
 }
 
-func (h *holding) failed(began time.Time, res resources.Result) {
+func (h *heldAddress) failed(began time.Time, res resources.Result) {
 	if h.schedule.failures == 0 {
 		h.failingSince = began
 	}
 	h.schedule.fail(time.Now())
-	p := unclaimed(h.op, h.cfg.Name, reasonOf(res))
-	if time.Since(h.failingSince) >= alarmAfter {
+	p := unclaimedProblem(h.op, h.cfg.Name, reasonOf(res))
+	if time.Since(h.failingSince) >= alertDelay {
 		p.Handling = problem.Retrying
 	}
 	if last := h.problem.Swap(&p); last == nil || last.Cause != p.Cause {
@@ -130,7 +130,7 @@ func (h *holding) failed(began time.Time, res resources.Result) {
 	}
 }
 
-func unclaimed(op resources.Op, node, reason string) problem.Problem {
+func unclaimedProblem(op resources.Op, node, reason string) problem.Problem {
 	resource := op.Instance
 	address := cmp.Or(op.Params["ip"], resource)
 	return problem.Problem{
@@ -145,7 +145,7 @@ func unclaimed(op resources.Op, node, reason string) problem.Problem {
 
 // reasonOf adds the last line of the command's output to the reason of a failure.
 func reasonOf(res resources.Result) string {
-	said := strings.TrimSpace(res.Output)
-	line := strings.Join(strings.Fields(said[strings.LastIndexByte(said, '\n')+1:]), " ")
-	return strings.TrimRight(fmt.Sprintf("%s: %.*s", res.Reason, longestQuote, line), ":. ")
+	output := strings.TrimSpace(res.Output)
+	line := strings.Join(strings.Fields(output[strings.LastIndexByte(output, '\n')+1:]), " ")
+	return strings.TrimRight(fmt.Sprintf("%s: %.*s", res.Reason, maxQuoteLength, line), ":. ")
 }

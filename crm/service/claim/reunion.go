@@ -6,8 +6,8 @@ import (
 
 // This file notices that the cluster is whole again. It only compares what it is shown.
 
-// Sight is what a node sees of its cluster at one moment.
-type Sight struct {
+// View is what a node sees of its cluster at one moment.
+type View struct {
 	// Lapses counts how often its lease has come back.
 	Lapses uint64
 	// Peer is the other machine of its pair; "" with a majority.
@@ -18,42 +18,42 @@ type Sight struct {
 
 // Presence is what is known of another node.
 type Presence struct {
-	Heard, Online bool
+	Reachable, Online bool
 	// Incarnation names the run of its daemon.
 	Incarnation uint64
 }
 
-// news is what has happened between two sights. A split is a reunion too.
-type news int
+// change is what has happened between two sights. A split is a reunion too.
+type change int
 
 const (
-	noNews news = iota
+	noChange change = iota
 	reunion
 	split
 )
 
-// lookout remembers the last sight. The zero value has seen nothing, so its first sight is no news.
-type lookout struct {
-	last *Sight
-	runs map[string]uint64 // the incarnation with which each node was last online
+// changeDetector remembers the last sight. The zero value has seen nothing, so its first sight is no news.
+type changeDetector struct {
+	last         *View
+	incarnations map[string]uint64 // the incarnation with which each node was last online
 }
 
-func (l *lookout) see(is Sight) (n news) {
+func (l *changeDetector) observe(is View) (n change) {
 	if l.last == nil {
-		l.runs = map[string]uint64{}
+		l.incarnations = map[string]uint64{}
 	} else {
 		n = l.compare(*l.last, is)
 	}
 	l.last = &is
 	for name, p := range is.Others {
 		if p.Online {
-			l.runs[name] = p.Incarnation
+			l.incarnations[name] = p.Incarnation
 		}
 	}
 	return n
 }
 
-func (l *lookout) compare(was, is Sight) (n news) {
+func (l *changeDetector) compare(was, is View) (n change) {
 	leaseIsBack := is.Peer == "" && is.Lapses != was.Lapses
 	switch {
 	case is.Reunions.Splits != was.Reunions.Splits:
@@ -66,9 +66,9 @@ func (l *lookout) compare(was, is Sight) (n news) {
 		cameOnline := p.Online && !before.Online
 		switch {
 		case !known, name == is.Peer: // the peer is heard before it has stopped its copy
-		case cameOnline && p.Incarnation == l.runs[name]:
+		case cameOnline && p.Incarnation == l.incarnations[name]:
 			n = split
-		case cameOnline, p.Heard && !before.Heard:
+		case cameOnline, p.Reachable && !before.Reachable:
 			n = max(n, reunion)
 		}
 	}

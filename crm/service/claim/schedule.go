@@ -5,16 +5,16 @@ import "time"
 // This file says when the next call for one address is due. It reads no clock.
 
 const (
-	// shortestPause is between any two calls. Providers allow about one a second.
-	shortestPause = time.Second
-	// longestPause is short, because clients may be waiting.
-	longestPause = 30 * time.Second
-	// settling lets a request that another node has sent before a reunion arrive first.
-	settling = time.Second
+	// minInterval is between any two calls. Providers allow about one a second.
+	minInterval = time.Second
+	// maxRetryInterval is short, because clients may be waiting.
+	maxRetryInterval = 30 * time.Second
+	// settleDelay lets a request that another node has sent before a reunion arrive first.
+	settleDelay = time.Second
 	// overdueAfter is how long a call that began before a reunion may hold up the one after it.
 	overdueAfter = 3 * time.Second
 	// A successful call has not helped an address that stays unanswered, so further ones are rare.
-	firstRepeat, rarestRepeat = 30 * time.Second, 5 * time.Minute
+	firstRepeat, maxRepeat = 30 * time.Second, 5 * time.Minute
 	// splitRepeat is the shortest pause while a pair is apart. Both machines may call, and each call may move the route.
 	splitRepeat = time.Minute
 )
@@ -28,12 +28,12 @@ type schedule struct {
 	repeatAt    time.Time // for an unanswered address
 	repeatPause time.Duration
 
-	parted time.Time // when the pair was first seen apart; zero while it is not
+	splitSince time.Time // when the pair was first seen apart; zero while it is not
 }
 
 // isDue says whether a call may begin.
 func (s *schedule) isDue(now time.Time) bool {
-	return !s.due.IsZero() && !now.Before(s.due) && now.Sub(s.ended) >= shortestPause
+	return !s.due.IsZero() && !now.Before(s.due) && now.Sub(s.ended) >= minInterval
 }
 
 // isOverdue says whether a running call must make way for the next.
@@ -54,7 +54,7 @@ func (s *schedule) succeed(now time.Time) { s.ended, s.failures = now, 0 }
 
 func (s *schedule) fail(now time.Time) {
 	s.ended = now
-	s.bringForward(now.Add(min(shortestPause<<min(s.failures, 5), longestPause)))
+	s.bringForward(now.Add(min(minInterval<<min(s.failures, 5), maxRetryInterval)))
 	s.failures++
 }
 
@@ -65,7 +65,7 @@ func (s *schedule) interrupt(now time.Time) {
 }
 
 // reunite asks for a call that begins after the reunion has settled, and so replaces one that is due earlier.
-func (s *schedule) reunite(now time.Time) { s.due = now.Add(settling) }
+func (s *schedule) reunite(now time.Time) { s.due = now.Add(settleDelay) }
 
 // followAnswers asks for calls while other nodes get no answer from the address. The caller skips it during a call.
 func (s *schedule) followAnswers(unanswered bool, now time.Time) {
@@ -74,7 +74,7 @@ func (s *schedule) followAnswers(unanswered bool, now time.Time) {
 		s.repeatAt, s.repeatPause = time.Time{}, 0
 	case s.due.IsZero() && !now.Before(s.repeatAt):
 		s.due = now
-		s.repeatPause = min(max(2*s.repeatPause, firstRepeat), rarestRepeat)
+		s.repeatPause = min(max(2*s.repeatPause, firstRepeat), maxRepeat)
 		s.repeatAt = now.Add(s.repeatPause)
 	}
 }
@@ -85,14 +85,14 @@ func (s *schedule) followAnswers(unanswered bool, now time.Time) {
 func (s *schedule) followSplit(apart bool, now time.Time) {
 	switch {
 	case !apart:
-		s.parted = time.Time{}
+		s.splitSince = time.Time{}
 		return
-	case s.parted.IsZero():
-		s.parted = now
+	case s.splitSince.IsZero():
+		s.splitSince = now
 	}
-	next := s.ended.Add(min(max(now.Sub(s.parted)/10, splitRepeat), rarestRepeat))
-	if s.ended.Before(s.parted) {
-		next = s.parted.Add(splitRepeat / 2)
+	next := s.ended.Add(min(max(now.Sub(s.splitSince)/10, splitRepeat), maxRepeat))
+	if s.ended.Before(s.splitSince) {
+		next = s.splitSince.Add(splitRepeat / 2)
 	}
 	if s.due.IsZero() && !now.Before(next) {
 		s.due = now

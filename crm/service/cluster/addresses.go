@@ -109,8 +109,8 @@ func Readdress(d *Dir, changed Addresses, user string, now time.Time) (report Re
 	return report, d.audit(Audit{now.UTC(), user, "address", strings.Join(report.Done, " ")})
 }
 
-// everywhere has each member once for each of its addresses.
-func everywhere(members []Member, known Addresses) []Member {
+// expandLinks has each member once for each of its addresses.
+func expandLinks(members []Member, known Addresses) []Member {
 	all := slices.Clone(members)
 	for _, m := range members {
 		for _, addr := range known[m.Name] {

@@ -196,15 +196,15 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 		o.More = slices.DeleteFunc(slices.Clone(own), func(a string) bool { return a == o.Addr })
 	}
 	if !o.Force {
-		if err := oldClusterIsGone(ctx, m, append([]string{o.Addr}, o.More...)); err != nil {
+		if err := checkOldClusterDown(ctx, m, append([]string{o.Addr}, o.More...)); err != nil {
 			return Report{}, err
 		}
 	}
-	doc, others := alone(doc, o.Node)
-	report, err := begin(InitOptions{
+	doc, others := singleNodeCIB(doc, o.Node)
+	report, err := createCluster(InitOptions{
 		Dir: o.Dir, Cluster: m.Cluster, Node: o.Node, Addr: o.Addr, More: o.More, User: o.User, Now: o.Now,
 	}, doc.AppendXML(nil), "restore", func(d *Dir, t Trust) error {
-		if err := d.writeJSON(fileFirstEvents, beforeTheLog(m.Events)); err != nil || secrets == nil {
+		if err := d.writeJSON(fileFirstEvents, renumberEvents(m.Events)); err != nil || secrets == nil {
 			return err
 		}
 		return o.KeepSecrets(secrets, [][]byte{t.Keys[0]})
@@ -224,15 +224,15 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 	return report, nil
 }
 
-// oldClusterIsGone asks where the nodes were. This node has no certificate that they
+// checkOldClusterDown asks where the nodes were. This node has no certificate that they
 // would accept, but any systoled shows its own.
-func oldClusterIsGone(ctx context.Context, old manifest, self []string) error {
+func checkOldClusterDown(ctx context.Context, old manifest, self []string) error {
 	var others []Member
 	for name, addr := range old.Nodes {
 		others = append(others, Member{Name: name, Addr: addr})
 	}
-	others = slices.DeleteFunc(everywhere(others, old.Links), func(m Member) bool { return m.Addr == "" || slices.Contains(self, m.Addr) })
-	alive := answering(ctx, others, func(ctx context.Context, m Member) bool {
+	others = slices.DeleteFunc(expandLinks(others, old.Links), func(m Member) bool { return m.Addr == "" || slices.Contains(self, m.Addr) })
+	alive := responders(ctx, others, func(ctx context.Context, m Member) bool {
 		_, err := transport.DialJoin(ctx, m.Addr, transport.Fingerprint{}) // no CA has that fingerprint
 		return errors.Is(err, transport.ErrWrongCA)
 	})
@@ -242,17 +242,17 @@ func oldClusterIsGone(ctx context.Context, old manifest, self []string) error {
 	return nil
 }
 
-// beforeTheLog gives events the ids of the first entry of a new log, which has none of its own: it is raft's configuration.
-func beforeTheLog(events []api.HistoryEvent) []api.HistoryEvent {
+// renumberEvents gives events the ids of the first entry of a new log, which has none of its own: it is raft's configuration.
+func renumberEvents(events []api.HistoryEvent) []api.HistoryEvent {
 	for i := range events {
 		events[i].ID = fmt.Sprintf("1.%d", i)
 	}
 	return events
 }
 
-// alone is a CIB for a cluster of one node: the others are left out and named.
+// singleNodeCIB is a CIB for a cluster of one node: the others are left out and named.
 // A node that was in it keeps its id and attributes.
-func alone(doc *cib.Element, node string) (*cib.Element, []string) {
+func singleNodeCIB(doc *cib.Element, node string) (*cib.Element, []string) {
 	var others []string
 	self := cib.New("node", "id", "1", "uname", node)
 	for n := range doc.Path("configuration", "nodes").Each("node") {

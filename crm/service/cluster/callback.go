@@ -24,14 +24,14 @@ type callBackReply struct {
 	Blocked []string `json:"blocked"` // TCP, UDP
 }
 
-// checkWayBack has the cluster call this machine. Whatever else is wrong with the request, the join itself reports.
-func checkWayBack(ctx context.Context, host string, ca transport.Fingerprint, r joinRequest) error {
-	stop, err := answerCalls(r.Addr)
+// checkReachable has the cluster call this machine. Whatever else is wrong with the request, the join itself reports.
+func checkReachable(ctx context.Context, host string, ca transport.Fingerprint, r joinRequest) error {
+	stop, err := listenForCallBack(r.Addr)
 	if err != nil {
 		return nil // behind NAT, the address is not this machine's
 	}
 	defer stop()
-	reply, err := askOne[callBackReply](ctx, host, callBackPath, ca, r)
+	reply, err := postJoin[callBackReply](ctx, host, callBackPath, ca, r)
 	if api.ExitCode(err) == api.CodeNotConnected {
 		return err
 	}
@@ -42,8 +42,8 @@ func checkWayBack(ctx context.Context, host string, ca transport.Fingerprint, r 
 		"repeat the command (the token is still valid); crm -F skips this test", r.Issuer, r.Addr, strings.Join(reply.Blocked, " and "))
 }
 
-// answerCalls accepts connections at an address, and echoes greetings.
-func answerCalls(addr string) (stop func(), err error) {
+// listenForCallBack accepts connections at an address, and echoes greetings.
+func listenForCallBack(addr string) (stop func(), err error) {
 	tcp, err := net.Listen("tcp", addr) // the kernel completes the handshake
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func (s *Server) callBack(ctx context.Context, r joinRequest) (reply callBackRep
 	if r.Issuer == s.o.Dir.Identity().Node {
 		return s.callBackHere(ctx, r)
 	}
-	if CheckName(r.Issuer) != nil || s.peer(ctx, r.Issuer, verbCallBack, r, &reply) != nil {
+	if CheckName(r.Issuer) != nil || s.callPeer(ctx, r.Issuer, verbCallBack, r, &reply) != nil {
 		return reply, errNotKnown
 	}
 	return reply, nil

@@ -86,11 +86,11 @@ func TestFailedWriteChangesNothing(t *testing.T) {
 }
 
 func TestFullDiskHasARemedy(t *testing.T) {
-	err := full(fmt.Errorf("write x: %w", syscall.ENOSPC))
+	err := withDiskFullHint(fmt.Errorf("write x: %w", syscall.ENOSPC))
 	if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "free some space") {
 		t.Errorf("got %v", err)
 	}
-	if err := full(syscall.EIO); strings.Contains(err.Error(), "free some space") {
+	if err := withDiskFullHint(syscall.EIO); strings.Contains(err.Error(), "free some space") {
 		t.Errorf("got %v", err)
 	}
 }

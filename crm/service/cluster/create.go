@@ -32,11 +32,11 @@ func Init(o InitOptions) (Report, error) {
 	if err := CheckName(o.Cluster); err != nil {
 		return Report{}, refuse(api.CodeUsage, "cluster name: %v", err)
 	}
-	return begin(o, firstCIB(o.Cluster, o.Node), "init", func(*Dir, Trust) error { return nil })
+	return createCluster(o, firstCIB(o.Cluster, o.Node), "init", func(*Dir, Trust) error { return nil })
 }
 
-// begin makes the files of a cluster of one node that starts from a CIB. furnish adds to them before the node is in the cluster.
-func begin(o InitOptions, cib []byte, action string, furnish func(*Dir, Trust) error) (Report, error) {
+// createCluster makes the files of a cluster of one node that starts from a CIB. furnish adds to them before the node is in the cluster.
+func createCluster(o InitOptions, cib []byte, action string, addFiles func(*Dir, Trust) error) (Report, error) {
 	own := append([]string{o.Addr}, o.More...)
 	if err := (Addresses{o.Node: own}).check(); err != nil {
 		return Report{}, err
@@ -76,14 +76,14 @@ func begin(o InitOptions, cib []byte, action string, furnish func(*Dir, Trust) e
 	if err := d.setAddresses(Addresses{o.Node: own}); err != nil {
 		return Report{}, err
 	}
-	if err := furnish(d, trust); err != nil {
+	if err := addFiles(d, trust); err != nil {
 		return Report{}, err
 	}
 	id := Identity{
 		Cluster: o.Cluster, ClusterID: trust.ClusterID, Node: o.Node, ID: randomHex(8), Addr: o.Addr,
 		Joined: o.Now.UTC().Truncate(time.Second), Bootstrap: true,
 	}
-	if err := d.settle(id, trust, der, key, caKey); err != nil {
+	if err := d.writeMembership(id, trust, der, key, caKey); err != nil {
 		return Report{}, err
 	}
 	if err := d.audit(Audit{o.Now.UTC(), o.User, action, fmt.Sprintf("cluster %s on node %s", o.Cluster, o.Node)}); err != nil {
@@ -97,8 +97,8 @@ func begin(o InitOptions, cib []byte, action string, furnish func(*Dir, Trust) e
 	}}, nil
 }
 
-// settle writes a new member's files, the identity last: with it the node is in the cluster.
-func (d *Dir) settle(id Identity, t Trust, certDER []byte, key *ecdsa.PrivateKey, caKey Secret) error {
+// writeMembership writes a new member's files, the identity last: with it the node is in the cluster.
+func (d *Dir) writeMembership(id Identity, t Trust, certDER []byte, key *ecdsa.PrivateKey, caKey Secret) error {
 	if err := d.write(fileTrust, t.encode()); err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func makeDir(path string) (*Dir, error) {
 		return nil, fmt.Errorf("cannot read %s: %w", path, err)
 	}
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, full(fmt.Errorf("cannot create %s: %w", path, err))
+		return nil, withDiskFullHint(fmt.Errorf("cannot create %s: %w", path, err))
 	}
 	if err := os.Chmod(path, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot restrict the permissions of %s: %w", path, err)

@@ -69,7 +69,7 @@ type Dir struct {
 	former   []Secret // keys that the trust has dropped; see former.go
 	cert     tls.Certificate
 	ca       *authority // nil where the CA key is not
-	tokens   []issued
+	tokens   []tokenRecord
 	members  []Member
 	links    Addresses
 	certs    certificates
@@ -86,20 +86,20 @@ func OpenDir(path string) (*Dir, error) {
 		}
 		return nil, fmt.Errorf("%s: %w", path, ErrNoCluster)
 	}
-	if err := private(path); err != nil {
+	if err := checkPrivate(path); err != nil {
 		return nil, err
 	}
 	steps := []func() error{
 		d.readIdentity, d.readTrust, d.readCertificate, d.readCAKey,
-		func() error { return readDispensable(d, fileFormer, &d.former, "secrets may have to be fetched again") },
+		func() error { return readOptional(d, fileFormer, &d.former, "secrets may have to be fetched again") },
 		func() error {
-			return readDispensable(d, fileTokens, &d.tokens, "unused join tokens are no longer valid")
+			return readOptional(d, fileTokens, &d.tokens, "unused join tokens are no longer valid")
 		},
 		func() error { return d.readJSON(fileMembers, &d.members) },
 		func() error {
-			return readDispensable(d, fileLinks, &d.links, `check the links in "crm cluster status"`)
+			return readOptional(d, fileLinks, &d.links, `check the links in "crm cluster status"`)
 		},
-		func() error { return readDispensable(d, fileIssued, &d.certs, "it is fetched from the other nodes") },
+		func() error { return readOptional(d, fileIssued, &d.certs, "it is fetched from the other nodes") },
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -130,8 +130,8 @@ func SecretsPath(path string) string { return filepath.Join(path, dirSecrets) }
 
 func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 
-// private refuses what others than the owner can read.
-func private(path string) error {
+// checkPrivate refuses what others than the owner can read.
+func checkPrivate(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
@@ -160,11 +160,11 @@ func (d *Dir) read(name string, required bool) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	}
-	return b, private(path)
+	return b, checkPrivate(path)
 }
 
-// broken explains a file that cannot be understood.
-func (d *Dir) broken(name string, err error) error {
+// damagedError explains a file that cannot be understood.
+func (d *Dir) damagedError(name string, err error) error {
 	return fmt.Errorf("%s is damaged (%w): %s", d.file(name), err, d.remedy(name))
 }
 
@@ -194,8 +194,8 @@ func (d *Dir) ignore(name string, err error, effect string) {
 	d.ignored = append(d.ignored, err)
 }
 
-// readDispensable takes a damaged file for a missing one.
-func readDispensable[T any](d *Dir, name string, into *T, effect string) error {
+// readOptional takes a damaged file for a missing one.
+func readOptional[T any](d *Dir, name string, into *T, effect string) error {
 	b, err := d.read(name, false)
 	if err != nil || b == nil {
 		return err
@@ -213,7 +213,7 @@ func (d *Dir) readJSON(name string, into any) error {
 		return err
 	}
 	if err := json.Unmarshal(b, into); err != nil {
-		return d.broken(name, err)
+		return d.damagedError(name, err)
 	}
 	return nil
 }
@@ -224,13 +224,13 @@ func (d *Dir) readIdentity() error {
 		return err
 	}
 	if err := json.Unmarshal(b, &d.identity); err != nil {
-		return d.broken(fileIdentity, err)
+		return d.damagedError(fileIdentity, err)
 	}
 	if err := CheckName(d.identity.Node); err != nil {
-		return d.broken(fileIdentity, err)
+		return d.damagedError(fileIdentity, err)
 	}
 	if d.identity.Addr == "" || d.identity.ClusterID == "" {
-		return d.broken(fileIdentity, errors.New("it is incomplete"))
+		return d.damagedError(fileIdentity, errors.New("it is incomplete"))
 	}
 	return nil
 }
@@ -241,10 +241,10 @@ func (d *Dir) readTrust() error {
 		return err
 	}
 	if d.trust, err = parseTrust(b); err != nil {
-		return d.broken(fileTrust, err)
+		return d.damagedError(fileTrust, err)
 	}
 	if d.trust.ClusterID != d.identity.ClusterID {
-		return d.broken(fileTrust, errors.New("the file and identity.json belong to different clusters"))
+		return d.damagedError(fileTrust, errors.New("the file and identity.json belong to different clusters"))
 	}
 	return nil
 }
@@ -256,18 +256,18 @@ func (d *Dir) readCertificate() error {
 	}
 	block, rest := pem.Decode(b)
 	if block == nil || block.Type != pemCertificate {
-		return d.broken(fileNode, errNotPEM)
+		return d.damagedError(fileNode, errNotPEM)
 	}
 	key, err := decodeKey(rest)
 	if err != nil {
-		return d.broken(fileNode, errNotPEM) // the parser's words may quote the key
+		return d.damagedError(fileNode, errNotPEM) // the parser's words may quote the key
 	}
 	cert, err := nodeCertificate(block.Bytes, key)
 	if err != nil {
-		return d.broken(fileNode, err)
+		return d.damagedError(fileNode, err)
 	}
 	if name, _, err := transport.NodeOf(cert.Leaf); err != nil || name != d.identity.Node {
-		return d.broken(fileNode, fmt.Errorf("it was issued for %q, but this node is %s", cert.Leaf.Subject.CommonName, d.identity.Node))
+		return d.damagedError(fileNode, fmt.Errorf("it was issued for %q, but this node is %s", cert.Leaf.Subject.CommonName, d.identity.Node))
 	}
 	d.cert = cert
 	return nil
@@ -318,7 +318,7 @@ func caFrom(t Trust, keyPEM []byte) (*authority, error) {
 // write replaces a file, durably.
 func (d *Dir) write(name string, content []byte) error {
 	if err := renameio.WriteFile(d.file(name), content, 0o600); err != nil {
-		return full(fmt.Errorf("cannot write %s: %w", d.file(name), err))
+		return withDiskFullHint(fmt.Errorf("cannot write %s: %w", d.file(name), err))
 	}
 	return d.sync()
 }
@@ -332,8 +332,8 @@ func (d *Dir) sync() error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// full adds the remedy to an error of a full disk.
-func full(err error) error {
+// withDiskFullHint adds the remedy to an error of a full disk.
+func withDiskFullHint(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: free some space on that file system", err)
 	}

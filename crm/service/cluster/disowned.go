@@ -10,12 +10,12 @@ import (
 // Nodes that a recovery has declared lost may boot again with their old files. Together they are a majority of the old cluster: they
 // would fence the survivor and start the services a second time. So a node that another one refuses at its start talks to nobody.
 
-// knock asks all nodes once whether they still accept this one.
-func (s *Server) knock(ctx context.Context) {
+// probeMembership asks all nodes once whether they still accept this one.
+func (s *Server) probeMembership(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	s.each(ctx, s.o.Dir.Members(), func(ctx context.Context, m Member) {
-		if err := s.peer(ctx, m.Name, verbHello, struct{}{}, nil); errors.Is(err, transport.ErrDisowned) && !s.disowned.Swap(true) {
+	s.eachPeer(ctx, s.o.Dir.Members(), func(ctx context.Context, m Member) {
+		if err := s.callPeer(ctx, m.Name, verbHello, struct{}{}, nil); errors.Is(err, transport.ErrDisowned) && !s.disowned.Swap(true) {
 			s.o.Log.Error("this node is no longer a member of the cluster, and cannot rejoin with its old data: stop systoled, empty the cluster directory, and join again",
 				"peer", m.Name, "err", errors.Join(err, s.reload()))
 		}

@@ -29,7 +29,7 @@ const enterInterval = time.Second
 func (s *Server) Enter(ctx context.Context, e Entrant) error {
 	defer s.waiting.Store(nil)
 	hint := ""
-	said := ""
+	lastLogged := ""
 	for {
 		var last error
 		if _, self := s.o.Host.DC(); self { // nobody else can say where it is now, so joining machines would look for it in vain
@@ -37,10 +37,10 @@ func (s *Server) Enter(ctx context.Context, e Entrant) error {
 				return nil
 			}
 		}
-		for _, node := range s.askable(hint) {
+		for _, node := range s.peersToAsk(hint) {
 			var r enterReply
-			err := s.peer(ctx, node, verbEnter, e, &r)
-			if refusal, ok := errors.AsType[*api.Error](err); ok && final(refusal) {
+			err := s.callPeer(ctx, node, verbEnter, e, &r)
+			if refusal, ok := errors.AsType[*api.Error](err); ok && isPermanent(refusal) {
 				return refusal
 			}
 			if errors.Is(err, transport.ErrRevoked) {
@@ -57,8 +57,8 @@ func (s *Server) Enter(ctx context.Context, e Entrant) error {
 			}
 			last = errors.Join(last, err)
 		}
-		if last != nil && last.Error() != said {
-			said = last.Error()
+		if last != nil && last.Error() != lastLogged {
+			lastLogged = last.Error()
 			s.o.Log.Warn("waiting to be admitted to the cluster", "err", last)
 		}
 		select {
@@ -69,13 +69,13 @@ func (s *Server) Enter(ctx context.Context, e Entrant) error {
 	}
 }
 
-// final refusals do not go away by waiting.
-func final(e *api.Error) bool {
+// isPermanent refusals do not go away by waiting.
+func isPermanent(e *api.Error) bool {
 	return slices.Contains([]int{api.CodeExists, api.CodeConfig, int(exit.Protocol)}, e.Code)
 }
 
-// askable are the other nodes, first the one that is probably the DC.
-func (s *Server) askable(first string) []string {
+// peersToAsk are the other nodes, first the one that is probably the DC.
+func (s *Server) peersToAsk(first string) []string {
 	self := s.o.Dir.Identity().Node
 	var names []string
 	for _, m := range s.o.Dir.Members() {
@@ -91,7 +91,7 @@ func (s *Server) askable(first string) []string {
 
 // admit answers Enter.
 func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
-	if from := asker(ctx); from != e.Name {
+	if from := requestingNode(ctx); from != e.Name {
 		return enterReply{}, refuse(api.CodeConfig, "node %s asked to join under another name, %s", from, e.Name)
 	}
 	dc, self := s.o.Host.DC()
@@ -110,7 +110,7 @@ func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 	if m, ok := find(members, e.Name); ok && m.Online && m.RaftID != "" && m.RaftID != e.RaftID && m.Addr != e.Addr {
 		return enterReply{}, refuse(api.CodeExists, "a node named %s is already running at %s, so this machine (%s) cannot use the same name; delete this machine's cluster directory, then join the cluster under another name", e.Name, m.Addr, e.Addr)
 	}
-	if s.elsewhere(e.Name, e.Addr) {
+	if s.activeElsewhere(e.Name, e.Addr) {
 		return enterReply{}, refuse(api.CodeTemporary, "node %s is still responding at an address other than %s; check whether this machine is a clone of that node", e.Name, e.Addr)
 	}
 	if _, leaves := s.removing.Load(e.Name); leaves {
@@ -153,7 +153,7 @@ func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 	if err := s.askToDepart(ctx); err != nil {
 		return Report{}, err
 	}
-	if err := s.record(ctx, "leave", "node %s left cluster %s", self.Node, self.Cluster); err != nil {
+	if err := s.auditRequest(ctx, "leave", "node %s left cluster %s", self.Node, self.Cluster); err != nil {
 		return Report{}, err
 	}
 	if err := s.o.Dir.retire("node " + self.Node + " left cluster " + self.Cluster + " on " + s.o.Now().UTC().Format(time.DateOnly)); err != nil {
@@ -188,8 +188,8 @@ func (s *Server) askToDepart(ctx context.Context) error {
 			dc = name
 		}
 		errs = nil
-		for _, node := range s.askable(dc) {
-			err := s.peer(ctx, node, verbDepart, struct{}{}, nil)
+		for _, node := range s.peersToAsk(dc) {
+			err := s.callPeer(ctx, node, verbDepart, struct{}{}, nil)
 			if err == nil || errors.Is(err, transport.ErrRevoked) {
 				return nil
 			}
@@ -209,7 +209,7 @@ func (s *Server) askToDepart(ctx context.Context) error {
 
 // depart (DC) takes the asking node out.
 func (s *Server) depart(ctx context.Context, _ struct{}) (Report, error) {
-	return s.takeOut(ctx, asker(ctx))
+	return s.removeMember(ctx, requestingNode(ctx))
 }
 
 // remove (DC) takes another node out, on a person's word.
@@ -224,7 +224,7 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 		}
 		m, ok := find(members, r.Node)
 		switch {
-		case !ok && !r.Force && !slices.Contains(s.outside(members), r.Node):
+		case !ok && !r.Force && !slices.Contains(s.nonMembers(members), r.Node):
 			return Report{}, refuse(api.CodeNoSuch, "there is no node %s (\"crm cluster status\" lists the nodes); to revoke a certificate that was issued for this name, repeat the command with --force", r.Node)
 		case r.Node == s.o.Dir.Identity().Node:
 			return Report{}, refuse(api.CodeUnsafe, "node %s is the DC: run \"crm cluster leave\" on %[1]s, or stop %[1]s and then run \"crm cluster remove %[1]s\" on another node", r.Node)
@@ -239,7 +239,7 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 			return Report{}, err
 		}
 		defer release()
-		report, err := s.takeOut(ctx, r.Node)
+		report, err := s.removeMember(ctx, r.Node)
 		if err != nil || !r.Distrust {
 			return report, err
 		}
@@ -252,8 +252,8 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 	})
 }
 
-// takeOut (DC) removes a node and stops believing its certificates.
-func (s *Server) takeOut(ctx context.Context, node string) (Report, error) {
+// removeMember (DC) removes a node and stops believing its certificates.
+func (s *Server) removeMember(ctx context.Context, node string) (Report, error) {
 	if _, self := s.o.Host.DC(); !self {
 		return Report{}, refuse(api.CodeNoDC, "node %s is no longer the DC: try again", s.o.Dir.Identity().Node)
 	}
@@ -266,10 +266,10 @@ func (s *Server) takeOut(ctx context.Context, node string) (Report, error) {
 	if err := s.o.Host.Remove(ctx, node); err != nil {
 		return Report{}, err
 	}
-	if err := s.record(ctx, "remove", "node %s", node); err != nil {
+	if err := s.auditRequest(ctx, "remove", "node %s", node); err != nil {
 		return Report{}, err
 	}
-	late, err := s.spread(ctx, s.o.Dir.Trust().revoking(node), node)
+	late, err := s.pushTrust(ctx, s.o.Dir.Trust().revoking(node), node)
 	if err != nil {
 		return Report{}, err
 	}

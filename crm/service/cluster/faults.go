@@ -14,15 +14,15 @@ import (
 
 // This file reports broken links and copies of members, and writes down the addresses that the other nodes announce.
 
-// LinkNews is what this node has to report about links. Nodes are the peers that it concerns.
-type LinkNews struct {
+// LinkChange is what this node has to report about links. Nodes are the peers that it concerns.
+type LinkChange struct {
 	Text   string
 	Nodes  []string
 	Broken bool
 }
 
-// faultLasts is how long a link must stay broken, or repaired, before that is reported: the links of a node that starts or stops do not change at the same moment.
-const faultLasts = 1500 * time.Millisecond
+// linkDebounce is how long a link must stay broken, or repaired, before that is reported: the links of a node that starts or stops do not change at the same moment.
+const linkDebounce = 1500 * time.Millisecond
 
 type linkKey struct{ node, addr string }
 
@@ -52,25 +52,25 @@ func (s *Server) linkStates() map[linkKey]transport.LinkState {
 }
 
 // WatchLinks reports each link that breaks or works again, until ctx is done.
-func (s *Server) WatchLinks(ctx context.Context, tell func(LinkNews)) {
+func (s *Server) WatchLinks(ctx context.Context, report func(LinkChange)) {
 	broken := map[linkKey]transport.LinkState{}
 	for {
 		before := s.linkStates()
 		select {
-		case <-time.After(faultLasts):
+		case <-time.After(linkDebounce):
 		case <-ctx.Done():
 			return
 		}
 		now := s.linkStates()
-		for _, news := range judgeLinks(s.o.Dir.Identity().Node, broken, before, now) {
-			tell(news)
+		for _, change := range diffLinks(s.o.Dir.Identity().Node, broken, before, now) {
+			report(change)
 		}
 		s.broken.Store(new(maps.Clone(broken)))
-		s.keepAddresses(ctx)
+		s.saveAddresses(ctx)
 		if maps.Equal(before, now) {
 			select {
 			case <-s.o.Network.Changed():
-			case <-time.After(keepInterval):
+			case <-time.After(maxReconcileInterval):
 			case <-ctx.Done():
 				return
 			}
@@ -78,10 +78,10 @@ func (s *Server) WatchLinks(ctx context.Context, tell func(LinkNews)) {
 	}
 }
 
-// judgeLinks updates the broken links with what two looks agree on. It returns one report of all that broke, and one of all that work again.
-func judgeLinks(self string, broken, before, now map[linkKey]transport.LinkState) (all []LinkNews) {
-	bad, good := LinkNews{Broken: true}, LinkNews{}
-	add := func(n *LinkNews, k linkKey, what string) {
+// diffLinks updates the broken links with what two looks agree on. It returns one report of all that broke, and one of all that work again.
+func diffLinks(self string, broken, before, now map[linkKey]transport.LinkState) (all []LinkChange) {
+	bad, good := LinkChange{Broken: true}, LinkChange{}
+	add := func(n *LinkChange, k linkKey, what string) {
 		n.Text = strings.TrimSpace(fmt.Sprintf("%s The link from %s to %s at %s %s.", n.Text, self, k.node, k.addr, what))
 		n.Nodes = slices.Compact(append(n.Nodes, k.node))
 	}
@@ -98,16 +98,16 @@ func judgeLinks(self string, broken, before, now map[linkKey]transport.LinkState
 			delete(broken, k)
 		}
 	}
-	return slices.DeleteFunc([]LinkNews{bad, good}, func(n LinkNews) bool { return n.Text == "" })
+	return slices.DeleteFunc([]LinkChange{bad, good}, func(n LinkChange) bool { return n.Text == "" })
 }
 
 func sortedLinks(states map[linkKey]transport.LinkState) []linkKey {
 	return slices.SortedFunc(maps.Keys(states), func(a, b linkKey) int { return strings.Compare(a.node+" "+a.addr, b.node+" "+b.addr) })
 }
 
-// keepAddresses writes down where the members are, and forgets nodes that have left.
-func (s *Server) keepAddresses(ctx context.Context) {
-	members, err := s.known(ctx)
+// saveAddresses writes down where the members are, and forgets nodes that have left.
+func (s *Server) saveAddresses(ctx context.Context) {
+	members, err := s.knownMembers(ctx)
 	dc, _ := s.o.Host.DC()
 	addrs := Addresses{}
 	for _, node := range s.o.Network.Peers() {

@@ -56,14 +56,14 @@ func Form(ctx context.Context, o FormOptions) (Report, error) {
 	}
 	f := forming{o, d, config}
 	if o.Addr.Compare(o.Peer) > 0 {
-		return f.persist(ctx, func() (Report, error) { return f.follow(ctx) })
+		return f.retry(ctx, func() (Report, error) { return f.joinFounder(ctx) })
 	}
 	l, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(o.Addr))
 	if err != nil {
 		return Report{}, refuse(api.CodeUnavailable, "cannot wait for the other machine: %v", err)
 	}
 	defer l.Close()
-	return f.persist(ctx, func() (Report, error) { return f.found(ctx, l) })
+	return f.retry(ctx, func() (Report, error) { return f.createAsFounder(ctx, l) })
 }
 
 // forming is one call of Form.
@@ -73,11 +73,11 @@ type forming struct {
 	config *tls.Config
 }
 
-// notYet marks an error after which persist tries again.
-func notYet(err error) error { return refuse(api.CodeTemporary, "%v", err) }
+// retryable marks an error after which persist tries again.
+func retryable(err error) error { return refuse(api.CodeTemporary, "%v", err) }
 
-// persist repeats an attempt while the peer is not ready.
-func (f forming) persist(ctx context.Context, attempt func() (Report, error)) (Report, error) {
+// retry repeats an attempt while the peer is not ready.
+func (f forming) retry(ctx context.Context, attempt func() (Report, error)) (Report, error) {
 	for {
 		report, err := attempt()
 		if !slices.Contains([]int{api.CodeTemporary, api.CodeNoDC}, api.ExitCode(err)) {
@@ -92,8 +92,8 @@ func (f forming) persist(ctx context.Context, attempt func() (Report, error)) (R
 	}
 }
 
-// refuseLivingPeer ends the wait if a daemon answers at the peer's address. Safety does not rest on this, as a member never takes part.
-func (f forming) refuseLivingPeer(ctx context.Context) error {
+// checkPeerNotMember ends the wait if a daemon answers at the peer's address. Safety does not rest on this, as a member never takes part.
+func (f forming) checkPeerNotMember(ctx context.Context) error {
 	_, err := transport.DialJoin(ctx, f.Peer.String(), transport.Fingerprint{}) // no CA has this fingerprint
 	if !errors.Is(err, transport.ErrWrongCA) {
 		return nil
@@ -102,18 +102,18 @@ func (f forming) refuseLivingPeer(ctx context.Context) error {
 		`if it was a member before, then "crm cluster token" there, and "crm cluster join %[1]s --start" here`, JoinHost(f.Peer.String()), f.Node)
 }
 
-// found makes the cluster if the peer is calling.
-func (f forming) found(ctx context.Context, l *net.TCPListener) (Report, error) {
+// createAsFounder makes the cluster if the peer is calling.
+func (f forming) createAsFounder(ctx context.Context, l *net.TCPListener) (Report, error) {
 	c, err := f.accept(ctx, l)
 	if err != nil {
-		if err := f.refuseLivingPeer(ctx); err != nil {
+		if err := f.checkPeerNotMember(ctx); err != nil {
 			return Report{}, err
 		}
-		return Report{}, notYet(err)
+		return Report{}, retryable(err)
 	}
 	defer c.Close()
 	o := InitOptions{Dir: f.Dir, Cluster: f.Cluster, Node: f.Node, Addr: f.Addr.String(), User: f.User, Now: f.Now()}
-	return begin(o, firstCIB(f.Cluster, f.Node), "form", func(d *Dir, t Trust) error { return f.invite(c, d, t) })
+	return createCluster(o, firstCIB(f.Cluster, f.Node), "form", func(d *Dir, t Trust) error { return f.invite(c, d, t) })
 }
 
 // accept returns the first waiting connection that knows the secret.
@@ -142,25 +142,25 @@ func (f forming) invite(c net.Conn, d *Dir, trust Trust) error {
 	}
 	t := newToken(f.Node, transport.FingerprintOf(cas[0]))
 	if _, err := fmt.Fprintln(c, t.text()); err != nil {
-		return notYet(err)
+		return retryable(err)
 	}
 	if _, err := io.ReadFull(c, make([]byte, len(formReceipt))); err != nil {
-		return notYet(err)
+		return retryable(err)
 	}
-	if err := d.writeJSON(fileTokens, []issued{t.issued(f.Now().Add(MaxTokenLife))}); err != nil {
+	if err := d.writeJSON(fileTokens, []tokenRecord{t.record(f.Now().Add(MaxTokenLife))}); err != nil {
 		return err
 	}
 	return d.write(fileFormPeer, []byte(f.Peer.String()))
 }
 
-// follow joins if it has a token and the founder's daemon answers. Otherwise it asks for a token.
-func (f forming) follow(ctx context.Context) (Report, error) {
+// joinFounder joins if it has a token and the founder's daemon answers. Otherwise it asks for a token.
+func (f forming) joinFounder(ctx context.Context) (Report, error) {
 	token, err := f.dir.read(fileFormToken, false)
 	if err != nil {
 		return Report{}, err
 	}
 	if token == nil {
-		if err := f.refuseLivingPeer(ctx); err != nil {
+		if err := f.checkPeerNotMember(ctx); err != nil {
 			return Report{}, err
 		}
 	} else {
@@ -173,7 +173,7 @@ func (f forming) follow(ctx context.Context) (Report, error) {
 	if err := f.fetchToken(ctx); err != nil {
 		return Report{}, err
 	}
-	return Report{}, notYet(errors.New("systoled has not started there"))
+	return Report{}, retryable(errors.New("systoled has not started there"))
 }
 
 func (f forming) fetchToken(ctx context.Context) error {
@@ -185,18 +185,18 @@ func (f forming) fetchToken(ctx context.Context) error {
 		return refuse(api.CodeConfig, "no cluster was formed with %s: %v; give both machines the same ones", f.Peer, errOtherSecret)
 	}
 	if err != nil {
-		return notYet(err)
+		return retryable(err)
 	}
 	context.AfterFunc(ctx, func() { c.Close() })
 	token, err := ReadToken(c)
 	if err != nil {
-		return notYet(errors.New("the connection was lost"))
+		return retryable(errors.New("the connection was lost"))
 	}
 	if err := f.dir.write(fileFormToken, []byte(token)); err != nil {
 		return err
 	}
 	if _, err := io.WriteString(c, formReceipt); err != nil {
-		return notYet(err)
+		return retryable(err)
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func TestIntent(t *testing.T) {
 	} {
 		wantRefusal(t, intent.Check(t.Context(), b.dir), api.CodeExists, words)
 	}
-	if _, err := a.server.takeOut(t.Context(), "n3"); err != nil {
+	if _, err := a.server.removeMember(t.Context(), "n3"); err != nil {
 		t.Fatal(err)
 	}
 	wantRefusal(t, Intent{Node: "n3"}.Check(t.Context(), removed.dir), api.CodeExists, "was removed")
@@ -116,7 +116,7 @@ func TestCallBackThroughAnotherNode(t *testing.T) {
 	b := w.join("n2", a)
 	token, _ := parseToken(a.token())
 	closed := strings.Replace(a.fabric.Addr(), "127.0.0.1", "127.0.0.3", 1)
-	r := joinRequest{TokenID: token.issued(time.Time{}).ID, Issuer: "n1", Node: "n3", Addr: closed}
+	r := joinRequest{TokenID: token.record(time.Time{}).ID, Issuer: "n1", Node: "n3", Addr: closed}
 	_, err := b.server.callBack(t.Context(), r)
 	wantRefusal(t, err, api.CodePrivilege)
 	r.Secret = token.secret

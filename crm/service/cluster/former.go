@@ -8,8 +8,8 @@ import (
 // The secrets are sealed with a cluster key, and are in another file than the trust: the two cannot change in one step. So a key
 // that a new trust drops is written down first, and deleted only when the secrets are sealed again. It opens the secrets, and nothing else.
 
-// keepFormer writes down the keys that the next trust lacks. The caller holds the lock.
-func (d *Dir) keepFormer(next Trust) error {
+// saveFormerKeys writes down the keys that the next trust lacks. The caller holds the lock.
+func (d *Dir) saveFormerKeys(next Trust) error {
 	former := slices.Clone(d.former)
 	for _, k := range d.trust.Keys {
 		if !slices.ContainsFunc(slices.Concat(next.Keys, former), func(kept Secret) bool { return bytes.Equal(kept, k) }) {

@@ -16,7 +16,7 @@ import (
 func TestKeyOutlivesWhatItSeals(t *testing.T) {
 	rotation := func(t Trust) Trust { return t.installing(random(32), nil).using(false, time.Now()).removing() }
 	for name, steps := range map[string][]func(Trust) Trust{
-		"recovery":                 {func(t Trust) Trust { return t.alone([]string{"n2"}, time.Now()) }},
+		"recovery":                 {func(t Trust) Trust { return t.forSoleSurvivor([]string{"n2"}, time.Now()) }},
 		"away for a rotation":      {rotation},
 		"away for two":             {func(t Trust) Trust { return rotation(rotation(t)) }},
 		"a crash in each of three": {rotation, rotation, rotation},
@@ -83,10 +83,10 @@ func TestRestoreCutShort(t *testing.T) {
 func TestLostNodesReturn(t *testing.T) {
 	w, a, b, c := three(t)
 	for _, n := range []*testNode{a, b, c} {
-		if err := n.server.keep(t.Context()); err != nil {
+		if err := n.server.reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		n.server.knock(t.Context())
+		n.server.probeMembership(t.Context())
 	}
 	if err := b.reaches(c); err != nil {
 		t.Fatal("members do not talk:", err)
@@ -101,7 +101,7 @@ func TestLostNodesReturn(t *testing.T) {
 	w.dc = "n2"
 	b, c = w.start(b.dir.Path()), w.start(c.dir.Path())
 	w.start(a.dir.Path())
-	b.server.knock(t.Context())
+	b.server.probeMembership(t.Context())
 	if c.reaches(b) == nil || b.reaches(c) == nil {
 		t.Error("the lost nodes can make a majority")
 	}

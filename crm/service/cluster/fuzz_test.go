@@ -109,7 +109,7 @@ func FuzzUnpack(f *testing.F) {
 	f.Add([]byte{0x1f, 0x8b})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if _, doc, _, err := unpack(bytes.NewReader(b)); err == nil {
-			alone(doc, "n1")
+			singleNodeCIB(doc, "n1")
 		}
 	})
 }

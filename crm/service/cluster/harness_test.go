@@ -157,7 +157,7 @@ func (w *world) start(path string) *testNode {
 	if err := n.server.Enter(w.t.Context(), Entrant{Name: id.Node, Addr: id.Addr, RaftID: id.Node + "/" + id.ID, Protocol: Protocol, Witness: id.Witness}); err != nil {
 		w.t.Fatal(err)
 	}
-	if err := n.server.keep(w.t.Context()); err != nil {
+	if err := n.server.reconcile(w.t.Context()); err != nil {
 		w.t.Fatal(err)
 	}
 	return n

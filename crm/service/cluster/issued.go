@@ -22,8 +22,8 @@ type certificate struct {
 	CA         []byte `json:"ca"`         // fingerprint of who signed it
 }
 
-// with has the newer certificate of each name, and none that trust refuses.
-func (c certificates) with(more certificates, t Trust) certificates {
+// merged has the newer certificate of each name, and none that trust refuses.
+func (c certificates) merged(more certificates, t Trust) certificates {
 	out := maps.Clone(c)
 	if out == nil {
 		out = certificates{}
@@ -33,16 +33,16 @@ func (c certificates) with(more certificates, t Trust) certificates {
 			out[name] = m
 		}
 	}
-	believed := map[string]bool{}
+	trusted := map[string]bool{}
 	if cas, err := t.certificates(); err == nil {
 		for _, ca := range cas {
 			f := transport.FingerprintOf(ca)
-			believed[string(f[:])] = true
+			trusted[string(f[:])] = true
 		}
 	}
 	maps.DeleteFunc(out, func(name string, m certificate) bool {
 		until, removed := t.Revoked[name]
-		return removed && m.Generation <= until || !believed[string(m.CA)]
+		return removed && m.Generation <= until || !trusted[string(m.CA)]
 	})
 	return out
 }
@@ -51,14 +51,14 @@ func (c certificates) with(more certificates, t Trust) certificates {
 func (d *Dir) issued() certificates {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return certificates{}.with(d.certs, d.trust)
+	return certificates{}.merged(d.certs, d.trust)
 }
 
-// learn remembers certificates that were issued, here or elsewhere.
-func (d *Dir) learn(more certificates) error {
+// recordIssued remembers certificates that were issued, here or elsewhere.
+func (d *Dir) recordIssued(more certificates) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	next := d.certs.with(more, d.trust)
+	next := d.certs.merged(more, d.trust)
 	if maps.EqualFunc(next, d.certs, func(a, b certificate) bool { return a.Generation == b.Generation && bytes.Equal(a.CA, b.CA) }) {
 		return nil
 	}
@@ -77,11 +77,11 @@ func (s *Server) sign(ca *authority, request []byte, node string, now time.Time)
 		return nil, err
 	}
 	f := transport.FingerprintOf(ca.cert)
-	return der, s.o.Dir.learn(certificates{node: {generation, f[:]}})
+	return der, s.o.Dir.recordIssued(certificates{node: {generation, f[:]}})
 }
 
-// outside are the nodes that have a valid certificate and are no members.
-func (s *Server) outside(members []Member) []string {
+// nonMembers are the nodes that have a valid certificate and are no members.
+func (s *Server) nonMembers(members []Member) []string {
 	names := slices.Sorted(maps.Keys(s.o.Dir.issued()))
 	return slices.DeleteFunc(names, func(name string) bool {
 		_, member := find(members, name)
@@ -93,11 +93,11 @@ func (s *Server) outside(members []Member) []string {
 // configuration: secrets, and wishes of people, are for members.
 func (s *Server) MembersOnly(next http.Handler) http.Handler {
 	refused := api.Endpoint(maxPeerBody, func(ctx context.Context, _ any) (struct{}, error) {
-		return struct{}{}, refuse(api.CodePrivilege, "node %s is not in the cluster yet: start systoled there", asker(ctx))
+		return struct{}{}, refuse(api.CodePrivilege, "node %s is not in the cluster yet: start systoled there", requestingNode(ctx))
 	})
 	return withPeer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		members, err := s.known(r.Context())
-		if m, ok := find(members, asker(r.Context())); err != nil || !ok || m.RaftID == "" {
+		members, err := s.knownMembers(r.Context())
+		if m, ok := find(members, requestingNode(r.Context())); err != nil || !ok || m.RaftID == "" {
 			refused.ServeHTTP(w, r)
 			return
 		}

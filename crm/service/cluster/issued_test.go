@@ -21,7 +21,7 @@ func TestMachineThatJoinedAndNeverStarted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := b.server.pull(t.Context()); err != nil {
+	if err := b.server.pullTrust(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range []*testNode{a, b} {

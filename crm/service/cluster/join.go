@@ -85,7 +85,7 @@ func Join(ctx context.Context, o JoinOptions) (Report, error) {
 	}
 	host := withPort(o.Host)
 	if o.Addr == "" {
-		if o.Addr, err = towards(ctx, host); err != nil {
+		if o.Addr, err = localAddrFor(ctx, host); err != nil {
 			return Report{}, err
 		}
 	}
@@ -110,11 +110,11 @@ func Join(ctx context.Context, o JoinOptions) (Report, error) {
 		Request: csr, Version: o.Version, Protocol: Protocol, Now: o.Now(),
 	}
 	if !o.Force {
-		if err := checkWayBack(ctx, host, t.ca, r); err != nil {
+		if err := checkReachable(ctx, host, t.ca, r); err != nil {
 			return Report{}, err
 		}
 	}
-	reply, err := ask(ctx, host, t, r)
+	reply, err := sendJoin(ctx, host, t, r)
 	if err != nil {
 		return Report{}, err
 	}
@@ -132,7 +132,7 @@ func Join(ctx context.Context, o JoinOptions) (Report, error) {
 		Cluster: reply.Cluster, ClusterID: trust.ClusterID, Node: o.Node, ID: randomHex(8), Addr: o.Addr,
 		Witness: o.Witness, Joined: o.Now().UTC().Truncate(time.Second),
 	}
-	if err := d.settle(id, trust, reply.Certificate, key, nil); err != nil {
+	if err := d.writeMembership(id, trust, reply.Certificate, key, nil); err != nil {
 		return Report{}, err
 	}
 	if err := d.audit(Audit{o.Now().UTC(), o.User, "join", fmt.Sprintf("cluster %s as node %s", reply.Cluster, o.Node)}); err != nil {
@@ -144,12 +144,12 @@ func Join(ctx context.Context, o JoinOptions) (Report, error) {
 	}}, nil
 }
 
-// ask sends the request, following one redirect.
-func ask(ctx context.Context, host string, t token, r joinRequest) (joinReply, error) {
-	reply, err := askOne[joinReply](ctx, host, joinPath, t.ca, r)
+// sendJoin sends the request, following one redirect.
+func sendJoin(ctx context.Context, host string, t token, r joinRequest) (joinReply, error) {
+	reply, err := postJoin[joinReply](ctx, host, joinPath, t.ca, r)
 	if err == nil && reply.Redirect != "" {
 		issuer := reply.Redirect
-		reply, err = askOne[joinReply](ctx, issuer, joinPath, t.ca, r)
+		reply, err = postJoin[joinReply](ctx, issuer, joinPath, t.ca, r)
 		if err == nil && reply.Redirect != "" {
 			err = refuse(api.CodeUnavailable, "%s and %s each report that the other one issued the token for node %s: create a new token with \"crm cluster token\"", host, issuer, t.issuer)
 		}
@@ -157,7 +157,7 @@ func ask(ctx context.Context, host string, t token, r joinRequest) (joinReply, e
 	return reply, err
 }
 
-func askOne[Reply any](ctx context.Context, host, path string, ca transport.Fingerprint, r joinRequest) (reply Reply, err error) {
+func postJoin[Reply any](ctx context.Context, host, path string, ca transport.Fingerprint, r joinRequest) (reply Reply, err error) {
 	client := http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -209,7 +209,7 @@ func JoinHost(addr string) string {
 // OwnAddr guesses the address at which others reach this machine: the one it
 // would use towards the rest of the world, with DefaultPort. IPv4 comes first.
 func OwnAddr(ctx context.Context) (string, error) {
-	return ownAddr(func(host string) (string, error) { return towards(ctx, host) })
+	return ownAddr(func(host string) (string, error) { return localAddrFor(ctx, host) })
 }
 
 func ownAddr(towards func(host string) (string, error)) (string, error) {
@@ -229,8 +229,8 @@ func ownAddr(towards func(host string) (string, error)) (string, error) {
 	return "", refuse(api.CodeUsage, unknown, why)
 }
 
-// towards is this machine's address on the way to host. No packet is sent.
-func towards(ctx context.Context, host string) (string, error) {
+// localAddrFor is this machine's address on the way to host. No packet is sent.
+func localAddrFor(ctx context.Context, host string) (string, error) {
 	var dialer net.Dialer
 	c, err := dialer.DialContext(ctx, "udp", host)
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
@@ -248,11 +248,11 @@ func towards(ctx context.Context, host string) (string, error) {
 // invents some learns nothing of the cluster.
 var errNotKnown error = &api.Error{Code: api.CodePrivilege, Message: "the join token is wrong, or is not known to this cluster: copy it again, or create a new one with \"crm cluster token\""}
 
-// welcome answers a join request, or has the node answer it that made the token
+// handleJoin answers a join request, or has the node answer it that made the token
 // and alone can spend it.
-func (s *Server) welcome(ctx context.Context, r joinRequest) (joinReply, error) {
+func (s *Server) handleJoin(ctx context.Context, r joinRequest) (joinReply, error) {
 	if r.Issuer == s.o.Dir.Identity().Node {
-		return s.welcomeHere(ctx, r)
+		return s.handleJoinAsIssuer(ctx, r)
 	}
 	members, err := s.o.Host.Members(ctx)
 	if err != nil {
@@ -263,7 +263,7 @@ func (s *Server) welcome(ctx context.Context, r joinRequest) (joinReply, error) 
 		return joinReply{}, errNotKnown
 	}
 	var reply joinReply
-	err = s.peer(ctx, issuer.Name, verbWelcome, r, &reply)
+	err = s.callPeer(ctx, issuer.Name, verbWelcome, r, &reply)
 	refusal, refused := errors.AsType[*api.Error](err)
 	switch {
 	case refused && refusal.Code == api.CodeProtocol: // an earlier release: it answers only the new node itself
@@ -275,9 +275,9 @@ func (s *Server) welcome(ctx context.Context, r joinRequest) (joinReply, error) 
 	return reply, err
 }
 
-// welcomeHere answers a request with a token of this node. What a person can fix
+// handleJoinAsIssuer answers a request with a token of this node. What a person can fix
 // is checked before the token is spent, and nothing is told without a good one.
-func (s *Server) welcomeHere(ctx context.Context, r joinRequest) (joinReply, error) {
+func (s *Server) handleJoinAsIssuer(ctx context.Context, r joinRequest) (joinReply, error) {
 	now := s.o.Now()
 	if err := s.o.Dir.checkToken(r, now); err != nil {
 		return joinReply{}, err

@@ -38,7 +38,7 @@ func TestThreeNodesForm(t *testing.T) {
 		t.Error("a node that does not vote holds the CA key")
 	}
 	w.set("n3", func(m *Member) { m.Voter = true })
-	if err := c.server.keep(t.Context()); err != nil {
+	if err := c.server.reconcile(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if _, ca := c.dir.issuer(); ca == nil {
@@ -383,5 +383,5 @@ func welcome(t *testing.T, n *testNode, r joinRequest) (joinReply, error) {
 		t.Fatal(err)
 	}
 	r.TokenID, r.Secret, r.Issuer = hex.EncodeToString(tk.id[:]), tk.secret, n.name
-	return n.server.welcome(t.Context(), r)
+	return n.server.handleJoin(t.Context(), r)
 }

@@ -16,8 +16,8 @@ import (
 // seconds: a node that has just come wants its keys soon, and one that was cut off
 // has missed them for at most the longest.
 const (
-	firstInterval = time.Second
-	keepInterval  = 15 * time.Second
+	firstInterval        = time.Second
+	maxReconcileInterval = 15 * time.Second
 )
 
 // Run keeps certificate and trust in order until ctx is done. What
@@ -26,13 +26,13 @@ func (s *Server) Run(ctx context.Context) error {
 	if sentence := transport.Expiry(s.o.Dir.Certificate(), s.o.Now()); sentence != "" {
 		s.o.Log.Warn("this node's certificate is outside its validity period", "reason", sentence)
 	}
-	s.knock(ctx)
-	said := ""
-	for interval := firstInterval; ; interval = min(2*interval, keepInterval) {
-		if err := s.keep(ctx); err == nil {
-			said = ""
-		} else if ctx.Err() == nil && err.Error() != said {
-			said = err.Error()
+	s.probeMembership(ctx)
+	lastLogged := ""
+	for interval := firstInterval; ; interval = min(2*interval, maxReconcileInterval) {
+		if err := s.reconcile(ctx); err == nil {
+			lastLogged = ""
+		} else if ctx.Err() == nil && err.Error() != lastLogged {
+			lastLogged = err.Error()
 			s.o.Log.Warn("the member list, keys or certificate could not be updated; retrying", "err", err)
 		}
 		select {
@@ -43,19 +43,19 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 }
 
-// keep is one round.
-func (s *Server) keep(ctx context.Context) error {
+// reconcile is one round.
+func (s *Server) reconcile(ctx context.Context) error {
 	var errs []error
 	members, err := s.o.Host.Members(ctx)
 	if err == nil && len(members) > 0 {
 		err = s.o.Dir.setMembers(members)
 	}
-	errs = append(errs, err, s.pull(ctx), s.tidy(ctx))
+	errs = append(errs, err, s.pullTrust(ctx), s.refreshCredentials(ctx))
 	return errors.Join(errs...)
 }
 
-// tidy fetches the CA key if this node should hold it, and renews the certificate if that is due.
-func (s *Server) tidy(ctx context.Context) error {
+// refreshCredentials fetches the CA key if this node should hold it, and renews the certificate if that is due.
+func (s *Server) refreshCredentials(ctx context.Context) error {
 	return errors.Join(s.fetchCAKey(ctx), s.renew(ctx))
 }
 
@@ -110,9 +110,9 @@ type renewReply struct {
 func (s *Server) askForCertificate(ctx context.Context, csr []byte) ([]byte, error) {
 	dc, _ := s.o.Host.DC()
 	var errs []error
-	for _, node := range s.askable(dc) {
+	for _, node := range s.peersToAsk(dc) {
 		var r renewReply
-		err := s.peer(ctx, node, verbRenew, renewRequest{csr}, &r)
+		err := s.callPeer(ctx, node, verbRenew, renewRequest{csr}, &r)
 		if err == nil {
 			return r.Certificate, nil
 		}
@@ -128,7 +128,7 @@ func (s *Server) renewFor(ctx context.Context, r renewRequest) (renewReply, erro
 	if ca == nil {
 		return renewReply{}, refuse(api.CodeUnavailable, "node %s does not hold the CA key", s.o.Dir.Identity().Node)
 	}
-	der, err := s.sign(ca, r.Request, asker(ctx), s.o.Now())
+	der, err := s.sign(ca, r.Request, requestingNode(ctx), s.o.Now())
 	return renewReply{der}, err
 }
 
@@ -147,9 +147,9 @@ func (s *Server) fetchCAKey(ctx context.Context) error {
 	}
 	dc, _ := s.o.Host.DC()
 	var errs []error
-	for _, node := range s.askable(dc) {
+	for _, node := range s.peersToAsk(dc) {
 		var r caKeyReply
-		err := s.peer(ctx, node, verbCAKey, struct{}{}, &r)
+		err := s.callPeer(ctx, node, verbCAKey, struct{}{}, &r)
 		if err == nil && len(r.Key) > 0 {
 			err = s.o.Dir.setCAKey(r.Key)
 			if err == nil {
@@ -170,8 +170,8 @@ func (s *Server) giveCAKey(ctx context.Context, _ struct{}) (caKeyReply, error) 
 	if err != nil {
 		return caKeyReply{}, err
 	}
-	if m, ok := find(members, asker(ctx)); !ok || !m.Voter {
-		return caKeyReply{}, refuse(api.CodePrivilege, "node %s is not a voter; only voters hold the CA key", asker(ctx))
+	if m, ok := find(members, requestingNode(ctx)); !ok || !m.Voter {
+		return caKeyReply{}, refuse(api.CodePrivilege, "node %s is not a voter; only voters hold the CA key", requestingNode(ctx))
 	}
 	key, err := s.o.Dir.caKey()
 	return caKeyReply{key}, err

@@ -70,7 +70,7 @@ func (s *Server) ownLinks(context.Context, struct{}) (links []LinkStatus, _ erro
 }
 
 func (s *Server) links(ctx context.Context, _ struct{}) (list LinkList, _ error) {
-	members, err := s.known(ctx)
+	members, err := s.knownMembers(ctx)
 	if err != nil {
 		return list, err
 	}
@@ -78,9 +78,9 @@ func (s *Server) links(ctx context.Context, _ struct{}) (list LinkList, _ error)
 	ctx, cancel := context.WithTimeout(ctx, 3*helloTimeout)
 	defer cancel()
 	var mu sync.Mutex
-	s.each(ctx, members, func(ctx context.Context, m Member) {
+	s.eachPeer(ctx, members, func(ctx context.Context, m Member) {
 		var theirs []LinkStatus
-		err := s.peer(ctx, m.Name, verbLinks, struct{}{}, &theirs)
+		err := s.callPeer(ctx, m.Name, verbLinks, struct{}{}, &theirs)
 		mu.Lock()
 		defer mu.Unlock()
 		if list.Links = append(list.Links, theirs...); err != nil {
@@ -152,7 +152,7 @@ func (s *Server) changeLinks(ctx context.Context, r LinkRequest) (report Report,
 		if node == self {
 			_, err = s.useLinks(ctx, all[node])
 		} else {
-			err = s.peer(ctx, node, verbUseLinks, all[node], nil)
+			err = s.callPeer(ctx, node, verbUseLinks, all[node], nil)
 		}
 		if err != nil {
 			return Report{}, refuse(api.CodeConfig, "%s", strings.Join(append(report.Done, fmt.Sprintf("The links of node %s were not changed: %v", node, err)), " "))
@@ -177,15 +177,15 @@ func (s *Server) useLinks(ctx context.Context, addrs []string) (none struct{}, _
 	if err := s.o.Dir.setAddresses(own); err != nil {
 		return none, err
 	}
-	return none, s.record(ctx, "link", "addresses %s", strings.Join(addrs, ", "))
+	return none, s.auditRequest(ctx, "link", "addresses %s", strings.Join(addrs, ", "))
 }
 
-// elsewhere says that a node answers, and not at this address.
-func (s *Server) elsewhere(node, addr string) bool {
+// activeElsewhere says that a node answers, and not at this address.
+func (s *Server) activeElsewhere(node, addr string) bool {
 	if s.o.Network == nil {
 		return false
 	}
 	links := s.o.Network.Peer(node).Links
 	return !slices.ContainsFunc(links, func(l transport.Link) bool { return l.Addr == addr }) &&
-		slices.ContainsFunc(links, func(l transport.Link) bool { return works(l) && time.Since(l.Heard) < keepInterval })
+		slices.ContainsFunc(links, func(l transport.Link) bool { return works(l) && time.Since(l.Heard) < maxReconcileInterval })
 }

@@ -40,7 +40,7 @@ func TestEachBreakAndRepairIsReportedOnce(t *testing.T) {
 	var got []string
 	before := transport.LinkUp
 	for _, now := range []transport.LinkState{"down", "up", "down", "down", "no-udp", "no-udp", "up", "up", "up"} {
-		for _, n := range judgeLinks("a", broken, map[linkKey]transport.LinkState{k: before}, map[linkKey]transport.LinkState{k: now}) {
+		for _, n := range diffLinks("a", broken, map[linkKey]transport.LinkState{k: before}, map[linkKey]transport.LinkState{k: now}) {
 			got = append(got, n.Text)
 		}
 		before = now

@@ -31,8 +31,8 @@ type RecoverOptions struct {
 	Now     time.Time
 }
 
-// proofTimeout is how long a voter called lost gets to prove that it is not.
-const proofTimeout = 5 * time.Second
+// probeTimeout is how long a voter called lost gets to prove that it is not.
+const probeTimeout = 5 * time.Second
 
 // datagramTimeout covers one round of probes, after a connection was refused at once.
 const datagramTimeout = time.Second
@@ -59,10 +59,10 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 		others = d.Members()
 	}
 	others = slices.DeleteFunc(slices.Clone(others), func(m Member) bool { return m.Name == self.Name })
-	if err := namedLost(others, o.Lost); err != nil {
+	if err := checkLostList(others, o.Lost); err != nil {
 		return Report{}, err
 	}
-	if err := nobodyAnswers(ctx, d, cmp.Or(o.Bind, d.Identity().Addr), others); err != nil {
+	if err := checkNoneResponds(ctx, d, cmp.Or(o.Bind, d.Identity().Addr), others); err != nil {
 		return Report{}, err
 	}
 	lost := strings.Join(o.Lost, ", ")
@@ -77,7 +77,7 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 	for _, m := range others {
 		dropped = append(dropped, m.Name)
 	}
-	if _, err := d.adopt(d.Trust().alone(dropped, o.Now)); err != nil {
+	if _, err := d.adopt(d.Trust().forSoleSurvivor(dropped, o.Now)); err != nil {
 		return Report{}, err
 	}
 	if err := d.setMembers([]Member{self}); err != nil {
@@ -93,8 +93,8 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 	return Report{Done: done}, nil
 }
 
-// namedLost wants exactly the voters among the others.
-func namedLost(others []Member, lost []string) error {
+// checkLostList wants exactly the voters among the others.
+func checkLostList(others []Member, lost []string) error {
 	var names, missing []string
 	for _, v := range others {
 		if !v.Voter {
@@ -120,15 +120,15 @@ func namedLost(others []Member, lost []string) error {
 	return nil
 }
 
-// nobodyAnswers tries all links with streams and with datagrams, because a firewall may block only one of the two.
-func nobodyAnswers(ctx context.Context, d *Dir, bind string, members []Member) error {
-	links := everywhere(members, d.Addresses())
+// checkNoneResponds tries all links with streams and with datagrams, because a firewall may block only one of the two.
+func checkNoneResponds(ctx context.Context, d *Dir, bind string, members []Member) error {
+	links := expandLinks(members, d.Addresses())
 	mesh, err := probeLinks(d, bind, links)
 	if err != nil {
 		return fmt.Errorf("nothing was recovered, because the other nodes cannot be tried from %s: %w", bind, err)
 	}
 	defer mesh.Close()
-	alive := answering(ctx, links, func(ctx context.Context, m Member) bool {
+	alive := responders(ctx, links, func(ctx context.Context, m Member) bool {
 		heard := func() bool { return !mesh.Peer(m.Name).Heard.IsZero() }
 		if respondsAt(ctx, d.Credentials(), m) {
 			return true
@@ -157,9 +157,9 @@ func probeLinks(d *Dir, bind string, links []Member) (*transport.Mesh, error) {
 	return transport.OpenMesh(wire, transport.MeshOptions{Name: id.Node, Own: []string{id.Addr}, Peers: peers}), nil
 }
 
-// answering asks all members at once and names those that respond.
-func answering(ctx context.Context, members []Member, responds func(context.Context, Member) bool) (alive []string) {
-	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
+// responders asks all members at once and names those that respond.
+func responders(ctx context.Context, members []Member, responds func(context.Context, Member) bool) (alive []string) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup

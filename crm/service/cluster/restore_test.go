@@ -165,7 +165,7 @@ func TestRecover(t *testing.T) {
 	w, a, b, c := three(t)
 	w.set("n3", func(m *Member) { m.Voter = true })
 	for _, n := range []*testNode{a, b, c} {
-		if err := n.server.keep(t.Context()); err != nil {
+		if err := n.server.reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -67,7 +67,7 @@ func NewServer(o ServerOptions) *Server {
 // JoinHandler answers on ProtoJoin; peers there have no certificate.
 func (s *Server) JoinHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+joinPath, api.Endpoint(maxJoinRequest, s.welcome))
+	mux.Handle("POST "+joinPath, api.Endpoint(maxJoinRequest, s.handleJoin))
 	mux.Handle("POST "+callBackPath, api.Endpoint(maxJoinRequest, s.callBack))
 	return mux
 }
@@ -84,8 +84,8 @@ func (s *Server) PeerHandler() http.Handler {
 	mux := http.NewServeMux()
 	answer := func(verb string, h http.Handler) { mux.Handle("POST "+PeerPrefix+verb, h) }
 	answer(verbHello, api.Endpoint(maxPeerBody, s.hello))
-	answer(verbTrust, api.Endpoint(maxPeerBody, s.tellTrust))
-	answer(verbAdopt, api.Endpoint(maxPeerBody, s.takeTrust))
+	answer(verbTrust, api.Endpoint(maxPeerBody, s.handleTrustPull))
+	answer(verbAdopt, api.Endpoint(maxPeerBody, s.handleTrustPush))
 	answer(verbRenew, api.Endpoint(maxPeerBody, s.renewFor))
 	answer(verbCAKey, api.Endpoint(maxPeerBody, s.giveCAKey))
 	answer(verbEnter, api.Endpoint(maxPeerBody, s.admit))
@@ -94,7 +94,7 @@ func (s *Server) PeerHandler() http.Handler {
 	answer(verbToken, s.MembersOnly(api.Endpoint(maxPeerBody, s.token)))
 	answer(verbRemove, s.MembersOnly(api.Endpoint(maxPeerBody, s.remove)))
 	answer(verbRotate, s.MembersOnly(api.Endpoint(maxPeerBody, s.rotate)))
-	answer(verbWelcome, s.MembersOnly(api.Endpoint(maxPeerBody, s.welcomeHere)))
+	answer(verbWelcome, s.MembersOnly(api.Endpoint(maxPeerBody, s.handleJoinAsIssuer)))
 	answer(verbCallBack, s.MembersOnly(api.Endpoint(maxPeerBody, s.callBackHere)))
 	answer(verbLinks, s.MembersOnly(api.Endpoint(maxPeerBody, s.ownLinks)))
 	answer(verbUseLinks, s.MembersOnly(api.Endpoint(maxPeerBody, s.useLinks)))
@@ -146,14 +146,14 @@ func withPeer(next http.Handler) http.Handler {
 	})
 }
 
-// asker is the node that asks through PeerHandler, "" otherwise.
-func asker(ctx context.Context) string {
+// requestingNode is the node that asks through PeerHandler, "" otherwise.
+func requestingNode(ctx context.Context) string {
 	name, _ := ctx.Value(peerName{}).(string)
 	return name
 }
 
-// peer asks another node.
-func (s *Server) peer(ctx context.Context, node, verb string, in, out any) error {
+// callPeer asks another node.
+func (s *Server) callPeer(ctx context.Context, node, verb string, in, out any) error {
 	err := api.AskNode(ctx, s.o.Peers, node, PeerPrefix+verb, maxPeerBody, in, out)
 	if errors.Is(err, transport.ErrOldCA) {
 		s.oldCA.Store(new(time.Now()))
@@ -161,19 +161,19 @@ func (s *Server) peer(ctx context.Context, node, verb string, in, out any) error
 	return err
 }
 
-// An election takes well under dcPatience; whoever asks during one waits, and is
+// An election takes well under dcWaitTimeout; whoever asks during one waits, and is
 // not sent away to try again.
 const (
-	dcPatience = 5 * time.Second
-	dcLook     = 20 * time.Millisecond
+	dcWaitTimeout  = 5 * time.Second
+	dcPollInterval = 20 * time.Millisecond
 )
 
 // awaitDC is the DC and whether this node is it; "" if there is none for all of dcPatience.
 func (s *Server) awaitDC(ctx context.Context) (name string, self bool) {
-	ctx, cancel := context.WithTimeout(ctx, dcPatience)
+	ctx, cancel := context.WithTimeout(ctx, dcWaitTimeout)
 	defer cancel()
-	look := time.NewTicker(dcLook)
-	defer look.Stop()
+	poll := time.NewTicker(dcPollInterval)
+	defer poll.Stop()
 	for {
 		if name, self = s.o.Host.DC(); name != "" {
 			return name, self
@@ -181,7 +181,7 @@ func (s *Server) awaitDC(ctx context.Context) (name string, self bool) {
 		select {
 		case <-ctx.Done():
 			return "", false
-		case <-look.C:
+		case <-poll.C:
 		}
 	}
 }
@@ -193,10 +193,10 @@ func onDC[In, Out any](ctx context.Context, s *Server, verb string, in In, here 
 	switch {
 	case self:
 		return here(ctx, in)
-	case dc == "" || dc == s.o.Dir.Identity().Node || asker(ctx) != "": // if it was passed on already, the DC has changed meanwhile
+	case dc == "" || dc == s.o.Dir.Identity().Node || requestingNode(ctx) != "": // if it was passed on already, the DC has changed meanwhile
 		return out, cmp.Or(s.o.Host.Waiting(), refuse(api.CodeNoDC, "there is no DC at the moment: try again in a few seconds; if this persists, see \"crm cluster status\""))
 	}
-	return out, s.peer(ctx, dc, verb, in, &out)
+	return out, s.callPeer(ctx, dc, verb, in, &out)
 }
 
 // reload hands the directory's present credentials on.
@@ -206,10 +206,10 @@ func (s *Server) reload() error {
 	return s.o.Reload(s.credentials())
 }
 
-// record writes the audit line of a wish; who wished it is in the context.
-func (s *Server) record(ctx context.Context, action, format string, args ...any) error {
+// auditRequest writes the audit line of a wish; who wished it is in the context.
+func (s *Server) auditRequest(ctx context.Context, action, format string, args ...any) error {
 	user := api.PeerFrom(ctx).User
-	if a := asker(ctx); a != "" {
+	if a := requestingNode(ctx); a != "" {
 		user = "someone on " + a
 	}
 	return s.o.Dir.audit(Audit{s.o.Now().UTC(), user, action, fmt.Sprintf(format, args...)})

@@ -27,10 +27,10 @@ type lateNode struct {
 	err  error
 }
 
-// spread adopts a new trust here and pushes it to all other members but except.
+// pushTrust adopts a new trust here and pushes it to all other members but except.
 // Nodes that did not take it are named; they will ask for it.
-func (s *Server) spread(ctx context.Context, t Trust, except string) ([]lateNode, error) {
-	if err := s.believe(ctx, t); err != nil {
+func (s *Server) pushTrust(ctx context.Context, t Trust, except string) ([]lateNode, error) {
+	if err := s.applyTrust(ctx, t); err != nil {
 		return nil, err
 	}
 	members, err := s.o.Host.Members(ctx)
@@ -39,11 +39,11 @@ func (s *Server) spread(ctx context.Context, t Trust, except string) ([]lateNode
 	}
 	var mu sync.Mutex
 	var late []lateNode
-	s.each(ctx, members, func(ctx context.Context, m Member) {
+	s.eachPeer(ctx, members, func(ctx context.Context, m Member) {
 		if m.Name == except {
 			return
 		}
-		if err := s.peer(ctx, m.Name, verbAdopt, json.RawMessage(t.encode()), nil); err != nil {
+		if err := s.callPeer(ctx, m.Name, verbAdopt, json.RawMessage(t.encode()), nil); err != nil {
 			mu.Lock()
 			defer mu.Unlock()
 			late = append(late, lateNode{m.Name, err})
@@ -53,8 +53,8 @@ func (s *Server) spread(ctx context.Context, t Trust, except string) ([]lateNode
 	return late, nil
 }
 
-// each calls f for all members but this node, at once, and waits.
-func (s *Server) each(ctx context.Context, members []Member, f func(context.Context, Member)) {
+// eachPeer calls f for all members but this node, at once, and waits.
+func (s *Server) eachPeer(ctx context.Context, members []Member, f func(context.Context, Member)) {
 	self := s.o.Dir.Identity().Node
 	var wg sync.WaitGroup
 	for _, m := range members {
@@ -70,25 +70,25 @@ func (s *Server) each(ctx context.Context, members []Member, f func(context.Cont
 	wg.Wait()
 }
 
-// believe takes a newer trust with all that follows: new connections use it, the
+// applyTrust takes a newer trust with all that follows: new connections use it, the
 // certificate is renewed if its CA is on the way out, the CA key is fetched. Even
 // if this node's own certificate is not good any more, it may be able to renew it.
-func (s *Server) believe(ctx context.Context, t Trust) error {
+func (s *Server) applyTrust(ctx context.Context, t Trust) error {
 	changed, err := s.o.Dir.adopt(t)
 	if err != nil || !changed {
 		return err
 	}
 	s.o.Log.Info("the cluster's keys or certificates have changed", "generation", t.Generation)
-	return errors.Join(s.reload(), s.tidy(ctx))
+	return errors.Join(s.reload(), s.refreshCredentials(ctx))
 }
 
-// takeTrust answers a push.
-func (s *Server) takeTrust(ctx context.Context, raw json.RawMessage) (struct{}, error) {
+// handleTrustPush answers a push.
+func (s *Server) handleTrustPush(ctx context.Context, raw json.RawMessage) (struct{}, error) {
 	t, err := parseTrust(raw)
 	if err != nil {
 		return struct{}{}, refuse(api.CodeConfig, "%v", err)
 	}
-	return struct{}{}, s.believe(ctx, t)
+	return struct{}{}, s.applyTrust(ctx, t)
 }
 
 // trustRequest asks for a trust newer than the one described.
@@ -102,8 +102,8 @@ type trustReply struct {
 	Issued certificates    `json:"issued,omitempty"`
 }
 
-// tellTrust answers a node that asks.
-func (s *Server) tellTrust(_ context.Context, r trustRequest) (trustReply, error) {
+// handleTrustPull answers a node that asks.
+func (s *Server) handleTrustPull(_ context.Context, r trustRequest) (trustReply, error) {
 	t := s.o.Dir.Trust()
 	reply := trustReply{Issued: s.o.Dir.issued()}
 	if t.order(r.Generation, r.Digest) > 0 {
@@ -112,17 +112,17 @@ func (s *Server) tellTrust(_ context.Context, r trustRequest) (trustReply, error
 	return reply, nil
 }
 
-// pull asks all others for a newer trust. When those that answer all refuse this
+// pullTrust asks all others for a newer trust. When those that answer all refuse this
 // node as removed, that is its error.
-func (s *Server) pull(ctx context.Context) error {
+func (s *Server) pullTrust(ctx context.Context) error {
 	var mu sync.Mutex
 	newest := s.o.Dir.Trust()
 	question := trustRequest{newest.Generation, newest.digest()}
 	heard, refused := 0, 0
 	issued := certificates{}
-	s.each(ctx, s.o.Dir.Members(), func(ctx context.Context, m Member) {
+	s.eachPeer(ctx, s.o.Dir.Members(), func(ctx context.Context, m Member) {
 		var r trustReply
-		err := s.peer(ctx, m.Name, verbTrust, question, &r)
+		err := s.callPeer(ctx, m.Name, verbTrust, question, &r)
 		mu.Lock()
 		defer mu.Unlock()
 		switch {
@@ -154,7 +154,7 @@ func (s *Server) pull(ctx context.Context) error {
 	if s.removed.Load() {
 		return fmt.Errorf("every reachable node rejected this node: %w", transport.ErrRevoked)
 	}
-	return errors.Join(s.believe(ctx, newest), s.o.Dir.learn(issued))
+	return errors.Join(s.applyTrust(ctx, newest), s.o.Dir.recordIssued(issued))
 }
 
 // rotate (DC) replaces the cluster key, and the CA if asked, in three steps.
@@ -166,7 +166,7 @@ func (s *Server) rotate(ctx context.Context, r RotateRequest) (Report, error) {
 			return Report{}, errChanging
 		}
 		defer s.changing.Unlock()
-		if err := s.pull(ctx); err != nil { // a former DC may have made a newer one
+		if err := s.pullTrust(ctx); err != nil { // a former DC may have made a newer one
 			return Report{}, err
 		}
 		var ca *authority
@@ -208,7 +208,7 @@ func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority
 			}
 		}
 		var err error
-		if late, err = s.spread(ctx, step.make(s.o.Dir.Trust()), ""); err != nil {
+		if late, err = s.pushTrust(ctx, step.make(s.o.Dir.Trust()), ""); err != nil {
 			return report, err
 		}
 		if step.name == stepUse && r.CA {
@@ -238,7 +238,7 @@ func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority
 		what = "cluster key, CA and all certificates"
 	}
 	report.Done = append(report.Done, fmt.Sprintf("Replaced the %s on %s (generation %d).", what, where, s.o.Dir.Trust().Generation))
-	return report, s.record(ctx, "rotate-keys", "%s", what)
+	return report, s.auditRequest(ctx, "rotate-keys", "%s", what)
 }
 
 func rotateCommand(withCA bool) string {

@@ -83,7 +83,7 @@ func (d *Dir) FirstCIB() ([]byte, error) {
 		return nil, err
 	}
 	if _, err := cib.ParseCIB(bytes.Clone(doc)); err != nil {
-		return nil, d.broken(fileFirstCIB, err)
+		return nil, d.damagedError(fileFirstCIB, err)
 	}
 	return doc, nil
 }
@@ -93,7 +93,7 @@ func (d *Dir) FirstEvents() (events []api.HistoryEvent, err error) {
 	if !d.Identity().Bootstrap {
 		return nil, nil
 	}
-	err = readDispensable(d, fileFirstEvents, &events, "the backup's history of events is lost")
+	err = readOptional(d, fileFirstEvents, &events, "the backup's history of events is lost")
 	return events, err
 }
 
@@ -150,7 +150,7 @@ func (d *Dir) adopt(t Trust) (changed bool, err error) {
 	if !t.newerThan(d.trust) {
 		return false, nil
 	}
-	if err := d.keepFormer(t); err != nil {
+	if err := d.saveFormerKeys(t); err != nil {
 		return false, err
 	}
 	if err := d.write(fileTrust, t.encode()); err != nil {
@@ -217,7 +217,7 @@ func (d *Dir) issueToken(now time.Time, life time.Duration) (text string, expire
 	}
 	t := newToken(d.identity.Node, transport.FingerprintOf(cert))
 	expires = now.Add(life).UTC().Truncate(time.Second)
-	keep = append(keep, t.issued(expires))
+	keep = append(keep, t.record(expires))
 	if err := d.writeJSON(fileTokens, keep); err != nil {
 		return "", time.Time{}, err
 	}
@@ -288,5 +288,5 @@ func (d *Dir) audit(a Audit) error {
 		return fmt.Errorf("cannot write the audit record: %w", err)
 	}
 	_, err = f.Write(append(line, '\n'))
-	return full(errors.Join(err, f.Sync(), f.Close()))
+	return withDiskFullHint(errors.Join(err, f.Sync(), f.Close()))
 }

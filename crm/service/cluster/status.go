@@ -36,12 +36,12 @@ func (s *Server) token(ctx context.Context, r TokenRequest) (TokenReply, error) 
 	if err != nil {
 		return TokenReply{}, err
 	}
-	return TokenReply{text, expires}, s.record(ctx, "token", "valid until %s", expires.Format(time.RFC3339))
+	return TokenReply{text, expires}, s.auditRequest(ctx, "token", "valid until %s", expires.Format(time.RFC3339))
 }
 
 // status answers "crm cluster status".
 func (s *Server) status(ctx context.Context, _ struct{}) (Status, error) {
-	members, err := s.known(ctx)
+	members, err := s.knownMembers(ctx)
 	if err != nil {
 		return Status{}, err
 	}
@@ -49,14 +49,14 @@ func (s *Server) status(ctx context.Context, _ struct{}) (Status, error) {
 	issuer, ca := s.o.Dir.issuer()
 	dc, _ := s.o.Host.DC()
 	removed := s.removed.Load() || s.disowned.Load()
-	if dc == "" && s.seeForItself(ctx, members) {
+	if dc == "" && s.probeMembers(ctx, members) {
 		removed = true
 	}
 	st := Status{
 		Cluster: id.Cluster, ClusterID: id.ClusterID, Node: id.Node, DC: dc, Members: members,
 		CertEnds: s.o.Dir.Certificate().NotAfter, CAEnds: issuer.NotAfter,
 		KeyAge: int(s.o.Now().Sub(trust.KeyMade).Hours() / 24), Generation: trust.Generation, HasCAKey: ca != nil,
-		Outside: s.outside(members),
+		Outside: s.nonMembers(members),
 	}
 	for _, m := range members {
 		if m.Voter {
@@ -80,10 +80,10 @@ func (s *Server) status(ctx context.Context, _ struct{}) (Status, error) {
 	return st, nil
 }
 
-// known are the members as the node knows them. One that was started without a
+// knownMembers are the members as the node knows them. One that was started without a
 // majority has nothing of its log applied and would wait for a DC: then what was
 // written down last has to do, so that status can say who is missing.
-func (s *Server) known(ctx context.Context) ([]Member, error) {
+func (s *Server) knownMembers(ctx context.Context) ([]Member, error) {
 	short, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	members, err := s.o.Host.Members(short)
@@ -99,16 +99,16 @@ func (s *Server) known(ctx context.Context) ([]Member, error) {
 // helloTimeout is how long a node may take to show that it lives.
 const helloTimeout = time.Second
 
-// seeForItself asks all nodes whether they live. Without a DC nobody writes down
+// probeMembers asks all nodes whether they live. Without a DC nobody writes down
 // who is gone, and what the CIB says of it is old. One that lives and refuses
 // this node has removed it, or has recovered without it.
-func (s *Server) seeForItself(ctx context.Context, members []Member) (refused bool) {
+func (s *Server) probeMembers(ctx context.Context, members []Member) (refused bool) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	alive := map[string]bool{s.o.Dir.Identity().Node: true}
-	s.each(ctx, members, func(ctx context.Context, m Member) {
-		err := s.peer(ctx, m.Name, verbHello, struct{}{}, nil)
+	s.eachPeer(ctx, members, func(ctx context.Context, m Member) {
+		err := s.callPeer(ctx, m.Name, verbHello, struct{}{}, nil)
 		mu.Lock()
 		defer mu.Unlock()
 		if errors.Is(err, transport.ErrDisowned) {

@@ -96,9 +96,9 @@ func ReadToken(r io.Reader) (string, error) {
 	return strings.TrimSpace(line), nil
 }
 
-// issued is what the issuing node remembers of a token: enough to recognise it,
+// tokenRecord is what the issuing node remembers of a token: enough to recognise it,
 // not to make it. A plain hash does, since the secret has 128 random bits.
-type issued struct {
+type tokenRecord struct {
 	ID      string    `json:"id"` // hex
 	Hash    string    `json:"hash"`
 	Expires time.Time `json:"expires"`
@@ -109,18 +109,18 @@ type issued struct {
 // maxIssued bounds the tokens remembered; nobody adds that many nodes in a day.
 const maxIssued = 100
 
-func (t token) issued(expires time.Time) issued {
+func (t token) record(expires time.Time) tokenRecord {
 	sum := sha256.Sum256(t.secret)
-	return issued{ID: hex.EncodeToString(t.id[:]), Hash: hex.EncodeToString(sum[:]), Expires: expires}
+	return tokenRecord{ID: hex.EncodeToString(t.id[:]), Hash: hex.EncodeToString(sum[:]), Expires: expires}
 }
 
 // forgetExpired drops tokens a day after their end, so that till then "expired" and "used" can be told apart.
-func forgetExpired(all []issued, now time.Time) []issued {
-	return slices.DeleteFunc(slices.Clone(all), func(i issued) bool { return now.After(i.Expires.Add(24 * time.Hour)) })
+func forgetExpired(all []tokenRecord, now time.Time) []tokenRecord {
+	return slices.DeleteFunc(slices.Clone(all), func(i tokenRecord) bool { return now.After(i.Expires.Add(24 * time.Hour)) })
 }
 
 // spend checks a token and marks it used by node; the result replaces the list.
-func spend(all []issued, id string, secret Secret, node string, now time.Time) ([]issued, error) {
+func spend(all []tokenRecord, id string, secret Secret, node string, now time.Time) ([]tokenRecord, error) {
 	all = slices.Clone(all)
 	for i := range all {
 		e := &all[i]

@@ -22,7 +22,7 @@ func three(t *testing.T) (w *world, a, b, c *testNode) {
 	b, c = w.join("n2", a), w.join("n3", a)
 	w.set("n2", func(m *Member) { m.Voter = true })
 	for _, n := range []*testNode{a, b, c} {
-		if err := n.server.keep(t.Context()); err != nil {
+		if err := n.server.reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -62,7 +62,7 @@ func TestCertificatesRenewThemselves(t *testing.T) {
 	}
 	w.pass(certLife - renewBefore - time.Hour)
 	for _, n := range []*testNode{a, b, c} {
-		if err := n.server.keep(t.Context()); err != nil {
+		if err := n.server.reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if n.dir.Certificate().SerialNumber.String() != before[n.name] {
@@ -71,7 +71,7 @@ func TestCertificatesRenewThemselves(t *testing.T) {
 	}
 	w.pass(2 * time.Hour)
 	for _, n := range []*testNode{a, b, c} {
-		if err := n.server.keep(t.Context()); err != nil {
+		if err := n.server.reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if n.dir.Certificate().SerialNumber.String() == before[n.name] {
@@ -95,7 +95,7 @@ func TestExpiredCertificateIsRenewed(t *testing.T) {
 	if got := c.server.Warnings(t.Context()); !slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, "The certificate for node n3 expires on") }) {
 		t.Errorf("warnings: %q", got)
 	}
-	if err := c.server.keep(t.Context()); err != nil { // n3 has no CA key: it asks n1, itself expired
+	if err := c.server.reconcile(t.Context()); err != nil { // n3 has no CA key: it asks n1, itself expired
 		t.Fatal(err)
 	}
 	if c.dir.Certificate().NotAfter.Before(w.now()) {
@@ -242,7 +242,7 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 	if !errors.Is(err, transport.ErrRevoked) {
 		t.Errorf("the removed n3 asks to enter: %v", err)
 	}
-	if err := c.server.keep(t.Context()); !errors.Is(err, transport.ErrRevoked) {
+	if err := c.server.reconcile(t.Context()); !errors.Is(err, transport.ErrRevoked) {
 		t.Errorf("the removed n3 looks after itself: %v", err)
 	}
 	if got := strings.Join(c.server.Warnings(t.Context()), "\n"); !strings.Contains(got, "Node n3 was removed from the cluster") {

@@ -21,7 +21,7 @@ func (s *Server) noteWaiting(err error) {
 // lockedOut says whether the other nodes have replaced the CA without this one. Each round of [Server.Run] finds that again.
 func (s *Server) lockedOut() bool {
 	refused := s.oldCA.Load()
-	if refused == nil || time.Since(*refused) > 4*keepInterval {
+	if refused == nil || time.Since(*refused) > 4*maxReconcileInterval {
 		return false
 	}
 	dc, active := s.o.Host.DC()

@@ -48,7 +48,7 @@ func Opener(peers *http.Client) func(context.Context, string, mysql.Request) (io
 	return func(ctx context.Context, node string, q mysql.Request) (io.ReadCloser, error) {
 		open := api.OpenNode
 		if q.IsCopy() {
-			open = openPatiently
+			open = openStallable
 		}
 		answer, err := open(ctx, peers, node, PeerPath, q)
 		if api.ExitCode(err) == api.CodeProtocol {
@@ -58,24 +58,24 @@ func Opener(peers *http.Client) func(context.Context, string, mysql.Request) (io
 	}
 }
 
-// openPatiently is [api.OpenNode] for an answer that may stall.
-func openPatiently(ctx context.Context, peers *http.Client, node, path string, q any) (io.ReadCloser, error) {
+// openStallable is [api.OpenNode] for an answer that may stall.
+func openStallable(ctx context.Context, peers *http.Client, node, path string, q any) (io.ReadCloser, error) {
 	var used net.Conn
 	trace := &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { used = got.Conn }}
 	answer, err := api.OpenNode(httptrace.WithClientTrace(ctx, trace), peers, node, path, q)
 	if err != nil {
 		return nil, err
 	}
-	return patientAnswer{answer, transport.Tolerate(used, stalledAfter)}, nil
+	return stallableBody{answer, transport.Tolerate(used, stallTimeout)}, nil
 }
 
-// patientAnswer gives its connection the usual timeout back, because a node of release 1.2 keeps it open.
-type patientAnswer struct {
+// stallableBody gives its connection the usual timeout back, because a node of release 1.2 keeps it open.
+type stallableBody struct {
 	io.ReadCloser
 	restore func()
 }
 
-func (a patientAnswer) Close() error {
+func (a stallableBody) Close() error {
 	a.restore()
 	return a.ReadCloser.Close()
 }
@@ -100,22 +100,22 @@ func (s Server) PeerHandler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		api.Stream(api.MaxBody, func(ctx context.Context, q mysql.Request, out io.Writer) error {
 			if q.IsCopy() {
-				transport.TolerateClient(w, r, stalledAfter)
+				transport.TolerateClient(w, r, stallTimeout)
 			}
 			return s.answer(ctx, q, out)
 		}).ServeHTTP(unbuffered{w}, r)
 	})
 }
 
-// stalledAfter is when a node that takes no more data is given up.
-const stalledAfter = 2 * time.Minute
+// stallTimeout is when a node that takes no more data is given up.
+const stallTimeout = 2 * time.Minute
 
 // unbuffered sends each write at once.
 type unbuffered struct{ http.ResponseWriter }
 
 func (u unbuffered) Write(p []byte) (int, error) {
 	control := http.NewResponseController(u.ResponseWriter)
-	_ = control.SetWriteDeadline(time.Now().Add(stalledAfter)) // else TCP gives up, later
+	_ = control.SetWriteDeadline(time.Now().Add(stallTimeout)) // else TCP gives up, later
 	defer control.SetWriteDeadline(time.Time{})
 	n, err := u.ResponseWriter.Write(p)
 	if err != nil {
@@ -159,12 +159,12 @@ func (s Server) answer(ctx context.Context, q mysql.Request, w io.Writer) error 
 	return s.withSecrets(ctx, d.Op, func(op resources.Op) error { return s.Agent.Answer(ctx, op, q, w) })
 }
 
-// checkWithin is how long an obstacle may take to pass. It leaves the check of a move time to answer.
-const checkWithin = 4 * time.Second
+// checkTimeout is how long an obstacle may take to pass. It leaves the check of a move time to answer.
+const checkTimeout = 4 * time.Second
 
-// Obstacles returns this node's reasons against the switches of primaries that are part of a move.
-func (s Server) Obstacles(ctx context.Context, m readiness.Move) []readiness.Obstacle {
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+// Blockers returns this node's reasons against the switches of primaries that are part of a move.
+func (s Server) Blockers(ctx context.Context, m readiness.Move) []readiness.Obstacle {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	now := s.cluster()
 	var reasons []string
@@ -179,7 +179,7 @@ func (s Server) Obstacles(ctx context.Context, m readiness.Move) []readiness.Obs
 			promoted[id] = d.Op
 		}
 	}
-	reasons = append(reasons, api.FromAll(slices.Sorted(maps.Keys(promoted)), func(id string) string { return s.unready(ctx, promoted[id]) })...)
+	reasons = append(reasons, api.FromAll(slices.Sorted(maps.Keys(promoted)), func(id string) string { return s.whyNotReady(ctx, promoted[id]) })...)
 	var all []readiness.Obstacle
 	for _, reason := range reasons {
 		if reason != "" {
@@ -189,8 +189,8 @@ func (s Server) Obstacles(ctx context.Context, m readiness.Move) []readiness.Obs
 	return all
 }
 
-// unready is "" for a replica that is ready.
-func (s Server) unready(ctx context.Context, op resources.Op) string {
+// whyNotReady is "" for a replica that is ready.
+func (s Server) whyNotReady(ctx context.Context, op resources.Op) string {
 	if err := s.withSecrets(ctx, op, func(op resources.Op) error { return s.Agent.CheckSwitch(ctx, op) }); err != nil {
 		return fmt.Sprintf("%s is not ready to be promoted on %s: %v", op.Resource, s.Node, err)
 	}

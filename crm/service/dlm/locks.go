@@ -26,10 +26,10 @@ import (
 // leave a request unanswered, wherever the daemon ends.
 
 const (
-	// lockPatience is how long requests wait for a member that does not answer, beyond the ride-out: long enough for its fencing.
-	lockPatience = 30 * time.Second
-	// askAgain is the pause before a request that waits is tried again.
-	askAgain = 100 * time.Millisecond
+	// memberTimeout is how long requests wait for a member that does not answer, beyond the ride-out: long enough for its fencing.
+	memberTimeout = 30 * time.Second
+	// lockRetryInterval is the pause before a request that waits is tried again.
+	lockRetryInterval = 100 * time.Millisecond
 	// maxLocks bounds those that are held and those that wait, because each request saves them all.
 	maxLocks = 10000
 )
@@ -43,8 +43,8 @@ type requests interface {
 	Close()
 }
 
-// ledger is what must outlast the daemon.
-type ledger struct {
+// lockState is what must outlast the daemon.
+type lockState struct {
 	Held    lockspace.Locks  `json:"held"`
 	Waiting []kernel.Request `json:"waiting"`
 	// Taken counts the requests that have been dealt with. Answers are those of the last change, which may not have been given.
@@ -61,23 +61,23 @@ type conflict struct {
 
 // lockServer answers requests one after the other, as the kernel expects. Only its goroutine changes ledger and claim.
 type lockServer struct {
-	cfg        Config
-	known      func() *knowledge
-	ask        func(ctx context.Context, node string, l lockspace.Lock) (conflict, error)
-	openDevice func() (requests, error)
-	opened     chan struct{}
-	answered   time.Time // when all members did last, or the first request since then came
-	silent     bool      // some member has not answered since
+	cfg          Config
+	snapshot     func() *loopState
+	ask          func(ctx context.Context, node string, l lockspace.Lock) (conflict, error)
+	openDevice   func() (requests, error)
+	opened       chan struct{}
+	lastAnswered time.Time // when all members did last, or the first request since then came
+	unanswered   bool      // some member has not answered since
 
 	mu     sync.Mutex
 	device requests // nil until it is opened
-	ledger ledger
+	state  lockState
 	claim  *lockspace.Lock
 	broken error
 }
 
-func newLockServer(cfg Config, known func() *knowledge, ask func(context.Context, string, lockspace.Lock) (conflict, error)) *lockServer {
-	return &lockServer{cfg: cfg, known: known, ask: ask, opened: make(chan struct{}),
+func newLockServer(cfg Config, known func() *loopState, ask func(context.Context, string, lockspace.Lock) (conflict, error)) *lockServer {
+	return &lockServer{cfg: cfg, snapshot: known, ask: ask, opened: make(chan struct{}),
 		openDevice: func() (requests, error) { return kernel.OpenRequests(filepath.Join(cfg.Dir, "dlm-request")) }}
 }
 
@@ -92,9 +92,9 @@ func (s *lockServer) open() error {
 	}
 	text, err := os.ReadFile(s.file())
 	if errors.Is(err, fs.ErrNotExist) {
-		err = s.save(s.ledger)
+		err = s.save(s.state)
 	} else if err == nil {
-		err = json.Unmarshal(text, &s.ledger)
+		err = json.Unmarshal(text, &s.state)
 	}
 	var device requests
 	if err == nil {
@@ -108,7 +108,7 @@ func (s *lockServer) open() error {
 	return nil
 }
 
-func (s *lockServer) save(l ledger) error {
+func (s *lockServer) save(l lockState) error {
 	text, err := json.Marshal(l)
 	if err == nil {
 		err = os.WriteFile(s.file()+".new", text, 0o600)
@@ -131,19 +131,19 @@ func (s *lockServer) run(ctx context.Context) {
 	}
 	defer s.device.Close()
 	defer context.AfterFunc(ctx, s.device.Interrupt)()
-	if !s.device.Holds(s.ledger.Taken + 1) {
-		s.answer()
+	if !s.device.Holds(s.state.Taken + 1) {
+		s.sendAnswers()
 	}
-	for due := time.Now().Add(askAgain); ctx.Err() == nil; {
+	for due := time.Now().Add(lockRetryInterval); ctx.Err() == nil; {
 		var until time.Time
-		if len(s.ledger.Waiting) > 0 {
+		if len(s.state.Waiting) > 0 {
 			if !time.Now().Before(due) {
 				s.retry(ctx)
-				due = time.Now().Add(askAgain)
+				due = time.Now().Add(lockRetryInterval)
 			}
 			until = due
 		}
-		switch q, err := s.device.Take(s.ledger.Taken+1, until); {
+		switch q, err := s.device.Take(s.state.Taken+1, until); {
 		case err == nil:
 			s.serve(ctx, q)
 		case !errors.Is(err, os.ErrDeadlineExceeded) && ctx.Err() == nil:
@@ -165,7 +165,7 @@ func (s *lockServer) fail(err error) {
 
 // serve deals with a new request.
 func (s *lockServer) serve(ctx context.Context, q kernel.Request) {
-	next := ledger{Held: s.ledger.Held, Waiting: slices.Clone(s.ledger.Waiting), Taken: s.ledger.Taken + 1}
+	next := lockState{Held: s.state.Held, Waiting: slices.Clone(s.state.Waiting), Taken: s.state.Taken + 1}
 	l := lockOf(q)
 	switch q.Op {
 	case kernel.Lock, kernel.Test:
@@ -173,11 +173,11 @@ func (s *lockServer) serve(ctx context.Context, q kernel.Request) {
 			next.answer(q, unix.ENOLCK)
 			break
 		}
-		held, err := s.inquire(ctx, q)
+		held, err := s.findConflict(ctx, q)
 		if ctx.Err() != nil {
 			return // the next run finds the request
 		}
-		if !next.settle(q, l, held, err) {
+		if !next.resolve(q, l, held, err) {
 			next.Waiting = append(next.Waiting, q)
 		}
 	case kernel.Unlock:
@@ -187,14 +187,14 @@ func (s *lockServer) serve(ctx context.Context, q kernel.Request) {
 			break
 		}
 		// Earlier kernels say in this way that a waiting process was interrupted. If it was another thread, it must not wait for ever.
-		for _, w := range s.ledger.Waiting {
-			if lockOf(w).Meets(l) && next.dismiss(w) {
+		for _, w := range s.state.Waiting {
+			if lockOf(w).Meets(l) && next.removeWaiting(w) {
 				next.answer(w, unix.EINTR)
 			}
 		}
 	case kernel.Cancel:
 		w := q
-		if w.Op = kernel.Lock; next.dismiss(w) {
+		if w.Op = kernel.Lock; next.removeWaiting(w) {
 			next.answer(q, 0)
 		} else {
 			next.answer(q, unix.ENOENT)
@@ -207,11 +207,11 @@ func (s *lockServer) serve(ctx context.Context, q kernel.Request) {
 
 // retry tries the requests that wait, oldest first.
 func (s *lockServer) retry(ctx context.Context) {
-	for _, q := range s.ledger.Waiting {
-		held, err := s.inquire(ctx, q)
-		next := ledger{Held: s.ledger.Held, Waiting: slices.Clone(s.ledger.Waiting), Taken: s.ledger.Taken}
-		if ctx.Err() == nil && next.settle(q, lockOf(q), held, err) {
-			next.dismiss(q)
+	for _, q := range s.state.Waiting {
+		held, err := s.findConflict(ctx, q)
+		next := lockState{Held: s.state.Held, Waiting: slices.Clone(s.state.Waiting), Taken: s.state.Taken}
+		if ctx.Err() == nil && next.resolve(q, lockOf(q), held, err) {
+			next.removeWaiting(q)
 			s.commit(next)
 		} else if err != nil {
 			return
@@ -219,8 +219,8 @@ func (s *lockServer) retry(ctx context.Context) {
 	}
 }
 
-// settle answers a request after an inquiry, unless it must wait.
-func (b *ledger) settle(q kernel.Request, l lockspace.Lock, held *lockspace.Lock, err error) (answered bool) {
+// resolve answers a request after an inquiry, unless it must wait.
+func (b *lockState) resolve(q kernel.Request, l lockspace.Lock, held *lockspace.Lock, err error) (answered bool) {
 	switch {
 	case q.Wait && (held != nil || err != nil && !errors.Is(err, errNoMember)):
 		return false
@@ -240,13 +240,13 @@ func (b *ledger) settle(q kernel.Request, l lockspace.Lock, held *lockspace.Lock
 	return true
 }
 
-func (b *ledger) answer(q kernel.Request, result unix.Errno) {
+func (b *lockState) answer(q kernel.Request, result unix.Errno) {
 	q.Result = -int32(result)
 	b.Answers = append(b.Answers, q)
 }
 
-// dismiss takes a request out of those that wait, and says whether it was there.
-func (b *ledger) dismiss(q kernel.Request) bool {
+// removeWaiting takes a request out of those that wait, and says whether it was there.
+func (b *lockState) removeWaiting(q kernel.Request) bool {
 	i := slices.IndexFunc(b.Waiting, func(w kernel.Request) bool { w.Wait, w.Flags = q.Wait, q.Flags; return w == q })
 	if i >= 0 {
 		b.Waiting = slices.Delete(b.Waiting, i, i+1)
@@ -255,18 +255,18 @@ func (b *ledger) dismiss(q kernel.Request) bool {
 }
 
 // commit makes a change, and gives its answers. If it cannot be saved the monitor fails, and the locks stay right for this run.
-func (s *lockServer) commit(next ledger) {
+func (s *lockServer) commit(next lockState) {
 	if err := s.save(next); err != nil {
 		s.fail(err)
 	}
 	s.mu.Lock()
-	s.ledger, s.claim = next, nil
+	s.state, s.claim = next, nil
 	s.mu.Unlock()
-	s.answer()
+	s.sendAnswers()
 }
 
-func (s *lockServer) answer() {
-	for _, q := range s.ledger.Answers {
+func (s *lockServer) sendAnswers() {
+	for _, q := range s.state.Answers {
 		if err := s.device.Answer(q); err != nil && !errors.Is(err, os.ErrClosed) {
 			s.fail(err)
 		}
@@ -279,21 +279,21 @@ func lockOf(q kernel.Request) lockspace.Lock {
 }
 
 var (
-	errNoMember = errors.New("this node is not a member of the lockspace")
-	errContest  = errors.New("another node is requesting the lock at the same time")
+	errNoMember  = errors.New("this node is not a member of the lockspace")
+	errContended = errors.New("another node is requesting the lock at the same time")
 )
 
-// inquire returns a lock, on any node, that excludes the request. If there is none, a request for a lock stays claimed until the
+// findConflict returns a lock, on any node, that excludes the request. If there is none, a request for a lock stays claimed until the
 // next commit. A request that does not wait is tried until there is an outcome, or lockPatience is over.
-func (s *lockServer) inquire(ctx context.Context, q kernel.Request) (*lockspace.Lock, error) {
+func (s *lockServer) findConflict(ctx context.Context, q kernel.Request) (*lockspace.Lock, error) {
 	l := lockOf(q)
-	if held := s.ledger.Held.Conflict(l); held != nil {
-		held.Node = int32(s.known().me().ID)
+	if held := s.state.Held.Conflict(l); held != nil {
+		held.Node = int32(s.snapshot().me().ID)
 		return held, nil
 	}
-	for pause := time.Millisecond; ; pause = min(2*pause, askAgain) {
-		if !s.silent {
-			s.answered = time.Now()
+	for pause := time.Millisecond; ; pause = min(2*pause, lockRetryInterval) {
+		if !s.unanswered {
+			s.lastAnswered = time.Now()
 		}
 		if q.Op == kernel.Lock {
 			s.setClaim(&l)
@@ -302,18 +302,18 @@ func (s *lockServer) inquire(ctx context.Context, q kernel.Request) (*lockspace.
 		if held != nil || err != nil {
 			s.setClaim(nil)
 		}
-		s.silent = err != nil && err != errContest && err != errNoMember
-		if err != errContest && (!s.silent || q.Wait || time.Since(s.answered) > s.patience()) || !wake.Sleep(ctx, rand.N(pause)) {
+		s.unanswered = err != nil && err != errContended && err != errNoMember
+		if err != errContended && (!s.unanswered || q.Wait || time.Since(s.lastAnswered) > s.timeout()) || !wake.Sleep(ctx, rand.N(pause)) {
 			return held, err
 		}
 	}
 }
 
-func (s *lockServer) patience() time.Duration {
-	if k := s.known(); k != nil {
-		return lockPatience + k.rideOut
+func (s *lockServer) timeout() time.Duration {
+	if k := s.snapshot(); k != nil {
+		return memberTimeout + k.rideOut
 	}
-	return lockPatience
+	return memberTimeout
 }
 
 func (s *lockServer) setClaim(l *lockspace.Lock) {
@@ -324,7 +324,7 @@ func (s *lockServer) setClaim(l *lockspace.Lock) {
 
 // askAll asks the other members. They are looked up after the claim was made: a node that joins later will ask this one.
 func (s *lockServer) askAll(ctx context.Context, l lockspace.Lock, claims bool) (*lockspace.Lock, error) {
-	k := s.known()
+	k := s.snapshot()
 	if k == nil {
 		return nil, errors.New("the members of the lockspace are not known yet")
 	}
@@ -354,7 +354,7 @@ func (s *lockServer) askAll(ctx context.Context, l lockspace.Lock, claims bool) 
 			a.Held.Node = int32(ids[others[i]])
 			return a.Held, nil
 		case a.Claimed && claims:
-			failed = cmp.Or(failed, errContest)
+			failed = cmp.Or(failed, errContended)
 		}
 	}
 	return nil, failed
@@ -369,5 +369,5 @@ func (s *lockServer) conflict(l lockspace.Lock) (conflict, error) {
 			return conflict{}, errors.New("the daemon has restarted and has not yet read the existing locks")
 		}
 	}
-	return conflict{Held: s.ledger.Held.Conflict(l), Claimed: s.claim != nil && s.claim.Excludes(l)}, nil
+	return conflict{Held: s.state.Held.Conflict(l), Claimed: s.claim != nil && s.claim.Excludes(l)}, nil
 }

@@ -29,10 +29,10 @@ const (
 	// retryAfter is the pause after a step that has failed, and the longest wait for an entry to come back from the log.
 	retryAfter = 250 * time.Millisecond
 	// The kernel sends no event when a recovery is over, and a withdraw is announced only seconds later.
-	lookInRound, lookAtRest = 50 * time.Millisecond, time.Second
-	// mountPatience is how long a mount waits for its turn while nothing happens. It cannot be killed, so it must
+	roundPollInterval, idlePollInterval = 50 * time.Millisecond, time.Second
+	// mountTimeout is how long a mount waits for its turn while nothing happens. It cannot be killed, so it must
 	// be refused before a start with the default timeout gives up.
-	mountPatience = 15 * time.Second
+	mountTimeout = 15 * time.Second
 
 	attrTerminate = "terminate"
 )
@@ -41,16 +41,16 @@ const (
 type loop struct {
 	*Service
 	node    Node
-	now     knowledge
+	now     loopState
 	text    string // of now.record
 	fencing fencingSetup
 
-	events   *kernel.Events // nil until controld runs here
-	readers  sync.WaitGroup
-	memory   map[string]lockspace.Memory
-	mounting map[string]time.Time // since when
-	told     string               // last, at toldAt
-	toldAt   time.Time
+	events       *kernel.Events // nil until controld runs here
+	readers      sync.WaitGroup
+	memory       map[string]lockspace.Memory
+	mounting     map[string]time.Time // since when
+	lastReport   string               // last, at toldAt
+	lastReportAt time.Time
 }
 
 func (l *loop) run(ctx context.Context) {
@@ -64,18 +64,18 @@ func (l *loop) run(ctx context.Context) {
 		var pause time.Duration
 		if snap := l.node.Store().Snapshot(); !snap.Apart {
 			var err error
-			if pause, err = l.turn(ctx, snap.CIB); l.note(err) {
+			if pause, err = l.step(ctx, snap.CIB); l.recordOutcome(err) {
 				pause = retryAfter
 			}
 		}
 		if pause >= 0 {
-			l.rest(ctx, pause)
+			l.waitForChange(ctx, pause)
 		}
 	}
 }
 
-// turn takes one step. It returns how long to rest at most: 0 is until there is news, and less is not at all.
-func (l *loop) turn(ctx context.Context, c *cib.CIB) (time.Duration, error) {
+// step takes one step. It returns how long to rest at most: 0 is until there is news, and less is not at all.
+func (l *loop) step(ctx context.Context, c *cib.CIB) (time.Duration, error) {
 	if err := errors.Join(l.readLog(c), l.readKernel()); err != nil {
 		return 0, err
 	}
@@ -83,7 +83,7 @@ func (l *loop) turn(ctx context.Context, c *cib.CIB) (time.Duration, error) {
 	step := lockspace.Next(l.now.record, l.now.facts)
 	switch step.Verb {
 	case lockspace.Rest:
-		return l.nextLook(), nil
+		return l.pollInterval(), nil
 	case lockspace.Write, lockspace.Fence:
 		l.propose(ctx, c, step)
 		return retryAfter, nil
@@ -93,50 +93,50 @@ func (l *loop) turn(ctx context.Context, c *cib.CIB) (time.Duration, error) {
 		return 0, fmt.Errorf("the step \"%s\" failed in the kernel's lock manager: %w", step.Verb, err)
 	}
 	l.memory[step.Space] = step.After(l.memory[step.Space])
-	l.tell(ctx, step.Why)
+	l.report(ctx, step.Why)
 	return -1, nil
 }
 
-// note keeps the outcome of a turn for the monitor, and says whether it is a failure.
-func (l *loop) note(err error) bool {
-	if err != nil && l.now.trouble == nil {
+// recordOutcome keeps the outcome of a turn for the monitor, and says whether it is a failure.
+func (l *loop) recordOutcome(err error) bool {
+	if err != nil && l.now.fault == nil {
 		l.cfg.Log.Warn("lock management for GFS2 failed on this node; retrying", "err", err)
-		l.now.since = time.Now()
+		l.now.faultSince = time.Now()
 	}
-	if err != nil || l.now.trouble != nil {
-		l.now.trouble = err
+	if err != nil || l.now.fault != nil {
+		l.now.fault = err
 		l.publish()
 	}
 	return err != nil
 }
 
-func (l *loop) publish() { l.known.Store(new(l.now)) }
+func (l *loop) publish() { l.published.Store(new(l.now)) }
 
-func (l *loop) nextLook() (pause time.Duration) {
+func (l *loop) pollInterval() (pause time.Duration) {
 	for _, local := range l.now.facts.Local {
 		if l.now.record.Space(local.Name).Stage(l.now.facts.Self) == lockspace.Stopped && !local.Halted {
-			return lookInRound
+			return roundPollInterval
 		}
-		pause = lookAtRest
+		pause = idlePollInterval
 	}
 	return pause
 }
 
-// rest returns when something has changed that the next step depends on, or after a pause that is not 0.
-func (l *loop) rest(ctx context.Context, pause time.Duration) {
+// waitForChange returns when something has changed that the next step depends on, or after a pause that is not 0.
+func (l *loop) waitForChange(ctx context.Context, pause time.Duration) {
 	var over <-chan time.Time
 	if pause > 0 {
 		over = time.After(pause)
 	}
 	for {
 		snap := l.node.Store().Snapshot()
-		if c := snap.CIB; !snap.Apart && (command.Lockspaces(c) != l.text || c.Configuration() != l.fencing.of || !maps.Equal(l.fencing.machines(c), l.now.facts.Machines)) {
+		if c := snap.CIB; !snap.Apart && (command.Lockspaces(c) != l.text || c.Configuration() != l.fencing.config || !maps.Equal(l.fencing.machines(c), l.now.facts.Machines)) {
 			return
 		}
 		select {
 		case <-snap.Next:
 			continue
-		case <-l.news:
+		case <-l.wakeup:
 		case <-over:
 		case <-ctx.Done():
 		}
@@ -145,14 +145,14 @@ func (l *loop) rest(ctx context.Context, pause time.Duration) {
 }
 
 func (l *loop) readLog(c *cib.CIB) error {
-	if c.Configuration() != l.fencing.of {
+	if c.Configuration() != l.fencing.config {
 		l.fencing = readFencing(c)
 		l.now.rideOut = options.Read(c.Configuration(), time.Now()).RideOut()
 	}
 	f := &l.now.facts
-	f.Name, f.Addr, f.Machines, f.Starting, f.Objection = l.cfg.Name, l.cfg.Addr, l.fencing.machines(c), l.starting.Load() > 0, ""
-	if err := l.fencing.obstacle(); err != nil {
-		f.Objection = err.Error()
+	f.Name, f.Addr, f.Machines, f.Starting, f.MountBlocker = l.cfg.Name, l.cfg.Addr, l.fencing.machines(c), l.starting.Load() > 0, ""
+	if err := l.fencing.blocker(); err != nil {
+		f.MountBlocker = err.Error()
 	}
 	l.text = command.Lockspaces(c)
 	record, err := lockspace.Parse(l.text)
@@ -194,7 +194,7 @@ func (l *loop) readKernel() (err error) {
 
 func (l *loop) readSpaces() (all []lockspace.Local, err error) {
 	if l.events == nil {
-		if l.events, err = kernel.Listen(func() { wake.Nudge(l.news) }); err != nil {
+		if l.events, err = kernel.Listen(func() { wake.Nudge(l.wakeup) }); err != nil {
 			return nil, err
 		}
 		l.readers.Go(l.events.Run)
@@ -217,7 +217,7 @@ func (l *loop) readSpaces() (all []lockspace.Local, err error) {
 			Mounting: waits[s] == kernel.Mount, Unmounting: waits[s] == kernel.Unmount, Memory: l.memory[name]}
 		if memory[name] = local.Memory; local.Mounting {
 			mounting[name] = cmp.Or(l.mounting[name], time.Now())
-			local.Overdue = min(time.Since(mounting[name]), time.Since(l.now.changed)) > mountPatience
+			local.Overdue = min(time.Since(mounting[name]), time.Since(l.now.changed)) > mountTimeout
 		}
 		all = append(all, local)
 	}
@@ -259,41 +259,41 @@ func (l *loop) act(step lockspace.Step) error {
 
 // propose makes one attempt to write a step into the log. Whatever comes of it, the next turn goes by the log.
 func (l *loop) propose(ctx context.Context, c *cib.CIB, step lockspace.Step) {
-	ctx, cancel := context.WithTimeout(ctx, slow)
+	ctx, cancel := context.WithTimeout(ctx, slowThreshold)
 	defer cancel()
 	if step.Verb == lockspace.Fence {
-		l.tell(ctx, step.Why+"; that node is therefore asking to be fenced")
+		l.report(ctx, step.Why+"; that node is therefore asking to be fenced")
 		e := command.OwnEntry(command.KindAttrs, l.cfg.Name, time.Now())
 		e.Attrs = &command.Attrs{Node: l.cfg.Name, Changes: []command.AttrChange{{Name: attrTerminate, Value: "true"}, {Name: command.AttrTerminateFor, Value: step.Why}}}
 		l.commit(ctx, e)
 		return
 	}
 	if step.Space != "" {
-		if err := l.nobodyHas(ctx, c, step.Space); err != nil {
-			l.tell(ctx, fmt.Sprintf("the mount of %s on %s is waiting: %v", step.Space, l.cfg.Name, err))
+		if err := l.checkNotMountedElsewhere(ctx, c, step.Space); err != nil {
+			l.report(ctx, fmt.Sprintf("the mount of %s on %s is waiting: %v", step.Space, l.cfg.Name, err))
 			return
 		}
 	}
 	e := command.OwnEntry(command.KindCIB, l.cfg.Name, time.Now())
 	e.Change = command.SetLockspaces(step.Record.Version, step.Record.String())
 	if l.commit(ctx, e) {
-		l.tell(ctx, step.Why)
+		l.report(ctx, step.Why)
 	}
 }
 
 func (l *loop) commit(ctx context.Context, e command.Entry) bool {
 	reply, err := l.node.Propose(ctx, e)
-	l.now.facts.NoLog = err != nil
+	l.now.facts.ProposeFailed = err != nil
 	if err = cmp.Or(err, reply.Err()); err != nil {
 		l.cfg.Log.Debug("an entry was not written", "kind", e.Kind, "err", err)
 	}
 	return err == nil
 }
 
-// tell writes a text that is not empty into the daemon's log and the cluster's events, unless it has just done so.
-func (l *loop) tell(ctx context.Context, text string) {
-	if text != "" && (text != l.told || time.Since(l.toldAt) > time.Minute) {
-		l.told, l.toldAt = text, time.Now()
+// report writes a text that is not empty into the daemon's log and the cluster's events, unless it has just done so.
+func (l *loop) report(ctx context.Context, text string) {
+	if text != "" && (text != l.lastReport || time.Since(l.lastReportAt) > time.Minute) {
+		l.lastReport, l.lastReportAt = text, time.Now()
 		l.cfg.Log.Warn("GFS2", "reason", text)
 		l.node.Remember(ctx, command.Told{Kind: string(api.EventResource), Time: time.Now(), Warning: true, Text: text, Nodes: []string{l.cfg.Name}})
 	}

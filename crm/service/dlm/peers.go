@@ -30,13 +30,13 @@ const (
 // PeerHandler answers other nodes below PeerPrefix.
 func (s *Service) PeerHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+pathHas, api.Endpoint(maxMessage, func(_ context.Context, name string) (bool, error) { return has(kernel.Space(name)) }))
+	mux.Handle("POST "+pathHas, api.Endpoint(maxMessage, func(_ context.Context, name string) (bool, error) { return hasLockspace(kernel.Space(name)) }))
 	mux.Handle("POST "+pathConflict, api.Endpoint(maxMessage, func(_ context.Context, l lockspace.Lock) (conflict, error) { return s.locks.conflict(l) }))
 	return mux
 }
 
-// has says whether this kernel has a lockspace that may hold locks.
-func has(space kernel.Space) (bool, error) {
+// hasLockspace says whether this kernel has a lockspace that may hold locks.
+func hasLockspace(space kernel.Space) (bool, error) {
 	spaces, err := kernel.Spaces()
 	if !slices.Contains(spaces, space) {
 		return false, err
@@ -48,9 +48,9 @@ func has(space kernel.Space) (bool, error) {
 	return len(state.Members) > 0, err
 }
 
-// nobodyHas returns an error unless every other machine that may run something says that it lacks a lockspace (rule L5).
-func (s *Service) nobodyHas(ctx context.Context, c *cib.CIB, space string) error {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Patience)
+// checkNotMountedElsewhere returns an error unless every other machine that may run something says that it lacks a lockspace (rule L5).
+func (s *Service) checkNotMountedElsewhere(ctx context.Context, c *cib.CIB, space string) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.PeerTimeout)
 	defer cancel()
 	others := slices.DeleteFunc(command.NodeNames(c), func(name string) bool { return name == s.cfg.Name || command.RecordOf(c, name).Silent() })
 	return errors.Join(api.FromAll(others, func(node string) error {
@@ -66,7 +66,7 @@ func (s *Service) nobodyHas(ctx context.Context, c *cib.CIB, space string) error
 }
 
 func (s *Service) askConflict(ctx context.Context, node string, l lockspace.Lock) (c conflict, err error) {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Patience)
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.PeerTimeout)
 	defer cancel()
 	err = api.AskNode(ctx, s.cfg.Peers, node, pathConflict, maxMessage, l, &c)
 	return c, err

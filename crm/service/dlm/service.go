@@ -40,9 +40,9 @@ type Config struct {
 	// Dir is for files that must outlast the daemon, and not a boot.
 	Dir string
 	// Peers is an HTTP client whose URL host is a node name. A node that works answers within Patience.
-	Peers    *http.Client
-	Patience time.Duration
-	Log      *slog.Logger
+	Peers       *http.Client
+	PeerTimeout time.Duration
+	Log         *slog.Logger
 }
 
 // Service is one node's part. Its loop owns the kernel's lock manager, and publishes what it knows.
@@ -50,26 +50,26 @@ type Service struct {
 	cfg   Config
 	locks *lockServer
 
-	news     chan struct{} // wakes the loop
-	starting atomic.Int32  // how many starts of controld wait
-	used     atomic.Bool   // controld has been started or found running
-	store    atomic.Pointer[store.Store]
-	known    atomic.Pointer[knowledge] // nil until the loop has caught up with the log
+	wakeup    chan struct{} // wakes the loop
+	starting  atomic.Int32  // how many starts of controld wait
+	used      atomic.Bool   // controld has been started or found running
+	store     atomic.Pointer[store.Store]
+	published atomic.Pointer[loopState] // nil until the loop has caught up with the log
 }
 
-// knowledge is what the loop knew before its last step.
-type knowledge struct {
+// loopState is what the loop knew before its last step.
+type loopState struct {
 	record  lockspace.Record
 	changed time.Time // when the record did
 	facts   lockspace.Facts
 	rideOut time.Duration
-	// trouble has kept this node from doing its part, since a time.
-	trouble error
-	since   time.Time
+	// fault has kept this node from doing its part, since a time.
+	fault      error
+	faultSince time.Time
 }
 
 // me is the zero value unless the kernel is set up for this node of the record.
-func (k *knowledge) me() lockspace.Node {
+func (k *loopState) me() lockspace.Node {
 	if k != nil {
 		if n := k.record.NodeOf(k.facts.Name, k.facts.Boot); n.ID == k.facts.Self {
 			return n
@@ -78,13 +78,13 @@ func (k *knowledge) me() lockspace.Node {
 	return lockspace.Node{}
 }
 
-// slow is how long a round or a step may take before people are told.
-const slow = 10 * time.Second
+// slowThreshold is how long a round or a step may take before people are told.
+const slowThreshold = 10 * time.Second
 
 // New makes the service; it opens nothing.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, news: make(chan struct{}, 1)}
-	s.locks = newLockServer(cfg, s.known.Load, s.askConflict)
+	s := &Service{cfg: cfg, wakeup: make(chan struct{}, 1)}
+	s.locks = newLockServer(cfg, s.published.Load, s.askConflict)
 	return s
 }
 
@@ -97,7 +97,7 @@ func (s *Service) Run(ctx context.Context, node Node) {
 	for snap := node.Store().Snapshot(); !s.used.Load() && command.Lockspaces(snap.CIB) == ""; snap = node.Store().Snapshot() {
 		select {
 		case <-snap.Next:
-		case <-s.news:
+		case <-s.wakeup:
 		case <-ctx.Done():
 			return
 		}
@@ -118,7 +118,7 @@ func (s *Service) Run(ctx context.Context, node Node) {
 // Obstacle implements controld.Service.
 func (s *Service) Obstacle() error {
 	if st := s.store.Load(); st != nil {
-		return readFencing(st.Snapshot().CIB).obstacle()
+		return readFencing(st.Snapshot().CIB).blocker()
 	}
 	return nil // each mount is judged again
 }
@@ -128,14 +128,14 @@ func (s *Service) Start(ctx context.Context) error {
 	s.starting.Add(1)
 	defer s.starting.Add(-1)
 	s.use()
-	if wake.Until(ctx, lookInRound, func() bool {
+	if wake.Until(ctx, roundPollInterval, func() bool {
 		self, _, _ := kernel.Comms() // the loop meets an error too, and may not have noticed a stop yet
-		return self != 0 && self == s.known.Load().me().ID
+		return self != 0 && self == s.published.Load().me().ID
 	}) {
 		return s.locks.open()
 	}
-	if k := s.known.Load(); k != nil && k.trouble != nil {
-		return k.trouble
+	if k := s.published.Load(); k != nil && k.fault != nil {
+		return k.fault
 	}
 	return fmt.Errorf("the other nodes have not admitted this node to GFS2 lock management; see the warnings in \"crm status\": %w", context.Cause(ctx))
 }
@@ -145,12 +145,12 @@ func (s *Service) Check() error {
 	if !s.used.Load() {
 		s.use()
 	}
-	if k := s.known.Load(); k != nil {
+	if k := s.published.Load(); k != nil {
 		if fault := lockspace.Fault(k.record, k.facts); fault != "" {
 			return errors.New(fault)
 		}
-		if k.trouble != nil && time.Since(k.since) > slow {
-			return k.trouble
+		if k.fault != nil && time.Since(k.faultSince) > slowThreshold {
+			return k.fault
 		}
 	}
 	return s.locks.open()
@@ -158,17 +158,17 @@ func (s *Service) Check() error {
 
 func (s *Service) use() {
 	s.used.Store(true)
-	wake.Nudge(s.news)
+	wake.Nudge(s.wakeup)
 }
 
 // Warnings are sentences for the status about file systems that wait.
 func (s *Service) Warnings() (all []string) {
-	k := s.known.Load()
+	k := s.published.Load()
 	if k == nil {
 		return nil
 	}
 	for _, space := range k.record.Spaces {
-		if text := k.record.Waits(space, k.facts.Machines, time.Since(k.changed) > slow); text != "" {
+		if text := k.record.Waits(space, k.facts.Machines, time.Since(k.changed) > slowThreshold); text != "" {
 			all = append(all, text)
 		}
 	}
@@ -177,7 +177,7 @@ func (s *Service) Warnings() (all []string) {
 
 // fencingSetup is what a configuration says about fencing.
 type fencingSetup struct {
-	of      *cib.Element
+	config  *cib.Element
 	enabled bool
 	storage string // a device after which the node lives on
 }
@@ -187,14 +187,14 @@ func readFencing(c *cib.CIB) fencingSetup {
 	return fencingSetup{c.Configuration(), options.Read(c.Configuration(), now).Fencing(), fencing.Read(effective.Read(c.Root(), now), "", nil).Storage()}
 }
 
-func (f fencingSetup) obstacle() error { return lockspace.Obstacle(f.enabled, f.storage) }
+func (f fencingSetup) blocker() error { return lockspace.Obstacle(f.enabled, f.storage) }
 
 // machines reads what the cluster has recorded about its nodes.
 func (f fencingSetup) machines(c *cib.CIB) map[string]lockspace.Machine {
 	all := map[string]lockspace.Machine{}
 	for _, name := range command.NodeNames(c) {
 		r := command.RecordOf(c, name)
-		m := lockspace.Machine{Online: r.Online, Off: r.Silent() && f.storage == "", Doomed: cib.True(r.Attribute(attrTerminate))}
+		m := lockspace.Machine{Online: r.Online, Off: r.Silent() && f.storage == "", FenceRequested: cib.True(r.Attribute(attrTerminate))}
 		if !r.Fenced.At.IsZero() {
 			m.Fenced = r.Fenced.At.Unix()
 		}

@@ -26,7 +26,7 @@ func TestFencing(t *testing.T) {
 			t.Fatal(err)
 		}
 		f := readFencing(c)
-		if err := f.obstacle(); (err == nil) != (tt.obstacle == "") || err != nil && !strings.Contains(err.Error(), tt.obstacle) {
+		if err := f.blocker(); (err == nil) != (tt.obstacle == "") || err != nil && !strings.Contains(err.Error(), tt.obstacle) {
 			t.Errorf("%v: %v", tt, err)
 		}
 		if m := f.machines(c); m["fenced"].Off != (tt.device != "fence_scsi") || m["fenced"].Fenced != 7 || m["lost"].Off {
@@ -45,8 +45,8 @@ func TestWhoIsAskedBeforeTheFirstMount(t *testing.T) {
 			t.Fatal(err)
 		}
 		unreachable := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }}
-		s := New(Config{Name: "a", Peers: &http.Client{Transport: unreachable}, Patience: time.Minute})
-		if err := s.nobodyHas(t.Context(), c, "web"); (err != nil) != waits {
+		s := New(Config{Name: "a", Peers: &http.Client{Transport: unreachable}, PeerTimeout: time.Minute})
+		if err := s.checkNotMountedElsewhere(t.Context(), c, "web"); (err != nil) != waits {
 			t.Errorf("left-behind=%s: %v", behind, err)
 		}
 	}

@@ -14,14 +14,14 @@ import (
 	"systole/crm/redact"
 )
 
-// most is how many objects one sentence names.
-const most = 8
+// maxNamed is how many objects one sentence names.
+const maxNamed = 8
 
 // differences calls note for everything that differs between two configurations. open says whether a value may be told.
-func differences(before, after *cib.Element, open func(value string) bool, note func(o *object, what string)) {
+func differences(before, after *cib.Element, isPublic func(value string) bool, note func(o *object, what string)) {
 	old, now := objects(before), objects(after)
 	for _, id := range now.order {
-		is, was := now.by[id], old.by[id]
+		is, was := now.byID[id], old.byID[id]
 		switch {
 		case was == nil:
 			o := newObject(is)
@@ -30,33 +30,33 @@ func differences(before, after *cib.Element, open func(value string) bool, note 
 		case is != was:
 			o := newObject(is)
 			for name, s := range o.settings {
-				s.open = s.open && open(s.value)
+				s.public = s.public && isPublic(s.value)
 				o.settings[name] = s
 			}
-			for _, what := range o.since(newObject(was)) {
+			for _, what := range o.changesSince(newObject(was)) {
 				note(o, what)
 			}
 		}
 	}
 	for _, id := range old.order {
-		if now.by[id] == nil {
-			o := newObject(old.by[id])
+		if now.byID[id] == nil {
+			o := newObject(old.byID[id])
 			_, cleared := o.relocation()
 			note(o, cmp.Or(cleared, "deleted "+o.title()))
 		}
 	}
 }
 
-// first are the first n of the words, and how many more there are.
-func first(n int, words []string) []string {
+// abbreviate are the first n of the words, and how many more there are.
+func abbreviate(n int, words []string) []string {
 	if len(words) > n {
 		return append(words[:n:n], fmt.Sprintf("and %d more", len(words)-n))
 	}
 	return words
 }
 
-// changed tells what an entry did to the configuration, and who wanted it.
-func (s *story) changed(e command.Entry, before, after *cib.Element) {
+// addConfigChange tells what an entry did to the configuration, and who wanted it.
+func (s *builder) addConfigChange(e command.Entry, before, after *cib.Element) {
 	h := api.HistoryEvent{Kind: api.EventChange, User: e.User}
 	var did []string
 	differences(before, after, func(string) bool { return true }, func(o *object, what string) {
@@ -66,37 +66,37 @@ func (s *story) changed(e command.Entry, before, after *cib.Element) {
 	if did == nil {
 		return
 	}
-	did = first(most, did)
+	did = abbreviate(maxNamed, did)
 	for _, names := range []*[]string{&h.Nodes, &h.Resources, &h.Objects} {
 		slices.Sort(*names)
 		*names = slices.Compact(*names)
 	}
-	who := by(e)
-	if !person(e) {
+	who := requester(e)
+	if !requestedByUser(e) {
 		who, h.User = "The cluster itself", ""
 	}
-	s.tell(h, "%s %s", who, strings.Join(did, ", "))
+	s.add(h, "%s %s", who, strings.Join(did, ", "))
 }
 
-// named are the objects of a configuration: what people give a name, in its order.
-type named struct {
-	by    map[string]*cib.Element
+// objectIndex are the objects of a configuration: what people give a name, in its order.
+type objectIndex struct {
+	byID  map[string]*cib.Element
 	order []string
 }
 
-// inside are elements that belong to the object around them.
-var inside = []string{"meta_attributes", "instance_attributes", "utilization", "nvpair", "operations", "op", "rule", "expression", "date_expression", "rsc_expression", "op_expression", "select", "role"}
+// nestedElements are elements that belong to the object around them.
+var nestedElements = []string{"meta_attributes", "instance_attributes", "utilization", "nvpair", "operations", "op", "rule", "expression", "date_expression", "rsc_expression", "op_expression", "select", "role"}
 
-func objects(configuration *cib.Element) named {
-	out := named{by: map[string]*cib.Element{}}
+func objects(configuration *cib.Element) objectIndex {
+	out := objectIndex{byID: map[string]*cib.Element{}}
 	var walk func(e *cib.Element)
 	walk = func(e *cib.Element) {
 		for _, c := range e.Children() {
-			if slices.Contains(inside, c.Name()) {
+			if slices.Contains(nestedElements, c.Name()) {
 				continue
 			}
 			if c.ID() != "" {
-				out.by[c.ID()], out.order = c, append(out.order, c.ID())
+				out.byID[c.ID()], out.order = c, append(out.order, c.ID())
 			}
 			walk(c)
 		}
@@ -114,9 +114,9 @@ type object struct {
 }
 
 type setting struct {
-	value string
-	open  bool // its value may be told
-	id    string
+	value  string
+	public bool // its value may be told
+	id     string
 }
 
 func newObject(e *cib.Element) *object {
@@ -148,11 +148,11 @@ func newObject(e *cib.Element) *object {
 }
 
 // read collects the settings of what belongs to the object.
-func (o *object) read(e *cib.Element, open bool) {
+func (o *object) read(e *cib.Element, public bool) {
 	for _, c := range e.Children() {
 		switch {
 		case c.Name() == "nvpair":
-			o.settings[c.Get("name")] = setting{value: c.Get("value"), open: open, id: c.ID()}
+			o.settings[c.Get("name")] = setting{value: c.Get("value"), public: public, id: c.ID()}
 		case c.Name() == "role":
 			o.settings["role "+c.ID()] = setting{value: c.ID()}
 		case c.Name() == "select":
@@ -163,14 +163,14 @@ func (o *object) read(e *cib.Element, open bool) {
 				name += " " + i
 			}
 			o.settings[name] = setting{value: c.String()}
-		case slices.Contains(inside, c.Name()):
-			o.read(c, open || c.Name() == "meta_attributes")
+		case slices.Contains(nestedElements, c.Name()):
+			o.read(c, public || c.Name() == "meta_attributes")
 		}
 	}
 }
 
-// since is what has changed, in words, without the values of parameters.
-func (o *object) since(was *object) (out []string) {
+// changesSince is what has changed, in words, without the values of parameters.
+func (o *object) changesSince(was *object) (out []string) {
 	before, _ := was.relocation()
 	if made, _ := o.relocation(); made != "" && made != before {
 		return []string{made}
@@ -180,32 +180,32 @@ func (o *object) since(was *object) (out []string) {
 		s, old := o.settings[name], was.settings[name]
 		switch {
 		case s.value == old.value && s.id == old.id:
-		case s.open && redact.Value(name, s.value) == s.value:
+		case s.public && redact.Value(name, s.value) == s.value:
 			o.ids = append(o.ids, s.id)
-			out = append(out, cmp.Or(o.deed(name, s.value), fmt.Sprintf("set %s%s to %q", name, o.of(), s.value)))
+			out = append(out, cmp.Or(o.commandPhrase(name, s.value), fmt.Sprintf("set %s%s to %q", name, o.ofSuffix(), s.value)))
 		default:
 			others = append(others, name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(was.settings)) {
 		if _, still := o.settings[name]; !still {
-			out = append(out, fmt.Sprintf("removed %s%s", name, o.of()))
+			out = append(out, fmt.Sprintf("removed %s%s", name, o.ofSuffix()))
 		}
 	}
 	if others != nil {
-		out = append(out, fmt.Sprintf("changed %s%s", strings.Join(others, ", "), o.of()))
+		out = append(out, fmt.Sprintf("changed %s%s", strings.Join(others, ", "), o.ofSuffix()))
 	}
 	return out
 }
 
-func (o *object) of() string {
+func (o *object) ofSuffix() string {
 	if o.Name() == "cluster_property_set" {
 		return ""
 	}
-	return " of " + o.called()
+	return " of " + o.displayName()
 }
 
-func (o *object) called() string {
+func (o *object) displayName() string {
 	if o.Name() == "node" {
 		return "node " + o.Get("uname")
 	}
@@ -216,7 +216,7 @@ func (o *object) called() string {
 func (o *object) title() string {
 	switch o.Name() {
 	case "node":
-		return o.called()
+		return o.displayName()
 	case "cluster_property_set":
 		return "options " + o.ID()
 	case "rsc_location":

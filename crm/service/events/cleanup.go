@@ -28,9 +28,9 @@ func Cleaned(e command.Entry, done []api.ResourceOnNode) command.Told {
 		what = " cleaned up the failures of "
 	}
 	if t.Resources != nil {
-		of = strings.Join(first(most, t.Resources), ", ")
+		of = strings.Join(abbreviate(maxNamed, t.Resources), ", ")
 	}
-	if t.Text = by(e) + what + of; e.Cleanup.Node != "" {
+	if t.Text = requester(e) + what + of; e.Cleanup.Node != "" {
 		t.Text += " on node " + e.Cleanup.Node
 	}
 	return t

@@ -32,18 +32,18 @@ func (o *object) relocation() (made, cleared string) {
 	return "moved " + what + " to " + node + until, "cleared the move of " + what + " to " + node
 }
 
-// deed describes a setting that has a command of its own; "" for any other.
-func (o *object) deed(name, value string) string {
+// commandPhrase describes a setting that has a command of its own; "" for any other.
+func (o *object) commandPhrase(name, value string) string {
 	isNode, isResource := o.Name() == "node", cib.IsResource(o.Name())
 	switch {
 	case name == "standby" && isNode, name == "maintenance" && (isNode || isResource):
-		return switched(o.called(), name, value)
+		return switched(o.displayName(), name, value)
 	case name == "maintenance-mode" && o.Name() == "cluster_property_set":
 		return switched("the cluster", "maintenance", value)
 	case name == "target-role" && isResource && strings.EqualFold(value, "Stopped"):
-		return "stopped " + o.called()
+		return "stopped " + o.displayName()
 	case name == "target-role" && isResource && strings.EqualFold(value, "Started"):
-		return "started " + o.called()
+		return "started " + o.displayName()
 	}
 	return ""
 }

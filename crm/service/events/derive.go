@@ -27,16 +27,16 @@ import (
 // Of is what one entry of the log made happen. A mistake of this program is told as an event: as a panic
 // it would stop every node that applies the entry.
 func Of(a Applied) (out []api.HistoryEvent) {
-	s := story{at: a.Entry.Time.UTC(), cib: a.After, branch: a.Base > 0}
+	s := builder{at: a.Entry.Time.UTC(), cib: a.After, branch: a.Base > 0}
 	defer func() {
-		if mistake := recover(); mistake != nil {
-			s.tell(api.HistoryEvent{Kind: api.EventChange}, "Entry %d of the replicated log cannot be described, because of a bug in Systole: %v", a.Index, mistake)
+		if panicked := recover(); panicked != nil {
+			s.add(api.HistoryEvent{Kind: api.EventChange}, "Entry %d of the replicated log cannot be described, because of a bug in Systole: %v", a.Index, panicked)
 		}
 		for i := range s.out {
 			switch {
 			case s.out[i].ID != "": // it was handed in late
 			case a.Base > 0: // the log will have other entries at that index
-				s.out[i].ID = offLog(a.Base, s.at.UnixMicro()+int64(a.Index-a.Base), i)
+				s.out[i].ID = offLogID(a.Base, s.at.UnixMicro()+int64(a.Index-a.Base), i)
 			default:
 				s.out[i].ID = fmt.Sprintf("%d.%d", a.Index, i)
 			}
@@ -48,8 +48,8 @@ func Of(a Applied) (out []api.HistoryEvent) {
 	return nil
 }
 
-// story collects the events of one entry.
-type story struct {
+// builder collects the events of one entry.
+type builder struct {
 	at  time.Time
 	cib *cib.CIB
 	out []api.HistoryEvent
@@ -57,23 +57,23 @@ type story struct {
 	branch bool // its DC coordinates only itself
 }
 
-func (s *story) read(e command.Entry, before, after *cib.CIB) {
+func (s *builder) read(e command.Entry, before, after *cib.CIB) {
 	if before != after {
-		s.dc(before, after)
-		s.states(before, after)
+		s.addDCChange(before, after)
+		s.addProofs(before, after)
 		for _, a := range alerts.Between(before, after, s.at) {
-			s.happenedBy(e, a, before)
+			s.addWithUser(e, a, before)
 		}
 		if before.Configuration() != after.Configuration() {
-			s.changed(e, before.Configuration(), after.Configuration())
+			s.addConfigChange(e, before.Configuration(), after.Configuration())
 		}
 	}
-	told := e.Told
-	if c := e.Cleanup; c != nil && person(e) && e.Client != CleanupStep {
-		told = append(slices.Clip(told), Cleaned(e, []api.ResourceOnNode{{Resource: c.Resource, Node: c.Node}}))
+	reports := e.Told
+	if c := e.Cleanup; c != nil && requestedByUser(e) && e.Client != CleanupStep {
+		reports = append(slices.Clip(reports), Cleaned(e, []api.ResourceOnNode{{Resource: c.Resource, Node: c.Node}}))
 	}
-	for _, t := range told {
-		s.tell(ofTold(t), "%s", t.Text)
+	for _, t := range reports {
+		s.add(fromReport(t), "%s", t.Text)
 	}
 	for i, h := range s.out {
 		if (h.Kind == api.EventNode || h.Kind == api.EventFencing) && len(h.Nodes) == 1 {
@@ -82,7 +82,7 @@ func (s *story) read(e command.Entry, before, after *cib.CIB) {
 	}
 }
 
-func (s *story) tell(e api.HistoryEvent, format string, args ...any) {
+func (s *builder) add(e api.HistoryEvent, format string, args ...any) {
 	if e.Time.IsZero() {
 		e.Time = s.at
 	}
@@ -91,46 +91,46 @@ func (s *story) tell(e api.HistoryEvent, format string, args ...any) {
 	s.out = append(s.out, e)
 }
 
-// dc tells that another node decides.
-func (s *story) dc(before, after *cib.CIB) {
+// addDCChange tells that another node decides.
+func (s *builder) addDCChange(before, after *cib.CIB) {
 	id := after.Root().Get("dc-uuid")
 	if s.branch || id == "" || id == before.Root().Get("dc-uuid") {
 		return
 	}
 	for n := range after.Section("nodes").Each("node") {
 		if n.ID() == id {
-			s.tell(api.HistoryEvent{Kind: api.EventDC, Nodes: []string{n.Get("uname")}}, "Node %s is now the DC and coordinates the cluster", n.Get("uname"))
+			s.add(api.HistoryEvent{Kind: api.EventDC, Nodes: []string{n.Get("uname")}}, "Node %s is now the DC and coordinates the cluster", n.Get("uname"))
 		}
 	}
 }
 
-// states reports proofs that a lost node is silent. A fencing has its own event.
-func (s *story) states(before, after *cib.CIB) {
+// addProofs reports proofs that a lost node is silent. A fencing has its own event.
+func (s *builder) addProofs(before, after *cib.CIB) {
 	for was, is := range command.ChangedRecords(before, after) {
 		if !is.Exists() || !was.Unproven || is.Unproven || is.Online || was.Fenced != is.Fenced {
 			continue
 		}
 		name := is.Name
-		s.tell(api.HistoryEvent{Kind: api.EventNode, Nodes: []string{name}},
+		s.add(api.HistoryEvent{Kind: api.EventNode, Nodes: []string{name}},
 			"Node %s is now considered stopped, because it has had enough time to stop all its resources. Those resources can now start elsewhere", name)
 	}
 }
 
-// happened puts an event of the status in a sentence, unless it says nothing to people.
-func (s *story) happened(a alerts.Event) {
+// addStatusEvent puts an event of the status in a sentence, unless it says nothing to people.
+func (s *builder) addStatusEvent(a alerts.Event) {
 	e := api.HistoryEvent{Time: a.Time, Nodes: []string{a.Node}, Warning: a.Failed()}
 	switch a.Kind {
 	case alerts.Node:
 		e.Kind, e.Left = api.EventNode, a.Left()
 		text := a.Text()
-		if by := s.proofBy(a.Node); e.Warning && by != "" {
+		if by := s.awaitedProof(a.Node); e.Warning && by != "" {
 			text += ": it is not responding or not working properly. " + by
 		}
-		s.tell(e, "%s", text)
+		s.add(e, "%s", text)
 	case alerts.Fencing:
 		e.Kind, e.Warning = api.EventFencing, true
 		e.Automatic = a.Automatic
-		s.tell(e, "%s", a.Text())
+		s.add(e, "%s", a.Text())
 	case alerts.Resource:
 		e.Kind, e.Resources = api.EventResource, []string{a.Resource}
 		e.Action = resources.Action(a.Task)
@@ -142,25 +142,25 @@ func (s *story) happened(a alerts.Event) {
 		if foundRunning(a) {
 			e.Warning = s.runsTwice(a)
 		}
-		if text := operation(a); text != "" {
-			s.tell(e, "%s", text)
+		if text := operationText(a); text != "" {
+			s.add(e, "%s", text)
 		}
 	case alerts.Attribute:
 		e.Kind, e.Attribute = api.EventAttribute, a.Attribute
 		switch {
 		case a.Attribute == "shutdown" && a.Desc != "deleted":
-			s.tell(e, "Node %s is about to leave; its resources will be moved away first", a.Node)
-		case inner(a.Attribute):
+			s.add(e, "Node %s is about to leave; its resources will be moved away first", a.Node)
+		case isInternalAttribute(a.Attribute):
 		case redact.Named(a.Attribute) && a.Desc != "deleted":
-			s.tell(e, "Attribute %s of node %s was set", a.Attribute, a.Node)
+			s.add(e, "Attribute %s of node %s was set", a.Attribute, a.Node)
 		default:
-			s.tell(e, "%s", a.Text())
+			s.add(e, "%s", a.Text())
 		}
 	}
 }
 
-// proofBy says what is waited for until what a lost node ran may start elsewhere.
-func (s *story) proofBy(node string) string {
+// awaitedProof says what is waited for until what a lost node ran may start elsewhere.
+func (s *builder) awaitedProof(node string) string {
 	switch r := command.RecordOf(s.cib, node); {
 	case !r.Unproven:
 		return ""
@@ -172,27 +172,27 @@ func (s *story) proofBy(node string) string {
 	return "The cluster will give the node time to stop its resources, and will then start those resources elsewhere"
 }
 
-// inner are attributes that the cluster and its agents keep for themselves, and change often.
-func inner(attribute string) bool {
+// isInternalAttribute are attributes that the cluster and its agents keep for themselves, and change often.
+func isInternalAttribute(attribute string) bool {
 	return model.IsFailureAttr(attribute) || slices.Contains([]string{"shutdown", "probe_complete"}, attribute) || slices.ContainsFunc(
 		[]string{"master-", "promotion-", "#"},
 		func(prefix string) bool { return strings.HasPrefix(attribute, prefix) })
 }
 
-// done are operations that went well, in words.
-var done = map[resources.Action]string{
+// successPhrases are operations that went well, in words.
+var successPhrases = map[resources.Action]string{
 	resources.ActionStart: "started on", resources.ActionStop: "stopped on", resources.ActionPromote: "was promoted on",
 	resources.ActionDemote: "was demoted on", resources.ActionMigrateTo: "is live-migrating from", resources.ActionMigrateFrom: "was live-migrated to",
 }
 
-// operation is the result of one, "" for what is as it was.
-func operation(a alerts.Event) string {
+// operationText is the result of one, "" for what is as it was.
+func operationText(a alerts.Event) string {
 	text := ""
 	switch action := resources.Action(a.Task); {
 	case a.Routine():
 		return ""
-	case !a.Failed() && done[action] != "":
-		text = fmt.Sprintf("%s %s %s", a.Resource, done[action], a.Node)
+	case !a.Failed() && successPhrases[action] != "":
+		text = fmt.Sprintf("%s %s %s", a.Resource, successPhrases[action], a.Node)
 	case !a.Failed():
 		return ""
 	case foundRunning(a):
@@ -216,7 +216,7 @@ func foundRunning(a alerts.Event) bool {
 
 // runsTwice says whether what a probe has found is also on another node: the resource or, for a clone, its promoted role.
 // Otherwise the finding is what a cleanup leads to, or a pair that was apart.
-func (s *story) runsTwice(a alerts.Event) bool {
+func (s *builder) runsTwice(a alerts.Event) bool {
 	for r := range command.Records(s.cib) {
 		last := r.History(a.Resource).Last()
 		if r.Name == a.Node || !last.Exists() || last.Stopped() || last.Pending() && last.Action() == resources.ActionMonitor {
@@ -230,16 +230,16 @@ func (s *story) runsTwice(a alerts.Event) bool {
 }
 
 // cloned says whether a resource is in a clone or a bundle.
-func (s *story) cloned(resource string) bool {
+func (s *builder) cloned(resource string) bool {
 	return slices.ContainsFunc(s.cib.Section("resources").Children(), func(top *cib.Element) bool {
 		return top.Name() != "primitive" && top.Name() != "group" && cib.FindID(top, resource) != nil
 	})
 }
 
-// person says that somebody asked for an entry, and not the cluster itself.
-func person(e command.Entry) bool { return e.User != "" && e.Client != "systoled" }
+// requestedByUser says that somebody asked for an entry, and not the cluster itself.
+func requestedByUser(e command.Entry) bool { return e.User != "" && e.Client != "systoled" }
 
-// by says who asked for an entry, and with what.
-func by(e command.Entry) string {
+// requester says who asked for an entry, and with what.
+func requester(e command.Entry) string {
 	return fmt.Sprintf("%s (%s on %s)", e.User, e.Client, e.Origin)
 }

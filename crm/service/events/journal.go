@@ -77,7 +77,7 @@ func (j *Journal) List(q api.EventQuery, resources []string) ([]api.HistoryEvent
 		if q.After != "" && api.CompareEvents(e.ID, q.After) <= 0 || q.Last > 0 && len(out) == q.Last {
 			break
 		}
-		if wants(q, resources, e) {
+		if matches(q, resources, e) {
 			out = append(out, e)
 		}
 	}
@@ -95,7 +95,7 @@ func (j *Journal) Newest() string {
 	return j.events[len(j.events)-1].ID
 }
 
-func wants(q api.EventQuery, resources []string, e api.HistoryEvent) bool {
+func matches(q api.EventQuery, resources []string, e api.HistoryEvent) bool {
 	return !(!q.Since.IsZero() && e.Time.Before(q.Since) || !q.Until.IsZero() && e.Time.After(q.Until) ||
 		q.Node != "" && !slices.Contains(e.Nodes, q.Node) ||
 		q.Resource != "" && !slices.ContainsFunc(resources, e.Concerns))

@@ -19,10 +19,10 @@ func (r *Recorder) journal() *Journal {
 }
 
 func (r *Recorder) load() {
-	if r.keep == nil {
+	if r.storage == nil {
 		return
 	}
-	old, err := r.keep.Load()
+	old, err := r.storage.Load()
 	if err != nil {
 		r.log.Warn("old events are missing on this node; fetching them from the other nodes", "err", err)
 	}

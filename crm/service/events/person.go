@@ -9,21 +9,21 @@ import (
 	"systole/crm/service/alerts"
 )
 
-// happenedBy is [story.happened] with the name of the user who asked for it, unless the cluster did it by itself.
-func (s *story) happenedBy(e command.Entry, a alerts.Event, before *cib.CIB) {
+// addWithUser is [story.happened] with the name of the user who asked for it, unless the cluster did it by itself.
+func (s *builder) addWithUser(e command.Entry, a alerts.Event, before *cib.CIB) {
 	first := len(s.out)
-	s.happened(a)
+	s.addStatusEvent(a)
 	user, suffix := "", ""
 	switch {
 	case a.Kind == alerts.Fencing:
 		user = fencedFor(command.RecordOf(before, a.Node), command.RecordOf(s.cib, a.Node))
 		suffix = " (" + user + ")"
-	case !person(e):
+	case !requestedByUser(e):
 	case a.Kind == alerts.Attribute && len(s.out) == first && byHand(e, a):
-		s.tell(api.HistoryEvent{Kind: api.EventAttribute, Nodes: []string{a.Node}, Attribute: a.Attribute}, "%s", a.Text())
+		s.add(api.HistoryEvent{Kind: api.EventAttribute, Nodes: []string{a.Node}, Attribute: a.Attribute}, "%s", a.Text())
 		fallthrough
 	case a.Kind == alerts.Attribute, a.Task == "asyncmon": // the latter is a failure that somebody declared
-		user, suffix = e.User, ", by "+by(e)
+		user, suffix = e.User, ", by "+requester(e)
 	}
 	for i := first; i < len(s.out) && user != ""; i++ {
 		s.out[i].User = user

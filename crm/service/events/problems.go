@@ -24,8 +24,8 @@ func Announcement(p problem.Problem, now time.Time) command.Told {
 // ToldHiccup is the kind under which a node reports a hiccup. Earlier releases would drop a log entry with a new field.
 const ToldHiccup = "hiccup"
 
-// ofTold is something that a node has told, as an event.
-func ofTold(t command.Told) api.HistoryEvent {
+// fromReport is something that a node has told, as an event.
+func fromReport(t command.Told) api.HistoryEvent {
 	e := api.HistoryEvent{ID: t.ID, Kind: api.EventKind(t.Kind), Time: t.Time.UTC(), Warning: t.Warning, Text: t.Text, User: t.User,
 		Nodes: t.Nodes, Resources: t.Resources, Problem: t.Problem}
 	if t.Kind == ToldHiccup {
@@ -37,22 +37,22 @@ func ofTold(t command.Told) api.HistoryEvent {
 
 // Note records events here that the log cannot take now. It returns them with ids, which put them behind the newest
 // event. When they are handed in later, this node recognizes them by these.
-func (r *Recorder) Note(told []command.Told) []command.Told {
+func (r *Recorder) Note(reports []command.Told) []command.Told {
 	r.CatchUp()
 	index, _, _ := strings.Cut(r.Newest(), ".")
 	var noted []api.HistoryEvent
-	told = slices.Clone(told)
-	for i := range told {
-		told[i].ID = offLog(cmp.Or(index, "1"), told[i].Time.UnixMicro(), i)
-		noted = append(noted, ofTold(told[i]))
+	reports = slices.Clone(reports)
+	for i := range reports {
+		reports[i].ID = offLogID(cmp.Or(index, "1"), reports[i].Time.UnixMicro(), i)
+		noted = append(noted, fromReport(reports[i]))
 		r.log.Log(context.Background(), levelOf(noted[i]), noted[i].Text, "event", noted[i].ID)
 	}
 	r.Learn(noted)
-	return told
+	return reports
 }
 
-// offLog is the id of an event that no entry of the log has made. It comes after all events of the entry with the index.
-func offLog(index any, micros int64, n int) string {
+// offLogID is the id of an event that no entry of the log has made. It comes after all events of the entry with the index.
+func offLogID(index any, micros int64, n int) string {
 	return fmt.Sprintf("%v.%d%03d", index, micros, n%1000)
 }
 

@@ -28,8 +28,8 @@ const maxWaiting = 10_000
 // Recorder writes the events of one node's log into its journal. See may be called at any time; the goroutine of Run does the rest.
 type Recorder struct {
 	*Journal
-	keep Storage
-	log  *slog.Logger
+	storage Storage
+	log     *slog.Logger
 
 	loading atomic.Bool // see load.go
 	loaded  chan struct{}
@@ -55,8 +55,8 @@ type Storage interface {
 }
 
 // NewRecorder makes one with the journal that keep has; nil keeps it in memory only. It reads nothing yet.
-func NewRecorder(keep Storage, log *slog.Logger) *Recorder {
-	return &Recorder{Journal: NewJournal(), keep: keep, log: log, began: time.Now(),
+func NewRecorder(storage Storage, log *slog.Logger) *Recorder {
+	return &Recorder{Journal: NewJournal(), storage: storage, log: log, began: time.Now(),
 		loaded: make(chan struct{}), wake: make(chan struct{}, 1), missed: make(chan string, 1)}
 }
 
@@ -143,7 +143,7 @@ func (r *Recorder) Learn(events []api.HistoryEvent) {
 
 func (r *Recorder) record(events []api.HistoryEvent) []api.HistoryEvent {
 	fresh, late := r.add(events)
-	if len(fresh) == 0 || r.keep == nil {
+	if len(fresh) == 0 || r.storage == nil {
 		return fresh
 	}
 	for _, e := range fresh {
@@ -152,9 +152,9 @@ func (r *Recorder) record(events []api.HistoryEvent) []api.HistoryEvent {
 	var err error
 	if late || r.grown > maxBytes {
 		all, _ := r.List(api.EventQuery{}, nil)
-		err, r.grown = r.keep.Replace(all), 0
+		err, r.grown = r.storage.Replace(all), 0
 	} else {
-		err = r.keep.Append(fresh)
+		err = r.storage.Append(fresh)
 	}
 	if err != nil && !r.failed {
 		r.log.Warn("events cannot be saved to this node's disk", "err", err)

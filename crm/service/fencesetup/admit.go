@@ -17,21 +17,21 @@ var usualFile = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^/etc/(modules-load\.d/[\w-]+\.conf|drbd\.d/[^/]+\.res|drbd\.conf)$`)
 })
 
-func (s *Server) readAdmitted(ctx context.Context, path string) ([]byte, error) {
-	if err := s.admit(ctx, path); err != nil {
+func (s *Server) readAllowed(ctx context.Context, path string) ([]byte, error) {
+	if err := s.checkPath(ctx, path); err != nil {
 		return nil, err
 	}
 	return read(ctx, path)
 }
 
-func (s *Server) writeAdmitted(ctx context.Context, e rawEdit) (none struct{}, _ error) {
-	if err := s.admit(ctx, e.Path); err != nil {
+func (s *Server) writeAllowed(ctx context.Context, e rawEdit) (none struct{}, _ error) {
+	if err := s.checkPath(ctx, e.Path); err != nil {
 		return none, err
 	}
 	return s.write(ctx, e)
 }
 
-func (s *Server) admit(ctx context.Context, path string) error {
+func (s *Server) checkPath(ctx context.Context, path string) error {
 	if path == conf.Path || usualFile().MatchString(path) {
 		return nil
 	}
@@ -53,8 +53,8 @@ func (s *Server) findMirrorFiles(ctx context.Context) {
 			continue
 		}
 		name, config := mirrorOf(view.Params(r, nil))
-		said, _ := run(ctx, Script{"mirror-show", []string{config, name}}) // the setup runs it too, and reports a failure
-		here, _ := sideOf(said)
+		output, _ := run(ctx, Script{"mirror-show", []string{config, name}}) // the setup runs it too, and reports a failure
+		here, _ := parseSide(output)
 		if place := definedAt().FindStringSubmatch(here.own); place != nil {
 			s.mirrorFiles.Store(place[1], true)
 		}

@@ -33,7 +33,7 @@ func TestPeersReachOnlyTheSetupsFiles(t *testing.T) {
 		}
 	}
 	for _, path := range []string{conf.Path, "/etc/modules-load.d/iTCO_wdt.conf", "/etc/drbd.d/systole-site.res"} {
-		if err := s.admit(t.Context(), path); err != nil {
+		if err := s.checkPath(t.Context(), path); err != nil {
 			t.Error(err)
 		}
 	}

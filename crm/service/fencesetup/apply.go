@@ -16,8 +16,8 @@ import (
 // ErrUncertain is the error of a commit that may have taken place.
 var ErrUncertain = errors.New("it is not known whether fencing is on; run the command again")
 
-// application is one run of [Plan.Apply].
-type application struct {
+// applyRun is one run of [Plan.Apply].
+type applyRun struct {
 	*Plan
 	undos []undo
 }
@@ -29,7 +29,7 @@ type undo struct {
 
 // Apply carries the plan out. commit changes the configuration, and is the last change.
 func (p *Plan) Apply(ctx context.Context, commit func(context.Context) error) error {
-	a := &application{Plan: p}
+	a := &applyRun{Plan: p}
 	for _, stage := range []func(context.Context) error{a.prepare, p.test, a.setPolicies, a.storePasswords, commit} {
 		err := stage(ctx)
 		if errors.Is(err, ErrUncertain) {
@@ -45,23 +45,23 @@ func (p *Plan) Apply(ctx context.Context, commit func(context.Context) error) er
 	return nil
 }
 
-func (a *application) prepare(ctx context.Context) error {
-	if err := a.take(ctx, a.preparations); err != nil || a.ready == nil {
+func (a *applyRun) prepare(ctx context.Context) error {
+	if err := a.runSteps(ctx, a.preparations); err != nil || a.ready == nil {
 		return err
 	}
 	return a.ready(ctx)
 }
 
-func (a *application) setPolicies(ctx context.Context) error { return a.take(ctx, a.policies) }
+func (a *applyRun) setPolicies(ctx context.Context) error { return a.runSteps(ctx, a.policies) }
 
-// take finishes a step even after Ctrl-C, so that its undoing cannot overtake it.
-func (a *application) take(ctx context.Context, steps []Step) error {
+// runSteps finishes a step even after Ctrl-C, so that its undoing cannot overtake it.
+func (a *applyRun) runSteps(ctx context.Context, steps []Step) error {
 	for _, s := range steps {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		a.undos = append(a.undos, undo{s.String(), func(ctx context.Context) error { return a.carryOut(ctx, s.reversed()) }})
-		if err := a.carryOut(context.WithoutCancel(ctx), s); err != nil {
+		a.undos = append(a.undos, undo{s.String(), func(ctx context.Context) error { return a.runStep(ctx, s.reversed()) }})
+		if err := a.runStep(context.WithoutCancel(ctx), s); err != nil {
 			return fmt.Errorf("could not %s: %w", s.What, err)
 		}
 		a.Person.Tell("Done: " + s.String() + ".")
@@ -77,7 +77,7 @@ func (s Step) reversed() Step {
 	return back
 }
 
-func (a *application) carryOut(ctx context.Context, s Step) error {
+func (a *applyRun) runStep(ctx context.Context, s Step) error {
 	for _, f := range s.Files {
 		if err := a.Machines.Write(ctx, s.Node, f); err != nil {
 			return err
@@ -95,7 +95,7 @@ func (a *application) carryOut(ctx context.Context, s Step) error {
 }
 
 // reload cannot wait in the daemon that it replaces, so it asks until a daemon knows the result.
-func (a *application) reload(ctx context.Context, node string) error {
+func (a *applyRun) reload(ctx context.Context, node string) error {
 	if _, err := a.Machines.Run(ctx, node, Script{Name: "reload"}); err != nil {
 		return err
 	}
@@ -110,12 +110,12 @@ func (a *application) reload(ctx context.Context, node string) error {
 	return err
 }
 
-// effectWithin is enough for a reload on a busy machine.
-const effectWithin = 2 * time.Minute
+// effectTimeout is enough for a reload on a busy machine.
+const effectTimeout = 2 * time.Minute
 
 // eventually tries until there is no error, and otherwise returns the last one.
 func eventually(ctx context.Context, try func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, effectWithin)
+	ctx, cancel := context.WithTimeout(ctx, effectTimeout)
 	defer cancel()
 	for {
 		if err := try(); err == nil || !wake.Sleep(ctx, time.Second) {
@@ -124,7 +124,7 @@ func eventually(ctx context.Context, try func() error) error {
 	}
 }
 
-func (a *application) storePasswords(ctx context.Context) error {
+func (a *applyRun) storePasswords(ctx context.Context) error {
 	for _, d := range a.Devices {
 		if !d.hasNewPassword() {
 			continue
@@ -145,7 +145,7 @@ func (a *application) storePasswords(ctx context.Context) error {
 }
 
 // undoAll says in what state it leaves the cluster.
-func (a *application) undoAll(ctx context.Context) string {
+func (a *applyRun) undoAll(ctx context.Context) string {
 	left := ""
 	for _, u := range slices.Backward(a.undos) {
 		if err := u.run(ctx); err != nil {

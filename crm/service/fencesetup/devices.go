@@ -42,11 +42,11 @@ func (p *Plan) planDevices(ctx context.Context) error {
 	if err := p.checkAgent(ctx); err != nil {
 		return err
 	}
-	if err := p.askForNeeds(); err != nil {
+	if err := p.promptForRequired(); err != nil {
 		return err
 	}
-	if p.Kind.shared != "" {
-		p.addDevice(p.Kind.shared, p.Nodes...)
+	if p.Kind.sharedID != "" {
+		p.addDevice(p.Kind.sharedID, p.Nodes...)
 	} else {
 		for _, node := range p.Nodes {
 			p.addDevice("fence-"+node, node)
@@ -93,11 +93,11 @@ func (p *Plan) checkAgent(ctx context.Context) error {
 func (p *Plan) addDevice(id string, targets ...string) {
 	d := Device{ID: id, targets: targets, params: maps.Clone(p.settings[targets[0]])}
 	d.params["pcmk_host_list"] = strings.Join(targets, " ")
-	for _, name := range p.Kind.own {
+	for _, name := range p.Kind.setupOnly {
 		delete(d.params, name)
 	}
 	for _, node := range p.Nodes {
-		if !p.Kind.elsewhere || node != targets[0] {
+		if !p.Kind.avoidsTarget || node != targets[0] {
 			d.runners = append(d.runners, node)
 		}
 	}
@@ -160,7 +160,7 @@ func (p *Plan) askForPasswords(ctx context.Context) error {
 // checkDistinct refuses two nodes with one machine: fencing one of them would succeed, and leave it running.
 func (p *Plan) checkDistinct() error {
 	differing := "ip"
-	if p.Kind.lists {
+	if p.Kind.listsMachines {
 		differing = "plug"
 	}
 	owners := map[[5]string]string{}
@@ -187,7 +187,7 @@ func (p *Plan) Define(draft *clitext.Draft) error {
 		}
 		words = append(words, strings.Fields("op start interval=0 timeout=60s op monitor interval=60s timeout=60s")...)
 		err := draft.Define(clitext.FromArgs(words), clitext.Update)
-		if err == nil && p.Kind.elsewhere {
+		if err == nil && p.Kind.avoidsTarget {
 			err = draft.Define(clitext.FromArgs([]string{"location", d.ID + "-elsewhere", d.ID, "-inf:", d.targets[0]}), clitext.Update)
 		}
 		if err != nil {

@@ -14,25 +14,25 @@ import (
 type Kind struct {
 	Name string
 
-	agent    string // "" if there is no device
-	packages string // of Debian
-	needs    []need
-	defaults map[string]string
-	own      []string // settings that are not parameters of the agent
-	meta     string   // a meta attribute of the device
-	advice   string   // what to check if the device does not answer
+	agent     string // "" if there is no device
+	packages  string // of Debian
+	needs     []requiredSetting
+	defaults  map[string]string
+	setupOnly []string // settings that are not parameters of the agent
+	meta      string   // a meta attribute of the device
+	advice    string   // what to check if the device does not answer
 
-	shared    string // the id of one device for all nodes; "" gives each node its own
-	logsIn    bool   // with a password, unless a key or a script is set
-	lists     bool   // the device controls several machines, and lists them
-	elsewhere bool   // a node often cannot reach its own device
+	sharedID      string // the id of one device for all nodes; "" gives each node its own
+	logsIn        bool   // with a password, unless a key or a script is set
+	listsMachines bool   // the device controls several machines, and lists them
+	avoidsTarget  bool   // a node often cannot reach its own device
 
 	// prepare adds steps and options to the plan, or refuses. It must change nothing. It may be nil.
 	prepare func(*Plan, context.Context) error
 }
 
-// need is a setting without a default.
-type need struct {
+// requiredSetting is a setting without a default.
+type requiredSetting struct {
 	name, meaning string
 	perNode       bool // a person is asked once for each node
 }
@@ -40,45 +40,45 @@ type need struct {
 const certificateAdvice = "check ip, username and the password; if the device's certificate is self-signed, " +
 	"add it to the trusted certificates of each node, or add ssl_insecure=1"
 
-var bmcNeeds = []need{{"ip", "the address of the BMC", true}, {"username", "the BMC user that may control the power", false}}
+var bmcNeeds = []requiredSetting{{"ip", "the address of the BMC", true}, {"username", "the BMC user that may control the power", false}}
 
 // Kinds are all that can be set up.
 var Kinds = []Kind{
 	{
-		Name: "ipmi", agent: "fence_ipmilan", packages: "fence-agents ipmitool", logsIn: true, elsewhere: true,
+		Name: "ipmi", agent: "fence_ipmilan", packages: "fence-agents ipmitool", logsIn: true, avoidsTarget: true,
 		needs:    bmcNeeds,
 		defaults: map[string]string{"lanplus": "1"},
 		advice:   "check ip, username and the password, and that ipmitool is installed; some BMCs need cipher=3 or cipher=17",
 	},
 	{
-		Name: "redfish", agent: "fence_redfish", packages: "fence-agents", logsIn: true, elsewhere: true,
+		Name: "redfish", agent: "fence_redfish", packages: "fence-agents", logsIn: true, avoidsTarget: true,
 		needs:  bmcNeeds,
 		advice: certificateAdvice,
 	},
 	{
-		Name: "proxmox", agent: proxmoxAgent, packages: "fence-agents", logsIn: true, lists: true,
-		needs:    []need{{"ip", "the address of a Proxmox host", false}, {"username", "the Proxmox user, such as fence@pve", false}},
+		Name: "proxmox", agent: proxmoxAgent, packages: "fence-agents", logsIn: true, listsMachines: true,
+		needs:    []requiredSetting{{"ip", "the address of a Proxmox host", false}, {"username", "the Proxmox user, such as fence@pve", false}},
 		defaults: map[string]string{"pve_node_auto": "1", "vmtype": "qemu"},
 		advice:   certificateAdvice,
 	},
 	{
-		Name: "vmware", agent: "fence_vmware_rest", packages: "fence-agents", logsIn: true, lists: true,
-		needs:    []need{{"ip", "the address of vCenter", false}, {"username", "the vCenter user, such as fence@vsphere.local", false}},
+		Name: "vmware", agent: "fence_vmware_rest", packages: "fence-agents", logsIn: true, listsMachines: true,
+		needs:    []requiredSetting{{"ip", "the address of vCenter", false}, {"username", "the vCenter user, such as fence@vsphere.local", false}},
 		defaults: map[string]string{"ssl": "1", "ipport": "443"},
 		advice:   certificateAdvice,
 	},
 	{
-		Name: "libvirt", agent: "fence_virsh", packages: "fence-agents openssh-client", logsIn: true, lists: true, elsewhere: true,
-		needs:  []need{{"ip", "the address of the virtual machine's host", true}, {"username", "the ssh user that may run virsh there", false}},
+		Name: "libvirt", agent: "fence_virsh", packages: "fence-agents openssh-client", logsIn: true, listsMachines: true, avoidsTarget: true,
+		needs:  []requiredSetting{{"ip", "the address of the virtual machine's host", true}, {"username", "the ssh user that may run virsh there", false}},
 		advice: "check ip, username, and the password or identity_file; a user other than root may need use_sudo=1",
 	},
 	{
-		Name: "sbd", agent: resources.FenceSBD, packages: "fence-agents sbd", shared: "fence-sbd", own: []string{"disks", "timeout"}, prepare: (*Plan).prepareSBD,
-		needs: []need{{"disks", "one or three blank shared disks, separated by commas", false}},
+		Name: "sbd", agent: resources.FenceSBD, packages: "fence-agents sbd", sharedID: "fence-sbd", setupOnly: []string{"disks", "timeout"}, prepare: (*Plan).prepareSBD,
+		needs: []requiredSetting{{"disks", "one or three blank shared disks, separated by commas", false}},
 		meta:  "failure-timeout=60s", // it has no account that retries could lock
 	},
 	{
-		Name: "witness", own: []string{"watchdog"}, prepare: (*Plan).prepareWatchdogs,
+		Name: "witness", setupOnly: []string{"watchdog"}, prepare: (*Plan).prepareWatchdogs,
 		defaults: map[string]string{"watchdog": "/dev/watchdog"},
 	},
 }

@@ -11,8 +11,8 @@ import (
 
 // This file makes setups take turns, so that one does not undo what another relies on. Automation runs the command on all nodes at once.
 
-// lockLasts is how long the lock outlives a command that was killed.
-const lockLasts = 30 * time.Second
+// lockTTL is how long the lock outlives a command that was killed.
+const lockTTL = 30 * time.Second
 
 type lock struct {
 	mu     sync.Mutex
@@ -20,19 +20,19 @@ type lock struct {
 	until  time.Time
 }
 
-type claim struct {
+type lockRequest struct {
 	Holder  string
 	Release bool
 }
 
-func (l *lock) claim(_ context.Context, c claim) (granted bool, _ error) {
+func (l *lock) claim(_ context.Context, c lockRequest) (granted bool, _ error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c.Holder != l.holder && time.Now().Before(l.until) {
 		return false, nil
 	}
 	l.holder = c.Holder
-	l.until = time.Now().Add(lockLasts)
+	l.until = time.Now().Add(lockTTL)
 	if c.Release {
 		l.until = time.Time{}
 	}
@@ -42,7 +42,7 @@ func (l *lock) claim(_ context.Context, c claim) (granted bool, _ error) {
 // Lock waits until it has the locks of all nodes, and keeps them until release is called. One lock would not do, because a daemon
 // forgets its lock when it reloads. For the same reason, a command that waits takes an error for "not yet".
 func (c Client) Lock(ctx context.Context, nodes []string, waiting func()) (release func(), _ error) {
-	mine := claim{Holder: rand.Text()}
+	mine := lockRequest{Holder: rand.Text()}
 	granted, err := c.claimAll(ctx, nodes, mine)
 	if err == nil && !granted {
 		waiting()
@@ -60,33 +60,33 @@ func (c Client) Lock(ctx context.Context, nodes []string, waiting func()) (relea
 		return nil, err
 	}
 	holding, stop := context.WithCancel(context.WithoutCancel(ctx))
-	var keeper sync.WaitGroup
-	keeper.Go(func() {
+	var renewer sync.WaitGroup
+	renewer.Go(func() {
 		for wake.Sleep(holding, time.Second) {
-			c.tellAll(ctx, nodes, mine)
+			c.sendToAll(ctx, nodes, mine)
 		}
-		c.tellAll(ctx, nodes, claim{mine.Holder, true})
+		c.sendToAll(ctx, nodes, lockRequest{mine.Holder, true})
 	})
 	return func() {
 		stop()
-		keeper.Wait()
+		renewer.Wait()
 	}, nil
 }
 
 // claimAll takes all locks or none.
-func (c Client) claimAll(ctx context.Context, nodes []string, mine claim) (granted bool, _ error) {
+func (c Client) claimAll(ctx context.Context, nodes []string, mine lockRequest) (granted bool, _ error) {
 	for i, node := range nodes {
 		if granted, err := request[bool](ctx, c, node, "lock", mine); !granted {
-			c.tellAll(ctx, nodes[:i], claim{mine.Holder, true})
+			c.sendToAll(ctx, nodes[:i], lockRequest{mine.Holder, true})
 			return false, err
 		}
 	}
 	return true, nil
 }
 
-// tellAll renews or releases the locks. A renewal that fails is repeated, and a lock that is not released expires.
-func (c Client) tellAll(ctx context.Context, nodes []string, mine claim) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockLasts/3)
+// sendToAll renews or releases the locks. A renewal that fails is repeated, and a lock that is not released expires.
+func (c Client) sendToAll(ctx context.Context, nodes []string, mine lockRequest) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockTTL/3)
 	defer cancel()
 	for _, node := range nodes {
 		_, _ = request[bool](ctx, c, node, "lock", mine)

@@ -70,9 +70,9 @@ func ScriptText(name string) (string, error) {
 }
 
 const (
-	deviceWithin = 40 * time.Second // enough for a slow BMC
-	scriptWithin = 2 * time.Minute
-	statusOff    = 2 // in the fence agent API
+	deviceTimeout = 40 * time.Second // enough for a slow BMC
+	scriptTimeout = 2 * time.Minute
+	statusOff     = 2 // in the fence agent API
 )
 
 func (s *Server) ask(ctx context.Context, q Question) (Answer, error) {
@@ -84,7 +84,7 @@ func (s *Server) ask(ctx context.Context, q Question) (Answer, error) {
 	if len(q.Password) > 0 {
 		d.Params["password"] = string(q.Password)
 	}
-	ctx, cancel := context.WithTimeout(ctx, deviceWithin)
+	ctx, cancel := context.WithTimeout(ctx, deviceTimeout)
 	defer cancel()
 	if q.Agent == proxmoxAgent && q.Action == "list" && len(q.Password) > 0 {
 		return listProxmox(ctx, d.Params), nil
@@ -97,7 +97,7 @@ func (s *Server) ask(ctx context.Context, q Question) (Answer, error) {
 	case done && res.Code == statusOff && q.Action == "status":
 		return Answer{Off: true}, nil
 	case res.Status == resources.StatusTimeout:
-		return Answer{Failure: fmt.Sprintf("no answer within %v", deviceWithin)}, nil
+		return Answer{Failure: fmt.Sprintf("no answer within %v", deviceTimeout)}, nil
 	}
 	return Answer{Failure: cmp.Or(res.Reason, "the agent has failed")}, nil
 }
@@ -156,7 +156,7 @@ func run(ctx context.Context, s Script) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("this release of Systole has no step %q; upgrade it", s.Name)
 	}
-	ctx, cancel := context.WithTimeout(ctx, scriptWithin)
+	ctx, cancel := context.WithTimeout(ctx, scriptTimeout)
 	defer cancel()
 	exit, err := process.Run(ctx, process.Command{
 		Path: "/bin/sh", Args: append([]string{"-ec", text, s.Name}, s.Args...),
@@ -166,7 +166,7 @@ func run(ctx context.Context, s Script) (string, error) {
 	case err != nil:
 		return "", err
 	case exit.Killed:
-		return "", fmt.Errorf("%s did not finish within %v", s.Name, scriptWithin)
+		return "", fmt.Errorf("%s did not finish within %v", s.Name, scriptTimeout)
 	case exit.Code != 0:
 		exit.Stdout = nil // it may have DRBD's shared secret
 		return "", errors.New(cmp.Or(exit.Text(), s.Name+" has failed"))

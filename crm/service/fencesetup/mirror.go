@@ -25,9 +25,9 @@ type side struct {
 	live    string // the kernel's settings; "" while the resource is down
 }
 
-// sideOf takes what the script mirror-show has printed.
-func sideOf(said string) (_ side, isSide bool) {
-	parts := strings.Split(said, "\x00")
+// parseSide takes what the script mirror-show has printed.
+func parseSide(output string) (_ side, isSide bool) {
+	parts := strings.Split(output, "\x00")
 	if len(parts) != 4 {
 		return side{}, false
 	}
@@ -55,11 +55,11 @@ func (p *Plan) planMirror(ctx context.Context, params map[string]string) error {
 	name, conf := mirrorOf(params)
 	sides := 0
 	for _, node := range p.Nodes {
-		said, err := p.Machines.Run(ctx, node, Script{"mirror-show", []string{conf, name}})
+		output, err := p.Machines.Run(ctx, node, Script{"mirror-show", []string{conf, name}})
 		if err != nil {
 			return err
 		}
-		s, isSide := sideOf(said)
+		s, isSide := parseSide(output)
 		if !isSide {
 			continue
 		}
@@ -79,7 +79,7 @@ var definedAt = sync.OnceValue(func() *regexp.Regexp {
 })
 
 func (p *Plan) planSide(ctx context.Context, node, conf, name string, s side) error {
-	section, missing := s.lacks(name)
+	section, missing := s.missingOptions(name)
 	runsOtherwise := parseResourceFile(s.live).hasOther("fencing", fencedPolicy)
 	hasQuorum := parseResourceFile(s.live).hasOther("quorum", "off") // in DRBD 9 it takes the place of fencing
 	if hasQuorum || missing == nil && !runsOtherwise {
@@ -107,8 +107,8 @@ func (p *Plan) planSide(ctx context.Context, node, conf, name string, s side) er
 	return nil
 }
 
-// lacks returns the section that has the policy in this version of DRBD, and what the resource file must get. A handler stays.
-func (s side) lacks(name string) (section string, missing []option) {
+// missingOptions returns the section that has the policy in this version of DRBD, and what the resource file must get. A handler stays.
+func (s side) missingOptions(name string) (section string, missing []option) {
 	section, unfence := "net", "unfence-peer"
 	if strings.HasPrefix(s.version, "8.") {
 		section, unfence = "disk", "after-resync-target"

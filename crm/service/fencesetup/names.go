@@ -12,14 +12,14 @@ import (
 
 // This file finds each node among the machines of a hypervisor. It takes only a name that is the node's, never a similar one.
 
-// listed is a line of an agent's list: the plug, and the machine's name if the plug is only a number.
-type listed struct{ plug, alias string }
+// listedMachine is a line of an agent's list: the plug, and the machine's name if the plug is only a number.
+type listedMachine struct{ plug, alias string }
 
-func parseList(output string) (all []listed) {
+func parseList(output string) (all []listedMachine) {
 	for line := range strings.Lines(output) {
 		plug, alias, found := strings.Cut(strings.TrimSpace(line), ",")
 		if found && plug != "" {
-			all = append(all, listed{plug, alias})
+			all = append(all, listedMachine{plug, alias})
 		}
 	}
 	return all
@@ -33,7 +33,7 @@ func sameHost(a, b string) bool {
 }
 
 // matching returns the machines that have one of the names.
-func matching(machines []listed, names ...string) (found []listed) {
+func matching(machines []listedMachine, names ...string) (found []listedMachine) {
 	for _, m := range machines {
 		if slices.ContainsFunc(names, func(name string) bool { return sameHost(cmp.Or(m.alias, m.plug), name) }) {
 			found = append(found, m)
@@ -44,7 +44,7 @@ func matching(machines []listed, names ...string) (found []listed) {
 
 func (p *Plan) findMachines(ctx context.Context) (err error) {
 	for _, d := range p.Devices {
-		if !p.Kind.lists || d.params["plug"] != "" {
+		if !p.Kind.listsMachines || d.params["plug"] != "" {
 			continue
 		}
 		if d.params["plug"], err = p.findMachine(ctx, d); err != nil {
@@ -65,7 +65,7 @@ func (p *Plan) findMachine(ctx context.Context, d Device) (plug string, _ error)
 		return "", err
 	}
 	machines := parseList(answer.Output)
-	var obstacle string
+	var reason string
 	switch found := matching(machines, node, hostname); {
 	case len(found) == 1:
 		p.Person.Tell(fmt.Sprintf("Found %s on %s: %s.", node, d.params["ip"], describe(found)))
@@ -73,12 +73,12 @@ func (p *Plan) findMachine(ctx context.Context, d Device) (plug string, _ error)
 	case len(machines) == 0:
 		return "", exit.Errorf(exit.Unsatisfied, "%s shows no machines to %s; check that user's permissions", d.params["ip"], d.params["username"])
 	case len(found) == 0:
-		obstacle = fmt.Sprintf("%s has no machine named %s, only %s", d.params["ip"], node, describe(machines))
+		reason = fmt.Sprintf("%s has no machine named %s, only %s", d.params["ip"], node, describe(machines))
 	default:
-		obstacle = fmt.Sprintf("%s has several machines named %s: %s", d.params["ip"], node, describe(found))
+		reason = fmt.Sprintf("%s has several machines named %s: %s", d.params["ip"], node, describe(found))
 	}
-	if plug = p.Person.Ask(node+".plug", obstacle); plug == "" {
-		return "", exit.Errorf(exit.Unsatisfied, "%s; choose one with %s.plug=VALUE", obstacle, node)
+	if plug = p.Person.Ask(node+".plug", reason); plug == "" {
+		return "", exit.Errorf(exit.Unsatisfied, "%s; choose one with %s.plug=VALUE", reason, node)
 	}
 	return plug, nil
 }
@@ -86,7 +86,7 @@ func (p *Plan) findMachine(ctx context.Context, d Device) (plug string, _ error)
 // machinesShown keeps a large site's list readable.
 const machinesShown = 20
 
-func describe(machines []listed) string {
+func describe(machines []listedMachine) string {
 	var names []string
 	for _, m := range machines[:min(len(machines), machinesShown)] {
 		name := m.plug

@@ -55,7 +55,7 @@ func (p *Plan) prepareSBD(ctx context.Context) error {
 		p.Warnings = append(p.Warnings, "if "+paths[0]+" fails, all nodes are reset; three independent disks avoid that")
 	}
 	p.ownTest = func(ctx context.Context) error { return p.testSharing(ctx, paths) }
-	p.committed = p.testMarks
+	p.committed = p.testSBD
 	return nil
 }
 
@@ -142,8 +142,8 @@ func (p *Plan) testSharing(ctx context.Context, paths []string) error {
 	return nil
 }
 
-// testMarks asks about each node from the next one.
-func (p *Plan) testMarks(ctx context.Context) error {
+// testSBD asks about each node from the next one.
+func (p *Plan) testSBD(ctx context.Context) error {
 	doc, err := p.CIB(ctx)
 	if err != nil {
 		return err

@@ -23,8 +23,8 @@ const (
 	AdminPrefix = api.PathCluster + "fencing/"
 )
 
-// requestWithin outlasts whatever a daemon does for a request.
-const requestWithin = scriptWithin + 10*time.Second
+// requestTimeout outlasts whatever a daemon does for a request.
+const requestTimeout = scriptTimeout + 10*time.Second
 
 // Server is a daemon's part in a setup.
 type Server struct {
@@ -52,8 +52,8 @@ func (s *Server) Handlers() (admin, peers http.Handler) {
 	mux := http.NewServeMux()
 	relayed := http.NewServeMux()
 	mux.Handle("POST "+AdminPrefix+"ask", relay(s, relayed, "ask", s.ask))
-	mux.Handle("POST "+AdminPrefix+"read", relay(s, relayed, "read", s.readAdmitted))
-	mux.Handle("POST "+AdminPrefix+"write", relay(s, relayed, "write", s.writeAdmitted))
+	mux.Handle("POST "+AdminPrefix+"read", relay(s, relayed, "read", s.readAllowed))
+	mux.Handle("POST "+AdminPrefix+"write", relay(s, relayed, "write", s.writeAllowed))
 	mux.Handle("POST "+AdminPrefix+"run", relay(s, relayed, "run", run))
 	mux.Handle("POST "+AdminPrefix+"lock", relay(s, relayed, "lock", s.lock.claim))
 	return api.RootOnly("set up fencing", mux), relayed
@@ -75,7 +75,7 @@ func relay[In, Out any](s *Server, peers *http.ServeMux, verb string, here func(
 type Client struct{ API *api.Client }
 
 func request[Out, In any](ctx context.Context, c Client, node, verb string, in In) (out Out, err error) {
-	ctx, cancel := context.WithTimeout(ctx, requestWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := c.API.Do(ctx, http.MethodPost, AdminPrefix+verb, addressed[In]{node, in}, &out); err != nil {
 		return out, fmt.Errorf("%s: %w", node, err)

@@ -57,7 +57,7 @@ func (k Kind) parse(args, nodes []string) (settings, error) {
 			return nil, exit.Errorf(exit.Usage, "%s cannot be set here; to name a node's machine on the device, use NODE.plug=NAME", key)
 		case given[node][name] != "":
 			return nil, exit.Errorf(exit.Usage, "%s is given twice", key)
-		case node != everyNode && k.shared != "" && !slices.Contains(k.own, name):
+		case node != everyNode && k.sharedID != "" && !slices.Contains(k.setupOnly, name):
 			return nil, exit.Errorf(exit.Usage, "%s: all nodes share one device; use %s=VALUE", key, name)
 		}
 		given[node][name] = value
@@ -74,7 +74,7 @@ func (k Kind) parse(args, nodes []string) (settings, error) {
 
 // checkNames refuses a setting that the agent would ignore.
 func (p *Plan) checkNames(parameters []string) error {
-	known := slices.Concat(parameters, p.Kind.own)
+	known := slices.Concat(parameters, p.Kind.setupOnly)
 	for _, node := range p.Nodes {
 		for _, name := range slices.Sorted(maps.Keys(p.settings[node])) {
 			forCluster := p.Kind.agent != "" && strings.HasPrefix(name, "pcmk_")
@@ -105,8 +105,8 @@ func (p *Plan) checkAddresses() error {
 	return nil
 }
 
-// askForNeeds completes the settings.
-func (p *Plan) askForNeeds() error {
+// promptForRequired completes the settings.
+func (p *Plan) promptForRequired() error {
 	for _, n := range p.Kind.needs {
 		answer := ""
 		for _, node := range p.Nodes {

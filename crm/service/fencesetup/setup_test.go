@@ -224,7 +224,7 @@ func TestPolicyIsAddedToAnyFile(t *testing.T) {
 		{"8.4", `common { disk { fencing resource-and-stonith; } } resource r { }`, `common { disk { fencing resource-and-stonith; } } resource r { ` +
 			`handlers { after-resync-target "/usr/sbin/drbd-unfence-peer"; fence-peer "/usr/sbin/drbd-fence-peer --timeout 720h"; } }`},
 	} {
-		_, missing := side{version: c.version, dump: c.file}.lacks("r")
+		_, missing := side{version: c.version, dump: c.file}.missingOptions("r")
 		for _, o := range missing {
 			c.file, _ = o.setIn(c.file, "r")
 		}
@@ -255,10 +255,10 @@ func TestDaemonKeepsEditsAndSwitchesNothing(t *testing.T) {
 func TestLockExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lock
-		first, _ := l.claim(t.Context(), claim{Holder: "killed"})
-		early, _ := l.claim(t.Context(), claim{Holder: "next"})
-		time.Sleep(lockLasts)
-		if late, _ := l.claim(t.Context(), claim{Holder: "next"}); !first || early || !late {
+		first, _ := l.claim(t.Context(), lockRequest{Holder: "killed"})
+		early, _ := l.claim(t.Context(), lockRequest{Holder: "next"})
+		time.Sleep(lockTTL)
+		if late, _ := l.claim(t.Context(), lockRequest{Holder: "next"}); !first || early || !late {
 			t.Error(first, early, late)
 		}
 	})

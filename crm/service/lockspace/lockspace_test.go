@@ -34,13 +34,13 @@ func TestNext(t *testing.T) {
 		{"a mount joins", func(_ *Record, f *Facts) { mount(f, "web") }, Write, "", ""},
 		{"the first one asks the other kernels", func(_ *Record, f *Facts) { mount(f, "mail") }, Write, "mail", ""},
 		{"none while a member is lost", func(_ *Record, f *Facts) { mount(f, "web"); f.Machines["a"] = Machine{} }, Rest, "", ""},
-		{"none without fencing", func(_ *Record, f *Facts) { mount(f, "web"); f.Objection = "no fencing" }, Refuse, "web", "no fencing"},
+		{"none without fencing", func(_ *Record, f *Facts) { mount(f, "web"); f.MountBlocker = "no fencing" }, Refuse, "web", "no fencing"},
 		{"none without controld", func(_ *Record, f *Facts) { mount(f, "web"); f.Self = 0 }, Refuse, "web", "controld is not running"},
 		{"none for ever", func(_ *Record, f *Facts) { mount(f, "web").Overdue = true }, Refuse, "web", "timed out waiting"},
 		{"none with another's id", func(r *Record, f *Facts) { *r = r.withRound("plumless", []int{1}); mount(f, "buckeroo") }, Refuse, "buckeroo", "plumless"},
 		{"a mount from before", func(_ *Record, f *Facts) { f.Local = []Local{{Name: "web", Prepared: true, Listed: true}} }, Fence, "", "does not list that node"},
 		{"the last member unmounts without a majority", func(r *Record, f *Facts) {
-			*r, f.NoLog = r.withRound("web", []int{3}), true
+			*r, f.ProposeFailed = r.withRound("web", []int{3}), true
 			f.Local = []Local{{Name: "web", Prepared: true, Listed: true, Unmounting: true, Memory: Memory{Halted: true}}}
 		}, Release, "web", ""},
 		{"an orderly leave is no proof", func(_ *Record, f *Facts) { f.Machines["a"] = Machine{Off: true} }, Rest, "", ""},

@@ -20,17 +20,17 @@ type Facts struct {
 	Machines map[string]Machine
 	// Starting says that controld is being started.
 	Starting bool
-	// NoLog says that the last entry could not be proposed.
-	NoLog bool
-	// Objection says why nothing may be mounted; "" if it may.
-	Objection string
+	// ProposeFailed says that the last entry could not be proposed.
+	ProposeFailed bool
+	// MountBlocker says why nothing may be mounted; "" if it may.
+	MountBlocker string
 
 	// Self is the number that the kernel has for this machine; 0 while controld is stopped. Comms are all numbers that it has an address for.
 	Self  int
 	Comms []int
 	Local []Local
 
-	without string // a rule that tests switch off
+	disabledRule string // a rule that tests switch off
 }
 
 // Machine is what the cluster has recorded about one of its nodes.
@@ -40,8 +40,8 @@ type Machine struct {
 	Off bool
 	// Fenced is the time of its last fencing, in Unix seconds.
 	Fenced int64
-	// Doomed says that its fencing has been asked for.
-	Doomed bool
+	// FenceRequested says that its fencing has been asked for.
+	FenceRequested bool
 }
 
 // Obstacle says why a cluster cannot have lockspaces; nil if it can. storage is a fence device that only cuts off disks, or "".
@@ -121,7 +121,7 @@ func (s Step) After(m Memory) Memory {
 // Next returns the next step. Those that other nodes wait for come first.
 func Next(r Record, f Facts) Step {
 	v := view{r, f, r.NodeOf(f.Name, f.Boot)}
-	for _, next := range []func() Step{v.bury, v.confess, v.comms, v.rounds, v.answer, v.enrol, v.join} {
+	for _, next := range []func() Step{v.removeDeadNode, v.requestOwnFencing, v.syncComms, v.advanceRounds, v.answerKernel, v.register, v.join} {
 		if s := next(); s.Verb != Rest {
 			return s
 		}
@@ -141,13 +141,13 @@ func (v view) running() bool { return v.me.ID != 0 && v.Self == v.me.ID }
 
 func (v view) member(space string) bool { return v.Space(space).Stage(v.me.ID) != "" }
 
-// blind says whether this node's kernel would skip the journal of a dead member (L9).
-func (v view) blind(space string) bool {
-	return v.member(space) && v.Space(space).Journals == Lost && v.without != "L9"
+// journalsLost says whether this node's kernel would skip the journal of a dead member (L9).
+func (v view) journalsLost(space string) bool {
+	return v.member(space) && v.Space(space).Journals == Lost && v.disabledRule != "L9"
 }
 
-// bury deletes a node whose boot has ended (L2).
-func (v view) bury() Step {
+// removeDeadNode deletes a node whose boot has ended (L2).
+func (v view) removeDeadNode() Step {
 	for _, n := range v.Nodes {
 		m, configured := v.Machines[n.Name]
 		var why string
@@ -163,7 +163,7 @@ func (v view) bury() Step {
 			why = "has rebooted"
 		case !configured:
 			why = "was removed from the cluster"
-		case m.Off && (m.Fenced != n.Fenced || v.without == "L2"):
+		case m.Off && (m.Fenced != n.Fenced || v.disabledRule == "L2"):
 			why = "was fenced"
 		default:
 			continue
@@ -193,27 +193,27 @@ func (v view) fault() string {
 			return fmt.Sprintf("GFS2 has withdrawn from %s on %s after an error", l.Name, v.Name)
 		case l.Listed && l.Prepared && !l.Unmounting && !v.member(l.Name):
 			return fmt.Sprintf("the kernel of %s has joined the lockspace %s, but the cluster does not list that node as a member of the lockspace", v.Name, l.Name)
-		case v.blind(l.Name) && !l.Unmounting:
+		case v.journalsLost(l.Name) && !l.Unmounting:
 			return fmt.Sprintf("a node failed while the members of %s were changing, and the failed node's journal can no longer be replayed on %s", l.Name, v.Name)
 		}
 	}
 	return ""
 }
 
-func (v view) confess() Step {
-	if why := v.fault(); why != "" && !v.Machines[v.Name].Doomed {
+func (v view) requestOwnFencing() Step {
+	if why := v.fault(); why != "" && !v.Machines[v.Name].FenceRequested {
 		return Step{Verb: Fence, Why: why}
 	}
 	return Step{}
 }
 
-// comms gives the kernel the addresses of the record's nodes, and no others (L3).
-func (v view) comms() Step {
+// syncComms gives the kernel the addresses of the record's nodes, and no others (L3).
+func (v view) syncComms() Step {
 	if !v.running() {
 		return Step{}
 	}
 	for _, id := range v.Comms {
-		if v.Node(id).ID != 0 || v.without == "L3" {
+		if v.Node(id).ID != 0 || v.disabledRule == "L3" {
 			continue
 		}
 		for _, l := range v.Local {
@@ -231,11 +231,11 @@ func (v view) comms() Step {
 	return Step{}
 }
 
-// rounds does this node's part in each lockspace of which it is a member.
-func (v view) rounds() Step {
+// advanceRounds does this node's part in each lockspace of which it is a member.
+func (v view) advanceRounds() Step {
 	for _, s := range v.Spaces {
 		if v.member(s.Name) {
-			if step := v.round(s, find(v.Local, func(l Local) bool { return l.Name == s.Name })); step.Verb != Rest {
+			if step := v.advanceRound(s, find(v.Local, func(l Local) bool { return l.Name == s.Name })); step.Verb != Rest {
 				return step
 			}
 		}
@@ -243,13 +243,13 @@ func (v view) rounds() Step {
 	return Step{}
 }
 
-func (v view) round(s Space, l Local) Step {
+func (v view) advanceRound(s Space, l Local) Step {
 	stage, stop := s.Stage(v.me.ID), Step{Verb: Stop, Space: s.Name, Round: s.Round}
-	leaving := l.Unmounting && (!l.Withdrawn || v.without == "L7")
+	leaving := l.Unmounting && (!l.Withdrawn || v.disabledRule == "L7")
 	switch {
-	case leaving && !l.Halted && v.without != "L6":
+	case leaving && !l.Halted && v.disabledRule != "L6":
 		return stop
-	case leaving && len(s.Members) == 1 && v.NoLog:
+	case leaving && len(s.Members) == 1 && v.ProposeFailed:
 		return Step{Verb: Release, Space: s.Name}
 	case leaving, !l.Prepared: // the second has gone already, and another mount may have begun
 		return Step{Verb: Write, Record: v.withRound(s.Name, except(s.Nodes(), v.me.ID))}
@@ -257,11 +257,11 @@ func (v view) round(s Space, l Local) Step {
 		return stop
 	case stage == Asked:
 		return Step{Verb: Write, Record: v.withStage(s.Name, v.me.ID, Stopped)}
-	case stage == Recovered, v.blind(s.Name):
+	case stage == Recovered, v.journalsLost(s.Name):
 		return Step{}
-	case l.Round != s.Round && v.without != "L8":
+	case l.Round != s.Round && v.disabledRule != "L8":
 		return Step{Verb: Write, Record: v.withRound(s.Name, s.Nodes())}
-	case len(s.Nodes(Asked)) > 0 && v.without != "L1":
+	case len(s.Nodes(Asked)) > 0 && v.disabledRule != "L1":
 		return Step{}
 	case l.Halted || l.Round != s.Round:
 		return Step{Verb: Start, Space: s.Name, Members: s.Nodes()}
@@ -273,28 +273,28 @@ func (v view) round(s Space, l Local) Step {
 	return Step{}
 }
 
-// answer lets unmounts go on (L6), and refuses mounts that cannot join.
-func (v view) answer() Step {
+// answerKernel lets unmounts go on (L6), and refuses mounts that cannot join.
+func (v view) answerKernel() Step {
 	for _, l := range v.Local {
 		s := v.Space(l.Name)
 		switch {
 		case v.member(l.Name):
 		case l.Unmounting && len(s.Nodes(Asked)) == 0:
 			return Step{Verb: Release, Space: l.Name}
-		case l.Mounting && v.objection(l) != "":
-			return Step{Verb: Refuse, Space: l.Name, Why: fmt.Sprintf("%s cannot be mounted on %s: %s", l.Name, v.Name, v.objection(l))}
+		case l.Mounting && v.refusalReason(l) != "":
+			return Step{Verb: Refuse, Space: l.Name, Why: fmt.Sprintf("%s cannot be mounted on %s: %s", l.Name, v.Name, v.refusalReason(l))}
 		}
 	}
 	return Step{}
 }
 
-func (v view) objection(l Local) string {
+func (v view) refusalReason(l Local) string {
 	twin := find(v.Spaces, func(s Space) bool { return s.Name != l.Name && ID(s.Name) == ID(l.Name) })
 	switch {
 	case !v.running():
 		return "controld is not running there"
-	case v.Objection != "":
-		return v.Objection
+	case v.MountBlocker != "":
+		return v.MountBlocker
 	case twin.Name != "":
 		return "the file system's name has the same checksum as the name of another file system, " + twin.Name + "; rename one of the two with tunegfs2"
 	case v.Space(l.Name).Journals == Lost: // the DC does not fence before this mount has ended
@@ -305,14 +305,14 @@ func (v view) objection(l Local) string {
 	return ""
 }
 
-// enrol gives this boot its number (L4), and sets up the kernel for it.
-func (v view) enrol() Step {
+// register gives this boot its number (L4), and sets up the kernel for it.
+func (v view) register() Step {
 	switch {
 	case v.running(), !v.Starting && v.Self == 0, len(v.Local) > 0:
 		return Step{}
 	case v.me.ID != 0:
 		return Step{Verb: Configure, Node: v.me}
-	case v.without != "L4" && slices.ContainsFunc(v.Spaces, func(s Space) bool { return len(s.Nodes(Asked)) > 0 }):
+	case v.disabledRule != "L4" && slices.ContainsFunc(v.Spaces, func(s Space) bool { return len(s.Nodes(Asked)) > 0 }):
 		return Step{}
 	}
 	return Step{Verb: Write, Record: v.withNode(Node{Name: v.Name, Boot: v.Boot, Addr: v.Addr, Fenced: v.Machines[v.Name].Fenced})}
@@ -329,7 +329,7 @@ func (v view) join() Step {
 		case len(s.Members) == 0:
 			return Step{Verb: Write, Record: v.withRound(l.Name, []int{v.me.ID}), Space: l.Name}
 		case slices.ContainsFunc(s.Nodes(), func(id int) bool { return !v.Machines[v.Node(id).Name].Online }): // all would stop and wait for it
-		case s.Settled() || v.without == "L4":
+		case s.Settled() || v.disabledRule == "L4":
 			return Step{Verb: Write, Record: v.withRound(l.Name, append(s.Nodes(), v.me.ID))}
 		}
 	}

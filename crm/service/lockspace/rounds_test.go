@@ -149,7 +149,7 @@ func (w *world) fence(h *host) {
 
 // mend brings a machine back, with controld.
 func (w *world) mend(h *host) {
-	if w.last().machines[h.name].Doomed {
+	if w.last().machines[h.name].FenceRequested {
 		w.fence(h)
 	}
 	if !h.on {
@@ -264,7 +264,7 @@ func (w *world) recover(h *host, s *space) {
 func (w *world) step(h *host) {
 	e := w.log[h.applied]
 	f := Facts{Name: h.name, Boot: fmt.Sprint(h.boot), Addr: h.addr, Machines: e.machines, Starting: h.starting, Self: h.self,
-		Comms: slices.Sorted(maps.Keys(h.comms)), NoLog: w.IntN(2) == 0, without: w.without}
+		Comms: slices.Sorted(maps.Keys(h.comms)), ProposeFailed: w.IntN(2) == 0, disabledRule: w.without}
 	for _, name := range spaceNames {
 		if s := h.spaces[name]; s != nil {
 			f.Local = append(f.Local, s.Local)
@@ -280,7 +280,7 @@ func (w *world) step(h *host) {
 		w.underWay = append(w.underWay, step.Record)
 	case Fence:
 		w.check(!strings.Contains(step.Why, "withdrawn") && !strings.Contains(step.Why, "journal"), "%s lives, and %s", h.name, step.Why)
-		w.record(h, func(m *Machine) { m.Doomed = true })
+		w.record(h, func(m *Machine) { m.FenceRequested = true })
 	case Configure:
 		w.check(len(h.spaces) > 0, "%s is configured while it has lockspaces", h.name)
 		h.self, h.comms, h.starting = step.Node.ID, map[int]netip.Addr{step.Node.ID: step.Node.Addr}, false

@@ -32,11 +32,11 @@ var (
 
 func directors(out *series, all []Director) {
 	for _, d := range all {
-		out.add(directorActive, truth(d.Active), d.Resource)
+		out.add(directorActive, boolValue(d.Active), d.Resource)
 		for _, v := range d.Services {
-			out.add(serviceQuorum, truth(v.Quorum), d.Resource, v.Name)
+			out.add(serviceQuorum, boolValue(v.Quorum), d.Resource, v.Name)
 			for _, s := range v.Servers {
-				out.add(serverUp, truth(s.Up), d.Resource, v.Name, s.Name, s.Node)
+				out.add(serverUp, boolValue(s.Up), d.Resource, v.Name, s.Name, s.Node)
 				out.add(serverWeight, float64(s.Weight), d.Resource, v.Name, s.Name, s.Node)
 				out.add(connections, float64(s.Active), d.Resource, v.Name, s.Name, s.Node, "active")
 				out.add(connections, float64(s.Inactive), d.Resource, v.Name, s.Name, s.Node, "inactive")

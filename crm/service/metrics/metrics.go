@@ -107,7 +107,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 func gather(s Source) []prometheus.Metric {
 	out := &series{seen: map[string]bool{}}
 	began := time.Now()
-	own(out, s)
+	systoleMetrics(out, s)
 	problems(out, s.Problems)
 	conditions(out, s.Conditions)
 	corosync(out, s)

@@ -42,13 +42,13 @@ var (
 	beatAge        = gauge("systole_beat_age_seconds", "Time since the DC last heard from each node; reported only by the DC.", "node")
 )
 
-// own adds the metrics that only Systole has.
-func own(out *series, s Source) {
+// systoleMetrics adds the metrics that only Systole has.
+func systoleMetrics(out *series, s Source) {
 	out.add(info, 1, s.Cluster, s.Node, s.Version)
-	out.add(isDC, truth(s.DC != "" && s.DC == s.Node))
+	out.add(isDC, boolValue(s.DC != "" && s.DC == s.Node))
 	if s.Pair != "" {
 		for _, state := range []string{pair.ShownTogether, pair.ShownJoining, pair.ShownWaiting, pair.ShownAlone, pair.ShownProvisional, pair.ShownLeaving} {
-			out.add(pairState, truth(state == s.Pair), state)
+			out.add(pairState, boolValue(state == s.Pair), state)
 		}
 	}
 	out.add(leaseRemaining, s.Lease.Seconds())
@@ -66,7 +66,7 @@ func own(out *series, s Source) {
 		out.add(certificate, float64(s.CertificateEnds[node].Unix()), node)
 	}
 	for _, l := range s.Links {
-		out.add(linkUp, truth(l.Up), l.Node, l.Addr)
+		out.add(linkUp, boolValue(l.Up), l.Node, l.Addr)
 	}
 	for _, node := range slices.Sorted(maps.Keys(s.BeatAge)) {
 		out.add(beatAge, s.BeatAge[node].Seconds(), node)
@@ -94,9 +94,9 @@ func corosync(out *series, s Source) {
 			local = "true"
 		}
 		out.add(memberVotes, votes, id, v.Node, local)
-		out.add(rings, truth(v.Online), strconv.FormatUint(s.Term, 10), id, "0", v.Addr)
+		out.add(rings, boolValue(v.Online), strconv.FormatUint(s.Term, 10), id, "0", v.Addr)
 	}
-	out.add(quorate, truth(s.Quorum))
+	out.add(quorate, boolValue(s.Quorum))
 	out.add(quorumVotes, float64(voters), "expected_votes")
 	out.add(quorumVotes, float64(voters), "highest_expected")
 	out.add(quorumVotes, float64(present), "total_votes")

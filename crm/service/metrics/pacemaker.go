@@ -38,15 +38,15 @@ func pacemaker(out *series, s *status.Status, dc string) {
 		}
 	}
 	failures(out, s)
-	out.add(stonith, truth(s.Options.Fencing))
-	out.add(maintenance, truth(s.Options.Maintenance))
+	out.add(stonith, boolValue(s.Options.Fencing))
+	out.add(maintenance, boolValue(s.Options.Maintenance))
 	if at, err := time.Parse(cibLastWrittenFmt, s.Source.Get("cib-last-written")); err == nil {
 		out.add(lastChange, float64(at.Unix()))
 	}
 	for _, c := range s.Config.Constraints {
 		if l, ok := c.(*model.Location); ok && l.Node != "" && l.Resource != "" {
 			if v, err := score.Parse(l.Score); err == nil {
-				out.add(locations, number(v), l.ID, l.Node, l.Resource, strings.ToLower(l.Role))
+				out.add(locations, scoreValue(v), l.ID, l.Node, l.Resource, strings.ToLower(l.Role))
 			}
 		}
 	}
@@ -67,7 +67,7 @@ func pacemakerNode(out *series, n *status.Node, dc string) {
 		{"online", n.Online}, {"standby", n.Standby}, {"standby_onfail", n.StandbyOnFail}, {"maintenance", n.Maintenance},
 		{"pending", n.Pending}, {"unclean", n.Unclean}, {"shutdown", n.Shutdown}, {"expected_up", n.Expected}, {"dc", n.Name == dc},
 	} {
-		out.add(nodes, truth(st.is), n.Name, kind, st.name)
+		out.add(nodes, boolValue(st.is), n.Name, kind, st.name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(n.Attributes)) {
 		if !strings.HasPrefix(name, "#") { // #uname and the like are made up by the scheduler
@@ -88,7 +88,7 @@ func pacemakerResource(out *series, s *status.Status, r *status.Resource) {
 	if r.Instance != "" && !r.Unique {
 		name = r.BaseID
 	}
-	group, clone, promotable := within(s, r)
+	group, clone, promotable := ancestors(s, r)
 	where := []string{""}
 	if r.IsActive() {
 		where = nil
@@ -107,7 +107,7 @@ func pacemakerResource(out *series, s *status.Status, r *status.Resource) {
 		}{
 			{"active", r.IsActive()}, {"orphaned", r.Orphan}, {"blocked", r.Blocked}, {"failed", r.Failed}, {"failure_ignored", r.FailureIgnored},
 		} {
-			out.add(resources, truth(st.is), node, name, role(r, promotable), managed, st.name, agent(r.Config), group, clone)
+			out.add(resources, boolValue(st.is), node, name, role(r, promotable), managed, st.name, agent(r.Config), group, clone)
 		}
 	}
 }
@@ -123,8 +123,8 @@ func role(r *status.Resource, promotable bool) string {
 	return strings.ToLower(r.Role.String())
 }
 
-// within are the group and the clone or bundle a primitive is in, "" for none, and whether its instances can be promoted.
-func within(s *status.Status, r *status.Resource) (group, clone string, promotable bool) {
+// ancestors are the group and the clone or bundle a primitive is in, "" for none, and whether its instances can be promoted.
+func ancestors(s *status.Status, r *status.Resource) (group, clone string, promotable bool) {
 	for p := r.Parent; p != status.NoRes; p = s.Resources[p].Parent {
 		switch parent := &s.Resources[p]; parent.Kind {
 		case model.Group:
@@ -161,14 +161,14 @@ func failures(out *series, s *status.Status) {
 				continue
 			}
 			count, _ := ev.FailCount(r.Index, n, true, false, nil)
-			out.add(failCount, number(score.Score(count)), node.Name, r.HistoryName())
+			out.add(failCount, scoreValue(score.Score(count)), node.Name, r.HistoryName())
 			out.add(migration, float64(r.MigrationThreshold), node.Name, r.HistoryName())
 		}
 	}
 }
 
-// number is a score as a float; INFINITY is infinite.
-func number(s score.Score) float64 {
+// scoreValue is a score as a float; INFINITY is infinite.
+func scoreValue(s score.Score) float64 {
 	switch {
 	case s >= score.Infinity:
 		return math.Inf(1)

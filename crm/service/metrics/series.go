@@ -66,7 +66,7 @@ func (s *series) add(f *family, value float64, labels ...string) {
 	s.list = append(s.list, prometheus.MustNewConstMetric(f.desc, f.kind, value, labels...))
 }
 
-func truth(b bool) float64 {
+func boolValue(b bool) float64 {
 	if b {
 		return 1
 	}

@@ -16,23 +16,23 @@ import (
 // This file decides which units systemd must not start without their file systems.
 
 const (
-	lookEvery = 500 * time.Millisecond
-	// renewEvery finds the instances that a package has added to a unit, and a drop-in that somebody has removed.
-	renewEvery  = 30 * time.Second
-	writeWithin = 20 * time.Second
+	pollInterval = 500 * time.Millisecond
+	// rewriteInterval finds the instances that a package has added to a unit, and a drop-in that somebody has removed.
+	rewriteInterval = 30 * time.Second
+	writeTimeout    = 20 * time.Second
 )
 
 // Run keeps the drop-ins until ctx is done. They outlast the daemon, unless the node has departed.
 func (g *Guard) Run(ctx context.Context) {
 	var written map[string][]string
 	var renewed time.Time
-	for wake.Next(ctx, lookEvery) {
+	for wake.Next(ctx, pollInterval) {
 		if g.cfg.Node.Remaining() <= 0 && !g.cfg.Node.Departed() {
 			continue // its CIB may be old, or empty
 		}
-		wanted := g.wanted("")
+		wanted := g.wantedMounts("")
 		unchanged := reflect.DeepEqual(wanted, written)
-		if unchanged && time.Since(renewed) < renewEvery {
+		if unchanged && time.Since(renewed) < rewriteInterval {
 			continue
 		}
 		if !unchanged {
@@ -46,9 +46,9 @@ func (g *Guard) Run(ctx context.Context) {
 	}
 }
 
-// wanted returns the mount points for the unit of each service. A unit that the cluster runs here, or is starting, needs only
+// wantedMounts returns the mount points for the unit of each service. A unit that the cluster runs here, or is starting, needs only
 // those that the cluster mounts here too: a guard never overrules the scheduler.
-func (g *Guard) wanted(starting string) map[string][]string {
+func (g *Guard) wantedMounts(starting string) map[string][]string {
 	points := map[string][]string{}
 	if g.cfg.Node.Departed() {
 		return points
@@ -60,7 +60,7 @@ func (g *Guard) wanted(starting string) map[string][]string {
 		id := s.Probe.Resource
 		// One that is only colocated may be waiting for its file system.
 		waits := slices.ContainsFunc(s.Mounts, func(m readiness.Mount) bool { return m.Tie == readiness.Colocated })
-		if id == starting || g.runs(id) || g.doing(id, resources.ActionStart) && !waits {
+		if id == starting || g.runs(id) || g.inFlight(id, resources.ActionStart) && !waits {
 			inUse[s.Unit()] = true
 		}
 	}
@@ -76,13 +76,13 @@ func (g *Guard) wanted(starting string) map[string][]string {
 
 // write brings the drop-ins up to date. A failure is a problem, and fails no operation.
 func (g *Guard) write(ctx context.Context, starting string) {
-	ctx, cancel := context.WithTimeout(ctx, writeWithin)
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	select {
 	case <-ctx.Done():
 	case dropIns := <-g.dropIns:
 		defer func() { g.dropIns <- dropIns }()
-		points, err := g.withFamilies(ctx, g.wanted(starting))
+		points, err := g.withFamilies(ctx, g.wantedMounts(starting))
 		if err == nil {
 			err = dropIns.Set(ctx, points)
 		}

@@ -82,8 +82,8 @@ func (g *Guard) services() (s *services) {
 	s = &services{config: doc.Configuration(), guarded: map[string]bool{}}
 	defer g.known.Store(s)
 	defer func() { // this runs parts of the scheduler, whose panic must not end the daemon
-		if mistake := recover(); mistake != nil {
-			g.cfg.Log.Error("cannot find the services that need a file system; this is a bug in Systole, please report it", "err", mistake)
+		if panicked := recover(); panicked != nil {
+			g.cfg.Log.Error("cannot find the services that need a file system; this is a bug in Systole, please report it", "err", panicked)
 		}
 	}()
 	if readiness.HasServices(doc.Root(), time.Now()) {
@@ -129,7 +129,7 @@ func (g *Guard) runs(resource string) bool {
 	return a != nil && a.Role >= executor.RoleStarted
 }
 
-func (g *Guard) doing(resource string, action resources.Action) bool {
+func (g *Guard) inFlight(resource string, action resources.Action) bool {
 	a := g.active(resource)
 	return a != nil && a.InFlight == action
 }

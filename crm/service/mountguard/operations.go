@@ -18,7 +18,7 @@ import (
 
 // This file has what is done before a mount, and before the start and the stop of a service.
 
-const pollEvery = 20 * time.Millisecond
+const waitPollInterval = 20 * time.Millisecond
 
 // Lookup returns the agents for the executor.
 func (g *Guard) Lookup(id resources.AgentID) (resources.Agent, error) {
@@ -59,8 +59,8 @@ func (a guarded) Execute(ctx context.Context, op resources.Op) resources.Result 
 	return a.Agent.Execute(ctx, op)
 }
 
-// share gives a step a part of the time that its operation has left.
-func share(ctx context.Context, parts time.Duration) (context.Context, context.CancelFunc) {
+// withTimeShare gives a step a part of the time that its operation has left.
+func withTimeShare(ctx context.Context, parts time.Duration) (context.Context, context.CancelFunc) {
 	left := resources.DefaultTimeout
 	if end, bounded := ctx.Deadline(); bounded {
 		left = time.Until(end)
@@ -82,12 +82,12 @@ func (g *Guard) beforeMount(ctx context.Context, op resources.Op) error {
 	if dependents == nil || dir == "" {
 		return nil
 	}
-	patience, cancel := share(ctx, 2)
+	graceCtx, cancel := withTimeShare(ctx, 2)
 	defer cancel()
-	g.write(patience, "")
+	g.write(graceCtx, "")
 	before, err := filesystem.LookBeneath(ctx, dir, filesystem.Servers{})
 	if before.Mounted {
-		before, err = g.look(ctx, dir, risk.IsDatabase, dependents...)
+		before, err = g.findBeneath(ctx, dir, risk.IsDatabase, dependents...)
 	}
 	if err != nil {
 		return fmt.Errorf("%s was not mounted: %w", dir, err)
@@ -99,19 +99,21 @@ func (g *Guard) beforeMount(ctx context.Context, op resources.Op) error {
 	}
 	for _, s := range dependents {
 		id := s.Probe.Resource
-		stopping := func() bool { return g.doing(id, resources.ActionStop) || g.runs(id) && ties[id] == readiness.Stacked }
+		stopping := func() bool {
+			return g.inFlight(id, resources.ActionStop) || g.runs(id) && ties[id] == readiness.Stacked
+		}
 		if !g.cfg.Node.Manages(id) {
 			continue
 		}
-		wake.Until(patience, pollEvery, func() bool { return !stopping() }) // the scheduler does not order its stop before this start
+		wake.Until(graceCtx, waitPollInterval, func() bool { return !stopping() }) // the scheduler does not order its stop before this start
 		if g.runs(id) || stopping() {
 			continue
 		}
-		if err := g.evict(ctx, patience, s); err != nil {
+		if err := g.evict(ctx, graceCtx, s); err != nil {
 			return fmt.Errorf("%s was not mounted: %w", dir, err)
 		}
 	}
-	after, err := g.look(ctx, dir, risk.IsDatabase, dependents...)
+	after, err := g.findBeneath(ctx, dir, risk.IsDatabase, dependents...)
 	if err != nil {
 		return fmt.Errorf("%s was not mounted: %w", dir, err)
 	}
@@ -122,33 +124,33 @@ func (g *Guard) beforeMount(ctx context.Context, op resources.Op) error {
 func (g *Guard) beforeStart(ctx context.Context, op resources.Op) error {
 	s := g.services().find(op.Resource)
 	g.awaitMounts(ctx, s)
-	patience, cancel := share(ctx, 2)
+	graceCtx, cancel := withTimeShare(ctx, 2)
 	defer cancel()
 	if g.services().guarded[s.Unit()] {
-		g.write(patience, s.Probe.Resource)
+		g.write(graceCtx, s.Probe.Resource)
 	}
 	killed, err := g.killCovered(ctx, s)
 	if err != nil || !killed {
 		return err
 	}
-	return g.evict(ctx, patience, s)
+	return g.evict(ctx, graceCtx, s)
 }
 
 // awaitMounts gives the file systems that no order puts first the time to start.
 func (g *Guard) awaitMounts(ctx context.Context, s readiness.Service) {
-	patience, cancel := share(ctx, 2)
+	graceCtx, cancel := withTimeShare(ctx, 2)
 	defer cancel()
 	for _, m := range s.Mounts {
 		if m.Tie == readiness.Colocated {
-			wake.Until(patience, pollEvery, func() bool { return g.runs(m.Resource) })
-			wake.Until(ctx, pollEvery, func() bool { return !g.doing(m.Resource, resources.ActionStart) })
+			wake.Until(graceCtx, waitPollInterval, func() bool { return g.runs(m.Resource) })
+			wake.Until(ctx, waitPollInterval, func() bool { return !g.inFlight(m.Resource, resources.ActionStart) })
 		}
 	}
 }
 
 // beforeStop denies a clean shutdown to a server that a probe has adopted beneath its mount. It never fails the stop.
 func (g *Guard) beforeStop(ctx context.Context, op resources.Op) {
-	ctx, cancel := share(ctx, 4)
+	ctx, cancel := withTimeShare(ctx, 4)
 	defer cancel()
 	if _, err := g.killCovered(ctx, g.known.Load().find(op.Resource)); err != nil {
 		g.cfg.Log.Warn("a server may still be running beneath a mount point", "rsc", op.Resource, "err", err)
@@ -161,7 +163,7 @@ func (g *Guard) killCovered(ctx context.Context, s readiness.Service) (killed bo
 		if !g.mountsHere(m) {
 			continue
 		}
-		found, err := g.look(ctx, m.Dir, adoptable(s.Probe.Agent), s)
+		found, err := g.findBeneath(ctx, m.Dir, adoptable(s.Probe.Agent), s)
 		if found.Mounted && found.Server() != "" {
 			killed = true
 			err = g.kill(ctx, found, m.Dir, s)
@@ -185,8 +187,8 @@ func adoptable(agent resources.AgentID) programs {
 	return risk.IsDatabase
 }
 
-// look finds the processes of the services' units, and of some programs, that use the files beneath a mount point.
-func (g *Guard) look(
+// findBeneath finds the processes of the services' units, and of some programs, that use the files beneath a mount point.
+func (g *Guard) findBeneath(
 	ctx context.Context, dir string, also programs, of ...readiness.Service,
 ) (filesystem.Beneath, error) {
 	wanted := filesystem.Servers{Program: also}
@@ -212,7 +214,7 @@ func (g *Guard) kill(ctx context.Context, found filesystem.Beneath, dir string, 
 }
 
 // evict stops a service if it is running. A unit that takes longer than its share of the patience is killed.
-func (g *Guard) evict(ctx, patience context.Context, s readiness.Service) error {
+func (g *Guard) evict(ctx, graceCtx context.Context, s readiness.Service) error {
 	const message = "stopping a service that was started without its file system"
 	units, err := g.runningUnits(ctx, s)
 	if err != nil {
@@ -220,7 +222,7 @@ func (g *Guard) evict(ctx, patience context.Context, s readiness.Service) error 
 	}
 	for _, unit := range units {
 		g.cfg.Log.Warn(message, "rsc", s.Probe.Resource, "target", unit)
-		if err := g.stopUnit(ctx, patience, unit); err != nil {
+		if err := g.stopUnit(ctx, graceCtx, unit); err != nil {
 			return err
 		}
 	}
@@ -233,15 +235,15 @@ func (g *Guard) evict(ctx, patience context.Context, s readiness.Service) error 
 	return stopError(stop, g.execute(ctx, stop))
 }
 
-func (g *Guard) stopUnit(ctx, patience context.Context, name string) error {
+func (g *Guard) stopUnit(ctx, graceCtx context.Context, name string) error {
 	unit, err := g.cfg.Systemd.New(name)
 	if err != nil {
 		return err
 	}
-	patience, cancel := share(patience, 2)
+	graceCtx, cancel := withTimeShare(graceCtx, 2)
 	defer cancel()
 	stop := resources.Op{Resource: name, Action: resources.ActionStop}
-	if !unit.Execute(patience, stop).Failed(stop) {
+	if !unit.Execute(graceCtx, stop).Failed(stop) {
 		return nil
 	}
 	_ = unit.Kill(ctx) // the stop tells whether anything is left
@@ -260,7 +262,7 @@ func (g *Guard) answersProbe(ctx context.Context, s readiness.Service) bool {
 	if s.Probe.Agent.Class == resources.ClassSystemd {
 		return false
 	}
-	ctx, cancel := share(ctx, 4)
+	ctx, cancel := withTimeShare(ctx, 4)
 	defer cancel()
 	res := g.execute(ctx, s.Probe)
 	return !res.Failed(s.Probe) && res.Status == resources.StatusDone && res.Code != resources.NotRunning

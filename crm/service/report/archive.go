@@ -59,8 +59,8 @@ func (p *packer) close() error {
 	return errors.Join(p.failed, p.out.Close())
 }
 
-// about says what the files are.
-var about = map[string]string{
+// fileDescriptions says what the files are.
+var fileDescriptions = map[string]string{
 	"events.txt": "cluster events, as text", "events.json": "the same events as JSON", "systoled.log": "the daemon's log",
 	"cib.xml": "configuration and status when the report was made", "changes.json": "who changed the configuration", "status.json": "the cluster status as seen by the node",
 	"timing.json": "derived and measured times", "version.txt": "the program version", "inputs": "scheduler inputs; replay with crm simulate -x FILE",
@@ -73,7 +73,7 @@ func contents(parts []Part, s Span) string {
 	for _, p := range parts {
 		fmt.Fprintf(&b, "\n%s\n", p.Node)
 		for _, f := range p.Files {
-			kind := cmp.Or(about[f.Name], about[path.Dir(f.Name)])
+			kind := cmp.Or(fileDescriptions[f.Name], fileDescriptions[path.Dir(f.Name)])
 			fmt.Fprintf(&b, "  %-32s %9d bytes  %s\n", f.Name, f.Size, kind)
 		}
 		for _, m := range p.Missing {
@@ -90,7 +90,7 @@ func Write(w io.Writer, name string, nodes []string, ask func(node string) (io.R
 	p := packer{out: tar.NewWriter(z), at: now}
 	var parts []Part
 	for _, node := range nodes {
-		parts = append(parts, p.take(name+"/"+plain(node)+"/", node, ask))
+		parts = append(parts, p.addNode(name+"/"+safeName(node)+"/", node, ask))
 	}
 	p.add(name+"/contents.txt", []byte(contents(parts, s)), nil)
 	return parts, errors.Join(p.failed, p.out.Close(), z.Close())
@@ -99,13 +99,13 @@ func Write(w io.Writer, name string, nodes []string, ask func(node string) (io.R
 // Below writes what a node packs as an archive again, with all files below a directory.
 func Below(w io.Writer, name string, packed io.ReadCloser) error {
 	p := packer{out: tar.NewWriter(w), at: time.Now()}
-	part := p.take(name+"/", name, func(string) (io.ReadCloser, error) { return packed, nil })
+	part := p.addNode(name+"/", name, func(string) (io.ReadCloser, error) { return packed, nil })
 	p.add(name+"/"+missingFile, []byte(strings.Join(part.Missing, "\n")), nil)
 	return errors.Join(p.failed, p.out.Close())
 }
 
-// take puts what a node packs below a directory.
-func (p *packer) take(below, node string, ask func(node string) (io.ReadCloser, error)) Part {
+// addNode puts what a node packs below a directory.
+func (p *packer) addNode(below, node string, ask func(node string) (io.ReadCloser, error)) Part {
 	part := Part{Node: node}
 	body, err := ask(node)
 	if err != nil {
@@ -136,7 +136,7 @@ func (p *packer) take(below, node string, ask func(node string) (io.ReadCloser, 
 	}
 }
 
-// plain keeps a name from leading out of the directory.
-func plain(name string) string {
+// safeName keeps a name from leading out of the directory.
+func safeName(name string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(name, "/", "_"), "..", "_")
 }

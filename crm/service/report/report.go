@@ -64,11 +64,11 @@ func (l Local) Pack(ctx context.Context, s Span, w io.Writer) error {
 		return p.close()
 	}
 	changes, historyErr := l.Backend.History(ctx)
-	hide := l.newHider(ctx, root, changes)
+	hide := l.newRedactor(ctx, root, changes)
 	p.hide = hide.text
 	p.add("cib.xml", hide.document(root), nil)
 	events, err := l.Backend.Events(ctx, api.EventQuery{Since: s.From, Until: s.To})
-	p.add("events.txt", []byte(hide.text(told(events))), err)
+	p.add("events.txt", []byte(hide.text(eventLines(events))), err)
 	p.add("events.json", []byte(hide.text(asJSON(events))), nil)
 	status, err := l.Backend.Status(ctx)
 	p.add("status.json", []byte(hide.text(asJSON(status))), err)
@@ -83,7 +83,7 @@ func (l Local) Pack(ctx context.Context, s Span, w io.Writer) error {
 }
 
 // inputs are the scheduler's in the time asked about, and the last one before it, for what was decided then.
-func (l Local) inputs(ctx context.Context, s Span, hide hider, p *packer) {
+func (l Local) inputs(ctx context.Context, s Span, hide redactor, p *packer) {
 	files, err := l.Backend.Inputs(ctx)
 	if err != nil {
 		p.add("inputs", nil, err)
@@ -116,8 +116,8 @@ func (l Local) inputs(ctx context.Context, s Span, hide hider, p *packer) {
 	}
 }
 
-// told is a line for each event.
-func told(events []api.HistoryEvent) string {
+// eventLines is a line for each event.
+func eventLines(events []api.HistoryEvent) string {
 	var b strings.Builder
 	for _, e := range events {
 		mark := " "

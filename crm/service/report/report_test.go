@@ -164,10 +164,10 @@ func TestEndOfALog(t *testing.T) {
 	if err := os.WriteFile(path, []byte("0123456789"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if b, err := end(path, 4); err != nil || string(b) != "6789" {
+	if b, err := fileTail(path, 4); err != nil || string(b) != "6789" {
 		t.Errorf("%q, %v", b, err)
 	}
-	short := &tail{most: 4}
+	short := &tail{limit: 4}
 	for _, s := range []string{"01", "2345", "6789"} {
 		_, _ = short.Write([]byte(s))
 	}

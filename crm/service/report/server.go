@@ -34,8 +34,8 @@ const (
 
 const (
 	maxQuestion = 1 << 10
-	// patience is how long a node may take to pack and to send.
-	patience = time.Minute
+	// packTimeout is how long a node may take to pack and to send.
+	packTimeout = time.Minute
 )
 
 // Question asks for the part of one node, as a tar archive. No name means the node that is asked.
@@ -57,7 +57,7 @@ func (s *Server) PeerHandler() http.Handler {
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+AdminPrefix+pathPack, api.RootOnly("create a report", api.Stream(maxQuestion, func(ctx context.Context, q Question, w io.Writer) error {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := context.WithTimeout(ctx, packTimeout)
 		defer cancel()
 		if q.Node == "" || q.Node == s.o.Node {
 			return s.o.Pack(ctx, q.Span, w)

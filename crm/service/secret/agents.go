@@ -46,7 +46,7 @@ func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		if len(missing) > 0 && op.Action != resources.ActionStop {
 			return resources.Result{Status: resources.StatusNoSecrets, Code: resources.ErrConfigured, Reason: fmt.Sprintf(
 				"secret \"%s\" of %s is not known on this node: set it with \"crm resource secret set\", then run \"crm resource cleanup %[2]s\"",
-				strings.Join(missing, `", "`), base(op.Resource))}
+				strings.Join(missing, `", "`), baseID(op.Resource))}
 		}
 		op.Params = params
 		return a.Agent.Execute(ctx, op)
@@ -58,7 +58,7 @@ func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 // that are not known are left out of the parameters and named.
 func (s *Server) Lend(ctx context.Context, resource string, params map[string]string, run func(params map[string]string, missing []string) resources.Result) resources.Result {
 	resolved, missing := s.resolve(ctx, resource, params)
-	return redact.Result(blot(run(resolved, missing), params, resolved), redact.Among(params, nil))
+	return redact.Result(redactResult(run(resolved, missing), params, resolved), redact.Among(params, nil))
 }
 
 // watcher is an agent that also watches.
@@ -77,10 +77,10 @@ func (s *Server) resolve(ctx context.Context, resource string, params map[string
 	if !hasReference(params) {
 		return params, nil
 	}
-	resolved, missing = s.o.Vault.resolve(base(resource), params)
+	resolved, missing = s.o.Vault.resolve(baseID(resource), params)
 	if len(missing) > 0 {
 		s.pull(ctx)
-		resolved, missing = s.o.Vault.resolve(base(resource), params)
+		resolved, missing = s.o.Vault.resolve(baseID(resource), params)
 	}
 	return resolved, missing
 }
@@ -110,14 +110,14 @@ func (v *Vault) resolve(resource string, params map[string]string) (resolved map
 	return resolved, missing
 }
 
-// base is a resource's id without the number of an instance.
-func base(resource string) string {
+// baseID is a resource's id without the number of an instance.
+func baseID(resource string) string {
 	id, _, _ := strings.Cut(resource, ":")
 	return id
 }
 
-// blot takes secret values out of what an agent said.
-func blot(res resources.Result, configured, resolved map[string]string) resources.Result {
+// redactResult takes secret values out of what an agent said.
+func redactResult(res resources.Result, configured, resolved map[string]string) resources.Result {
 	var values []string
 	for name, v := range configured {
 		if v == Reference {

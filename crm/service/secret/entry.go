@@ -112,8 +112,8 @@ func (s set) versions() []Entry {
 	return out
 }
 
-// beyond is what one who knows the given versions lacks.
-func (s set) beyond(known []Entry) (out []Entry) {
+// newerThan is what one who knows the given versions lacks.
+func (s set) newerThan(known []Entry) (out []Entry) {
 	theirs := map[Key]Entry{}
 	for _, e := range known {
 		theirs[e.Key] = e

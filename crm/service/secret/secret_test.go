@@ -115,7 +115,7 @@ func TestMergeIsTheSameEverywhere(t *testing.T) {
 			} else if !reflect.DeepEqual(first.list(), s.list()) {
 				t.Fatalf("seed %d: %v and %v", seed, first.versions(), s.versions())
 			}
-			if missed := s.beyond(first.versions()); len(missed) > 0 {
+			if missed := s.newerThan(first.versions()); len(missed) > 0 {
 				t.Fatalf("seed %d: equal sets, and one lacks %v", seed, missed)
 			}
 		}
@@ -365,7 +365,7 @@ func TestLentSecretsDoNotComeBack(t *testing.T) {
 // A stored secret is hidden by the same rules as a password in the CIB.
 func TestBlot(t *testing.T) {
 	for value, said := range map[string]string{"x7q": "x7q", "it's mine": `it'\''s mine`, "a b&c": "a+b%26c"} {
-		res := blot(resources.Result{Reason: "used " + said}, map[string]string{"key": Reference}, map[string]string{"key": value})
+		res := redactResult(resources.Result{Reason: "used " + said}, map[string]string{"key": Reference}, map[string]string{"key": value})
 		if res.Reason != "used (secret)" {
 			t.Errorf("%q: the agent says %q", value, res.Reason)
 		}

@@ -51,7 +51,7 @@ const maxBody = 32 << 20
 // Run asks the others for what this node has missed, soon after its start and
 // then every keepInterval, until ctx is done.
 func (s *Server) Run(ctx context.Context) error {
-	for wait := firstInterval; ; wait = min(2*wait, keepInterval) {
+	for wait := firstInterval; ; wait = min(2*wait, maxPullInterval) {
 		s.pull(ctx)
 		select {
 		case <-time.After(wait):
@@ -62,8 +62,8 @@ func (s *Server) Run(ctx context.Context) error {
 }
 
 const (
-	firstInterval = 500 * time.Millisecond
-	keepInterval  = 15 * time.Second
+	firstInterval   = 500 * time.Millisecond
+	maxPullInterval = 15 * time.Second
 	// peerTimeout bounds one question to a node.
 	peerTimeout = 5 * time.Second
 )
@@ -119,7 +119,7 @@ func (s *Server) push(ctx context.Context, entries []Entry) (late []string) {
 func (s *Server) PeerHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+PeerPrefix+"since", endpoint(func(_ context.Context, known []Entry) ([]Entry, error) {
-		return s.o.Vault.snapshot().beyond(known), nil
+		return s.o.Vault.snapshot().newerThan(known), nil
 	}))
 	mux.Handle("POST "+PeerPrefix+"take", endpoint(func(_ context.Context, entries []Entry) (struct{}, error) {
 		changed, err := s.o.Vault.take(entries)

@@ -51,7 +51,7 @@ var errSealed = errors.New("it was not encrypted with any of this cluster's keys
 
 // Open reads the vault in a directory of its own, with the cluster's keys. A file
 // that cannot be used is put aside; spoilt says why, and the others must be asked.
-func Open(dir string, keys [][]byte) (v *Vault, spoilt error, err error) {
+func Open(dir string, keys [][]byte) (v *Vault, discarded error, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, nil, fmt.Errorf("cannot open the secrets: %w", err)
 	}
@@ -101,7 +101,7 @@ func (v *Vault) put(k Key, value cluster.Secret, deleted bool, writer string, no
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	e := Entry{Key: k, Value: value, Deleted: deleted, Version: v.all.next(now), Writer: writer}
-	_, err := v.keep([]Entry{e})
+	_, err := v.mergeAndSave([]Entry{e})
 	return e, err
 }
 
@@ -109,11 +109,11 @@ func (v *Vault) put(k Key, value cluster.Secret, deleted bool, writer string, no
 func (v *Vault) take(entries []Entry) (changed bool, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.keep(entries)
+	return v.mergeAndSave(entries)
 }
 
-// keep merges and writes, under the lock.
-func (v *Vault) keep(entries []Entry) (changed bool, err error) {
+// mergeAndSave merges and writes, under the lock.
+func (v *Vault) mergeAndSave(entries []Entry) (changed bool, err error) {
 	all, changed, err := v.all.merge(entries)
 	if err != nil || !changed {
 		return false, err

@@ -36,7 +36,7 @@ const (
 func (s *Server) PeerHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+PeerPrefix+pathAsk, api.Endpoint(api.MaxBody, func(ctx context.Context, qs []Question) ([]Answer, error) {
-		ctx, cancel := context.WithTimeout(ctx, peerPatience)
+		ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 		defer cancel()
 		return s.o.Ask(ctx, qs), nil
 	}))
@@ -46,20 +46,20 @@ func (s *Server) PeerHandler() http.Handler {
 // AdminHandler answers [Cluster] below AdminPrefix.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+AdminPrefix+pathAsk, api.Endpoint(api.MaxBody, s.everywhere))
+	mux.Handle("POST "+AdminPrefix+pathAsk, api.Endpoint(api.MaxBody, s.askCluster))
 	return mux
 }
 
-// everywhere asks here, and the other nodes for what is open then.
-func (s *Server) everywhere(ctx context.Context, qs []Question) ([]Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// askCluster asks here, and the other nodes for what is open then.
+func (s *Server) askCluster(ctx context.Context, qs []Question) ([]Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, totalTimeout)
 	defer cancel()
 	answers := s.o.Ask(ctx, qs)
-	open := map[string]int{} // into answers
+	undecided := map[string]int{} // into answers
 	var again []Question
 	for i, a := range answers {
 		if a.Verdict < Refused {
-			open[a.Resource] = i
+			undecided[a.Resource] = i
 			again = append(again, qs[i])
 		}
 	}
@@ -69,37 +69,37 @@ func (s *Server) everywhere(ctx context.Context, qs []Question) ([]Answer, error
 			others = append(others, m.Name)
 		}
 	}
-	if len(open) == 0 || len(others) == 0 {
+	if len(undecided) == 0 || len(others) == 0 {
 		return answers, nil
 	}
-	ctx, enough := context.WithTimeout(ctx, peerPatience)
-	defer enough()
-	heard := make(chan []Answer, len(others)) // nobody waits for those that come too late
+	ctx, cancelPeers := context.WithTimeout(ctx, peerTimeout)
+	defer cancelPeers()
+	replies := make(chan []Answer, len(others)) // nobody waits for those that come too late
 	for _, node := range others {
 		go func() {
 			var there []Answer
 			if api.AskNode(ctx, s.o.Peers, node, PeerPrefix+pathAsk, api.MaxBody, again, &there) != nil {
 				there = nil // it is down, or runs an older release
 			}
-			heard <- there
+			replies <- there
 		}()
 	}
 	for range others {
 		select {
-		case there := <-heard:
+		case there := <-replies:
 			for _, a := range there {
-				i, asked := open[a.Resource]
+				i, asked := undecided[a.Resource]
 				if asked && a.Verdict > answers[i].Verdict {
 					answers[i] = a
 				}
 				if asked && a.Verdict == Fine {
-					delete(open, a.Resource)
+					delete(undecided, a.Resource)
 				}
 			}
 		case <-ctx.Done():
 			return answers, nil
 		}
-		if len(open) == 0 {
+		if len(undecided) == 0 {
 			break
 		}
 	}

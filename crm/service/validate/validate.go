@@ -45,9 +45,9 @@ type Answer struct {
 const (
 	// parallel bounds the agents that are asked at a time: each may be a few processes.
 	parallel = 4
-	// patience bounds a whole commit's questions, and later those for other nodes.
-	patience     = 4 * time.Second
-	peerPatience = 2 * time.Second
+	// totalTimeout bounds a whole commit's questions, and later those for other nodes.
+	totalTimeout = 4 * time.Second
+	peerTimeout  = 2 * time.Second
 )
 
 // Local asks the agents of one node.
@@ -67,7 +67,7 @@ func (l Local) Ask(ctx context.Context, qs []Question) []Answer {
 	for range min(parallel, len(qs)) {
 		wait.Go(func() {
 			for i := range next {
-				out[i] = l.one(ctx, qs[i])
+				out[i] = l.askAgent(ctx, qs[i])
 			}
 		})
 	}
@@ -79,7 +79,7 @@ func (l Local) Ask(ctx context.Context, qs []Question) []Answer {
 	return out
 }
 
-func (l Local) one(ctx context.Context, q Question) Answer {
+func (l Local) askAgent(ctx context.Context, q Question) Answer {
 	a := Answer{Resource: q.Resource, Node: l.Node}
 	if ctx.Err() != nil {
 		a.Reason = "there was no time left to run the validation"
@@ -92,7 +92,7 @@ func (l Local) one(ctx context.Context, q Question) Answer {
 	}
 	op := resources.Op{
 		Resource: q.Resource, Instance: q.Resource, Agent: q.Agent, Action: resources.ActionValidateAll,
-		Timeout: patience, Params: q.Params, Meta: q.Meta, Node: l.Node,
+		Timeout: totalTimeout, Params: q.Params, Meta: q.Meta, Node: l.Node,
 	}
 	res := agent.Execute(ctx, op)
 	a.Reason = res.Reason
@@ -105,7 +105,7 @@ func (l Local) one(ctx context.Context, q Question) Answer {
 		a.Verdict, a.Reason = Fine, ""
 	case res.Code != resources.ErrConfigured && res.Code != resources.ErrArgs:
 		a.Verdict = Doubt
-	case l.Native(q.Agent) || !l.probes(ctx, agent, op):
+	case l.Native(q.Agent) || !l.probeSucceeds(ctx, agent, op):
 		a.Verdict = Refused
 	default:
 		a.Verdict = Doubt
@@ -116,10 +116,10 @@ func (l Local) one(ctx context.Context, q Question) Answer {
 	return a
 }
 
-// probes tells whether a probe gets an answer. Scripts also say "not configured" while a
+// probeSucceeds tells whether a probe gets an answer. Scripts also say "not configured" while a
 // file system is not mounted; then a probe, which is the first thing that happens to the
 // resource, finds it stopped, and the start comes after the mount.
-func (l Local) probes(ctx context.Context, agent resources.Agent, op resources.Op) bool {
+func (l Local) probeSucceeds(ctx context.Context, agent resources.Agent, op resources.Op) bool {
 	op.Action = resources.ActionMonitor
 	switch agent.Execute(ctx, op).Code {
 	case resources.OK, resources.NotRunning, resources.RunningPromoted, resources.Degraded, resources.DegradedPromoted:

@@ -108,10 +108,10 @@ func TestOtherNodes(t *testing.T) {
 			within  time.Duration
 		}{
 			"Here": {Fine, "a", 0}, "There": {Fine, "b", 0},
-			"Wrong": {Refused, "b", peerPatience}, "Missing": {Unasked, "a", peerPatience}, "Hangs": {Unasked, "a", patience},
+			"Wrong": {Refused, "b", peerTimeout}, "Missing": {Unasked, "a", peerTimeout}, "Hangs": {Unasked, "a", totalTimeout},
 		} {
 			began := time.Now()
-			got, err := a.everywhere(t.Context(), []Question{question(id("systole", typ))})
+			got, err := a.askCluster(t.Context(), []Question{question(id("systole", typ))})
 			if err != nil || len(got) != 1 || got[0].Verdict != want.verdict || got[0].Node != want.node || time.Since(began) > want.within {
 				t.Errorf("%s: %+v, %v after %v; want %+v", typ, got, err, time.Since(began), want)
 			}

@@ -37,14 +37,14 @@ func Mails(t *testing.T, addr string) (at string, mails <-chan Mail) {
 			}
 			go func() {
 				defer c.Close()
-				converse(c, all)
+				serveSMTP(c, all)
 			}()
 		}
 	}()
 	return l.Addr().String(), all
 }
 
-func converse(c net.Conn, all chan<- Mail) {
+func serveSMTP(c net.Conn, all chan<- Mail) {
 	var m Mail
 	lines := bufio.NewScanner(c)
 	answer := func(s string) { io.WriteString(c, s+"\r\n") }
