@@ -20,19 +20,19 @@ import (
 	"systole/resources/plaintext"
 )
 
-// Path is where the daemon looks unless told otherwise.
+// Path is the default location of the configuration file.
 const Path = "/etc/systole/systole.conf"
 
 // Config is a complete configuration; every field has a value.
 type Config struct {
-	NodeName     string         // how init and join call this node; the host's name without domain by default
+	NodeName     string         // the name that init and join give this node; by default the short host name
 	Bind         netip.AddrPort // TCP and UDP listened on; an unspecified address is all of them
-	Advertise    netip.AddrPort // how others reach this node; invalid means: as it was told at init or join
+	Advertise    netip.AddrPort // how others reach this node; if invalid, the address given at init or join
 	ClusterDir   string         // raft log, certificates, keys
 	RunDir       string         // api.sock, lrm.json
 	LogLevel     slog.Level
 	LogFormat    string         // "auto", "text" or "json"
-	DetectWithin time.Duration  // D of crm/lease: last beat to counted lost
+	DetectWithin time.Duration  // the time from a node's last heartbeat until it counts as lost
 	Voters       int            // how many nodes vote
 	Witness      bool           // votes, runs nothing
 	Watchdog     string         // device, "" for none
@@ -49,7 +49,7 @@ func Default() Config {
 	var c Config
 	for _, o := range options {
 		if err := o.set(&c, o.Default); err != nil {
-			panic(fmt.Sprintf("conf: default of %s: %v", o.Key, err)) // a slip in the table
+			panic(fmt.Sprintf("conf: default of %s: %v", o.Key, err)) // a bug in the table
 		}
 	}
 	return c
@@ -171,9 +171,9 @@ func clip(s string) string {
 	return s
 }
 
-// unknown suggests the nearest key.
+// unknown returns the error for an unknown key, and suggests the nearest valid one.
 func unknown(key string) error {
-	best, distance := "", 4 // further away is no slip of the finger
+	best, distance := "", 4 // a greater distance is not a typo
 	for _, o := range options {
 		if d := editDistance(key, o.Key); d < distance {
 			best, distance = o.Key, d
@@ -185,8 +185,8 @@ func unknown(key string) error {
 	return fmt.Errorf("%q is unknown: systole.conf(5) lists all keys", clip(key))
 }
 
-// editDistance counts insertions, deletions and replacements between two words
-// (Levenshtein); words much longer than any key are just far.
+// editDistance returns the Levenshtein distance of two words. If a is much longer than b, it returns len(a) without
+// computing it.
 func editDistance(a, b string) int {
 	if len(a) > 2*len(b)+4 {
 		return len(a)

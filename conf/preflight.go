@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// Preflight looks for what would stop the daemon soon after its start, and says
-// all of it with the remedies. It makes the two directories if they are missing.
+// Preflight checks the directories and the watchdog device, and returns all errors with their remedies. It creates missing
+// directories.
 func Preflight(c Config) error {
 	return errors.Join(
 		directory("cluster-dir", c.ClusterDir, 0o700),
@@ -36,7 +36,7 @@ func directory(key, path string, mode os.FileMode) error {
 	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
 
-// device wants a watchdog that is there; it is not opened, since that starts it.
+// device checks that the watchdog device exists. It does not open the device, because that would arm it.
 func device(path string) error {
 	if path == "" {
 		return nil

@@ -17,7 +17,7 @@ func (d *daemon) advertised() string {
 	return d.id.Addr
 }
 
-// checkAdvertised says why what is sent to the advertised address does not arrive at this daemon, unless the network translates it.
+// checkAdvertised returns an error if packets to the advertised address cannot reach this daemon, except through NAT.
 func (d *daemon) checkAdvertised() error {
 	addr, err := netip.ParseAddrPort(d.advertised())
 	if err != nil {
@@ -32,7 +32,7 @@ func (d *daemon) checkAdvertised() error {
 	return nil
 }
 
-// lostAddress says how to renumber a node whose machine has got another address, as from DHCP.
+// lostAddress returns advice if the advertised address is on no interface, as after a change by DHCP; otherwise "".
 func (d *daemon) lostAddress() string {
 	addr, err := netip.ParseAddrPort(d.advertised())
 	if err != nil || onInterface(addr.Addr()) {
@@ -55,12 +55,12 @@ func onInterface(ip netip.Addr) bool {
 	return err != nil || ip.IsLoopback() || there
 }
 
-// overlap says whether two listeners cannot both be open.
+// overlap reports whether two listen addresses conflict.
 func overlap(a, b netip.AddrPort) bool {
 	return a.IsValid() && b.IsValid() && (transport.Covers(a, b) || transport.Covers(b, a))
 }
 
-// listenAt listens where a key of the configuration says.
+// listenAt opens a TCP listener. key is the setting in systole.conf that an error names.
 func listenAt(key string, addr netip.AddrPort) (net.Listener, error) {
 	l, err := net.Listen("tcp", addr.String())
 	if err != nil {

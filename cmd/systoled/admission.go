@@ -11,8 +11,7 @@ import (
 
 // This file asks the DC to admit this node to raft's configuration.
 
-// enter asks to be taken into the cluster when raft's configuration does not
-// have this node under its present address.
+// enter asks the DC for admission, unless Raft's configuration already has this node at its current address.
 func (d *daemon) enter(ctx context.Context) error {
 	id := d.node.Store().ID()
 	for _, s := range d.node.Store().Servers() {
@@ -23,8 +22,8 @@ func (d *daemon) enter(ctx context.Context) error {
 	return d.admin.Enter(ctx, d.entrant())
 }
 
-// enterAgain asks once more while this node has neither a vote nor a lease. A pair takes a third node out again if it does not get its
-// vote, and the log of that node may never say so. An auxiliary asks while it hears no leader.
+// enterAgain asks for admission again if this node may have been removed without its log showing that. A pair removes a
+// third node that fails to get its vote. An auxiliary (non-voting) node asks whenever it has no contact with a leader.
 func (d *daemon) enterAgain(ctx context.Context) {
 	s := d.node.Store()
 	servers := s.Servers()

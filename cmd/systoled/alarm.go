@@ -10,9 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// kernelAlarm is the alarm of the beats as a file that is readable when it rings. Every timer of
-// the time package that comes up wakes two threads of an idle daemon and the Go scheduler's
-// supervisor; this wakes one thread. It counts suspended time, as leases do.
+// kernelAlarm is the heartbeat timer, built on timerfd. Each timer of package time wakes two threads and the Go runtime's
+// monitor in an idle daemon; this one wakes a single thread. Like leases, it counts the time during a suspend.
 type kernelAlarm struct {
 	file *os.File
 	conn syscall.RawConn
@@ -31,13 +30,12 @@ func newKernelAlarm() (*kernelAlarm, error) {
 	return a, nil
 }
 
-// Set implements leaseholder.Alarm. Like the other calls here it never waits, so the Go
-// scheduler is not told of it.
+// Set implements leaseholder.Alarm. The system calls here never block, so they bypass the Go scheduler.
 func (a *kernelAlarm) Set(d time.Duration) {
 	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(max(1, d)))} // zero would mean never
 	_ = a.conn.Control(func(fd uintptr) {                                 // fails once it is closed
 		if _, _, errno := unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, fd, 0, uintptr(unsafe.Pointer(&spec)), 0, 0, 0); errno != 0 {
-			panic(errno) // of a good descriptor and a time above zero
+			panic(errno) // impossible with a valid descriptor and a positive time
 		}
 	})
 }

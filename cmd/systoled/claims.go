@@ -25,7 +25,8 @@ func (d *daemon) newClaimer() *claim.Claimer {
 	})
 }
 
-// runClaimCommand uses a stored secret even if the configuration does not refer to it, as that of a template does not.
+// runClaimCommand runs a virtual IP's claim command. It passes a stored secret even if no parameter refers to it, as with
+// templates.
 func (d *daemon) runClaimCommand(ctx context.Context, op resources.Op) resources.Result {
 	_, stored := d.vault.Get(secret.Key{Resource: op.Instance, Parameter: vip.ClaimSecretParam})
 	if stored && op.Params[vip.ClaimSecretParam] == "" {
@@ -42,7 +43,7 @@ func (d *daemon) runClaimCommand(ctx context.Context, op resources.Op) resources
 	return d.secrets.Lend(ctx, op.Resource, op.Params, run)
 }
 
-// claimingNode implements claim.Node. The daemon's node is made after the claimer.
+// claimingNode implements claim.Node. It goes through the daemon, because the claimer is created before the node.
 type claimingNode struct{ d *daemon }
 
 func (n claimingNode) Remaining() time.Duration     { return n.d.node.Remaining() }

@@ -35,6 +35,7 @@ import (
 	"systole/crm/consensus/membership"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
+	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/control/recheck"
 	"systole/crm/lease"
@@ -64,7 +65,7 @@ import (
 	"systole/resources/executor"
 )
 
-// daemon holds what run opens, in the order in which it is opened.
+// daemon holds all parts of the running daemon, in the order in which run opens them.
 type daemon struct {
 	firewall savedFirewall
 
@@ -72,13 +73,13 @@ type daemon struct {
 	log     *slog.Logger
 	signals <-chan os.Signal
 
-	dir    *cluster.Dir
+	dir    *cluster.Dir // the cluster directory: identity, keys and the Raft store
 	id     cluster.Identity
 	timing lease.Timing
-	wire   *transport.Secure
-	fabric *transport.Mesh
-	guard  *guard.Guard // nil where the kernel offers none
-	deputy *deputy      // nil on a witness
+	wire   *transport.Secure // the encrypted sockets to other nodes
+	fabric *transport.Mesh   // the links to all nodes, on top of wire
+	guard  *guard.Guard      // silences virtual IPs when the lease ends; nil if the kernel cannot
+	deputy *deputy           // stops the resources if this process dies; nil on a witness
 	// watchdog is nil unless one is configured, or was when the last run of the daemon ended.
 	watchdog watchdog.Device
 	extender *watchdog.Extender // the same device, once there is a node
@@ -86,7 +87,7 @@ type daemon struct {
 	node     *node.Node
 	dlm      *dlm.Service
 	gossip   *membership.Membership
-	admin    *cluster.Server
+	admin    *cluster.Server // joins, removals and keys
 	secrets  *secret.Server
 	vault    *secret.Vault
 	standby  *standby.Checker
@@ -96,9 +97,10 @@ type daemon struct {
 	reexec   atomic.Bool // the program is to be re-executed; see reload.go
 
 	networks vip.Networks
-	sbdFault atomic.Pointer[error] // nil while all is well
+	sbdFault atomic.Pointer[error] // nil unless the last check of sbd has failed
 }
 
+// run opens all parts, and serves until the daemon stops.
 func (d *daemon) run(ctx context.Context) error {
 	realtime := prioritize(d.conf.Realtime)
 	if err := d.identify(); err != nil {
@@ -135,7 +137,7 @@ func (d *daemon) run(ctx context.Context) error {
 	return d.serve(ctx, stop)
 }
 
-// identify reads who this node is.
+// identify checks the machine, derives the timings, and reads this node's identity from the cluster directory.
 func (d *daemon) identify() (err error) {
 	d.loadWatchdogDriver(d.conf.Watchdog)
 	if err := conf.Preflight(d.conf); err != nil {
@@ -157,7 +159,7 @@ func (d *daemon) openWire() (err error) {
 	return err
 }
 
-// openNetwork opens all links to the other nodes. Only the first must be there.
+// openNetwork opens all links to the other nodes. Only a failure of the first link is an error.
 func (d *daemon) openNetwork() error {
 	if err := d.openWire(); err != nil {
 		return err
@@ -181,8 +183,8 @@ func (d *daemon) leaseFile() *leaseFile {
 	return &leaseFile{path: filepath.Join(d.conf.RunDir, conf.LeaseFile)}
 }
 
-// listen opens the local socket. Who may use it is decided by the kernel's word
-// on the peer, request by request; the mode keeps strangers from trying.
+// listen opens the local API socket. Access is checked for each request by the peer's credentials; the mode is a second
+// barrier.
 func (d *daemon) listen() (net.Listener, error) {
 	if err := os.MkdirAll(d.conf.RunDir, 0o755); err != nil {
 		return nil, err
@@ -208,7 +210,7 @@ func (d *daemon) listen() (net.Listener, error) {
 	return l, os.Chmod(path, mode)
 }
 
-// build puts the node together.
+// build creates the node and its services, and mounts their HTTP handlers. serve starts their loops.
 func (d *daemon) build(local net.Listener, realtime string, stop context.CancelCauseFunc) error {
 	late := &lateNode{}
 	var err error
@@ -351,7 +353,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	return nil
 }
 
-// openAgents finds the agents, and gives them the secrets of the vault; members are asked for others.
+// openAgents creates the agent registry, and the server that gives the agents their secrets.
 func (d *daemon) openAgents(late *lateNode, addresses resources.AddressGuard, members func() []cluster.Member,
 	lockspaces controld.Service) {
 	d.agents = agents.New(agents.Config{
@@ -369,7 +371,7 @@ func (d *daemon) openAgents(late *lateNode, addresses resources.AddressGuard, me
 	})
 }
 
-// visitors passes on the orders of entrances. It may be made before the agents are.
+// visitors returns the server that relays entrance orders between nodes. It may be created before the agents.
 func (d *daemon) visitors(late *lateNode) visitors.Server {
 	obey := func(ctx context.Context, o entrance.Order) error { return d.agents.Obey(ctx, o) }
 	return visitors.Server{Node: d.id.Node, Status: late.status, Obey: obey, Peers: d.peerClient()}
@@ -380,7 +382,7 @@ func (d *daemon) reloadResource(ctx context.Context, resource string) error {
 	return err
 }
 
-// native says whether an agent is part of this program.
+// native reports whether an agent is part of this program.
 func (d *daemon) native(id resources.AgentID) bool {
 	return d.agents.Runs(id).Provider == agents.NativeProvider
 }
@@ -390,7 +392,8 @@ func (d *daemon) peerClient() *http.Client {
 	return &http.Client{Transport: transport.RoundTripper(d.fabric, transport.ProtoRPC)}
 }
 
-// members are the nodes of the cluster now; the directory may know of one that has just joined some seconds later.
+// members returns the current members. The cluster directory is only the fallback, because it lags by some seconds after a
+// join.
 func (d *daemon) members() []cluster.Member {
 	if all, err := d.node.Host().Members(context.Background()); err == nil {
 		return all
@@ -409,7 +412,7 @@ func (r routes) handler() http.Handler {
 	return mux
 }
 
-// openGossip starts membership; its opinion is shown in status.
+// openGossip starts the gossip protocol, whose view of the nodes is shown in the status.
 func (d *daemon) openGossip(witness bool) (err error) {
 	role := membership.RoleMember
 	if witness {
@@ -432,7 +435,7 @@ func (d *daemon) seeds() []string {
 	return all
 }
 
-// gossipStates are what gossip thinks of each node.
+// gossipStates returns each node's state according to gossip, such as "alive" or "suspect".
 func (d *daemon) gossipStates() map[string]string {
 	out := map[string]string{}
 	if d.gossip == nil {
@@ -469,7 +472,7 @@ func (d *daemon) restoreEvents() error {
 	return events.File(d.dir.EventsPath()).Replace(earlier)
 }
 
-// warnings are about this node's address, and the administration's, for status.
+// warnings returns the status warnings about this node's address, the membership and GFS2.
 func (d *daemon) warnings(ctx context.Context) []string {
 	var out []string
 	if err := d.checkAdvertised(); err != nil {
@@ -547,7 +550,8 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 // serverRetryDelay is the pause before a server that has failed is started again.
 const serverRetryDelay = 10 * time.Second
 
-// keepServing makes a part of a server that the cluster can do without. What goes wrong there is logged, and touches nothing else.
+// keepServing wraps an optional server, such as the web console. If the server fails, the error is logged and it is
+// restarted.
 func (d *daemon) keepServing(failure string, serve func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for {
@@ -556,19 +560,18 @@ func (d *daemon) keepServing(failure string, serve func(context.Context) error) 
 				return nil
 			}
 			d.log.Error(failure, "again", serverRetryDelay.String(), "err", err)
-			select {
-			case <-time.After(serverRetryDelay):
-			case <-ctx.Done():
+			if !wake.Sleep(ctx, serverRetryDelay) {
 				return nil
 			}
 		}
 	}
 }
 
-// gossipLeaveTimeout is enough for gossip to tell the nodes that are there. It would go on trying those that have ended meanwhile.
+// gossipLeaveTimeout is enough to notify the running nodes. Without it, gossip would keep trying nodes that have stopped
+// meanwhile.
 const gossipLeaveTimeout = time.Second
 
-// endGossip says good-bye to the other nodes' gossip, if they have heard this node until now.
+// endGossip stops gossip. If heard is true, this node was in contact until now, and first announces that it leaves.
 func (d *daemon) endGossip(heard bool) {
 	end := d.gossip.Close
 	if heard {
@@ -582,12 +585,12 @@ func (d *daemon) endGossip(heard bool) {
 	}
 }
 
-// cleanStop is a wanted end.
+// cleanStop is the cancellation cause of an intended shutdown or restart.
 type cleanStop string
 
 func (e cleanStop) Error() string { return string(e) }
 
-// addressGuard is nil as an interface when there is no guard.
+// addressGuard converts g to an interface value, which is nil if g is nil.
 func addressGuard(g *guard.Guard) resources.AddressGuard {
 	if g == nil {
 		return nil

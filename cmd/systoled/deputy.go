@@ -20,45 +20,45 @@ import (
 	"systole/agents/process"
 	"systole/conf"
 	"systole/crm/consensus/store"
+	"systole/crm/consensus/wake"
 	"systole/crm/lease"
 	"systole/crm/node"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
 )
 
-// A deputy is another process of this program. It sleeps until the daemon that has started it is dead, and then does what the node
-// has promised for the end of its lease, unless a new daemon comes first (crm/node/leaseholder/DESIGN.md, "A dead daemon").
+// The deputy is a second process of this program, which sleeps until its daemon dies. It then stops the resources when
+// the lease ends, as the daemon would, unless a new daemon starts first (crm/node/leaseholder/DESIGN.md, "A dead daemon").
 
 const (
 	childEnv   = "SYSTOLE_CHILD" // as agents.RunChild has it
 	deputyName = "deputy"
 )
 
-// deputy is what the daemon knows of its deputy.
+// deputy is the daemon's handle on its deputy process.
 type deputy struct {
-	// file has what the deputy is told. The process that has its lock answers for what runs here. The kernel releases the lock when the process
-	// ends, and also if it closes this file in any way.
-	file *os.File
-	conn *os.File // the deputy sees it closed when this process ends, and the other way round
-	// memfd are in memory: a briefing in one line, and then the mirror of the secrets.
-	memfd *os.File
+	// file holds the duration that Save passes to the deputy. The process that has locked it is responsible for this node's
+	// resources. The kernel releases the lock when that process exits, or closes any descriptor of the file.
+	file  *os.File
+	conn  *os.File // a socket pair; each side reads EOF when the other exits
+	memfd *os.File // one line of deputyConfig as JSON, followed by the vault's mirror of the secrets
 	log   *slog.Logger
 }
 
-// deputyConfig is all that a deputy knows of the configuration. It reads none itself, and nothing in the cluster directory: a
-// broken disk, or a broken systole.conf, is a likely reason for a daemon that stays dead.
+// deputyConfig is all that the deputy knows of the configuration. It reads neither systole.conf nor the cluster directory,
+// because a broken disk or configuration is a likely reason why the daemon stays dead.
 type deputyConfig struct {
 	Node, RunDir, LogFormat string
 	LogLevel                slog.Level
 	Timing                  lease.Timing
-	Guarded                 bool // the daemon has a guard of addresses
+	Guarded                 bool // the kernel guard silences virtual IPs
 }
 
 func openDeputyFile(runDir string) (*os.File, error) {
 	return os.OpenFile(filepath.Join(runDir, conf.DeputyFile), os.O_RDWR|os.O_CREATE, 0o600)
 }
 
-// openDeputy prepares all that a deputy will need.
+// openDeputy prepares the lock file and the memfd. It does not start the deputy yet.
 func (d *daemon) openDeputy() (*deputy, error) {
 	file, err := openDeputyFile(d.conf.RunDir)
 	if err != nil {
@@ -80,18 +80,18 @@ func (d *daemon) openDeputy() (*deputy, error) {
 	return &deputy{file: file, memfd: memfd, log: d.log}, d.vault.Mirror(memfd)
 }
 
-// Save implements leaseholder.Note. The file is in memory, and its text always as long.
+// Save implements leaseholder.Note. The file is on a tmpfs, and the text has a fixed length.
 func (d *deputy) Save(less time.Duration) {
 	_, _ = d.file.WriteAt(fmt.Appendf(nil, "%20d\n", less), 0)
 }
 
 // Load implements leaseholder.Note.
 func (d *deputy) Load() (less time.Duration) {
-	_, _ = fmt.Fscan(io.NewSectionReader(d.file, 0, 64), &less) // a daemon that had not begun has told nothing
+	_, _ = fmt.Fscan(io.NewSectionReader(d.file, 0, 64), &less) // the file is empty if the daemon has died before its first Save
 	return less
 }
 
-// The length of a lock says who has it.
+// The length of the locked byte range identifies the holder of the lock.
 const (
 	daemonLock = 2
 	deputyLock = 1
@@ -99,11 +99,11 @@ const (
 
 const noDeputy = "the deputy process is not running: if this daemon dies and is not restarted, the resources on this node will not be stopped"
 
-// killTimeout bounds the end of an earlier deputy.
+// killTimeout bounds the wait for an earlier deputy to exit.
 const killTimeout = 5 * time.Second
 
-// takeOver ends the deputies of earlier daemons, which may be at work. What they have begun is adopted like the work of a dead daemon.
-// First there is a new deputy, as this daemon may die at any moment too.
+// takeOver kills the deputies of earlier daemons; their unfinished operations are adopted like those of a dead daemon. It
+// starts a new deputy first, because this daemon may die at any moment too.
 func (d *deputy) takeOver() error {
 	if err := d.spawn(); err != nil {
 		d.log.Error(noDeputy, "err", err)
@@ -111,7 +111,7 @@ func (d *deputy) takeOver() error {
 	return d.acquireLock()
 }
 
-// acquireLock gets the lock, from a deputy by force. A daemon that has it runs here already.
+// acquireLock takes the lock, and kills any deputy that holds it. It fails if another daemon holds it.
 func (d *deputy) acquireLock() error {
 	for end := time.Now().Add(killTimeout); ; time.Sleep(time.Millisecond) {
 		lock := unix.Flock_t{Type: unix.F_WRLCK, Len: daemonLock}
@@ -134,7 +134,7 @@ func (d *deputy) acquireLock() error {
 	}
 }
 
-// spawn starts a deputy.
+// spawn starts a deputy process, with the socket as descriptor 3, the log as 4 and the memfd as 5.
 func (d *deputy) spawn() error {
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -155,16 +155,14 @@ func (d *deputy) spawn() error {
 // respawnDelay is the pause before a deputy that has ended is replaced.
 const respawnDelay = time.Second
 
-// supervise replaces a deputy that has ended. When ctx ends, the deputy stays.
+// supervise restarts the deputy whenever it exits. When ctx ends, the deputy keeps running.
 func (d *deputy) supervise(ctx context.Context) error {
 	for {
-		wake := context.AfterFunc(ctx, func() { _ = d.conn.SetReadDeadline(time.Now()) })
+		stop := context.AfterFunc(ctx, func() { _ = d.conn.SetReadDeadline(time.Now()) })
 		_, _ = d.conn.Read(make([]byte, 1)) // it never sends anything
-		wake()
-		select {
-		case <-ctx.Done():
+		stop()
+		if !wake.Sleep(ctx, respawnDelay) {
 			return nil
-		case <-time.After(respawnDelay):
 		}
 		if err := d.spawn(); err != nil {
 			d.log.Error(noDeputy, "err", err)
@@ -174,10 +172,10 @@ func (d *deputy) supervise(ctx context.Context) error {
 
 // deputyMain is the main function of a deputy. It returns the exit status.
 func deputyMain() int {
-	_ = os.WriteFile("/proc/self/comm", []byte("systole-deputy"), 0) // not the daemon's name: who kills by name shall not mean both
+	_ = os.WriteFile("/proc/self/comm", []byte("systole-deputy"), 0) // so that "killall systoled" spares the deputy
 	prioritize(false)
 	pinned := pinProgram()
-	_, _ = io.Copy(io.Discard, os.NewFile(3, "daemon"))
+	_, _ = io.Copy(io.Discard, os.NewFile(3, "daemon")) // blocks until the daemon has exited
 	var b deputyConfig
 	memfd := os.NewFile(5, "papers")
 	all := io.NewSectionReader(memfd, 0, math.MaxInt64) // other deputies share the file's position
@@ -199,8 +197,8 @@ func deputyMain() int {
 	return 0
 }
 
-// pinProgram reads all of this program into memory and locks it there. The kernel would fetch from the disk what has not run yet,
-// and for a deputy that is nearly all. The daemon shares these pages.
+// pinProgram locks this program's mapped files in memory, because the disk may have failed by the time the deputy's code
+// first runs. The daemon shares these pages.
 func pinProgram() error {
 	maps, err := os.ReadFile("/proc/self/maps")
 	for line := range strings.Lines(string(maps)) {
@@ -216,6 +214,7 @@ func pinProgram() error {
 	return err
 }
 
+// runDeputy waits for the lock, and then takes the dead daemon's place until the resources are stopped.
 func (d *daemon) runDeputy(guarded bool) error {
 	file, err := openDeputyFile(d.conf.RunDir)
 	if err != nil {

@@ -17,12 +17,12 @@ import (
 // retryDelay keeps a daemon that cannot start from flooding the journal. It is shorter than the watchdog's timeout.
 const retryDelay = 2 * time.Second
 
-// unusable is a fault of the configuration or of a state file.
+// unusable marks an error in the configuration or in a state file, which another start would meet again.
 type unusable struct{ error }
 
 func (u unusable) Unwrap() error { return u.error }
 
-// transient are the errors that may end without a repair, although they have made a file unusable.
+// transient are errors that make a file unusable for now, but may go away without a repair.
 var transient = []error{
 	store.ErrFull, syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.ENOMEM, syscall.EMFILE, syscall.ENFILE,
 }
@@ -31,7 +31,7 @@ func isTransient(err error) bool {
 	return slices.ContainsFunc(transient, func(cause error) bool { return errors.Is(err, cause) })
 }
 
-// needsRepair says whether the next start would fail in the same way.
+// needsRepair reports whether the next start would fail in the same way.
 func needsRepair(err error) bool {
 	_, isUnusable := errors.AsType[unusable](err)
 	_, isUnknownEntry := errors.AsType[*store.EntryError](err)

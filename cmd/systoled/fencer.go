@@ -21,7 +21,7 @@ type fencer struct {
 	log     *slog.Logger
 }
 
-// checks are the purposes for which a failing login is spared.
+// checks maps the purpose of a call to the agent's kind of check, which decides whether a failing login is tried again.
 var checks = map[fencing.Purpose]fence.Check{
 	fencing.Automatic:    fence.Fencing,
 	fencing.RoutineCheck: fence.Routine,
@@ -29,7 +29,7 @@ var checks = map[fencing.Purpose]fence.Check{
 	fencing.Watching:     fence.Polling,
 }
 
-// fenceConfig tells the agents how many nodes log in to the devices. A witness does not.
+// fenceConfig gives the fence agents the number of nodes that log in to the devices, which excludes witnesses.
 func fenceConfig(members func() []cluster.Member) fence.Config {
 	nodes := func() (n int) {
 		for _, m := range members() {
@@ -44,7 +44,7 @@ func fenceConfig(members func() []cluster.Member) fence.Config {
 
 // Fence implements node.Fencer.
 func (f fencer) Fence(ctx context.Context, c fencing.Call) resources.Result {
-	// A device whose password is not known is tried without: fencing must not wait for it.
+	// If the password is not known, the device is tried without it, because fencing must not wait.
 	res := f.secrets.Lend(ctx, c.Device.ID, c.Device.Params, func(params map[string]string, _ []string) resources.Result {
 		return f.agents.Fence(ctx, c.Device.Agent, fence.Call{Params: params, Action: c.Action, Target: c.Target, Port: c.Port, Boot: c.Boot(), Check: checks[c.Purpose()]})
 	})

@@ -32,7 +32,8 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// lateNode is the node before there is one: agents and the guard are made first.
+// lateNode forwards to the node once it exists, because the agents and the guard are created first. Until then it returns
+// zero values.
 type lateNode struct{ node atomic.Pointer[node.Node] }
 
 // Remaining implements resources.Lease.
@@ -65,7 +66,7 @@ func (l *lateNode) status() *status.Status {
 
 func (l *lateNode) runs(primitive string) bool { return lvs.Runs(l.status(), primitive) }
 
-// unitsBefore gives the systemd agent of a node the cluster's order, for its starts after a package upgrade.
+// unitsBefore returns a function that lists the units to start before a resource, for restarts after a package upgrade.
 func (l *lateNode) unitsBefore(node string) func(resource string) []string {
 	return func(resource string) []string {
 		if n := l.node.Load(); n != nil {
@@ -82,7 +83,7 @@ func (l *lateNode) rideOut() time.Duration {
 	return 0
 }
 
-// dataLease is the node's lease and the ride-out after it.
+// dataLease is the node's lease extended by the ride-out, during which resources with data may keep running.
 type dataLease struct{ late *lateNode }
 
 // Remaining implements resources.Lease.
@@ -93,7 +94,7 @@ func (l dataLease) Remaining() time.Duration {
 	return 0
 }
 
-// nodeDown tells whether any node is proven to be down, and when the CIB changes.
+// nodeDown reports whether any node is proven to be down. changed is closed when the CIB changes.
 func (l *lateNode) nodeDown() (down bool, changed <-chan struct{}) {
 	n := l.node.Load()
 	if n == nil {
@@ -121,16 +122,15 @@ func (l *lateNode) Remember(ctx context.Context, t command.Told) {
 	}
 }
 
-// leaseFile keeps the lease in a few words of memory that are mapped from a file in /run:
-// it is written for every grant, outlives this process and is of no use after a boot.
+// leaseFile stores the lease in a small memory-mapped file in the run directory. It is written for every grant, and
+// survives the daemon but not a reboot.
 type leaseFile struct {
 	path string
-	// mapped are incarnation, end, policy and index, in this machine's byte order; each is
-	// written in one piece. Above the policy, which is one byte, stands the usual length of a
-	// lease: a release that does not know it reads the policy alone.
+	// mapped has four words in native byte order, each written atomically: incarnation, end, policy and index. The policy
+	// is the low byte of its word. The rest of that word is the usual length of a lease, which older releases ignore.
 	mapped *leaseWords
 
-	mu     sync.Mutex
+	mu     sync.Mutex   // guards spared
 	spared sparedRecord // as it was last saved
 }
 
@@ -141,7 +141,7 @@ const leaseFileSize = int(unsafe.Sizeof(leaseWords{}))
 // longestLease is more than any lease or restart grant. A file with a later end is damaged.
 const longestLease = 24 * time.Hour
 
-// Load implements leaseholder.Store. It takes a damaged file for a missing one.
+// Load implements leaseholder.Store. It treats a damaged file as a missing one.
 func (f *leaseFile) Load() (leaseholder.Kept, bool) {
 	b, err := os.ReadFile(f.path)
 	if err != nil || len(b) != leaseFileSize {
@@ -156,7 +156,7 @@ func (f *leaseFile) Load() (leaseholder.Kept, bool) {
 	k.Spared = beside.Spared
 	k.Reprieve = beside.Reprieve
 	k.Deferrable = beside.Deferrable
-	return k, k.Incarnation > 0 // or a daemon was killed before it wrote
+	return k, k.Incarnation > 0 // 0 means that a daemon was killed before its first write
 }
 
 // Save implements leaseholder.Store.
@@ -179,10 +179,10 @@ func (f *leaseFile) open() error {
 		return err
 	}
 	defer file.Close()
-	if err := file.Truncate(int64(leaseFileSize)); err != nil { // nobody would load a longer file
+	if err := file.Truncate(int64(leaseFileSize)); err != nil { // Load rejects a longer file
 		return err
 	}
-	if err := unix.Fallocate(int(file.Fd()), 0, 0, int64(leaseFileSize)); err != nil { // a hole could fail when it is written, with a signal
+	if err := unix.Fallocate(int(file.Fd()), 0, 0, int64(leaseFileSize)); err != nil { // writing to a hole could raise SIGBUS
 		return err
 	}
 	b, err := unix.Mmap(int(file.Fd()), 0, leaseFileSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)

@@ -20,7 +20,7 @@ type savedFirewall struct {
 	fault    error
 }
 
-// problems never waits for the disk, which may hang.
+// problems returns the result of the last check, and starts the next in the background, because the disk may hang.
 func (f *savedFirewall) problems(node string) []problem.Problem {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -6,10 +6,10 @@ import (
 	"systole/resources"
 )
 
-// harmless tells the node which agents cannot hurt after the end of its lease,
-// so that the proof of its loss need not wait for their stops: what is silenced
-// by the kernel guard, and what may run on two nodes at once. All others are
-// taken to be exclusive. Runs tells which agent answers for an id (agents.Registry).
+// harmless returns a function that reports whether an agent's resources can do no damage after the lease has expired, so
+// that a failover need not wait for their stops. That holds for resources that may run on two nodes at once, and for
+// built-in virtual IPs if the kernel guard silences them. runs maps an agent's ID to the agent that really runs
+// (agents.Registry).
 func harmless(guarded bool, runs func(resources.AgentID) resources.AgentID) func(resources.AgentID) bool {
 	return func(id resources.AgentID) bool {
 		kind := risk.Of(id)

@@ -10,6 +10,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/consensus/transport"
+	"systole/crm/consensus/wake"
 	"systole/crm/control/forecast"
 	"systole/crm/problem"
 	"systole/crm/service/alerts"
@@ -50,7 +51,8 @@ func (n network) Use(addrs []string) error {
 // listenRetryInterval is the pause between two attempts to listen on a link whose NIC is missing.
 const listenRetryInterval = 15 * time.Second
 
-// maintainLinks listens on all links, also on one that appears later, and keeps this node's first address in raft's configuration.
+// maintainLinks retries listening on links whose NIC is missing, and keeps this node's first address in Raft's
+// configuration.
 func (d *daemon) maintainLinks(ctx context.Context) error {
 	for entered := ""; ; {
 		if addr := d.fabric.Addr(); addr != entered {
@@ -59,9 +61,7 @@ func (d *daemon) maintainLinks(ctx context.Context) error {
 			}
 			entered = addr
 		}
-		select {
-		case <-time.After(listenRetryInterval):
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, listenRetryInterval) {
 			return nil
 		}
 		_ = d.wire.ListenAlso(d.fabric.Own()[1:]) // logged at the start; the other nodes report the link as down
@@ -69,7 +69,7 @@ func (d *daemon) maintainLinks(ctx context.Context) error {
 	}
 }
 
-// problems are the broken links, a join that waits, and what the standby checks have found.
+// problems returns the problems that the daemon's own services have found on this node.
 func (d *daemon) problems() []problem.Problem {
 	return slices.Concat(d.admin.LinkProblems(), d.admin.JoinProblems(), d.standby.Problems(), d.mounts.Problems(),
 		d.claims.Problems(), d.sbdProblems(), d.firewall.problems(d.id.Node), d.fullRunDir())
@@ -77,12 +77,12 @@ func (d *daemon) problems() []problem.Problem {
 
 func (d *daemon) fullRunDir() []problem.Problem { return fullRunDir(d.id.Node, "/run", d.conf.RunDir) }
 
-// assess is a method, because the node is made before the checker.
+// assess forwards to the standby checker, which does not exist yet when the node is created.
 func (d *daemon) assess(ctx context.Context, plain forecast.Forecast, open []problem.Problem) forecast.Forecast {
 	return d.standby.Assess(ctx, plain, open)
 }
 
-// reportLinks makes a line in the log, an alert and an event of each change of the links.
+// reportLinks reports each change of the links as a log line, an alert and an event.
 func (d *daemon) reportLinks(ctx context.Context) error {
 	d.admin.WatchLinks(ctx, func(n cluster.LinkChange) {
 		e, log := alerts.Event{Kind: alerts.Link, Time: time.Now(), Node: d.id.Node, Desc: n.Text}, d.log.Info

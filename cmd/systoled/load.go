@@ -11,12 +11,12 @@ import (
 	"systole/crm/control/controller"
 )
 
-// loadSampleInterval is how long one measurement stands: the kernel counts in hundredths of a
-// second, so ten for each processor are its coarsest useful sum.
+// loadSampleInterval is how long a measurement is reused. The kernel counts in ticks of 10 ms, so a shorter one would be
+// too coarse.
 const loadSampleInterval = 100 * time.Millisecond
 
-// cpuSampler measures how busy they are between two questions. Work that runs at a lower
-// priority than usual does not count: it gives way by itself.
+// cpuSampler measures the CPU load between two calls of load. Niced processes do not count, because they yield the CPU
+// anyway.
 type cpuSampler struct {
 	mu          sync.Mutex
 	at          time.Time
@@ -24,7 +24,7 @@ type cpuSampler struct {
 	last        controller.Load
 }
 
-// load is safe for concurrent use; the zero Load means that the kernel does not tell.
+// load returns the current load, or the zero Load if /proc/stat is unavailable. It is safe for concurrent use.
 func (p *cpuSampler) load() controller.Load {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -39,7 +39,7 @@ func (p *cpuSampler) load() controller.Load {
 	return p.last
 }
 
-// read takes one copy of /proc/stat (proc(5)).
+// read updates the measurement from the content of /proc/stat (proc(5)).
 func (p *cpuSampler) read(text []byte) {
 	busy, total, count := parseCPUTimes(text)
 	if total > p.total {
@@ -48,7 +48,7 @@ func (p *cpuSampler) read(text []byte) {
 	p.busy, p.total = busy, total
 }
 
-// parseCPUTimes sums up the first line, and counts the processors in those that follow.
+// parseCPUTimes returns the busy and the total ticks of all CPUs from /proc/stat, and the number of CPUs.
 func parseCPUTimes(text []byte) (busy, total uint64, processors int) {
 	for line := range bytes.Lines(text) {
 		f := strings.Fields(string(line))

@@ -22,8 +22,8 @@ import (
 	"systole/resources"
 )
 
-// newLog makes the log; its keys are the project's (see DESIGN.md). The journal gets the priority of each line in front
-// of it, and has the time itself.
+// newLog returns the daemon's logger, in text or JSON format. Lines for the journal have a priority prefix, and in text
+// format no time.
 func newLog(w io.Writer, format string, level slog.Level) *slog.Logger {
 	f, _ := w.(*os.File)
 	journal := f != nil && inJournal(f, os.Getenv("JOURNAL_STREAM"))
@@ -49,7 +49,7 @@ func newLog(w io.Writer, format string, level slog.Level) *slog.Logger {
 	return slog.New(handler{slog.NewJSONHandler(&out.line, &slog.HandlerOptions{Level: level, ReplaceAttr: usualLevels}), out})
 }
 
-// inJournal says whether a file is the connection to the journal that systemd names by device and inode.
+// inJournal reports whether f is the journal's stream. stream is $JOURNAL_STREAM, which has its device and inode.
 func inJournal(f *os.File, stream string) bool {
 	info, err := f.Stat()
 	if err != nil || stream == "" {
@@ -59,28 +59,28 @@ func inJournal(f *os.File, stream string) bool {
 	return ok && stream == fmt.Sprintf("%d:%d", s.Dev, s.Ino)
 }
 
-// logWriter writes whole lines, one at a time.
+// logWriter writes whole lines to w from a goroutine of its own, so that a hung log cannot block the daemon.
 type logWriter struct {
 	mu        sync.Mutex
 	w         io.Writer
-	journal   bool
-	head      func(slog.Record) string // before the facts; nil when the line has all
-	line      bytes.Buffer
-	backlog   chan []byte  // lines that w has not taken yet; nil before the first
-	unwritten atomic.Int64 // how many, with the one that it is taking
-	busySince time.Time    // when the backlog was last empty
-	written   wake.Bell
+	journal   bool                     // w is the journal, so lines get a priority prefix
+	head      func(slog.Record) string // formats what precedes the attributes; nil for JSON
+	line      bytes.Buffer             // where the inner handler formats the current record
+	backlog   chan []byte              // lines that w has not taken yet; nil before the first
+	unwritten atomic.Int64             // the backlog, plus the line being written
+	busySince time.Time                // when the backlog was last empty
+	written   wake.Bell                // rings after each write
 }
 
-// A log may hang, with its disk or its journal. Whoever logs may be about to stop this node's resources, so a line is waited
-// for only a moment, counted from the first that hangs. An error may be the last word of the program, and has longer.
+// The log's disk or journal may hang, and the caller may be about to stop this node's resources. So a caller waits only
+// briefly, counted from the first line that hangs. An error gets longer, because it may be the last line before an exit.
 const (
 	lineWait   = 50 * time.Millisecond
 	errorWait  = time.Second
 	maxBacklog = 4096 // further lines are lost
 )
 
-// queue needs the lock.
+// queue adds a line to the backlog, or drops it if the backlog is full. The caller holds l.mu.
 func (l *logWriter) queue(line []byte) {
 	if l.backlog == nil {
 		l.backlog = make(chan []byte, maxBacklog)
@@ -95,7 +95,8 @@ func (l *logWriter) queue(line []byte) {
 	l.backlog <- line
 }
 
-// await waits for the backlog. The caller must not hold the lock, which the goroutine that beats may need.
+// await waits until the backlog is written or has been pending for wait. The caller must not hold l.mu: heartbeats may need
+// it.
 func (l *logWriter) await(wait time.Duration) {
 	l.mu.Lock()
 	limit := time.After(wait - time.Since(l.busySince))
@@ -113,7 +114,7 @@ func (l *logWriter) await(wait time.Duration) {
 	}
 }
 
-// drain runs as long as the program.
+// drain writes the backlog, for as long as the program runs.
 func (l *logWriter) drain() {
 	for line := range l.backlog {
 		_, _ = l.w.Write(line) // there is nowhere to say that it failed
@@ -122,7 +123,7 @@ func (l *logWriter) drain() {
 	}
 }
 
-// handler has another one write the facts into out.line.
+// handler wraps a slog.Handler that formats into out.line. It adds the prefixes, and queues the line.
 type handler struct {
 	slog.Handler
 	out *logWriter
@@ -166,7 +167,7 @@ func (h handler) queue(ctx context.Context, r slog.Record) error {
 	return nil
 }
 
-// priority is syslog's. Warning is what a person must know; what merely is not as it should be, and is being handled, is a notice.
+// priority returns the syslog priority of a level. Only LevelNotable is a warning; slog's LevelWarn is a notice.
 func priority(l slog.Level) int {
 	switch {
 	case l >= slog.LevelError:
@@ -185,7 +186,7 @@ func levelName(l slog.Level) string {
 	return map[int]string{3: "ERROR", 4: "WARN ", 5: "note ", 6: "info ", 7: "debug"}[priority(l)]
 }
 
-// withoutHead leaves out what stands before the facts.
+// withoutHead drops the time, level and message attributes, which logWriter.head prints, and redacts passwords.
 func withoutHead(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) == 0 && (a.Key == slog.TimeKey || a.Key == slog.LevelKey || a.Key == slog.MessageKey) {
 		return slog.Attr{}
@@ -209,7 +210,7 @@ func withoutSecretsOf(op resources.Op, text string) string {
 	return redact.Blotter(redact.Among(op.Params, nil)...).Replace(text)
 }
 
-// usualLevels names the levels between slog's own by the one that programs know.
+// usualLevels replaces the daemon's extra levels by slog's standard ones in JSON output, and redacts passwords.
 func usualLevels(groups []string, a slog.Attr) slog.Attr {
 	if l, ok := a.Value.Any().(slog.Level); ok && len(groups) == 0 && a.Key == slog.LevelKey {
 		switch l {

@@ -2,11 +2,10 @@
 // and the cluster directory, opens the network, the store and the local socket,
 // and runs crm/node with them.
 //
-// SIGTERM makes the node leave in good order: its resources move away first.
-// SIGHUP is a restart: the program that is installed now rehearses its start, the DC grants the time, in this
-// node's turn, and that program takes this one's place; resources go on running. "systoled --reload PID" asks
-// for it and waits until the node is back. A second SIGTERM ends the daemon at once, as
-// kill -9 would.
+// SIGTERM shuts the node down cleanly: its resources move away first. A second SIGTERM ends the daemon at once.
+// SIGHUP restarts the daemon while the resources keep running. The installed binary first does a dry run of its start,
+// the DC extends this node's lease, and then that binary replaces the process. "systoled --reload PID" sends SIGHUP,
+// and waits until the node is back.
 package main
 
 import (
@@ -45,7 +44,7 @@ func main() {
 func run(args []string, stdout, stderr io.Writer) int {
 	flags := flag.NewFlagSet("systoled", flag.ContinueOnError)
 	flags.SetOutput(stderr)
-	path := flags.String("config", envOr("SYSTOLE_CONF", conf.Path), "configuration `file`; a missing file is treated as empty")
+	path := flags.String("config", cmp.Or(os.Getenv("SYSTOLE_CONF"), conf.Path), "configuration `file`; a missing file is treated as empty")
 	witness := flags.Bool("witness", false, "vote, but run no resources (same as witness = yes in the configuration)")
 	format := flags.String("log-format", "", "log format, text or json; overrides the configuration file (default: text on a terminal and in the journal, json elsewhere)")
 	reloadPID := flags.Int("reload", 0, "restart the daemon that has this `PID`, using the installed binary, and wait until the node is back in the cluster")
@@ -98,11 +97,4 @@ func run(args []string, stdout, stderr io.Writer) int {
 		time.Sleep(retryDelay)
 	}
 	return int(exit.Of(err))
-}
-
-func envOr(name, otherwise string) string {
-	if v := os.Getenv(name); v != "" {
-		return v
-	}
-	return otherwise
 }

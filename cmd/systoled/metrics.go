@@ -59,7 +59,7 @@ func (d *daemon) metricsSource() metrics.Source {
 	return s
 }
 
-// ownDirectors are the IPVS directors on this node, by their processes; who does not answer is left out.
+// ownDirectors queries the processes of this node's IPVS directors. A director that does not answer is omitted.
 func ownDirectors() (all []metrics.Director) {
 	for _, st := range directors.Look(context.Background(), os.Getenv("HA_RSCTMP")).Directors {
 		d := metrics.Director{Resource: st.Resource, Active: st.Role == control.Active}

@@ -10,13 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// wantedNice was enough in measurements to keep wake-ups below 6 ms on a
-// saturated machine (wake-ups p99: 5.8 ms at nice −15, 12 ms without, four busy threads on two cores).
+// wantedNice kept the p99 wake-up latency at 5.8 ms instead of 12 ms, measured with four busy threads on two cores.
 const wantedNice = -15
 
-// prioritize asks for what keeps beats on time on a busy machine and says in one
-// sentence what it got. Threads made later inherit the priority of the one that
-// makes them, so this comes first in main.
+// prioritize raises the daemon's priority and locks its memory, to keep heartbeats on time on a busy machine. It returns a
+// summary of what it got. New threads inherit their creator's priority, so call it early.
 func prioritize(realtime bool) string {
 	var got []string
 	err := eachThread(func(tid int) error { return setPriority(tid, realtime) })
@@ -51,7 +49,7 @@ func setPriority(tid int, realtime bool) error {
 	return unix.Setpriority(unix.PRIO_PROCESS, tid, wantedNice)
 }
 
-// eachThread does something to every thread of this process, also to those that begin meanwhile.
+// eachThread calls f for every thread of this process, including those that start meanwhile.
 func eachThread(f func(tid int) error) error {
 	seen := map[string]bool{}
 	for again := true; again; {

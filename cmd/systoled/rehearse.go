@@ -22,8 +22,8 @@ import (
 	"systole/crm/exit"
 )
 
-// Before a reload gives up the running program, the installed one rehearses its start: it calls what the start calls to open
-// directories, certificates, ports and the watchdog, and closes them again. What the running daemon holds counts as free.
+// This file is the dry run before a reload. The installed binary opens and closes the directories, certificates, ports and
+// watchdog as a real start would. Whatever the running daemon holds counts as available.
 
 // rehearseFlag makes the program rehearse. It reads the [predecessor] from its standard input.
 const rehearseFlag = "rehearse"
@@ -31,7 +31,7 @@ const rehearseFlag = "rehearse"
 // rehearseTimeout bounds a rehearsal, which takes some milliseconds.
 const rehearseTimeout = 30 * time.Second
 
-// predecessor is what the running daemon uses. Another release reads it: fields may be added, and no more.
+// predecessor describes the running daemon to its successor. Other releases parse its JSON, so fields may only be added.
 type predecessor struct {
 	ClusterDir, RunDir     string
 	Bind, Metrics, Console netip.AddrPort
@@ -44,7 +44,7 @@ func (d *daemon) describe() predecessor {
 
 func (p predecessor) known() bool { return p != predecessor{} }
 
-// checkInstalledBinary has the installed program rehearse with the configuration as it is now.
+// checkInstalledBinary runs the installed binary with --rehearse, and returns an error if it could not replace this daemon.
 func (d *daemon) checkInstalledBinary(ctx context.Context) error {
 	installed, err := os.Executable() // its path, also when another file is there now
 	if err != nil {
@@ -63,7 +63,7 @@ func (d *daemon) checkInstalledBinary(ctx context.Context) error {
 		return strings.TrimSpace(string(out)), exit.Code(cmd.ProcessState.ExitCode()), err
 	}
 	output, code, err := ask(installed, rehearseFlag)
-	if code == exit.Usage { // an earlier release: if it runs at all, this one rehearses in its place
+	if code == exit.Usage { // an older release lacks --rehearse: check that it runs, and rehearse with this binary
 		if output, code, err = ask(installed, "version"); err == nil {
 			output, code, err = ask(runningProgram, rehearseFlag)
 		}
@@ -80,7 +80,7 @@ func (d *daemon) checkInstalledBinary(ctx context.Context) error {
 	return nil
 }
 
-// rehearsed is what a program says whose start would succeed.
+// rehearsed is the output of a successful rehearsal.
 const rehearsed = "systoled can start"
 
 // rehearse is "systoled --rehearse". It returns the exit status.
@@ -100,7 +100,8 @@ func rehearse(cfg conf.Config, stdin io.Reader, stdout, stderr io.Writer) int {
 	return int(exit.OK)
 }
 
-// checkSuccessor says why a daemon with this configuration could not take the place of p. The zero p is a daemon of which nothing is known.
+// checkSuccessor returns an error if a daemon with cfg could not replace p. The zero p means that nothing is known about
+// it.
 func (p predecessor) checkSuccessor(cfg conf.Config) error {
 	if err := errors.Join(checkSameDir("cluster-dir", p.ClusterDir, cfg.ClusterDir), checkSameDir("run-dir", p.RunDir, cfg.RunDir)); err != nil {
 		return err
@@ -118,7 +119,8 @@ func (p predecessor) checkSuccessor(cfg conf.Config) error {
 	return nil
 }
 
-// checkSameDir refuses another directory: the successor would know nothing of the lease, of what runs, or of the votes it has given.
+// checkSameDir refuses a changed directory, because the successor would lose the lease, the running resources and the Raft
+// votes.
 func checkSameDir(key, before, now string) error {
 	a, _ := os.Stat(before)
 	b, _ := os.Stat(now)
@@ -166,7 +168,7 @@ func (p predecessor) tryPort(key string, addr netip.AddrPort) error {
 	return err
 }
 
-// holds says whether listening has only failed because p still has the port.
+// holds reports whether err only means that p still has the port open.
 func (p predecessor) holds(addr netip.AddrPort, err error) bool {
 	return errors.Is(err, syscall.EADDRINUSE) &&
 		(!p.known() || slices.ContainsFunc([]netip.AddrPort{p.Bind, p.Metrics, p.Console}, func(held netip.AddrPort) bool { return overlap(held, addr) }))

@@ -17,20 +17,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A restart under a grant replaces the program in this process (execve): for systemd the
-// service never ended, so that "systemctl reload" can wait until the node is back.
+// This file handles signals: SIGHUP restarts the daemon, and SIGTERM and SIGINT shut the node down. A restart replaces the
+// program within the process (execve), so systemd sees no exit, and "systemctl reload" can wait until the node is back.
 
-// restartPause is the grant asked for by a planned restart; it takes less than a second,
-// and a slow disk some more.
+// restartPause is the lease extension that a restart requests from the DC. A restart takes under a second, unless the disk
+// is slow.
 const restartPause = 30 * time.Second
 
-// Files in the run directory that say why there was no restart, and why there is none yet.
+// These files in the run directory have the reason why a reload was refused, and why it is still waiting.
 const (
 	refusalName = "reload"
 	blockerName = "reload-waits"
 )
 
-// handleSignals carries out signals until one has ended the daemon.
+// handleSignals acts on signals until one of them has stopped the daemon.
 func (d *daemon) handleSignals(ctx context.Context, stop context.CancelCauseFunc) {
 	for {
 		select {
@@ -48,8 +48,8 @@ func (d *daemon) handleSignals(ctx context.Context, stop context.CancelCauseFunc
 	}
 }
 
-// restart re-executes the program when that is safe. It returns a signal that came
-// meanwhile and wants more than that. After a refusal everything goes on as it was.
+// restart stops the daemon for a re-execution once that is safe; a refusal changes nothing. If a shutdown signal arrives
+// meanwhile, restart gives up and returns that signal.
 func (d *daemon) restart(ctx context.Context, stop context.CancelCauseFunc) os.Signal {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -104,13 +104,13 @@ func (d *daemon) prepareRestart(ctx context.Context) error {
 	return err
 }
 
-// reportReload tells "systoled --reload" and "systemctl status" what the log has too.
+// reportReload publishes a reason in a file, for "systoled --reload", and in the status line of systemd.
 func (d *daemon) reportReload(file, lead, why string) {
 	_ = renameio.WriteFile(filepath.Join(d.conf.RunDir, file), []byte(why+"\n"), 0o644)
 	_, _ = sd.SdNotify(false, "STATUS="+lead+strings.ReplaceAll(why, "\n", "; "))
 }
 
-// leave ends this node's part in the cluster; another signal ends it at once.
+// leave shuts the node down cleanly. A second shutdown signal stops the daemon at once.
 func (d *daemon) leave(ctx context.Context, sig os.Signal, stop context.CancelCauseFunc) {
 	left := make(chan error, 1)
 	go func() {
@@ -136,7 +136,8 @@ func (d *daemon) leave(ctx context.Context, sig os.Signal, stop context.CancelCa
 	}
 }
 
-// warnOfOutage tells the log and "systemctl status". A signal cannot be asked whether it means that.
+// warnOfOutage warns in the log and in "systemctl status" if this shutdown stops services. A signal cannot ask for
+// confirmation.
 func (d *daemon) warnOfOutage() {
 	if outage := d.node.Outage().String(); outage != "" {
 		d.log.Warn("this shutdown stops services", "reason", outage)
@@ -144,12 +145,12 @@ func (d *daemon) warnOfOutage() {
 	}
 }
 
-// leaveEnv tells the next program of a request to leave that came when the restart could no longer be called off. systemd
-// would not repeat it.
+// leaveEnv passes to the next program a shutdown signal that came too late to cancel the restart. systemd would not send it
+// again.
 const leaveEnv = "SYSTOLE_TOLD_TO_LEAVE"
 
-// passOnSignal hands such a request on. One that comes from now until the next program listens ends the process, and the deputy
-// takes over: that is better than a request that nobody hears.
+// passOnSignal sets leaveEnv if a shutdown signal is pending. From now until the next program handles signals, such a
+// signal kills the process, and the deputy takes over. That is better than losing the signal.
 func passOnSignal(signals <-chan os.Signal) {
 	signal.Reset(syscall.SIGTERM, syscall.SIGINT)
 	for len(signals) > 0 {
@@ -169,11 +170,10 @@ func inheritSignal(signals chan<- os.Signal) {
 	}
 }
 
-// runningProgram is this program, also when another one is installed now.
+// runningProgram is the path of this binary, even after an upgrade has replaced the installed file.
 const runningProgram = "/proc/self/exe"
 
-// execInstalled puts the program that is installed now in the place of this one, or else this one again. It returns only
-// when both fail.
+// execInstalled re-executes the installed binary or, if that fails, the running one. It returns only if both fail.
 func execInstalled(log *slog.Logger) error {
 	installed, err := os.Executable() // its path, also when another file is there now
 	if err == nil {
@@ -183,8 +183,8 @@ func execInstalled(log *slog.Logger) error {
 	return fmt.Errorf("cannot re-execute the daemon: %w", syscall.Exec(runningProgram, os.Args, os.Environ()))
 }
 
-// reapInherited sees to the ends of the processes that the program before this one had
-// started in this process: nobody else would, and they would seem to live on.
+// reapInherited waits for the children that this process had before the re-execution. They would otherwise remain as
+// zombies.
 func reapInherited() {
 	lists, _ := filepath.Glob("/proc/self/task/*/children")
 	for _, list := range lists {

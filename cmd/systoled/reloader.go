@@ -21,7 +21,8 @@ import (
 // This file is "systoled --reload PID", the process that asks a daemon for a restart and waits for the outcome. The daemon may be of
 // an earlier release.
 
-// reload returns when the node of that daemon is a member with its lease again. If it had none, it returns when the new program answers.
+// reload sends SIGHUP to the daemon, and returns the exit status once the new daemon has a lease of its own. If the old one
+// had no lease, it returns as soon as the new one answers.
 func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 	report := func(code exit.Code, format string, args ...any) int {
 		if text := fmt.Sprintf(format, args...); code == exit.OK {
@@ -44,7 +45,7 @@ func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 	}
 	refusal := filepath.Join(cfg.RunDir, refusalName)
 	_ = os.Remove(refusal)                   // an old one
-	oldRelease := known && before.Usual == 0 // a release whose DC lets all restart at once, and that ends for a restart
+	oldRelease := known && before.Usual == 0 // it exits for a restart, and its DC lets all nodes restart at once
 	if oldRelease {
 		awaitTurn(api.NewClient(d.socket()))
 	}
@@ -86,7 +87,7 @@ func readLine(path string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// answers says whether a daemon serves its API.
+// answers reports whether a daemon serves its API.
 func answers(socket string) bool {
 	daemon := api.NewClient(socket)
 	defer daemon.Close()
@@ -96,11 +97,11 @@ func answers(socket string) bool {
 	return err == nil
 }
 
-// restartSlot is what one restart takes at most, unless the disk is very slow.
+// restartSlot is the longest time that one restart takes, unless the disk is very slow.
 const restartSlot = 5 * time.Second
 
-// awaitTurn has nodes that are upgraded from such a release at the same moment go one after the other.
-// Else the last would find nobody to hand over to, and end without a grant: it would be fenced.
+// awaitTurn staggers the restarts of nodes that are upgraded from an old release at the same time. Otherwise the last one
+// would find no node to hand over to, exit without a grant, and be fenced.
 func awaitTurn(daemon *api.Client) {
 	defer daemon.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), restartSlot)
@@ -110,7 +111,8 @@ func awaitTurn(daemon *api.Client) {
 	}
 }
 
-// untilTurn follows the alphabet. Which of the others restart too is not known.
+// untilTurn returns one restartSlot for each node whose name sorts before this one's, because any of them may be restarting
+// too.
 func untilTurn(s api.Status) (wait time.Duration) {
 	for _, n := range s.Nodes {
 		if n.Name < s.Node {
@@ -120,8 +122,8 @@ func untilTurn(s api.Status) (wait time.Duration) {
 	return wait
 }
 
-// renewalDetector tells when another run of the daemon has got a lease of its own: what it has from the
-// one before only becomes shorter.
+// renewalDetector detects that a new run of the daemon has renewed the lease. The end of an inherited lease never moves
+// forward.
 type renewalDetector struct{ last leaseholder.Kept }
 
 func (w *renewalDetector) renewed(before, now leaseholder.Kept) bool {

@@ -12,17 +12,17 @@ import (
 	"systole/crm/problem"
 )
 
-// This file runs sbd on a node that a fence_sbd resource may fence, and reports what stands in the way.
+// This file keeps sbd running on a node that a fence_sbd resource may fence, and reports a failure as a problem.
 
 const (
-	// sbdCheckInterval is the pause between two looks at the disks, sbdAgain that after a fault.
+	// sbdCheckInterval is the pause between two checks of the disks, and sbdRetryInterval the pause after a failed check.
 	sbdCheckInterval = time.Minute
 	sbdRetryInterval = 10 * time.Second
 	// sbdTimeout is enough to start the unit and to wait for a long msgwait.
 	sbdTimeout = 10 * time.Minute
 )
 
-// superviseSBD leaves sbd running when ctx is done, as the resources do.
+// superviseSBD starts and checks sbd until ctx is done. Like the resources, sbd keeps running afterwards.
 func (d *daemon) superviseSBD(ctx context.Context) {
 	if d.conf.Witness || d.id.Witness {
 		return
@@ -43,6 +43,7 @@ func (d *daemon) superviseSBD(ctx context.Context) {
 	}
 }
 
+// awaitOtherDisks returns when the configured sbd disks differ from devices, or after atMost.
 func (d *daemon) awaitOtherDisks(ctx context.Context, devices []string, atMost time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, atMost)
 	defer cancel()
@@ -57,7 +58,7 @@ func (d *daemon) awaitOtherDisks(ctx context.Context, devices []string, atMost t
 	}
 }
 
-// provideWatchdog implements sbd.Keeper.Provide. Most virtual machines have no watchdog, and get the kernel's.
+// provideWatchdog makes sure that sbd's watchdog device exists. Most virtual machines have none, and get softdog.
 func (d *daemon) provideWatchdog(ctx context.Context, device string) error {
 	if watchdog.Same(d.conf.Watchdog, device) {
 		return fmt.Errorf("sbd needs %s, which systoled holds; remove watchdog from systole.conf, and run systemctl reload systoled", device)

@@ -8,9 +8,11 @@ import (
 	"systole/crm/lease"
 )
 
-// This file keeps what the end of the lease spares in a file beside the lease, because release 1.0.0 reads the lease only at its present size.
+// This file stores which resources may keep running after the lease has expired, and for how long. It is a separate file,
+// because release 1.0.0 rejects a lease file of another size.
 
-// sparedRecord is the content of that file. It counts only for the lease of its incarnation, since an earlier release leaves the file behind.
+// sparedRecord is the content of that file. It is valid only for the lease of its Incarnation: an older release leaves a
+// stale file behind.
 type sparedRecord struct {
 	Incarnation uint64
 	Spared      lease.Spared
@@ -20,7 +22,7 @@ type sparedRecord struct {
 
 func (f *leaseFile) sparedPath() string { return f.path + "-spared" }
 
-// loadSpared spares nothing if the file is missing or damaged.
+// loadSpared returns the record, or the zero value, which spares nothing, if the file is missing, damaged or stale.
 func (f *leaseFile) loadSpared(incarnation uint64) sparedRecord {
 	data, err := os.ReadFile(f.sparedPath())
 	if err != nil {

@@ -11,8 +11,7 @@ import (
 	"systole/crm/cli/tools"
 )
 
-// runTool runs a tool of the cluster for the agents inside this daemon. They call the same tools as scripts, and need no process
-// for it. env has NAME=VALUE words.
+// runTool runs a cluster tool, such as crm_attribute, inside the daemon, for built-in agents. env has NAME=VALUE entries.
 func runTool(ctx context.Context, name string, args, env []string) process.Exit {
 	var out, errs bytes.Buffer
 	code := tools.Programs[name](ctx, &cli.IO{Name: name, In: strings.NewReader(""), Out: &out, Err: &errs, Env: func(name string) string {

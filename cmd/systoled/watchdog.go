@@ -11,17 +11,20 @@ import (
 	"time"
 
 	"systole/crm/consensus/store"
+	"systole/crm/consensus/wake"
 	"systole/crm/node/watchdog"
 )
 
-// watchdogTimeout is asked of the device.
+// This file feeds the watchdog device, which resets the machine if the daemon hangs or cannot stop its resources in time.
+
+// watchdogTimeout is the timeout that the daemon requests from the device.
 const watchdogTimeout = 5 * time.Second
 
-// watchdogMarker is the file that names the device left armed. It is gone after a boot.
+// watchdogMarker returns the path of a file that names the armed device. A reboot deletes the file.
 func (d *daemon) watchdogMarker() string { return filepath.Join(d.conf.RunDir, "watchdog") }
 
-// openWatchdog opens the configured device, or the one that the last run of the daemon left
-// armed: taken out of the configuration, it is still fed until nobody counts on it.
+// openWatchdog opens the configured device. If there is none, it opens the one that the previous daemon has left armed,
+// which must be fed until the cluster no longer relies on it.
 func (d *daemon) openWatchdog() (err error) {
 	if d.conf.Watchdog == "" || d.conf.Witness {
 		note, err := os.ReadFile(d.watchdogMarker())
@@ -48,12 +51,13 @@ func (d *daemon) disarmWatchdog() error {
 	return errors.Join(d.watchdog.Disarm(), os.Remove(d.watchdogMarker()))
 }
 
-// mustFeedWatchdog says whether only restarts of the daemon can prevent a reset after each boot.
+// mustFeedWatchdog reports whether the watchdog stays armed after an exit, so that systemd must restart the daemon to feed
+// it.
 func (d *daemon) mustFeedWatchdog() bool {
 	return d.watchdog != nil && (d.node != nil || watchdog.MayStayArmed(d.conf.Watchdog))
 }
 
-// tryWatchdog says why openWatchdog would fail after the running daemon, or leave that one's device to reset the machine.
+// tryWatchdog is the dry run of openWatchdog for a reload. It also refuses a change that would leave the old device unfed.
 func (d *daemon) tryWatchdog() error {
 	if d.conf.Watchdog == "" || d.conf.Witness {
 		return nil
@@ -68,7 +72,7 @@ func (d *daemon) tryWatchdog() error {
 	return nil
 }
 
-// watchdogTime is what the cluster is told of the watchdog.
+// watchdogTime returns the watchdog timeout that this node reports to the cluster, or 0 if no watchdog is configured.
 func (d *daemon) watchdogTime() time.Duration {
 	if d.watchdog == nil || d.conf.Watchdog == "" || d.conf.Witness {
 		return 0
@@ -76,8 +80,8 @@ func (d *daemon) watchdogTime() time.Duration {
 	return d.watchdog.Timeout()
 }
 
-// whileStarting feeds the watchdog during a start, which may take longer than its timeout: as long as the last run's lease or restart
-// grant lasts, or without a limit if nothing has run since the boot, or if a reset would protect no data.
+// whileStarting calls start and feeds the watchdog meanwhile, until the previous daemon's lease or restart grant and its
+// ride-out are over. There is no limit if no daemon has run since the boot, or if a reset would protect no data.
 func (d *daemon) whileStarting(start func() error) error {
 	if d.watchdog == nil {
 		return start()
@@ -87,8 +91,8 @@ func (d *daemon) whileStarting(start func() error) error {
 	return watchdog.Watchdog{Device: d.watchdog, May: may, Log: slog.New(slog.DiscardHandler)}.During(start)
 }
 
-// feedWatchdog feeds until the daemon ends or, when the device is no longer configured,
-// until the cluster knows. One that may not stop is fed until the next boot.
+// feedWatchdog feeds the watchdog until ctx is done. A device that is no longer configured is disarmed once the cluster has
+// stopped relying on it, or fed until the next boot if its driver cannot be stopped.
 func (d *daemon) feedWatchdog(ctx context.Context) error {
 	note, _ := os.ReadFile(d.watchdogMarker()) // openWatchdog has read or written it
 	staysArmed := watchdog.MayStayArmed(strings.TrimSpace(string(note)))
@@ -102,13 +106,7 @@ func (d *daemon) feedWatchdog(ctx context.Context) error {
 	defer cancel()
 	if retired && !staysArmed {
 		go func() {
-			for d.countsOnWatchdog() {
-				select {
-				case <-ctx.Done():
-					return
-				case <-time.After(time.Second):
-				}
-			}
+			wake.Until(ctx, time.Second, func() bool { return !d.countsOnWatchdog() })
 			cancel()
 		}()
 	}
@@ -121,13 +119,13 @@ func (d *daemon) feedWatchdog(ctx context.Context) error {
 	return err
 }
 
-// countsOnWatchdog says whether the cluster may rely on the watchdog, as it may while this daemon has not read its log.
+// countsOnWatchdog reports whether the cluster may rely on the watchdog, as it may while this daemon has not read its log.
 func (d *daemon) countsOnWatchdog() bool {
 	return d.node.WatchdogCounts() || d.node.Store().Snapshot().Index == 0
 }
 
-// mayFeedWatchdog says whether the watchdog is to be fed: the node has its lease or rides out, or has
-// promised to go on without, or nothing runs here that could hurt.
+// mayFeedWatchdog reports whether the machine may stay up: its lease or ride-out has not ended, or the node needs no reset,
+// because it is allowed to continue without a lease or runs nothing that could do damage.
 func (d *daemon) mayFeedWatchdog() bool {
 	return d.node.UntilDue() > 0 || !d.node.NeedsReset()
 }

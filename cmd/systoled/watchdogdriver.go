@@ -17,7 +17,8 @@ import (
 // driverTimeout bounds the search for the drivers and their loading.
 const driverTimeout = time.Minute
 
-// loadWatchdogDriver loads only what the administrator has listed for the boot, so softdog never stands in for a watchdog in systole.conf.
+// loadWatchdogDriver loads the watchdog drivers in /etc/modules-load.d if device is missing. It never adds softdog by
+// itself.
 func (d *daemon) loadWatchdogDriver(device string) {
 	if _, err := os.Stat(device); device == "" || err == nil {
 		return
@@ -46,7 +47,8 @@ func listedModules(text string) (modules []string) {
 	return modules
 }
 
-// loadIfWatchdog knows a watchdog driver by its path, such as drivers/watchdog/softdog.ko or ipmi/ipmi_watchdog.ko.
+// loadIfWatchdog loads a module if its path shows that it is a watchdog driver, as in drivers/watchdog/softdog.ko or
+// ipmi/ipmi_watchdog.ko.
 func loadIfWatchdog(ctx context.Context, module string) error {
 	found, err := process.Run(ctx, process.Command{Path: "/sbin/modinfo", Args: []string{"--filename", "--", module}})
 	if err != nil || !strings.Contains(string(found.Stdout), "watchdog") {

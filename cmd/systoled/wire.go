@@ -15,7 +15,8 @@ import (
 	"systole/crm/node/ethernet"
 )
 
-// pairNetwork is how a machine of a pair asks its real networks (pairloop.Wire).
+// pairNetwork implements pairloop.Wire with the real network: a node of a two-node cluster uses it to probe for its peer
+// and for addresses.
 type pairNetwork struct {
 	log      *slog.Logger
 	networks *vip.Networks
@@ -42,7 +43,8 @@ func (pairNetwork) Stations(ctx context.Context, params map[string]string, verif
 	return all, err
 }
 
-// conflictingMACs returns the MAC addresses of the other machines that answer for an address. A link that cannot be asked has none.
+// conflictingMACs returns the other machines that answer for a virtual IP, with the known proxies apart. A failed query
+// finds none.
 func (w pairNetwork) conflictingMACs(ctx context.Context, params map[string]string) (macs, proxies []string) {
 	ip, _ := netip.ParseAddr(params["ip"])
 	responders, _ := vip.Stations(ctx, params, true)
@@ -68,7 +70,8 @@ func (w pairNetwork) Announce(params map[string]string) {
 	}
 }
 
-// Ping avoids a virtual IP as its source: the answer might go to the peer, or be blocked by the guard.
+// Ping reports whether host answers. The source is never a virtual IP, whose replies the peer or the kernel guard might
+// get.
 func (w pairNetwork) Ping(ctx context.Context, host string) bool {
 	addr, _ := netip.ParseAddr(host) // New refuses one that is not valid
 	spec := check.Spec{Kind: check.Ping}
@@ -78,8 +81,8 @@ func (w pairNetwork) Ping(ctx context.Context, host string) bool {
 }
 
 func (pairNetwork) Has(host string) bool {
-	ip, _ := netip.ParseAddr(host)    // nobody has an invalid one
-	there, _ := netquery.Assigned(ip) // then there is only no warning
+	ip, _ := netip.ParseAddr(host)    // an invalid address is on no interface
+	there, _ := netquery.Assigned(ip) // an error only suppresses a warning
 	return there
 }
 

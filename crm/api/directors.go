@@ -62,13 +62,13 @@ func (l aclBackend) Directors(ctx context.Context) ([]NodeDirectors, error) {
 	})
 }
 
-// seesDirector says whether the user may see a director. A director has the name of its resource, or of an instance of it.
+// seesDirector reports whether the user may see a director. A director has the name of its resource, or of an instance of it.
 func seesDirector(seen map[subject]bool, name string) bool {
 	id, _, _ := strings.Cut(name, ":")
 	return seen[subject{"resource", name}] || seen[subject{"resource", id}]
 }
 
-// hideNames changes every text in an answer: names that the user may not see are replaced.
+// hideNames redacts, in place, every string in an answer, so that it names nothing that the user may not see.
 func hideNames(s *acl.Sight, v reflect.Value) {
 	switch v.Kind() {
 	case reflect.String:

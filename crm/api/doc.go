@@ -1,5 +1,4 @@
-// Package api is how the tools talk to a running daemon: HTTP with JSON bodies
-// over the local unix socket, and the same over the node port for other nodes.
+// Package api is the daemon's HTTP API, with JSON bodies. Tools use it on the local socket, and nodes on the node port.
 //
 // It has three parts: the types of requests and answers, a [Client], and a [Handler], which answers requests with the help of a
 // [Backend] (crm/node). Scripts read the types ("-o json"), so their fields must never change their meaning.

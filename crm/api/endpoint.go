@@ -54,7 +54,7 @@ func Stream[In any](limit int64, f func(context.Context, In, io.Writer) error) h
 	})
 }
 
-// trackingWriter notes whether something was written.
+// trackingWriter records whether Write was called.
 type trackingWriter struct {
 	io.Writer
 	written bool

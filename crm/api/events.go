@@ -25,9 +25,9 @@ type EventKind string
 
 // The kinds.
 const (
-	EventNode      EventKind = "node"      // a node came, left, was lost or is proved silent
-	EventDC        EventKind = "dc"        // another node decides
-	EventFencing   EventKind = "fencing"   // requester for, done or failed
+	EventNode      EventKind = "node"      // a node came, left, was lost or is proven to run nothing
+	EventDC        EventKind = "dc"        // another node has become the DC
+	EventFencing   EventKind = "fencing"   // requested, done or failed
 	EventDecision  EventKind = "decision"  // what the DC is going to do, and why
 	EventResource  EventKind = "resource"  // started, stopped, moved, failed
 	EventAttribute EventKind = "attribute" // of a node, until its next start
@@ -77,7 +77,7 @@ type HistoryEvent struct {
 	Affected []string `json:"affected,omitempty"`
 }
 
-// Concerns says whether the event is about a resource, one of its instances or the node that it ran on, or about another
+// Concerns reports whether the event is about a resource, one of its instances or the node that it ran on, or about another
 // object with this id.
 func (e HistoryEvent) Concerns(id string) bool {
 	same := func(name string) bool {

@@ -12,7 +12,7 @@ import (
 
 // This file shows users only the events about things that the access lists (ACLs) let them read.
 
-// Events implements Backend.
+// Events implements Backend. It returns only the events that the user may see.
 func (l aclBackend) Events(ctx context.Context, q EventQuery) ([]HistoryEvent, error) {
 	all := q
 	all.Last = 0 // the limit counts only events that the user may see
@@ -49,9 +49,8 @@ func (l aclBackend) FollowEvents(ctx context.Context, q EventQuery) iter.Seq2[Hi
 	}
 }
 
-// visibleEvents returns the events that do not name anything hidden, without hidden values. An event may name a node or a resource
-// that no longer exists. To check whether the user may see it, the access lists are applied to a CIB that still
-// has it.
+// visibleEvents returns the events that name nothing hidden from the user, with hidden values redacted. An event may name a
+// node or resource that no longer exists, so the access lists are applied to a CIB to which those were added again.
 func visibleEvents(s *acl.Sight, c *cib.CIB, q EventQuery, events []HistoryEvent) ([]HistoryEvent, error) {
 	shown, err := s.Of(withSubjects(c, events))
 	if err != nil {
@@ -89,7 +88,7 @@ func visibleEvents(s *acl.Sight, c *cib.CIB, q EventQuery, events []HistoryEvent
 	return out, nil
 }
 
-// subject is something that an event names.
+// subject identifies something that an event names. kind is "node", "resource", "attribute" or "object".
 type subject struct{ kind, name string }
 
 // subjects returns what the user can read in a section. An element of which only the id is visible does not count.
@@ -114,8 +113,8 @@ func subjects(section *cib.Element) map[subject]bool {
 	return out
 }
 
-// withSubjects returns a copy of the CIB that also has everything that the events name, as far as an access list can select it
-// by name.
+// withSubjects returns a copy of the CIB with a placeholder for each node, resource and attribute that the events name but
+// the CIB lacks, so that an access list can select it by name.
 func withSubjects(c *cib.CIB, events []HistoryEvent) *cib.Element {
 	configured, reported := subjects(c.Configuration()), subjects(c.Status())
 	var nodes, resources, states, histories []*cib.Element

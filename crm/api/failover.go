@@ -18,12 +18,13 @@ func (c *Client) Failover(ctx context.Context, plain bool) (forecast.Forecast, e
 	return get[forecast.Forecast](ctx, c, PathFailover+"?plain="+strconv.FormatBool(plain))
 }
 
-// FailoverSummary is the forecast in one line, for a screen that shows st. It is "" if the daemon has no forecast.
+// FailoverSummary returns the forecast in one line, for a screen that shows st. It is "" without quorum or without a
+// forecast.
 func (c *Client) FailoverSummary(ctx context.Context, st Status) string {
 	if !st.Quorum {
 		return ""
 	}
-	f, _ := c.Failover(ctx, false) // the screen stands without it
+	f, _ := c.Failover(ctx, false) // the summary is optional
 	return f.Summary()
 }
 

@@ -237,7 +237,7 @@ func Decode[T any](from io.Reader) (T, error) {
 	return in, nil
 }
 
-// withoutResult gives a function that returns only an error the form that body needs.
+// withoutResult adapts a function that returns only an error to the signature that body needs.
 func withoutResult[In any](f func(context.Context, In) error) func(context.Context, In) (struct{}, error) {
 	return func(ctx context.Context, in In) (struct{}, error) { return struct{}{}, f(ctx, in) }
 }

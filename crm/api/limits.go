@@ -20,13 +20,13 @@ import (
 // This file applies the access lists (ACLs, crm/acl) to every request and answer of the API.
 
 // aclBackend is a Backend that lets each user see and change only what the access lists allow. Every answer to a user must
-// pass it. Requests that another node passes on were checked there.
+// pass through it. A request that another node forwards was checked on that node.
 type aclBackend struct {
 	Backend
 	access Access
 }
 
-// userView returns what the user may see of this node's copy of the CIB; nil means everything.
+// userView returns the part of this node's CIB that the user may see. nil means that the user is not restricted.
 func (l aclBackend) userView(ctx context.Context) (*acl.Sight, error) {
 	if !l.access.limits(PeerFrom(ctx)) {
 		return nil, nil
@@ -52,8 +52,8 @@ func denied(err error) error {
 	return &Error{Code: int(exit.Of(err)), Message: err.Error()}
 }
 
-// withACL answers a request of a limited user. may checks whether the user may ask; nil means always. trim removes from the
-// answer what the user may not see. Errors are handled here.
+// withACL answers a request by calling ask. For a restricted user, it first calls may, if not nil, to check the permission,
+// and afterwards trim to remove what the user may not see. It also redacts the error of ask.
 func withACL[Out any](ctx context.Context, l aclBackend, may func(*acl.Sight) error, ask func() (Out, error), trim func(*acl.Sight, Out) (Out, error)) (Out, error) {
 	var none Out
 	s, err := l.userView(ctx)
@@ -88,7 +88,7 @@ func redactError(s *acl.Sight, err error) error {
 
 func unfiltered[Out any](_ *acl.Sight, out Out) (Out, error) { return out, nil }
 
-// needsAll refuses a request unless the user has access to the whole CIB, because the request could do or show anything.
+// needsAll returns a permission check for a request that could do or show anything. has is readsAll or writesAll.
 func needsAll(what string, has func(*acl.Sight) bool) func(*acl.Sight) error {
 	return func(s *acl.Sight) error {
 		if has(s) {
@@ -322,7 +322,8 @@ func (l aclBackend) UpdateAttr(ctx context.Context, u AttrUpdate) error {
 	return err
 }
 
-// simulateEntry returns what an entry would make of the CIB that the user's rights were read from.
+// simulateEntry returns the CIB as it would be after a log entry, so that the caller can check the user's right to that
+// change.
 func simulateEntry(s *acl.Sight, entry func(*cib.CIB) command.Entry) (*cib.Element, error) {
 	c, err := cib.FromRoot(s.Whole())
 	if err != nil {
@@ -374,8 +375,8 @@ func (l aclBackend) Resource(ctx context.Context, r ResourceRequest) (ResourceRe
 	}, func() (ResourceReply, error) { return l.Backend.Resource(ctx, r) }, unfiltered)
 }
 
-// resultsFor makes a result for each resource that a request is about. A user who may write these results may also delete
-// the histories.
+// resultsFor invents an operation result for each resource and node of a request. A user who may write those may also
+// delete the histories.
 func resultsFor(c *cib.CIB, r ResourceRequest) (out []command.Result) {
 	id, _, _ := strings.Cut(r.Resource, ":")
 	ids := []string{}

@@ -35,12 +35,12 @@ type Peer struct {
 	Caller string
 }
 
-// LocalRoot says that root, or the daemon's own user, asks on the local socket.
+// LocalRoot reports whether the request comes from root, or the daemon's own user, on the local socket.
 func (p Peer) LocalRoot() bool {
 	return p.Node == "" && !p.Account && (p.UID == 0 || p.UID == os.Getuid())
 }
 
-// Called is how the history names who asks.
+// Called returns the requester's name for the history, such as "root for alert pager".
 func (p Peer) Called() string {
 	name := cmp.Or(p.User, "hacluster")
 	if p.Caller != "" {
@@ -53,7 +53,7 @@ func (p Peer) Called() string {
 // or root asks in the name of somebody else ([requester]).
 const userHeader = "X-Systole-User"
 
-// accountHeader says that the user is an account of the console.
+// accountHeader is true if the user is an account of the console.
 const accountHeader = "X-Systole-Account"
 
 // callerHeader has [Peer.Caller].
@@ -108,13 +108,13 @@ type Access struct {
 	Private redact.Source
 }
 
-// limits says whether the access lists apply to a peer. They do not apply to root, the daemon's user and hacluster. A node has
+// limits reports whether the access lists apply to a peer. They do not apply to root, the daemon's user and hacluster. A node has
 // already applied them to the requests that it passes on.
 func (a Access) limits(p Peer) bool {
 	return p.Account || a.CIB != nil && p.Node == "" && p.UID != 0 && p.UID != a.UID && p.User != "hacluster"
 }
 
-// Allows says whether a peer may use the API. It reads the members of the group from the system each time, so a change needs
+// Allows reports whether a peer may use the API. It reads the members of the group from the system each time, so a change needs
 // no restart.
 func (a Access) Allows(p Peer) bool {
 	switch {

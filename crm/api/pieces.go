@@ -8,12 +8,12 @@ import (
 	"unicode/utf8"
 )
 
-// This file sends a CIB piece by piece. Package json would build the whole answer in a buffer that grows, and to copy
-// dozens of megabytes in one go holds up the daemon's beats.
+// This file encodes a CIBReply in chunks. Package json would build the whole answer in a growing buffer, and copying dozens
+// of megabytes at once delays the daemon's heartbeats.
 
 const chunkSize = 32 << 10
 
-// encode writes what a json.Encoder would.
+// encode writes the same bytes as a json.Encoder would.
 func (r CIBReply) encode(to io.Writer) error {
 	const head = `{"xml":"`
 	xml, w := r.XML, bufio.NewWriter(to) // w keeps the first error

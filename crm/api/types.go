@@ -246,10 +246,10 @@ type HeldBack struct {
 // Millis is a duration in milliseconds, as JSON has no durations.
 type Millis float64
 
-// FromDuration converts.
+// FromDuration converts a time.Duration to milliseconds.
 func FromDuration(d time.Duration) Millis { return Millis(d.Seconds() * 1000) }
 
-// Duration converts back.
+// Duration converts m to a time.Duration.
 func (m Millis) Duration() time.Duration {
 	return time.Duration(float64(m) * float64(time.Millisecond))
 }

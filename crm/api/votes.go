@@ -1,6 +1,6 @@
 package api
 
-// This file reads from a status who votes.
+// This file derives the voters and the non-voting nodes from a Status.
 
 // Voters returns the nodes that have a vote.
 func (s Status) Voters() []string { return s.nodesWith(func(n NodeStatus) bool { return n.Voter }) }
@@ -10,7 +10,7 @@ func (s Status) Auxiliaries() []string {
 	return s.nodesWith(func(n NodeStatus) bool { return n.Auxiliary })
 }
 
-// HasPair says whether two nodes work as a pair. The field Pair is set only if one of those two was queried.
+// HasPair reports whether two nodes work as a pair. The field Pair is set only if one of those two was queried.
 func (s Status) HasPair() bool {
 	auxiliaries := len(s.Auxiliaries())
 	return s.Pair != nil || auxiliaries > 0 && len(s.Nodes)-auxiliaries == 2

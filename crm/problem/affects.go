@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// This file says what a list of problems means for one resource or node, so that all screens mark the same things.
+// This file relates a list of problems to one resource or node, so that all screens mark the same things.
 
 // Of returns the first problem in a list that is about one of the resources. If the list is sorted, that is the worst one.
 func Of(all []Problem, resources ...string) (Problem, bool) {
@@ -14,22 +14,22 @@ func Of(all []Problem, resources ...string) (Problem, bool) {
 	})
 }
 
-// SpeaksAgainst says whether a problem is a reason not to move a primitive to a node.
+// SpeaksAgainst reports whether the problem is a reason not to move a primitive to a node.
 func (p Problem) SpeaksAgainst(resource, node string) bool {
 	return p.Kind.Traits().Move == DiscouragesMove && p.SeenBy == node && p.Subject == resource
 }
 
-// ComingUp says whether the problem is only that the cluster has yet to start or promote something.
+// ComingUp reports whether the problem is only that the cluster has yet to start or promote something.
 func (p Problem) ComingUp() bool {
 	return (p.Kind == Down || p.Kind == NoPrimary) && p.Handling == Recovering
 }
 
-// IsOutage says whether the problem keeps its resources from serving, or may.
+// IsOutage reports whether the problem keeps its resources from serving, or may.
 func (p Problem) IsOutage() bool {
 	return len(p.Resources) > 0 && (p.Severity == Critical || p.Kind == Down || p.Kind == NoPrimary)
 }
 
-// SharesService says whether two problems affect the same service.
+// SharesService reports whether two problems affect the same service.
 func (p Problem) SharesService(q Problem) bool {
 	return overlap(p.Services, q.Services) || overlap(p.Resources, q.Resources)
 }
@@ -38,15 +38,17 @@ func overlap(a, b []string) bool {
 	return slices.ContainsFunc(a, func(name string) bool { return slices.Contains(b, name) })
 }
 
-// Obscuring returns the problem because of which the node self has only old knowledge of another node. Its Since is the age of that knowledge.
+// Obscuring returns the problem, such as a lost quorum, that makes self's information about node stale. Its Since is when
+// that began.
 func Obscuring(all []Problem, self, node string) (Problem, bool) {
 	return first(all, func(p Problem) bool {
 		return node != self && (p.Kind == NoQuorum || p.Kind == PairWaits && p.Subject == node)
 	})
 }
 
-// Unquoted returns the warnings of a daemon that no problem quotes in full, and that do not repeat the command for
-// an outage, so that a screen shows each text once.
+// Unquoted returns the daemon's warnings without those that a problem already covers, so that a screen shows each text
+// once. A problem covers a warning that it quotes in full. An outage also covers a warning that recommends the same
+// command.
 func Unquoted(all []Problem, warnings []string) []string {
 	return slices.DeleteFunc(slices.Clone(warnings), func(w string) bool {
 		return slices.ContainsFunc(all, func(p Problem) bool {

@@ -6,20 +6,21 @@ import (
 	"time"
 )
 
-// debounce is how long a problem must last, or stay away, before that is announced. A failover passes through states that
-// look hopeless for a moment.
+// debounce is how long a problem must be present, or absent, before that is announced. A failover briefly passes through
+// states that seem hopeless.
 const debounce = time.Second
 
-// announceDelay is how long a problem lasts before it is announced. A slow start or a planned move wakes nobody.
+// announceDelay is how long a problem must last before it is announced, so that a slow start or a planned move pages
+// nobody.
 var announceDelay = map[Handling]time.Duration{Deliberate: time.Hour, Recovering: 30 * time.Second, Retrying: debounce, NeedsPerson: debounce}
 
 // retryCycle is long enough for a failure to expire, and for the next attempt to show whether it comes back.
 const retryCycle = time.Minute
 
-// outageDebounce is how long an outage must stay away. One of its causes may end a moment before the next is found.
+// outageDebounce is how long an outage must be absent to count as over. One cause may end just before the next is found.
 const outageDebounce = 3 * time.Second
 
-// relapseWindow is how long a failure must stay away after a retry. The next monitor may find it again.
+// relapseWindow is how long a failure must be absent after a retry, because the next monitor may find it again.
 const relapseWindow = 10 * time.Second
 
 // openAfter is how long a problem must last before it is announced.
@@ -41,17 +42,17 @@ func (p Problem) closeAfter() time.Duration {
 	return debounce
 }
 
-// Book follows the problems that one node answers for, so that each is announced once when it opens, again only if it gets
-// graver or is no longer critical, and once when it is over. The zero value is an empty book.
+// Book debounces the problems that one node is responsible for. It announces each problem when it opens, when it worsens or
+// stops being critical, and when it ends. The zero value is an empty Book.
 type Book struct{ entries map[string]*entry }
 
-// entry is what is known of one problem.
+// entry is the Book's state for one problem.
 type entry struct {
 	found Problem // as it was last found, with the time when it began
-	// changed is since when it has had its present gravity, gone since when it has not been found.
+	// changed is when its severity or handling last changed. gone is when it disappeared, and zero while it is present.
 	changed, gone time.Time
-	announced     *Problem // the gravest announcement; nil before the first
-	merged        bool     // it has lived on as a part of another problem, and ends with that
+	announced     *Problem // the last announcement; nil before the first
+	merged        bool     // it has continued as part of another problem, and ends with that one
 }
 
 // Adopt takes over problems that were announced by an earlier DC or an earlier run of the daemon.
@@ -61,7 +62,7 @@ func (b *Book) Adopt(open []Problem) {
 	}
 }
 
-// Forget drops problems without an announcement, because another node answers for them now.
+// Forget drops the selected problems without an announcement, because another node is now responsible for them.
 func (b *Book) Forget(which func(Problem) bool) {
 	maps.DeleteFunc(b.entries, func(_ string, e *entry) bool { return which(e.found) })
 }
@@ -73,7 +74,7 @@ func (b *Book) put(e *entry) {
 	b.entries[e.found.ID()] = e
 }
 
-// Step takes all problems that are found now, and returns what is to be announced, the worst first.
+// Step takes all problems that are present now, and returns the announcements that are due, the worst first.
 func (b *Book) Step(found []Problem, now time.Time) (announcements []Problem) {
 	present := map[string]bool{}
 	for _, p := range found {
@@ -106,7 +107,7 @@ func (b *Book) Step(found []Problem, now time.Time) (announcements []Problem) {
 	return announcements
 }
 
-// record writes down that a problem was found.
+// record creates or updates the entry of a problem that is present now.
 func (b *Book) record(p Problem, now time.Time) {
 	e := b.entries[p.ID()]
 	switch {
@@ -125,7 +126,7 @@ func (b *Book) record(p Problem, now time.Time) {
 	b.put(e)
 }
 
-// due says whether the problem is to be announced now.
+// due reports whether the problem is to be announced now.
 func (e *entry) due(now time.Time) bool {
 	p := e.found
 	if e.downgraded() {
@@ -138,12 +139,12 @@ func (e *entry) due(now time.Time) bool {
 	return flapping || now.Sub(e.changed) >= p.openAfter()
 }
 
-// downgraded says whether a problem that was announced as critical has become a warning, and is no outage.
+// downgraded reports whether a problem that was announced as critical has become a warning, and is not an outage.
 func (e *entry) downgraded() bool {
 	return e.announced != nil && e.announced.Severity == Critical && e.found.Severity != Critical && !e.found.IsOutage()
 }
 
-// resolved says whether an announced problem has stayed away for long enough.
+// resolved reports whether an announced problem has stayed away for long enough.
 func (e *entry) resolved(now time.Time) bool {
 	if mayRelapse := e.found.Kind == Failed && e.found.Handling == Retrying && !e.merged; mayRelapse && now.Sub(e.gone) < relapseWindow {
 		return false
@@ -151,8 +152,9 @@ func (e *entry) resolved(now time.Time) bool {
 	return now.Sub(e.gone) >= max(e.found.closeAfter(), e.announced.closeAfter())
 }
 
-// awaitsOutage delays an announcement for another page. A warning waits while a failover is under way, so that it can say how
-// that has ended. The causes of an outage end together.
+// awaitsOutage reports whether e's announcement must wait for another entry. A new warning waits for a failover in
+// progress, so that it can report the result. The end of an outage waits until the other causes of that outage have ended
+// too.
 func (b *Book) awaitsOutage(e *entry, now time.Time) bool {
 	opensWarning := e.announced == nil && e.found.Severity != Critical
 	endsOutage := e.announced != nil && e.announced.IsOutage() && (e.downgraded() || !e.gone.IsZero())
@@ -168,8 +170,8 @@ func (b *Book) awaitsOutage(e *entry, now time.Time) bool {
 	return false
 }
 
-// partOf says whether p has only merged into another problem. It is not over then: an outage lasts until its service serves,
-// whatever the cause is by then, and a resource that failed is no better for running nowhere.
+// partOf reports whether p continues as part of q, and so is not over. For example, "start failed on a" continues as "www
+// is down". An outage lasts until its service works again, even if the cause changes.
 func (p Problem) partOf(q Problem) bool {
 	switch {
 	case !p.IsOutage():
@@ -180,12 +182,12 @@ func (p Problem) partOf(q Problem) bool {
 	return (q.Severity == Critical || q.ComingUp()) && p.SharesService(q)
 }
 
-// foundWhileCutOff says whether this is an outage that a node has found while it was cut off.
+// foundWhileCutOff reports whether this is an outage that a node has found while it was cut off.
 func (p Problem) foundWhileCutOff() bool {
 	return p.SeenBy != "" && (p.Kind == Down || p.Kind == Blocked || p.Kind == NoQuorum || p.Kind == PairWaits)
 }
 
-// AwaitsRepair says whether the book has an outage, whose end depends on the problems in the CIB.
+// AwaitsRepair reports whether an announced outage is open. Its end then depends on the problems in the CIB; see Prolong.
 func (b *Book) AwaitsRepair() bool {
 	for _, e := range b.entries {
 		if e.announced != nil && e.announced.IsOutage() {
@@ -195,7 +197,8 @@ func (b *Book) AwaitsRepair() bool {
 	return false
 }
 
-// Prolong keeps announcements open while they are part of one of these problems, which another node may answer for.
+// Prolong keeps announcements open while they continue as part of a problem in found, for which another node may be
+// responsible.
 func (b *Book) Prolong(found []Problem, now time.Time) {
 	for _, e := range b.entries {
 		switch {
@@ -220,8 +223,9 @@ func (b *Book) Open() (all []Problem) {
 	return all
 }
 
-// Merge is the list that a node shows. It has found some problems itself. From the announcements that are still open it takes
-// when these began, what the DC knows better, and the problems that only other nodes can see, if those nodes are there.
+// Merge returns the list that a node shows: the problems that it has found itself, completed from the open announcements.
+// Those supply the start times, the DC's failed fencing attempts, and the problems that only another node can detect, if
+// that node isPresent.
 func Merge(found, announced []Problem, isPresent func(node string) bool) []Problem {
 	all := append([]Problem{}, found...)
 	for _, a := range announced {

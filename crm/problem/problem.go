@@ -1,4 +1,4 @@
-// Package problem has the one form in which every output says that something is wrong: the status, the monitor, the console,
+// Package problem defines [Problem], the form in which all outputs report a fault: the status, the monitor, the console,
 // events, alerts, metrics and "crm health". crm/view/health finds problems; a [Book] decides when one is announced as open and as closed.
 //
 // It is pure, and draws no conclusions about a cluster itself. DESIGN.md says who finds and announces what.
@@ -34,7 +34,7 @@ const (
 
 var handlings = []Handling{Deliberate, Recovering, Retrying, NeedsPerson}
 
-// Sentence is the handling for people.
+// Sentence describes the handling in one sentence, for users.
 func (h Handling) Sentence() string {
 	return map[Handling]string{
 		Deliberate:  "This was done on purpose.",
@@ -100,10 +100,10 @@ func (p Problem) ID() string {
 	return id
 }
 
-// Over says whether this is the announcement that the problem has ended.
+// Over reports whether this is the announcement that the problem has ended.
 func (p Problem) Over() bool { return !p.Until.IsZero() }
 
-// Headline is the summary, or for a problem that is over, that it is and how long it has lasted.
+// Headline returns the summary. For a problem that is over, it begins with "Resolved after" and the duration.
 func (p Problem) Headline() string {
 	if p.Over() {
 		return fmt.Sprintf("Resolved after %s: %s", Length(p.Until.Sub(p.Since)), p.Summary)
@@ -143,7 +143,8 @@ func (p Problem) Details() []string {
 	return slices.DeleteFunc([]string{p.Cause, handling, p.Remedy}, func(s string) bool { return s == "" })
 }
 
-// Graver says whether p is more severe than q or, at the same severity, further beyond the cluster's own means.
+// Graver reports whether p is worse than q: it has a higher severity or, at the same severity, a Handling closer to
+// NeedsPerson.
 func (p Problem) Graver(q Problem) bool { return p.urgency() > q.urgency() }
 
 func (p Problem) urgency() int {
@@ -179,7 +180,7 @@ type Attempts struct {
 	GivenUp  bool
 }
 
-// Length is a duration as people say it: "45 s", "7 min 34 s", "3 h 5 min", "2 days".
+// Length formats a duration for users: "45 s", "7 min 34 s", "3 h 5 min", "2 days".
 func Length(d time.Duration) string {
 	switch s := int(max(d, 0).Round(time.Second).Seconds()); {
 	case s < 60:

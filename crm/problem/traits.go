@@ -23,7 +23,7 @@ type Traits struct {
 // Kinds returns the traits of all kinds that this release knows, in the order of their rank.
 func Kinds() []Traits { return slices.Clone(table) }
 
-// Traits returns those of a kind. One that only a later release knows bars a drill, and has no other effect.
+// Traits returns the traits of a kind. A kind that only a later release knows prevents a drill, and has no other effect.
 func (k Kind) Traits() Traits {
 	if i := k.rank(); i >= 0 {
 		return table[i]
@@ -31,13 +31,13 @@ func (k Kind) Traits() Traits {
 	return Traits{Kind: k, Worst: Critical, Topics: OfResources, Drill: BarsDrill, Move: AllowsMove, Forecast: NoRisk}
 }
 
-// rank is -1 for an unknown kind, which therefore comes first.
+// rank returns the kind's position in the table. It is -1 for an unknown kind, which therefore sorts first.
 func (k Kind) rank() int { return slices.IndexFunc(table, func(t Traits) bool { return t.Kind == k }) }
 
 // Label is a few words to put beside an affected resource: "down".
 func (k Kind) Label() string { return k.Traits().Label }
 
-// Topics is a set of the things that a problem is about. An alert that selects one of them is told of the problem.
+// Topics is a set of the things that a problem is about. An alert that selects one of them receives the problem.
 type Topics uint
 
 // The topics.
@@ -47,7 +47,7 @@ const (
 	OfResources
 )
 
-// Has says whether a topic is in the set.
+// Has reports whether a topic is in the set.
 func (t Topics) Has(topic Topics) bool { return t&topic != 0 }
 
 // DrillEffect is a set of the things that a problem does to a drill.
@@ -62,7 +62,7 @@ const (
 	DelaysReturn // the services stay on their standbys meanwhile, as they do for any critical problem
 )
 
-// Has says whether any of some effects is in the set.
+// Has reports whether any of some effects is in the set.
 func (e DrillEffect) Has(effects DrillEffect) bool { return e&effects != 0 }
 
 // MoveEffect is what a problem means for a move of its subject to the node that has seen it.

@@ -120,7 +120,7 @@ var kinds = []struct {
 	{"ISC", regexp.MustCompile(`Permission to use, copy, modify, and(/or)? distribute this software`)},
 }
 
-// kind names a licence by its words; an unknown one is for a person to look at.
+// kind identifies a licence by its text. A person must review one that is not recognized.
 func kind(text string) string {
 	for _, k := range kinds {
 		if k.says.MatchString(text) {

@@ -20,14 +20,14 @@ import (
 	"systole/resources"
 )
 
-// Deliverer does calls on this machine.
+// Deliverer delivers alerts from this machine: it runs an alert agent, or uses a built-in type such as mail.
 type Deliverer struct {
-	// Lend runs something with the values of an alert's secrets in the place of references, and takes
-	// them out of what it says (crm/service/secret). nil leaves references as they are.
+	// WithSecrets calls run with the alert's secret references replaced by their values, and redacts those values from the
+	// result (crm/service/secret). If it is nil, references stay as they are.
 	Lend func(ctx context.Context, alert string, params map[string]string, run func(params map[string]string, missing []string) resources.Result) resources.Result
 }
 
-// Deliver does one call, for as long as ctx lets it. Its error holds no secret.
+// Deliver makes one attempt to deliver c, until ctx ends. The error never contains a secret.
 func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 	lend := d.Lend
 	if lend == nil {
@@ -66,16 +66,16 @@ func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 	return errors.New(r.Reason)
 }
 
-// busyError is the refusal of a receiver that says when to try again.
+// busyError is a refusal that comes with a delay for the next attempt, such as HTTP's Retry-After.
 type busyError struct {
 	error
 	wait time.Duration
 }
 
-// agentUser is whom alert agents run as, as they do under Pacemaker, if this program may choose.
+// agentUser is the account that alert agents run as, as under Pacemaker, if the daemon is root and the account exists.
 const agentUser = "hacluster"
 
-// runAgent runs an alert agent. When its time is over, its process group is ended.
+// runAgent runs an alert agent. When ctx ends, the agent's process group is killed.
 func runAgent(ctx context.Context, c Call) error {
 	command := process.Command{Path: c.Path, Env: append(c.Environment(), api.CallerEnv+"=alert "+c.Alert)}
 	if u, err := user.Lookup(agentUser); err == nil && os.Getuid() == 0 {
@@ -96,15 +96,15 @@ func runAgent(ctx context.Context, c Call) error {
 	return nil
 }
 
-// builtinType is a ready way of telling people.
+// builtinType is an alert type that needs no external program.
 type builtinType struct {
-	params    []string // that it takes
-	recipient string   // what that is
+	params    []string // the attributes that it accepts
+	recipient string   // describes its recipient, for error messages
 	valid     func(Target) error
 	deliver   func(context.Context, Call) error
 }
 
-// builtins are those for the path of an alert; all other paths are programs.
+// builtins are the built-in types, by the path that selects them. Any other path names a program.
 var builtins = map[string]builtinType{
 	"mail":    {[]string{"from", "helo", "password", "server", "tls", "user"}, "an address", validMail, sendMail},
 	"webhook": {[]string{"authorization", "template"}, "a URL", validWebhook, postWebhook},
@@ -112,7 +112,7 @@ var builtins = map[string]builtinType{
 	"file":    {nil, "the path of a file", validFile, appendLine},
 }
 
-// validate finds slips of the pen.
+// validate rejects unknown attributes and a missing or invalid recipient.
 func (w builtinType) validate(t Target) error {
 	for _, name := range slices.Sorted(maps.Keys(t.Params)) {
 		if slices.Contains(w.params, name) {
@@ -132,5 +132,5 @@ func (w builtinType) validate(t Target) error {
 	return w.valid(t)
 }
 
-// secretReference is what the CIB has in the place of a secret (crm/service/secret).
+// secretReference is the placeholder that the CIB contains instead of a secret (crm/service/secret).
 const secretReference = "lrm://"

@@ -1,14 +1,11 @@
-// Package alerts tells people and programs what happens in a cluster, as the
-// alerts section of the CIB asks for it.
+// Package alerts notifies people and programs of cluster events, as configured in the alerts section of the CIB.
 //
-// The decisions are functions of values: [Between] finds what happened between
-// two states of the CIB, [Targets] reads who wants to know, [Call.Environment]
-// makes what an alert agent is told. [Teller] follows one node's CIB and owns the
-// queues; [Deliverer] runs programs, and sends mails, webhooks,
-// SNMP notifications and lines of a file.
+// [Between] derives the events from two versions of the CIB, and [Targets] reads the configured recipients. Both are
+// pure. [Dispatcher] follows one node's CIB and owns the queues. [Deliverer] runs alert agents and implements the
+// built-in types: mail, webhook, snmp and file.
 //
-// Nothing waits for an alert: neither the log nor a recovery. What is told is
-// what the CIB says, in its order. No secret is ever logged or part of an error.
+// Neither the replicated log nor a recovery ever waits for an alert. Events are sent in the order of the CIB's
+// changes. No secret is ever logged or part of an error.
 package alerts
 
 import (
@@ -40,42 +37,39 @@ const (
 	Fencing   Kind = "fencing"
 	Resource  Kind = "resource"
 	Attribute Kind = "attribute"
-	// Server is a real server of a director, or the quorum of its service. Pacemaker has none of
-	// these; its alert agents pass over kinds that they do not know.
+	// Server is a change of an IPVS real server, or of its service's quorum. Pacemaker has no such kind; its alert agents
+	// ignore kinds that they do not know.
 	Server Kind = "server"
 	// Link is a link between two nodes that broke or works again. The node at its near end reports it.
 	Link Kind = "link"
-	// Pair is a change in how the two machines of a pair stand to each other. Each reports its own.
+	// Pair is a change in the state of a two-node cluster. Each node reports its own state.
 	Pair Kind = "pair"
 	// Problem is the announcement that a problem has opened, has become graver or is over. One node makes it.
 	Problem Kind = "problem"
 )
 
-// local says whether only the node that reports an event knows of it.
+// local reports whether only the node that reports an event knows of it.
 func (k Kind) local() bool { return k == Server || k == Link || k == Pair || k == Problem }
 
-// Event is one thing that happened.
+// Event is one thing that happened in the cluster. Fields that do not apply to its Kind are empty.
 type Event struct {
 	Kind Kind
 	Time time.Time
 	// Node is the node that it happened to.
 	Node, NodeID string
 	// Desc is the outcome in a word or two: member, lost, ok, not running.
-	Desc string
-	// Reason is why, where that is known.
-	Reason string
+	Desc   string
+	Reason string // the cause, if it is known
 
 	// Task is the operation of a resource, or the action of a fencing; RC its exit status.
-	Task string
-	RC   int
-	// Automatic says that nobody has asked for a fencing.
-	Automatic bool
+	Task      string
+	RC        int
+	Automatic bool // the cluster itself decided on the fencing
 
-	// Title is what people call the Resource, if that is known.
-	Title          string
+	Title          string // the display name of Resource, if it has one
 	Resource       string
 	Interval, Took time.Duration
-	TargetRC       int
+	TargetRC       int // the exit status that the scheduler expected
 	Status         resources.Status
 
 	// Attribute is a transient attribute of the node, Value what it is now.
@@ -84,12 +78,13 @@ type Event struct {
 	// Service is a virtual service of the director Resource, Server one of its real servers, "" for the quorum.
 	Service, Server string
 
-	// Problem is what is announced. A mail has none, but the Incidents that it is about and the Unresolved others.
+	// Problem is the problem being announced. The event for a mail has Incidents instead, and in Unresolved the other
+	// incidents that are still open.
 	Problem               problem.Problem
 	Incidents, Unresolved []incident.Incident
 }
 
-// Between is what happened from one state of the CIB to a later one, in order.
+// Between returns the events that lead from one CIB to a later one: those of nodes, then of attributes, then of operations.
 func Between(before, after *cib.CIB, now time.Time) []Event {
 	var nodes, attributes []Event
 	var ops []operation
@@ -114,7 +109,7 @@ func Between(before, after *cib.CIB, now time.Time) []Event {
 	return events
 }
 
-// addTitles gives the events of resources their titles.
+// addTitles sets the Title of resource events.
 func addTitles(events []Event, services func() catalog.Index) {
 	for i, e := range events {
 		if e.Kind == Resource && !e.Routine() {
@@ -123,7 +118,7 @@ func addTitles(events []Event, services func() catalog.Index) {
 	}
 }
 
-// membershipEvents reports a node that takes orders now, or no longer.
+// membershipEvents returns an event if the node has come online or gone offline. e has the time and the node.
 func membershipEvents(e Event, old, state command.NodeRecord) []Event {
 	if old.Online == state.Online {
 		return nil
@@ -167,7 +162,7 @@ func transientAttributes(r command.NodeRecord) (out []cib.Attr) {
 	return out
 }
 
-// operation is an event with its place in the order of the node's calls.
+// operation is the event of a resource operation, with the call ID that orders it among the node's operations.
 type operation struct {
 	event Event
 	call  int
@@ -178,7 +173,7 @@ func (o operation) same(p operation) bool {
 		o.event.Task == p.event.Task && o.event.Interval == p.event.Interval && o.event.RC == p.event.RC
 }
 
-// operations are the results that a node's history has gained.
+// operations returns the results that are new in a node's history, except for probes that found what was expected.
 func operations(of Event, old, state command.NodeRecord) (out []operation) {
 	for was, is := range command.ChangedHistories(old, state) {
 		for op := range is.Operations() {
@@ -193,11 +188,11 @@ func operations(of Event, old, state command.NodeRecord) (out []operation) {
 	return out
 }
 
-// lateResultAge is how much older than its entry in the log a result must be to be told with its own time: the
-// log has whole seconds, and a node that was cut off delivers what it did meanwhile.
+// lateResultAge is the age from which a result keeps its own timestamp instead of that of the log entry. The history has
+// only whole seconds, but a node that was cut off reports its results much later.
 const lateResultAge = 5 * time.Second
 
-// result is one recorded operation as an event.
+// result converts one recorded operation to an event.
 func result(of Event, rsc string, op command.Operation) operation {
 	e := of
 	e.Kind, e.Resource, e.Task, e.Reason = Resource, rsc, string(op.Action()), op.Reason()
@@ -215,10 +210,10 @@ func result(of Event, rsc string, op command.Operation) operation {
 // OwnClient is the client of the fencings that the cluster decides on.
 const OwnClient = "systoled"
 
-// By is what the log keeps of a fencing beside its cause ([command.Fencing.By]).
+// By formats the action, client and origin of a fencing for [command.Fencing.By].
 func By(f fencing.Event) string { return f.Action + " " + f.Client + " " + f.Origin }
 
-// fencingEvents reports a fencing that is recorded in the log.
+// fencingEvents returns an event if the node's record shows a new fencing.
 func fencingEvents(e Event, old, state command.NodeRecord) []Event {
 	is := state.Fenced
 	if is.At.IsZero() || is == old.Fenced {
@@ -239,7 +234,7 @@ func NotFenced(f fencing.Event, err error, now time.Time) Event {
 		Desc: OneLine(fmt.Sprintf("%s of %s for %s on %s: %v", f.Action, f.Target, f.Client, f.Origin, err))}
 }
 
-// problemEvent is the event of an announcement.
+// problemEvent returns the event that announces a problem, or its end.
 func problemEvent(node string, p problem.Problem, now time.Time) Event {
 	e := Event{Kind: Problem, Time: now, Node: node, Desc: OneLine(p.String()), RC: 1, Problem: p}
 	if p.Over() {
@@ -248,7 +243,7 @@ func problemEvent(node string, p problem.Problem, now time.Time) Event {
 	return e
 }
 
-// incidentEvent is the event of a mail about incidents; false if the update is not worth one.
+// incidentEvent returns the event for a mail about incidents, or false if the update does not justify a mail.
 func incidentEvent(node string, u incident.Update) (Event, bool) {
 	incidents, rest := u.Notices()
 	if incidents == nil {
@@ -257,7 +252,7 @@ func incidentEvent(node string, u incident.Update) (Event, bool) {
 	return Event{Kind: Problem, Time: u.At, Node: node, Desc: incidents[0].Headline(), Incidents: incidents, Unresolved: rest}, true
 }
 
-// Failed says that something is not as it should be.
+// Failed reports whether the event is a failure, such as a lost node or an unexpected exit status.
 func (e Event) Failed() bool {
 	switch e.Kind {
 	case Resource:
@@ -268,15 +263,15 @@ func (e Event) Failed() bool {
 	return e.Kind == Node && e.Desc == "lost" && e.Reason == ""
 }
 
-// Routine says that only a program may want to know: a resource is watched from now on.
+// Routine reports whether the event is a successful monitor. Only alert agents get those, not the built-in types.
 func (e Event) Routine() bool {
 	return e.Kind == Resource && e.Task == string(resources.ActionMonitor) && !e.Failed()
 }
 
-// Left says that a node has left in good order.
+// Left reports whether the event is a node's clean shutdown.
 func (e Event) Left() bool { return e.Kind == Node && e.Desc != "member" && !e.Failed() }
 
-// isProbe says that somebody looked whether a resource runs. Nobody is told when it is as expected.
+// isProbe reports whether the operation is a probe: a one-time check whether a resource is running.
 func (e Event) isProbe() bool { return e.Task == string(resources.ActionMonitor) && e.Interval == 0 }
 
 // Text is the event as a sentence for people, on one line.
@@ -313,12 +308,12 @@ func (e Event) Text() string {
 	return OneLine(text)
 }
 
-// OneLine keeps users' text from being more than text.
+// OneLine folds untrusted text into one line, so that it cannot forge a header or a log entry.
 func OneLine(s string) string {
 	return display.Folded(s)
 }
 
-// outcome is a result in words: the exit status of an operation that ended, and else why it did not.
+// outcome describes the exit status of an operation or, if the operation did not finish, the reason for that.
 func outcome(s resources.Status, c resources.Code) string {
 	if s != resources.StatusDone {
 		return cmp.Or(statuses[s], "error")

@@ -18,7 +18,8 @@ func validFile(t Target) error {
 	return nil
 }
 
-// appendLine adds the event to a file, which it makes. A pipe that nobody reads is an error, not a reason to wait.
+// appendLine delivers a "file" alert: it appends one line, and creates the file if needed. It never blocks on an unread
+// FIFO.
 func appendLine(_ context.Context, c Call) error {
 	f, err := nofollow.OpenFile(c.Recipient, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NONBLOCK, 0o640)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"systole/crm/view/incident"
 )
 
-// This file writes the mail for some events. Whoever is woken by it may read only the subject.
+// This file composes the text of an alert mail. The subject must be enough by itself, because a pager may show no more.
 
 // maxSubject keeps the subject readable in a list of mails.
 const maxSubject = 150
@@ -23,7 +23,7 @@ const maxSubject = 150
 // mailWidth is below the length at which quoted-printable breaks a line.
 const mailWidth = 72
 
-// composeMail is the mail. Whatever users' names hold, a header stays one header.
+// composeMail returns the complete message for c, with headers. Names chosen by users cannot inject a header.
 func composeMail(c Call, from, to *mail.Address) []byte {
 	incidents, unresolved, others := groupEvents(c.events())
 	more := ""
@@ -59,7 +59,8 @@ func composeMail(c Call, from, to *mail.Address) []byte {
 
 const mailTimeFormat = time.DateTime + " MST"
 
-// groupEvents returns the last word about each incident, the worst first, the others that were open then, and the other events.
+// groupEvents splits a batch into the latest state of each incident (worst first), the other incidents that are still open,
+// and the events that are not about problems.
 func groupEvents(events []Event) (incidents, unresolved []incident.Incident, others []Event) {
 	for _, e := range events {
 		if e.Kind != Problem {
@@ -75,8 +76,8 @@ func groupEvents(events []Event) (incidents, unresolved []incident.Incident, oth
 	return incidents, unresolved, others
 }
 
-// subjectLine is the subject: an open incident, else something that failed, else an incident that is over, else the first event.
-// An end names what is still open, which may have had no mail of its own.
+// subjectLine picks an open incident, else a failure, else a resolved incident, else the first event. For a resolved
+// incident it also names what is still open, which may have had no mail of its own.
 func subjectLine(incidents, unresolved []incident.Incident, others []Event) string {
 	failed := slices.IndexFunc(others, Event.Failed)
 	switch {
@@ -88,7 +89,8 @@ func subjectLine(incidents, unresolved []incident.Incident, others []Event) stri
 	return incidents[0].Headline()
 }
 
-// writeIncidents gives the unresolved ones in full after an end, because what an outage leaves behind gets no mail of its own.
+// writeIncidents writes each incident, then lists the unresolved ones. Those appear in full if an incident has ended,
+// because the problems that remain after an outage get no mail of their own.
 func writeIncidents(w io.Writer, layout incident.Layout, incidents, unresolved []incident.Incident) {
 	for _, in := range incidents {
 		if in.Over() {

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// extension says whether the server has an extension, and with which parameters. Package smtp knows neither keywords in lower
+// extension reports whether the server has an extension, and with which parameters. Package smtp knows neither keywords in lower
 // case nor the old form AUTH=LOGIN, and does not show the server's list, so EHLO is repeated if it finds nothing (RFC 5321, 4.1.4).
 func extension(s *smtp.Client, ehlo, keyword string) (has bool, params string) {
 	if has, params = s.Extension(keyword); has {
@@ -36,7 +36,7 @@ func startTLS(s *smtp.Client, ehlo string, secure *tls.Config) error {
 	return s.StartTLS(secure)
 }
 
-// smtpCommand sends one line and reads the reply.
+// smtpCommand sends one line to the server and reads the reply.
 func smtpCommand(s *smtp.Client, line string) (code int, text string, err error) {
 	if err := s.Text.PrintfLine("%s", line); err != nil {
 		return 0, "", err
@@ -98,7 +98,7 @@ func exchange(s *smtp.Client, a smtp.Auth, line string) error {
 	}
 }
 
-// scriptedAuth is a mechanism that does not depend on what the server asks: servers word the prompts of LOGIN as they like.
+// scriptedAuth is an smtp.Auth that sends fixed answers and ignores the prompts, whose wording differs among servers.
 type scriptedAuth struct {
 	mechanism string
 	first     []byte

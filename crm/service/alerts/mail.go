@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// validMail checks what people write: addresses and the server.
+// validMail checks the addresses and the attributes of a mail alert.
 func validMail(t Target) error {
 	if name := t.Params["helo"]; name != "" && !hostNamePattern().MatchString(name) {
 		return fmt.Errorf("helo=%q is not a host name; use one such as node1.example.org", name)
@@ -31,7 +31,7 @@ func validMail(t Target) error {
 	return err
 }
 
-// hostNamePattern is a host name as RFC 5321 has it.
+// hostNamePattern matches a host name as defined in RFC 5321.
 var hostNamePattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^[[:alnum:]]([-[:alnum:]]*[[:alnum:]])?(\.[[:alnum:]]([-[:alnum:]]*[[:alnum:]])?)*$`)
 })
@@ -42,8 +42,8 @@ var canonicalName = net.DefaultResolver.LookupCNAME
 // resolveTimeout bounds the search for this machine's name: the DNS may be what has just failed.
 const resolveTimeout = 2 * time.Second
 
-// localNames are what this machine calls itself in the default sender and in EHLO: its full name. If it has none, EHLO gets
-// its address (RFC 5321, 4.1.4).
+// localNames returns this machine's name for the default sender address and for EHLO. Both are the given name, or else the
+// fully qualified host name. If there is neither, EHLO gets the IP address (RFC 5321, 4.1.4).
 func localNames(ctx context.Context, given, host string, own netip.Addr) (sender, ehlo string) {
 	if given != "" {
 		return given, given
@@ -74,7 +74,7 @@ func addresses(t Target, host string) (from, to *mail.Address, err error) {
 	return from, to, nil
 }
 
-// server is where mail is handed in: by default the machine's own.
+// server returns the address of the SMTP server, by default localhost:25.
 func server(t Target) (host, port string, err error) {
 	given := cmp.Or(t.Params["server"], "localhost")
 	if host, port, err = hostPort(given, "25"); err != nil {
@@ -94,7 +94,7 @@ func hostPort(given, defaultPort string) (host, port string, err error) {
 	return host, port, err
 }
 
-// sendMail hands one mail to the server. A password is never sent in the clear, but to this machine itself.
+// sendMail delivers a "mail" alert over SMTP. A password is sent without TLS only over the loopback interface.
 func sendMail(ctx context.Context, c Call) error {
 	host, port, err := server(c.Target)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // ServersPath is where [Servers]' handler is mounted.
 const ServersPath = AdminPrefix + "servers"
 
-// MaxReport is how many changes a report may have: as many as wait in a director.
+// MaxReport is the most changes that one Report may contain. It equals the length of a director's queue.
 const MaxReport = 1000
 
 // Report is what a director on this node reports about its real servers.
@@ -21,7 +21,7 @@ type Report struct {
 	Changes  []director.Change `json:"changes"`
 }
 
-// serverEvent is a change as an event. The director's node alone knows of it.
+// serverEvent converts a change that a local director has reported to an event.
 func serverEvent(node, resource string, c director.Change) Event {
 	e := Event{Kind: Server, Time: c.Time, Node: node, Resource: resource, Service: c.Service, Server: c.Server}
 	switch {
@@ -44,13 +44,13 @@ func serverEvent(node, resource string, c director.Change) Event {
 	return e
 }
 
-// Servers takes the reports of this node's directors.
+// Servers receives the reports of this node's IPVS directors, and passes each change to Notify.
 type Servers struct {
 	Node string
 	Tell func(Event)
 }
 
-// Handler answers [TellServers] at ServersPath.
+// Handler answers [ReportServers] at ServersPath.
 func (s Servers) Handler() http.Handler {
 	return api.Endpoint(api.MaxBody, func(_ context.Context, r Report) (struct{}, error) {
 		if len(r.Changes) > MaxReport {
@@ -63,7 +63,7 @@ func (s Servers) Handler() http.Handler {
 	})
 }
 
-// TellServers hands a report to the daemon of this node.
+// ReportServers sends a director's report to the local daemon.
 func TellServers(ctx context.Context, c *api.Client, r Report) error {
 	return c.Do(ctx, http.MethodPost, ServersPath, r, nil)
 }

@@ -16,22 +16,22 @@ import (
 )
 
 const (
-	// defaultOID is Net-SNMP's area for what people define for themselves: this project has no enterprise number.
+	// defaultOID is Net-SNMP's subtree for local use. This project has no enterprise number.
 	defaultOID = "1.3.6.1.4.1.8072.9999.9999"
 
 	sysUpTime   = "1.3.6.1.2.1.1.3.0"
 	snmpTrapOID = "1.3.6.1.6.3.1.1.4.1.0"
 
-	// maxValue is as long as a DisplayString may be, so that all values fit into one datagram.
+	// maxValue is the longest DisplayString, in bytes. With that limit, all values fit into one datagram.
 	maxValue = 255
-	// maxParts of an object identifier (RFC 2578, 3.5), of which two are added.
+	// maxParts is the most numbers that an OID may have (RFC 2578, 3.5). Two are appended to the configured OID.
 	maxParts = 128
-	// informTimeout is how long an inform waits for its answer before it is sent again.
+	// informTimeout is how long an inform waits for its acknowledgment before it is sent again.
 	informTimeout = 2 * time.Second
 	informRetries = 2
 )
 
-// varbindNames are the facts of a notification by their numbers, from 1. Receivers are set up for them: add only at the end.
+// varbindNames are the values of a notification; the first has the OID suffix 1. Receivers rely on the order: only append.
 var varbindNames = []string{"text", "failed", "cluster", "kind", "node", "desc", "rsc", "task", "rc", "attribute_name", "attribute_value", "service", "server"}
 
 func validSNMP(t Target) error {
@@ -45,7 +45,7 @@ func validSNMP(t Target) error {
 	return err
 }
 
-// receiver is where notifications go.
+// receiver parses the recipient as HOST or HOST:PORT.
 func receiver(t Target) (host string, port uint16, err error) {
 	host, number, err := hostPort(t.Recipient, "162")
 	if err == nil {
@@ -59,7 +59,7 @@ func receiver(t Target) (host string, port uint16, err error) {
 	return host, port, nil
 }
 
-// baseOID is the object identifier below which the notification and its values lie.
+// baseOID returns the validated OID under which the notification and its values are numbered.
 func baseOID(t Target) (string, error) {
 	given := cmp.Or(t.Params["oid"], defaultOID)
 	parts := strings.Split(strings.TrimPrefix(given, "."), ".")
@@ -74,7 +74,7 @@ func baseOID(t Target) (string, error) {
 	return strings.Join(parts, "."), nil
 }
 
-// wantsInform says that the receiver is to answer.
+// wantsInform reports whether the alert asks for an acknowledged inform instead of a trap.
 func wantsInform(t Target) (bool, error) {
 	value := t.Params["inform"]
 	if value == "" {
@@ -87,7 +87,7 @@ func wantsInform(t Target) (bool, error) {
 	return on, nil
 }
 
-// sendTrap sends the event as a notification of SNMPv2c. Without inform nobody learns whether it arrived.
+// sendTrap delivers an "snmp" alert as an SNMPv2c trap or inform. The loss of a trap goes unnoticed.
 func sendTrap(ctx context.Context, c Call) error {
 	host, port, err := receiver(c.Target)
 	if err != nil {
@@ -121,7 +121,7 @@ func sendTrap(ctx context.Context, c Call) error {
 	return nil
 }
 
-// notification is what is sent: how long the machine is up, what it is, and the facts that the event has.
+// notification returns the variable bindings: the uptime, the trap's OID, and the event's non-empty values.
 func notification(c Call, oid string, up time.Duration) []gosnmp.SnmpPDU {
 	all := []gosnmp.SnmpPDU{
 		{Name: sysUpTime, Type: gosnmp.TimeTicks, Value: uint32(up / (10 * time.Millisecond))}, // begins again after 497 days

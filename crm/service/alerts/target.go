@@ -27,26 +27,24 @@ const (
 
 // Target is one receiver of events: an alert with one of its recipients.
 type Target struct {
-	Alert string // id
-	// ID is the recipient's, the alert's without one.
-	ID   string
-	Path string
-	// Recipient is what the agent is told of whom to tell.
-	Recipient string
-	// Params are the instance attributes, the recipient's before the alert's.
+	Alert     string // the ID of the alert
+	ID        string // the ID of the recipient, or of the alert if it has none
+	Path      string // a program, or the name of a built-in type
+	Recipient string // the recipient's value, such as a mail address or a URL
+	// Params are the instance attributes. Those of the recipient override those of the alert.
 	Params  map[string]string
 	Timeout time.Duration
 	Format  string // of the timestamp, as for date(1)
 
-	timeout string // as written
-	kinds   []Kind
+	timeout string   // as written
+	kinds   []Kind   // the kinds of event that the alert selects
 	names   []string // of attributes; empty means all
 }
 
-// Ready says that its path names a way of telling that this program has in it.
+// IsBuiltin reports whether the target is a built-in type, such as mail, instead of a program.
 func (t Target) Ready() bool { return builtins[t.Path].deliver != nil }
 
-// batches says that events which come together are told together.
+// batches reports whether queued events are combined into one delivery, as they are for mail.
 func (t Target) batches() bool { return t.Path == "mail" }
 
 // Targets reads the alerts of a configuration, in its order; those switched off are left out.
@@ -80,7 +78,7 @@ func Targets(configuration *cib.Element, now time.Time) []Target {
 	return all
 }
 
-// selectedKinds are the kinds of events an alert wants; without a choice all but attributes.
+// selectedKinds reads an alert's select element. Without one, all kinds except Attribute are selected.
 func selectedKinds(choice *cib.Element) (kinds []Kind, names []string) {
 	if choice == nil || len(choice.Children()) == 0 {
 		return []Kind{Node, Fencing, Resource, Server, Link, Pair, Problem}, nil
@@ -105,20 +103,20 @@ func selectedKinds(choice *cib.Element) (kinds []Kind, names []string) {
 	return kinds, names
 }
 
-// Wants says whether an event is to be told.
+// Wants reports whether the target is to receive the event.
 func (t Target) Wants(e Event) bool {
 	return slices.Contains(t.kinds, e.Kind) &&
 		(e.Kind != Attribute || len(t.names) == 0 || slices.Contains(t.names, e.Attribute)) &&
 		!(t.Ready() && e.Routine())
 }
 
-// wantsProblem says whether a problem is to be told.
+// wantsProblem reports whether the target is to receive a problem. A program never gets the problem of its own failure.
 func (t Target) wantsProblem(p problem.Problem) bool {
-	own := p.Kind == problem.Undelivered && p.Subject == t.ID && !t.Ready() // its failure would be news again
+	own := p.Kind == problem.Undelivered && p.Subject == t.ID && !t.Ready() // that would fail again, in a loop
 	return !own && slices.ContainsFunc(topics(p.Kind), func(k Kind) bool { return slices.Contains(t.kinds, k) })
 }
 
-// topics are the choices that include a kind of problem.
+// topics returns the kinds of event by which an alert can select a kind of problem.
 func topics(k problem.Kind) []Kind {
 	choices := []Kind{Problem}
 	about := k.Traits().Topics
@@ -134,8 +132,7 @@ func topics(k problem.Kind) []Kind {
 	return choices
 }
 
-// settings are the attributes of the elements; the first that has one counts. It is not ok
-// when one of the elements says enabled=false.
+// settings merges the attribute sets of the elements; earlier ones take precedence. ok is false if one has enabled=false.
 func settings(v *effective.View, tag string, of ...*cib.Element) (out map[string]string, ok bool) {
 	out, ok = map[string]string{}, true
 	for _, e := range of {
@@ -155,7 +152,7 @@ func settings(v *effective.View, tag string, of ...*cib.Element) (out map[string
 // fencingTask is the task of every fencing, as Pacemaker 2.1.5 gives it; the description has the action.
 const fencingTask = "st_notify_fence"
 
-// field is one thing that is told of an event.
+// field is one named value of an event, which an agent gets as CRM_alert_NAME.
 type field struct{ name, value string }
 
 // fields are the event under the names that Pacemaker Administration ("Alert Agents") gives.
@@ -203,7 +200,7 @@ func (c Call) Environment() []string {
 	return env
 }
 
-// Check says what is wrong with an alert before anything happens.
+// Check validates the target's configuration. It sends nothing.
 func (t Target) Check() error {
 	if d, err := isotime.ParseInterval(t.timeout); t.timeout != "" && (err != nil || d <= 0) {
 		return fmt.Errorf("timeout=%s is not a duration; use a value such as 30s", t.timeout)

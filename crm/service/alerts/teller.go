@@ -14,94 +14,87 @@ import (
 	"systole/crm/view/incident"
 )
 
-// Call is one event for one target.
+// Call is one delivery: an event and the target that is to receive it.
 type Call struct {
 	Target
 	Event
-	// Later are events that are told along with it, in a mail.
-	Later   []Event
+	Later   []Event // further events for the same mail
 	Cluster string
-	// Number counts the alerts of this node.
-	Number uint64
+	Number  uint64 // this node's sequence number of the alert
 }
 
-// events are all that a call tells.
 func (c Call) events() []Event { return append([]Event{c.Event}, c.Later...) }
 
-// Bounds of what waits. An alert nobody takes in time is worth less than the memory of a node in trouble.
+// The queues are bounded: it is better to drop an alert than to exhaust the memory of a node that is already failing.
 const (
 	maxWaiting = 1000 // calls for one target
-	maxInbox   = 1000 // changes of the CIB, and events, that nobody has looked at yet
-	// holdTime is how long another than the DC keeps what the DC is to tell: longer than it takes to find a new one.
+	maxInbox   = 1000 // CIB versions and events that Run has not processed yet
+	// holdTime is how long other nodes keep the events that the DC must send, in case it fails. An election takes less.
 	holdTime = 10 * time.Second
-	// mailInterval is the least time between two mails to somebody: the first comes at once, the second has all the rest.
-	// A problem does not wait for it.
+	// mailInterval is the minimum time between two mails to a recipient; events are batched meanwhile. Problems skip it.
 	mailInterval = 10 * time.Second
-	// shutdownTimeout is how long the end of the daemon waits for calls that are being ended.
+	// shutdownTimeout is how long Run waits for cancelled deliveries before it returns.
 	shutdownTimeout = 2 * time.Second
 )
 
-// Teller follows the CIB of one node and tells the targets, each in order. Its fields are set before Run,
-// whose goroutine owns the rest but the inbox.
-//
-// Programs are called where Pacemaker 2.1.5 called them in an experiment with three nodes: for nodes and fencing on
-// every node, for resources where it happened, for attributes on one. That one is the DC, which also does all that
-// this program does itself. A new DC repeats what the last one may not have told. Of real servers the director's
-// node tells everybody.
+// Dispatcher turns the changes of one node's CIB into events, and delivers them to each target in order. Set the exported
+// fields before calling Run. As under Pacemaker 2.1.5, programs run on every node for node and fencing events, and on the
+// affected node for resource events. The DC alone sends attribute events and the built-in types; a new DC repeats what its
+// predecessor may not have sent. An event that only one node knows of, such as a real server's failure, is sent by that
+// node.
 type Teller struct {
 	Node, Cluster string
-	// Deliver does one call; its context ends with the call's time.
+	// Deliver makes one delivery attempt. Its context carries the alert's timeout.
 	Deliver func(context.Context, Call) error
-	// Began says whether a CIB knows this run of the daemon: what is older is history, not news.
+	// Began reports whether a CIB already records this run of the daemon. Older CIBs are replayed history, and cause no
+	// alerts.
 	Began func(*cib.CIB) bool
-	// DC says whether this node is the DC.
-	DC func() bool
+	DC    func() bool // reports whether this node is the DC
 	// Known returns the newest CIB that the node has, also before the cluster knows this run.
 	Known func() *cib.CIB
 	Log   *slog.Logger
 
-	mu      sync.Mutex
+	mu      sync.Mutex // guards inbox and failing; the goroutine of Run owns the other fields
 	inbox   []input
 	wakeup  chan struct{}
-	failing map[string]error // of the last attempt, by target
+	failing map[string]error // the error of the last attempt, by target ID
 
-	last    *cib.CIB // that was looked at; nil before the cluster knows this run
+	last    *cib.CIB // the last CIB processed; nil until Began is true
 	index   catalog.Index
-	indexed *cib.Element // the configuration from which index was read
-	held    []Event
-	number  uint64
+	indexed *cib.Element            // the configuration from which index was read
+	held    []Event                 // events that the DC is to send, kept for holdTime
+	number  uint64                  // the last Call.Number
 	queues  map[string]*targetQueue // by target
 	wait    sync.WaitGroup
 }
 
-// input is a state of the CIB, or events that the CIB does not have.
+// input is one item of the inbox: a new CIB, events that are not in the CIB, or an update of the problems.
 type input struct {
 	cib    *cib.CIB
 	events []Event
 	update incident.Update
 }
 
-// targetQueue is what waits for one target.
+// targetQueue holds the pending calls for one target.
 type targetQueue struct {
 	mu      sync.Mutex
 	waiting []Call
-	busy    bool
-	dropped int
+	busy    bool          // a goroutine is draining the queue
+	dropped int           // calls lost to a full queue, and not logged yet
 	urgent  chan struct{} // ends the pause between two mails
 }
 
-// NewTeller makes one; set its fields and call Run.
 func NewTeller() *Teller {
 	return &Teller{wakeup: make(chan struct{}, 1), queues: map[string]*targetQueue{}, failing: map[string]error{}}
 }
 
-// See takes a new state of the CIB. It never waits.
+// Observe queues a new version of the CIB. It never blocks.
 func (t *Teller) See(c *cib.CIB) { t.post(input{cib: c}) }
 
-// Tell takes an event that only this node knows of. It never waits.
+// Notify queues an event that only this node knows of. It never blocks.
 func (t *Teller) Tell(e Event) { t.post(input{events: []Event{e}}) }
 
-// Announce takes problems that have opened or are over. It never waits. A nil Teller tells nobody.
+// Announce queues problems that have opened or ended. It never blocks, and does nothing on a nil Dispatcher.
 func (t *Teller) Announce(u incident.Update) {
 	if t != nil {
 		t.post(input{update: u})
@@ -112,19 +105,16 @@ func (t *Teller) post(n input) {
 	t.mu.Lock()
 	full := len(t.inbox) >= maxInbox
 	if last := len(t.inbox) - 1; full && n.cib != nil && t.inbox[last].cib != nil {
-		t.inbox = t.inbox[:last] // two changes are looked at as one
+		t.inbox = t.inbox[:last] // the next comparison covers both changes
 	}
 	if !full || n.cib != nil {
 		t.inbox = append(t.inbox, n)
 	}
 	t.mu.Unlock()
-	select {
-	case t.wakeup <- struct{}{}:
-	default:
-	}
+	wake.Nudge(t.wakeup)
 }
 
-// Run tells until ctx is done. Then calls under way are ended, and what waits is forgotten.
+// Run delivers alerts until ctx is done. Then it cancels the running deliveries and drops the queued ones.
 func (t *Teller) Run(ctx context.Context) {
 	for {
 		select {
@@ -149,7 +139,7 @@ func (t *Teller) Run(ctx context.Context) {
 	}
 }
 
-// process finds out what is new and hands it on.
+// process derives the events from one inbox item, and queues those that this node must send.
 func (t *Teller) process(n input, now time.Time) {
 	if n.update.Changed != nil {
 		t.announce(n.update, now)
@@ -217,7 +207,7 @@ func (t *Teller) announce(u incident.Update, now time.Time) {
 	}
 }
 
-// services reads those of the last CIB, once for each configuration.
+// services returns the service index of the last CIB. It is cached until the configuration changes.
 func (t *Teller) services() catalog.Index {
 	if conf := t.last.Configuration(); conf != t.indexed {
 		t.indexed = conf
@@ -226,10 +216,10 @@ func (t *Teller) services() catalog.Index {
 	return t.index
 }
 
-// sentByDC says that one node tells it for the whole cluster.
+// sentByDC reports whether only the DC sends the event to this target, on behalf of the whole cluster.
 func (t Target) sentByDC(e Event) bool { return t.Ready() || e.Kind == Attribute }
 
-// queueForTargets queues one event for those of the targets that want it and are this node's to tell.
+// queueForTargets queues e for each target that wants it and for which mine reports that this node is the sender.
 func (t *Teller) queueForTargets(targets []Target, e Event, mine func(Target) bool) {
 	for _, to := range targets {
 		if to.Wants(e) && mine(to) {
@@ -238,7 +228,7 @@ func (t *Teller) queueForTargets(targets []Target, e Event, mine func(Target) bo
 	}
 }
 
-// queue appends to the target's line.
+// queue appends a call to the target's queue, or counts it as dropped if the queue is full.
 func (t *Teller) queue(to Target, e Event) {
 	t.number++
 	c := Call{Target: to, Event: e, Cluster: t.Cluster, Number: t.number}
@@ -256,8 +246,7 @@ func (t *Teller) queue(to Target, e Event) {
 	l.waiting = append(l.waiting, c)
 }
 
-// dispatch gives each line in which something waits a goroutine, which lives until the line is empty. What was queued together is
-// in one mail.
+// dispatch starts a goroutine for each non-empty queue that has none. Events that were queued together share a mail.
 func (t *Teller) dispatch(ctx context.Context) {
 	for _, l := range t.queues {
 		l.mu.Lock()
@@ -272,6 +261,7 @@ func (t *Teller) dispatch(ctx context.Context) {
 	}
 }
 
+// drainQueue delivers the calls of one target in order, until the queue is empty.
 func (t *Teller) drainQueue(ctx context.Context, l *targetQueue) {
 	for {
 		l.mu.Lock()
@@ -297,11 +287,7 @@ func (t *Teller) drainQueue(ctx context.Context, l *targetQueue) {
 			t.Log.Warn("alert not delivered", "alert", c.Alert, "recipient", c.ID, "event", c.Text(), "err", err)
 		}
 		if c.batches() {
-			select {
-			case <-time.After(mailInterval):
-			case <-urgent:
-			case <-ctx.Done():
-			}
+			wake.Doze(ctx, mailInterval, urgent)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"systole/crm/exit"
 )
 
-// AdminPrefix is where [Trial]'s handler is mounted: inside what crm/service/cluster has.
+// AdminPrefix is the path below which the daemon serves this package's requests on its local socket.
 const AdminPrefix = api.PathCluster + "alerts/"
 
 const pathTest = AdminPrefix + "test"
@@ -42,7 +42,7 @@ func (t Trial) Handler() http.Handler {
 	return mux
 }
 
-// run tells all targets of an alert, or of all, whatever events they want.
+// run sends a test event to all targets of one alert, or of all alerts for "". It ignores their select elements.
 func (t Trial) run(ctx context.Context, alert string) ([]Outcome, error) {
 	now := time.Now()
 	event := Event{Kind: Node, Time: now, Node: t.Node, Desc: "member", Reason: "this is a test"}

@@ -13,18 +13,19 @@ import (
 	"systole/crm/problem"
 )
 
-// This file tries a call until it is delivered, and keeps it known that an alert does not work: nobody else would notice.
+// This file retries failed deliveries, and reports a failing alert as a problem, because nobody would notice it otherwise.
 
 const (
-	// retryInterval is when this program tries once more, while the call has time: the network may be what has just failed.
+	// retryInterval is the pause before a built-in type is tried again. The network may be what has just failed.
 	retryInterval = 10 * time.Second
 	// maxRetryAfter bounds how long a receiver can make one call wait by Retry-After; all later events wait behind it.
 	maxRetryAfter = 5 * time.Minute
-	// problemRetryPeriod is how long a problem is sent again. The mail server may be down for the same reason as the site.
+	// problemRetryPeriod is how long a problem is retried. The mail server may be down for the same reason as the site.
 	problemRetryPeriod = 24 * time.Hour
 )
 
-// deliver tries until the call's time is over. A wait that the receiver asks for does not count, up to maxPutOff in all.
+// deliver delivers c. A program runs once; a built-in type is retried until the alert's timeout, or for problemRetryPeriod
+// if c has a problem. Delays that the receiver requests extend the deadline, by up to maxRetryAfter in total.
 func (t *Teller) deliver(ctx context.Context, c Call) error {
 	end, spare := time.Now().Add(c.timeLimit()), maxRetryAfter
 	if c.Ready() && slices.ContainsFunc(c.events(), func(e Event) bool { return e.Kind == Problem }) {
@@ -51,7 +52,7 @@ func (t *Teller) deliver(ctx context.Context, c Call) error {
 
 func (t Target) timeLimit() time.Duration { return cmp.Or(t.Timeout, DefaultTimeout) }
 
-// currentTarget returns a target as the configuration has it now.
+// currentTarget looks a target up in the current configuration. It returns false if the target is gone or disabled.
 func (t *Teller) currentTarget(id string) (Target, bool) {
 	for _, to := range Targets(t.Known().Configuration(), time.Now()) {
 		if to.ID == id {
@@ -79,7 +80,7 @@ func (t *Teller) recordAttempt(target string, err error) {
 	}
 }
 
-// Undelivered returns a problem for each target to which the last attempt has failed. A nil Teller has none.
+// Undelivered returns a problem for each target to which the last attempt has failed. A nil Dispatcher has none.
 func (t *Teller) Undelivered() (all []problem.Problem) {
 	if t == nil {
 		return nil

@@ -25,10 +25,10 @@ func validWebhook(t Target) error {
 	return err
 }
 
-// maxAnswer of a server is read, for its error.
+// maxAnswer is how many bytes of a failed response are quoted in the error.
 const maxAnswer = 500
 
-// postWebhook sends the event as JSON. No error names the URL, which may hold what must not be known.
+// postWebhook delivers a "webhook" alert as a JSON POST. No error contains the URL, which may itself be a secret.
 func postWebhook(ctx context.Context, c Call) error {
 	body, err := webhookBody(c)
 	if err != nil {
@@ -76,7 +76,7 @@ func retryAfter(h http.Header, now time.Time) (wait time.Duration, present bool)
 	return max(at.Sub(now), 0), err == nil
 }
 
-// webhookBody is the body: the template's, or all there is to tell under the names of CRM_alert_*.
+// webhookBody returns the filled-in template or, without a template, all eventValues as a JSON object.
 func webhookBody(c Call) ([]byte, error) {
 	if template := c.Params["template"]; template != "" {
 		return fillTemplate(template, eventValues(c))
@@ -84,7 +84,7 @@ func webhookBody(c Call) ([]byte, error) {
 	return json.Marshal(eventValues(c))
 }
 
-// eventValues are all the details of an event, by name.
+// eventValues returns the values of an event under the names of the CRM_alert_* variables, plus text and cluster.
 func eventValues(c Call) map[string]string {
 	facts := map[string]string{"text": c.Text(), "cluster": c.Cluster}
 	for _, f := range c.fields() {
@@ -93,8 +93,7 @@ func eventValues(c Call) map[string]string {
 	return facts
 }
 
-// fillTemplate puts facts into the strings of a JSON document, where it has their names in braces. It is JSON
-// before and after, whatever the facts are.
+// fillTemplate replaces each {name} in the strings of a JSON document by its value. The result is always valid JSON.
 func fillTemplate(template string, facts map[string]string) ([]byte, error) {
 	if template == "" {
 		return nil, nil

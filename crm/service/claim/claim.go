@@ -1,5 +1,5 @@
-// Package claim has the holder of a virtual IP tell a hosting provider where the address is, and repeats the programs
-// of ocf:systole:notify after a split. cmd/systoled runs it on every node.
+// Package claim runs the claim command of a virtual IP, which makes a hosting provider route the address to this node.
+// It also repeats the programs of ocf:systole:notify after a network split. cmd/systoled runs it on every node.
 //
 // It must never run a command for an address that this node does not hold, and it never starts or stops a resource.
 // See DESIGN.md.
@@ -23,22 +23,22 @@ import (
 	"systole/resources/executor"
 )
 
-// pollInterval is the pause between two looks at the cluster.
+// pollInterval is the pause between two checks of the cluster's state.
 const pollInterval = 500 * time.Millisecond
 
 // Lookup finds an agent, as executor.Config has it.
 type Lookup = func(resources.AgentID) (resources.Agent, error)
 
-// Node is the running node.
+// Node is what the Claimer needs from the running node.
 type Node interface {
 	resources.Lease
-	Manages(instance string) bool
+	Manages(instance string) bool // false in maintenance, and for an unmanaged resource
 	Active() []*executor.Active
-	Remind(ctx context.Context, instance string) (resources.Result, error)
+	Remind(ctx context.Context, instance string) (resources.Result, error) // runs the programs of a promoted instance again
 	// Announced returns the open problems.
 	Announced() []problem.Problem
 	View() View
-	// Apart says whether the other machine of a pair may hold this node's addresses too.
+	// Apart reports whether this node is cut off from its peer in a two-node cluster, so that both may hold an address.
 	Apart() bool
 }
 
@@ -46,13 +46,13 @@ type Node interface {
 type Config struct {
 	Name string
 	Node Node
-	// RunCommand runs the claim command of an address once. Its result must be free of secrets.
+	// RunCommand runs the claim command of an address once. Its result must not contain secrets.
 	RunCommand func(context.Context, resources.Op) resources.Result
 	Log        *slog.Logger
 }
 
-// Claimer makes the calls for this node's addresses. Have the executor get its agents from [Claimer.Agents], and call
-// [Claimer.Run] once. It is safe for concurrent use.
+// Claimer runs the claim commands for this node's addresses. The executor must get its agents from [Claimer.Agents]. Call
+// [Claimer.Run] once. A Claimer is safe for concurrent use.
 type Claimer struct {
 	cfg Config
 
@@ -63,7 +63,7 @@ type Claimer struct {
 // New makes a Claimer. It does not use the Node yet.
 func New(cfg Config) *Claimer { return &Claimer{cfg: cfg, addresses: map[string]*heldAddress{}} }
 
-// Run follows the cluster until ctx is done. Then it kills the commands that still run.
+// Run requests new claims when the cluster reunites or an address gets no answer. When ctx is done, it kills the commands.
 func (c *Claimer) Run(ctx context.Context) {
 	defer c.close()
 	var reminders sync.WaitGroup
@@ -88,7 +88,7 @@ func (c *Claimer) Run(ctx context.Context) {
 	}
 }
 
-// Problems returns one for each address whose last call has failed.
+// Problems returns a problem for each address whose last claim command has failed.
 func (c *Claimer) Problems() (all []problem.Problem) {
 	for _, h := range c.held() {
 		if p := h.problem.Load(); p != nil {
@@ -99,7 +99,7 @@ func (c *Claimer) Problems() (all []problem.Problem) {
 	return all
 }
 
-// Agents returns agents whose operations tell the Claimer which addresses this node holds.
+// Agents wraps the agents of virtual IPs, so that their results show which addresses this node holds.
 func (c *Claimer) Agents(lookup Lookup) Lookup {
 	return func(id resources.AgentID) (resources.Agent, error) {
 		a, err := lookup(id)
@@ -123,7 +123,7 @@ type trackedWatcher struct {
 	resources.Watcher
 }
 
-// Execute runs the operation. No command outlasts the beginning of a stop.
+// Execute runs the operation. A start or stop first kills the claim command; a successful start or monitor begins claiming.
 func (a trackedAgent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	op.Instance = cmp.Or(op.Instance, op.Resource)
 	if op.Action == resources.ActionStop || op.Action == resources.ActionStart {
@@ -141,8 +141,8 @@ func (a trackedAgent) Execute(ctx context.Context, op resources.Op) resources.Re
 	return res
 }
 
-// hold begins the calls for an address, unless they have begun. They keep the mark of the operation, so the next daemon
-// finds a command that this one has left behind.
+// hold starts claiming an address, unless that has begun already. The commands inherit the operation's process mark from
+// ctx, so that the next daemon finds a command that this one has left behind.
 func (c *Claimer) hold(ctx context.Context, op resources.Op) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -151,7 +151,7 @@ func (c *Claimer) hold(ctx context.Context, op resources.Op) {
 	}
 }
 
-// release returns when no command runs for an address.
+// release stops claiming an address, and waits until its command has exited.
 func (c *Claimer) release(instance string) {
 	c.mu.Lock()
 	h := c.addresses[instance]
@@ -195,7 +195,7 @@ func (c *Claimer) masters() (instances []string) {
 	return instances
 }
 
-// remind has those that are still masters after a split run their programs again, as soon as there is a lease.
+// remind runs the programs of the instances that are still promoted after a split, as soon as the node has a lease.
 func (c *Claimer) remind(ctx context.Context) {
 	leased := func() bool { return c.cfg.Node.Remaining() > 0 }
 	if !wake.Sleep(ctx, settleDelay) || !wake.Until(ctx, pollInterval, leased) {

@@ -12,10 +12,10 @@ import (
 	"systole/resources"
 )
 
-// This file makes the calls for one address, for as long as this node holds it.
+// This file runs the claim command of one address, for as long as this node holds the address.
 
 const (
-	// leaseCheckInterval bounds how long a command outlasts the lease.
+	// leaseCheckInterval bounds how long a command keeps running after the lease has expired.
 	leaseCheckInterval = 100 * time.Millisecond
 	// alertDelay lets one refusal, and the retry that succeeds, pass without an alert.
 	alertDelay = 2 * time.Second
@@ -23,16 +23,16 @@ const (
 	maxQuoteLength = 200
 )
 
-// heldAddress is an address on this node. Its goroutine owns the schedule.
+// heldAddress is a virtual IP on this node. Only its goroutine, run, uses schedule and failingSince.
 type heldAddress struct {
 	cfg Config
-	op  resources.Op
+	op  resources.Op // the start or monitor that found the address here
 
 	cancel     context.CancelFunc
-	ended      chan struct{}
-	reunited   chan struct{}
-	unanswered atomic.Bool
-	problem    atomic.Pointer[problem.Problem]
+	ended      chan struct{}                   // closed when run has returned
+	reunited   chan struct{}                   // signals that the cluster is connected again
+	unanswered atomic.Bool                     // other nodes get no answer from the address
+	problem    atomic.Pointer[problem.Problem] // nil unless the last command has failed
 
 	schedule     schedule
 	failingSince time.Time
@@ -46,7 +46,7 @@ func startClaiming(ctx context.Context, cfg Config, op resources.Op) *heldAddres
 	return h
 }
 
-// end returns when no command runs.
+// end stops claiming, and waits until the command has exited.
 func (h *heldAddress) end() {
 	h.cancel()
 	<-h.ended
@@ -77,7 +77,7 @@ func (h *heldAddress) mayCall() bool {
 	return h.cfg.Node.Remaining() > 0 && h.cfg.Node.Manages(h.op.Instance)
 }
 
-// call runs the command once, and kills it if it may not go on.
+// call runs the command once. It kills the command if the lease expires, or if the next call is overdue.
 func (h *heldAddress) call(ctx context.Context) {
 	ctx, kill := context.WithCancel(ctx)
 	defer kill()

@@ -4,35 +4,33 @@ import (
 	"systole/crm/control/pair"
 )
 
-// This file notices that the cluster is whole again. It only compares what it is shown.
+// This file detects a reunion: a node is reachable again, and may have moved the provider's route meanwhile. It does no
+// I/O.
 
-// View is what a node sees of its cluster at one moment.
+// View is a snapshot of the cluster, as this node knows it.
 type View struct {
-	// Lapses counts how often its lease has come back.
-	Lapses uint64
-	// Peer is the other machine of its pair; "" with a majority.
-	Peer     string
-	Reunions pair.Reunions
+	Lapses   uint64        // how often the node has regained an expired lease
+	Peer     string        // the other node of a two-node cluster; "" in a larger one
+	Reunions pair.Reunions // how often the two have reconnected
 	Others   map[string]Presence
 }
 
 // Presence is what is known of another node.
 type Presence struct {
 	Reachable, Online bool
-	// Incarnation names the run of its daemon.
-	Incarnation uint64
+	Incarnation       uint64 // identifies one run of its daemon
 }
 
-// change is what has happened between two sights. A split is a reunion too.
+// change is the difference between two views. The values are ordered: a split counts as a reunion too.
 type change int
 
 const (
 	noChange change = iota
-	reunion
-	split
+	reunion         // a node, or this node's lease, is back
+	split           // moreover, the other side kept running while it was cut off
 )
 
-// changeDetector remembers the last sight. The zero value has seen nothing, so its first sight is no news.
+// changeDetector compares each view with the previous one. The zero value reports noChange for its first view.
 type changeDetector struct {
 	last         *View
 	incarnations map[string]uint64 // the incarnation with which each node was last online
@@ -65,7 +63,7 @@ func (l *changeDetector) compare(was, is View) (n change) {
 		before, known := was.Others[name]
 		cameOnline := p.Online && !before.Online
 		switch {
-		case !known, name == is.Peer: // the peer is heard before it has stopped its copy
+		case !known, name == is.Peer: // the peer is reachable before it has released its copy of the address
 		case cameOnline && p.Incarnation == l.incarnations[name]:
 			n = split
 		case cameOnline, p.Reachable && !before.Reachable:

@@ -2,41 +2,41 @@ package claim
 
 import "time"
 
-// This file says when the next call for one address is due. It reads no clock.
+// This file computes when the next call of an address's claim command is due. It is pure: the caller passes the time.
 
 const (
-	// minInterval is between any two calls. Providers allow about one a second.
+	// minInterval is the minimum pause between two calls. Providers allow about one per second.
 	minInterval = time.Second
-	// maxRetryInterval is short, because clients may be waiting.
+	// maxRetryInterval caps the backoff after failures. It is short, because clients may be waiting.
 	maxRetryInterval = 30 * time.Second
-	// settleDelay lets a request that another node has sent before a reunion arrive first.
+	// settleDelay delays the call after a reunion, so that an earlier request from another node reaches the provider first.
 	settleDelay = time.Second
 	// overdueAfter is how long a call that began before a reunion may hold up the one after it.
 	overdueAfter = 3 * time.Second
-	// A successful call has not helped an address that stays unanswered, so further ones are rare.
+	// firstRepeat and maxRepeat bound the backoff for an address that gets no answer although its call has succeeded.
 	firstRepeat, maxRepeat = 30 * time.Second, 5 * time.Minute
 	// splitRepeat is the shortest pause while a pair is apart. Both machines may call, and each call may move the route.
 	splitRepeat = time.Minute
 )
 
-// schedule is that of one address on its holder.
+// schedule is the timing state of one address on the node that holds it.
 type schedule struct {
 	due      time.Time // zero while no call is needed
-	ended    time.Time // of the last call
-	failures int       // in a row
+	ended    time.Time // when the last call ended
+	failures int       // the number of consecutive failed calls
 
-	repeatAt    time.Time // for an unanswered address
-	repeatPause time.Duration
+	repeatAt    time.Time     // the earliest next call for an address that gets no answer
+	repeatPause time.Duration // the current backoff for repeatAt
 
 	splitSince time.Time // when the pair was first seen apart; zero while it is not
 }
 
-// isDue says whether a call may begin.
+// isDue reports whether a call may begin.
 func (s *schedule) isDue(now time.Time) bool {
 	return !s.due.IsZero() && !now.Before(s.due) && now.Sub(s.ended) >= minInterval
 }
 
-// isOverdue says whether a running call must make way for the next.
+// isOverdue reports whether a running call must make way for the next.
 func (s *schedule) isOverdue(now time.Time) bool {
 	return !s.due.IsZero() && now.Sub(s.due) >= overdueAfter
 }
@@ -67,7 +67,7 @@ func (s *schedule) interrupt(now time.Time) {
 // reunite asks for a call that begins after the reunion has settled, and so replaces one that is due earlier.
 func (s *schedule) reunite(now time.Time) { s.due = now.Add(settleDelay) }
 
-// followAnswers asks for calls while other nodes get no answer from the address. The caller skips it during a call.
+// followAnswers schedules calls, with backoff, while the address gets no answer. It must not be used while a command runs.
 func (s *schedule) followAnswers(unanswered bool, now time.Time) {
 	switch {
 	case !unanswered:
@@ -79,9 +79,9 @@ func (s *schedule) followAnswers(unanswered bool, now time.Time) {
 	}
 }
 
-// followSplit asks for calls while a pair is apart. The pause is a tenth of that time, within its limits. A machine
-// that has not called since the parting waits only half of it, so that the two take turns. The caller skips it during
-// a call.
+// followSplit repeats the call while the two nodes of a pair are disconnected. The pause is a tenth of the split's age,
+// from splitRepeat to maxRepeat. A node that has not called since the split began waits splitRepeat/2, so that the two
+// nodes alternate. It must not be used while a command is running.
 func (s *schedule) followSplit(apart bool, now time.Time) {
 	switch {
 	case !apart:

@@ -16,7 +16,7 @@ import (
 // Addresses are the "ip:port" addresses of nodes, by name.
 type Addresses map[string][]string
 
-// Addresses of all nodes, this one included, as they were known last.
+// Addresses returns the last known addresses of all nodes, including this one.
 func (d *Dir) Addresses() Addresses {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -31,7 +31,7 @@ func (d *Dir) Addresses() Addresses {
 	return all
 }
 
-// ownerOf names the member that has an address, or returns "". Raft's record counts only if no links are known.
+// ownerOf returns the member that has an address, or "". The address in Raft counts only for a member without known links.
 func (d *Dir) ownerOf(addr string, members []Member) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -67,7 +67,7 @@ func (d *Dir) setAddresses(changed Addresses) error {
 	return nil
 }
 
-// check refuses addresses that cannot work together.
+// check rejects invalid and duplicate addresses, and nodes with too many links.
 func (a Addresses) check() error {
 	owners := map[string]string{}
 	for _, node := range slices.Sorted(maps.Keys(a)) {
@@ -90,7 +90,7 @@ func (a Addresses) check() error {
 	return nil
 }
 
-// Readdress tells a node whose daemon is stopped the new addresses of some nodes, which may include itself.
+// Readdress stores new addresses for some nodes, which may include this one. The daemon must be stopped.
 func Readdress(d *Dir, changed Addresses, user string, now time.Time) (report Report, err error) {
 	all := d.Addresses()
 	for _, node := range slices.Sorted(maps.Keys(changed)) {
@@ -109,7 +109,7 @@ func Readdress(d *Dir, changed Addresses, user string, now time.Time) (report Re
 	return report, d.audit(Audit{now.UTC(), user, "address", strings.Join(report.Done, " ")})
 }
 
-// expandLinks has each member once for each of its addresses.
+// expandLinks returns one copy of each member for each of its addresses.
 func expandLinks(members []Member, known Addresses) []Member {
 	all := slices.Clone(members)
 	for _, m := range members {

@@ -18,9 +18,9 @@ type TokenRequest struct {
 	ValidSeconds int `json:"valid_seconds,omitempty"`
 }
 
-// The life of a join token: long enough to walk to the other machine.
+// The default and the longest validity of a join token.
 const (
-	DefaultTokenLife = 30 * time.Minute
+	DefaultTokenLife = 30 * time.Minute // long enough to walk to the other machine
 	MaxTokenLife     = 24 * time.Hour
 )
 
@@ -85,7 +85,7 @@ func (a Admin) Token(ctx context.Context, r TokenRequest) (TokenReply, error) {
 	return call[TokenReply](ctx, a.API, pathToken, r)
 }
 
-// Status asks the answering node.
+// Status returns the membership and the certificates, as the local daemon knows them.
 func (a Admin) Status(ctx context.Context) (Status, error) {
 	return call[Status](ctx, a.API, pathStatus, struct{}{})
 }
@@ -105,8 +105,8 @@ func (a Admin) RotateKeys(ctx context.Context, r RotateRequest) (Report, error) 
 	return call[Report](ctx, a.API, pathRotate, r)
 }
 
-// Backup writes an archive for [Restore] to w. It holds the resources' secrets, sealed with the
-// passphrase; without one they are left out, and their number is returned.
+// Backup writes an archive for [Restore] to w. The resources' secrets are encrypted with the passphrase. Without a
+// passphrase they are omitted, and left is their number.
 func (a Admin) Backup(ctx context.Context, w io.Writer, passphrase Secret) (left int, err error) {
 	reply, err := call[backupReply](ctx, a.API, pathBackup, backupRequest{passphrase})
 	if err != nil {

@@ -19,9 +19,9 @@ import (
 	"systole/crm/exit"
 )
 
-// A backup holds what cannot be made again: the CIB, the events, and the secrets and console accounts, sealed
-// with a passphrase. Certificates and keys are not in it. A cluster that is restored gets new ones,
-// so that no node of the old cluster, should one turn up, is believed by the new.
+// This file creates and restores backups. A backup holds the CIB, the events, and, encrypted with a passphrase, the secrets
+// and console accounts. It has no certificates or keys: a restored cluster gets new ones, so it trusts no node of the old
+// cluster.
 
 // manifest describes a backup.
 type manifest struct {
@@ -113,7 +113,7 @@ func archive(m manifest, xml, secrets []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// unpack reads an archive. secrets is nil when it has none.
+// unpack reads and validates a backup archive. secrets is still encrypted, and nil if the backup has none.
 func unpack(r io.Reader) (m manifest, doc *cib.Element, secrets []byte, err error) {
 	z, err := gzip.NewReader(r)
 	if err != nil {
@@ -152,28 +152,26 @@ func unpack(r io.Reader) (m manifest, doc *cib.Element, secrets []byte, err erro
 	return m, doc, files[backupSecrets], nil
 }
 
-// RestoreOptions of [Restore].
+// RestoreOptions are the arguments of [Restore].
 type RestoreOptions struct {
 	Dir  string // must hold no cluster
 	Addr string // "ip:port" others reach this node at
-	// More are the addresses of further links. With nil they are those of the backup, if that has Addr for this node.
+	// More are the addresses of further links. If More is nil and the backup lists Addr for this node, the backup's are
+	// used.
 	More []string
 	Node string // this node's name
 	User string // who does it, for the audit record
 	Now  time.Time
-	// Passphrase opens the secrets; they are given to KeepSecrets with the new cluster's
-	// keys. NoSecrets goes without them.
+	// Passphrase decrypts the secrets, which KeepSecrets then stores under the new cluster's keys. NoSecrets skips them.
 	Passphrase  Secret
 	KeepSecrets func(plain Secret, keys [][]byte) error
 	NoSecrets   bool
-	Force       bool // although nodes of the old cluster answer
+	Force       bool // restore even if nodes of the old cluster respond
 }
 
-// Restore makes, from a backup, a cluster of this one node with the backup's
-// name and configuration, and new certificates and keys; the other nodes join
-// again. The status section is left behind: what runs where is found by probing.
-// It refuses while a node of the old cluster answers, for what that one runs would
-// start here too.
+// Restore creates a one-node cluster with the name and configuration of a backup, and with new certificates and keys. The
+// other nodes must join again. The status section is dropped; probes find what is running. Restore refuses while a node of
+// the old cluster responds, because that node's resources would run twice.
 func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error) {
 	m, doc, sealed, err := unpack(r)
 	if err != nil {
@@ -224,8 +222,8 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 	return report, nil
 }
 
-// checkOldClusterDown asks where the nodes were. This node has no certificate that they
-// would accept, but any systoled shows its own.
+// checkOldClusterDown fails if a daemon responds at an address in the backup. This node has no certificate that the old
+// nodes would accept, but the TLS handshake shows whether systoled is listening.
 func checkOldClusterDown(ctx context.Context, old manifest, self []string) error {
 	var others []Member
 	for name, addr := range old.Nodes {
@@ -242,7 +240,8 @@ func checkOldClusterDown(ctx context.Context, old manifest, self []string) error
 	return nil
 }
 
-// renumberEvents gives events the ids of the first entry of a new log, which has none of its own: it is raft's configuration.
+// renumberEvents gives restored events IDs at index 1 of the new log. That entry is Raft's configuration, and has no
+// events.
 func renumberEvents(events []api.HistoryEvent) []api.HistoryEvent {
 	for i := range events {
 		events[i].ID = fmt.Sprintf("1.%d", i)
@@ -250,8 +249,8 @@ func renumberEvents(events []api.HistoryEvent) []api.HistoryEvent {
 	return events
 }
 
-// singleNodeCIB is a CIB for a cluster of one node: the others are left out and named.
-// A node that was in it keeps its id and attributes.
+// singleNodeCIB removes the status and all other nodes from a CIB, and returns their names. node keeps its ID and
+// attributes.
 func singleNodeCIB(doc *cib.Element, node string) (*cib.Element, []string) {
 	var others []string
 	self := cib.New("node", "id", "1", "uname", node)
@@ -268,7 +267,7 @@ func singleNodeCIB(doc *cib.Element, node string) (*cib.Element, []string) {
 	return doc.WithChildren(conf.WithChildren(append(kept, nodes)...), cib.New("status")), others
 }
 
-// hello answers anyone of the cluster who asks whether this node lives.
+// hello answers another node's liveness probe.
 func (s *Server) hello(context.Context, struct{}) (helloReply, error) {
 	dc, _ := s.o.Host.DC()
 	return helloReply{s.o.Dir.Identity().Node, dc}, nil

@@ -13,26 +13,25 @@ import (
 	"time"
 )
 
-// Lives of certificates. Dates warn and drive renewal, but never refuse (see
-// transport.Credentials.Verify), so a CA may live as long as its cluster.
+// Certificate lifetimes. An expiry date causes renewal and warnings, but never a refused connection
+// (see transport.Credentials.Verify).
 const (
 	caLife   = 30 * 365 * 24 * time.Hour
 	certLife = 365 * 24 * time.Hour
-	// renewBefore the end; four months leave time to notice that it does not work.
+	// renewBefore is how long before its expiry a certificate is renewed. It leaves time to notice a failing renewal.
 	renewBefore = 120 * 24 * time.Hour
-	// warnBefore the end status warns.
+	// warnBefore is how long before its expiry the status warns of a certificate.
 	warnBefore = 30 * 24 * time.Hour
 	// backdate covers clocks that differ a little.
 	backdate = time.Hour
 )
 
-// authority issues certificates.
+// authority is the cluster's certificate authority (CA), with its private key.
 type authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-// newAuthority makes a CA for a cluster.
 func newAuthority(clusterName string, now time.Time) (*authority, error) {
 	key, err := newKey()
 	if err != nil {
@@ -56,8 +55,7 @@ func newAuthority(clusterName string, now time.Time) (*authority, error) {
 	return &authority{cert, key}, nil
 }
 
-// issue signs a node's request. The name and the generation are the issuer's
-// word; of the request only the key is taken.
+// issue signs a certificate for node, which records the trust's generation. Only the public key is taken from the request.
 func (a *authority) issue(request []byte, node string, generation uint64, now time.Time) (der []byte, err error) {
 	csr, err := x509.ParseCertificateRequest(request)
 	if err != nil {
@@ -107,8 +105,7 @@ func serial() *big.Int {
 	return new(big.Int).SetBytes(b)
 }
 
-// renewalDue says whether a node's certificate should be replaced: near its end,
-// or signed by a CA that is on its way out.
+// renewalDue reports whether a certificate expires soon, is not valid yet, or was not signed by the current CA, issuer.
 func renewalDue(cert, issuer *x509.Certificate, now time.Time) bool {
 	// A certificate from the future was made while a clock was wrong.
 	return now.After(cert.NotAfter.Add(-renewBefore)) || now.Before(cert.NotBefore) || cert.CheckSignatureFrom(issuer) != nil

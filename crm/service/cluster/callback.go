@@ -24,7 +24,7 @@ type callBackReply struct {
 	Blocked []string `json:"blocked"` // TCP, UDP
 }
 
-// checkReachable has the cluster call this machine. Whatever else is wrong with the request, the join itself reports.
+// checkReachable asks the cluster to connect to this machine by TCP and UDP. It leaves other errors to the join itself.
 func checkReachable(ctx context.Context, host string, ca transport.Fingerprint, r joinRequest) error {
 	stop, err := listenForCallBack(r.Addr)
 	if err != nil {
@@ -42,7 +42,7 @@ func checkReachable(ctx context.Context, host string, ca transport.Fingerprint, 
 		"repeat the command (the token is still valid); crm -F skips this test", r.Issuer, r.Addr, strings.Join(reply.Blocked, " and "))
 }
 
-// listenForCallBack accepts connections at an address, and echoes greetings.
+// listenForCallBack listens at addr until stop is called. It accepts TCP connections, and echoes the greeting over UDP.
 func listenForCallBack(addr string) (stop func(), err error) {
 	tcp, err := net.Listen("tcp", addr) // the kernel completes the handshake
 	if err != nil {
@@ -73,7 +73,7 @@ func listenForCallBack(addr string) (stop func(), err error) {
 	}, nil
 }
 
-// callBack has the token's issuer make the test, because no other node can check the token.
+// callBack runs the reachability test on the node that issued the token, because no other node can check the token.
 func (s *Server) callBack(ctx context.Context, r joinRequest) (reply callBackReply, _ error) {
 	if r.Issuer == s.o.Dir.Identity().Node {
 		return s.callBackHere(ctx, r)

@@ -14,7 +14,7 @@ import (
 	"systole/crm/cib"
 )
 
-// InitOptions of [Init].
+// InitOptions are the arguments of [Init].
 type InitOptions struct {
 	Dir     string   // cluster directory; must hold no cluster yet
 	Cluster string   // name of the cluster, for people
@@ -35,7 +35,8 @@ func Init(o InitOptions) (Report, error) {
 	return createCluster(o, firstCIB(o.Cluster, o.Node), "init", func(*Dir, Trust) error { return nil })
 }
 
-// createCluster makes the files of a cluster of one node that starts from a CIB. furnish adds to them before the node is in the cluster.
+// createCluster writes the files of a one-node cluster that starts with the given CIB. addFiles runs before the identity is
+// written. action is the verb for the audit log.
 func createCluster(o InitOptions, cib []byte, action string, addFiles func(*Dir, Trust) error) (Report, error) {
 	own := append([]string{o.Addr}, o.More...)
 	if err := (Addresses{o.Node: own}).check(); err != nil {
@@ -97,7 +98,7 @@ func createCluster(o InitOptions, cib []byte, action string, addFiles func(*Dir,
 	}}, nil
 }
 
-// writeMembership writes a new member's files, the identity last: with it the node is in the cluster.
+// writeMembership writes a new member's files. The identity comes last, because its presence marks the node as a member.
 func (d *Dir) writeMembership(id Identity, t Trust, certDER []byte, key *ecdsa.PrivateKey, caKey Secret) error {
 	if err := d.write(fileTrust, t.encode()); err != nil {
 		return err
@@ -118,8 +119,7 @@ func (d *Dir) writeMembership(id Identity, t Trust, certDER []byte, key *ecdsa.P
 	return d.remove(fileFormToken)
 }
 
-// makeDir makes the directory of a node that is in no cluster yet, and clears
-// away what a cluster it left has left.
+// makeDir prepares the directory of a node that is in no cluster, and deletes the remains of a cluster that it has left.
 func makeDir(path string) (*Dir, error) {
 	d := &Dir{path: path}
 	switch _, err := os.Lstat(d.file(fileIdentity)); {

@@ -66,14 +66,14 @@ type Dir struct {
 	mu       sync.Mutex // guards the rest, and the order of writes
 	identity Identity
 	trust    Trust
-	former   []Secret // keys that the trust has dropped; see former.go
+	former   []Secret // old cluster keys that may still encrypt the secrets; see formerkeys.go
 	cert     tls.Certificate
-	ca       *authority // nil where the CA key is not
-	tokens   []tokenRecord
+	ca       *authority    // nil if this node does not have the CA key
+	tokens   []tokenRecord // the join tokens that this node has issued
 	members  []Member
 	links    Addresses
-	certs    certificates
-	ignored  []error
+	certs    certificates // the certificates that any node has issued
+	ignored  []error      // damaged files that the node can do without
 }
 
 // OpenDir reads and checks the directory of a node. Its errors say which file
@@ -116,7 +116,6 @@ func OpenDamagedDir(path string) *Dir {
 	return d
 }
 
-// Path of the directory.
 func (d *Dir) Path() string { return d.path }
 
 // StorePath is where the raft store of this node lives.
@@ -125,12 +124,12 @@ func (d *Dir) StorePath() string { return d.file("raft") }
 // EventsPath is the file with this node's history of events.
 func (d *Dir) EventsPath() string { return filepath.Join(d.StorePath(), "events") }
 
-// SecretsPath is where the cluster directory at path has the secrets (crm/service/secret).
+// SecretsPath returns the directory of the secrets (crm/service/secret) within the cluster directory at path.
 func SecretsPath(path string) string { return filepath.Join(path, dirSecrets) }
 
 func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 
-// checkPrivate refuses what others than the owner can read.
+// checkPrivate fails if anybody but the owner has access to path.
 func checkPrivate(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -163,7 +162,7 @@ func (d *Dir) read(name string, required bool) ([]byte, error) {
 	return b, checkPrivate(path)
 }
 
-// damagedError explains a file that cannot be understood.
+// damagedError returns the error for a file that cannot be parsed, with its remedy.
 func (d *Dir) damagedError(name string, err error) error {
 	return fmt.Errorf("%s is damaged (%w): %s", d.file(name), err, d.remedy(name))
 }
@@ -180,7 +179,7 @@ func (d *Dir) remedy(name string) string {
 		`move %s out of the way, and join again`, d.path)
 }
 
-// Ignored explains each damaged file that was read so far, and that the node can do without.
+// Ignored returns an error for each damaged optional file that was read so far.
 func (d *Dir) Ignored() []error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -194,7 +193,7 @@ func (d *Dir) ignore(name string, err error, effect string) {
 	d.ignored = append(d.ignored, err)
 }
 
-// readOptional takes a damaged file for a missing one.
+// readOptional decodes a JSON file that may be missing. A damaged file counts as missing, and is listed in [Dir.Ignored].
 func readOptional[T any](d *Dir, name string, into *T, effect string) error {
 	b, err := d.read(name, false)
 	if err != nil || b == nil {

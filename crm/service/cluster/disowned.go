@@ -7,10 +7,11 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// Nodes that a recovery has declared lost may boot again with their old files. Together they are a majority of the old cluster: they
-// would fence the survivor and start the services a second time. So a node that another one refuses at its start talks to nobody.
+// This file isolates a node that "crm cluster recover" has declared lost. Such nodes may boot with their old files, and
+// form a majority of the old cluster: they would fence the survivor and start the services a second time. So a node that
+// any other node rejects at startup is "disowned", and refuses all connections.
 
-// probeMembership asks all nodes once whether they still accept this one.
+// probeMembership asks all nodes once whether they still accept this one, and sets disowned if any does not.
 func (s *Server) probeMembership(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
@@ -22,7 +23,7 @@ func (s *Server) probeMembership(ctx context.Context) {
 	})
 }
 
-// credentials are those of the directory; a disowned node refuses all others.
+// credentials returns the directory's credentials. On a disowned node, they reject all other nodes.
 func (s *Server) credentials() transport.Credentials {
 	c := s.o.Dir.Credentials()
 	c.Apart = s.disowned.Load()

@@ -2,11 +2,9 @@
 // cluster key, join tokens, backup and recovery. Its protocol and
 // the reasons are in DESIGN.md.
 //
-// Three kinds of callers use it. The shell calls the offline functions [Init],
-// [Join], [Restore], [Recover], and the [Admin] client of a running daemon.
-// The daemon reads a [Dir] at start and mounts a [Server], whose Run loop renews
-// certificates and fetches newer trust. The Server acts on the cluster only
-// through a [Host]; who votes is crm/consensus/store's rule.
+// The crm shell calls [Init], [Join], [Restore] and [Recover] while the daemon is stopped, and uses the [Admin] client
+// while it runs. The daemon opens a [Dir] and mounts a [Server], which renews certificates and fetches newer keys
+// ([Trust]). The Server changes the cluster only through a [Host]. crm/consensus/store decides who votes.
 //
 // State on disk is owned by [Dir], one per process, which locks itself. No key,
 // token or secret is ever logged, printed by %v, or part of an error.
@@ -19,14 +17,13 @@ import (
 	"systole/crm/api"
 )
 
-// Protocol is the version of everything nodes say to each other; a node talks
-// with versions from ProtocolMin to Protocol.
+// Protocol is the version of all messages between nodes. A node accepts the versions from ProtocolMin to Protocol.
 const (
 	Protocol    = 1
 	ProtocolMin = 1
 )
 
-// Compatible says whether a node that speaks protocol can be in one cluster with this one.
+// Compatible reports whether a node that speaks protocol can be in one cluster with this one.
 func Compatible(protocol int) error {
 	if protocol < ProtocolMin || protocol > Protocol {
 		return fmt.Errorf("the other node uses protocol %d, but this node supports %d to %d: install the same release on all nodes", protocol, ProtocolMin, Protocol)
@@ -51,7 +48,7 @@ func CheckName(name string) error {
 	return nil
 }
 
-// refuse is an error with the exit status a tool ends with.
+// refuse returns an *[api.Error] with the given exit status.
 func refuse(code int, format string, args ...any) error {
 	return &api.Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }

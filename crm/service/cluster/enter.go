@@ -8,10 +8,13 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/consensus/transport"
+	"systole/crm/consensus/wake"
 	"systole/crm/exit"
 )
 
-// enterReply says who can answer when the asked node is not the DC.
+// This file changes the membership: the DC admits a node that has joined, and removes one that leaves or is evicted.
+
+// enterReply is the answer to [Server.Enter]. A node that is not the DC only returns the DC's name.
 type enterReply struct {
 	Admitted bool   `json:"admitted"`
 	DC       string `json:"dc,omitempty"`
@@ -21,10 +24,8 @@ type enterReply struct {
 // started has no DC for a second or two.
 const enterInterval = time.Second
 
-// Enter asks the DC, through any known node, to take this node in, and tries
-// again until that is done or ctx ends. Call it at start when the store's
-// configuration does not hold this node with this address. A refusal that
-// trying again cannot fix is returned: an *[api.Error], or one that wraps
+// Enter asks the DC to admit this node, and retries until it is admitted or ctx ends. Call it at startup if Raft's
+// configuration lacks this node or its address. A permanent refusal is returned as an *[api.Error], or wraps
 // transport.ErrRevoked.
 func (s *Server) Enter(ctx context.Context, e Entrant) error {
 	defer s.waiting.Store(nil)
@@ -32,7 +33,7 @@ func (s *Server) Enter(ctx context.Context, e Entrant) error {
 	lastLogged := ""
 	for {
 		var last error
-		if _, self := s.o.Host.DC(); self { // nobody else can say where it is now, so joining machines would look for it in vain
+		if _, self := s.o.Host.DC(); self { // the DC must record its own new address, or joining machines cannot find it
 			if last = s.o.Host.Admit(ctx, e); last == nil {
 				return nil
 			}
@@ -61,20 +62,18 @@ func (s *Server) Enter(ctx context.Context, e Entrant) error {
 			lastLogged = last.Error()
 			s.o.Log.Warn("waiting to be admitted to the cluster", "err", last)
 		}
-		select {
-		case <-time.After(enterInterval):
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, enterInterval) {
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// isPermanent refusals do not go away by waiting.
+// isPermanent reports whether retrying cannot overcome a refusal.
 func isPermanent(e *api.Error) bool {
 	return slices.Contains([]int{api.CodeExists, api.CodeConfig, int(exit.Protocol)}, e.Code)
 }
 
-// peersToAsk are the other nodes, first the one that is probably the DC.
+// peersToAsk returns the names of the other nodes, beginning with first, which is usually the presumed DC.
 func (s *Server) peersToAsk(first string) []string {
 	self := s.o.Dir.Identity().Node
 	var names []string
@@ -167,7 +166,7 @@ func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 	}}, nil
 }
 
-// Departed says that this node has left its cluster, or has learned that it was removed.
+// Departed reports whether this node has left its cluster, or has learned that it was removed.
 func (s *Server) Departed() bool { return s.left.Load() || s.removed.Load() || s.disowned.Load() }
 
 // The wait for a DC that takes this node out: some 15 s, for after a hand-over there is none at first.
@@ -176,10 +175,9 @@ const (
 	departInterval = 200 * time.Millisecond
 )
 
-// askToDepart asks until a node says that this one is out. From that moment on the
-// nodes close its connections, so the answer is often lost with the one it was to
-// come on, and raft tells it no more who is DC. So the DC it knew is asked again, and
-// the others with it: to be refused as removed says the same as the answer.
+// askToDepart asks the DC to remove this node, and retries until that is confirmed. Once the node is removed, the others
+// close its connections, so the reply is often lost and Raft no longer reports a DC. Therefore the last known DC and all
+// other nodes are asked, and a rejection as revoked counts as confirmation.
 func (s *Server) askToDepart(ctx context.Context) error {
 	dc := ""
 	var errs error
@@ -198,21 +196,19 @@ func (s *Server) askToDepart(ctx context.Context) error {
 			}
 			errs = errors.Join(errs, err)
 		}
-		select {
-		case <-time.After(departInterval):
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, departInterval) {
 			return context.Cause(ctx)
 		}
 	}
 	return refuse(api.CodeNoDC, "this node has stopped its resources, but no DC confirmed its removal. Run \"crm cluster status\" on another node; if this node is still listed as a member, try again here, or run \"crm cluster remove\" on the other node. Cause: %v", errs)
 }
 
-// depart (DC) takes the asking node out.
+// depart runs on the DC, and removes the requesting node.
 func (s *Server) depart(ctx context.Context, _ struct{}) (Report, error) {
 	return s.removeMember(ctx, requestingNode(ctx))
 }
 
-// remove (DC) takes another node out, on a person's word.
+// remove implements "crm cluster remove" on the DC. It first waits for proof that the node runs no resources.
 func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 	return onDC(ctx, s, verbRemove, r, func(ctx context.Context, r RemoveRequest) (Report, error) {
 		members, err := s.o.Host.Members(ctx)
@@ -252,7 +248,7 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 	})
 }
 
-// removeMember (DC) removes a node and stops believing its certificates.
+// removeMember runs on the DC. It removes a node from Raft and the CIB, and revokes the node's certificates.
 func (s *Server) removeMember(ctx context.Context, node string) (Report, error) {
 	if _, self := s.o.Host.DC(); !self {
 		return Report{}, refuse(api.CodeNoDC, "node %s is no longer the DC: try again", s.o.Dir.Identity().Node)

@@ -9,19 +9,20 @@ import (
 	"time"
 
 	"systole/crm/consensus/transport"
+	"systole/crm/consensus/wake"
 	"systole/crm/problem"
 )
 
 // This file reports broken links and copies of members, and writes down the addresses that the other nodes announce.
 
-// LinkChange is what this node has to report about links. Nodes are the peers that it concerns.
+// LinkChange describes links that have failed (Broken) or recovered. Nodes are the peers at their far ends.
 type LinkChange struct {
 	Text   string
 	Nodes  []string
 	Broken bool
 }
 
-// linkDebounce is how long a link must stay broken, or repaired, before that is reported: the links of a node that starts or stops do not change at the same moment.
+// linkDebounce is how long a link's new state must last to be reported. A starting node's links do not come up together.
 const linkDebounce = 1500 * time.Millisecond
 
 type linkKey struct{ node, addr string }
@@ -33,12 +34,12 @@ var faultTexts = map[transport.LinkState]string{
 	transport.LinkSmallOnly: "loses large packets",
 }
 
-// works says whether anything passes a link.
+// works reports whether anything passes a link.
 func works(l transport.Link) bool {
 	return l.State != transport.LinkDown && l.State != transport.LinkUnknown
 }
 
-// linkStates has the states of the links to all nodes that answer at all. A node that is silent everywhere is lost, which is reported elsewhere.
+// linkStates returns the state of each link. It omits nodes without any working link, which are reported as lost instead.
 func (s *Server) linkStates() map[linkKey]transport.LinkState {
 	states := map[linkKey]transport.LinkState{}
 	for _, node := range s.o.Network.Peers() {
@@ -56,9 +57,7 @@ func (s *Server) WatchLinks(ctx context.Context, report func(LinkChange)) {
 	broken := map[linkKey]transport.LinkState{}
 	for {
 		before := s.linkStates()
-		select {
-		case <-time.After(linkDebounce):
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, linkDebounce) {
 			return
 		}
 		now := s.linkStates()
@@ -78,7 +77,8 @@ func (s *Server) WatchLinks(ctx context.Context, report func(LinkChange)) {
 	}
 }
 
-// diffLinks updates the broken links with what two looks agree on. It returns one report of all that broke, and one of all that work again.
+// diffLinks updates broken with the states that are the same in two samples, before and now. It returns at most two
+// changes: one for all newly broken links, and one for all recovered links.
 func diffLinks(self string, broken, before, now map[linkKey]transport.LinkState) (all []LinkChange) {
 	bad, good := LinkChange{Broken: true}, LinkChange{}
 	add := func(n *LinkChange, k linkKey, what string) {
@@ -105,7 +105,7 @@ func sortedLinks(states map[linkKey]transport.LinkState) []linkKey {
 	return slices.SortedFunc(maps.Keys(states), func(a, b linkKey) int { return strings.Compare(a.node+" "+a.addr, b.node+" "+b.addr) })
 }
 
-// saveAddresses writes down where the members are, and forgets nodes that have left.
+// saveAddresses stores the peers' addresses on disk, and makes the network forget nodes that were removed.
 func (s *Server) saveAddresses(ctx context.Context) {
 	members, err := s.knownMembers(ctx)
 	dc, _ := s.o.Host.DC()
@@ -123,7 +123,7 @@ func (s *Server) saveAddresses(ctx context.Context) {
 		}
 	}
 	if err := s.o.Dir.setAddresses(addrs); err != nil {
-		s.o.Log.Debug("the addresses of the other nodes could not be saved", "err", err) // the next look tries again
+		s.o.Log.Debug("the addresses of the other nodes could not be saved", "err", err) // the next poll tries again
 	}
 }
 
@@ -155,7 +155,6 @@ func (s *Server) brokenLinks() (w, nodes []string) {
 	return w, slices.Compact(nodes)
 }
 
-// linkWarnings are for the status.
 func (s *Server) linkWarnings() []string {
 	if s.o.Network == nil {
 		return nil

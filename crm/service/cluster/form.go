@@ -13,11 +13,12 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/consensus/transport"
+	"systole/crm/consensus/wake"
 )
 
-// This file forms a pair from a secret that was made in advance. DESIGN.md has the protocol.
+// This file lets two machines that share a secret form a cluster without a copied token. DESIGN.md has the protocol.
 
-// FormOptions of [Form].
+// FormOptions are the arguments of [Form].
 type FormOptions struct {
 	Dir     string // cluster directory; must hold no cluster yet
 	Cluster string
@@ -66,7 +67,7 @@ func Form(ctx context.Context, o FormOptions) (Report, error) {
 	return f.retry(ctx, func() (Report, error) { return f.createAsFounder(ctx, l) })
 }
 
-// forming is one call of Form.
+// forming is the state of one call of Form.
 type forming struct {
 	FormOptions
 	dir    *Dir
@@ -83,16 +84,14 @@ func (f forming) retry(ctx context.Context, attempt func() (Report, error)) (Rep
 		if !slices.Contains([]int{api.CodeTemporary, api.CodeNoDC}, api.ExitCode(err)) {
 			return report, err
 		}
-		select {
-		case <-time.After(formInterval):
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, formInterval) {
 			return Report{}, refuse(api.CodeTimeout, "no cluster was formed, because %s did not take part: run the same command with the same secret "+
 				"there, and open the port for TCP and UDP (last attempt: %v)", f.Peer, err)
 		}
 	}
 }
 
-// checkPeerNotMember ends the wait if a daemon answers at the peer's address. Safety does not rest on this, as a member never takes part.
+// checkPeerNotMember fails if a daemon responds at the peer's address. It only saves the wait: a member never runs Form.
 func (f forming) checkPeerNotMember(ctx context.Context) error {
 	_, err := transport.DialJoin(ctx, f.Peer.String(), transport.Fingerprint{}) // no CA has this fingerprint
 	if !errors.Is(err, transport.ErrWrongCA) {
@@ -102,7 +101,7 @@ func (f forming) checkPeerNotMember(ctx context.Context) error {
 		`if it was a member before, then "crm cluster token" there, and "crm cluster join %[1]s --start" here`, JoinHost(f.Peer.String()), f.Node)
 }
 
-// createAsFounder makes the cluster if the peer is calling.
+// createAsFounder creates the cluster if the peer connects, and hands the peer a join token.
 func (f forming) createAsFounder(ctx context.Context, l *net.TCPListener) (Report, error) {
 	c, err := f.accept(ctx, l)
 	if err != nil {
@@ -134,7 +133,7 @@ func (f forming) accept(ctx context.Context, l *net.TCPListener) (net.Conn, erro
 	}
 }
 
-// invite returns when the peer has a token for the cluster that is being made.
+// invite sends the peer a join token for the new cluster, waits for its receipt, and then stores the token.
 func (f forming) invite(c net.Conn, d *Dir, trust Trust) error {
 	cas, err := trust.certificates()
 	if err != nil {
@@ -153,7 +152,7 @@ func (f forming) invite(c net.Conn, d *Dir, trust Trust) error {
 	return d.write(fileFormPeer, []byte(f.Peer.String()))
 }
 
-// joinFounder joins if it has a token and the founder's daemon answers. Otherwise it asks for a token.
+// joinFounder joins with the saved token if the founder's daemon responds. Otherwise it fetches a token, for a retry.
 func (f forming) joinFounder(ctx context.Context) (Report, error) {
 	token, err := f.dir.read(fileFormToken, false)
 	if err != nil {

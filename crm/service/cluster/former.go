@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// The secrets are sealed with a cluster key, and are in another file than the trust: the two cannot change in one step. So a key
-// that a new trust drops is written down first, and deleted only when the secrets are sealed again. It opens the secrets, and nothing else.
+// This file keeps old cluster keys until the secrets are re-encrypted. The secrets and the keys are in separate files,
+// which cannot change atomically. So a dropped key is saved first, and deleted after the re-encryption. It only decrypts
+// the secrets.
 
 // saveFormerKeys writes down the keys that the next trust lacks. The caller holds the lock.
 func (d *Dir) saveFormerKeys(next Trust) error {
@@ -36,8 +37,8 @@ func (d *Dir) VaultKeys() (keys [][]byte) {
 	return keys
 }
 
-// Reseal has rekey seal the secrets with the present key, durably, and then deletes the former keys. It does nothing
-// while there are none.
+// Reseal calls rekey to re-encrypt the secrets durably with the current key, and then deletes the former keys, if there are
+// any.
 func (d *Dir) Reseal(rekey func(keys [][]byte) error) error {
 	keys := d.Credentials().Keys
 	d.mu.Lock()

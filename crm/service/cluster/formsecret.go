@@ -15,7 +15,7 @@ import (
 	"systole/crm/api"
 )
 
-// This file turns the secret of [Form] into TLS that only the two machines can speak.
+// This file derives mutual TLS authentication from the shared secret of [Form].
 
 // Bounds of the secret, in bytes. Whoever connects can test guesses offline, so a password will not do.
 const (
@@ -38,7 +38,7 @@ func ReadFormSecret(r io.Reader) (Secret, error) {
 	return secret, nil
 }
 
-// key is the key with which the machine at one address proves itself to the other.
+// key derives the key with which the machine at the address from authenticates itself to the one at to.
 func (o FormOptions) key(from, to string) (ed25519.PrivateKey, error) {
 	seed, err := hkdf.Key(sha256.New, o.Secret, nil, fmt.Sprintf("systole form %s %s %s", o.Cluster, from, to), ed25519.SeedSize)
 	if err != nil {
@@ -47,7 +47,7 @@ func (o FormOptions) key(from, to string) (ed25519.PrivateKey, error) {
 	return ed25519.NewKeyFromSeed(seed), nil
 }
 
-// tlsConfig serves for both ends of the connection.
+// tlsConfig returns a configuration, for both client and server, that accepts only the peer's derived key.
 func (o FormOptions) tlsConfig() (*tls.Config, error) {
 	own, err := o.key(o.Addr.String(), o.Peer.String())
 	if err != nil {

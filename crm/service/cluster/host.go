@@ -21,8 +21,7 @@ type Member struct {
 	Since time.Time `json:"since,omitzero"`
 }
 
-// Entrant is a node that asks the DC to be taken into the cluster, or back
-// with a new address or raft id.
+// Entrant describes a node that asks the DC for admission: a new node, or a member with a new address or Raft ID.
 type Entrant struct {
 	Name     string `json:"name"`
 	Addr     string `json:"addr"`
@@ -35,7 +34,7 @@ type Entrant struct {
 // Host is the running node, as the cluster's administration needs it; crm/node
 // implements it. Methods marked DC are called only while DC reports this node.
 type Host interface {
-	// DC is the name of the current DC as known here; self says it is this node with a valid lease.
+	// DC returns the name of the current DC. self is true if this node is the DC and has a valid lease.
 	DC() (name string, self bool)
 	// Waiting returns an error that names the remedy while this machine of a pair has neither its peer nor proof that it is off.
 	Waiting() error
@@ -43,20 +42,19 @@ type Host interface {
 	Members(ctx context.Context) ([]Member, error)
 	// CIB is the configuration as XML, for a backup.
 	CIB(ctx context.Context) ([]byte, error)
-	// Drain moves everything away from this node and returns when nothing runs here; stay has it used again.
+	// Drain moves all resources off this node, and returns when none runs here. Calling stay cancels the drain.
 	Drain(ctx context.Context) (stay func(), err error)
 	// HandOver (DC) makes another node the DC.
 	HandOver(ctx context.Context) error
-	// Stop ends this daemon soon; it returns before.
+	// Stop requests the daemon's shutdown, and does not wait for it.
 	Stop(cause string)
 
 	// Admit (DC) puts the node into the CIB and into raft as a non-voter. A
 	// known name with another raft id replaces the old raft server. A third node that
 	// could not vote is refused with api.CodeTemporary.
 	Admit(ctx context.Context, e Entrant) error
-	// Silence (DC) returns when a node is proved to run nothing, which may take minutes: it empties
-	// one that is online. Until release is called the node is given nothing to run. A node of which
-	// there is no proof is an error that names the remedy.
+	// Silence (DC) waits for proof that a node runs no resources, which may take minutes; an online node is drained. The
+	// node gets no resources until release is called. If there is no proof, the error names the remedy.
 	Silence(ctx context.Context, name string) (release func(), err error)
 	// Remove (DC) takes a node out of raft and out of the CIB, with its status.
 	Remove(ctx context.Context, name string) error

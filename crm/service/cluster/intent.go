@@ -11,9 +11,9 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// This file decides whether init, join or form has been carried out already.
+// This file makes init, join and form idempotent: it checks whether the node already is where the command would put it.
 
-// Intent is where a command wants this node to be. Cluster, Addrs and Host are compared only if they are set.
+// Intent is the membership that a command asks for. Cluster, Addrs and Host are compared only if they are set.
 type Intent struct {
 	Cluster string
 	Node    string
@@ -56,7 +56,7 @@ func (i Intent) difference(ctx context.Context, d *Dir) string {
 	return ""
 }
 
-// hasHost says whether a host is in this node's cluster. One that does not answer is judged by its address.
+// hasHost reports whether a host is in this node's cluster. One that does not answer is judged by its address.
 func (d *Dir) hasHost(ctx context.Context, host string) bool {
 	for _, ca := range d.Credentials().Authorities {
 		c, err := transport.DialJoin(ctx, host, transport.FingerprintOf(ca))
@@ -71,6 +71,7 @@ func (d *Dir) hasHost(ctx context.Context, host string) bool {
 	return false
 }
 
+// knowsHost reports whether host resolves to the address of a member, or of the peer that Form has invited.
 func (d *Dir) knowsHost(ctx context.Context, host string) bool {
 	awaited, _ := d.read(fileFormPeer, false) // without it, only members count
 	known := []string{string(awaited)}
@@ -82,7 +83,7 @@ func (d *Dir) knowsHost(ctx context.Context, host string) bool {
 	return slices.ContainsFunc(ips, func(ip string) bool { return slices.Contains(known, net.JoinHostPort(ip, port)) })
 }
 
-// revoked says whether a member refuses this node's certificate.
+// revoked reports whether a member refuses this node's certificate.
 func (d *Dir) revoked(ctx context.Context) bool {
 	others := d.Addresses()
 	delete(others, d.Identity().Node)

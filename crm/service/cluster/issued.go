@@ -12,9 +12,8 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// certificates are what the cluster has issued, by node name: the newest of each.
-// Every node learns of all with the trust, so that status shows also a machine
-// that joined and never started, and that one can be shut out.
+// certificates maps each node name to the newest certificate issued for it. All nodes exchange this list, so that the
+// status also shows a machine that has joined but never started, and its certificate can be revoked.
 type certificates map[string]certificate
 
 type certificate struct {
@@ -22,7 +21,7 @@ type certificate struct {
 	CA         []byte `json:"ca"`         // fingerprint of who signed it
 }
 
-// merged has the newer certificate of each name, and none that trust refuses.
+// merged returns the union of c and more, with the newer entry for each name, and without those that t rejects.
 func (c certificates) merged(more certificates, t Trust) certificates {
 	out := maps.Clone(c)
 	if out == nil {
@@ -54,7 +53,7 @@ func (d *Dir) issued() certificates {
 	return certificates{}.merged(d.certs, d.trust)
 }
 
-// recordIssued remembers certificates that were issued, here or elsewhere.
+// recordIssued merges certificates that were issued on any node into the list on disk.
 func (d *Dir) recordIssued(more certificates) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -69,7 +68,7 @@ func (d *Dir) recordIssued(more certificates) error {
 	return nil
 }
 
-// sign issues a certificate to a node and remembers that, before anybody has it.
+// sign issues a certificate to a node, and records it on disk before it is handed out.
 func (s *Server) sign(ca *authority, request []byte, node string, now time.Time) ([]byte, error) {
 	generation := s.o.Dir.Trust().Generation
 	der, err := ca.issue(request, node, generation, now)
@@ -80,7 +79,7 @@ func (s *Server) sign(ca *authority, request []byte, node string, now time.Time)
 	return der, s.o.Dir.recordIssued(certificates{node: {generation, f[:]}})
 }
 
-// nonMembers are the nodes that have a valid certificate and are no members.
+// nonMembers returns the nodes that have a valid certificate but are not members.
 func (s *Server) nonMembers(members []Member) []string {
 	names := slices.Sorted(maps.Keys(s.o.Dir.issued()))
 	return slices.DeleteFunc(names, func(name string) bool {
@@ -89,8 +88,7 @@ func (s *Server) nonMembers(members []Member) []string {
 	})
 }
 
-// MembersOnly keeps from next whoever has a certificate and is not in the
-// configuration: secrets, and wishes of people, are for members.
+// MembersOnly passes to next only the requests of members. A certificate alone grants no secrets and no administration.
 func (s *Server) MembersOnly(next http.Handler) http.Handler {
 	refused := api.Endpoint(maxPeerBody, func(ctx context.Context, _ any) (struct{}, error) {
 		return struct{}{}, refuse(api.CodePrivilege, "node %s is not in the cluster yet: start systoled there", requestingNode(ctx))

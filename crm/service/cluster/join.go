@@ -19,7 +19,7 @@ import (
 	"systole/crm/exit"
 )
 
-// JoinOptions of [Join].
+// JoinOptions are the arguments of [Join].
 type JoinOptions struct {
 	Dir     string // cluster directory; must hold no cluster yet
 	Host    string // "host" or "host:port" of any node of the cluster
@@ -35,8 +35,8 @@ type JoinOptions struct {
 	Force bool
 }
 
-// joinRequest is what a new node asks for, inside TLS to a server whose CA has
-// the token's fingerprint.
+// joinRequest is a new node's request for a certificate. It is sent only to a server whose CA matches the token's
+// fingerprint.
 type joinRequest struct {
 	TokenID  string    `json:"token_id"`
 	Secret   Secret    `json:"secret"`
@@ -49,8 +49,7 @@ type joinRequest struct {
 	Now      time.Time `json:"now"`
 }
 
-// joinReply makes the node a member. Nodes of earlier releases send it to the one
-// that made the token instead.
+// joinReply has all that a new node needs. If Redirect is set instead, the node must ask there; earlier releases need that.
 type joinReply struct {
 	Redirect    string          `json:"redirect,omitempty"` // "ip:port"
 	Cluster     string          `json:"cluster"`
@@ -74,8 +73,8 @@ const maxClockSkew = 5 * time.Minute
 // textUnresolved leaves out the resolver's error, which describes the name server even if the name is only misspelt.
 const textUnresolved = "cannot resolve the host name %q: check the spelling, add the name to /etc/hosts, or use the node's IP address"
 
-// Join gets this node's certificate and the cluster's trust with a token.
-// Nothing is started; systoled enters the cluster when it finds the files.
+// Join exchanges a token for this node's certificate and the cluster's keys, and writes the cluster directory. It starts
+// nothing: systoled asks for admission when it finds the files.
 func Join(ctx context.Context, o JoinOptions) (Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
@@ -157,6 +156,7 @@ func sendJoin(ctx context.Context, host string, t token, r joinRequest) (joinRep
 	return reply, err
 }
 
+// postJoin posts r to one host, whose CA must have the fingerprint ca.
 func postJoin[Reply any](ctx context.Context, host, path string, ca transport.Fingerprint, r joinRequest) (reply Reply, err error) {
 	client := http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
@@ -229,7 +229,7 @@ func ownAddr(towards func(host string) (string, error)) (string, error) {
 	return "", refuse(api.CodeUsage, unknown, why)
 }
 
-// localAddrFor is this machine's address on the way to host. No packet is sent.
+// localAddrFor returns the source address that the kernel would use to reach host, with DefaultPort. No packet is sent.
 func localAddrFor(ctx context.Context, host string) (string, error) {
 	var dialer net.Dialer
 	c, err := dialer.DialContext(ctx, "udp", host)
@@ -244,12 +244,10 @@ func localAddrFor(ctx context.Context, host string) (string, error) {
 	return netip.AddrPortFrom(local, DefaultPort).String(), nil
 }
 
-// errNotKnown is the one answer to all tokens that are not good, so that who
-// invents some learns nothing of the cluster.
+// errNotKnown is the same answer for every unknown token, so that guessing reveals nothing about the cluster.
 var errNotKnown error = &api.Error{Code: api.CodePrivilege, Message: "the join token is wrong, or is not known to this cluster: copy it again, or create a new one with \"crm cluster token\""}
 
-// handleJoin answers a join request, or has the node answer it that made the token
-// and alone can spend it.
+// handleJoin answers a join request, or forwards it to the token's issuer, which alone can redeem the token.
 func (s *Server) handleJoin(ctx context.Context, r joinRequest) (joinReply, error) {
 	if r.Issuer == s.o.Dir.Identity().Node {
 		return s.handleJoinAsIssuer(ctx, r)
@@ -275,8 +273,8 @@ func (s *Server) handleJoin(ctx context.Context, r joinRequest) (joinReply, erro
 	return reply, err
 }
 
-// handleJoinAsIssuer answers a request with a token of this node. What a person can fix
-// is checked before the token is spent, and nothing is told without a good one.
+// handleJoinAsIssuer redeems a token of this node. It reveals nothing without a valid token, and it checks all that the
+// user can correct before it spends the token.
 func (s *Server) handleJoinAsIssuer(ctx context.Context, r joinRequest) (joinReply, error) {
 	now := s.o.Now()
 	if err := s.o.Dir.checkToken(r, now); err != nil {

@@ -10,18 +10,18 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/consensus/transport"
+	"systole/crm/consensus/wake"
 )
 
-// Run looks after everything at its start and then after 1, 2, 4, … up to 15
-// seconds: a node that has just come wants its keys soon, and one that was cut off
-// has missed them for at most the longest.
+// Run reconciles at startup, and then after 1, 2, 4, … up to 15 seconds. So a new node gets its keys soon, and a node
+// that was cut off catches up within the longest interval.
 const (
 	firstInterval        = time.Second
 	maxReconcileInterval = 15 * time.Second
 )
 
-// Run keeps certificate and trust in order until ctx is done. What
-// fails is logged once and tried again.
+// Run keeps the member list, the keys and this node's certificate up to date until ctx is done. It retries after an error,
+// and logs the error once.
 func (s *Server) Run(ctx context.Context) error {
 	if sentence := transport.Expiry(s.o.Dir.Certificate(), s.o.Now()); sentence != "" {
 		s.o.Log.Warn("this node's certificate is outside its validity period", "reason", sentence)
@@ -35,15 +35,13 @@ func (s *Server) Run(ctx context.Context) error {
 			lastLogged = err.Error()
 			s.o.Log.Warn("the member list, keys or certificate could not be updated; retrying", "err", err)
 		}
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, interval) {
 			return nil
 		}
 	}
 }
 
-// reconcile is one round.
+// reconcile saves the member list, fetches newer keys from the peers, and refreshes this node's credentials.
 func (s *Server) reconcile(ctx context.Context) error {
 	var errs []error
 	members, err := s.o.Host.Members(ctx)
@@ -59,7 +57,7 @@ func (s *Server) refreshCredentials(ctx context.Context) error {
 	return errors.Join(s.fetchCAKey(ctx), s.renew(ctx))
 }
 
-// renew replaces this node's certificate when that is due: by its own CA key, or by asking around.
+// renew replaces this node's certificate if that is due. A node without the CA key asks another node to sign.
 func (s *Server) renew(ctx context.Context) error {
 	issuer, ca := s.o.Dir.issuer()
 	now, node := s.o.Now(), s.o.Dir.Identity().Node
@@ -89,7 +87,6 @@ func (s *Server) renew(ctx context.Context) error {
 	return s.install(der, key)
 }
 
-// install uses a new certificate.
 func (s *Server) install(der []byte, key *ecdsa.PrivateKey) error {
 	if err := s.o.Dir.setCertificate(der, key); err != nil {
 		return err
@@ -121,8 +118,8 @@ func (s *Server) askForCertificate(ctx context.Context, csr []byte) ([]byte, err
 	return nil, errors.Join(errs...)
 }
 
-// renewFor signs for the asking node. That it could ask, with a certificate of
-// this cluster however old, is its right to a new one.
+// renewFor signs a new certificate for the requesting node. Any certificate of this cluster, even an expired one, entitles
+// it.
 func (s *Server) renewFor(ctx context.Context, r renewRequest) (renewReply, error) {
 	_, ca := s.o.Dir.issuer()
 	if ca == nil {

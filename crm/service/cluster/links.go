@@ -58,7 +58,7 @@ func (a Admin) ChangeLinks(ctx context.Context, r LinkRequest) (Report, error) {
 	return call[Report](ctx, a.API, pathLink, r)
 }
 
-// ownLinks are the links from this node to all nodes, itself included.
+// ownLinks returns the links from this node to all nodes, including itself.
 func (s *Server) ownLinks(context.Context, struct{}) (links []LinkStatus, _ error) {
 	self := s.o.Dir.Identity().Node
 	for _, node := range append(s.o.Network.Peers(), self) {
@@ -69,6 +69,7 @@ func (s *Server) ownLinks(context.Context, struct{}) (links []LinkStatus, _ erro
 	return links, nil
 }
 
+// links collects the link states of all members, for "crm cluster link list".
 func (s *Server) links(ctx context.Context, _ struct{}) (list LinkList, _ error) {
 	members, err := s.knownMembers(ctx)
 	if err != nil {
@@ -93,7 +94,7 @@ func (s *Server) links(ctx context.Context, _ struct{}) (list LinkList, _ error)
 	return list, nil
 }
 
-// after has the addresses of all nodes after a request, or says why it is refused.
+// after returns all nodes' addresses as they would be after r. It refuses a change that could cut a node off.
 func (list LinkList) after(r LinkRequest) (Addresses, error) {
 	all := Addresses{}
 	for _, l := range list.Links {
@@ -180,7 +181,7 @@ func (s *Server) useLinks(ctx context.Context, addrs []string) (none struct{}, _
 	return none, s.auditRequest(ctx, "link", "addresses %s", strings.Join(addrs, ", "))
 }
 
-// activeElsewhere says that a node answers, and not at this address.
+// activeElsewhere reports whether a node has recently responded at another address, and does not have addr as a link.
 func (s *Server) activeElsewhere(node, addr string) bool {
 	if s.o.Network == nil {
 		return false

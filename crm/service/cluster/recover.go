@@ -16,32 +16,29 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// RecoverOptions of [Recover].
+// RecoverOptions are the arguments of [Recover].
 type RecoverOptions struct {
 	Dir string
 	// Bind is where the daemon listens; empty means the node's address.
 	Bind string
-	// Lost names every other voter, by hand: each is declared gone for ever.
+	// Lost must name every other voter. The administrator thereby declares them permanently lost.
 	Lost []string
-	// Servers are the raft servers of the stopped store (store.Configuration);
-	// Rebuild makes it one of this node alone (store.Recover).
+	// Servers lists the members in the stopped Raft store. Rebuild makes this node its only member (store.Recover).
 	Servers func() ([]Member, error)
 	Rebuild func() error
 	User    string // who does it, for the audit record
 	Now     time.Time
 }
 
-// probeTimeout is how long a voter called lost gets to prove that it is not.
+// probeTimeout is how long a node that is said to be down gets to respond.
 const probeTimeout = 5 * time.Second
 
 // datagramTimeout covers one round of probes, after a connection was refused at once.
 const datagramTimeout = time.Second
 
-// Recover rebuilds a cluster from this one survivor after the majority was lost
-// for ever. The daemon must be stopped. It refuses unless every other voter is
-// named and none of them answers; so a majority can never be overruled while it
-// can be reached. A voter that lives but cannot be reached from here is the
-// danger it cannot see, which is why the names are asked for.
+// Recover makes this node the only voter after the majority was permanently lost. The daemon must be stopped. Recover
+// refuses unless all other voters are named in Lost and no node responds, so it never overrules a reachable majority. It
+// cannot detect a voter that is running but unreachable, which is why the administrator must name them.
 func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 	d, err := OpenDir(o.Dir)
 	if err != nil {
@@ -66,7 +63,7 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 		return Report{}, err
 	}
 	lost := strings.Join(o.Lost, ", ")
-	// Before the deed, so that a crash half-way leaves a trace.
+	// The audit record comes first, so that a crash half-way leaves a trace.
 	if err := d.audit(Audit{o.Now.UTC(), o.User, "recover", "node " + d.Identity().Node + " alone; declared lost: " + lost}); err != nil {
 		return Report{}, err
 	}
@@ -93,7 +90,7 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 	return Report{Done: done}, nil
 }
 
-// checkLostList wants exactly the voters among the others.
+// checkLostList fails unless lost names exactly the voters among others.
 func checkLostList(others []Member, lost []string) error {
 	var names, missing []string
 	for _, v := range others {
@@ -177,7 +174,7 @@ func responders(ctx context.Context, members []Member, responds func(context.Con
 	return slices.Compact(alive)
 }
 
-// respondsAt says whether a member's daemon answers at its address. Any other node of the cluster counts too, because
+// respondsAt reports whether a member's daemon answers at its address. Any other node of the cluster counts too, because
 // the cluster is then running without this node.
 func respondsAt(ctx context.Context, creds transport.Credentials, m Member) bool {
 	c, err := transport.DialPeer(ctx, creds, m.Addr, m.Name, transport.ProtoRPC)

@@ -9,18 +9,18 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// What a person keeps outside of the cluster is sealed with a key of the person's: a
-// passphrase, or the content of a key file. The text is magic | salt | nonce | XChaCha20-Poly1305.
+// The secrets in a backup are encrypted with the user's passphrase or key file.
+// The format is magic | salt | nonce | XChaCha20-Poly1305.
 const (
 	sealMagic = "systole sealed 1\n"
 	sealSalt  = 16
-	// minPassphrase bytes; what is shorter is guessed whatever it is stretched with.
+	// minPassphrase is the minimum length in bytes. No key stretching protects a shorter passphrase.
 	minPassphrase = 8
-	// Argon2id's parameters as RFC 9106 has them for little memory; they belong to the magic.
+	// These are the low-memory Argon2id parameters of RFC 9106. Changing them needs a new sealMagic.
 	argonPasses, argonKiB, argonLanes = 3, 64 << 10, 4
 )
 
-// errPassphrase does not tell a wrong passphrase from a damaged file: nobody can.
+// errPassphrase covers both causes, because authenticated encryption cannot distinguish them.
 var errPassphrase = errors.New("the passphrase is wrong, or the file is damaged")
 
 func seal(plain, passphrase Secret) ([]byte, error) {

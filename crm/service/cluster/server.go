@@ -15,7 +15,7 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// ServerOptions of [NewServer].
+// ServerOptions are the arguments of [NewServer].
 type ServerOptions struct {
 	Dir  *Dir
 	Host Host
@@ -27,7 +27,7 @@ type ServerOptions struct {
 	// Peers is an HTTP client whose URL host is a node name, over ProtoRPC
 	// (transport.RoundTripper); it must find the nodes of Dir.Members too.
 	Peers *http.Client
-	// Secrets are what a backup has to keep beside the CIB, and how many; nil for none.
+	// Secrets exports the secrets for a backup, and returns their number. It may be nil.
 	Secrets func() (plain Secret, count int, err error)
 	// SyncSecrets exchanges secrets with all other nodes, and fails if none has taken this node's; may be nil.
 	SyncSecrets func(context.Context) error
@@ -38,14 +38,14 @@ type ServerOptions struct {
 	Log *slog.Logger
 }
 
-// Server is the running side: handlers, and one loop that keeps certificate and
-// trust in order. Its state is the [Dir]'s.
+// Server is the daemon's side of this package. It serves the requests of the crm shell, of peers and of joining machines,
+// and its Run loop keeps the keys and the certificate up to date. Its persistent state is in the [Dir].
 type Server struct {
 	o         ServerOptions
-	changing  sync.Mutex                                      // one change of the cluster's trust at a time; handlers that find it taken refuse
-	left      atomic.Bool                                     // by "crm cluster leave"
+	changing  sync.Mutex                                      // held during a key rotation or removal; a concurrent one is refused
+	left      atomic.Bool                                     // this node has left by "crm cluster leave"
 	removed   atomic.Bool                                     // the other nodes refuse this one
-	disowned  atomic.Bool                                     // one of them has gone on without this one; see disowned.go
+	disowned  atomic.Bool                                     // a node has recovered the cluster without this one; see disowned.go
 	broken    atomic.Pointer[map[linkKey]transport.LinkState] // the links that WatchLinks has reported
 	waiting   atomic.Pointer[string]                          // why this node is not admitted yet; see waiting.go
 	oldCA     atomic.Pointer[time.Time]                       // when a node with a newer CA last refused this one
@@ -90,7 +90,7 @@ func (s *Server) PeerHandler() http.Handler {
 	answer(verbCAKey, api.Endpoint(maxPeerBody, s.giveCAKey))
 	answer(verbEnter, api.Endpoint(maxPeerBody, s.admit))
 	answer(verbDepart, api.Endpoint(maxPeerBody, s.depart))
-	// The rest are people's wishes, passed on by the node they spoke to.
+	// The remaining requests come from users, and are forwarded by a member.
 	answer(verbToken, s.MembersOnly(api.Endpoint(maxPeerBody, s.token)))
 	answer(verbRemove, s.MembersOnly(api.Endpoint(maxPeerBody, s.remove)))
 	answer(verbRotate, s.MembersOnly(api.Endpoint(maxPeerBody, s.rotate)))
@@ -146,7 +146,7 @@ func withPeer(next http.Handler) http.Handler {
 	})
 }
 
-// requestingNode is the node that asks through PeerHandler, "" otherwise.
+// requestingNode returns the node that has sent the current request to PeerHandler, or "" for any other request.
 func requestingNode(ctx context.Context) string {
 	name, _ := ctx.Value(peerName{}).(string)
 	return name
@@ -168,7 +168,7 @@ const (
 	dcPollInterval = 20 * time.Millisecond
 )
 
-// awaitDC is the DC and whether this node is it; "" if there is none for all of dcPatience.
+// awaitDC returns the DC's name, and whether that is this node. The name is "" if no DC appears within dcWaitTimeout.
 func (s *Server) awaitDC(ctx context.Context) (name string, self bool) {
 	ctx, cancel := context.WithTimeout(ctx, dcWaitTimeout)
 	defer cancel()
@@ -186,7 +186,7 @@ func (s *Server) awaitDC(ctx context.Context) (name string, self bool) {
 	}
 }
 
-// onDC answers a wish here if this node is the DC, else asks the DC.
+// onDC calls here if this node is the DC, and otherwise forwards the request to the DC, but never a second time.
 func onDC[In, Out any](ctx context.Context, s *Server, verb string, in In, here func(context.Context, In) (Out, error)) (Out, error) {
 	var out Out
 	dc, self := s.awaitDC(ctx)
@@ -199,14 +199,14 @@ func onDC[In, Out any](ctx context.Context, s *Server, verb string, in In, here 
 	return out, s.callPeer(ctx, dc, verb, in, &out)
 }
 
-// reload hands the directory's present credentials on.
+// reload passes the current credentials to ServerOptions.Reload.
 func (s *Server) reload() error {
 	s.reloading.Lock()
 	defer s.reloading.Unlock()
 	return s.o.Reload(s.credentials())
 }
 
-// auditRequest writes the audit line of a wish; who wished it is in the context.
+// auditRequest appends an administrative action to the audit log, with the user or node from ctx.
 func (s *Server) auditRequest(ctx context.Context, action, format string, args ...any) error {
 	user := api.PeerFrom(ctx).User
 	if a := requestingNode(ctx); a != "" {

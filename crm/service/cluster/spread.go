@@ -15,20 +15,19 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// Trust travels two ways: the DC pushes a new document to every node at once,
-// and each node asks the others now and then, for what it missed.
+// This file distributes the [Trust] (cluster keys, CAs and revocations) and rotates the keys. The DC pushes each new
+// version to all nodes, and every node also polls the others for a version that it has missed.
 
-// peerTimeout bounds one question to a node: a renewal in the answer included.
+// peerTimeout bounds one request to a node, including a certificate renewal that the request may trigger there.
 const peerTimeout = 10 * time.Second
 
-// lateNode did not take a pushed trust.
+// lateNode is a node to which a push has failed.
 type lateNode struct {
 	node string
 	err  error
 }
 
-// pushTrust adopts a new trust here and pushes it to all other members but except.
-// Nodes that did not take it are named; they will ask for it.
+// pushTrust applies t here, and sends it to all other members but except. It returns those that failed; they pull t later.
 func (s *Server) pushTrust(ctx context.Context, t Trust, except string) ([]lateNode, error) {
 	if err := s.applyTrust(ctx, t); err != nil {
 		return nil, err
@@ -70,9 +69,8 @@ func (s *Server) eachPeer(ctx context.Context, members []Member, f func(context.
 	wg.Wait()
 }
 
-// applyTrust takes a newer trust with all that follows: new connections use it, the
-// certificate is renewed if its CA is on the way out, the CA key is fetched. Even
-// if this node's own certificate is not good any more, it may be able to renew it.
+// applyTrust stores t if it is newer, uses it for new connections, and then fetches the CA key and renews the certificate
+// as needed. The renewal may succeed even if t no longer accepts this node's certificate.
 func (s *Server) applyTrust(ctx context.Context, t Trust) error {
 	changed, err := s.o.Dir.adopt(t)
 	if err != nil || !changed {
@@ -82,7 +80,7 @@ func (s *Server) applyTrust(ctx context.Context, t Trust) error {
 	return errors.Join(s.reload(), s.refreshCredentials(ctx))
 }
 
-// handleTrustPush answers a push.
+// handleTrustPush applies the trust that the DC has sent.
 func (s *Server) handleTrustPush(ctx context.Context, raw json.RawMessage) (struct{}, error) {
 	t, err := parseTrust(raw)
 	if err != nil {
@@ -102,7 +100,7 @@ type trustReply struct {
 	Issued certificates    `json:"issued,omitempty"`
 }
 
-// handleTrustPull answers a node that asks.
+// handleTrustPull returns the issued certificates, and this node's trust if it is newer than the requester's.
 func (s *Server) handleTrustPull(_ context.Context, r trustRequest) (trustReply, error) {
 	t := s.o.Dir.Trust()
 	reply := trustReply{Issued: s.o.Dir.issued()}
@@ -112,8 +110,7 @@ func (s *Server) handleTrustPull(_ context.Context, r trustRequest) (trustReply,
 	return reply, nil
 }
 
-// pullTrust asks all others for a newer trust. When those that answer all refuse this
-// node as removed, that is its error.
+// pullTrust fetches and applies the newest trust of all peers. It fails if all that respond reject this node as removed.
 func (s *Server) pullTrust(ctx context.Context) error {
 	var mu sync.Mutex
 	newest := s.o.Dir.Trust()
@@ -157,9 +154,8 @@ func (s *Server) pullTrust(ctx context.Context) error {
 	return errors.Join(s.applyTrust(ctx, newest), s.o.Dir.recordIssued(issued))
 }
 
-// rotate (DC) replaces the cluster key, and the CA if asked, in three steps.
-// After each, what every node sends is understood by every other; it may stop
-// after any of them and be begun again.
+// rotate replaces the cluster key, and optionally the CA, on the DC. The steps are: install the new key, use it, and remove
+// the old one. All nodes can communicate after each step, so an interrupted rotation can be started again.
 func (s *Server) rotate(ctx context.Context, r RotateRequest) (Report, error) {
 	return onDC(ctx, s, verbRotate, r, func(ctx context.Context, r RotateRequest) (Report, error) {
 		if !s.changing.TryLock() {
@@ -194,6 +190,7 @@ type trustStep struct {
 	make func(Trust) Trust
 }
 
+// rotateSteps pushes the trust of each step. Without r.Force, it stops if a node misses any step but the last.
 func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority, steps []trustStep) (Report, error) {
 	var report Report
 	var late, withOldCA []lateNode
@@ -214,7 +211,7 @@ func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority
 		if step.name == stepUse && r.CA {
 			withOldCA = late
 		}
-		last := i == len(steps)-1 // whoever misses this one only believes too much for a while
+		last := i == len(steps)-1 // a node that misses the last step only accepts the old key for longer
 		if len(late) > 0 && !r.Force && !last {
 			price := ""
 			if r.CA {

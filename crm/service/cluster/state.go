@@ -16,28 +16,25 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// Identity of this node.
 func (d *Dir) Identity() Identity {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.identity
 }
 
-// Trust this node holds.
 func (d *Dir) Trust() Trust {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.trust
 }
 
-// Certificate of this node.
 func (d *Dir) Certificate() *x509.Certificate {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.cert.Leaf
 }
 
-// Credentials for the fabric and, as its Keys, for gossip.
+// Credentials returns the certificates for TLS between nodes, and the keys for datagrams and gossip.
 func (d *Dir) Credentials() transport.Credentials {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -59,7 +56,7 @@ func (d *Dir) Credentials() transport.Credentials {
 	return c
 }
 
-// issuer is the first CA's certificate, and with its key if this node has it.
+// issuer returns the certificate of the CA that signs now. ca is nil unless this node has that CA's key.
 func (d *Dir) issuer() (cert *x509.Certificate, ca *authority) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -114,8 +111,7 @@ func (d *Dir) Bootstrapped() error {
 	return d.remove(fileFirstCIB, fileFirstEvents)
 }
 
-// Members are the other nodes and this one, as known when last written. They
-// are where a starting node looks for the others.
+// Members returns the last saved list of members, including this node. A starting node finds its peers by it.
 func (d *Dir) Members() []Member {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -140,7 +136,7 @@ func (d *Dir) setMembers(all []Member) error {
 	return nil
 }
 
-// adopt takes a newer trust. It reports whether anything changed.
+// adopt stores t if it is newer than the current trust, and reports whether it was.
 func (d *Dir) adopt(t Trust) (changed bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -233,8 +229,8 @@ func (d *Dir) checkToken(r joinRequest, now time.Time) error {
 	return err
 }
 
-// spendToken uses a token up: it is on disk before this returns, so that no
-// crash makes it good again.
+// spendToken marks a token as used. The mark is on disk before it returns, so that a crash cannot make the token valid
+// again.
 func (d *Dir) spendToken(id string, secret Secret, node string, now time.Time) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -249,8 +245,7 @@ func (d *Dir) spendToken(id string, secret Secret, node string, now time.Time) e
 	return nil
 }
 
-// retire makes this a node of no cluster: the secrets are gone at once, the
-// store's files when the next init or join begins.
+// retire deletes the identity, keys and secrets of a node that has left. The next init or join deletes the Raft store.
 func (d *Dir) retire(cause string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

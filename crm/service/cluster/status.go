@@ -15,7 +15,8 @@ import (
 	"systole/crm/quorum"
 )
 
-// Age at which status asks for a new cluster key: gossip's cipher bounds it (crm/consensus/membership).
+// keyLife is the age at which the status asks for a new cluster key. Gossip's cipher sets the limit
+// (crm/consensus/membership).
 const keyLife = 180 * 24 * time.Hour
 
 // token makes a join token here, or on the DC if this node cannot sign.
@@ -80,9 +81,8 @@ func (s *Server) status(ctx context.Context, _ struct{}) (Status, error) {
 	return st, nil
 }
 
-// knownMembers are the members as the node knows them. One that was started without a
-// majority has nothing of its log applied and would wait for a DC: then what was
-// written down last has to do, so that status can say who is missing.
+// knownMembers returns the current members or, after helloTimeout, the last saved list. A node that has started without
+// quorum cannot read the current ones, but its status must still show who is missing.
 func (s *Server) knownMembers(ctx context.Context) ([]Member, error) {
 	short, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
@@ -99,9 +99,8 @@ func (s *Server) knownMembers(ctx context.Context) ([]Member, error) {
 // helloTimeout is how long a node may take to show that it lives.
 const helloTimeout = time.Second
 
-// probeMembers asks all nodes whether they live. Without a DC nobody writes down
-// who is gone, and what the CIB says of it is old. One that lives and refuses
-// this node has removed it, or has recovered without it.
+// probeMembers sets each member's Online by contacting it, because the CIB is stale without a DC. It returns true if a node
+// rejects this one, which means that this node was removed or declared lost.
 func (s *Server) probeMembers(ctx context.Context, members []Member) (refused bool) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
@@ -122,7 +121,7 @@ func (s *Server) probeMembers(ctx context.Context, members []Member) (refused bo
 	return refused
 }
 
-// answersOnlyByUDP says that a node answers the probes of a link that carries no streams.
+// answersOnlyByUDP reports whether a node answers the probes of a link that carries no streams.
 func (s *Server) answersOnlyByUDP(node string) bool {
 	onlyUDP := func(l transport.Link) bool {
 		return l.State == transport.LinkNoTCP || l.State == transport.LinkSmallOnly
@@ -139,7 +138,7 @@ func (s *Server) Warnings(ctx context.Context) []string {
 	return st.Warnings
 }
 
-// warnings judges a status.
+// warnings returns the warnings about quorum, votes, unfinished joins, certificates and keys, each with its remedy.
 func warnings(st Status, t Trust, cert *x509.Certificate, now time.Time) []string {
 	var w []string
 	add := func(format string, args ...any) { w = append(w, fmt.Sprintf(format, args...)) }

@@ -2,10 +2,10 @@ package cluster
 
 import (
 	"bufio"
-	"bytes"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -30,23 +30,22 @@ const (
 	tokenFixed  = tokenID + tokenSecret + sha256.Size
 )
 
-// token is one parsed.
+// token is a parsed join token.
 type token struct {
 	id     [tokenID]byte
 	secret Secret
 	ca     transport.Fingerprint
-	issuer string // name of the node that remembers it
+	issuer string // the node that has issued it, and alone can redeem it
 }
 
 func newToken(issuer string, ca transport.Fingerprint) token {
 	return token{[tokenID]byte(random(tokenID)), random(tokenSecret), ca, issuer}
 }
 
-// text is the token as it is handed to people. It is the only place a token is spelled out.
+// text encodes the token for the user. No other function may reveal its secret.
 func (t token) text() string {
 	b := slices.Concat(t.id[:], t.secret, t.ca[:], []byte(t.issuer))
-	sum := crc32.ChecksumIEEE(b)
-	b = append(b, byte(sum>>24), byte(sum>>16), byte(sum>>8), byte(sum))
+	b = binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(b)
 }
 
@@ -63,8 +62,7 @@ func parseToken(text string) (token, error) {
 		return token{}, errToken
 	}
 	b, sum := b[:len(b)-4], b[len(b)-4:]
-	want := crc32.ChecksumIEEE(b)
-	if !bytes.Equal(sum, []byte{byte(want >> 24), byte(want >> 16), byte(want >> 8), byte(want)}) {
+	if binary.BigEndian.Uint32(sum) != crc32.ChecksumIEEE(b) {
 		return token{}, errToken
 	}
 	t := token{
@@ -96,8 +94,8 @@ func ReadToken(r io.Reader) (string, error) {
 	return strings.TrimSpace(line), nil
 }
 
-// tokenRecord is what the issuing node remembers of a token: enough to recognise it,
-// not to make it. A plain hash does, since the secret has 128 random bits.
+// tokenRecord is what the issuer stores of a token: enough to verify it, but not to recreate it. A plain hash is safe,
+// because the secret has 128 random bits.
 type tokenRecord struct {
 	ID      string    `json:"id"` // hex
 	Hash    string    `json:"hash"`

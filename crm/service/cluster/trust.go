@@ -14,16 +14,15 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// Trust is what all nodes of a cluster believe in together. It is one document
-// with a generation; the DC makes the next one, and a node takes every newer one
-// it sees from a node of the cluster. A value is not modified once made.
+// Trust is the security state that all nodes share: cluster keys, CA certificates and revocations. The DC creates each new
+// generation, and a node adopts any newer one that a peer offers. A Trust is immutable.
 type Trust struct {
 	ClusterID  string `json:"cluster_id"`
 	Generation uint64 `json:"generation"`
-	// Keys are the cluster keys: the first seals, all open.
+	// Keys are the symmetric cluster keys. The first one encrypts, and all of them decrypt.
 	Keys    []Secret  `json:"keys"`
-	KeyMade time.Time `json:"key_made"` // the first one
-	// Authorities are CA certificates as DER: the first issues, all are believed.
+	KeyMade time.Time `json:"key_made"` // when the first key came into use
+	// Authorities are the CA certificates, in DER. The first one signs, and all of them are trusted.
 	Authorities [][]byte `json:"authorities"`
 	// Revoked maps the name of a removed node to the generation of its removal.
 	Revoked map[string]uint64 `json:"revoked,omitempty"`
@@ -58,7 +57,6 @@ func (t Trust) encode() []byte {
 	return b
 }
 
-// certificates are the parsed CAs.
 func (t Trust) certificates() ([]*x509.Certificate, error) {
 	var all []*x509.Certificate
 	for _, der := range t.Authorities {
@@ -71,8 +69,7 @@ func (t Trust) certificates() ([]*x509.Certificate, error) {
 	return all, nil
 }
 
-// digest tells two documents apart; it gives nothing of the keys away, yet is
-// kept out of logs like them.
+// digest returns a hash of the document. It reveals nothing of the keys, but is kept out of logs anyway.
 func (t Trust) digest() Secret {
 	sum := sha256.Sum256(t.encode())
 	return sum[:]
@@ -96,9 +93,8 @@ func (t Trust) next() Trust {
 	return t
 }
 
-// revoking is the document that no longer believes the node's certificates. A
-// certificate issued later, for a node that joins again under the name, has the
-// next generation.
+// revoking returns the next trust, which rejects the nodes' current certificates. A node that joins again under the same
+// name gets a certificate of a later generation, which is accepted.
 func (t Trust) revoking(names ...string) Trust {
 	n := t.next()
 	if n.Revoked == nil {
@@ -110,9 +106,8 @@ func (t Trust) revoking(names ...string) Trust {
 	return n
 }
 
-// forSoleSurvivor is the document of a node that goes on without all others: their
-// certificates are refused, and so are the beats and the gossip they seal with
-// the key they know. Nobody is left to take steps with.
+// forSoleSurvivor returns the trust after a recovery. It revokes the other nodes, and replaces the key in a single step, so
+// that their heartbeats and gossip are rejected too.
 func (t Trust) forSoleSurvivor(others []string, now time.Time) Trust {
 	n := t.revoking(others...)
 	n.Keys = []Secret{random(transport.KeySize)}
@@ -120,8 +115,7 @@ func (t Trust) forSoleSurvivor(others []string, now time.Time) Trust {
 	return n
 }
 
-// A key is replaced in three documents, so that at each moment every node opens
-// what any other seals, whichever of two neighbouring documents either has.
+// A key rotation has the three steps below, so that nodes that are one step apart can still decrypt each other's messages.
 
 // installing adds a key, and with ca another CA, that nobody uses yet.
 func (t Trust) installing(key Secret, ca []byte) Trust {

@@ -9,16 +9,16 @@ import (
 	"systole/crm/problem"
 )
 
-// This file tells the administrator of a node why the cluster does not admit it.
+// This file explains, in the status and as a problem, why the cluster does not admit this node.
 
-// noteWaiting keeps an answer to [Server.Enter] if it is the DC's reason to wait.
+// noteWaiting saves the reason if err is a temporary refusal of [Server.Enter].
 func (s *Server) noteWaiting(err error) {
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.CodeTemporary {
 		s.waiting.Store(new(fmt.Sprintf("Node %s cannot join yet: %s.", s.o.Dir.Identity().Node, refusal.Message)))
 	}
 }
 
-// lockedOut says whether the other nodes have replaced the CA without this one. Each round of [Server.Run] finds that again.
+// lockedOut reports whether the other nodes have replaced the CA without this one. Each round of [Server.Run] finds that again.
 func (s *Server) lockedOut() bool {
 	refused := s.oldCA.Load()
 	if refused == nil || time.Since(*refused) > 4*maxReconcileInterval {
@@ -48,7 +48,7 @@ func (s *Server) JoinWarnings() []string {
 	return []string{*sentence}
 }
 
-// JoinProblems has the same as a problem.
+// JoinProblems returns the warning of [Server.JoinWarnings], if any, as a problem.
 func (s *Server) JoinProblems() (all []problem.Problem) {
 	self := s.o.Dir.Identity().Node
 	summary := "Node " + self + " is waiting to join the cluster"

@@ -58,7 +58,7 @@ func Opener(peers *http.Client) func(context.Context, string, mysql.Request) (io
 	}
 }
 
-// openStallable is [api.OpenNode] for an answer that may stall.
+// openStallable is [api.OpenNode] for a long stream, such as a copy of a database, which may stall for up to stallTimeout.
 func openStallable(ctx context.Context, peers *http.Client, node, path string, q any) (io.ReadCloser, error) {
 	var used net.Conn
 	trace := &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { used = got.Conn }}
@@ -69,7 +69,7 @@ func openStallable(ctx context.Context, peers *http.Client, node, path string, q
 	return stallableBody{answer, transport.Tolerate(used, stallTimeout)}, nil
 }
 
-// stallableBody gives its connection the usual timeout back, because a node of release 1.2 keeps it open.
+// stallableBody restores the connection's usual timeout on Close, because a node of release 1.2 keeps the connection open.
 type stallableBody struct {
 	io.ReadCloser
 	restore func()
@@ -80,13 +80,13 @@ func (a stallableBody) Close() error {
 	return a.ReadCloser.Close()
 }
 
-// Server answers for one node. All fields are required.
+// Server passes requests to this node's mysql agent, or forwards them to another node. All fields are required.
 type Server struct {
 	Node   string
 	CIB    func() *cib.CIB
 	Agent  mysql.Agent
-	Native func(resources.AgentID) bool
-	// Lend is that of the node's secrets.
+	Native func(resources.AgentID) bool // reports whether an agent is built into the daemon
+	// WithSecrets calls run with the resource's secrets resolved, and redacts them from the result (crm/service/secret).
 	Lend func(ctx context.Context, resource string, params map[string]string, run func(params map[string]string, missing []string) resources.Result) resources.Result
 }
 
@@ -107,7 +107,7 @@ func (s Server) PeerHandler() http.Handler {
 	})
 }
 
-// stallTimeout is when a node that takes no more data is given up.
+// stallTimeout is how long a stream may make no progress before it is aborted.
 const stallTimeout = 2 * time.Minute
 
 // unbuffered sends each write at once.
@@ -124,6 +124,7 @@ func (u unbuffered) Write(p []byte) (int, error) {
 	return n, control.Flush()
 }
 
+// route runs a user's command on the node that it names, by default on the primary.
 func (s Server) route(ctx context.Context, c Command, w io.Writer) error {
 	if !slices.Contains([]mysql.Task{mysql.TaskPlan, mysql.TaskRebuild, mysql.TaskProgress, mysql.TaskCompare}, c.Task) {
 		return fmt.Errorf("%q is not a task for a database", c.Task)
@@ -159,10 +160,10 @@ func (s Server) answer(ctx context.Context, q mysql.Request, w io.Writer) error 
 	return s.withSecrets(ctx, d.Op, func(op resources.Op) error { return s.Agent.Answer(ctx, op, q, w) })
 }
 
-// checkTimeout is how long an obstacle may take to pass. It leaves the check of a move time to answer.
+// checkTimeout bounds the wait for a replica to become ready. It leaves the check of the whole move time to answer.
 const checkTimeout = 4 * time.Second
 
-// Blockers returns this node's reasons against the switches of primaries that are part of a move.
+// Blockers returns the reasons, as far as this node knows them, why a move cannot switch a database's primary.
 func (s Server) Blockers(ctx context.Context, m readiness.Move) []readiness.Obstacle {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -189,7 +190,7 @@ func (s Server) Blockers(ctx context.Context, m readiness.Move) []readiness.Obst
 	return all
 }
 
-// whyNotReady is "" for a replica that is ready.
+// whyNotReady returns why the local replica cannot be promoted, or "" if it can.
 func (s Server) whyNotReady(ctx context.Context, op resources.Op) string {
 	if err := s.withSecrets(ctx, op, func(op resources.Op) error { return s.Agent.CheckSwitch(ctx, op) }); err != nil {
 		return fmt.Sprintf("%s is not ready to be promoted on %s: %v", op.Resource, s.Node, err)
@@ -207,7 +208,7 @@ func (s Server) find(now *readiness.Cluster, id string) (readiness.Database, err
 	return d, nil
 }
 
-// withSecrets also takes them out of the error.
+// withSecrets calls work with the secrets resolved in op's parameters, and redacts them from the error.
 func (s Server) withSecrets(ctx context.Context, op resources.Op, work func(resources.Op) error) error {
 	res := s.Lend(ctx, op.Resource, op.Params, func(params map[string]string, missing []string) resources.Result {
 		if len(missing) > 0 {

@@ -22,19 +22,20 @@ import (
 	"systole/crm/service/lockspace"
 )
 
-// This file serves the POSIX locks of this node's processes. It must never grant one while a member has not answered, and never
-// leave a request unanswered, wherever the daemon ends.
+// This file serves the fcntl(2) locks that this node's processes take on GFS2. Each node stores only its own locks, and
+// asks all other members for conflicts before it grants one. It must never grant a lock while a member has not answered. It
+// must never leave a request unanswered, at whatever point the daemon is killed.
 
 const (
 	// memberTimeout is how long requests wait for a member that does not answer, beyond the ride-out: long enough for its fencing.
 	memberTimeout = 30 * time.Second
-	// lockRetryInterval is the pause before a request that waits is tried again.
+	// lockRetryInterval is the pause before a blocked request is tried again.
 	lockRetryInterval = 100 * time.Millisecond
-	// maxLocks bounds those that are held and those that wait, because each request saves them all.
+	// maxLocks bounds the held and the waiting locks together, because each request rewrites all of them to the state file.
 	maxLocks = 10000
 )
 
-// requests is the kernel's side; see [kernel.Requests].
+// requests is the kernel's queue of lock requests; see [kernel.Requests].
 type requests interface {
 	Holds(number uint64) bool
 	Take(number uint64, until time.Time) (kernel.Request, error)
@@ -43,37 +44,37 @@ type requests interface {
 	Close()
 }
 
-// lockState is what must outlast the daemon.
+// lockState is saved before the kernel gets an answer, so that a restarted daemon can continue.
 type lockState struct {
 	Held    lockspace.Locks  `json:"held"`
 	Waiting []kernel.Request `json:"waiting"`
-	// Taken counts the requests that have been dealt with. Answers are those of the last change, which may not have been given.
+	// Taken counts the processed requests. Answers belong to the last change, and may not have reached the kernel yet.
 	Taken   uint64           `json:"taken"`
 	Answers []kernel.Request `json:"answers"`
 }
 
-// conflict is what a node has against a lock.
+// conflict is a node's answer to the question whether a lock may be granted. The zero value means yes.
 type conflict struct {
 	Held *lockspace.Lock `json:"held,omitempty"`
-	// Claimed says that the node is about to take one that excludes it.
+	// Claimed is true if the node is itself about to take a conflicting lock.
 	Claimed bool `json:"claimed,omitempty"`
 }
 
-// lockServer answers requests one after the other, as the kernel expects. Only its goroutine changes ledger and claim.
+// lockServer answers requests one at a time, as the kernel expects. Only its goroutine changes state and claim.
 type lockServer struct {
 	cfg          Config
-	snapshot     func() *loopState
+	snapshot     func() *loopState // returns nil until the loop has read the replicated log
 	ask          func(ctx context.Context, node string, l lockspace.Lock) (conflict, error)
 	openDevice   func() (requests, error)
-	opened       chan struct{}
-	lastAnswered time.Time // when all members did last, or the first request since then came
-	unanswered   bool      // some member has not answered since
+	opened       chan struct{} // closed once device is set
+	lastAnswered time.Time     // when all members last answered, or when the first request after that came
+	unanswered   bool          // some member has not answered since then
 
-	mu     sync.Mutex
-	device requests // nil until it is opened
+	mu     sync.Mutex // guards the fields below
+	device requests   // nil until it is opened
 	state  lockState
-	claim  *lockspace.Lock
-	broken error
+	claim  *lockspace.Lock // the lock that this node is asking the others about
+	broken error           // the first fatal error; it makes the monitor of controld fail
 }
 
 func newLockServer(cfg Config, known func() *loopState, ask func(context.Context, string, lockspace.Lock) (conflict, error)) *lockServer {
@@ -83,7 +84,8 @@ func newLockServer(cfg Config, known func() *loopState, ask func(context.Context
 
 func (s *lockServer) file() string { return filepath.Join(s.cfg.Dir, "dlm-locks.json") }
 
-// open has the server begin its work, if it has not yet. It returns why the server does not work.
+// open loads the saved state and opens the kernel's device, unless that is done. It returns any error that stops the
+// server.
 func (s *lockServer) open() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -163,7 +165,7 @@ func (s *lockServer) fail(err error) {
 	}
 }
 
-// serve deals with a new request.
+// serve processes one new request from the kernel: it answers the request, or adds it to the waiting ones.
 func (s *lockServer) serve(ctx context.Context, q kernel.Request) {
 	next := lockState{Held: s.state.Held, Waiting: slices.Clone(s.state.Waiting), Taken: s.state.Taken + 1}
 	l := lockOf(q)
@@ -186,7 +188,7 @@ func (s *lockServer) serve(ctx context.Context, q kernel.Request) {
 			next.answer(q, 0)
 			break
 		}
-		// Earlier kernels say in this way that a waiting process was interrupted. If it was another thread, it must not wait for ever.
+		// Older kernels report an interrupted wait as a close. The waiter may be another thread, so it needs an answer.
 		for _, w := range s.state.Waiting {
 			if lockOf(w).Meets(l) && next.removeWaiting(w) {
 				next.answer(w, unix.EINTR)
@@ -219,7 +221,7 @@ func (s *lockServer) retry(ctx context.Context) {
 	}
 }
 
-// resolve answers a request after an inquiry, unless it must wait.
+// resolve answers q, given the result of findConflict. It returns false if q must keep waiting.
 func (b *lockState) resolve(q kernel.Request, l lockspace.Lock, held *lockspace.Lock, err error) (answered bool) {
 	switch {
 	case q.Wait && (held != nil || err != nil && !errors.Is(err, errNoMember)):
@@ -245,7 +247,7 @@ func (b *lockState) answer(q kernel.Request, result unix.Errno) {
 	b.Answers = append(b.Answers, q)
 }
 
-// removeWaiting takes a request out of those that wait, and says whether it was there.
+// removeWaiting removes a request from Waiting, and reports whether it was there.
 func (b *lockState) removeWaiting(q kernel.Request) bool {
 	i := slices.IndexFunc(b.Waiting, func(w kernel.Request) bool { w.Wait, w.Flags = q.Wait, q.Flags; return w == q })
 	if i >= 0 {
@@ -254,7 +256,8 @@ func (b *lockState) removeWaiting(q kernel.Request) bool {
 	return i >= 0
 }
 
-// commit makes a change, and gives its answers. If it cannot be saved the monitor fails, and the locks stay right for this run.
+// commit saves the new state, and then sends its answers. If saving fails, so does the monitor; the locks in memory stay
+// valid.
 func (s *lockServer) commit(next lockState) {
 	if err := s.save(next); err != nil {
 		s.fail(err)
@@ -283,8 +286,9 @@ var (
 	errContended = errors.New("another node is requesting the lock at the same time")
 )
 
-// findConflict returns a lock, on any node, that excludes the request. If there is none, a request for a lock stays claimed until the
-// next commit. A request that does not wait is tried until there is an outcome, or lockPatience is over.
+// findConflict returns a lock, on any node, that conflicts with q. If there is none, the requested lock stays claimed until
+// the next commit. Simultaneous claims are retried after a random pause. A non-blocking request also retries a member that
+// does not answer, until the timeout.
 func (s *lockServer) findConflict(ctx context.Context, q kernel.Request) (*lockspace.Lock, error) {
 	l := lockOf(q)
 	if held := s.state.Held.Conflict(l); held != nil {
@@ -303,7 +307,8 @@ func (s *lockServer) findConflict(ctx context.Context, q kernel.Request) (*locks
 			s.setClaim(nil)
 		}
 		s.unanswered = err != nil && err != errContended && err != errNoMember
-		if err != errContended && (!s.unanswered || q.Wait || time.Since(s.lastAnswered) > s.timeout()) || !wake.Sleep(ctx, rand.N(pause)) {
+		final := err != errContended && (!s.unanswered || q.Wait || time.Since(s.lastAnswered) > s.timeout())
+		if final || !wake.Sleep(ctx, rand.N(pause)) {
 			return held, err
 		}
 	}
@@ -322,7 +327,8 @@ func (s *lockServer) setClaim(l *lockspace.Lock) {
 	s.claim = l
 }
 
-// askAll asks the other members. They are looked up after the claim was made: a node that joins later will ask this one.
+// askAll asks all other members for a conflict. It reads the members after the claim is set, so that a node that joins
+// later finds the claim. If claims is true, another node's claim is the error errContended.
 func (s *lockServer) askAll(ctx context.Context, l lockspace.Lock, claims bool) (*lockspace.Lock, error) {
 	k := s.snapshot()
 	if k == nil {

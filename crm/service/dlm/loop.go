@@ -22,16 +22,16 @@ import (
 	"systole/crm/service/lockspace"
 )
 
-// This file looks at the log and the kernel, and takes one step at a time. It must never act on the CIB of a pair's branch,
-// which is thrown away.
+// This file is the control loop: it reads the replicated log and the kernel, and executes the step that lockspace.Next
+// returns. It must never act on the CIB of a disconnected pair (Snapshot.Apart), whose changes may be discarded.
 
 const (
 	// retryAfter is the pause after a step that has failed, and the longest wait for an entry to come back from the log.
 	retryAfter = 250 * time.Millisecond
-	// The kernel sends no event when a recovery is over, and a withdraw is announced only seconds later.
+	// The kernel is polled: it sends no event when a recovery ends, and reports a withdraw only seconds later.
 	roundPollInterval, idlePollInterval = 50 * time.Millisecond, time.Second
-	// mountTimeout is how long a mount waits for its turn while nothing happens. It cannot be killed, so it must
-	// be refused before a start with the default timeout gives up.
+	// mountTimeout is how long a mount may wait without any progress. A waiting mount cannot be killed, so it must be
+	// refused before a start with the default timeout expires.
 	mountTimeout = 15 * time.Second
 
 	attrTerminate = "terminate"
@@ -42,14 +42,14 @@ type loop struct {
 	*Service
 	node    Node
 	now     loopState
-	text    string // of now.record
+	text    string // now.record as it is stored in the CIB
 	fencing fencingSetup
 
 	events       *kernel.Events // nil until controld runs here
 	readers      sync.WaitGroup
-	memory       map[string]lockspace.Memory
-	mounting     map[string]time.Time // since when
-	lastReport   string               // last, at toldAt
+	memory       map[string]lockspace.Memory // by lockspace
+	mounting     map[string]time.Time        // when each pending mount began, by lockspace
+	lastReport   string                      // the last text passed to report
 	lastReportAt time.Time
 }
 
@@ -74,7 +74,7 @@ func (l *loop) run(ctx context.Context) {
 	}
 }
 
-// step takes one step. It returns how long to rest at most: 0 is until there is news, and less is not at all.
+// step executes one step. It returns the longest wait before the next: 0 means until something changes, and -1 no wait.
 func (l *loop) step(ctx context.Context, c *cib.CIB) (time.Duration, error) {
 	if err := errors.Join(l.readLog(c), l.readKernel()); err != nil {
 		return 0, err
@@ -97,7 +97,7 @@ func (l *loop) step(ctx context.Context, c *cib.CIB) (time.Duration, error) {
 	return -1, nil
 }
 
-// recordOutcome keeps the outcome of a turn for the monitor, and says whether it is a failure.
+// recordOutcome publishes the error of a step for the monitor of controld, and reports whether there is one.
 func (l *loop) recordOutcome(err error) bool {
 	if err != nil && l.now.fault == nil {
 		l.cfg.Log.Warn("lock management for GFS2 failed on this node; retrying", "err", err)
@@ -257,7 +257,7 @@ func (l *loop) act(step lockspace.Step) error {
 	panic("no action is defined for the step " + step.Verb)
 }
 
-// propose makes one attempt to write a step into the log. Whatever comes of it, the next turn goes by the log.
+// propose makes one attempt to write a step to the replicated log. The next step reads the log, whatever the outcome.
 func (l *loop) propose(ctx context.Context, c *cib.CIB, step lockspace.Step) {
 	ctx, cancel := context.WithTimeout(ctx, slowThreshold)
 	defer cancel()
@@ -290,7 +290,7 @@ func (l *loop) commit(ctx context.Context, e command.Entry) bool {
 	return err == nil
 }
 
-// report writes a text that is not empty into the daemon's log and the cluster's events, unless it has just done so.
+// report writes a warning to the daemon's log and the cluster's events. It skips "", and a repetition within a minute.
 func (l *loop) report(ctx context.Context, text string) {
 	if text != "" && (text != l.lastReport || time.Since(l.lastReportAt) > time.Minute) {
 		l.lastReport, l.lastReportAt = text, time.Now()

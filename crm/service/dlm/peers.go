@@ -16,7 +16,8 @@ import (
 	"systole/crm/service/lockspace"
 )
 
-// This file has the two questions that nodes ask each other. Neither changes anything, and silence must never count as "no".
+// This file has the two read-only queries between nodes: whether a node has a lockspace, and whether it has a conflicting
+// lock. A missing answer must never count as "no".
 
 // PeerPrefix is where other nodes ask.
 const PeerPrefix = cluster.PeerPrefix + "dlm/"
@@ -35,7 +36,7 @@ func (s *Service) PeerHandler() http.Handler {
 	return mux
 }
 
-// hasLockspace says whether this kernel has a lockspace that may hold locks.
+// hasLockspace reports whether this kernel has a lockspace that may hold locks.
 func hasLockspace(space kernel.Space) (bool, error) {
 	spaces, err := kernel.Spaces()
 	if !slices.Contains(spaces, space) {
@@ -48,7 +49,8 @@ func hasLockspace(space kernel.Space) (bool, error) {
 	return len(state.Members) > 0, err
 }
 
-// checkNotMountedElsewhere returns an error unless every other machine that may run something says that it lacks a lockspace (rule L5).
+// checkNotMountedElsewhere fails unless every other node that may be running confirms that it lacks the lockspace (rule
+// L5).
 func (s *Service) checkNotMountedElsewhere(ctx context.Context, c *cib.CIB, space string) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.PeerTimeout)
 	defer cancel()

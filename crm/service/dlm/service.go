@@ -45,30 +45,29 @@ type Config struct {
 	Log         *slog.Logger
 }
 
-// Service is one node's part. Its loop owns the kernel's lock manager, and publishes what it knows.
+// Service is this node's control daemon for the kernel's lock manager (DLM). Only its loop configures the DLM.
 type Service struct {
 	cfg   Config
 	locks *lockServer
 
 	wakeup    chan struct{} // wakes the loop
-	starting  atomic.Int32  // how many starts of controld wait
+	starting  atomic.Int32  // the number of controld starts in progress
 	used      atomic.Bool   // controld has been started or found running
 	store     atomic.Pointer[store.Store]
 	published atomic.Pointer[loopState] // nil until the loop has caught up with the log
 }
 
-// loopState is what the loop knew before its last step.
+// loopState is what the loop knew before its last step. It is published for the other goroutines.
 type loopState struct {
-	record  lockspace.Record
-	changed time.Time // when the record did
-	facts   lockspace.Facts
-	rideOut time.Duration
-	// fault has kept this node from doing its part, since a time.
-	fault      error
-	faultSince time.Time
+	record     lockspace.Record
+	changed    time.Time // when the record last changed
+	facts      lockspace.Facts
+	rideOut    time.Duration // the cluster option ride-out
+	fault      error         // the error of the last step, or nil
+	faultSince time.Time     // when the steps began to fail
 }
 
-// me is the zero value unless the kernel is set up for this node of the record.
+// me returns this node's entry in the record, or the zero value if the kernel is not configured with that entry's ID.
 func (k *loopState) me() lockspace.Node {
 	if k != nil {
 		if n := k.record.NodeOf(k.facts.Name, k.facts.Boot); n.ID == k.facts.Self {
@@ -78,7 +77,7 @@ func (k *loopState) me() lockspace.Node {
 	return lockspace.Node{}
 }
 
-// slowThreshold is how long a round or a step may take before people are told.
+// slowThreshold is how long a round or a failing step may last before it is reported.
 const slowThreshold = 10 * time.Second
 
 // New makes the service; it opens nothing.
@@ -115,7 +114,7 @@ func (s *Service) Run(ctx context.Context, node Node) {
 	}
 }
 
-// Obstacle implements controld.Service.
+// Obstacle implements controld.Service. It returns an error if the fencing configuration is not safe for GFS2.
 func (s *Service) Obstacle() error {
 	if st := s.store.Load(); st != nil {
 		return readFencing(st.Snapshot().CIB).blocker()
@@ -123,7 +122,7 @@ func (s *Service) Obstacle() error {
 	return nil // each mount is judged again
 }
 
-// Start implements controld.Service.
+// Start implements controld.Service. It waits until the loop has registered this node and configured the kernel.
 func (s *Service) Start(ctx context.Context) error {
 	s.starting.Add(1)
 	defer s.starting.Add(-1)
@@ -140,7 +139,7 @@ func (s *Service) Start(ctx context.Context) error {
 	return fmt.Errorf("the other nodes have not admitted this node to GFS2 lock management; see the warnings in \"crm status\": %w", context.Cause(ctx))
 }
 
-// Check implements controld.Service.
+// Check implements the monitor of controld.Service.
 func (s *Service) Check() error {
 	if !s.used.Load() {
 		s.use()
@@ -161,7 +160,7 @@ func (s *Service) use() {
 	wake.Nudge(s.wakeup)
 }
 
-// Warnings are sentences for the status about file systems that wait.
+// Warnings returns a sentence for each file system that is waiting for a node.
 func (s *Service) Warnings() (all []string) {
 	k := s.published.Load()
 	if k == nil {
@@ -175,11 +174,11 @@ func (s *Service) Warnings() (all []string) {
 	return all
 }
 
-// fencingSetup is what a configuration says about fencing.
+// fencingSetup is the part of a configuration that decides whether GFS2 is safe.
 type fencingSetup struct {
 	config  *cib.Element
 	enabled bool
-	storage string // a device after which the node lives on
+	storage string // a fence device that only cuts off storage and leaves the node running, or ""
 }
 
 func readFencing(c *cib.CIB) fencingSetup {

@@ -8,13 +8,14 @@ import (
 	"systole/crm/command"
 )
 
-// maxCauseChanges is how many changes the cause of a decision names. The event of the change has more.
+// maxCauseChanges is how many changes [Cause] names. The event of the change itself names more.
 const maxCauseChanges = 2
 
-// publicValues are the only values that a cause has: a decision is also shown to people who may not read what was changed.
+// publicValues are the only values that a cause may quote, because users who may not read the changed object also see it.
 var publicValues = []string{"on", "off", "true", "false", "yes", "no", "started", "stopped", "promoted", "unpromoted"}
 
-// Cause says who has changed what in the configuration, as the cause of a decision; "" if there are no words for it.
+// Cause describes a configuration change as the cause of a scheduler decision, such as "alice stopped web". It may return
+// "".
 func Cause(before, after *cib.CIB) string {
 	var did []string
 	differences(before.Configuration(), after.Configuration(),
@@ -26,7 +27,7 @@ func Cause(before, after *cib.CIB) string {
 	return author(before, after) + " " + strings.Join(abbreviate(maxCauseChanges, did), ", ")
 }
 
-// author is who has made the changes between two CIBs. The CIB names only the author of the last one.
+// author returns who has made the changes between two CIBs. The CIB records only the author of the last commit.
 func author(before, after *cib.CIB) string {
 	root := after.Root()
 	e := command.Entry{User: root.Get("update-user"), Client: root.Get("update-client"), Origin: root.Get("update-origin")}

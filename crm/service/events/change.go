@@ -14,10 +14,13 @@ import (
 	"systole/crm/redact"
 )
 
-// maxNamed is how many objects one sentence names.
+// This file describes the difference between two configurations in words. It never quotes a resource's parameters.
+
+// maxNamed is how many changes or resources one event lists.
 const maxNamed = 8
 
-// differences calls note for everything that differs between two configurations. open says whether a value may be told.
+// differences calls note with a phrase for each difference, such as "created primitive web". isPublic selects the values to
+// quote.
 func differences(before, after *cib.Element, isPublic func(value string) bool, note func(o *object, what string)) {
 	old, now := objects(before), objects(after)
 	for _, id := range now.order {
@@ -47,7 +50,7 @@ func differences(before, after *cib.Element, isPublic func(value string) bool, n
 	}
 }
 
-// abbreviate are the first n of the words, and how many more there are.
+// abbreviate returns the first n words, followed by "and N more" if there are more.
 func abbreviate(n int, words []string) []string {
 	if len(words) > n {
 		return append(words[:n:n], fmt.Sprintf("and %d more", len(words)-n))
@@ -55,7 +58,7 @@ func abbreviate(n int, words []string) []string {
 	return words
 }
 
-// addConfigChange tells what an entry did to the configuration, and who wanted it.
+// addConfigChange adds one event that names the user and all changes that a log entry has made to the configuration.
 func (s *builder) addConfigChange(e command.Entry, before, after *cib.Element) {
 	h := api.HistoryEvent{Kind: api.EventChange, User: e.User}
 	var did []string
@@ -78,13 +81,13 @@ func (s *builder) addConfigChange(e command.Entry, before, after *cib.Element) {
 	s.add(h, "%s %s", who, strings.Join(did, ", "))
 }
 
-// objectIndex are the objects of a configuration: what people give a name, in its order.
+// objectIndex holds the elements of a configuration that have an ID of their own. order lists the IDs in document order.
 type objectIndex struct {
 	byID  map[string]*cib.Element
 	order []string
 }
 
-// nestedElements are elements that belong to the object around them.
+// nestedElements are the tags that count as part of the enclosing object.
 var nestedElements = []string{"meta_attributes", "instance_attributes", "utilization", "nvpair", "operations", "op", "rule", "expression", "date_expression", "rsc_expression", "op_expression", "select", "role"}
 
 func objects(configuration *cib.Element) objectIndex {
@@ -105,17 +108,16 @@ func objects(configuration *cib.Element) objectIndex {
 	return out
 }
 
-// object is one of them with its settings.
+// object is a configured object, such as a node, a resource or a constraint, with its settings flattened by name.
 type object struct {
 	*cib.Element
-	settings map[string]setting
-	// What a sentence about it names.
-	nodes, resources, ids []string
+	settings              map[string]setting
+	nodes, resources, ids []string // what an event about the object refers to, for filters and ACLs
 }
 
 type setting struct {
 	value  string
-	public bool // its value may be told
+	public bool // its value may be quoted
 	id     string
 }
 
@@ -147,7 +149,7 @@ func newObject(e *cib.Element) *object {
 	return o
 }
 
-// read collects the settings of what belongs to the object.
+// read collects the settings of the elements nested in e. Meta attributes are always public.
 func (o *object) read(e *cib.Element, public bool) {
 	for _, c := range e.Children() {
 		switch {
@@ -169,7 +171,7 @@ func (o *object) read(e *cib.Element, public bool) {
 	}
 }
 
-// changesSince is what has changed, in words, without the values of parameters.
+// changesSince returns a phrase for each changed setting. Settings that are not public are named without their values.
 func (o *object) changesSince(was *object) (out []string) {
 	before, _ := was.relocation()
 	if made, _ := o.relocation(); made != "" && made != before {
@@ -212,7 +214,7 @@ func (o *object) displayName() string {
 	return o.ID()
 }
 
-// title is an object with what it is.
+// title returns the object's type and name, such as "primitive web".
 func (o *object) title() string {
 	switch o.Name() {
 	case "node":

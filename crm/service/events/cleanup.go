@@ -8,11 +8,11 @@ import (
 	"systole/crm/command"
 )
 
-// CleanupStep is the client of the entries that make up one cleanup, an entry for each resource and node. They have no events
-// of their own: [Cleaned] reports all of them.
+// CleanupStep is the client name of the log entries of one cleanup, of which there is one per resource and node. They
+// produce no events of their own, because [Cleaned] covers all of them.
 const CleanupStep = "cleanup"
 
-// Cleaned is the event of a cleanup. The entry is what was asked for, done is where it took place.
+// Cleaned returns the event of a cleanup or refresh. e is the request, and done lists where it has taken effect.
 func Cleaned(e command.Entry, done []api.ResourceOnNode) command.Told {
 	t := command.Told{Kind: string(api.EventChange), Time: e.Time, User: e.User}
 	for _, d := range done {

@@ -10,7 +10,7 @@ import (
 
 // This file describes everyday changes by what the user asked for, instead of how the CIB stores them.
 
-// relocation describes how the constraint of a move or a ban is made and cleared. Both are empty for any other object.
+// relocation returns the phrases for creating and for deleting the constraint of a move or ban; "" for any other object.
 func (o *object) relocation() (made, cleared string) {
 	if !model.ByHand(o.Element) {
 		return "", ""
@@ -32,7 +32,7 @@ func (o *object) relocation() (made, cleared string) {
 	return "moved " + what + " to " + node + until, "cleared the move of " + what + " to " + node
 }
 
-// commandPhrase describes a setting that has a command of its own; "" for any other.
+// commandPhrase describes a setting by the command that sets it, such as "put node a in standby"; "" if there is none.
 func (o *object) commandPhrase(name, value string) string {
 	isNode, isResource := o.Name() == "node", cib.IsResource(o.Name())
 	switch {

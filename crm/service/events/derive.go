@@ -1,11 +1,9 @@
-// Package events keeps what happened in the cluster, in sentences, so that somebody who
-// asks later is told what, when and why.
+// Package events records the cluster's history as sentences, for "crm history events".
 //
-// [Of] derives the events of one entry of the log; it is a function of values, so every
-// node that applies the entry has the same ones. [Journal] keeps them beside the log,
-// within bounds. DESIGN.md says why it is made so.
+// [Of] derives the events of one entry of the replicated log. It is pure, so all nodes get the same events.
+// [Recorder] calls it for each entry, and keeps the newest events in a [Journal]. DESIGN.md has the reasons.
 //
-// No event has the value of a parameter or a secret in it, and nothing waits for one.
+// An event never contains a secret or the value of a parameter, and nothing waits for an event to be recorded.
 package events
 
 import (
@@ -24,8 +22,8 @@ import (
 	"systole/resources"
 )
 
-// Of is what one entry of the log made happen. A mistake of this program is told as an event: as a panic
-// it would stop every node that applies the entry.
+// Of returns the events of one applied log entry. It turns a panic into an event, because the panic would otherwise crash
+// every node that applies the entry.
 func Of(a Applied) (out []api.HistoryEvent) {
 	s := builder{at: a.Entry.Time.UTC(), cib: a.After, branch: a.Base > 0}
 	defer func() {
@@ -34,7 +32,7 @@ func Of(a Applied) (out []api.HistoryEvent) {
 		}
 		for i := range s.out {
 			switch {
-			case s.out[i].ID != "": // it was handed in late
+			case s.out[i].ID != "": // it already has an ID from Recorder.Note
 			case a.Base > 0: // the log will have other entries at that index
 				s.out[i].ID = offLogID(a.Base, s.at.UnixMicro()+int64(a.Index-a.Base), i)
 			default:
@@ -48,15 +46,16 @@ func Of(a Applied) (out []api.HistoryEvent) {
 	return nil
 }
 
-// builder collects the events of one entry.
+// builder collects the events of one log entry.
 type builder struct {
-	at  time.Time
-	cib *cib.CIB
+	at  time.Time // the time of the entry
+	cib *cib.CIB  // the CIB after the entry
 	out []api.HistoryEvent
 
-	branch bool // its DC coordinates only itself
+	branch bool // the entry is from a disconnected node of a pair, which is only its own DC
 }
 
+// read adds the events that follow from the change of the CIB, and those that the entry itself carries.
 func (s *builder) read(e command.Entry, before, after *cib.CIB) {
 	if before != after {
 		s.addDCChange(before, after)
@@ -91,7 +90,7 @@ func (s *builder) add(e api.HistoryEvent, format string, args ...any) {
 	s.out = append(s.out, e)
 }
 
-// addDCChange tells that another node decides.
+// addDCChange adds an event if another node has become the DC.
 func (s *builder) addDCChange(before, after *cib.CIB) {
 	id := after.Root().Get("dc-uuid")
 	if s.branch || id == "" || id == before.Root().Get("dc-uuid") {
@@ -104,7 +103,7 @@ func (s *builder) addDCChange(before, after *cib.CIB) {
 	}
 }
 
-// addProofs reports proofs that a lost node is silent. A fencing has its own event.
+// addProofs adds an event for each lost node that is now proven to run nothing, unless by fencing, which has its own event.
 func (s *builder) addProofs(before, after *cib.CIB) {
 	for was, is := range command.ChangedRecords(before, after) {
 		if !is.Exists() || !was.Unproven || is.Unproven || is.Online || was.Fenced != is.Fenced {
@@ -116,7 +115,7 @@ func (s *builder) addProofs(before, after *cib.CIB) {
 	}
 }
 
-// addStatusEvent puts an event of the status in a sentence, unless it says nothing to people.
+// addStatusEvent adds the history event for a change of the status section, unless the change is routine.
 func (s *builder) addStatusEvent(a alerts.Event) {
 	e := api.HistoryEvent{Time: a.Time, Nodes: []string{a.Node}, Warning: a.Failed()}
 	switch a.Kind {
@@ -159,7 +158,7 @@ func (s *builder) addStatusEvent(a alerts.Event) {
 	}
 }
 
-// awaitedProof says what is waited for until what a lost node ran may start elsewhere.
+// awaitedProof returns a sentence on what must happen before a lost node's resources can start elsewhere, or "".
 func (s *builder) awaitedProof(node string) string {
 	switch r := command.RecordOf(s.cib, node); {
 	case !r.Unproven:
@@ -172,20 +171,21 @@ func (s *builder) awaitedProof(node string) string {
 	return "The cluster will give the node time to stop its resources, and will then start those resources elsewhere"
 }
 
-// isInternalAttribute are attributes that the cluster and its agents keep for themselves, and change often.
+// isInternalAttribute reports whether an attribute is bookkeeping of the cluster or an agent, which changes too often to
+// list.
 func isInternalAttribute(attribute string) bool {
 	return model.IsFailureAttr(attribute) || slices.Contains([]string{"shutdown", "probe_complete"}, attribute) || slices.ContainsFunc(
 		[]string{"master-", "promotion-", "#"},
 		func(prefix string) bool { return strings.HasPrefix(attribute, prefix) })
 }
 
-// successPhrases are operations that went well, in words.
+// successPhrases describe the operations that are worth an event when they succeed.
 var successPhrases = map[resources.Action]string{
 	resources.ActionStart: "started on", resources.ActionStop: "stopped on", resources.ActionPromote: "was promoted on",
 	resources.ActionDemote: "was demoted on", resources.ActionMigrateTo: "is live-migrating from", resources.ActionMigrateFrom: "was live-migrated to",
 }
 
-// operationText is the result of one, "" for what is as it was.
+// operationText describes the result of an operation, or returns "" if the result is routine.
 func operationText(a alerts.Event) string {
 	text := ""
 	switch action := resources.Action(a.Task); {
@@ -208,14 +208,14 @@ func operationText(a alerts.Event) string {
 	return text
 }
 
-// foundRunning says whether a result is that of a probe which has found its resource running.
+// foundRunning reports whether a result is that of a probe which has found its resource running.
 func foundRunning(a alerts.Event) bool {
 	return resources.Action(a.Task) == resources.ActionMonitor && a.Interval == 0 && a.Status == resources.StatusDone &&
 		(a.RC == int(resources.OK) || a.RC == int(resources.RunningPromoted))
 }
 
-// runsTwice says whether what a probe has found is also on another node: the resource or, for a clone, its promoted role.
-// Otherwise the finding is what a cleanup leads to, or a pair that was apart.
+// runsTwice reports whether the resource that a probe has found (for a clone, its promoted role) is also active on another
+// node. If not, the finding is the normal result of a cleanup, or of a pair's reconnection.
 func (s *builder) runsTwice(a alerts.Event) bool {
 	for r := range command.Records(s.cib) {
 		last := r.History(a.Resource).Last()
@@ -229,17 +229,17 @@ func (s *builder) runsTwice(a alerts.Event) bool {
 	return false
 }
 
-// cloned says whether a resource is in a clone or a bundle.
+// cloned reports whether a resource is in a clone or a bundle.
 func (s *builder) cloned(resource string) bool {
 	return slices.ContainsFunc(s.cib.Section("resources").Children(), func(top *cib.Element) bool {
 		return top.Name() != "primitive" && top.Name() != "group" && cib.FindID(top, resource) != nil
 	})
 }
 
-// requestedByUser says that somebody asked for an entry, and not the cluster itself.
+// requestedByUser reports whether a user, and not the cluster itself, has proposed the entry.
 func requestedByUser(e command.Entry) bool { return e.User != "" && e.Client != "systoled" }
 
-// requester says who asked for an entry, and with what.
+// requester formats the author of an entry, such as "alice (crm on node1)".
 func requester(e command.Entry) string {
 	return fmt.Sprintf("%s (%s on %s)", e.User, e.Client, e.Origin)
 }

@@ -14,11 +14,11 @@ import (
 	"systole/crm/api"
 )
 
-// File is a [Storage]: a JSON document for each event, one a line. It is not synced: what a power cut takes is
-// derived again from the log, or asked of the others.
+// File is a [Storage] at the given path, with one JSON event per line. Appends are not synced: events lost in a power cut
+// are derived from the log again, or fetched from other nodes.
 type File string
 
-// Load reads the whole lines; a torn one is the end of a write that a crash has cut short.
+// Load returns all valid lines. One invalid line is the remainder of a write that a crash has cut short; more are an error.
 func (f File) Load() (out []api.HistoryEvent, err error) {
 	b, err := os.ReadFile(string(f))
 	if errors.Is(err, fs.ErrNotExist) {

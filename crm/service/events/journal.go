@@ -18,14 +18,12 @@ type Journal struct {
 	mu     sync.Mutex
 	events []api.HistoryEvent
 	bytes  int
-	more   chan struct{} // closed when there are more
+	more   chan struct{} // closed and replaced whenever events are added
 }
 
-// NewJournal makes an empty one.
 func NewJournal() *Journal { return &Journal{more: make(chan struct{})} }
 
-// add takes events of one or more entries and returns those that were not there. late says that
-// some of them happened before what is kept.
+// add inserts events in ID order, and returns the new ones. late is true if any of them was not appended at the end.
 func (j *Journal) add(events []api.HistoryEvent) (fresh []api.HistoryEvent, late bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -67,8 +65,8 @@ func size(e api.HistoryEvent) int {
 	return n
 }
 
-// List gives the events that a query selects, and a channel that is closed when there are more. resources are what the
-// query's resource contains, by the CIB of now.
+// List returns the events that q selects, and a channel that is closed when more are added. resources is q.Resource as
+// expanded by [ResourcesIn].
 func (j *Journal) List(q api.EventQuery, resources []string) ([]api.HistoryEvent, <-chan struct{}) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -96,7 +94,7 @@ func (j *Journal) Newest() string {
 }
 
 func matches(q api.EventQuery, resources []string, e api.HistoryEvent) bool {
-	return !(!q.Since.IsZero() && e.Time.Before(q.Since) || !q.Until.IsZero() && e.Time.After(q.Until) ||
-		q.Node != "" && !slices.Contains(e.Nodes, q.Node) ||
-		q.Resource != "" && !slices.ContainsFunc(resources, e.Concerns))
+	inPeriod := (q.Since.IsZero() || !e.Time.Before(q.Since)) && (q.Until.IsZero() || !e.Time.After(q.Until))
+	onNode := q.Node == "" || slices.Contains(e.Nodes, q.Node)
+	return inPeriod && onNode && (q.Resource == "" || slices.ContainsFunc(resources, e.Concerns))
 }

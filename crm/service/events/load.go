@@ -6,7 +6,7 @@ import (
 	"systole/crm/problem"
 )
 
-// This file reads the stored journal when it is first needed. A restarted daemon has no time for that before its first beat.
+// This file loads the stored events on first use, so that a restarted daemon does not delay its first heartbeat.
 
 // journal returns the journal with the stored events in it.
 func (r *Recorder) journal() *Journal {

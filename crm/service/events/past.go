@@ -8,9 +8,10 @@ import (
 	"systole/crm/view/health"
 )
 
-// This file counts what keeps happening. The CIB has only the last fencing, and fail counts say nothing about time.
+// This file counts recurring faults for "crm health". The CIB cannot: it has only the last fencing, and undated fail
+// counts.
 
-// Past counts the recent failures, fencings and hiccups.
+// Past counts the recent failures, fencings and hiccups (losses of contact that ended within the ride-out).
 func (j *Journal) Past(now time.Time) *health.Past {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"systole/crm/service/alerts"
 )
 
-// addWithUser is [story.happened] with the name of the user who asked for it, unless the cluster did it by itself.
+// addWithUser calls [builder.addStatusEvent], and names the user in the new events if a user has caused the change.
 func (s *builder) addWithUser(e command.Entry, a alerts.Event, before *cib.CIB) {
 	first := len(s.out)
 	s.addStatusEvent(a)
@@ -31,7 +31,7 @@ func (s *builder) addWithUser(e command.Entry, a alerts.Event, before *cib.CIB) 
 	}
 }
 
-// byHand says that one of the [inner] attributes was changed on purpose, and not by an agent, which runs as root.
+// byHand reports whether an internal attribute was changed by a user, and not by an agent, which runs as root.
 func byHand(e command.Entry, a alerts.Event) bool {
 	return e.User != "root" && (e.Kind == command.KindAttrs || e.Kind == command.KindCIB) && a.Attribute != command.AttrTerminateBy
 }

@@ -13,18 +13,19 @@ import (
 	"systole/crm/problem"
 )
 
-// This file keeps the announcements of problems among the events, also while the log takes nothing.
+// This file stores the announcements of problems as events, also while the replicated log accepts no writes.
 
-// Announcement is the event that a problem has opened, has become graver or is over.
+// Announcement returns the event that reports that a problem has opened, worsened or ended.
 func Announcement(p problem.Problem, now time.Time) command.Told {
 	p.Fix, p.ActOn, p.Services = problem.Fix{}, "", nil // earlier releases refuse a log entry with a field that they do not know
 	return command.Told{Kind: string(api.EventProblem), Time: now, Warning: !p.Over(), Text: p.String(), Nodes: p.Nodes, Resources: p.Resources, Problem: &p}
 }
 
-// ToldHiccup is the kind under which a node reports a hiccup. Earlier releases would drop a log entry with a new field.
+// KindHiccup is the kind under which a node reports a brief loss of contact. Earlier releases would drop an entry with a
+// new field.
 const ToldHiccup = "hiccup"
 
-// fromReport is something that a node has told, as an event.
+// fromReport converts an event that a node has reported through the log to a history event.
 func fromReport(t command.Told) api.HistoryEvent {
 	e := api.HistoryEvent{ID: t.ID, Kind: api.EventKind(t.Kind), Time: t.Time.UTC(), Warning: t.Warning, Text: t.Text, User: t.User,
 		Nodes: t.Nodes, Resources: t.Resources, Problem: t.Problem}
@@ -35,8 +36,8 @@ func fromReport(t command.Told) api.HistoryEvent {
 	return e
 }
 
-// Note records events here that the log cannot take now. It returns them with ids, which put them behind the newest
-// event. When they are handed in later, this node recognizes them by these.
+// Note records events locally while the replicated log cannot take them. It returns them with IDs that sort after the
+// newest event. When they are committed later, the IDs prevent duplicates.
 func (r *Recorder) Note(reports []command.Told) []command.Told {
 	r.CatchUp()
 	index, _, _ := strings.Cut(r.Newest(), ".")
@@ -51,7 +52,7 @@ func (r *Recorder) Note(reports []command.Told) []command.Told {
 	return reports
 }
 
-// offLogID is the id of an event that no entry of the log has made. It comes after all events of the entry with the index.
+// offLogID returns the ID of an event that has no log entry of its own. It sorts after all events of the entry at index.
 func offLogID(index any, micros int64, n int) string {
 	return fmt.Sprintf("%v.%d%03d", index, micros, n%1000)
 }
@@ -83,7 +84,7 @@ func (j *Journal) OpenProblems() (open []problem.Problem) {
 	return open
 }
 
-// Departed returns the nodes whose last event is that they have left in good order. One that asked to be fenced is not among them.
+// Departed returns the nodes whose last event is a clean shutdown. A node that has asked to be fenced is not among them.
 func (r *Recorder) Departed() (nodes []string) {
 	r.CatchUp()
 	j := r.Journal

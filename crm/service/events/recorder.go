@@ -10,22 +10,24 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/consensus/wake"
 )
 
-// Applied is an entry of the log with the CIB before and after it, as crm/consensus/store tells.
+// Applied is a log entry with the CIB before and after it, as crm/consensus/store reports it.
 type Applied struct {
 	Index         uint64
 	Entry         command.Entry
 	Before, After *cib.CIB
-	// Base is the last index of the log if the entry is only on a pair's branch, else 0.
+	// Base is 0, unless a disconnected node of a pair has applied the entry only locally. Then it is the last shared index.
 	Base uint64
 }
 
-// maxWaiting is how many entries may wait to be looked at. Of more, those that come together are looked at as one:
-// what nobody can tell apart afterwards matters less than the memory of a node in trouble.
+// maxWaiting bounds the entries that wait to be processed. Further ones are merged into the last: less detail is better
+// than exhausting the memory of a node that is already failing.
 const maxWaiting = 10_000
 
-// Recorder writes the events of one node's log into its journal. See may be called at any time; the goroutine of Run does the rest.
+// Recorder derives events from the entries that this node applies, and stores them in its journal. It is safe for
+// concurrent use.
 type Recorder struct {
 	*Journal
 	storage Storage
@@ -34,33 +36,34 @@ type Recorder struct {
 	loading atomic.Bool // see load.go
 	loaded  chan struct{}
 
-	work  sync.Mutex // held while entries are looked at, one after the other
-	mu    sync.Mutex
+	work  sync.Mutex // serializes the processing of entries
+	mu    sync.Mutex // guards inbox
 	inbox []Applied
 	wake  chan struct{}
 
-	began  time.Time // what is older was logged before
-	last   *cib.CIB  // after the entry that was looked at last
+	began  time.Time // older events are replayed, and not logged again
+	last   *cib.CIB  // the CIB after the last processed entry
 	missed chan string
 	grown  int  // bytes appended since the file was rewritten
-	failed bool // the last write has failed, and the log says so
+	failed bool // the last write has failed, and that was logged
 }
 
 // Storage keeps a journal across a restart of the daemon.
 type Storage interface {
 	Load() ([]api.HistoryEvent, error)
-	// Append adds to what is kept, Replace takes its place.
+	// Append adds to the stored events, and Replace overwrites them.
 	Append([]api.HistoryEvent) error
 	Replace([]api.HistoryEvent) error
 }
 
-// NewRecorder makes one with the journal that keep has; nil keeps it in memory only. It reads nothing yet.
+// NewRecorder returns a Recorder that persists its journal in storage, or only in memory if that is nil. It reads nothing
+// yet.
 func NewRecorder(storage Storage, log *slog.Logger) *Recorder {
 	return &Recorder{Journal: NewJournal(), storage: storage, log: log, began: time.Now(),
 		loaded: make(chan struct{}), wake: make(chan struct{}, 1), missed: make(chan string, 1)}
 }
 
-// See takes the next entry. It never waits.
+// Observe queues the next applied entry. It never blocks.
 func (r *Recorder) See(a Applied) {
 	r.mu.Lock()
 	if last := len(r.inbox) - 1; last >= maxWaiting {
@@ -69,10 +72,7 @@ func (r *Recorder) See(a Applied) {
 	}
 	r.inbox = append(r.inbox, a)
 	r.mu.Unlock()
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	wake.Nudge(r.wake)
 }
 
 // Run records until ctx is done.
@@ -101,7 +101,7 @@ func (r *Recorder) CatchUp() {
 		if a.Before != r.last { // the daemon has begun, or a snapshot took the place of entries
 			select {
 			case r.missed <- r.Newest():
-			default: // somebody will ask from an earlier event on
+			default: // an earlier gap is still pending, and its fetch covers this one
 			}
 		}
 		r.last = a.After
@@ -114,12 +114,12 @@ func (r *Recorder) CatchUp() {
 	}
 }
 
-// The levels of the log between those of slog.
+// The daemon's log levels in addition to those of slog.
 const (
-	// LevelFact is for programs that read the log: an event says the same in words.
+	// LevelFact marks a machine-readable record of something that an event also describes in words.
 	LevelFact = slog.LevelInfo - 1
-	// LevelNotable is what a person must know about a cluster that helps itself: a lost node, a fencing, a failure,
-	// a blocked resource. Above it is only [slog.LevelError], when somebody must act.
+	// LevelNotable marks what an administrator should know even though the cluster handles it: a lost node, a fencing, a
+	// failure, a blocked resource. Only [slog.LevelError] is higher, and means that somebody must act.
 	LevelNotable = slog.LevelWarn + 2
 )
 
@@ -130,10 +130,10 @@ func levelOf(e api.HistoryEvent) slog.Level {
 	return slog.LevelInfo
 }
 
-// Missed gives the event after which entries were not seen here: other nodes may know what happened.
+// Missed signals a gap in the entries. The value is the ID of the last event before it; fetch later ones from other nodes.
 func (r *Recorder) Missed() <-chan string { return r.missed }
 
-// Learn takes events from another node.
+// Learn adds events that were fetched from another node.
 func (r *Recorder) Learn(events []api.HistoryEvent) {
 	r.journal()
 	r.work.Lock()

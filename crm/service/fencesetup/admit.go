@@ -11,7 +11,7 @@ import (
 	"systole/crm/effective"
 )
 
-// This file keeps requests to the files that a setup needs. It takes nothing but the path from whoever asks.
+// This file restricts remote reads and writes to the files that a fencing setup needs. A request supplies only the path.
 
 var usualFile = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^/etc/(modules-load\.d/[\w-]+\.conf|drbd\.d/[^/]+\.res|drbd\.conf)$`)
@@ -31,6 +31,7 @@ func (s *Server) writeAllowed(ctx context.Context, e rawEdit) (none struct{}, _ 
 	return s.write(ctx, e)
 }
 
+// checkPath allows systole.conf, the files in /etc/modules-load.d, and DRBD's configuration files.
 func (s *Server) checkPath(ctx context.Context, path string) error {
 	if path == conf.Path || usualFile().MatchString(path) {
 		return nil

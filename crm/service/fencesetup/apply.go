@@ -11,7 +11,8 @@ import (
 	"systole/crm/service/secret"
 )
 
-// This file carries out a plan in the order of DESIGN.md, and undoes it after a failure.
+// This file executes a plan: it prepares the machines, tests the devices, sets DRBD's policy, stores the passwords, and
+// commits the configuration. After a failure it undoes the steps in reverse order.
 
 // ErrUncertain is the error of a commit that may have taken place.
 var ErrUncertain = errors.New("it is not known whether fencing is on; run the command again")
@@ -54,7 +55,8 @@ func (a *applyRun) prepare(ctx context.Context) error {
 
 func (a *applyRun) setPolicies(ctx context.Context) error { return a.runSteps(ctx, a.policies) }
 
-// runSteps finishes a step even after Ctrl-C, so that its undoing cannot overtake it.
+// runSteps runs the steps, and records how to undo each. A step finishes even after Ctrl-C, so that its undo cannot
+// overtake it.
 func (a *applyRun) runSteps(ctx context.Context, steps []Step) error {
 	for _, s := range steps {
 		if ctx.Err() != nil {
@@ -94,7 +96,7 @@ func (a *applyRun) runStep(ctx context.Context, s Step) error {
 	return nil
 }
 
-// reload cannot wait in the daemon that it replaces, so it asks until a daemon knows the result.
+// reload reloads a node's daemon. The old daemon cannot report the result, so reload polls until the new one does.
 func (a *applyRun) reload(ctx context.Context, node string) error {
 	if _, err := a.Machines.Run(ctx, node, Script{Name: "reload"}); err != nil {
 		return err
@@ -110,7 +112,7 @@ func (a *applyRun) reload(ctx context.Context, node string) error {
 	return err
 }
 
-// effectTimeout is enough for a reload on a busy machine.
+// effectTimeout bounds the wait for a change to take effect. It is enough for a reload on a busy machine.
 const effectTimeout = 2 * time.Minute
 
 // eventually tries until there is no error, and otherwise returns the last one.
@@ -144,7 +146,7 @@ func (a *applyRun) storePasswords(ctx context.Context) error {
 	return nil
 }
 
-// undoAll says in what state it leaves the cluster.
+// undoAll undoes the recorded steps, last first, and returns a message that describes the resulting state.
 func (a *applyRun) undoAll(ctx context.Context) string {
 	left := ""
 	for _, u := range slices.Backward(a.undos) {

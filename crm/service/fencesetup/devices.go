@@ -26,9 +26,9 @@ type Device struct {
 	ID string
 
 	params           map[string]string
-	targets          []string
-	runners          []string // the nodes that may use it
-	password, stored cluster.Secret
+	targets          []string       // the nodes that it fences
+	runners          []string       // the nodes that may use it
+	password, stored cluster.Secret // the password to use, and the one that is stored now
 }
 
 func (d Device) hasNewPassword() bool { return !bytes.Equal(d.password, d.stored) }
@@ -104,7 +104,7 @@ func (p *Plan) addDevice(id string, targets ...string) {
 	p.Devices = append(p.Devices, d)
 }
 
-// checkConfigured looks for what would keep the cluster from using the new devices.
+// checkConfigured fails if the existing configuration would keep the cluster from using the new devices.
 func (p *Plan) checkConfigured() error {
 	for _, d := range p.Devices {
 		if r, exists := p.view.Resource(d.ID); exists && r.Agent().Class != resources.ClassStonith {
@@ -157,7 +157,7 @@ func (p *Plan) askForPasswords(ctx context.Context) error {
 	return nil
 }
 
-// checkDistinct refuses two nodes with one machine: fencing one of them would succeed, and leave it running.
+// checkDistinct refuses two nodes that map to the same machine: fencing one of them would succeed, and leave it running.
 func (p *Plan) checkDistinct() error {
 	differing := "ip"
 	if p.Kind.listsMachines {
@@ -226,7 +226,7 @@ func (p *Plan) test(ctx context.Context) error {
 	return nil
 }
 
-// warnIfSlow judges a pair's device by the time of a status query.
+// warnIfSlow warns if the duration of a status query suggests that a pair's device fences too slowly.
 func (p *Plan) warnIfSlow(target string, status time.Duration) {
 	warning := fencing.TooSlow(p.view, target, fencing.Device{Agent: p.Kind.agent}.EstimateOff(status))
 	if warning != "" && p.Voters <= 2 {

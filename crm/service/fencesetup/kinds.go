@@ -10,22 +10,22 @@ import (
 	"systole/resources"
 )
 
-// Kind is one way to fence.
+// Kind describes one fencing method, such as IPMI or sbd.
 type Kind struct {
 	Name string
 
 	agent     string // "" if there is no device
-	packages  string // of Debian
+	packages  string // the Debian packages to install
 	needs     []requiredSetting
-	defaults  map[string]string
-	setupOnly []string // settings that are not parameters of the agent
-	meta      string   // a meta attribute of the device
-	advice    string   // what to check if the device does not answer
+	defaults  map[string]string // the values of settings that the user omits
+	setupOnly []string          // settings that are not parameters of the agent
+	meta      string            // a meta attribute of the device
+	advice    string            // what to check if the device does not answer
 
 	sharedID      string // the id of one device for all nodes; "" gives each node its own
-	logsIn        bool   // with a password, unless a key or a script is set
+	logsIn        bool   // it needs a password, unless a key or a script is set
 	listsMachines bool   // the device controls several machines, and lists them
-	avoidsTarget  bool   // a node often cannot reach its own device
+	avoidsTarget  bool   // the device is not used from its own target, which often cannot reach it
 
 	// prepare adds steps and options to the plan, or refuses. It must change nothing. It may be nil.
 	prepare func(*Plan, context.Context) error
@@ -34,7 +34,7 @@ type Kind struct {
 // requiredSetting is a setting without a default.
 type requiredSetting struct {
 	name, meaning string
-	perNode       bool // a person is asked once for each node
+	perNode       bool // the user is asked once for each node
 }
 
 const certificateAdvice = "check ip, username and the password; if the device's certificate is self-signed, " +
@@ -42,7 +42,7 @@ const certificateAdvice = "check ip, username and the password; if the device's 
 
 var bmcNeeds = []requiredSetting{{"ip", "the address of the BMC", true}, {"username", "the BMC user that may control the power", false}}
 
-// Kinds are all that can be set up.
+// Kinds lists the supported fencing methods.
 var Kinds = []Kind{
 	{
 		Name: "ipmi", agent: "fence_ipmilan", packages: "fence-agents ipmitool", logsIn: true, avoidsTarget: true,
@@ -83,7 +83,7 @@ var Kinds = []Kind{
 	},
 }
 
-// Names are those of all kinds.
+// Names returns the names of all Kinds.
 func Names() (names []string) {
 	for _, k := range Kinds {
 		names = append(names, k.Name)

@@ -9,9 +9,10 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// This file makes setups take turns, so that one does not undo what another relies on. Automation runs the command on all nodes at once.
+// This file serializes setups, so that one does not undo what another relies on. Automation may run them on all nodes at
+// once.
 
-// lockTTL is how long the lock outlives a command that was killed.
+// lockTTL is how long a lock lasts without renewal, as after the command was killed.
 const lockTTL = 30 * time.Second
 
 type lock struct {
@@ -20,6 +21,7 @@ type lock struct {
 	until  time.Time
 }
 
+// lockRequest acquires, renews or releases one daemon's lock. Holder is a random ID of the command.
 type lockRequest struct {
 	Holder  string
 	Release bool
@@ -39,8 +41,9 @@ func (l *lock) claim(_ context.Context, c lockRequest) (granted bool, _ error) {
 	return true, nil
 }
 
-// Lock waits until it has the locks of all nodes, and keeps them until release is called. One lock would not do, because a daemon
-// forgets its lock when it reloads. For the same reason, a command that waits takes an error for "not yet".
+// Lock acquires the locks of all nodes, and renews them until release is called. One lock would not do, because a daemon
+// forgets its lock when it reloads. For the same reason, errors during the wait are retried. waiting is called if it must
+// wait.
 func (c Client) Lock(ctx context.Context, nodes []string, waiting func()) (release func(), _ error) {
 	mine := lockRequest{Holder: rand.Text()}
 	granted, err := c.claimAll(ctx, nodes, mine)

@@ -23,9 +23,10 @@ import (
 	"systole/resources"
 )
 
-// This file has what a daemon does on its own machine for a setup.
+// This file has the operations that a daemon runs on its own machine for a setup: query a device, edit a file, run a
+// script.
 
-// Machines are the nodes' daemons. Their errors name the node.
+// Machines runs the operations of a setup on any node, through that node's daemon. Its errors name the node.
 type Machines interface {
 	Ask(ctx context.Context, node string, q Question) (Answer, error)
 	// Read returns "" for a file that does not exist.
@@ -35,7 +36,7 @@ type Machines interface {
 	Run(ctx context.Context, node string, s Script) (string, error)
 }
 
-// Question is for a device that need not be configured.
+// Question is a read-only action (metadata, list or status) for a fence device, which need not be configured yet.
 type Question struct {
 	Device, Agent  string
 	Params         map[string]string
@@ -44,14 +45,14 @@ type Question struct {
 	Boot           uint64 // of the target, for sbd
 }
 
-// Answer is what a device has said.
+// Answer is the result of a Question.
 type Answer struct {
 	Output  string
-	Off     bool
-	Failure string
+	Off     bool   // the action "status" has found the target powered off
+	Failure string // why the agent has failed; "" on success
 }
 
-// Edit replaces the text of a file. No text means no file.
+// Edit replaces the content of a file, which must still be Before. Empty content stands for a missing file.
 type Edit struct{ Path, Before, After string }
 
 // Script is scripts/NAME.sh, which runs with sh -e.
@@ -110,13 +111,13 @@ func read(_ context.Context, path string) ([]byte, error) {
 	return text, err
 }
 
-// rawEdit is an [Edit] on its way. JSON would spoil a string that is not UTF-8.
+// rawEdit is an [Edit] on the wire. It uses bytes, because JSON would corrupt a string that is not UTF-8.
 type rawEdit struct {
 	Path          string
 	Before, After []byte
 }
 
-// write can be repeated. It keeps a file's mode, and a symbolic link that leads to it.
+// write applies an edit, and is idempotent. It preserves the file's mode, and a symbolic link that leads to the file.
 func (s *Server) write(ctx context.Context, e rawEdit) (none struct{}, _ error) {
 	current, err := read(ctx, e.Path)
 	if target, err := filepath.EvalSymlinks(e.Path); err == nil {

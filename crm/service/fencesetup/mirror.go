@@ -12,12 +12,12 @@ import (
 	"systole/crm/exit"
 )
 
-// This file plans DRBD's policy. With fencing the peer may take over at any moment, so a side must not acknowledge writes that only
-// it has. DRBD's texts include its shared secret, so none of them belongs in a message.
+// This file plans the fencing policy of DRBD resources ("mirrors"). With fencing, the peer may take over at any moment, so
+// a node must not acknowledge writes that only it has. DRBD's configuration contains a secret: never quote it in a message.
 
 const fencedPolicy = "resource-and-stonith"
 
-// side is what a node says about one DRBD resource.
+// side is one node's configuration of a DRBD resource.
 type side struct {
 	version string // of the kernel module
 	dump    string // all resource files, as drbdadm has understood them
@@ -25,7 +25,7 @@ type side struct {
 	live    string // the kernel's settings; "" while the resource is down
 }
 
-// parseSide takes what the script mirror-show has printed.
+// parseSide parses the output of the script mirror-show. isSide is false if the output lacks the four parts of a side.
 func parseSide(output string) (_ side, isSide bool) {
 	parts := strings.Split(output, "\x00")
 	if len(parts) != 4 {
@@ -46,7 +46,7 @@ func (p *Plan) planMirrors(ctx context.Context) error {
 	return nil
 }
 
-// mirrorOf returns DRBD's name for the mirror that has some parameters, and its main configuration file.
+// mirrorOf returns the DRBD resource name and the main configuration file from the parameters of a drbd primitive.
 func mirrorOf(params map[string]string) (name, conf string) {
 	return params["drbd_resource"], cmp.Or(params["drbdconf"], "/etc/drbd.conf")
 }
@@ -107,7 +107,8 @@ func (p *Plan) planSide(ctx context.Context, node, conf, name string, s side) er
 	return nil
 }
 
-// missingOptions returns the section that has the policy in this version of DRBD, and what the resource file must get. A handler stays.
+// missingOptions returns the options to add, and the section of the policy in this DRBD version. Existing handlers are
+// kept.
 func (s side) missingOptions(name string) (section string, missing []option) {
 	section, unfence := "net", "unfence-peer"
 	if strings.HasPrefix(s.version, "8.") {

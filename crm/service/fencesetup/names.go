@@ -12,7 +12,8 @@ import (
 
 // This file finds each node among the machines of a hypervisor. It takes only a name that is the node's, never a similar one.
 
-// listedMachine is a line of an agent's list: the plug, and the machine's name if the plug is only a number.
+// listedMachine is one line of a fence agent's "list" output: the plug, and the machine's name if the plug is only a
+// number.
 type listedMachine struct{ plug, alias string }
 
 func parseList(output string) (all []listedMachine) {
@@ -25,7 +26,7 @@ func parseList(output string) (all []listedMachine) {
 	return all
 }
 
-// sameHost ignores case, and a domain that only one of the names has.
+// sameHost reports whether two host names are equal, ignoring case and a domain that only one of them has.
 func sameHost(a, b string) bool {
 	shortA, _, _ := strings.Cut(a, ".")
 	shortB, _, _ := strings.Cut(b, ".")
@@ -54,6 +55,7 @@ func (p *Plan) findMachines(ctx context.Context) (err error) {
 	return nil
 }
 
+// findMachine returns the plug of the device's target. If no machine or several have the node's name, it asks the user.
 func (p *Plan) findMachine(ctx context.Context, d Device) (plug string, _ error) {
 	node := d.targets[0]
 	hostname, err := p.Machines.Run(ctx, node, Script{Name: "hostname"})

@@ -14,7 +14,7 @@ import (
 
 // This file plans a setup. Planning changes nothing.
 
-// Request is what a setup is made from.
+// Request is the input of [Make].
 type Request struct {
 	Kind   Kind
 	Args   []string // NAME=VALUE or NODE.NAME=VALUE
@@ -35,15 +35,15 @@ type Secrets interface {
 	Set(context.Context, secret.Change) (secret.Spread, error)
 }
 
-// Person is whoever runs the command. An empty answer is none.
+// Person is the user who runs the command. Ask returns "" if there is no answer.
 type Person interface {
 	Ask(setting, meaning string) string
-	// Password asks for that of USER at HOST. stored says that no answer is needed.
+	// Password prompts for the password of "USER at HOST". If stored is true, an empty answer keeps the stored password.
 	Password(login string, stored bool) (cluster.Secret, error)
 	Tell(line string)
 }
 
-// Plan is what is left to do.
+// Plan lists the changes that turn fencing on. [Make] creates it, and [Plan.Apply] executes it.
 type Plan struct {
 	Request
 	Devices  []Device
@@ -52,11 +52,12 @@ type Plan struct {
 
 	settings     settings
 	view         *effective.View
-	preparations []Step // before the test
-	policies     []Step // after it
+	preparations []Step // run before the devices are tested
+	policies     []Step // DRBD's policies, set after the test
 	// ready waits until the preparations have had their effect. It may be nil.
 	ready func(context.Context) error
-	// ownTest replaces the questions to the devices, and committed tests what only the commit starts. Either may be nil.
+	// ownTest replaces the status queries to the devices. committed tests what starts only with the commit. Either may be
+	// nil.
 	ownTest, committed func(context.Context) error
 }
 
@@ -94,7 +95,7 @@ func Make(ctx context.Context, r Request) (*Plan, error) {
 	return p, p.planMirrors(ctx)
 }
 
-// planOptions turns fencing on, and removes what has stood in for it.
+// planOptions turns fencing on, and removes the options that allowed a takeover without it.
 func (p *Plan) planOptions() {
 	p.Options = map[string]string{"stonith-enabled": "true", risk.Waiver: "", "takeover-deadline": ""}
 	if p.view.Options().Text("two-node-takeover") == "everything" {

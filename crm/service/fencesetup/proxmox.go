@@ -18,18 +18,19 @@ import (
 	"systole/crm/cib"
 )
 
-// This file asks Proxmox for its machines. The "list" of fence_pve 4.12 crashes if their ids are JSON numbers; its other actions work.
+// This file lists the machines of Proxmox through its API, because "list" of fence_pve 4.12 crashes on IDs that are JSON
+// numbers.
 
 const proxmoxAgent = "fence_pve"
 
-// proxmoxAPI is one session.
+// proxmoxAPI is one login session with the Proxmox API.
 type proxmoxAPI struct {
 	transport *http.Transport // it follows no redirect, which would take the password elsewhere
 	base      string
 	ticket    string
 }
 
-// listProxmox answers as the agent should.
+// listProxmox returns what the agent's "list" action should print: one line "ID,NAME" for each machine.
 func listProxmox(ctx context.Context, params map[string]string) Answer {
 	p := proxmoxAPI{
 		transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: currentRoots(), InsecureSkipVerify: cib.True(params["ssl_insecure"])}},
@@ -58,7 +59,8 @@ func listProxmox(ctx context.Context, params map[string]string) Answer {
 	return Answer{Output: list.String()}
 }
 
-// currentRoots includes a certificate that has just been trusted. Go reads the system's only once; nil stands for those.
+// currentRoots rereads the system's CA bundle, which Go reads only once, to include a newly trusted certificate. nil means
+// Go's copy.
 func currentRoots() *x509.CertPool {
 	roots := x509.NewCertPool()
 	for _, bundle := range []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"} {

@@ -10,7 +10,8 @@ import (
 
 // This file sets one option in a drbd.conf(5), and keeps every other byte. drbdadm judges the result.
 
-// statement is "words;" or "words { statements }". start and end enclose the words and the sign after them.
+// statement is "words;" or "words { statements }". start and end are the offsets of the words and the ";" or "{" after
+// them.
 type statement struct {
 	words      []string
 	start, end int
@@ -73,6 +74,7 @@ func (s statement) named(name string) (found []statement) {
 
 func (s statement) value() string { return s.words[1] }
 
+// hasOther reports whether the option name occurs with any other value than value.
 func (s statement) hasOther(name, value string) bool {
 	return slices.ContainsFunc(s.named(name), func(o statement) bool { return o.value() != value })
 }
@@ -80,6 +82,8 @@ func (s statement) hasOther(name, value string) bool {
 // option is a setting of a DRBD resource.
 type option struct{ section, name, value string }
 
+// setIn returns text with the option set for the resource: it replaces every occurrence, or else adds the option to its
+// section.
 func (o option) setIn(text, resource string) (string, error) {
 	line := o.name + " " + o.value + ";"
 	r := parseResourceFile(text).section("resource", resource)

@@ -59,7 +59,7 @@ func (p *Plan) prepareSBD(ctx context.Context) error {
 	return nil
 }
 
-// sbdSettings returns a timeout of 0 if none is given.
+// sbdSettings returns the disks and the watchdog timeout that the user has given. The timeout is 0 if none is given.
 func (p *Plan) sbdSettings() (paths []string, timeout time.Duration, err error) {
 	given := p.settings[p.Nodes[0]]
 	for _, other := range p.settings {
@@ -81,7 +81,8 @@ func (p *Plan) sbdSettings() (paths []string, timeout time.Duration, err error) 
 	return paths, timeout.Truncate(time.Second), nil
 }
 
-// planDisks initializes the blank disks with the timeout of the others.
+// planDisks plans to initialize the blank disks, with the same timeout as the initialized ones. It returns the longest
+// msgwait.
 func (p *Plan) planDisks(ctx context.Context, paths []string, timeout time.Duration) (msgwait time.Duration, _ error) {
 	var blank []string
 	for _, path := range paths {
@@ -142,7 +143,7 @@ func (p *Plan) testSharing(ctx context.Context, paths []string) error {
 	return nil
 }
 
-// testSBD asks about each node from the next one.
+// testSBD checks, from the next node, that sbd runs on each node and can fence it.
 func (p *Plan) testSBD(ctx context.Context) error {
 	doc, err := p.CIB(ctx)
 	if err != nil {

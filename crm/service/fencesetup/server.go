@@ -30,14 +30,15 @@ const requestTimeout = scriptTimeout + 10*time.Second
 type Server struct {
 	Node string
 	CIB  func() *cib.CIB
-	// Fence runs an agent, and takes the secrets out of what it says.
+	// Fence runs a fence agent, and redacts secrets from its output.
 	Fence func(context.Context, fencing.Call) resources.Result
 	// Peers is an HTTP client whose URL host is a node name.
 	Peers *http.Client
 	Log   *slog.Logger
 
 	lock lock
-	// mirrorFiles are the paths that drbdadm has named. If an edit spoils one, drbdadm no longer does, but the edit must be undone.
+	// mirrorFiles caches the paths that drbdadm has named. It no longer names a file that an edit has broken, but undo
+	// needs that file.
 	mirrorFiles sync.Map
 }
 

@@ -13,22 +13,23 @@ import (
 	"systole/crm/redact"
 )
 
-// This file reads NAME=VALUE and NODE.NAME=VALUE. No error repeats a value, which may be a misplaced password.
+// This file parses NAME=VALUE and NODE.NAME=VALUE. No error quotes a value, which may be a misplaced password.
 
-// settings has the values for each node.
+// settings maps each node to its settings, by name.
 type settings map[string]map[string]string
 
 var settingName = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^[a-z][a-z0-9_-]*$`)
 })
 
-// reserved would change whom a device fences, or how, behind the test's back.
+// reserved are parameters that the user may not set, because the device would then fence differently from how it was
+// tested.
 var reserved = []string{"action", "port", "nodename", "pcmk_host_list", "pcmk_host_map", "pcmk_host_check", "pcmk_host_argument"}
 
 // otherLogins take the place of a password.
 var otherLogins = []string{"identity_file", "password_script", "passwd_script"}
 
-// IsSecret says that a setting must be neither on a command line nor in the configuration.
+// IsSecret reports whether a setting must be neither on a command line nor in the configuration.
 func IsSecret(key, value string) bool {
 	name := key[strings.LastIndex(key, ".")+1:]
 	secretName := redact.Named(name) || name == "hexadecimal_kg"
@@ -105,7 +106,7 @@ func (p *Plan) checkAddresses() error {
 	return nil
 }
 
-// promptForRequired completes the settings.
+// promptForRequired asks the user for each required setting that is missing.
 func (p *Plan) promptForRequired() error {
 	for _, n := range p.Kind.needs {
 		answer := ""

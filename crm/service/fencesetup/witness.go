@@ -73,7 +73,8 @@ func (p *Plan) planWatchdog(ctx context.Context, node, device string) error {
 	return nil
 }
 
-// planWatchdogDrivers sees to it that a node has the device, now and after a boot. An undone step leaves its driver loaded, but idle.
+// planWatchdogDrivers plans to load the device's driver, now and at each boot. An undone step leaves the driver loaded, but
+// idle.
 func (p *Plan) planWatchdogDrivers(ctx context.Context, node, device string) error {
 	if !path.IsAbs(device) {
 		return exit.Errorf(exit.Usage, "watchdog=%s is not a path such as /dev/watchdog", device)

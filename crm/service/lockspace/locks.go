@@ -20,15 +20,15 @@ func (l Lock) overlaps(o Lock) bool {
 	return l.Space == o.Space && l.Inode == o.Inode && l.Start <= o.End && o.Start <= l.End
 }
 
-// Meets says whether two locks have the same owner, and a byte in common.
+// Meets reports whether two locks overlap and have the same owner.
 func (l Lock) Meets(o Lock) bool { return l.overlaps(o) && l.Node == o.Node && l.Owner == o.Owner }
 
-// Excludes says whether two locks cannot both be held.
+// Excludes reports whether two locks cannot both be held.
 func (l Lock) Excludes(o Lock) bool {
 	return l.overlaps(o) && !l.Meets(o) && (l.Exclusive || o.Exclusive)
 }
 
-// Locks are those that are held. Its methods return changed copies.
+// Locks is the set of locks that one node holds. Its methods return changed copies.
 type Locks []Lock
 
 // Conflict returns a lock that excludes l; nil if there is none.
@@ -39,7 +39,7 @@ func (all Locks) Conflict(l Lock) *Lock {
 	return nil
 }
 
-// Without takes a range away from its owner.
+// Without returns the set after l's owner has unlocked l's range. A lock that covers more is shortened or split.
 func (all Locks) Without(l Lock) (left Locks) {
 	for _, held := range all {
 		if !held.Meets(l) {
@@ -58,7 +58,7 @@ func (all Locks) Without(l Lock) (left Locks) {
 	return left
 }
 
-// With gives a range to its owner, and joins it with the owner's neighbouring ranges of the same kind.
+// With returns the set after l was granted. l absorbs its owner's adjacent and overlapping locks of the same mode.
 func (all Locks) With(l Lock) Locks {
 	around := l
 	around.Start, around.End = l.Start-min(l.Start, 1), max(l.End, l.End+1)

@@ -8,43 +8,36 @@ import (
 	"strings"
 )
 
-// This file decides the next step of one node. A step must never depend on an earlier one except through the record, the
-// kernel and [Memory], because the daemon may end between any two.
+// This file decides the next step of one node. A step may depend on an earlier one only through the record, the kernel and
+// [Memory], because the daemon can be killed between any two. L1 to L9 are the rules in DESIGN.md.
 
-// Facts is what a node knows beside the record.
+// Facts is the input of [Next] other than the record: the state of this machine's kernel, and of the cluster's nodes.
 type Facts struct {
-	// Name, Boot and Addr are this machine's.
-	Name, Boot string
+	Name, Boot string // this machine's node name and boot ID
 	Addr       netip.Addr
 	// Machines has the nodes of the cluster, from the same CIB as the record.
-	Machines map[string]Machine
-	// Starting says that controld is being started.
-	Starting bool
-	// ProposeFailed says that the last entry could not be proposed.
-	ProposeFailed bool
-	// MountBlocker says why nothing may be mounted; "" if it may.
-	MountBlocker string
+	Machines      map[string]Machine
+	Starting      bool   // controld is being started
+	ProposeFailed bool   // the last write to the replicated log has failed
+	MountBlocker  string // why nothing may be mounted; "" if mounts are allowed
 
-	// Self is the number that the kernel has for this machine; 0 while controld is stopped. Comms are all numbers that it has an address for.
+	// Self is this machine's node ID in the kernel, or 0 while controld is stopped.
 	Self  int
-	Comms []int
-	Local []Local
+	Comms []int   // the node IDs for which the kernel has an address (a "comm")
+	Local []Local // the lockspaces in the kernel
 
 	disabledRule string // a rule that tests switch off
 }
 
 // Machine is what the cluster has recorded about one of its nodes.
 type Machine struct {
-	Online bool
-	// Off says that it runs nothing: it was fenced or has left, and has not come back.
-	Off bool
-	// Fenced is the time of its last fencing, in Unix seconds.
-	Fenced int64
-	// FenceRequested says that its fencing has been asked for.
-	FenceRequested bool
+	Online         bool
+	Off            bool  // it runs nothing: it was fenced or has left, and has not come back
+	Fenced         int64 // the time of its last fencing, in Unix seconds
+	FenceRequested bool  // its attribute "terminate" is set
 }
 
-// Obstacle says why a cluster cannot have lockspaces; nil if it can. storage is a fence device that only cuts off disks, or "".
+// CheckFencing returns an error unless fencing is safe for GFS2. storage is a fence device that only cuts off disks, or "".
 func Obstacle(fencing bool, storage string) error {
 	switch {
 	case !fencing:
@@ -58,20 +51,19 @@ func Obstacle(fencing bool, storage string) error {
 // Local is a lockspace in this machine's kernel.
 type Local struct {
 	Name string
-	// Prepared says that it has its id, Listed that it has been given members.
+	// Prepared is true once the lockspace has its ID, and Listed once it has a list of members.
 	Prepared, Listed bool
-	// Mounting and Unmounting say what waits for an answer; Overdue, that a mount has waited for too long.
+	// Mounting and Unmounting are true while that operation waits for the daemon, and Overdue if a mount has waited too
+	// long.
 	Mounting, Unmounting, Overdue bool
-	Recovered, Withdrawn          bool
+	Recovered, Withdrawn          bool // the kernel has finished its recovery; GFS2 has withdrawn after an error
 	Memory
 }
 
 // Memory is what this run of the daemon has done to a lockspace.
 type Memory struct {
-	// Halted says that it was stopped, and not started since.
-	Halted bool
-	// Round is the one for which it was stopped last.
-	Round int
+	Halted bool // it was stopped, and has not been started since
+	Round  int  // the round for which it was last stopped
 }
 
 // Verb is the kind of a step.
@@ -93,7 +85,7 @@ const (
 	Release    Verb = "release"     // forget the members and the id of Space, and let its unmount go on
 )
 
-// Step is one thing to do.
+// Step is one action for crm/service/dlm to execute. The list of verbs says which fields each one uses.
 type Step struct {
 	Verb    Verb
 	Record  Record
@@ -101,11 +93,10 @@ type Step struct {
 	Space   string
 	Round   int
 	Members []int
-	// Why is set if people should be told of the step.
-	Why string
+	Why     string // if set, a message for the log and the events
 }
 
-// After is the memory of a lockspace after the step has been taken for it.
+// After returns the Memory of the step's lockspace once the step has been executed.
 func (s Step) After(m Memory) Memory {
 	switch s.Verb {
 	case Stop:
@@ -118,7 +109,8 @@ func (s Step) After(m Memory) Memory {
 	return m
 }
 
-// Next returns the next step. Those that other nodes wait for come first.
+// Next returns this node's next step, whose Verb is Rest if there is nothing to do. Steps that other nodes wait for come
+// first.
 func Next(r Record, f Facts) Step {
 	v := view{r, f, r.NodeOf(f.Name, f.Boot)}
 	for _, next := range []func() Step{v.removeDeadNode, v.requestOwnFencing, v.syncComms, v.advanceRounds, v.answerKernel, v.register, v.join} {
@@ -129,24 +121,24 @@ func Next(r Record, f Facts) Step {
 	return Step{}
 }
 
-// view is what one node knows; me is the zero value while the record lacks its boot.
+// view is the input of one decision. me is this boot's entry in the record, or the zero value if it has none yet.
 type view struct {
 	Record
 	Facts
 	me Node
 }
 
-// running says whether the kernel is set up for this node's number.
+// running reports whether the kernel is set up for this node's number.
 func (v view) running() bool { return v.me.ID != 0 && v.Self == v.me.ID }
 
 func (v view) member(space string) bool { return v.Space(space).Stage(v.me.ID) != "" }
 
-// journalsLost says whether this node's kernel would skip the journal of a dead member (L9).
+// journalsLost reports whether this node's kernel would skip the journal of a dead member (L9).
 func (v view) journalsLost(space string) bool {
 	return v.member(space) && v.Space(space).Journals == Lost && v.disabledRule != "L9"
 }
 
-// removeDeadNode deletes a node whose boot has ended (L2).
+// removeDeadNode deletes a node from the record once there is proof that its boot has ended (L2).
 func (v view) removeDeadNode() Step {
 	for _, n := range v.Nodes {
 		m, configured := v.Machines[n.Name]
@@ -183,7 +175,7 @@ func (v view) removeDeadNode() Step {
 	return Step{}
 }
 
-// Fault says why this machine must be fenced; "" if it need not (L7, L9).
+// Fault returns why this machine must be fenced, or "" if it need not be (L7, L9).
 func Fault(r Record, f Facts) string { return view{r, f, r.NodeOf(f.Name, f.Boot)}.fault() }
 
 func (v view) fault() string {
@@ -207,7 +199,8 @@ func (v view) requestOwnFencing() Step {
 	return Step{}
 }
 
-// syncComms gives the kernel the addresses of the record's nodes, and no others (L3).
+// syncComms makes the kernel's node addresses match the record. All lockspaces are stopped before an address is removed
+// (L3).
 func (v view) syncComms() Step {
 	if !v.running() {
 		return Step{}
@@ -231,7 +224,7 @@ func (v view) syncComms() Step {
 	return Step{}
 }
 
-// advanceRounds does this node's part in each lockspace of which it is a member.
+// advanceRounds returns the next step in the first lockspace, among those of which this node is a member, that needs one.
 func (v view) advanceRounds() Step {
 	for _, s := range v.Spaces {
 		if v.member(s.Name) {
@@ -243,6 +236,9 @@ func (v view) advanceRounds() Step {
 	return Step{}
 }
 
+// advanceRound returns this node's next step in one lockspace. Normally it stops the lockspace, writes Stopped, waits until
+// no member is Asked (L1), starts it with the new members, admits a pending mount, and writes Recovered after the kernel's
+// recovery. The first cases handle an unmount (L6), and the case for L8 a daemon that has restarted within the round.
 func (v view) advanceRound(s Space, l Local) Step {
 	stage, stop := s.Stage(v.me.ID), Step{Verb: Stop, Space: s.Name, Round: s.Round}
 	leaving := l.Unmounting && (!l.Withdrawn || v.disabledRule == "L7")
@@ -251,7 +247,7 @@ func (v view) advanceRound(s Space, l Local) Step {
 		return stop
 	case leaving && len(s.Members) == 1 && v.ProposeFailed:
 		return Step{Verb: Release, Space: s.Name}
-	case leaving, !l.Prepared: // the second has gone already, and another mount may have begun
+	case leaving, !l.Prepared: // an unprepared one was unmounted, and another mount may have begun
 		return Step{Verb: Write, Record: v.withRound(s.Name, except(s.Nodes(), v.me.ID))}
 	case stage == Asked && l.Memory != (Memory{Halted: true, Round: s.Round}):
 		return stop
@@ -273,7 +269,8 @@ func (v view) advanceRound(s Space, l Local) Step {
 	return Step{}
 }
 
-// answerKernel lets unmounts go on (L6), and refuses mounts that cannot join.
+// answerKernel handles the lockspaces of which this node is no member: it lets unmounts proceed (L6), and refuses
+// impossible mounts.
 func (v view) answerKernel() Step {
 	for _, l := range v.Local {
 		s := v.Space(l.Name)
@@ -305,7 +302,7 @@ func (v view) refusalReason(l Local) string {
 	return ""
 }
 
-// register gives this boot its number (L4), and sets up the kernel for it.
+// register adds this boot to the record, which gives it a node ID (L4), and then configures the kernel with that ID.
 func (v view) register() Step {
 	switch {
 	case v.running(), !v.Starting && v.Self == 0, len(v.Local) > 0:
@@ -336,7 +333,8 @@ func (v view) join() Step {
 	return Step{}
 }
 
-// Waits says in a sentence for whom a lockspace waits; "" if for nobody. A round that is not over counts only if it is slow.
+// Waits returns a warning that names the nodes for which a lockspace waits, or "". An unfinished round counts only if slow
+// is true.
 func (r Record) Waits(s Space, machines map[string]Machine, slow bool) string {
 	names := func(ids []int) (all []string) {
 		for _, id := range ids {

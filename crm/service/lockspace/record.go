@@ -1,5 +1,7 @@
-// Package lockspace decides who is a member of the kernel's DLM lockspaces, on which GFS2 depends. [Record] is what all nodes
-// share through the log, and [Next] is the next step of one node. It must never drop a member without proof.
+// Package lockspace decides which nodes are members of the kernel's DLM lockspaces, on which GFS2 depends. All nodes
+// share one [Record] through the replicated log, and [Next] returns one node's next step. Each change of the members
+// is a round: all members stop the lockspace, start it with the new list, and recover. The package must never drop a
+// member without proof that the member's boot has ended.
 //
 // It is pure; crm/service/dlm takes the steps. DESIGN.md has the rules L1 to L9.
 package lockspace
@@ -16,7 +18,7 @@ import (
 
 // Record is the state of all lockspaces. Its methods return changed copies.
 type Record struct {
-	// Version counts the changes. The numbers of nodes and rounds are the versions that made them.
+	// Version counts the changes. A node's ID and a round's number are the version that has created them.
 	Version int     `json:"version"`
 	Nodes   []Node  `json:"nodes,omitempty"`
 	Spaces  []Space `json:"spaces,omitempty"`
@@ -37,15 +39,15 @@ type Space struct {
 	Name    string   `json:"name"`
 	Round   int      `json:"round"`
 	Members []Member `json:"members"`
-	// Journals lasts from round to round. Joiner is the node whose mount has begun this round; 0 if it has another cause.
+	// Journals carries over from round to round. Joiner is the node whose mount has begun this round, or 0.
 	Journals Journals `json:"journals,omitempty"`
 	Joiner   int      `json:"joiner,omitempty"`
 }
 
-// Journals says whether the members' kernels know which journal each of the others has (L9).
+// Journals reports whether the members' kernels know which journal each of the others has (L9).
 type Journals string
 
-// The states of that knowledge.
+// The values of Journals.
 const (
 	Known  Journals = ""
 	Unsure Journals = "unsure" // a recovery may have begun, which forgets them until it has reached all members
@@ -63,9 +65,9 @@ type Stage string
 
 // The stages, in their order.
 const (
-	Asked     Stage = "asked"
-	Stopped   Stage = "stopped"
-	Recovered Stage = "recovered"
+	Asked     Stage = "asked"     // the round has begun, and the member has yet to stop the lockspace
+	Stopped   Stage = "stopped"   // it has stopped the lockspace
+	Recovered Stage = "recovered" // it has restarted the lockspace, and its kernel has recovered
 )
 
 // Parse reads what [Record.String] wrote; "" is the empty record. It refuses what a later release may have added, because
@@ -113,7 +115,7 @@ func (r Record) Space(name string) Space {
 	return s
 }
 
-// Stage is that of a node; "" if it is no member.
+// Stage returns a node's stage in the current round, or "" if the node is not a member.
 func (s Space) Stage(node int) Stage {
 	return find(s.Members, func(m Member) bool { return m.Node == node }).Stage
 }
@@ -128,10 +130,10 @@ func (s Space) Nodes(stages ...Stage) (ids []int) {
 	return ids
 }
 
-// Settled says whether the round is over.
+// Settled reports whether the round is over.
 func (s Space) Settled() bool { return len(s.Nodes(Asked, Stopped)) == 0 }
 
-// next is a copy to be changed.
+// next returns a copy with the next version, which the caller may change.
 func (r Record) next() Record {
 	return Record{r.Version + 1, slices.Clone(r.Nodes), slices.Clone(r.Spaces)}
 }

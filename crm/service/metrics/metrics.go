@@ -27,7 +27,7 @@ type Source struct {
 	CIB *cib.CIB
 	// Node is this node, DC the present one or "".
 	Node, DC, Cluster, Version string
-	// Quorum says that a majority of the voters follows a DC.
+	// Quorum is true if a majority of the voters follows a DC.
 	Quorum  bool
 	Servers []Server
 	// Pair is this node's state in a pair as people see it, "" if it is in none.
@@ -45,9 +45,9 @@ type Source struct {
 	FsyncP99, Stalled time.Duration
 	Datagrams         Datagrams
 	FailedHandshakes  uint64
-	// CertificateEnds is when the certificates of this node and of the peers it has spoken to run out.
+	// CertificateEnds has the expiry times of the certificates of this node and of the peers that it has connected to.
 	CertificateEnds map[string]time.Time
-	// BeatAge is how long ago the DC heard each node; only on the DC.
+	// BeatAge is the age of each node's last heartbeat. Only the DC has it.
 	BeatAge map[string]time.Duration
 	// Links are those from this node to the others, as far as their state is known.
 	Links []Link
@@ -71,7 +71,7 @@ type Link struct {
 // Datagrams are counts since the daemon's start.
 type Datagrams struct{ Sent, Received, Dropped, Refused uint64 }
 
-// maxScrapes are answered at once: each looks at the whole CIB, and the daemon has more important things to do.
+// maxScrapes bounds concurrent scrapes, because each one unpacks the whole CIB.
 const maxScrapes = 4
 
 // Handler answers /metrics from the source, with the Go runtime's and the

@@ -73,7 +73,7 @@ func systoleMetrics(out *series, s Source) {
 	}
 }
 
-// corosync adds those that dashboards for corosync look for.
+// corosync adds the quorum and membership series that dashboards for Corosync expect.
 func corosync(out *series, s Source) {
 	voters, present, faulty := 0, 0, 0
 	ids := nodeIDs(s)
@@ -89,10 +89,7 @@ func corosync(out *series, s Source) {
 		if !v.Online {
 			faulty++
 		}
-		local := "false"
-		if v.Node == s.Node {
-			local = "true"
-		}
+		local := strconv.FormatBool(v.Node == s.Node)
 		out.add(memberVotes, votes, id, v.Node, local)
 		out.add(rings, boolValue(v.Online), strconv.FormatUint(s.Term, 10), id, "0", v.Addr)
 	}
@@ -104,8 +101,8 @@ func corosync(out *series, s Source) {
 	out.add(ringErrors, float64(faulty))
 }
 
-// nodeIDs are the nodes' ids from the CIB; a server that is not in it yet gets
-// one made of its name, since two without an id would be one series.
+// nodeIDs returns the nodes' IDs from the CIB. A node that is not there yet gets a hash of its name, to keep its series
+// distinct.
 func nodeIDs(s Source) map[string]string {
 	ids := map[string]string{}
 	for _, v := range s.Servers {
@@ -124,7 +121,7 @@ func nodeIDs(s Source) map[string]string {
 	return ids
 }
 
-// scraped says that the collectors worked; they cannot fail, but dashboards ask.
+// scraped adds the exporter's own success and duration series. The collectors cannot fail, but dashboards expect these.
 func scraped(out *series, took time.Duration) {
 	for _, c := range []string{"pacemaker", "corosync"} {
 		out.add(scrapeSeconds, took.Seconds(), c)

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -27,7 +28,7 @@ var (
 	cibLastWrittenFmt = time.ANSIC // the attribute cib-last-written
 )
 
-// pacemaker adds what follows from the CIB.
+// pacemaker adds the series that are derived from the CIB.
 func pacemaker(out *series, s *status.Status, dc string) {
 	for _, id := range s.NodesByName {
 		pacemakerNode(out, &s.Nodes[id], dc)
@@ -96,10 +97,7 @@ func pacemakerResource(out *series, s *status.Status, r *status.Resource) {
 			where = append(where, s.Nodes[n].Name)
 		}
 	}
-	managed := "false"
-	if r.Managed {
-		managed = "true"
-	}
+	managed := strconv.FormatBool(r.Managed)
 	for _, node := range where {
 		for _, st := range []struct {
 			name string
@@ -112,7 +110,7 @@ func pacemakerResource(out *series, s *status.Status, r *status.Resource) {
 	}
 }
 
-// role is a resource's present role, in lower case, as crm_mon has it; what nobody has seen running is stopped.
+// role returns a resource's current role in lower case, as crm_mon names it. An unknown role counts as stopped.
 func role(r *status.Resource, promotable bool) string {
 	switch {
 	case r.Role == status.RoleUnknown:
@@ -136,7 +134,7 @@ func ancestors(s *status.Status, r *status.Resource) (group, clone string, promo
 	return group, clone, promotable
 }
 
-// agent is "ocf:heartbeat:IPaddr2", "" for what a bundle implies.
+// agent returns a name such as "ocf:heartbeat:IPaddr2", or "" for the implicit resources of a bundle.
 func agent(c *model.Resource) string {
 	switch {
 	case c == nil || c.Class == "":
@@ -147,7 +145,7 @@ func agent(c *model.Resource) string {
 	return c.Class + ":" + c.Provider + ":" + c.Type
 }
 
-// failures adds failcount and threshold of everything that has run somewhere.
+// failures adds the fail count and the migration threshold of each primitive, for each node on which it has a history.
 func failures(out *series, s *status.Status) {
 	ev := s.Evaluator()
 	for _, n := range s.NodesByName {

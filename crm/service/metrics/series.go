@@ -13,7 +13,7 @@ type Family struct {
 	Counter    bool // it only grows
 }
 
-// Families are all of them.
+// Families returns all metrics that this package can report.
 func Families() []Family {
 	all := make([]Family, len(families))
 	for i, f := range families {
@@ -46,8 +46,8 @@ func counter(name, help string, labels ...string) *family {
 	return newFamily(prometheus.CounterValue, name, help, labels...)
 }
 
-// series collects values. Of two with one name and the same labels the first
-// stays: a second would make the whole scrape fail.
+// series collects the samples of one scrape. It drops a duplicate of a name and labels, which would make the whole scrape
+// fail.
 type series struct {
 	list []prometheus.Metric
 	seen map[string]bool

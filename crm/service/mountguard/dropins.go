@@ -13,16 +13,17 @@ import (
 	"systole/resources"
 )
 
-// This file decides which units systemd must not start without their file systems.
+// This file maintains the systemd drop-ins that keep a unit from starting while its file systems are not mounted.
 
 const (
 	pollInterval = 500 * time.Millisecond
-	// rewriteInterval finds the instances that a package has added to a unit, and a drop-in that somebody has removed.
+	// rewriteInterval is how often unchanged drop-ins are rewritten, to cover new instances of a unit and deleted drop-ins.
 	rewriteInterval = 30 * time.Second
 	writeTimeout    = 20 * time.Second
 )
 
-// Run keeps the drop-ins until ctx is done. They outlast the daemon, unless the node has departed.
+// Run keeps the drop-ins up to date until ctx is done. They stay after the daemon exits, unless the node has left the
+// cluster.
 func (g *Guard) Run(ctx context.Context) {
 	var written map[string][]string
 	var renewed time.Time
@@ -46,8 +47,9 @@ func (g *Guard) Run(ctx context.Context) {
 	}
 }
 
-// wantedMounts returns the mount points for the unit of each service. A unit that the cluster runs here, or is starting, needs only
-// those that the cluster mounts here too: a guard never overrules the scheduler.
+// wantedMounts returns the mount points that each unit must have. starting is a resource that is about to start, or "". A
+// unit that the cluster runs or starts here needs only what the cluster mounts here, so a drop-in never overrules the
+// scheduler.
 func (g *Guard) wantedMounts(starting string) map[string][]string {
 	points := map[string][]string{}
 	if g.cfg.Node.Departed() {
@@ -58,7 +60,7 @@ func (g *Guard) wantedMounts(starting string) map[string][]string {
 	inUse := map[string]bool{}
 	for _, s := range all {
 		id := s.Probe.Resource
-		// One that is only colocated may be waiting for its file system.
+		// A starting service that is only colocated with a file system, not ordered after it, may still wait for the mount.
 		waits := slices.ContainsFunc(s.Mounts, func(m readiness.Mount) bool { return m.Tie == readiness.Colocated })
 		if id == starting || g.runs(id) || g.inFlight(id, resources.ActionStart) && !waits {
 			inUse[s.Unit()] = true
@@ -74,7 +76,7 @@ func (g *Guard) wantedMounts(starting string) map[string][]string {
 	return points
 }
 
-// write brings the drop-ins up to date. A failure is a problem, and fails no operation.
+// write updates the drop-ins. A failure is reported by [Guard.Problems], and does not fail any operation.
 func (g *Guard) write(ctx context.Context, starting string) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
@@ -90,6 +92,7 @@ func (g *Guard) write(ctx context.Context, starting string) {
 	}
 }
 
+// withFamilies applies each unit's mount points to the unit's whole family, which includes its instances.
 func (g *Guard) withFamilies(ctx context.Context, wanted map[string][]string) (map[string][]string, error) {
 	points := map[string][]string{}
 	for unit, dirs := range wanted {
@@ -104,7 +107,7 @@ func (g *Guard) withFamilies(ctx context.Context, wanted map[string][]string) (m
 	return points, nil
 }
 
-// Problems says that the drop-ins could not be written.
+// Problems returns a problem if the last update of the drop-ins has failed.
 func (g *Guard) Problems() []problem.Problem {
 	err := g.fault.Load()
 	if err == nil || *err == nil {

@@ -1,4 +1,5 @@
 // Package mountguard keeps a service from running on the local files beneath the mount point of the cluster's file system.
+// For example, a database that starts at boot would otherwise use the local /var/lib/mysql instead of the shared one.
 //
 // It has systemd skip such a start, and it ends a server that runs anyway before the file system is mounted over it.
 // It never writes to the CIB. See DESIGN.md.
@@ -24,14 +25,14 @@ import (
 // Lookup finds an agent, as executor.Config has it.
 type Lookup = func(resources.AgentID) (resources.Agent, error)
 
-// Node is the running node.
+// Node is what the Guard needs from the running node.
 type Node interface {
 	resources.Lease
 	CIB() *cib.CIB
 	CatchUp(context.Context)
 	Manages(instance string) bool
 	Active() []*executor.Active
-	// Departed says that the node has left its cluster, or was removed from it.
+	// Departed reports whether the node has left its cluster, or was removed from it.
 	Departed() bool
 }
 
@@ -49,13 +50,13 @@ type Config struct {
 type Guard struct {
 	cfg Config
 
-	reading sync.Mutex // held while known is made
-	known   atomic.Pointer[services]
-	dropIns chan *systemd.Guards // whoever has taken them may change them
-	fault   atomic.Pointer[error]
+	reading sync.Mutex               // held while known is made
+	known   atomic.Pointer[services] // the cache of the method services
+	dropIns chan *systemd.Guards     // a lock that a context can give up on: receive the value to use it
+	fault   atomic.Pointer[error]    // the result of the last update of the drop-ins
 }
 
-// services are those of one configuration.
+// services are the services of one configuration, with their units and mounts.
 type services struct {
 	all     []readiness.Service
 	units   []string
@@ -71,7 +72,7 @@ func New(cfg Config) *Guard {
 	return g
 }
 
-// services follows the configuration.
+// services returns the services of the current configuration. The result is cached until the configuration changes.
 func (g *Guard) services() (s *services) {
 	g.reading.Lock()
 	defer g.reading.Unlock()
@@ -98,7 +99,7 @@ func (g *Guard) services() (s *services) {
 	return s
 }
 
-// find returns the zero value for a resource that is no service.
+// find returns the service of a resource instance, or the zero value if the resource is not a service.
 func (s *services) find(instance string) readiness.Service {
 	for _, service := range s.all {
 		if service.Probe.Resource == baseID(instance) {
@@ -113,7 +114,7 @@ func baseID(instance string) string {
 	return id
 }
 
-// active returns what the executor has of a resource; nil if it is stopped here.
+// active returns the executor's record of a resource, or nil if the resource is stopped here.
 func (g *Guard) active(resource string) *executor.Active {
 	for _, a := range g.cfg.Node.Active() {
 		if baseID(a.ID) == resource {
@@ -123,7 +124,7 @@ func (g *Guard) active(resource string) *executor.Active {
 	return nil
 }
 
-// runs says whether the cluster has started a resource here, or has found it running.
+// runs reports whether the cluster has started a resource here, or has found it running.
 func (g *Guard) runs(resource string) bool {
 	a := g.active(resource)
 	return a != nil && a.Role >= executor.RoleStarted
@@ -134,7 +135,7 @@ func (g *Guard) inFlight(resource string, action resources.Action) bool {
 	return a != nil && a.InFlight == action
 }
 
-// mountsHere says whether the cluster has a file system on this node, or is mounting it.
+// mountsHere reports whether the cluster has a file system on this node, or is mounting it.
 func (g *Guard) mountsHere(m readiness.Mount) bool {
 	a := g.active(m.Resource)
 	return a != nil && readiness.MountPoint(a.Op.Agent, a.Op.Params) == m.Dir

@@ -16,11 +16,12 @@ import (
 	"systole/resources/servers"
 )
 
-// This file has what is done before a mount, and before the start and the stop of a service.
+// This file wraps the agents. Before a mount, a start or a stop, it ends any server that uses the local files beneath a
+// mount point, because such a server could damage the cluster's file system.
 
 const waitPollInterval = 20 * time.Millisecond
 
-// Lookup returns the agents for the executor.
+// Lookup returns an agent for the executor, wrapped with the checks of this file.
 func (g *Guard) Lookup(id resources.AgentID) (resources.Agent, error) {
 	a, err := g.cfg.Lookup(id)
 	if err != nil || risk.Of(id) == risk.Address { // nothing may delay an address
@@ -59,7 +60,7 @@ func (a guarded) Execute(ctx context.Context, op resources.Op) resources.Result 
 	return a.Agent.Execute(ctx, op)
 }
 
-// withTimeShare gives a step a part of the time that its operation has left.
+// withTimeShare returns a context that expires after 1/parts of the time that ctx has left.
 func withTimeShare(ctx context.Context, parts time.Duration) (context.Context, context.CancelFunc) {
 	left := resources.DefaultTimeout
 	if end, bounded := ctx.Deadline(); bounded {
@@ -68,7 +69,8 @@ func withTimeShare(ctx context.Context, parts time.Duration) (context.Context, c
 	return context.WithTimeout(ctx, left/parts)
 }
 
-// beforeMount ends the services that run without the file system, the last one first.
+// beforeMount stops, in reverse order, the services that run without the file system, and then kills what still uses the
+// local files.
 func (g *Guard) beforeMount(ctx context.Context, op resources.Op) error {
 	var dependents []readiness.Service
 	ties := map[string]readiness.Tie{}
@@ -92,7 +94,7 @@ func (g *Guard) beforeMount(ctx context.Context, op resources.Op) error {
 	if err != nil {
 		return fmt.Errorf("%s was not mounted: %w", dir, err)
 	}
-	if before.Mounted { // by hand, so it is too late for a clean shutdown
+	if before.Mounted { // somebody has mounted it by hand, so it is too late for a clean shutdown
 		if err := g.kill(ctx, before, dir, dependents...); err != nil {
 			return err
 		}
@@ -120,7 +122,7 @@ func (g *Guard) beforeMount(ctx context.Context, op resources.Op) error {
 	return g.kill(ctx, after, dir, dependents...)
 }
 
-// beforeStart keeps the agent from adopting a server that is older than its mount.
+// beforeStart kills a server that was started before its file system was mounted, so that the agent does not adopt it.
 func (g *Guard) beforeStart(ctx context.Context, op resources.Op) error {
 	s := g.services().find(op.Resource)
 	g.awaitMounts(ctx, s)
@@ -136,7 +138,8 @@ func (g *Guard) beforeStart(ctx context.Context, op resources.Op) error {
 	return g.evict(ctx, graceCtx, s)
 }
 
-// awaitMounts gives the file systems that no order puts first the time to start.
+// awaitMounts waits for the file systems that are only colocated with a service, because no order constraint starts them
+// first.
 func (g *Guard) awaitMounts(ctx context.Context, s readiness.Service) {
 	graceCtx, cancel := withTimeShare(ctx, 2)
 	defer cancel()
@@ -148,7 +151,7 @@ func (g *Guard) awaitMounts(ctx context.Context, s readiness.Service) {
 	}
 }
 
-// beforeStop denies a clean shutdown to a server that a probe has adopted beneath its mount. It never fails the stop.
+// beforeStop kills a server that runs beneath its mount, so that it gets no clean shutdown. It never fails the stop.
 func (g *Guard) beforeStop(ctx context.Context, op resources.Op) {
 	ctx, cancel := withTimeShare(ctx, 4)
 	defer cancel()
@@ -157,7 +160,8 @@ func (g *Guard) beforeStop(ctx context.Context, op resources.Op) {
 	}
 }
 
-// killCovered looks beneath every mount, even if it cannot finish with one.
+// killCovered kills the service's processes that use files hidden by one of its mounts. An error at one mount skips no
+// other.
 func (g *Guard) killCovered(ctx context.Context, s readiness.Service) (killed bool, failed error) {
 	for _, m := range s.Mounts {
 		if !g.mountsHere(m) {
@@ -173,10 +177,11 @@ func (g *Guard) killCovered(ctx context.Context, s readiness.Service) (killed bo
 	return killed, failed
 }
 
-// programs chooses processes by name. Nil chooses none, and saves the search of the machine.
+// programs selects processes by name. nil selects none, which avoids a scan of all processes.
 type programs = func(name string) bool
 
-// adoptable are the databases that an agent might take for its own: any, unless it is known to run something else.
+// adoptable selects the databases that an agent might mistake for its own: all of them, unless it is known to run something
+// else.
 func adoptable(agent resources.AgentID) programs {
 	kind := risk.Server(agent).Kind
 	runsOtherServer := kind != "" && kind != servers.Database
@@ -213,7 +218,7 @@ func (g *Guard) kill(ctx context.Context, found filesystem.Beneath, dir string, 
 	return found.Kill(ctx)
 }
 
-// evict stops a service if it is running. A unit that takes longer than its share of the patience is killed.
+// evict stops a service if it is running. A unit that does not stop within its share of graceCtx is killed.
 func (g *Guard) evict(ctx, graceCtx context.Context, s readiness.Service) error {
 	const message = "stopping a service that was started without its file system"
 	units, err := g.runningUnits(ctx, s)
@@ -257,7 +262,8 @@ func stopError(stop resources.Op, res resources.Result) error {
 	return fmt.Errorf("%s is running outside the cluster's control, and its stop failed (%s); stop it by hand", stop.Resource, res.Reason)
 }
 
-// answersProbe says whether a script or a built-in agent finds its service running. Many fail without their file system, which must not block the mount.
+// answersProbe reports whether a probe finds the service running. A failed probe counts as no: many fail without their file
+// system.
 func (g *Guard) answersProbe(ctx context.Context, s readiness.Service) bool {
 	if s.Probe.Agent.Class == resources.ClassSystemd {
 		return false
@@ -268,7 +274,7 @@ func (g *Guard) answersProbe(ctx context.Context, s readiness.Service) bool {
 	return !res.Failed(s.Probe) && res.Status == resources.StatusDone && res.Code != resources.NotRunning
 }
 
-// execute runs an operation under its own resource's mark, by which an agent finds the scope of its service.
+// execute runs an operation with its own resource's process mark, by which an agent finds the systemd scope of its service.
 func (g *Guard) execute(ctx context.Context, op resources.Op) resources.Result {
 	agent, err := g.cfg.Lookup(op.Agent)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Part is what a report has of one node; Missing says in sentences what it could not get.
+// Part lists the files that a report has from one node. Missing has a sentence for everything that could not be collected.
 type Part struct {
 	Node    string
 	Files   []File
@@ -25,19 +25,19 @@ type File struct {
 	Size int
 }
 
-// missingFile has the sentences of [Part.Missing], one a line, at the end of what a node packs.
+// missingFile is the last file of a node's archive. It has the sentences of [Part.Missing], one per line.
 const missingFile = "missing.txt"
 
 // packer writes a tar archive, file by file.
 type packer struct {
 	out     *tar.Writer
-	at      time.Time // of all files
-	hide    func(string) string
-	missing strings.Builder
-	failed  error // of the archive itself: nothing more is written
+	at      time.Time           // of all files
+	hide    func(string) string // redacts secrets from error messages; may be nil
+	missing strings.Builder     // the content of missingFile
+	failed  error               // of the archive itself: nothing more is written
 }
 
-// add writes a file unless it is empty, and notes what was wrong with it.
+// add writes a file, unless it is empty. If problem is not nil, it is recorded for missingFile.
 func (p *packer) add(name string, data []byte, problem error) {
 	if problem != nil {
 		text := problem.Error()
@@ -59,7 +59,7 @@ func (p *packer) close() error {
 	return errors.Join(p.failed, p.out.Close())
 }
 
-// fileDescriptions says what the files are.
+// fileDescriptions describe the files and directories in contents.txt.
 var fileDescriptions = map[string]string{
 	"events.txt": "cluster events, as text", "events.json": "the same events as JSON", "systoled.log": "the daemon's log",
 	"cib.xml": "configuration and status when the report was made", "changes.json": "who changed the configuration", "status.json": "the cluster status as seen by the node",
@@ -83,8 +83,8 @@ func contents(parts []Part, s Span) string {
 	return b.String()
 }
 
-// Write makes a compressed tar archive whose files are below a directory called name. ask gives what a node
-// packs. The list of what is there comes last, and is returned.
+// Write writes the report as a compressed tar archive, with all files in the directory name. ask returns one node's
+// archive. The last file is the table of contents, which is also returned.
 func Write(w io.Writer, name string, nodes []string, ask func(node string) (io.ReadCloser, error), s Span, now time.Time) ([]Part, error) {
 	z := gzip.NewWriter(w)
 	p := packer{out: tar.NewWriter(z), at: now}
@@ -96,7 +96,7 @@ func Write(w io.Writer, name string, nodes []string, ask func(node string) (io.R
 	return parts, errors.Join(p.failed, p.out.Close(), z.Close())
 }
 
-// Below writes what a node packs as an archive again, with all files below a directory.
+// Below copies one node's archive to w, and moves all its files into the directory name.
 func Below(w io.Writer, name string, packed io.ReadCloser) error {
 	p := packer{out: tar.NewWriter(w), at: time.Now()}
 	part := p.addNode(name+"/", name, func(string) (io.ReadCloser, error) { return packed, nil })
@@ -104,7 +104,7 @@ func Below(w io.Writer, name string, packed io.ReadCloser) error {
 	return errors.Join(p.failed, p.out.Close())
 }
 
-// addNode puts what a node packs below a directory.
+// addNode copies the files of a node's archive into the directory below. Errors are recorded in the returned Part.
 func (p *packer) addNode(below, node string, ask func(node string) (io.ReadCloser, error)) Part {
 	part := Part{Node: node}
 	body, err := ask(node)
@@ -136,7 +136,7 @@ func (p *packer) addNode(below, node string, ask func(node string) (io.ReadClose
 	}
 }
 
-// safeName keeps a name from leading out of the directory.
+// safeName turns a node name into a single path element that cannot escape from the directory.
 func safeName(name string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(name, "/", "_"), "..", "_")
 }

@@ -10,18 +10,18 @@ import (
 	"systole/crm/redact"
 )
 
-// redactor takes the secrets out of documents and texts.
+// redactor removes secrets from the CIBs and texts of a report.
 type redactor struct {
-	marks  redact.Marks
-	values []string // that are secret, or were
+	marks  redact.Marks // which parameters are private
+	values []string     // the values that are secret now, or were earlier
 	texts  *strings.Replacer
 }
 
 // maxHistoryBytes bounds the earlier configurations that are searched for secrets: the newest are taken.
 const maxHistoryBytes = 64 << 20
 
-// newRedactor knows the secrets of the present CIB and of the configurations before it, because an old password may still be in a
-// log or in another parameter. changes has the newest first.
+// newRedactor collects the secrets of the current CIB and of earlier configurations, because an old password may still be
+// in a log or in another parameter. changes has the newest first.
 func (l Local) newRedactor(ctx context.Context, root *cib.Element, changes []api.Change) redactor {
 	h := redactor{marks: redact.Recorded(root, l.Private.In(ctx))}
 	h.values = redact.Find(root, h.marks).Values()
@@ -43,7 +43,7 @@ func (l Local) newRedactor(ctx context.Context, root *cib.Element, changes []api
 
 func (h redactor) text(s string) string { return h.texts.Replace(s) }
 
-// document is a CIB without secrets. A scheduler input may be older than the history, so its own secrets are looked for too.
+// document returns a CIB as XML without secrets. It also redacts the document's own, as it may be older than the history.
 func (h redactor) document(root *cib.Element) []byte {
 	secrets := redact.Find(root, redact.Recorded(root, h.marks))
 	return []byte(redact.Blotter(append(secrets.Values(), h.values...)...).Replace(secrets.Mask(root).String()) + "\n")

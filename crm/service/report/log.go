@@ -39,7 +39,7 @@ func DaemonLog(ctx context.Context, s Span, limit int) ([]byte, error) {
 	return out.data(), nil
 }
 
-// fileTail is the end of a file; all of it is about the daemon, so no time is looked for.
+// fileTail returns the last limit bytes of a log file. It does not filter by time.
 func fileTail(path string, limit int) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {

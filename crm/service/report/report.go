@@ -25,7 +25,7 @@ import (
 	"systole/crm/redact"
 )
 
-// Span is the stretch of time that is asked about.
+// Span is the period that a report covers.
 type Span struct {
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`
@@ -39,7 +39,7 @@ const (
 	maxLog = 16 << 20
 )
 
-// Local packs what this node has.
+// Local collects this node's part of a report.
 type Local struct {
 	Node    string
 	Version string
@@ -47,11 +47,11 @@ type Local struct {
 	Backend api.Backend
 	// Private tells which parameters agents mark as private; it may be nil.
 	Private redact.Source
-	// Log gives the daemon's log of a stretch of time, at most so many bytes.
+	// Log returns the daemon's log for a period, up to the given number of bytes.
 	Log func(context.Context, Span, int) ([]byte, error)
 }
 
-// Pack writes a tar archive of what this node has. Whatever cannot be had is named in it, and keeps nothing else out.
+// Pack writes this node's data as a tar archive. It lists what it cannot collect in missingFile, and goes on with the rest.
 func (l Local) Pack(ctx context.Context, s Span, w io.Writer) error {
 	p := packer{out: tar.NewWriter(w), at: time.Now()}
 	now, err := l.Backend.CIB(ctx, true)
@@ -82,7 +82,7 @@ func (l Local) Pack(ctx context.Context, s Span, w io.Writer) error {
 	return p.close()
 }
 
-// inputs are the scheduler's in the time asked about, and the last one before it, for what was decided then.
+// inputs adds the scheduler inputs of the period, and the last one before it, which was in effect when the period began.
 func (l Local) inputs(ctx context.Context, s Span, hide redactor, p *packer) {
 	files, err := l.Backend.Inputs(ctx)
 	if err != nil {
@@ -116,7 +116,7 @@ func (l Local) inputs(ctx context.Context, s Span, hide redactor, p *packer) {
 	}
 }
 
-// eventLines is a line for each event.
+// eventLines formats the events as text, one per line. Warnings are marked with "!".
 func eventLines(events []api.HistoryEvent) string {
 	var b strings.Builder
 	for _, e := range events {

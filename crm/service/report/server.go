@@ -10,15 +10,15 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// ServerOptions of [NewServer].
+// ServerOptions are the arguments of [NewServer].
 type ServerOptions struct {
 	Local
 	// Peers is an HTTP client whose URL host is a node name, over ProtoRPC.
 	Peers *http.Client
 }
 
-// Server packs what its node has, and hands on what another one packs. It has no state, and
-// holds one file at a time.
+// Server serves this node's archive, and relays those of other nodes. It has no state, and holds one file in memory at a
+// time.
 type Server struct{ o ServerOptions }
 
 // NewServer makes a Server; mount its handlers.
@@ -53,7 +53,8 @@ func (s *Server) PeerHandler() http.Handler {
 	return mux
 }
 
-// AdminHandler answers [Ask] below AdminPrefix, to root only: logs may have what no list hides.
+// AdminHandler answers [Ask] below AdminPrefix. It is for root only, because logs may contain secrets that no redaction
+// knows.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+AdminPrefix+pathPack, api.RootOnly("create a report", api.Stream(maxQuestion, func(ctx context.Context, q Question, w io.Writer) error {

@@ -18,8 +18,7 @@ const Reference = redact.Reference
 // Lookup finds an agent, as executor.Config has it.
 type Lookup func(resources.AgentID) (resources.Agent, error)
 
-// Agents puts secrets into the operations of the agents that lookup finds, and
-// takes them out of what the agents say.
+// Agents wraps the agents of lookup, so that their operations get the secrets' values and their output is redacted.
 func (s *Server) Agents(lookup Lookup) Lookup {
 	return func(id resources.AgentID) (resources.Agent, error) {
 		a, err := lookup(id)
@@ -53,9 +52,9 @@ func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	})
 }
 
-// Lend runs an agent with the values of a resource's secrets, and takes them out of
-// what it says, together with the values of parameters that have secret names. Nothing outside of this package gets them in another way. Secrets
-// that are not known are left out of the parameters and named.
+// WithSecrets calls run with the references in params replaced by the resource's secrets. Unknown secrets are omitted, and
+// named in missing. It redacts the secrets from the result, and also the values of parameters with names such as
+// "password".
 func (s *Server) Lend(ctx context.Context, resource string, params map[string]string, run func(params map[string]string, missing []string) resources.Result) resources.Result {
 	resolved, missing := s.resolve(ctx, resource, params)
 	return redact.Result(redactResult(run(resolved, missing), params, resolved), redact.Among(params, nil))
@@ -70,11 +69,10 @@ func (a watcher) Watch(ctx context.Context, op resources.Op) bool {
 	return a.Agent.(resources.Watcher).Watch(ctx, op)
 }
 
-// resolve replaces references in a resource's parameters by values; those that
-// are not known are left out and named. What this node does not know the others
-// are asked for, once.
+// resolve replaces the references in params by their values. If one is unknown here, it pulls from the other nodes once.
+// Those that are still unknown are omitted, and named in missing.
 func (s *Server) resolve(ctx context.Context, resource string, params map[string]string) (resolved map[string]string, missing []string) {
-	if !hasReference(params) {
+	if !slices.Contains(slices.Collect(maps.Values(params)), Reference) {
 		return params, nil
 	}
 	resolved, missing = s.o.Vault.resolve(baseID(resource), params)
@@ -83,15 +81,6 @@ func (s *Server) resolve(ctx context.Context, resource string, params map[string
 		resolved, missing = s.o.Vault.resolve(baseID(resource), params)
 	}
 	return resolved, missing
-}
-
-func hasReference(params map[string]string) bool {
-	for _, v := range params {
-		if v == Reference {
-			return true
-		}
-	}
-	return false
 }
 
 func (v *Vault) resolve(resource string, params map[string]string) (resolved map[string]string, missing []string) {
@@ -116,7 +105,7 @@ func baseID(resource string) string {
 	return id
 }
 
-// redactResult takes secret values out of what an agent said.
+// redactResult removes the resolved secrets from an agent's output.
 func redactResult(res resources.Result, configured, resolved map[string]string) resources.Result {
 	var values []string
 	for name, v := range configured {

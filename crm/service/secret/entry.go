@@ -22,7 +22,7 @@ type Key struct {
 // Accounts is the Resource of the keys under which the console's accounts are kept. No resource can have an id with an @.
 const Accounts = "@console"
 
-// Entry is a secret as it travels between nodes. A deleted one stays, without a value.
+// Entry is one secret as it is stored and replicated. A deleted secret stays as a tombstone, without a value.
 type Entry struct {
 	Key
 	Value   cluster.Secret `json:"value,omitempty"`
@@ -58,7 +58,7 @@ func (e Entry) check() error {
 	return e.Key.Check()
 }
 
-// newer orders two entries of one key, the same on every node.
+// newer reports whether a supersedes b. The last writer wins, and ties are broken in the same way on every node.
 func newer(a, b Entry) bool {
 	gone := func(e Entry) int {
 		if e.Deleted {
@@ -70,10 +70,10 @@ func newer(a, b Entry) bool {
 		cmp.Compare(gone(a), gone(b)), bytes.Compare(a.Value, b.Value)) > 0
 }
 
-// set is all entries by key. It is a value: merge returns a new one.
+// set holds all entries by key. It is immutable: merge returns a new set.
 type set map[Key]Entry
 
-// merge takes in what is newer. changed is false if nothing was.
+// merge returns the set with those entries applied that are newer. changed is false if none was.
 func (s set) merge(entries []Entry) (merged set, changed bool, err error) {
 	merged = maps.Clone(s)
 	if merged == nil {
@@ -94,7 +94,7 @@ func (s set) merge(entries []Entry) (merged set, changed bool, err error) {
 	return merged, changed, nil
 }
 
-// next is the version of a change made now by one who knows this set.
+// next returns the version for a new change: the time in microseconds, but above every known version.
 func (s set) next(now time.Time) uint64 {
 	version := uint64(max(now.UnixMicro(), 1))
 	for _, e := range s {
@@ -103,7 +103,7 @@ func (s set) next(now time.Time) uint64 {
 	return version
 }
 
-// versions is what another node needs to know to tell what this one lacks.
+// versions returns the entries without their values. Another node computes from them what this one lacks.
 func (s set) versions() []Entry {
 	out := s.list()
 	for i := range out {
@@ -112,7 +112,7 @@ func (s set) versions() []Entry {
 	return out
 }
 
-// newerThan is what one who knows the given versions lacks.
+// newerThan returns the entries that a node with the known versions lacks.
 func (s set) newerThan(known []Entry) (out []Entry) {
 	theirs := map[Key]Entry{}
 	for _, e := range known {
@@ -127,7 +127,7 @@ func (s set) newerThan(known []Entry) (out []Entry) {
 	return out
 }
 
-// list is in the order of the keys.
+// list returns the entries sorted by key.
 func (s set) list() []Entry {
 	return slices.SortedFunc(maps.Values(s), func(a, b Entry) int {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Parameter, b.Parameter))

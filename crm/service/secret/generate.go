@@ -2,10 +2,10 @@ package secret
 
 import "crypto/rand"
 
-// This file makes the passwords that nobody has to choose.
+// This file generates random passwords.
 
-// policySuffix satisfies password policies that ask for up to three characters of each kind. None needs quoting.
+// policySuffix satisfies password policies that require up to three characters of each class. None of them needs quoting.
 const policySuffix = "-Aa1.Qq5-Zz9"
 
-// NewPassword has at least 128 random bits.
+// NewPassword returns a password with at least 128 random bits.
 func NewPassword() string { return rand.Text() + policySuffix }

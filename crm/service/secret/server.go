@@ -13,10 +13,11 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/command"
+	"systole/crm/consensus/wake"
 	"systole/crm/service/cluster"
 )
 
-// ServerOptions of [NewServer].
+// ServerOptions are the arguments of [NewServer].
 type ServerOptions struct {
 	Vault *Vault
 	// Node is this node's name.
@@ -30,8 +31,7 @@ type ServerOptions struct {
 	Remember func(context.Context, command.Told)
 }
 
-// Server spreads the vault's changes and takes in those of other nodes. Its
-// state is the [Vault]'s.
+// Server replicates the [Vault]: it pushes local changes to all nodes, and pulls what this node has missed.
 type Server struct {
 	o ServerOptions
 }
@@ -48,14 +48,11 @@ const (
 // maxBody bounds what nodes send each other here.
 const maxBody = 32 << 20
 
-// Run asks the others for what this node has missed, soon after its start and
-// then every keepInterval, until ctx is done.
+// Run pulls missed changes from the other nodes until ctx is done, at intervals that double up to maxPullInterval.
 func (s *Server) Run(ctx context.Context) error {
 	for wait := firstInterval; ; wait = min(2*wait, maxPullInterval) {
 		s.pull(ctx)
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, wait) {
 			return nil
 		}
 	}
@@ -149,7 +146,7 @@ type Change struct {
 	Delete bool           `json:"delete,omitempty"`
 }
 
-// Spread says which nodes do not have it yet; they fetch it when they are back.
+// Spread is the result of a push. Late lists the nodes that did not receive it; they pull the change when they are back.
 type Spread struct {
 	Late []string `json:"late,omitempty"`
 }
@@ -278,7 +275,8 @@ func (a Admin) Get(ctx context.Context, k Key) (Value, error) {
 	return out, err
 }
 
-// Here is what this node knows of a secret. It asks no other, and so takes as long for one that there is not.
+// Here returns a secret from the local vault only. It asks no other node, so a missing secret takes no longer than a known
+// one.
 func (a Admin) Here(ctx context.Context, k Key) (Value, error) {
 	var out Value
 	err := a.API.Do(ctx, http.MethodPost, AdminPrefix+"here", k, &out)
@@ -298,7 +296,7 @@ func (a Admin) Sync(ctx context.Context) (Spread, error) {
 	return out, err
 }
 
-// String names the nodes that are late, "" when there are none.
+// String names the nodes that are late, or returns "" if there are none.
 func (s Spread) String() string {
 	if len(s.Late) == 0 {
 		return ""

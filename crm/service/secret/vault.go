@@ -1,6 +1,5 @@
-// Package secret keeps parameters that must not be in the CIB: passwords. Where
-// the CIB says "lrm://", the value is here, on every node, and is put in its
-// place when the agent is called ([Agents]).
+// Package secret stores the resource parameters that must not be in the CIB, such as passwords. The CIB has the
+// reference "lrm://" instead. Every node has the value, and inserts it when it calls the agent ([Server.Agents]).
 //
 // [Vault] owns the set and its file, sealed with the cluster key. [Server]
 // spreads changes between nodes over the cluster's TLS. DESIGN.md has the
@@ -28,7 +27,8 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// Vault is the secrets of this node. Safe for concurrent use; one per file.
+// Vault is this node's copy of all secrets, backed by an encrypted file. It is safe for concurrent use. Use one Vault per
+// file.
 type Vault struct {
 	path string
 
@@ -46,11 +46,11 @@ const (
 	purpose   = "secrets"
 )
 
-// errSealed: none of the keys opens the file.
+// errSealed means that none of the keys decrypts the file.
 var errSealed = errors.New("it was not encrypted with any of this cluster's keys")
 
-// Open reads the vault in a directory of its own, with the cluster's keys. A file
-// that cannot be used is put aside; spoilt says why, and the others must be asked.
+// Open reads the vault in dir, using the cluster's keys. If the file is unusable, Open renames it and returns an empty
+// vault. discarded then has the reason, and the secrets must be pulled from other nodes.
 func Open(dir string, keys [][]byte) (v *Vault, discarded error, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, nil, fmt.Errorf("cannot open the secrets: %w", err)
@@ -96,7 +96,7 @@ func (v *Vault) Get(k Key) (cluster.Secret, bool) {
 	return e.Value, ok && !e.Deleted
 }
 
-// put makes and keeps a change of this node.
+// put stores a change that was made on this node, and returns it as a new entry.
 func (v *Vault) put(k Key, value cluster.Secret, deleted bool, writer string, now time.Time) (Entry, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -105,14 +105,14 @@ func (v *Vault) put(k Key, value cluster.Secret, deleted bool, writer string, no
 	return e, err
 }
 
-// take keeps what is newer of another node's entries.
+// take stores those of another node's entries that are newer.
 func (v *Vault) take(entries []Entry) (changed bool, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.mergeAndSave(entries)
 }
 
-// mergeAndSave merges and writes, under the lock.
+// mergeAndSave merges entries into the vault, and writes the file. The caller holds v.mu.
 func (v *Vault) mergeAndSave(entries []Entry) (changed bool, err error) {
 	all, changed, err := v.all.merge(entries)
 	if err != nil || !changed {
@@ -128,7 +128,8 @@ func (v *Vault) mergeAndSave(entries []Entry) (changed bool, err error) {
 	return true, nil
 }
 
-// Mirror writes all secrets to w in plain text, and from now on every change. w must be memory, and must not wait.
+// Mirror writes all secrets to w in plain text, and then every change, for the deputy process. w must be in memory, and
+// never block.
 func (v *Vault) Mirror(w io.Writer) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -136,8 +137,8 @@ func (v *Vault) Mirror(w io.Writer) error {
 	return json.NewEncoder(w).Encode(v.all.list())
 }
 
-// Mirrored makes a vault without a file of what [Vault.Mirror] has written. It is only for reading. The last
-// change may be incomplete, if its writer has died; then nobody has used it.
+// Mirrored returns a read-only vault with what [Vault.Mirror] has written. It ignores an incomplete last change, which the
+// writer cannot have used before it died.
 func Mirrored(r io.Reader) *Vault {
 	var all []Entry
 	for changes := json.NewDecoder(r); ; {
@@ -185,7 +186,7 @@ func (v *Vault) Rekey(keys [][]byte) error {
 	return v.write(v.all)
 }
 
-// Export is all that is needed to have the secrets again, in plain text, and how many there are.
+// Export returns all secrets in plain text, for a backup, and their number.
 func (v *Vault) Export() (plain cluster.Secret, count int, err error) {
 	entries := slices.DeleteFunc(v.snapshot().list(), func(e Entry) bool { return e.Deleted })
 	if plain, err = json.Marshal(entries); err != nil {

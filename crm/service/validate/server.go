@@ -9,7 +9,7 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// ServerOptions of [NewServer].
+// ServerOptions are the arguments of [NewServer].
 type ServerOptions struct {
 	Local
 	// Members lists the nodes of the cluster.
@@ -50,7 +50,8 @@ func (s *Server) AdminHandler() http.Handler {
 	return mux
 }
 
-// askCluster asks here, and the other nodes for what is open then.
+// askCluster validates on this node first. What is neither accepted nor refused here goes to the other nodes, and the
+// highest verdict wins. It stops waiting as soon as all of those resources are accepted.
 func (s *Server) askCluster(ctx context.Context, qs []Question) ([]Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, totalTimeout)
 	defer cancel()
@@ -106,10 +107,10 @@ func (s *Server) askCluster(ctx context.Context, qs []Question) ([]Answer, error
 	return answers, nil
 }
 
-// ErrOld: the daemon is of a release that asks no agents.
+// ErrOld means that the running daemon is too old to validate parameters.
 var ErrOld = errors.New("the running daemon is from an older release")
 
-// Cluster asks through a running daemon.
+// Cluster asks a running daemon to validate the resources, on its own node or on others.
 func Cluster(ctx context.Context, c *api.Client, qs []Question) (answers []Answer, err error) {
 	err = c.Do(ctx, http.MethodPost, AdminPrefix+pathAsk, qs, &answers)
 	if e, refused := errors.AsType[*api.Error](err); refused && e.Code == api.CodeSoftware {

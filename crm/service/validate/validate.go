@@ -23,18 +23,18 @@ type Question struct {
 	Meta     map[string]string // as resources.Op has it
 }
 
-// Verdict is what came of a question. The greater of two from different nodes counts.
+// Verdict is the result of a validation. Among the verdicts of several nodes, the greatest counts.
 type Verdict int
 
 // The verdicts.
 const (
 	Unasked Verdict = iota // no node with the agent answered
-	Doubt                  // the agent misses something, which may be there later or elsewhere
+	Doubt                  // the agent lacks something, which may be there later or on another node
 	Refused                // it cannot run with these parameters
-	Fine
+	Fine                   // the parameters are accepted
 )
 
-// Answer to a question.
+// Answer is the result for one Question.
 type Answer struct {
 	Resource string
 	Verdict  Verdict
@@ -45,7 +45,7 @@ type Answer struct {
 const (
 	// parallel bounds the agents that are asked at a time: each may be a few processes.
 	parallel = 4
-	// totalTimeout bounds a whole commit's questions, and later those for other nodes.
+	// totalTimeout bounds all validations of one commit, and peerTimeout the part of them on other nodes.
 	totalTimeout = 4 * time.Second
 	peerTimeout  = 2 * time.Second
 )
@@ -53,13 +53,13 @@ const (
 // Local asks the agents of one node.
 type Local struct {
 	Node string
-	// Lookup finds agents that get their secrets; Native tells those that are part of the
-	// program. They say "not configured" only for what cannot be right anywhere.
+	// Lookup returns agents that get their secrets. Native reports whether an agent is built in. Built-in agents answer
+	// "not configured" only for parameters that are wrong on every node.
 	Lookup func(resources.AgentID) (resources.Agent, error)
 	Native func(resources.AgentID) bool
 }
 
-// Ask answers all questions, in their order. Those it has no time for are Unasked.
+// Ask validates the resources in parallel, and returns the answers in order. Those for which time runs out are Unasked.
 func (l Local) Ask(ctx context.Context, qs []Question) []Answer {
 	out := make([]Answer, len(qs))
 	next := make(chan int)
@@ -116,9 +116,8 @@ func (l Local) askAgent(ctx context.Context, q Question) Answer {
 	return a
 }
 
-// probeSucceeds tells whether a probe gets an answer. Scripts also say "not configured" while a
-// file system is not mounted; then a probe, which is the first thing that happens to the
-// resource, finds it stopped, and the start comes after the mount.
+// probeSucceeds reports whether a probe works with these parameters. Scripts also answer "not configured" while a file
+// system is not mounted. That is harmless if the probe works, because the start comes after the mount.
 func (l Local) probeSucceeds(ctx context.Context, agent resources.Agent, op resources.Op) bool {
 	op.Action = resources.ActionMonitor
 	switch agent.Execute(ctx, op).Code {
