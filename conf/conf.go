@@ -185,8 +185,7 @@ func unknown(key string) error {
 	return fmt.Errorf("%q is unknown: systole.conf(5) lists all keys", clip(key))
 }
 
-// editDistance returns the Levenshtein distance of two words. If a is much longer than b, it returns len(a) without
-// computing it.
+// editDistance returns the Levenshtein distance of two words. If a is much longer than b, it returns len(a) without computing it.
 func editDistance(a, b string) int {
 	if len(a) > 2*len(b)+4 {
 		return len(a)

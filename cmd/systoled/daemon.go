@@ -183,8 +183,7 @@ func (d *daemon) leaseFile() *leaseFile {
 	return &leaseFile{path: filepath.Join(d.conf.RunDir, conf.LeaseFile)}
 }
 
-// listen opens the local API socket. Access is checked for each request by the peer's credentials; the mode is a second
-// barrier.
+// listen opens the local API socket. Access is checked for each request by the peer's credentials; the mode is a second barrier.
 func (d *daemon) listen() (net.Listener, error) {
 	if err := os.MkdirAll(d.conf.RunDir, 0o755); err != nil {
 		return nil, err
@@ -392,8 +391,7 @@ func (d *daemon) peerClient() *http.Client {
 	return &http.Client{Transport: transport.RoundTripper(d.fabric, transport.ProtoRPC)}
 }
 
-// members returns the current members. The cluster directory is only the fallback, because it lags by some seconds after a
-// join.
+// members returns the current members. The cluster directory is only the fallback, because it lags by some seconds after a join.
 func (d *daemon) members() []cluster.Member {
 	if all, err := d.node.Host().Members(context.Background()); err == nil {
 		return all
@@ -550,8 +548,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 // serverRetryDelay is the pause before a server that has failed is started again.
 const serverRetryDelay = 10 * time.Second
 
-// keepServing wraps an optional server, such as the web console. If the server fails, the error is logged and it is
-// restarted.
+// keepServing wraps an optional server, such as the web console. If the server fails, the error is logged and it is restarted.
 func (d *daemon) keepServing(failure string, serve func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for {
@@ -580,7 +577,7 @@ func (d *daemon) endGossip(heard bool) {
 	ended := make(chan error, 1)
 	go func() { ended <- end() }()
 	select {
-	case <-ended: // after an error the others show this node as failed, and no more
+	case <-ended: // an error only makes the others show this node as failed
 	case <-time.After(gossipLeaveTimeout):
 	}
 }

@@ -51,8 +51,7 @@ func (n network) Use(addrs []string) error {
 // listenRetryInterval is the pause between two attempts to listen on a link whose NIC is missing.
 const listenRetryInterval = 15 * time.Second
 
-// maintainLinks retries listening on links whose NIC is missing, and keeps this node's first address in Raft's
-// configuration.
+// maintainLinks retries listening on links whose NIC is missing, and keeps this node's first address in Raft's configuration.
 func (d *daemon) maintainLinks(ctx context.Context) error {
 	for entered := ""; ; {
 		if addr := d.fabric.Addr(); addr != entered {

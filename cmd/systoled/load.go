@@ -15,8 +15,7 @@ import (
 // too coarse.
 const loadSampleInterval = 100 * time.Millisecond
 
-// cpuSampler measures the CPU load between two calls of load. Niced processes do not count, because they yield the CPU
-// anyway.
+// cpuSampler measures the CPU load between two calls of load. Niced processes do not count, because they yield the CPU anyway.
 type cpuSampler struct {
 	mu          sync.Mutex
 	at          time.Time

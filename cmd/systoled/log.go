@@ -95,8 +95,7 @@ func (l *logWriter) queue(line []byte) {
 	l.backlog <- line
 }
 
-// await waits until the backlog is written or has been pending for wait. The caller must not hold l.mu: heartbeats may need
-// it.
+// await waits until the backlog is written or has been pending for wait. The caller must not hold l.mu: heartbeats may need it.
 func (l *logWriter) await(wait time.Duration) {
 	l.mu.Lock()
 	limit := time.After(wait - time.Since(l.busySince))
@@ -117,7 +116,7 @@ func (l *logWriter) await(wait time.Duration) {
 // drain writes the backlog, for as long as the program runs.
 func (l *logWriter) drain() {
 	for line := range l.backlog {
-		_, _ = l.w.Write(line) // there is nowhere to say that it failed
+		_, _ = l.w.Write(line) // there is no other place to report a failure
 		l.unwritten.Add(-1)
 		l.written.Ring()
 	}

@@ -41,6 +41,7 @@ func main() {
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 
+// run parses the command line, runs the daemon or one of its helper modes, and returns the exit status.
 func run(args []string, stdout, stderr io.Writer) int {
 	flags := flag.NewFlagSet("systoled", flag.ContinueOnError)
 	flags.SetOutput(stderr)
@@ -81,7 +82,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	inheritSignal(signals)
 	d := daemon{conf: cfg, log: log, signals: signals}
 	err = d.run(context.Background())
-	if err == nil && d.reexec.Load() || errors.Is(err, store.ErrDiscarded) {
+	if restartGranted := err == nil && d.reexec.Load(); restartGranted || errors.Is(err, store.ErrDiscarded) {
 		passOnSignal(signals)
 		err = execInstalled(log)
 	}

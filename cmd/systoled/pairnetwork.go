@@ -70,8 +70,7 @@ func (w pairNetwork) Announce(params map[string]string) {
 	}
 }
 
-// Ping reports whether host answers. The source is never a virtual IP, whose replies the peer or the kernel guard might
-// get.
+// Ping reports whether host answers. The source is never a virtual IP, whose replies the peer or the kernel guard might get.
 func (w pairNetwork) Ping(ctx context.Context, host string) bool {
 	addr, _ := netip.ParseAddr(host) // New refuses one that is not valid
 	spec := check.Spec{Kind: check.Ping}

@@ -23,8 +23,8 @@ import (
 	"systole/integration/loopback"
 )
 
-// peersPatience bounds one question to the peers' port; it is never reached.
-const peersPatience = time.Minute
+// peersTimeout bounds one question to the peers' port; it is never reached.
+const peersTimeout = time.Minute
 
 // TestOnlyMembersReachSecrets: the peers' port of the daemon as it is built gives
 // secrets to a member of the cluster, and takes them from one; from anybody else
@@ -40,7 +40,7 @@ func TestOnlyMembersReachSecrets(t *testing.T) {
 	rpc, join := "systole-"+string(transport.ProtoRPC), "systole-"+string(transport.ProtoJoin)
 	withTLS := func(proto string, certificates ...tls.Certificate) func() (net.Conn, error) {
 		return func() (net.Conn, error) {
-			dialer := &net.Dialer{Timeout: peersPatience}
+			dialer := &net.Dialer{Timeout: peersTimeout}
 			return tls.DialWithDialer(dialer, "tcp", addr, &tls.Config{NextProtos: []string{proto}, Certificates: certificates, InsecureSkipVerify: true})
 		}
 	}
@@ -58,7 +58,7 @@ func TestOnlyMembersReachSecrets(t *testing.T) {
 		name string
 		dial func() (net.Conn, error)
 	}{
-		{"without TLS", func() (net.Conn, error) { return net.DialTimeout("tcp", addr, peersPatience) }},
+		{"without TLS", func() (net.Conn, error) { return net.DialTimeout("tcp", addr, peersTimeout) }},
 		{"without a certificate", withTLS(rpc)},
 		{"as one who joins", withTLS(join)},
 		{"with a certificate of another cluster's CA", withTLS(rpc, other.Credentials().Certificate)},
@@ -86,7 +86,7 @@ func askPeer(t *testing.T, dial func() (net.Conn, error), verb string, in []secr
 		return ""
 	}
 	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(peersPatience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(peersTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	body, err := json.Marshal(in)

@@ -100,8 +100,7 @@ func rehearse(cfg conf.Config, stdin io.Reader, stdout, stderr io.Writer) int {
 	return int(exit.OK)
 }
 
-// checkSuccessor returns an error if a daemon with cfg could not replace p. The zero p means that nothing is known about
-// it.
+// checkSuccessor returns an error if a daemon with cfg could not replace p. The zero p means that nothing is known about it.
 func (p predecessor) checkSuccessor(cfg conf.Config) error {
 	if err := errors.Join(checkSameDir("cluster-dir", p.ClusterDir, cfg.ClusterDir), checkSameDir("run-dir", p.RunDir, cfg.RunDir)); err != nil {
 		return err
@@ -119,8 +118,7 @@ func (p predecessor) checkSuccessor(cfg conf.Config) error {
 	return nil
 }
 
-// checkSameDir refuses a changed directory, because the successor would lose the lease, the running resources and the Raft
-// votes.
+// checkSameDir refuses a changed directory, because the successor would lose the lease, the running resources and the Raft votes.
 func checkSameDir(key, before, now string) error {
 	a, _ := os.Stat(before)
 	b, _ := os.Stat(now)
@@ -130,6 +128,7 @@ func checkSameDir(key, before, now string) error {
 	return fmt.Errorf("%s cannot change from %s to %s while the daemon runs: stop systoled, move the directory, and then start systoled again", key, before, now)
 }
 
+// tryNetwork checks that the cluster port can be opened, and that changed addresses remain reachable.
 func (p predecessor) tryNetwork(d *daemon) error {
 	if err := d.openWire(); err == nil {
 		d.wire.Close()
@@ -142,6 +141,7 @@ func (p predecessor) tryNetwork(d *daemon) error {
 	return nil
 }
 
+// tryServers checks the ports of the metrics and the console, and the console's program and certificate.
 func (p predecessor) tryServers(d *daemon) error {
 	c := d.conf
 	if overlap(c.Metrics, c.Bind) || overlap(c.Console, c.Bind) || overlap(c.Metrics, c.Console) {

@@ -67,7 +67,7 @@ func TestRehearsal(t *testing.T) {
 	}
 }
 
-func TestAddressOnNoInterfaceIsSaid(t *testing.T) {
+func TestAddressOnNoInterfaceIsReported(t *testing.T) {
 	d := &daemon{conf: conf.Default()}
 	d.id.Addr = "192.0.2.77:7737"
 	if got := strings.Join(d.warnings(t.Context()), " "); !strings.Contains(got, "192.0.2.77 is not on any interface") || !strings.Contains(got, "crm cluster address") {

@@ -136,8 +136,7 @@ func (d *daemon) leave(ctx context.Context, sig os.Signal, stop context.CancelCa
 	}
 }
 
-// warnOfOutage warns in the log and in "systemctl status" if this shutdown stops services. A signal cannot ask for
-// confirmation.
+// warnOfOutage warns in the log and in "systemctl status" if this shutdown stops services. A signal cannot ask for confirmation.
 func (d *daemon) warnOfOutage() {
 	if outage := d.node.Outage().String(); outage != "" {
 		d.log.Warn("this shutdown stops services", "reason", outage)
@@ -183,8 +182,7 @@ func execInstalled(log *slog.Logger) error {
 	return fmt.Errorf("cannot re-execute the daemon: %w", syscall.Exec(runningProgram, os.Args, os.Environ()))
 }
 
-// reapInherited waits for the children that this process had before the re-execution. They would otherwise remain as
-// zombies.
+// reapInherited waits for the children that this process had before the re-execution. They would otherwise remain as zombies.
 func reapInherited() {
 	lists, _ := filepath.Glob("/proc/self/task/*/children")
 	for _, list := range lists {

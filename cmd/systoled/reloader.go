@@ -44,7 +44,7 @@ func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 		return report(exit.Config, refused, err)
 	}
 	refusal := filepath.Join(cfg.RunDir, refusalName)
-	_ = os.Remove(refusal)                   // an old one
+	_ = os.Remove(refusal)                   // left by an earlier reload
 	oldRelease := known && before.Usual == 0 // it exits for a restart, and its DC lets all nodes restart at once
 	if oldRelease {
 		awaitTurn(api.NewClient(d.socket()))
@@ -106,13 +106,12 @@ func awaitTurn(daemon *api.Client) {
 	defer daemon.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), restartSlot)
 	defer cancel()
-	if s, err := daemon.Status(ctx); err == nil { // one that does not answer needs its restart
+	if s, err := daemon.Status(ctx); err == nil { // a daemon that does not answer is restarted at once
 		time.Sleep(untilTurn(s))
 	}
 }
 
-// untilTurn returns one restartSlot for each node whose name sorts before this one's, because any of them may be restarting
-// too.
+// untilTurn returns one restartSlot for each node whose name sorts before this one's, because any of them may be restarting too.
 func untilTurn(s api.Status) (wait time.Duration) {
 	for _, n := range s.Nodes {
 		if n.Name < s.Node {
@@ -122,8 +121,7 @@ func untilTurn(s api.Status) (wait time.Duration) {
 	return wait
 }
 
-// renewalDetector detects that a new run of the daemon has renewed the lease. The end of an inherited lease never moves
-// forward.
+// renewalDetector detects that a new run of the daemon has renewed the lease. The end of an inherited lease never moves forward.
 type renewalDetector struct{ last leaseholder.Kept }
 
 func (w *renewalDetector) renewed(before, now leaseholder.Kept) bool {

@@ -12,8 +12,7 @@ import (
 // leastRunBytes is the free space below which a start is likely to fail.
 const leastRunBytes = 256 << 10
 
-// fullRunDir returns a problem for the first of dirs that lacks space or inodes. They are on a tmpfs, so the check cannot
-// hang.
+// fullRunDir returns a problem for the first of dirs that lacks space or inodes. They are on a tmpfs, so the check cannot hang.
 func fullRunDir(node string, dirs ...string) []problem.Problem {
 	for _, dir := range dirs {
 		var fs unix.Statfs_t

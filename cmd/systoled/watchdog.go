@@ -51,8 +51,7 @@ func (d *daemon) disarmWatchdog() error {
 	return errors.Join(d.watchdog.Disarm(), os.Remove(d.watchdogMarker()))
 }
 
-// mustFeedWatchdog reports whether the watchdog stays armed after an exit, so that systemd must restart the daemon to feed
-// it.
+// mustFeedWatchdog reports whether the watchdog stays armed after an exit, so that systemd must restart the daemon to feed it.
 func (d *daemon) mustFeedWatchdog() bool {
 	return d.watchdog != nil && (d.node != nil || watchdog.MayStayArmed(d.conf.Watchdog))
 }

@@ -17,8 +17,7 @@ import (
 // driverTimeout bounds the search for the drivers and their loading.
 const driverTimeout = time.Minute
 
-// loadWatchdogDriver loads the watchdog drivers in /etc/modules-load.d if device is missing. It never adds softdog by
-// itself.
+// loadWatchdogDriver loads the watchdog drivers in /etc/modules-load.d if device is missing. It never adds softdog by itself.
 func (d *daemon) loadWatchdogDriver(device string) {
 	if _, err := os.Stat(device); device == "" || err == nil {
 		return

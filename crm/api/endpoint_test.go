@@ -70,7 +70,7 @@ func TestAskNode(t *testing.T) {
 	}
 }
 
-// Members of the daemon's group are told to be root; root and other nodes are let through.
+// Members of the daemon's group are asked to be root; root and other nodes are let through.
 func TestRootOnly(t *testing.T) {
 	h := RootOnly("open the safe", Endpoint(100, func(context.Context, struct{}) (string, error) { return "gold", nil }))
 	for _, c := range []struct {

@@ -27,6 +27,7 @@ func (l aclBackend) Events(ctx context.Context, q EventQuery) ([]HistoryEvent, e
 	})
 }
 
+// FollowEvents implements Backend. It skips the events that the user may not see.
 func (l aclBackend) FollowEvents(ctx context.Context, q EventQuery) iter.Seq2[HistoryEvent, error] {
 	return func(yield func(HistoryEvent, error) bool) {
 		for e, err := range l.Backend.FollowEvents(ctx, q) {
@@ -34,7 +35,7 @@ func (l aclBackend) FollowEvents(ctx context.Context, q EventQuery) iter.Seq2[Hi
 			seen := []HistoryEvent{e}
 			switch {
 			case refused != nil:
-				seen, err = make([]HistoryEvent, 1), refused
+				seen, err = make([]HistoryEvent, 1), refused // one empty event carries the error
 			case s != nil && err != nil:
 				err = redactError(s, err)
 			case s != nil:
@@ -57,7 +58,7 @@ func visibleEvents(s *acl.Sight, c *cib.CIB, q EventQuery, events []HistoryEvent
 		return nil, denied(err)
 	}
 	configured, reported := subjects(shown.Child("configuration")), subjects(shown.Child("status"))
-	all, unreadable := s.Reads("configuration"), sync.OnceValue(func() map[string]bool { return hiddenResources(s) })
+	readsConfig, unreadable := s.Reads("configuration"), sync.OnceValue(func() map[string]bool { return hiddenResources(s) })
 	out := make([]HistoryEvent, 0, len(events))
 	for _, e := range events {
 		hidden := func(kind string) func(string) bool {
@@ -66,12 +67,14 @@ func visibleEvents(s *acl.Sight, c *cib.CIB, q EventQuery, events []HistoryEvent
 				if kind == "attribute" {
 					return !reported[s]
 				}
-				return !configured[s] || e.Kind != EventChange && !reported[s]
+				return !configured[s] || e.Kind != EventChange && !reported[s] // other events also reveal status
 			}
 		}
-		if slices.ContainsFunc(e.Nodes, hidden("node")) || slices.ContainsFunc(e.Resources, hidden("resource")) ||
-			!all && slices.ContainsFunc(e.Objects, func(id string) bool { return !configured[subject{"object", id}] }) ||
-			e.Attribute != "" && hidden("attribute")(e.Attribute) {
+		hasHiddenNode := slices.ContainsFunc(e.Nodes, hidden("node"))
+		hasHiddenResource := slices.ContainsFunc(e.Resources, hidden("resource"))
+		hasHiddenObject := !readsConfig && slices.ContainsFunc(e.Objects, func(id string) bool { return !configured[subject{"object", id}] })
+		hasHiddenAttribute := e.Attribute != "" && hidden("attribute")(e.Attribute)
+		if hasHiddenNode || hasHiddenResource || hasHiddenObject || hasHiddenAttribute {
 			continue
 		}
 		if q.Resource != "" && e.Affected != nil && !configured[subject{"object", q.Resource}] {

@@ -18,8 +18,7 @@ func (c *Client) Failover(ctx context.Context, plain bool) (forecast.Forecast, e
 	return get[forecast.Forecast](ctx, c, PathFailover+"?plain="+strconv.FormatBool(plain))
 }
 
-// FailoverSummary returns the forecast in one line, for a screen that shows st. It is "" without quorum or without a
-// forecast.
+// FailoverSummary returns the forecast in one line, for a screen that shows st. It is "" without quorum or without a forecast.
 func (c *Client) FailoverSummary(ctx context.Context, st Status) string {
 	if !st.Quorum {
 		return ""

@@ -34,6 +34,7 @@ func (l aclBackend) userView(ctx context.Context) (*acl.Sight, error) {
 	return l.viewOf(ctx, l.access.CIB())
 }
 
+// viewOf applies the access lists in c to the requesting user. It returns nil if they do not restrict the user.
 func (l aclBackend) viewOf(ctx context.Context, c *cib.CIB) (*acl.Sight, error) {
 	p := PeerFrom(ctx)
 	if p.Account && !acl.Enforced(c, time.Now()) {
@@ -235,6 +236,7 @@ func permitted(s *acl.Sight, c *cib.CIB, p Proposal) (Proposal, error) {
 	return p, nil
 }
 
+// Status implements Backend. It omits hidden nodes, and redacts hidden names in all texts.
 func (l aclBackend) Status(ctx context.Context) (Status, error) {
 	return withACL(ctx, l, nil, func() (Status, error) { return l.Backend.Status(ctx) }, func(s *acl.Sight, out Status) (Status, error) {
 		out.Nodes = slices.DeleteFunc(slices.Clone(out.Nodes), func(n NodeStatus) bool { return !seesNode(s, n.Name) })
@@ -305,6 +307,7 @@ func (l aclBackend) Watch(ctx context.Context, after uint64) iter.Seq2[Event, er
 	}
 }
 
+// UpdateAttr implements Backend. It simulates the change first, to check the user's right to make it.
 func (l aclBackend) UpdateAttr(ctx context.Context, u AttrUpdate) error {
 	_, err := withACL(ctx, l, func(s *acl.Sight) error {
 		for _, value := range []string{"a", "b"} { // at least one of them differs from the present value
@@ -322,8 +325,7 @@ func (l aclBackend) UpdateAttr(ctx context.Context, u AttrUpdate) error {
 	return err
 }
 
-// simulateEntry returns the CIB as it would be after a log entry, so that the caller can check the user's right to that
-// change.
+// simulateEntry returns the CIB as it would be after a log entry, so that the caller can check the user's right to that change.
 func simulateEntry(s *acl.Sight, entry func(*cib.CIB) command.Entry) (*cib.Element, error) {
 	c, err := cib.FromRoot(s.Whole())
 	if err != nil {

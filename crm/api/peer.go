@@ -104,7 +104,7 @@ type Access struct {
 	CIB func() *cib.CIB
 	// Node is this node's name.
 	Node string
-	// Private tells which parameters agents mark as private; it may be nil.
+	// Private reports which parameters agents mark as private; it may be nil.
 	Private redact.Source
 }
 

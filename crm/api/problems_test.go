@@ -9,17 +9,17 @@ import (
 	"systole/crm/problem"
 )
 
-type troubled struct {
+type withProblems struct {
 	Backend
 	all []problem.Problem
 }
 
-func (b troubled) Problems(context.Context) ([]problem.Problem, error) { return b.all, nil }
+func (b withProblems) Problems(context.Context) ([]problem.Problem, error) { return b.all, nil }
 
 // A role sees every problem that is not about a hidden resource, and never the name of one.
 func TestProblemsOfARole(t *testing.T) {
 	c := listed(t, `<acl_permission id="p1" kind="read" xpath="/cib"/><acl_permission id="p2" kind="deny" reference="rsc-bbb"/>`)
-	l := aclBackend{access: Access{CIB: func() *cib.CIB { return c }}, Backend: troubled{all: []problem.Problem{
+	l := aclBackend{access: Access{CIB: func() *cib.CIB { return c }}, Backend: withProblems{all: []problem.Problem{
 		{Kind: problem.Down, Subject: "rsc-bbb", Summary: "rsc-bbb runs nowhere", Resources: []string{"rsc-bbb", "rsc-aaa"}},
 		{Kind: problem.NoQuorum, Summary: "It still runs rsc-aaa and rsc-bbb.", Resources: []string{"rsc-bbb", "rsc-aaa"}},
 	}}}

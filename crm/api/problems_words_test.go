@@ -28,11 +28,11 @@ property enable-acl=true`, clitext.LoadUpdate)
 	if err != nil {
 		t.Fatal(err)
 	}
-	sight, err := acl.Look(doc, acl.User{Name: "alice"}, time.Now(), nil)
+	view, err := acl.Look(doc, acl.User{Name: "alice"}, time.Now(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := redactProblem(sight, hiddenResources(sight), problem.Problem{Cause: "web (192.0.2.9, nginx, payroll)"}).Cause
+	got := redactProblem(view, hiddenResources(view), problem.Problem{Cause: "web (192.0.2.9, nginx, payroll)"}).Cause
 	if want := "web (" + redact.Blotted + ", nginx, " + redact.Blotted + ")"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -47,8 +47,7 @@ func Obscuring(all []Problem, self, node string) (Problem, bool) {
 }
 
 // Unquoted returns the daemon's warnings without those that a problem already covers, so that a screen shows each text
-// once. A problem covers a warning that it quotes in full. An outage also covers a warning that recommends the same
-// command.
+// once. A problem covers a warning that it quotes in full. An outage also covers a warning that recommends the same command.
 func Unquoted(all []Problem, warnings []string) []string {
 	return slices.DeleteFunc(slices.Clone(warnings), func(w string) bool {
 		return slices.ContainsFunc(all, func(p Problem) bool {

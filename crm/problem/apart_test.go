@@ -15,14 +15,14 @@ func TestOutageOutlastsTheReturnOfThePeer(t *testing.T) {
 	for range 5 {
 		now = now.Add(debounce)
 		b.Prolong([]Problem{shared}, now)
-		if news := b.Step(nil, now); news != nil || !b.AwaitsRepair() {
-			t.Fatalf("while www is down: %v", news)
+		if announced := b.Step(nil, now); announced != nil || !b.AwaitsRepair() {
+			t.Fatalf("while www is down: %v", announced)
 		}
 	}
 	if all := Merge([]Problem{shared}, []Problem{own}, func(string) bool { return true }); len(all) != 1 {
 		t.Errorf("the peer lists %v", all)
 	}
-	if news := b.Step(nil, now.Add(outageDebounce)); len(news) != 1 || !news[0].Over() || b.AwaitsRepair() {
-		t.Errorf("after the repair: %v", news)
+	if announced := b.Step(nil, now.Add(outageDebounce)); len(announced) != 1 || !announced[0].Over() || b.AwaitsRepair() {
+		t.Errorf("after the repair: %v", announced)
 	}
 }

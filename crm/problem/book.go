@@ -10,8 +10,7 @@ import (
 // states that seem hopeless.
 const debounce = time.Second
 
-// announceDelay is how long a problem must last before it is announced, so that a slow start or a planned move pages
-// nobody.
+// announceDelay is how long a problem must last before it is announced, so that a slow start or a planned move pages nobody.
 var announceDelay = map[Handling]time.Duration{Deliberate: time.Hour, Recovering: 30 * time.Second, Retrying: debounce, NeedsPerson: debounce}
 
 // retryCycle is long enough for a failure to expire, and for the next attempt to show whether it comes back.
@@ -153,8 +152,7 @@ func (e *entry) resolved(now time.Time) bool {
 }
 
 // awaitsOutage reports whether e's announcement must wait for another entry. A new warning waits for a failover in
-// progress, so that it can report the result. The end of an outage waits until the other causes of that outage have ended
-// too.
+// progress, so that it can report the result. The end of an outage waits until the other causes of that outage have ended too.
 func (b *Book) awaitsOutage(e *entry, now time.Time) bool {
 	opensWarning := e.announced == nil && e.found.Severity != Critical
 	endsOutage := e.announced != nil && e.announced.IsOutage() && (e.downgraded() || !e.gone.IsZero())
@@ -176,7 +174,7 @@ func (p Problem) partOf(q Problem) bool {
 	switch {
 	case !p.IsOutage():
 		return q.Severity == Critical && (slices.Contains(q.Resources, p.Subject) || q.Subject == p.Subject)
-	case q.Kind == Maintenance: // it hides what is in the CIB
+	case q.Kind == Maintenance: // maintenance hides the problems that are found in the CIB
 		return p.SeenBy == "" || p.foundWhileCutOff()
 	}
 	return (q.Severity == Critical || q.ComingUp()) && p.SharesService(q)
@@ -197,16 +195,15 @@ func (b *Book) AwaitsRepair() bool {
 	return false
 }
 
-// Prolong keeps announcements open while they continue as part of a problem in found, for which another node may be
-// responsible.
+// Prolong keeps announcements open while they continue as part of a problem in found, for which another node may be responsible.
 func (b *Book) Prolong(found []Problem, now time.Time) {
 	for _, e := range b.entries {
 		switch {
-		case e.announced == nil, e.gone.IsZero() && !e.downgraded():
+		case e.announced == nil, e.gone.IsZero() && !e.downgraded(): // it is not about to end
 		case !slices.ContainsFunc(found, e.announced.partOf) && !slices.ContainsFunc(found, e.found.partOf):
-		case e.gone.IsZero():
+		case e.gone.IsZero(): // postpone the downgrade
 			e.changed = now
-		default:
+		default: // postpone the end
 			e.gone, e.merged = now, true
 		}
 	}
@@ -225,7 +222,7 @@ func (b *Book) Open() (all []Problem) {
 
 // Merge returns the list that a node shows: the problems that it has found itself, completed from the open announcements.
 // Those supply the start times, the DC's failed fencing attempts, and the problems that only another node can detect, if
-// that node isPresent.
+// isPresent is true for that node.
 func Merge(found, announced []Problem, isPresent func(node string) bool) []Problem {
 	all := append([]Problem{}, found...)
 	for _, a := range announced {

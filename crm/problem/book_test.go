@@ -36,7 +36,7 @@ type phase struct {
 
 func during(d time.Duration, found ...Problem) phase { return phase{d, found} }
 
-// announcements looks twice a second, and returns what the book announces with its time.
+// announcements polls twice a second, and returns what the book announces with its time.
 func announcements(b *Book, phases ...phase) (all []string) {
 	now := start
 	for _, ph := range append(phases, during(time.Minute)) {

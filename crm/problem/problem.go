@@ -143,8 +143,7 @@ func (p Problem) Details() []string {
 	return slices.DeleteFunc([]string{p.Cause, handling, p.Remedy}, func(s string) bool { return s == "" })
 }
 
-// Graver reports whether p is worse than q: it has a higher severity or, at the same severity, a Handling closer to
-// NeedsPerson.
+// Graver reports whether p is worse than q: it has a higher severity or, at the same severity, a Handling closer to NeedsPerson.
 func (p Problem) Graver(q Problem) bool { return p.urgency() > q.urgency() }
 
 func (p Problem) urgency() int {

@@ -40,17 +40,15 @@ const (
 // Dispatcher turns the changes of one node's CIB into events, and delivers them to each target in order. Set the exported
 // fields before calling Run. As under Pacemaker 2.1.5, programs run on every node for node and fencing events, and on the
 // affected node for resource events. The DC alone sends attribute events and the built-in types; a new DC repeats what its
-// predecessor may not have sent. An event that only one node knows of, such as a real server's failure, is sent by that
-// node.
+// predecessor may not have sent. An event that only one node knows of, such as a real server's failure, is sent by that node.
 type Teller struct {
 	Node, Cluster string
 	// Deliver makes one delivery attempt. Its context carries the alert's timeout.
 	Deliver func(context.Context, Call) error
-	// Began reports whether a CIB already records this run of the daemon. Older CIBs are replayed history, and cause no
-	// alerts.
+	// Began reports whether a CIB already records this run of the daemon. Older CIBs are replayed history, and cause no alerts.
 	Began func(*cib.CIB) bool
 	DC    func() bool // reports whether this node is the DC
-	// Known returns the newest CIB that the node has, also before the cluster knows this run.
+	// Known returns the node's newest CIB, even before Began is true.
 	Known func() *cib.CIB
 	Log   *slog.Logger
 
@@ -84,6 +82,7 @@ type targetQueue struct {
 	urgent  chan struct{} // ends the pause between two mails
 }
 
+// NewDispatcher returns an idle Dispatcher. Set its exported fields, and then call Run.
 func NewTeller() *Teller {
 	return &Teller{wakeup: make(chan struct{}, 1), queues: map[string]*targetQueue{}, failing: map[string]error{}}
 }
@@ -101,6 +100,7 @@ func (t *Teller) Announce(u incident.Update) {
 	}
 }
 
+// post adds an item to the inbox. If the inbox is full, events are dropped, but the newest CIB is always kept.
 func (t *Teller) post(n input) {
 	t.mu.Lock()
 	full := len(t.inbox) >= maxInbox
@@ -123,7 +123,7 @@ func (t *Teller) Run(ctx context.Context) {
 			go func() { t.wait.Wait(); close(ended) }()
 			select {
 			case <-ended:
-			case <-time.After(shutdownTimeout): // a file on a dead disk
+			case <-time.After(shutdownTimeout): // a write to a hung disk cannot be cancelled
 			}
 			return
 		case <-t.wakeup:
@@ -148,7 +148,8 @@ func (t *Teller) process(n input, now time.Time) {
 	events := n.events
 	if n.cib != nil {
 		before := t.last
-		if t.last = nil; t.Began(n.cib) {
+		t.last = nil
+		if t.Began(n.cib) {
 			t.last = n.cib
 		}
 		if before == nil || t.last == nil || n.cib.Configuration().Child("alerts").Child("alert") == nil {
@@ -157,7 +158,7 @@ func (t *Teller) process(n input, now time.Time) {
 		events = Between(before, n.cib, now)
 		addTitles(events, t.services)
 	}
-	if t.last == nil {
+	if t.last == nil { // until the cluster knows this run, only the pair's state is reported
 		for _, e := range events {
 			if e.Kind == Pair {
 				t.queueForTargets(Targets(t.Known().Configuration(), now), e, func(Target) bool { return true })

@@ -58,17 +58,17 @@ func flag(value bool) *atomic.Bool {
 	return b
 }
 
-// begin runs a teller on node a that has seen a first state.
+// begin runs a dispatcher on node a that has seen a first state.
 func (l *listener) begin(t *testing.T, dc *atomic.Bool, log *strings.Builder) *Teller {
-	teller := NewTeller()
-	teller.Node, teller.Deliver, teller.Log = "a", l.deliver, slog.New(slog.NewTextHandler(log, nil))
-	teller.Began = func(c *cib.CIB) bool { l.known.Store(c); return c.Status().Child("node_state") != nil }
-	teller.DC, teller.Known = dc.Load, l.known.Load
+	dispatcher := NewTeller()
+	dispatcher.Node, dispatcher.Deliver, dispatcher.Log = "a", l.deliver, slog.New(slog.NewTextHandler(log, nil))
+	dispatcher.Began = func(c *cib.CIB) bool { l.known.Store(c); return c.Status().Child("node_state") != nil }
+	dispatcher.DC, dispatcher.Known = dc.Load, l.known.Load
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
-	go func() { teller.Run(ctx); close(ended) }()
+	go func() { dispatcher.Run(ctx); close(ended) }()
 	t.Cleanup(func() { cancel(); <-ended })
-	return teller
+	return dispatcher
 }
 
 const two = `<alerts><alert id="p" path="/bin/p"/><alert id="q" path="/bin/q"/></alerts>`
@@ -77,11 +77,11 @@ const two = `<alerts><alert id="p" path="/bin/p"/><alert id="q" path="/bin/q"/><
 func TestOrderAndBounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, dc, log := &listener{takes: time.Second}, flag(false), &strings.Builder{}
-		teller := l.begin(t, dc, log)
+		dispatcher := l.begin(t, dc, log)
 		const changes = 3 * maxWaiting
 		for i := range changes {
 			crmd := []string{"online", "offline"}[i%2]
-			teller.See(state0(t, two, state("a", `crmd="online"`, "")+state("b", `crmd="`+crmd+`"`, "")))
+			dispatcher.See(state0(t, two, state("a", `crmd="online"`, "")+state("b", `crmd="`+crmd+`"`, "")))
 			synctest.Wait()
 		}
 		if len(l.all()) != 0 {
@@ -106,14 +106,14 @@ func TestOrderAndBounds(t *testing.T) {
 	})
 }
 
-// What happened before this run of the daemon is no news.
+// What happened before this run of the daemon causes no alert.
 func TestHistoryIsNoNews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, dc := &listener{}, flag(true)
-		teller := l.begin(t, dc, &strings.Builder{})
-		teller.See(state0(t, two, ""))
-		teller.See(state0(t, two, state("b", `crmd="online"`, "")))
-		teller.See(state0(t, two, state("b", `crmd="offline"`, "")))
+		dispatcher := l.begin(t, dc, &strings.Builder{})
+		dispatcher.See(state0(t, two, ""))
+		dispatcher.See(state0(t, two, state("b", `crmd="online"`, "")))
+		dispatcher.See(state0(t, two, state("b", `crmd="offline"`, "")))
 		time.Sleep(time.Second)
 		if want := []string{"p Node b is lost", "q Node b is lost"}; !slices.Equal(slices.Sorted(slices.Values(l.all())), want) {
 			t.Errorf("heard %q, want %q", l.all(), want)
@@ -121,25 +121,25 @@ func TestHistoryIsNoNews(t *testing.T) {
 	})
 }
 
-// What people are told is told once, by the DC. When the DC changes, the new one repeats what the last may not have told.
+// A built-in alert is sent once, by the DC. When the DC changes, the new one repeats what the last may not have sent.
 func TestOneTellsPeople(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, dc := &listener{}, flag(false)
-		teller := l.begin(t, dc, &strings.Builder{})
+		dispatcher := l.begin(t, dc, &strings.Builder{})
 		mail := `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`
 		all := func(b, c, d string) *cib.CIB {
 			return state0(t, mail, state("b", `crmd="`+b+`"`, "")+state("c", `crmd="`+c+`"`, "")+state("d", `crmd="`+d+`"`, ""))
 		}
-		teller.See(all("online", "online", "online"))
-		teller.See(all("offline", "online", "online"))
+		dispatcher.See(all("online", "online", "online"))
+		dispatcher.See(all("offline", "online", "online"))
 		time.Sleep(2 * holdTime)
-		teller.See(all("offline", "offline", "online"))
+		dispatcher.See(all("offline", "offline", "online"))
 		time.Sleep(time.Second)
 		if len(l.all()) != 0 {
 			t.Fatalf("heard %q from a node that is not the DC", l.all())
 		}
 		dc.Store(true)
-		teller.See(all("offline", "offline", "offline"))
+		dispatcher.See(all("offline", "offline", "offline"))
 		time.Sleep(time.Second)
 		if want := []string{"m1 Node c is lost, Node d is lost"}; !slices.Equal(l.all(), want) {
 			t.Errorf("heard %q, want %q", l.all(), want)
@@ -147,20 +147,20 @@ func TestOneTellsPeople(t *testing.T) {
 	})
 }
 
-// What a director says of its servers is told by its node, once, whoever the DC is.
-func TestServersAreToldHere(t *testing.T) {
+// A director's report of its servers is sent by its node, once, whoever the DC is.
+func TestServersAreReportedHere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, dc := &listener{}, flag(false)
-		teller := l.begin(t, dc, &strings.Builder{})
-		teller.See(state0(t, `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`, state("a", `crmd="online"`, "")))
+		dispatcher := l.begin(t, dc, &strings.Builder{})
+		dispatcher.See(state0(t, `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`, state("a", `crmd="online"`, "")))
 		synctest.Wait()
 		for _, c := range []director.Change{{Service: "tcp 192.0.2.10:80", Server: "10.0.0.11:80"}, {Service: "tcp 192.0.2.10:80", Server: "10.0.0.11:80", Up: true}, {Service: "tcp 192.0.2.10:80"}, {Service: "tcp 192.0.2.10:80", Up: true}} {
-			teller.Tell(serverEvent("a", "lvs", c))
+			dispatcher.Tell(serverEvent("a", "lvs", c))
 			synctest.Wait()
 		}
 		time.Sleep(time.Minute)
 		dc.Store(true)
-		teller.See(state0(t, `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`, state("a", `crmd="online"`, "")))
+		dispatcher.See(state0(t, `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`, state("a", `crmd="online"`, "")))
 		time.Sleep(time.Minute)
 		want := []string{"m1 Real server 10.0.0.11:80 of tcp 192.0.2.10:80 has failed", "m1 Real server 10.0.0.11:80 of tcp 192.0.2.10:80 is back up, " +
 			"Service tcp 192.0.2.10:80 has lost its quorum, Service tcp 192.0.2.10:80 has regained quorum"}
@@ -174,10 +174,10 @@ func TestServersAreToldHere(t *testing.T) {
 func TestMailsAreFew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, dc, log := &listener{fails: 1}, flag(true), &strings.Builder{}
-		teller := l.begin(t, dc, log)
+		dispatcher := l.begin(t, dc, log)
 		mail := `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`
 		see := func(b, c, d string) {
-			teller.See(state0(t, mail, state("b", `crmd="`+b+`"`, "")+state("c", `crmd="`+c+`"`, "")+state("d", `crmd="`+d+`"`, "")))
+			dispatcher.See(state0(t, mail, state("b", `crmd="`+b+`"`, "")+state("c", `crmd="`+c+`"`, "")+state("d", `crmd="`+d+`"`, "")))
 			synctest.Wait()
 		}
 		see("online", "online", "online")
@@ -195,18 +195,18 @@ func TestMailsAreFew(t *testing.T) {
 	})
 }
 
-// What nobody looks at does not grow for ever, and the newest state of the CIB stays whatever comes after it.
+// An unread inbox does not grow for ever, and the newest state of the CIB stays whatever comes after it.
 func TestInboxIsBounded(t *testing.T) {
-	teller := NewTeller()
+	dispatcher := NewTeller()
 	newest := &cib.CIB{}
 	for range 2 * maxInbox {
-		teller.See(newest)
+		dispatcher.See(newest)
 	}
 	for range 2 * maxInbox {
-		teller.Tell(Event{Kind: Server})
+		dispatcher.Tell(Event{Kind: Server})
 	}
-	if n := len(teller.inbox); n > maxInbox+1 || teller.inbox[n-1].cib != newest {
-		t.Errorf("%d wait, the last of them %+v", n, teller.inbox[n-1])
+	if n := len(dispatcher.inbox); n > maxInbox+1 || dispatcher.inbox[n-1].cib != newest {
+		t.Errorf("%d wait, the last of them %+v", n, dispatcher.inbox[n-1])
 	}
 }
 
@@ -223,9 +223,9 @@ func TestOperationNamesItsService(t *testing.T) {
 	idle, failed := after(""), after(op("r_last_0", "start", 1, 1, 0, 0, 0))
 	synctest.Test(t, func(t *testing.T) {
 		l := &listener{}
-		teller := l.begin(t, flag(true), &strings.Builder{})
-		teller.See(idle)
-		teller.See(failed)
+		dispatcher := l.begin(t, flag(true), &strings.Builder{})
+		dispatcher.See(idle)
+		dispatcher.See(failed)
 		time.Sleep(time.Second)
 		if want := "p start of mail (postfix) on a: error"; !slices.Contains(l.all(), want) {
 			t.Errorf("heard %q, want %q", l.all(), want)

@@ -220,7 +220,7 @@ func fencingEvents(e Event, old, state command.NodeRecord) []Event {
 		return nil
 	}
 	task, by, _ := strings.Cut(is.By, " ")
-	e.Kind, e.Task = Fencing, cmp.Or(task, "reboot") // a DC of an earlier release does not say
+	e.Kind, e.Task = Fencing, cmp.Or(task, "reboot") // a DC of an earlier release records no action
 	e.Reason = is.Cause
 	client, _, _ := strings.Cut(by, " ")
 	e.Automatic = client == OwnClient && old.FenceRequest() == ""

@@ -85,7 +85,7 @@ func attributes(pairs ...string) string {
 	return s + `</instance_attributes></transient_attributes>`
 }
 
-// What a node did while it was cut off is told with the time when it did it.
+// What a node did while it was cut off is reported with the time when it did it.
 func TestLateResultKeepsItsTime(t *testing.T) {
 	then := now.Add(-time.Hour).Truncate(time.Second)
 	late := fmt.Sprintf(`<lrm_rsc_op id="r_last_0" operation="stop" call-id="1" rc-code="0" op-status="0" interval="0" last-rc-change="%d"/>`, then.Unix())

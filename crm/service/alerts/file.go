@@ -18,8 +18,7 @@ func validFile(t Target) error {
 	return nil
 }
 
-// appendLine delivers a "file" alert: it appends one line, and creates the file if needed. It never blocks on an unread
-// FIFO.
+// appendLine delivers a "file" alert: it appends one line, and creates the file if needed. It never blocks on an unread FIFO.
 func appendLine(_ context.Context, c Call) error {
 	f, err := nofollow.OpenFile(c.Recipient, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NONBLOCK, 0o640)
 	if err != nil {

@@ -85,7 +85,7 @@ func server(t Target) (host, port string, err error) {
 
 // hostPort reads a host, or host:port.
 func hostPort(given, defaultPort string) (host, port string, err error) {
-	if ip, err := netip.ParseAddr(given); err == nil { // one of IPv6 has colons
+	if ip, err := netip.ParseAddr(given); err == nil { // a bare IPv6 address contains colons
 		return ip.String(), defaultPort, nil
 	}
 	if host, port, err = net.SplitHostPort(given); err != nil {
@@ -152,6 +152,6 @@ func sendMail(ctx context.Context, c Call) error {
 	if err := w.Close(); err != nil {
 		return err
 	}
-	_ = s.Quit() // the server has it
+	_ = s.Quit() // the server has already accepted the mail
 	return nil
 }

@@ -46,7 +46,7 @@ func composeMail(c Call, from, to *mail.Address) []byte {
 	header("Content-Type", "text/plain; charset=utf-8")
 	header("Content-Transfer-Encoding", "quoted-printable")
 	b.WriteString("\r\n")
-	body := quotedprintable.NewWriter(&b) // a buffer takes everything
+	body := quotedprintable.NewWriter(&b) // writes to a buffer cannot fail
 	layout := incident.Layout{Now: time.Now(), Width: mailWidth, Brief: true}
 	writeIncidents(body, layout, incidents, unresolved)
 	for _, e := range others {

@@ -62,15 +62,15 @@ const (
 func TestOnlyProblems(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, dc := &listener{}, flag(true)
-		teller := l.begin(t, dc, &strings.Builder{})
-		teller.See(state0(t, people, state("b", `crmd="online"`, "")))
-		teller.See(state0(t, people, state("b", `crmd="offline"`, "")))
+		dispatcher := l.begin(t, dc, &strings.Builder{})
+		dispatcher.See(state0(t, people, state("b", `crmd="online"`, "")))
+		dispatcher.See(state0(t, people, state("b", `crmd="offline"`, "")))
 		synctest.Wait()
 		dc.Store(false)
 		both := []problem.Problem{down, offline}
-		teller.Announce(incident.Update{Changed: both, Open: both})
+		dispatcher.Announce(incident.Update{Changed: both, Open: both})
 		time.Sleep(time.Second)
-		teller.Announce(incident.Update{Before: both, Changed: []problem.Problem{over(down)}, Open: both[1:]})
+		dispatcher.Announce(incident.Update{Before: both, Changed: []problem.Problem{over(down)}, Open: both[1:]})
 		synctest.Wait()
 		if want := []string{"m1 " + down.Summary, "m1 " + over(down).String()}; !slices.Equal(l.all(), want) {
 			t.Errorf("heard %q, want %q", l.all(), want)
@@ -82,22 +82,22 @@ func TestOnlyProblems(t *testing.T) {
 func TestUndelivered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &listener{}
-		teller := l.begin(t, flag(true), &strings.Builder{})
-		teller.Deliver = func(ctx context.Context, c Call) error {
+		dispatcher := l.begin(t, flag(true), &strings.Builder{})
+		dispatcher.Deliver = func(ctx context.Context, c Call) error {
 			if c.Recipient == "a@b.c" {
 				return errors.New("connection refused")
 			}
 			return l.deliver(ctx, c)
 		}
-		teller.See(state0(t, people, state("a", `crmd="online"`, "")))
-		teller.Announce(incident.Update{Changed: []problem.Problem{down}, Open: []problem.Problem{down}})
+		dispatcher.See(state0(t, people, state("a", `crmd="online"`, "")))
+		dispatcher.Announce(incident.Update{Changed: []problem.Problem{down}, Open: []problem.Problem{down}})
 		time.Sleep(5 * time.Hour)
-		if got := teller.Undelivered(); len(got) != 1 || got[0].ID() != "alert:m1@a" || !strings.Contains(got[0].String(), "connection refused") {
+		if got := dispatcher.Undelivered(); len(got) != 1 || got[0].ID() != "alert:m1@a" || !strings.Contains(got[0].String(), "connection refused") {
 			t.Errorf("while the server is down: %v", got)
 		}
-		teller.See(state0(t, strings.Replace(people, "a@b.c", "a@d.e", 1), state("a", `crmd="online"`, "")))
+		dispatcher.See(state0(t, strings.Replace(people, "a@b.c", "a@d.e", 1), state("a", `crmd="online"`, "")))
 		time.Sleep(retryInterval + time.Second)
-		if got := teller.Undelivered(); got != nil || len(l.all()) != 1 {
+		if got := dispatcher.Undelivered(); got != nil || len(l.all()) != 1 {
 			t.Errorf("after the correction: %v, and heard %q", got, l.all())
 		}
 	})

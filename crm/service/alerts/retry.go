@@ -50,6 +50,7 @@ func (t *Teller) deliver(ctx context.Context, c Call) error {
 	}
 }
 
+// timeLimit returns the timeout of one attempt.
 func (t Target) timeLimit() time.Duration { return cmp.Or(t.Timeout, DefaultTimeout) }
 
 // currentTarget looks a target up in the current configuration. It returns false if the target is gone or disabled.
@@ -62,7 +63,7 @@ func (t *Teller) currentTarget(id string) (Target, bool) {
 	return Target{}, false
 }
 
-// Try makes one attempt to deliver a call, and remembers whether the target works.
+// Try makes one attempt to deliver a call, and records the outcome for [Dispatcher.Undelivered].
 func (t *Teller) Try(ctx context.Context, c Call) error {
 	err := t.Deliver(ctx, c)
 	if _, busy := errors.AsType[busyError](err); busy || errors.Is(ctx.Err(), context.Canceled) {

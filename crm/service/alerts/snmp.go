@@ -124,7 +124,7 @@ func sendTrap(ctx context.Context, c Call) error {
 // notification returns the variable bindings: the uptime, the trap's OID, and the event's non-empty values.
 func notification(c Call, oid string, up time.Duration) []gosnmp.SnmpPDU {
 	all := []gosnmp.SnmpPDU{
-		{Name: sysUpTime, Type: gosnmp.TimeTicks, Value: uint32(up / (10 * time.Millisecond))}, // begins again after 497 days
+		{Name: sysUpTime, Type: gosnmp.TimeTicks, Value: uint32(up / (10 * time.Millisecond))}, // wraps after 497 days
 		{Name: snmpTrapOID, Type: gosnmp.ObjectIdentifier, Value: oid + ".0.1"},
 	}
 	facts := eventValues(c)

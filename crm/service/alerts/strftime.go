@@ -42,6 +42,7 @@ func strftime(format string, t time.Time) string {
 	return b.String()
 }
 
+// conversion formats the conversion %c of date(1), or returns false if it is unknown.
 func conversion(c byte, width int, t time.Time) (string, bool) {
 	if layout, ok := layouts[c]; ok {
 		return t.Format(layout), true

@@ -94,7 +94,7 @@ func selectedKinds(choice *cib.Element) (kinds []Kind, names []string) {
 	if slices.Contains(names, clitext.Problems) {
 		kinds = append(kinds, Problem)
 	}
-	if slices.Contains(kinds, Resource) { // the schema has no word for servers
+	if slices.Contains(kinds, Resource) { // the schema has no selector for real servers
 		kinds = append(kinds, Server)
 	}
 	if slices.Contains(kinds, Node) { // nor for links

@@ -109,6 +109,7 @@ func fillTemplate(template string, facts map[string]string) ([]byte, error) {
 	return json.Marshal(replaced(doc, strings.NewReplacer(pairs...)))
 }
 
+// replaced applies r to every string value in a decoded JSON document, in place.
 func replaced(v any, r *strings.Replacer) any {
 	switch v := v.(type) {
 	case string:

@@ -46,11 +46,11 @@ func TestRetryAfterIsKept(t *testing.T) {
 			var tries []int
 			began := time.Now()
 			known := state0(t, `<alerts><alert id="w" path="webhook"/></alerts>`, "")
-			teller := Teller{Known: func() *cib.CIB { return known }, Deliver: func(context.Context, Call) error {
+			dispatcher := Teller{Known: func() *cib.CIB { return known }, Deliver: func(context.Context, Call) error {
 				tries = append(tries, int(time.Since(began).Seconds()))
 				return busyError{errors.New("busy"), asked}
 			}}
-			err := teller.deliver(t.Context(), Call{Target: Target{ID: "w", Path: "webhook"}})
+			err := dispatcher.deliver(t.Context(), Call{Target: Target{ID: "w", Path: "webhook"}})
 			if took := time.Since(began); err == nil || took != maxRetryAfter+DefaultTimeout || !slices.Equal(tries[:3], want) {
 				t.Errorf("asked for %v: %v after %v, tried at %v", asked, err, took, tries)
 			}

@@ -52,6 +52,7 @@ func (h *heldAddress) end() {
 	<-h.ended
 }
 
+// run calls the command whenever the schedule is due, until the address is released.
 func (h *heldAddress) run(ctx context.Context) {
 	defer close(h.ended)
 	tick := time.NewTicker(pollInterval)
@@ -115,6 +116,7 @@ func (h *heldAddress) succeeded(began time.Time) {
 	h.cfg.Log.Info("address claimed", "rsc", h.op.Instance, "took", time.Since(began).Round(time.Millisecond))
 }
 
+// failed schedules a retry, and publishes the failure as a problem.
 func (h *heldAddress) failed(began time.Time, res resources.Result) {
 	if h.schedule.failures == 0 {
 		h.failingSince = began

@@ -24,7 +24,7 @@ type world struct {
 
 	mu                  sync.Mutex
 	unleased, unmanaged bool
-	sight               View
+	view                View
 	open                []problem.Problem
 	active              []*executor.Active
 	code                resources.Code // of the agent
@@ -36,8 +36,8 @@ type world struct {
 
 func story(t *testing.T, want string, play func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, began: time.Now(), sight: View{Others: map[string]Presence{"b": {true, true, 1}}}}
-		w.claimer = New(Config{Name: "a", Node: w, RunCommand: w.tell, Log: slog.New(slog.DiscardHandler)})
+		w := &world{t: t, began: time.Now(), view: View{Others: map[string]Presence{"b": {true, true, 1}}}}
+		w.claimer = New(Config{Name: "a", Node: w, RunCommand: w.runCommand, Log: slog.New(slog.DiscardHandler)})
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { w.claimer.Run(ctx) })
@@ -92,7 +92,7 @@ func (w *world) Announced() []problem.Problem {
 
 func (w *world) View() View {
 	return locked(w, func() View {
-		s := w.sight
+		s := w.view
 		s.Others = maps.Clone(s.Others)
 		return s
 	})
@@ -114,7 +114,7 @@ func (w *world) Execute(_ context.Context, op resources.Op) resources.Result {
 	return resources.Result{Code: w.code}
 }
 
-func (w *world) tell(ctx context.Context, _ resources.Op) resources.Result {
+func (w *world) runCommand(ctx context.Context, _ resources.Op) resources.Result {
 	w.note("call")
 	w.mu.Lock()
 	refuses, hangs := w.refuses, w.hangs
@@ -162,7 +162,7 @@ func TestOthersNeverCall(t *testing.T) {
 		w.do("monitor")
 		w.at(2, func() { w.code = resources.ErrGeneric })
 		w.do("start")
-		w.at(3, func() { w.sight.Reunions.All++ })
+		w.at(3, func() { w.view.Reunions.All++ })
 	})
 }
 
@@ -191,7 +191,7 @@ func TestStopKillsTheCall(t *testing.T) {
 		w.do("start")
 		w.at(2, func() {})
 		w.do("stop")
-		w.at(3, func() { w.sight.Reunions.All++ })
+		w.at(3, func() { w.view.Reunions.All++ })
 	})
 }
 
@@ -209,8 +209,8 @@ func TestReunionEndsAPauseAndACallThatHangs(t *testing.T) {
 	story(t, "call 0s, call 1s, call 3s, call 7s, call 9s, killed 14s, call 15s", func(w *world) {
 		w.at(0, func() { w.refuses = true })
 		w.do("start")
-		w.at(8, func() { w.sight.Reunions.All, w.hangs = 1, true })
-		w.at(10, func() { w.sight.Reunions.All, w.hangs, w.refuses = 2, false, false })
+		w.at(8, func() { w.view.Reunions.All, w.hangs = 1, true })
+		w.at(10, func() { w.view.Reunions.All, w.hangs, w.refuses = 2, false, false })
 	})
 }
 
@@ -279,12 +279,12 @@ func TestWhatIsAReunion(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			story(t, c.want, func(w *world) {
 				w.addMaster()
-				w.at(0, func() { w.sight.Peer = c.peer })
+				w.at(0, func() { w.view.Peer = c.peer })
 				w.do("start")
-				w.at(5, func() { w.sight.Others["b"] = c.during })
+				w.at(5, func() { w.view.Others["b"] = c.during })
 				w.at(10, func() {
-					if w.sight.Others["b"] = c.after; c.change != nil {
-						c.change(&w.sight)
+					if w.view.Others["b"] = c.after; c.change != nil {
+						c.change(&w.view)
 					}
 				})
 			})

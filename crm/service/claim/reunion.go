@@ -4,8 +4,7 @@ import (
 	"systole/crm/control/pair"
 )
 
-// This file detects a reunion: a node is reachable again, and may have moved the provider's route meanwhile. It does no
-// I/O.
+// This file detects a reunion: a node is reachable again, and may have moved the provider's route meanwhile. It does no I/O.
 
 // View is a snapshot of the cluster, as this node knows it.
 type View struct {
@@ -36,6 +35,7 @@ type changeDetector struct {
 	incarnations map[string]uint64 // the incarnation with which each node was last online
 }
 
+// observe records a view, and returns how it differs from the previous one.
 func (l *changeDetector) observe(is View) (n change) {
 	if l.last == nil {
 		l.incarnations = map[string]uint64{}
@@ -64,7 +64,7 @@ func (l *changeDetector) compare(was, is View) (n change) {
 		cameOnline := p.Online && !before.Online
 		switch {
 		case !known, name == is.Peer: // the peer is reachable before it has released its copy of the address
-		case cameOnline && p.Incarnation == l.incarnations[name]:
+		case cameOnline && p.Incarnation == l.incarnations[name]: // its daemon has run all the time
 			n = split
 		case cameOnline, p.Reachable && !before.Reachable:
 			n = max(n, reunion)

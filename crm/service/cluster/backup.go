@@ -156,8 +156,7 @@ func unpack(r io.Reader) (m manifest, doc *cib.Element, secrets []byte, err erro
 type RestoreOptions struct {
 	Dir  string // must hold no cluster
 	Addr string // "ip:port" others reach this node at
-	// More are the addresses of further links. If More is nil and the backup lists Addr for this node, the backup's are
-	// used.
+	// More are the addresses of further links. If More is nil and the backup lists Addr for this node, the backup's are used.
 	More []string
 	Node string // this node's name
 	User string // who does it, for the audit record
@@ -240,8 +239,7 @@ func checkOldClusterDown(ctx context.Context, old manifest, self []string) error
 	return nil
 }
 
-// renumberEvents gives restored events IDs at index 1 of the new log. That entry is Raft's configuration, and has no
-// events.
+// renumberEvents gives restored events IDs at index 1 of the new log. That entry is Raft's configuration, and has no events.
 func renumberEvents(events []api.HistoryEvent) []api.HistoryEvent {
 	for i := range events {
 		events[i].ID = fmt.Sprintf("1.%d", i)
@@ -249,8 +247,7 @@ func renumberEvents(events []api.HistoryEvent) []api.HistoryEvent {
 	return events
 }
 
-// singleNodeCIB removes the status and all other nodes from a CIB, and returns their names. node keeps its ID and
-// attributes.
+// singleNodeCIB removes the status and all other nodes from a CIB, and returns their names. node keeps its ID and attributes.
 func singleNodeCIB(doc *cib.Element, node string) (*cib.Element, []string) {
 	var others []string
 	self := cib.New("node", "id", "1", "uname", node)
@@ -267,7 +264,7 @@ func singleNodeCIB(doc *cib.Element, node string) (*cib.Element, []string) {
 	return doc.WithChildren(conf.WithChildren(append(kept, nodes)...), cib.New("status")), others
 }
 
-// hello answers another node's liveness probe.
+// hello answers another node's liveness probe, with this node's name and the DC's.
 func (s *Server) hello(context.Context, struct{}) (helloReply, error) {
 	dc, _ := s.o.Host.DC()
 	return helloReply{s.o.Dir.Identity().Node, dc}, nil

@@ -84,6 +84,7 @@ func (s *Server) callBack(ctx context.Context, r joinRequest) (reply callBackRep
 	return reply, nil
 }
 
+// callBackHere checks the token, and returns the protocols by which the new node cannot be reached.
 func (s *Server) callBackHere(ctx context.Context, r joinRequest) (reply callBackReply, _ error) {
 	if err := s.o.Dir.checkToken(r, s.o.Now()); err != nil {
 		return reply, err

@@ -16,20 +16,20 @@ import (
 func TestInitCutShort(t *testing.T) {
 	for _, name := range []string{fileFirstCIB, fileTrust, fileNode, fileCAKey, fileIdentity} {
 		path := t.TempDir()
-		obstacle := filepath.Join(path, name)
+		blocker := filepath.Join(path, name)
 		if name == fileIdentity {
 			// Init would see this one; what fails is its last rename, as if the power went.
-			obstacle = ""
+			blocker = ""
 		}
 		o := InitOptions{Dir: path, Cluster: "c", Node: "n1", Addr: "10.0.0.1:7737", Now: time.Now()}
-		if obstacle != "" {
-			if err := os.Mkdir(obstacle, 0o700); err != nil {
+		if blocker != "" {
+			if err := os.Mkdir(blocker, 0o700); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := Init(o); err == nil || !strings.Contains(err.Error(), name) {
 				t.Errorf("%s cannot be written: got %v", name, err)
 			}
-			if err := os.Remove(obstacle); err != nil {
+			if err := os.Remove(blocker); err != nil {
 				t.Fatal(err)
 			}
 		} else {

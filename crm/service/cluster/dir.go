@@ -116,6 +116,7 @@ func OpenDamagedDir(path string) *Dir {
 	return d
 }
 
+// Path returns the path of the directory.
 func (d *Dir) Path() string { return d.path }
 
 // StorePath is where the raft store of this node lives.
@@ -259,7 +260,7 @@ func (d *Dir) readCertificate() error {
 	}
 	key, err := decodeKey(rest)
 	if err != nil {
-		return d.damagedError(fileNode, errNotPEM) // the parser's words may quote the key
+		return d.damagedError(fileNode, errNotPEM) // the parser's error may quote the key
 	}
 	cert, err := nodeCertificate(block.Bytes, key)
 	if err != nil {

@@ -37,8 +37,7 @@ func (d *Dir) VaultKeys() (keys [][]byte) {
 	return keys
 }
 
-// Reseal calls rekey to re-encrypt the secrets durably with the current key, and then deletes the former keys, if there are
-// any.
+// Reseal calls rekey to re-encrypt the secrets durably with the current key, and then deletes the former keys, if there are any.
 func (d *Dir) Reseal(rekey func(keys [][]byte) error) error {
 	keys := d.Credentials().Keys
 	d.mu.Lock()
@@ -53,7 +52,7 @@ func (d *Dir) Reseal(rekey func(keys [][]byte) error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !bytes.Equal(keys[0], d.trust.Keys[0]) {
-		return nil // whoever has brought another trust meanwhile calls Reseal too
+		return nil // the key has changed again, and that change calls Reseal too
 	}
 	d.former = nil
 	return d.remove(fileFormer)

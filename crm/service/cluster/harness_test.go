@@ -26,14 +26,14 @@ import (
 type world struct {
 	t  *testing.T
 	mu sync.Mutex
-	// dc and members are what every node's Host tells.
+	// dc and members are what every node's Host returns.
 	dc      string
 	members map[string]Member
 	nodes   map[string]*testNode
 	skew    time.Duration // of every clock
 	unknown bool          // hosts know nothing of the cluster, and wait
 	refusal error         // of every removal
-	done    []string      // what hosts were told to do, in order
+	done    []string      // what hosts were asked to do, in order
 }
 
 // testNode is one node: directory, fabric, server and its handlers.
@@ -219,7 +219,7 @@ func (h *testHost) DC() (string, bool) {
 	h.world.mu.Lock()
 	defer h.world.mu.Unlock()
 	if _, member := h.world.members[h.name]; !member {
-		return "", false // raft tells it nothing any more
+		return "", false // raft sends it nothing any more
 	}
 	return h.world.dc, h.world.dc == h.name
 }

@@ -35,8 +35,7 @@ type JoinOptions struct {
 	Force bool
 }
 
-// joinRequest is a new node's request for a certificate. It is sent only to a server whose CA matches the token's
-// fingerprint.
+// joinRequest is a new node's request for a certificate. It is sent only to a server whose CA matches the token's fingerprint.
 type joinRequest struct {
 	TokenID  string    `json:"token_id"`
 	Secret   Secret    `json:"secret"`
@@ -293,11 +292,10 @@ func (s *Server) handleJoinAsIssuer(ctx context.Context, r joinRequest) (joinRep
 	if err != nil {
 		return joinReply{}, err
 	}
-	if len(members) == 0 { // the new node would not know whom to ask
+	if len(members) == 0 { // the new node would have no peer to contact
 		return joinReply{}, refuse(api.CodeNoDC, "the cluster is still starting: try again in a few seconds")
 	}
-	// A node that the CIB names and raft does not know was lost to a recovery, or
-	// configured before it came: it may join.
+	// A node that is in the CIB but not in Raft may join: a recovery has dropped it, or it was configured in advance.
 	if m, ok := find(members, r.Node); ok && (m.RaftID != "" || m.Online) {
 		return joinReply{}, refuse(api.CodeExists, "a node named %s is already in the cluster, at %s: choose another name with --node; if you have reinstalled that machine, first run \"crm cluster remove %s\" on another node", r.Node, m.Addr, r.Node)
 	}

@@ -170,7 +170,7 @@ func TestIncompatibleReleaseIsRefused(t *testing.T) {
 	wantRefusal(t, err, int(exit.Protocol), "node n2 (release 0.1) cannot be admitted")
 }
 
-// Two machines with one name: the second, with a certificate of its own, is told.
+// Two machines with one name: the second, with a certificate of its own, is refused.
 func TestSecondMachineOfANameIsRefused(t *testing.T) {
 	w := newWorld(t)
 	a := w.begin()
@@ -197,7 +197,7 @@ func TestNodeWithoutRaftServerJoinsAgain(t *testing.T) {
 	}
 }
 
-// A cluster of one whose machine has got another address tells it to those that join.
+// A cluster of one whose machine has got another address gives it to those that join.
 func TestLoneNodeMoves(t *testing.T) {
 	w := newWorld(t)
 	a := w.begin()
@@ -211,7 +211,7 @@ func TestLoneNodeMoves(t *testing.T) {
 	}
 }
 
-// A node that never got in cannot leave either; it is told how to begin anew.
+// A node that never got in cannot leave either; the error explains how to start again.
 func TestLeaveBeforeEntering(t *testing.T) {
 	w := newWorld(t)
 	a := w.begin()

@@ -88,7 +88,7 @@ func (s *Server) peersToAsk(first string) []string {
 	return names
 }
 
-// admit answers Enter.
+// admit answers a node's [Server.Enter]. It refuses an incompatible release, and a second machine with a member's name.
 func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 	if from := requestingNode(ctx); from != e.Name {
 		return enterReply{}, refuse(api.CodeConfig, "node %s asked to join under another name, %s", from, e.Name)

@@ -118,8 +118,7 @@ func (s *Server) askForCertificate(ctx context.Context, csr []byte) ([]byte, err
 	return nil, errors.Join(errs...)
 }
 
-// renewFor signs a new certificate for the requesting node. Any certificate of this cluster, even an expired one, entitles
-// it.
+// renewFor signs a new certificate for the requesting node. Any certificate of this cluster, even an expired one, entitles it.
 func (s *Server) renewFor(ctx context.Context, r renewRequest) (renewReply, error) {
 	_, ca := s.o.Dir.issuer()
 	if ca == nil {

@@ -30,7 +30,7 @@ type RecoverOptions struct {
 	Now     time.Time
 }
 
-// probeTimeout is how long a node that is said to be down gets to respond.
+// probeTimeout is how long a supposedly lost node gets to respond.
 const probeTimeout = 5 * time.Second
 
 // datagramTimeout covers one round of probes, after a connection was refused at once.

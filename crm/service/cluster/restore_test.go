@@ -273,16 +273,16 @@ func TestPairIsNotWarnedOfItsVotes(t *testing.T) {
 	}
 }
 
-// A node that has missed the replacement of the CA is told to join again, and cannot recover while the others run.
+// A node that has missed the replacement of the CA is advised to join again, and cannot recover while the others run.
 func TestNodeWithTheOldCA(t *testing.T) {
 	w, a, b, c := three(t)
 	c.stop()
 	_, err := a.server.rotate(t.Context(), RotateRequest{CA: true})
 	wantRefusal(t, err, api.CodeTemporary, "--force, after which the absent nodes must be removed and join again")
 	report, err := a.server.rotate(t.Context(), RotateRequest{CA: true, Force: true})
-	said := strings.Join(report.Done, "\n")
-	if err != nil || strings.Contains(said, "fetch") || strings.Count(said, "crm cluster remove n3") != 1 {
-		t.Errorf("report: %s, %v", said, err)
+	output := strings.Join(report.Done, "\n")
+	if err != nil || strings.Contains(output, "fetch") || strings.Count(output, "crm cluster remove n3") != 1 {
+		t.Errorf("report: %s, %v", output, err)
 	}
 
 	back := w.open(c.dir.Path())

@@ -28,7 +28,7 @@ func (s Secret) MarshalText() ([]byte, error) {
 func (s *Secret) UnmarshalText(text []byte) error {
 	b, err := base64.StdEncoding.AppendDecode(nil, text)
 	if err != nil {
-		return fmt.Errorf("a secret is not valid base64") // the text itself is not for errors
+		return fmt.Errorf("a secret is not valid base64") // the error must not quote the text
 	}
 	*s = b
 	return nil

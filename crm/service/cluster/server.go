@@ -164,6 +164,7 @@ func (s *Server) callPeer(ctx context.Context, node, verb string, in, out any) e
 // An election takes well under dcWaitTimeout; whoever asks during one waits, and is
 // not sent away to try again.
 const (
+	// A request that arrives during an election waits for the new DC. An election takes well under dcWaitTimeout.
 	dcWaitTimeout  = 5 * time.Second
 	dcPollInterval = 20 * time.Millisecond
 )

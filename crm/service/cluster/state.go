@@ -16,18 +16,21 @@ import (
 	"systole/crm/consensus/transport"
 )
 
+// Identity returns this node's identity.
 func (d *Dir) Identity() Identity {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.identity
 }
 
+// Trust returns the cluster's keys, CAs and revocations, as this node has them.
 func (d *Dir) Trust() Trust {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.trust
 }
 
+// Certificate returns this node's certificate.
 func (d *Dir) Certificate() *x509.Certificate {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -229,8 +232,7 @@ func (d *Dir) checkToken(r joinRequest, now time.Time) error {
 	return err
 }
 
-// spendToken marks a token as used. The mark is on disk before it returns, so that a crash cannot make the token valid
-// again.
+// spendToken marks a token as used. The mark is on disk before it returns, so that a crash cannot make the token valid again.
 func (d *Dir) spendToken(id string, secret Secret, node string, now time.Time) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -69,7 +69,7 @@ func (s *Server) status(ctx context.Context, _ struct{}) (Status, error) {
 	}
 	st.Majority = quorum.Of(st.Voters)
 	if removed {
-		// Nothing else counts, least of all that the majority is missing: a recovery here would make a second cluster.
+		// Omit all other warnings. That of a lost quorum would advise a recovery, which would create a second cluster.
 		st.Warnings = []string{fmt.Sprintf("Node %s was removed from the cluster, and the other nodes refuse its connections. Stop systoled, delete %s, and join again with a new token.", id.Node, s.o.Dir.Path())}
 		return st, nil
 	}
@@ -142,7 +142,7 @@ func (s *Server) Warnings(ctx context.Context) []string {
 func warnings(st Status, t Trust, cert *x509.Certificate, now time.Time) []string {
 	var w []string
 	add := func(format string, args ...any) { w = append(w, fmt.Sprintf(format, args...)) }
-	joined := 0 // of two, the node says what the pair needs
+	joined := 0 // with exactly two, crm/node gives the advice for a pair instead
 	for _, m := range st.Members {
 		if m.RaftID != "" && !m.Auxiliary {
 			joined++

@@ -112,7 +112,7 @@ func (t token) record(expires time.Time) tokenRecord {
 	return tokenRecord{ID: hex.EncodeToString(t.id[:]), Hash: hex.EncodeToString(sum[:]), Expires: expires}
 }
 
-// forgetExpired drops tokens a day after their end, so that till then "expired" and "used" can be told apart.
+// forgetExpired drops tokens a day after their end, so that till then "expired" and "used" can be distinguished.
 func forgetExpired(all []tokenRecord, now time.Time) []tokenRecord {
 	return slices.DeleteFunc(slices.Clone(all), func(i tokenRecord) bool { return now.After(i.Expires.Add(24 * time.Hour)) })
 }

@@ -195,7 +195,7 @@ func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority
 	var report Report
 	var late, withOldCA []lateNode
 	for i, step := range steps {
-		if step.name == stepUse && ca != nil { // not before: it replaces the key that still issues
+		if step.name == stepUse && ca != nil { // not earlier, because it overwrites the CA key that still signs
 			key, err := encodeKey(ca.key)
 			if err != nil {
 				return report, err

@@ -18,7 +18,7 @@ func (s *Server) noteWaiting(err error) {
 	}
 }
 
-// lockedOut reports whether the other nodes have replaced the CA without this one. Each round of [Server.Run] finds that again.
+// lockedOut reports whether the other nodes have replaced the CA without this one. Each round of [Server.Run] refreshes oldCA.
 func (s *Server) lockedOut() bool {
 	refused := s.oldCA.Load()
 	if refused == nil || time.Since(*refused) > 4*maxReconcileInterval {

@@ -63,8 +63,8 @@ type conflict struct {
 // lockServer answers requests one at a time, as the kernel expects. Only its goroutine changes state and claim.
 type lockServer struct {
 	cfg          Config
-	snapshot     func() *loopState // returns nil until the loop has read the replicated log
-	ask          func(ctx context.Context, node string, l lockspace.Lock) (conflict, error)
+	snapshot     func() *loopState                                                          // returns nil until the loop has read the replicated log
+	ask          func(ctx context.Context, node string, l lockspace.Lock) (conflict, error) // queries another node for a conflict
 	openDevice   func() (requests, error)
 	opened       chan struct{} // closed once device is set
 	lastAnswered time.Time     // when all members last answered, or when the first request after that came
@@ -84,8 +84,7 @@ func newLockServer(cfg Config, known func() *loopState, ask func(context.Context
 
 func (s *lockServer) file() string { return filepath.Join(s.cfg.Dir, "dlm-locks.json") }
 
-// open loads the saved state and opens the kernel's device, unless that is done. It returns any error that stops the
-// server.
+// open loads the saved state and opens the kernel's device, unless that is done. It returns any error that stops the server.
 func (s *lockServer) open() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,7 +132,7 @@ func (s *lockServer) run(ctx context.Context) {
 	}
 	defer s.device.Close()
 	defer context.AfterFunc(ctx, s.device.Interrupt)()
-	if !s.device.Holds(s.state.Taken + 1) {
+	if !s.device.Holds(s.state.Taken + 1) { // the previous daemon may have died before it sent its answers
 		s.sendAnswers()
 	}
 	for due := time.Now().Add(lockRetryInterval); ctx.Err() == nil; {
@@ -177,7 +176,7 @@ func (s *lockServer) serve(ctx context.Context, q kernel.Request) {
 		}
 		held, err := s.findConflict(ctx, q)
 		if ctx.Err() != nil {
-			return // the next run finds the request
+			return // the next daemon reads the request again
 		}
 		if !next.resolve(q, l, held, err) {
 			next.Waiting = append(next.Waiting, q)
@@ -235,7 +234,7 @@ func (b *lockState) resolve(q kernel.Request, l lockspace.Lock, held *lockspace.
 		b.answer(q, 0)
 	case q.Op == kernel.Lock:
 		b.answer(q, unix.EAGAIN)
-	default:
+	default: // F_GETLK returns the conflicting lock
 		q.Result, q.Exclusive, q.Node, q.PID, q.Start, q.End = 1, held.Exclusive, held.Node, held.PID, held.Start, held.End
 		b.Answers = append(b.Answers, q)
 	}
@@ -256,8 +255,7 @@ func (b *lockState) removeWaiting(q kernel.Request) bool {
 	return i >= 0
 }
 
-// commit saves the new state, and then sends its answers. If saving fails, so does the monitor; the locks in memory stay
-// valid.
+// commit saves the new state, and then sends its answers. If saving fails, so does the monitor; the locks in memory stay valid.
 func (s *lockServer) commit(next lockState) {
 	if err := s.save(next); err != nil {
 		s.fail(err)
@@ -366,7 +364,7 @@ func (s *lockServer) askAll(ctx context.Context, l lockspace.Lock, claims bool) 
 	return nil, failed
 }
 
-// conflict answers another node's question.
+// conflict answers another node's query: it returns what this node holds or claims against l.
 func (s *lockServer) conflict(l lockspace.Lock) (conflict, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

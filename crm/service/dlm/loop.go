@@ -112,6 +112,7 @@ func (l *loop) recordOutcome(err error) bool {
 
 func (l *loop) publish() { l.published.Store(new(l.now)) }
 
+// pollInterval returns how soon the kernel must be read again, or 0 if it has no lockspaces.
 func (l *loop) pollInterval() (pause time.Duration) {
 	for _, local := range l.now.facts.Local {
 		if l.now.record.Space(local.Name).Stage(l.now.facts.Self) == lockspace.Stopped && !local.Halted {
@@ -144,6 +145,7 @@ func (l *loop) waitForChange(ctx context.Context, pause time.Duration) {
 	}
 }
 
+// readLog updates the record and the facts about the nodes from the CIB.
 func (l *loop) readLog(c *cib.CIB) error {
 	if c.Configuration() != l.fencing.config {
 		l.fencing = readFencing(c)
@@ -166,6 +168,7 @@ func (l *loop) readLog(c *cib.CIB) error {
 	return nil
 }
 
+// readKernel updates the facts about the kernel. It leaves the kernel alone unless controld is in use on this machine.
 func (l *loop) readKernel() (err error) {
 	f := l.now.facts
 	if f.Boot == "" {
@@ -192,6 +195,7 @@ func (l *loop) readKernel() (err error) {
 	return err
 }
 
+// readSpaces returns the kernel's lockspaces, and drops the memory of those that are gone.
 func (l *loop) readSpaces() (all []lockspace.Local, err error) {
 	if l.events == nil {
 		if l.events, err = kernel.Listen(func() { wake.Nudge(l.wakeup) }); err != nil {

@@ -49,8 +49,7 @@ func hasLockspace(space kernel.Space) (bool, error) {
 	return len(state.Members) > 0, err
 }
 
-// checkNotMountedElsewhere fails unless every other node that may be running confirms that it lacks the lockspace (rule
-// L5).
+// checkNotMountedElsewhere fails unless every other node that may be running confirms that it lacks the lockspace (rule L5).
 func (s *Service) checkNotMountedElsewhere(ctx context.Context, c *cib.CIB, space string) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.PeerTimeout)
 	defer cancel()

@@ -39,7 +39,7 @@ type Config struct {
 	Addr          netip.Addr
 	// Dir is for files that must outlast the daemon, and not a boot.
 	Dir string
-	// Peers is an HTTP client whose URL host is a node name. A node that works answers within Patience.
+	// Peers is an HTTP client whose URL host is a node name. A node that works answers within PeerTimeout.
 	Peers       *http.Client
 	PeerTimeout time.Duration
 	Log         *slog.Logger

@@ -13,7 +13,7 @@ import (
 
 // Only fencing that ends a node's boot lets GFS2 be mounted, and proves that a node is off.
 func TestFencing(t *testing.T) {
-	for _, tt := range []struct{ enabled, device, obstacle string }{
+	for _, tt := range []struct{ enabled, device, blocker string }{
 		{"true", "fence_ipmilan", ""}, {"false", "fence_ipmilan", "needs fencing"}, {"true", "fence_scsi", "leaves a fenced node running"},
 	} {
 		c, err := cib.ParseCIB([]byte(`<cib epoch="1" num_updates="0" admin_epoch="0"><configuration>
@@ -26,7 +26,7 @@ func TestFencing(t *testing.T) {
 			t.Fatal(err)
 		}
 		f := readFencing(c)
-		if err := f.blocker(); (err == nil) != (tt.obstacle == "") || err != nil && !strings.Contains(err.Error(), tt.obstacle) {
+		if err := f.blocker(); (err == nil) != (tt.blocker == "") || err != nil && !strings.Contains(err.Error(), tt.blocker) {
 			t.Errorf("%v: %v", tt, err)
 		}
 		if m := f.machines(c); m["fenced"].Off != (tt.device != "fence_scsi") || m["fenced"].Fenced != 7 || m["lost"].Off {

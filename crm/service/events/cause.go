@@ -14,8 +14,7 @@ const maxCauseChanges = 2
 // publicValues are the only values that a cause may quote, because users who may not read the changed object also see it.
 var publicValues = []string{"on", "off", "true", "false", "yes", "no", "started", "stopped", "promoted", "unpromoted"}
 
-// Cause describes a configuration change as the cause of a scheduler decision, such as "alice stopped web". It may return
-// "".
+// Cause describes a configuration change as the cause of a scheduler decision, such as "alice stopped web". It may return "".
 func Cause(before, after *cib.CIB) string {
 	var did []string
 	differences(before.Configuration(), after.Configuration(),
@@ -34,7 +33,7 @@ func author(before, after *cib.CIB) string {
 	switch {
 	case after.Version().Epoch > before.Version().Epoch+1:
 		return "several commits"
-	case !requestedByUser(e):
+	case !requestedByUser(e): // there is no user to name
 		return "the cluster itself"
 	case e.User == "hacluster":
 		return e.Client + " on " + e.Origin

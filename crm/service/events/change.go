@@ -121,6 +121,7 @@ type setting struct {
 	id     string
 }
 
+// newObject flattens a configuration element.
 func newObject(e *cib.Element) *object {
 	o := &object{Element: e, settings: map[string]setting{}}
 	switch e.Name() {

@@ -171,8 +171,7 @@ func (s *builder) awaitedProof(node string) string {
 	return "The cluster will give the node time to stop its resources, and will then start those resources elsewhere"
 }
 
-// isInternalAttribute reports whether an attribute is bookkeeping of the cluster or an agent, which changes too often to
-// list.
+// isInternalAttribute reports whether an attribute is bookkeeping of the cluster or an agent, which changes too often to list.
 func isInternalAttribute(attribute string) bool {
 	return model.IsFailureAttr(attribute) || slices.Contains([]string{"shutdown", "probe_complete"}, attribute) || slices.ContainsFunc(
 		[]string{"master-", "promotion-", "#"},

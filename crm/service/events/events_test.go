@@ -37,7 +37,7 @@ func change(op cib.OpKind, section, xpath, data string) command.Entry {
 	return command.Entry{Kind: command.KindCIB, Change: &command.Change{Ops: []command.Op{{Kind: op, Section: section, XPath: xpath, Data: data}}}}
 }
 
-// Each entry of this log is told in the sentences beside it.
+// Each entry of this log is described by the sentences beside it.
 func TestStory(t *testing.T) {
 	result := func(r command.Result) command.Entry {
 		r.Node, r.Call, r.Resource, r.Type, r.LastChange = "a", -1, "db", "mysql", at
@@ -100,8 +100,8 @@ func TestStory(t *testing.T) {
 	}
 }
 
-// No value of a parameter is told, whatever happens to it.
-func TestNoParameterIsTold(t *testing.T) {
+// No value of a parameter is quoted, whatever happens to it.
+func TestNoParameterIsQuoted(t *testing.T) {
 	c := start(t)
 	for _, e := range []command.Entry{
 		change(cib.OpModify, "resources", "", `<nvpair id="db-pw" value="val3"/>`), change(cib.OpModify, "resources", "", `<nvpair id="db-user" value="val3"/>`),
@@ -119,7 +119,7 @@ func TestNoParameterIsTold(t *testing.T) {
 }
 
 // What cannot be read is an event, and no end of the node.
-func TestMistakeIsToldOnce(t *testing.T) {
+func TestPanicIsReportedOnce(t *testing.T) {
 	got := Of(Applied{Index: 7, After: start(t)})
 	if len(got) != 1 || got[0].ID != "7.0" || !strings.Contains(got[0].Text, "cannot be described") {
 		t.Errorf("told %+v", got)
@@ -182,7 +182,7 @@ func TestFile(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	r := NewRecorder(f, log)
 	r.Learn(some(3, 6))
-	r.Learn(some(1, 2)) // written anew, in order
+	r.Learn(some(1, 2)) // written again, in order
 	b, err := os.ReadFile(string(f))
 	if err != nil {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ type Journal struct {
 	more   chan struct{} // closed and replaced whenever events are added
 }
 
+// NewJournal returns an empty Journal.
 func NewJournal() *Journal { return &Journal{more: make(chan struct{})} }
 
 // add inserts events in ID order, and returns the new ones. late is true if any of them was not appended at the end.
@@ -52,6 +53,7 @@ func (j *Journal) add(events []api.HistoryEvent) (fresh []api.HistoryEvent, late
 	return fresh, late
 }
 
+// size estimates the memory that an event takes, in bytes.
 func size(e api.HistoryEvent) int {
 	n := len(e.ID) + len(e.Text) + len(e.User) + len(e.Attribute) + 100 // the rest of an event
 	if e.Problem != nil {

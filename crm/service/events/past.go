@@ -8,8 +8,7 @@ import (
 	"systole/crm/view/health"
 )
 
-// This file counts recurring faults for "crm health". The CIB cannot: it has only the last fencing, and undated fail
-// counts.
+// This file counts recurring faults for "crm health". The CIB cannot: it has only the last fencing, and undated fail counts.
 
 // Past counts the recent failures, fencings and hiccups (losses of contact that ended within the ride-out).
 func (j *Journal) Past(now time.Time) *health.Past {

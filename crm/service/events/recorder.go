@@ -26,8 +26,7 @@ type Applied struct {
 // than exhausting the memory of a node that is already failing.
 const maxWaiting = 10_000
 
-// Recorder derives events from the entries that this node applies, and stores them in its journal. It is safe for
-// concurrent use.
+// Recorder derives events from the entries that this node applies, and stores them in its journal. It is safe for concurrent use.
 type Recorder struct {
 	*Journal
 	storage Storage
@@ -56,8 +55,7 @@ type Storage interface {
 	Replace([]api.HistoryEvent) error
 }
 
-// NewRecorder returns a Recorder that persists its journal in storage, or only in memory if that is nil. It reads nothing
-// yet.
+// NewRecorder returns a Recorder that persists its journal in storage, or only in memory if that is nil. It reads nothing yet.
 func NewRecorder(storage Storage, log *slog.Logger) *Recorder {
 	return &Recorder{Journal: NewJournal(), storage: storage, log: log, began: time.Now(),
 		loaded: make(chan struct{}), wake: make(chan struct{}, 1), missed: make(chan string, 1)}
@@ -141,6 +139,7 @@ func (r *Recorder) Learn(events []api.HistoryEvent) {
 	r.record(events)
 }
 
+// record adds events to the journal and the storage, and returns the new ones. The caller holds r.work.
 func (r *Recorder) record(events []api.HistoryEvent) []api.HistoryEvent {
 	fresh, late := r.add(events)
 	if len(fresh) == 0 || r.storage == nil {

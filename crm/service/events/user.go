@@ -18,11 +18,11 @@ func (s *builder) addWithUser(e command.Entry, a alerts.Event, before *cib.CIB) 
 	case a.Kind == alerts.Fencing:
 		user = fencedFor(command.RecordOf(before, a.Node), command.RecordOf(s.cib, a.Node))
 		suffix = " (" + user + ")"
-	case !requestedByUser(e):
-	case a.Kind == alerts.Attribute && len(s.out) == first && byHand(e, a):
+	case !requestedByUser(e): // there is no user to name
+	case a.Kind == alerts.Attribute && len(s.out) == first && byHand(e, a): // addStatusEvent has skipped it as internal
 		s.add(api.HistoryEvent{Kind: api.EventAttribute, Nodes: []string{a.Node}, Attribute: a.Attribute}, "%s", a.Text())
 		fallthrough
-	case a.Kind == alerts.Attribute, a.Task == "asyncmon": // the latter is a failure that somebody declared
+	case a.Kind == alerts.Attribute, a.Task == "asyncmon": // asyncmon is a failure that a user has declared
 		user, suffix = e.User, ", by "+requester(e)
 	}
 	for i := first; i < len(s.out) && user != ""; i++ {

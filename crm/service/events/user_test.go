@@ -28,16 +28,16 @@ func TestActsHaveTheirPersons(t *testing.T) {
 		{set("otto", "attrd", command.AttrChange{Name: "master-db", Value: "9"}), `Attribute master-db of node a is now "9", by otto (attrd on b)`, "otto"},
 		{set("hacluster", "attrd for alert w1", command.AttrChange{Name: "x", Value: "1"}), `Attribute x of node a is now "1", by hacluster (attrd for alert w1 on b)`, "hacluster"},
 	} {
-		c, told := start(t), ""
+		c, reported := start(t), ""
 		for _, e := range tt.entries {
 			next, _ := command.Apply(c, e)
 			for _, h := range Of(Applied{Entry: e, Before: c, After: next}) {
-				told += h.Text + "|" + h.User + "\n"
+				reported += h.Text + "|" + h.User + "\n"
 			}
 			c = next
 		}
-		if !strings.Contains(told, tt.text+"|"+tt.user+"\n") || strings.Contains(told, command.AttrTerminateBy) {
-			t.Errorf("told\n%swant %s|%s", told, tt.text, tt.user)
+		if !strings.Contains(reported, tt.text+"|"+tt.user+"\n") || strings.Contains(reported, command.AttrTerminateBy) {
+			t.Errorf("reported\n%swant %s|%s", reported, tt.text, tt.user)
 		}
 	}
 }

@@ -55,8 +55,7 @@ func (a *applyRun) prepare(ctx context.Context) error {
 
 func (a *applyRun) setPolicies(ctx context.Context) error { return a.runSteps(ctx, a.policies) }
 
-// runSteps runs the steps, and records how to undo each. A step finishes even after Ctrl-C, so that its undo cannot
-// overtake it.
+// runSteps runs the steps, and records how to undo each. A step finishes even after Ctrl-C, so that its undo cannot overtake it.
 func (a *applyRun) runSteps(ctx context.Context, steps []Step) error {
 	for _, s := range steps {
 		if ctx.Err() != nil {

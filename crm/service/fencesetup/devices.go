@@ -35,6 +35,7 @@ func (d Device) hasNewPassword() bool { return !bytes.Equal(d.password, d.stored
 
 func (d Device) passwordKey() secret.Key { return secret.Key{Resource: d.ID, Parameter: "password"} }
 
+// planDevices defines the devices, and asks the user for missing settings, passwords and plugs.
 func (p *Plan) planDevices(ctx context.Context) error {
 	if p.Kind.agent == "" {
 		return p.checkNames(nil)

@@ -9,8 +9,7 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// This file serializes setups, so that one does not undo what another relies on. Automation may run them on all nodes at
-// once.
+// This file serializes setups, so that one does not undo what another relies on. Automation may run them on all nodes at once.
 
 // lockTTL is how long a lock lasts without renewal, as after the command was killed.
 const lockTTL = 30 * time.Second
@@ -42,8 +41,7 @@ func (l *lock) claim(_ context.Context, c lockRequest) (granted bool, _ error) {
 }
 
 // Lock acquires the locks of all nodes, and renews them until release is called. One lock would not do, because a daemon
-// forgets its lock when it reloads. For the same reason, errors during the wait are retried. waiting is called if it must
-// wait.
+// forgets its lock when it reloads. For the same reason, errors during the wait are retried. waiting is called if it must wait.
 func (c Client) Lock(ctx context.Context, nodes []string, waiting func()) (release func(), _ error) {
 	mine := lockRequest{Holder: rand.Text()}
 	granted, err := c.claimAll(ctx, nodes, mine)

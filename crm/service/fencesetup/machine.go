@@ -23,8 +23,7 @@ import (
 	"systole/resources"
 )
 
-// This file has the operations that a daemon runs on its own machine for a setup: query a device, edit a file, run a
-// script.
+// This file has the operations that a daemon runs on its own machine for a setup: query a device, edit a file, run a script.
 
 // Machines runs the operations of a setup on any node, through that node's daemon. Its errors name the node.
 type Machines interface {
@@ -76,6 +75,7 @@ const (
 	statusOff     = 2 // in the fence agent API
 )
 
+// ask runs a read-only action of a fence agent on this machine.
 func (s *Server) ask(ctx context.Context, q Question) (Answer, error) {
 	if !slices.Contains([]string{"metadata", "list", "status"}, q.Action) {
 		return Answer{}, fmt.Errorf("a setup only asks questions, and %q is not one", q.Action)
@@ -152,6 +152,7 @@ func replaceFile(path string, text []byte) error {
 	return dir.Sync()
 }
 
+// run runs an embedded script on this machine, and returns its trimmed output.
 func run(ctx context.Context, s Script) (string, error) {
 	text, err := ScriptText(s.Name)
 	if err != nil {

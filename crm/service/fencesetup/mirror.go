@@ -78,6 +78,7 @@ var definedAt = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?m)^# defined at (.+):\d+$`)
 })
 
+// planSide adds the step that sets the policy on one node, unless it is in effect there or DRBD's quorum replaces it.
 func (p *Plan) planSide(ctx context.Context, node, conf, name string, s side) error {
 	section, missing := s.missingOptions(name)
 	runsOtherwise := parseResourceFile(s.live).hasOther("fencing", fencedPolicy)
@@ -107,8 +108,7 @@ func (p *Plan) planSide(ctx context.Context, node, conf, name string, s side) er
 	return nil
 }
 
-// missingOptions returns the options to add, and the section of the policy in this DRBD version. Existing handlers are
-// kept.
+// missingOptions returns the options to add, and the section of the policy in this DRBD version. Existing handlers are kept.
 func (s side) missingOptions(name string) (section string, missing []option) {
 	section, unfence := "net", "unfence-peer"
 	if strings.HasPrefix(s.version, "8.") {

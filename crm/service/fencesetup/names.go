@@ -12,8 +12,7 @@ import (
 
 // This file finds each node among the machines of a hypervisor. It takes only a name that is the node's, never a similar one.
 
-// listedMachine is one line of a fence agent's "list" output: the plug, and the machine's name if the plug is only a
-// number.
+// listedMachine is one line of a fence agent's "list" output: the plug, and the machine's name if the plug is only a number.
 type listedMachine struct{ plug, alias string }
 
 func parseList(output string) (all []listedMachine) {

@@ -56,8 +56,7 @@ type Plan struct {
 	policies     []Step // DRBD's policies, set after the test
 	// ready waits until the preparations have had their effect. It may be nil.
 	ready func(context.Context) error
-	// ownTest replaces the status queries to the devices. committed tests what starts only with the commit. Either may be
-	// nil.
+	// ownTest replaces the status queries to the devices. committed tests what starts only with the commit. Either may be nil.
 	ownTest, committed func(context.Context) error
 }
 

@@ -18,8 +18,7 @@ import (
 	"systole/crm/cib"
 )
 
-// This file lists the machines of Proxmox through its API, because "list" of fence_pve 4.12 crashes on IDs that are JSON
-// numbers.
+// This file lists the machines of Proxmox through its API, because "list" of fence_pve 4.12 crashes on IDs that are JSON numbers.
 
 const proxmoxAgent = "fence_pve"
 

@@ -10,8 +10,7 @@ import (
 
 // This file sets one option in a drbd.conf(5), and keeps every other byte. drbdadm judges the result.
 
-// statement is "words;" or "words { statements }". start and end are the offsets of the words and the ";" or "{" after
-// them.
+// statement is "words;" or "words { statements }". start and end are the offsets of the words and the ";" or "{" after them.
 type statement struct {
 	words      []string
 	start, end int
@@ -23,6 +22,7 @@ var resourceToken = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`#.*|"(?:[^"\\]|\\.)*"|[{};]|[^\s{};"#]+`)
 })
 
+// parseResourceFile returns the statements of a drbd.conf file, as the inner ones of a nameless statement.
 func parseResourceFile(text string) statement {
 	open := []*statement{{}}
 	next := &statement{}
@@ -82,8 +82,7 @@ func (s statement) hasOther(name, value string) bool {
 // option is a setting of a DRBD resource.
 type option struct{ section, name, value string }
 
-// setIn returns text with the option set for the resource: it replaces every occurrence, or else adds the option to its
-// section.
+// setIn returns text with the option set for the resource: it replaces every occurrence, or else adds the option to its section.
 func (o option) setIn(text, resource string) (string, error) {
 	line := o.name + " " + o.value + ";"
 	r := parseResourceFile(text).section("resource", resource)

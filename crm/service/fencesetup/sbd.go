@@ -26,6 +26,7 @@ const (
 	longestSBDTimeout  = 4 * time.Minute
 )
 
+// prepareSBD plans the watchdog drivers and the disks, and derives the fencing timeouts from msgwait.
 func (p *Plan) prepareSBD(ctx context.Context) error {
 	paths, timeout, err := p.sbdSettings()
 	if err != nil {
@@ -81,8 +82,7 @@ func (p *Plan) sbdSettings() (paths []string, timeout time.Duration, err error) 
 	return paths, timeout.Truncate(time.Second), nil
 }
 
-// planDisks plans to initialize the blank disks, with the same timeout as the initialized ones. It returns the longest
-// msgwait.
+// planDisks plans to initialize the blank disks, with the same timeout as the initialized ones. It returns the longest msgwait.
 func (p *Plan) planDisks(ctx context.Context, paths []string, timeout time.Duration) (msgwait time.Duration, _ error) {
 	var blank []string
 	for _, path := range paths {
@@ -127,6 +127,7 @@ func (p *Plan) sharedHeader(ctx context.Context, path string) (sbd.Header, error
 	return sbd.ReadHeader(path, dumps[0])
 }
 
+// testSharing checks that all nodes see the same disks, and that no disk is named twice.
 func (p *Plan) testSharing(ctx context.Context, paths []string) error {
 	seen := map[string]string{}
 	for _, path := range paths {

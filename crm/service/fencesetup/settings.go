@@ -22,8 +22,7 @@ var settingName = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^[a-z][a-z0-9_-]*$`)
 })
 
-// reserved are parameters that the user may not set, because the device would then fence differently from how it was
-// tested.
+// reserved are parameters that the user may not set, because the device would then fence differently from how it was tested.
 var reserved = []string{"action", "port", "nodename", "pcmk_host_list", "pcmk_host_map", "pcmk_host_check", "pcmk_host_argument"}
 
 // otherLogins take the place of a password.
@@ -36,6 +35,7 @@ func IsSecret(key, value string) bool {
 	return secretName && value != redact.Reference && !slices.Contains(otherLogins, name)
 }
 
+// parse returns each node's settings. NODE.NAME=VALUE overrides NAME=VALUE, which overrides the defaults.
 func (k Kind) parse(args, nodes []string) (settings, error) {
 	const everyNode = ""
 	given := settings{everyNode: {}}

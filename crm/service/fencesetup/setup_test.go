@@ -208,7 +208,7 @@ func TestRefusals(t *testing.T) {
 				w.list = c.list
 			}
 			_, err := w.setUp(t, c.command, w.answer)
-			if said := fmt.Sprint(err); !strings.Contains(said, c.want) || strings.Contains(said, "sesame") || !maps.Equal(w.state, newWorld().state) {
+			if output := fmt.Sprint(err); !strings.Contains(output, c.want) || strings.Contains(output, "sesame") || !maps.Equal(w.state, newWorld().state) {
 				t.Errorf("%s: %v, want %q; %q", c.command, err, c.want, w.state)
 			}
 		})

@@ -73,8 +73,7 @@ func (p *Plan) planWatchdog(ctx context.Context, node, device string) error {
 	return nil
 }
 
-// planWatchdogDrivers plans to load the device's driver, now and at each boot. An undone step leaves the driver loaded, but
-// idle.
+// planWatchdogDrivers plans to load the device's driver, now and at each boot. An undone step leaves the driver loaded, but idle.
 func (p *Plan) planWatchdogDrivers(ctx context.Context, node, device string) error {
 	if !path.IsAbs(device) {
 		return exit.Errorf(exit.Usage, "watchdog=%s is not a path such as /dev/watchdog", device)

@@ -26,7 +26,7 @@ type Facts struct {
 	Comms []int   // the node IDs for which the kernel has an address (a "comm")
 	Local []Local // the lockspaces in the kernel
 
-	disabledRule string // a rule that tests switch off
+	disabledRule string // tests switch off one rule to show that it is needed; "" in production
 }
 
 // Machine is what the cluster has recorded about one of its nodes.
@@ -53,8 +53,7 @@ type Local struct {
 	Name string
 	// Prepared is true once the lockspace has its ID, and Listed once it has a list of members.
 	Prepared, Listed bool
-	// Mounting and Unmounting are true while that operation waits for the daemon, and Overdue if a mount has waited too
-	// long.
+	// Mounting and Unmounting are true while that operation waits for the daemon, and Overdue if a mount has waited too long.
 	Mounting, Unmounting, Overdue bool
 	Recovered, Withdrawn          bool // the kernel has finished its recovery; GFS2 has withdrawn after an error
 	Memory
@@ -72,7 +71,7 @@ type Verb string
 // The verbs. All but the first three act on the kernel.
 const (
 	Rest       Verb = ""            // nothing is to be done
-	Write      Verb = "write"       // propose Record; if Space is set, after L5's question
+	Write      Verb = "write"       // propose Record; if Space is set, first check that no other node has it (L5)
 	Fence      Verb = "fence"       // ask for the fencing of this machine
 	Configure  Verb = "configure"   // forget all comms, and become Node
 	AddComm    Verb = "add comm"    // of Node
@@ -109,8 +108,7 @@ func (s Step) After(m Memory) Memory {
 	return m
 }
 
-// Next returns this node's next step, whose Verb is Rest if there is nothing to do. Steps that other nodes wait for come
-// first.
+// Next returns this node's next step, whose Verb is Rest if there is nothing to do. Steps that other nodes wait for come first.
 func Next(r Record, f Facts) Step {
 	v := view{r, f, r.NodeOf(f.Name, f.Boot)}
 	for _, next := range []func() Step{v.removeDeadNode, v.requestOwnFencing, v.syncComms, v.advanceRounds, v.answerKernel, v.register, v.join} {
@@ -140,6 +138,7 @@ func (v view) journalsLost(space string) bool {
 
 // removeDeadNode deletes a node from the record once there is proof that its boot has ended (L2).
 func (v view) removeDeadNode() Step {
+	unused := len(v.Local) == 0 && !slices.ContainsFunc(v.Spaces, func(s Space) bool { return v.member(s.Name) })
 	for _, n := range v.Nodes {
 		m, configured := v.Machines[n.Name]
 		var why string
@@ -147,7 +146,7 @@ func (v view) removeDeadNode() Step {
 		case n == v.me && m.Online && m.Fenced != n.Fenced: // that fencing has ended an earlier boot
 			n.Fenced = m.Fenced
 			return Step{Verb: Write, Record: v.withNode(n)}
-		case n == v.me && n.Addr != v.Addr && len(v.Local) == 0 && !slices.ContainsFunc(v.Spaces, func(s Space) bool { return v.member(s.Name) }):
+		case n == v.me && n.Addr != v.Addr && unused:
 			why = "has changed its address"
 		case n == v.me:
 			continue
@@ -199,8 +198,7 @@ func (v view) requestOwnFencing() Step {
 	return Step{}
 }
 
-// syncComms makes the kernel's node addresses match the record. All lockspaces are stopped before an address is removed
-// (L3).
+// syncComms makes the kernel's node addresses match the record. All lockspaces are stopped before an address is removed (L3).
 func (v view) syncComms() Step {
 	if !v.running() {
 		return Step{}
@@ -245,19 +243,19 @@ func (v view) advanceRound(s Space, l Local) Step {
 	switch {
 	case leaving && !l.Halted && v.disabledRule != "L6":
 		return stop
-	case leaving && len(s.Members) == 1 && v.ProposeFailed:
+	case leaving && len(s.Members) == 1 && v.ProposeFailed: // the last member need not wait for the log
 		return Step{Verb: Release, Space: s.Name}
 	case leaving, !l.Prepared: // an unprepared one was unmounted, and another mount may have begun
 		return Step{Verb: Write, Record: v.withRound(s.Name, except(s.Nodes(), v.me.ID))}
-	case stage == Asked && l.Memory != (Memory{Halted: true, Round: s.Round}):
+	case stage == Asked && l.Memory != (Memory{Halted: true, Round: s.Round}): // not stopped for this round yet
 		return stop
 	case stage == Asked:
 		return Step{Verb: Write, Record: v.withStage(s.Name, v.me.ID, Stopped)}
 	case stage == Recovered, v.journalsLost(s.Name):
 		return Step{}
-	case l.Round != s.Round && v.disabledRule != "L8":
+	case l.Round != s.Round && v.disabledRule != "L8": // an earlier daemon may have started it already
 		return Step{Verb: Write, Record: v.withRound(s.Name, s.Nodes())}
-	case len(s.Nodes(Asked)) > 0 && v.disabledRule != "L1":
+	case len(s.Nodes(Asked)) > 0 && v.disabledRule != "L1": // wait until all members have stopped
 		return Step{}
 	case l.Halted || l.Round != s.Round:
 		return Step{Verb: Start, Space: s.Name, Members: s.Nodes()}
@@ -285,6 +283,7 @@ func (v view) answerKernel() Step {
 	return Step{}
 }
 
+// refusalReason returns why a pending mount must be refused, or "".
 func (v view) refusalReason(l Local) string {
 	twin := find(v.Spaces, func(s Space) bool { return s.Name != l.Name && ID(s.Name) == ID(l.Name) })
 	switch {

@@ -170,6 +170,7 @@ func (r Record) withRound(name string, members []int) Record {
 	return r
 }
 
+// begin replaces a lockspace by a new round in which all members are Asked. Without members, it deletes the lockspace.
 func (r *Record) begin(was Space, members []int) {
 	r.Spaces = slices.DeleteFunc(r.Spaces, func(s Space) bool { return s.Name == was.Name })
 	s := Space{Name: was.Name, Round: r.Version, Journals: was.Journals}

@@ -82,13 +82,13 @@ type space struct {
 
 func (s *space) writes() bool { return s.Listed && !s.Mounting && !s.Unmounting || s.Withdrawn }
 
-// play has faults happen, then mends everything, and wants all file systems mounted everywhere.
+// play has faults happen, then repairs everything, and wants all file systems mounted everywhere.
 func play(seed uint64, without string) *world {
 	w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), without: without, log: []entry{{machines: map[string]Machine{}}}, dirty: map[string]bool{}}
 	for i := range 2 + w.IntN(3) {
 		h := &host{name: string(rune('a' + i)), addr: netip.AddrFrom4([4]byte{10, 0, 0, byte(i)})}
 		w.hosts = append(w.hosts, h)
-		w.mend(h)
+		w.repair(h)
 	}
 	calm := 5 + w.IntN(60)
 	for i := 0; i < 1200 && w.harm == ""; i++ {
@@ -100,7 +100,7 @@ func play(seed uint64, without string) *world {
 	}
 	for i := 0; w.harm == "" && !w.whole(); i++ {
 		h := w.hosts[w.IntN(len(w.hosts))]
-		w.mend(h)
+		w.repair(h)
 		w.mount(h, spaceNames[w.IntN(2)])
 		w.work(h)
 		w.check(i > 5000, "it does not heal: %v", w.last())
@@ -147,8 +147,8 @@ func (w *world) fence(h *host) {
 	w.record(h, func(m *Machine) { *m = Machine{Off: true, Fenced: m.Fenced + 1} })
 }
 
-// mend brings a machine back, with controld.
-func (w *world) mend(h *host) {
+// repair brings a machine back, with controld.
+func (w *world) repair(h *host) {
 	if w.last().machines[h.name].FenceRequested {
 		w.fence(h)
 	}
@@ -179,7 +179,7 @@ func (w *world) endDaemon(h *host) {
 func (w *world) fault(h *host) {
 	s := h.spaces[spaceNames[w.IntN(2)]]
 	kind := []string{"cut", "fence", "lost", "crash", "restart", "restart", "leave", "late fencing", "withdraw", "overdue", "stop",
-		"unmount", "unmount", "unmount", "unmount", "mend", "mend", "mend", "mend", "mend", "mend"}[w.IntN(21)]
+		"unmount", "unmount", "unmount", "unmount", "repair", "repair", "repair", "repair", "repair", "repair"}[w.IntN(21)]
 	w.story = append(w.story, h.name+" "+kind)
 	switch m := w.last().machines[h.name]; {
 	case kind == "cut":
@@ -192,7 +192,7 @@ func (w *world) fault(h *host) {
 		w.endDaemon(h)
 	case kind == "restart":
 		w.endDaemon(h)
-		w.mend(h)
+		w.repair(h)
 	case kind == "leave" && h.daemon && w.last().NodeOf(h.name, fmt.Sprint(h.boot)).Fenced == m.Fenced: // with its mounts
 		w.endDaemon(h)
 		w.record(h, func(m *Machine) { m.Online, m.Off = false, true })
@@ -201,8 +201,8 @@ func (w *world) fault(h *host) {
 	case kind == "stop" && len(h.spaces) == 0:
 		delete(h.comms, h.self)
 		h.self, h.starting = 0, false
-	case kind == "mend":
-		w.mend(h)
+	case kind == "repair":
+		w.repair(h)
 	case s == nil:
 	case kind == "overdue":
 		s.Overdue = true

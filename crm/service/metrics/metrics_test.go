@@ -146,7 +146,7 @@ func TestFamiliesAreDescribed(t *testing.T) {
 	}
 }
 
-// BenchmarkScrape tells what a scrape of a small cluster costs.
+// BenchmarkScrape measures what a scrape of a small cluster costs.
 func BenchmarkScrape(b *testing.B) {
 	s := source(b, "testdata/small.xml")
 	for b.Loop() {
@@ -154,7 +154,7 @@ func BenchmarkScrape(b *testing.B) {
 	}
 }
 
-// Anybody who reaches the address may ask, so no secret is told and few are answered at once.
+// Anybody who reaches the address may ask, so no secret is shown and few are answered at once.
 func TestOpenToAnybody(t *testing.T) {
 	s := source(t, "testdata/small.xml")
 	c, err := cib.ParseCIB([]byte(strings.ReplaceAll(s.CIB.String(), `name="site" value="left"`, `name="power-password" value="left"`)))

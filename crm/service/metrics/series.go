@@ -46,8 +46,7 @@ func counter(name, help string, labels ...string) *family {
 	return newFamily(prometheus.CounterValue, name, help, labels...)
 }
 
-// series collects the samples of one scrape. It drops a duplicate of a name and labels, which would make the whole scrape
-// fail.
+// series collects the samples of one scrape. It drops a duplicate of a name and labels, which would make the whole scrape fail.
 type series struct {
 	list []prometheus.Metric
 	seen map[string]bool

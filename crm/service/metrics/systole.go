@@ -101,8 +101,7 @@ func corosync(out *series, s Source) {
 	out.add(ringErrors, float64(faulty))
 }
 
-// nodeIDs returns the nodes' IDs from the CIB. A node that is not there yet gets a hash of its name, to keep its series
-// distinct.
+// nodeIDs returns the nodes' IDs from the CIB. A node that is not there yet gets a hash of its name, to keep its series distinct.
 func nodeIDs(s Source) map[string]string {
 	ids := map[string]string{}
 	for _, v := range s.Servers {

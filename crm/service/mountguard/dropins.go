@@ -22,14 +22,13 @@ const (
 	writeTimeout    = 20 * time.Second
 )
 
-// Run keeps the drop-ins up to date until ctx is done. They stay after the daemon exits, unless the node has left the
-// cluster.
+// Run keeps the drop-ins up to date until ctx is done. They stay after the daemon exits, unless the node has left the cluster.
 func (g *Guard) Run(ctx context.Context) {
 	var written map[string][]string
 	var renewed time.Time
 	for wake.Next(ctx, pollInterval) {
 		if g.cfg.Node.Remaining() <= 0 && !g.cfg.Node.Departed() {
-			continue // its CIB may be old, or empty
+			continue // without a lease, the node's CIB may be stale or empty
 		}
 		wanted := g.wantedMounts("")
 		unchanged := reflect.DeepEqual(wanted, written)
@@ -48,8 +47,7 @@ func (g *Guard) Run(ctx context.Context) {
 }
 
 // wantedMounts returns the mount points that each unit must have. starting is a resource that is about to start, or "". A
-// unit that the cluster runs or starts here needs only what the cluster mounts here, so a drop-in never overrules the
-// scheduler.
+// unit that the cluster runs or starts here needs only what the cluster mounts here, so a drop-in never overrules the scheduler.
 func (g *Guard) wantedMounts(starting string) map[string][]string {
 	points := map[string][]string{}
 	if g.cfg.Node.Departed() {

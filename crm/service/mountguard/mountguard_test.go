@@ -121,7 +121,7 @@ func server(t *testing.T, name, dir string) (survived func() bool) {
 
 func TestOnlyADatabaseBeneathIsKilled(t *testing.T) {
 	for unmanaged, want := range map[bool]string{false: "start fs", true: ""} {
-		synctest.Test(t, func(t *testing.T) { // so that a busy computer does not cut the look short
+		synctest.Test(t, func(t *testing.T) { // so that a busy computer does not cut the scan short
 			dir := t.TempDir()
 			stray, shell, elsewhere := server(t, "postgres", dir), server(t, "sh", dir), server(t, "postgres", t.TempDir())
 			done := (&machine{probe: resources.NotRunning, unmanaged: unmanaged}).mount(t, dir)
@@ -149,7 +149,7 @@ func TestOnlyAPossibleDatabaseSearchesTheMachine(t *testing.T) {
 	}
 }
 
-func TestAnUnfinishedLookPreventsTheMount(t *testing.T) {
+func TestAnUnfinishedScanPreventsTheMount(t *testing.T) {
 	m := &machine{probe: resources.NotRunning}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -33,6 +33,7 @@ func (g *Guard) Lookup(id resources.AgentID) (resources.Agent, error) {
 	return guarded{a, g}, nil
 }
 
+// guarded is an agent whose starts and stops are preceded by the Guard's checks.
 type guarded struct {
 	resources.Agent
 	guard *Guard
@@ -138,8 +139,7 @@ func (g *Guard) beforeStart(ctx context.Context, op resources.Op) error {
 	return g.evict(ctx, graceCtx, s)
 }
 
-// awaitMounts waits for the file systems that are only colocated with a service, because no order constraint starts them
-// first.
+// awaitMounts waits for the file systems that are only colocated with a service, because no order constraint starts them first.
 func (g *Guard) awaitMounts(ctx context.Context, s readiness.Service) {
 	graceCtx, cancel := withTimeShare(ctx, 2)
 	defer cancel()
@@ -160,8 +160,7 @@ func (g *Guard) beforeStop(ctx context.Context, op resources.Op) {
 	}
 }
 
-// killCovered kills the service's processes that use files hidden by one of its mounts. An error at one mount skips no
-// other.
+// killCovered kills the service's processes that use files hidden by one of its mounts. An error at one mount skips no other.
 func (g *Guard) killCovered(ctx context.Context, s readiness.Service) (killed bool, failed error) {
 	for _, m := range s.Mounts {
 		if !g.mountsHere(m) {
@@ -180,8 +179,7 @@ func (g *Guard) killCovered(ctx context.Context, s readiness.Service) (killed bo
 // programs selects processes by name. nil selects none, which avoids a scan of all processes.
 type programs = func(name string) bool
 
-// adoptable selects the databases that an agent might mistake for its own: all of them, unless it is known to run something
-// else.
+// adoptable selects the databases that an agent might mistake for its own: all of them, unless it is known to run something else.
 func adoptable(agent resources.AgentID) programs {
 	kind := risk.Server(agent).Kind
 	runsOtherServer := kind != "" && kind != servers.Database
@@ -204,6 +202,7 @@ func (g *Guard) findBeneath(
 	return filesystem.LookBeneath(ctx, dir, wanted)
 }
 
+// kill kills the server that was found beneath dir, if any. It refuses if one of the services is unmanaged.
 func (g *Guard) kill(ctx context.Context, found filesystem.Beneath, dir string, of ...readiness.Service) error {
 	if found.Server() == "" {
 		return nil
@@ -251,7 +250,7 @@ func (g *Guard) stopUnit(ctx, graceCtx context.Context, name string) error {
 	if !unit.Execute(graceCtx, stop).Failed(stop) {
 		return nil
 	}
-	_ = unit.Kill(ctx) // the stop tells whether anything is left
+	_ = unit.Kill(ctx) // the second stop fails if anything is left
 	return stopError(stop, unit.Execute(ctx, stop))
 }
 

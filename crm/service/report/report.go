@@ -45,8 +45,7 @@ type Local struct {
 	Version string
 	// Backend answers for this node.
 	Backend api.Backend
-	// Private tells which parameters agents mark as private; it may be nil.
-	Private redact.Source
+	Private redact.Source // reports which parameters agents mark as private; may be nil
 	// Log returns the daemon's log for a period, up to the given number of bytes.
 	Log func(context.Context, Span, int) ([]byte, error)
 }

@@ -17,8 +17,7 @@ type ServerOptions struct {
 	Peers *http.Client
 }
 
-// Server serves this node's archive, and relays those of other nodes. It has no state, and holds one file in memory at a
-// time.
+// Server serves this node's archive, and relays those of other nodes. It has no state, and holds one file in memory at a time.
 type Server struct{ o ServerOptions }
 
 // NewServer makes a Server; mount its handlers.
@@ -53,8 +52,7 @@ func (s *Server) PeerHandler() http.Handler {
 	return mux
 }
 
-// AdminHandler answers [Ask] below AdminPrefix. It is for root only, because logs may contain secrets that no redaction
-// knows.
+// AdminHandler answers [Ask] below AdminPrefix. It is for root only, because logs may contain secrets that no redaction knows.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+AdminPrefix+pathPack, api.RootOnly("create a report", api.Stream(maxQuestion, func(ctx context.Context, q Question, w io.Writer) error {

@@ -53,8 +53,7 @@ func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 }
 
 // WithSecrets calls run with the references in params replaced by the resource's secrets. Unknown secrets are omitted, and
-// named in missing. It redacts the secrets from the result, and also the values of parameters with names such as
-// "password".
+// named in missing. It redacts the secrets from the result, and also the values of parameters with names such as "password".
 func (s *Server) Lend(ctx context.Context, resource string, params map[string]string, run func(params map[string]string, missing []string) resources.Result) resources.Result {
 	resolved, missing := s.resolve(ctx, resource, params)
 	return redact.Result(redactResult(run(resolved, missing), params, resolved), redact.Among(params, nil))

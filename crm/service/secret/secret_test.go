@@ -230,14 +230,14 @@ func TestSpread(t *testing.T) {
 		}
 	}
 	if _, err := s.servers["a"].get(t.Context(), db); err == nil {
-		t.Error("a deleted secret is told")
+		t.Error("a deleted secret is reported")
 	}
 }
 
 func TestChangesAreInTheHistory(t *testing.T) {
 	a := newSite(t, "a").servers["a"]
-	var told []string
-	a.o.Remember = func(_ context.Context, e command.Told) { told = append(told, e.Text) }
+	var reported []string
+	a.o.Remember = func(_ context.Context, e command.Told) { reported = append(reported, e.Text) }
 	alice := Key{Accounts, "alice"}
 	for _, c := range []Change{{Key: alice, Value: []byte("one")}, {Key: alice, Value: []byte("two")}, {Key: alice, Delete: true}, {Key: db, Value: []byte("three")}} {
 		if _, err := a.set(api.WithPeer(t.Context(), api.Peer{User: "root"}), c); err != nil {
@@ -245,8 +245,8 @@ func TestChangesAreInTheHistory(t *testing.T) {
 		}
 	}
 	want := []string{"root created console account alice", "root changed the password of console account alice", "root deleted console account alice", "root set secret \"test_passwd\" of db"}
-	if !slices.Equal(told, want) {
-		t.Errorf("told %q, want %q", told, want)
+	if !slices.Equal(reported, want) {
+		t.Errorf("reported %q, want %q", reported, want)
 	}
 }
 
@@ -275,13 +275,13 @@ func TestOnlyRootAsks(t *testing.T) {
 		s.servers["a"].AdminHandler().ServeHTTP(w, r.WithContext(api.WithPeer(r.Context(), p)))
 		return w.Code
 	}
-	wishes := map[string]string{"set": `{"resource":"db","parameter":"test_passwd","value":"eA=="}`, "get": `{"resource":"db","parameter":"test_passwd"}`, "sync": `{}`}
+	requests := map[string]string{"set": `{"resource":"db","parameter":"test_passwd","value":"eA=="}`, "get": `{"resource":"db","parameter":"test_passwd"}`, "sync": `{}`}
 	for _, c := range []struct {
 		peer api.Peer
 		want int
 	}{{api.Peer{UID: 4711, User: "operator"}, http.StatusConflict}, {api.Peer{UID: 0, User: "root"}, http.StatusOK}} {
 		for _, verb := range []string{"set", "get", "sync"} {
-			if got := ask(c.peer, verb, wishes[verb]); got != c.want {
+			if got := ask(c.peer, verb, requests[verb]); got != c.want {
 				t.Errorf("%s by %s: %d, want %d", verb, c.peer.User, got, c.want)
 			}
 		}
@@ -328,8 +328,8 @@ func TestAgentsGetSecrets(t *testing.T) {
 	if inner.got["test_passwd"] != "tell no one" || op.Params["test_passwd"] != Reference {
 		t.Errorf("agent got %v, the order has %v", inner.got, op.Params)
 	}
-	if said := res.Reason + res.Output; strings.Contains(said, "tell") {
-		t.Errorf("the agent's words tell: %q", said)
+	if output := res.Reason + res.Output; strings.Contains(output, "tell") {
+		t.Errorf("the agent's words tell: %q", output)
 	}
 	if w, ok := a.(resources.Watcher); !ok || !w.Watch(t.Context(), op) {
 		t.Error("a watching agent does not watch with its secret")
@@ -343,18 +343,18 @@ func TestAgentsGetSecrets(t *testing.T) {
 // A fence device runs without secrets that are not known, and repeats none in its errors.
 func TestLentSecretsDoNotComeBack(t *testing.T) {
 	s := newSite(t, "a").servers["a"]
-	said := func(params map[string]string, missing []string) resources.Result {
+	output := func(params map[string]string, missing []string) resources.Result {
 		text := fmt.Sprintf("login with %q failed, missing %v", params["passwd"], missing)
 		return resources.Result{Code: resources.ErrGeneric, Reason: text, Output: text, Stdout: []byte(text)}
 	}
 	params := map[string]string{"passwd": Reference}
-	if res := s.Lend(t.Context(), "ipmi", params, said); res.Reason != `login with "" failed, missing [passwd]` {
+	if res := s.Lend(t.Context(), "ipmi", params, output); res.Reason != `login with "" failed, missing [passwd]` {
 		t.Errorf("an unknown secret: %s", res.Reason)
 	}
 	if _, err := s.set(t.Context(), Change{Key: Key{"ipmi", "passwd"}, Value: []byte("tell no one")}); err != nil {
 		t.Fatal(err)
 	}
-	res := s.Lend(t.Context(), "ipmi", params, said)
+	res := s.Lend(t.Context(), "ipmi", params, output)
 	for _, text := range []string{res.Reason, res.Output, string(res.Stdout)} {
 		if text != `login with "(secret)" failed, missing []` {
 			t.Errorf("the device says %s", text)
@@ -363,9 +363,9 @@ func TestLentSecretsDoNotComeBack(t *testing.T) {
 }
 
 // A stored secret is hidden by the same rules as a password in the CIB.
-func TestBlot(t *testing.T) {
-	for value, said := range map[string]string{"x7q": "x7q", "it's mine": `it'\''s mine`, "a b&c": "a+b%26c"} {
-		res := redactResult(resources.Result{Reason: "used " + said}, map[string]string{"key": Reference}, map[string]string{"key": value})
+func TestRedactResult(t *testing.T) {
+	for value, output := range map[string]string{"x7q": "x7q", "it's mine": `it'\''s mine`, "a b&c": "a+b%26c"} {
+		res := redactResult(resources.Result{Reason: "used " + output}, map[string]string{"key": Reference}, map[string]string{"key": value})
 		if res.Reason != "used (secret)" {
 			t.Errorf("%q: the agent says %q", value, res.Reason)
 		}

@@ -156,6 +156,7 @@ type Value struct {
 	Value cluster.Secret `json:"value"`
 }
 
+// set stores a user's change here, and pushes it to all other nodes.
 func (s *Server) set(ctx context.Context, c Change) (Spread, error) {
 	s.pull(ctx) // so that the version is above all that can be known
 	_, known := s.o.Vault.Get(c.Key)
@@ -275,8 +276,7 @@ func (a Admin) Get(ctx context.Context, k Key) (Value, error) {
 	return out, err
 }
 
-// Here returns a secret from the local vault only. It asks no other node, so a missing secret takes no longer than a known
-// one.
+// Here returns a secret from the local vault only. It asks no other node, so a missing secret takes no longer than a known one.
 func (a Admin) Here(ctx context.Context, k Key) (Value, error) {
 	var out Value
 	err := a.API.Do(ctx, http.MethodPost, AdminPrefix+"here", k, &out)

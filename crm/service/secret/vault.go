@@ -27,8 +27,7 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// Vault is this node's copy of all secrets, backed by an encrypted file. It is safe for concurrent use. Use one Vault per
-// file.
+// Vault is this node's copy of all secrets, backed by an encrypted file. It is safe for concurrent use. Use one Vault per file.
 type Vault struct {
 	path string
 
@@ -218,6 +217,7 @@ func (v *Vault) snapshot() set {
 	return v.all // never changed in place
 }
 
+// seal encrypts the entries with key, in the format of the vault's file.
 func seal(entries []Entry, key []byte) ([]byte, error) {
 	text, err := json.Marshal(entries)
 	if err != nil {
@@ -232,6 +232,7 @@ func seal(entries []Entry, key []byte) ([]byte, error) {
 	return append(append(head, nonce...), sealed...), nil
 }
 
+// unseal decrypts the vault's file with the first of the keys that fits.
 func unseal(b []byte, keys [][]byte) (entries []Entry, err error) {
 	if len(b) < len(magic)+saltSize+nonceSize || string(b[:len(magic)]) != magic {
 		return nil, errors.New("it is damaged")

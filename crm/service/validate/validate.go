@@ -79,6 +79,7 @@ func (l Local) Ask(ctx context.Context, qs []Question) []Answer {
 	return out
 }
 
+// askAgent runs validate-all for one resource, and maps the exit status to a verdict.
 func (l Local) askAgent(ctx context.Context, q Question) Answer {
 	a := Answer{Resource: q.Resource, Node: l.Node}
 	if ctx.Err() != nil {

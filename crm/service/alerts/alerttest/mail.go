@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// Mail is what was said to the server in one connection, line by line.
+// Mail is the transcript of what a client has sent in one SMTP connection.
 type Mail struct {
 	Said  string
 	Taken time.Time
 }
 
-// maxWaiting mails or notifications wait to be looked at.
+// maxWaiting is how many mails or notifications are buffered until the test reads them.
 const maxWaiting = 100
 
-// Mails takes mails at addr until the test ends, for everybody but nobody@. It gives the address with its port.
+// Mails runs an SMTP server at addr until the test ends. It accepts every recipient but nobody@, and returns its address.
 func Mails(t *testing.T, addr string) (at string, mails <-chan Mail) {
 	t.Helper()
 	l, err := net.Listen("tcp", addr)

@@ -7,14 +7,14 @@ import (
 	"github.com/gosnmp/gosnmp"
 )
 
-// Notification is one of SNMPv2c.
+// Notification is a received SNMPv2c trap or inform.
 type Notification struct {
 	Kind      gosnmp.PDUType // SNMPv2Trap or InformRequest
 	Community string
 	Values    map[string]string // those that are text or an identifier, by identifier
 }
 
-// Notifications takes them at addr until the test ends, and answers those that ask for it.
+// Notifications listens for SNMP at addr until the test ends, and acknowledges informs.
 func Notifications(t *testing.T, addr string) <-chan Notification {
 	t.Helper()
 	all := make(chan Notification, maxWaiting)
