@@ -154,7 +154,7 @@ func (f *leaseFile) Load() (leaseholder.Kept, bool) {
 	}
 	beside := f.loadSpared(k.Incarnation)
 	k.Spared = beside.Spared
-	k.Reprieve = beside.Reprieve
+	k.Reprieve = beside.RideOut
 	k.Deferrable = beside.Deferrable
 	return k, k.Incarnation > 0 // 0 means that a daemon was killed before its first write
 }

@@ -16,7 +16,7 @@ import (
 type sparedRecord struct {
 	Incarnation uint64
 	Spared      lease.Spared
-	Reprieve    lease.Reprieve
+	RideOut     lease.Reprieve `json:"Reprieve"`
 	Deferrable  lease.Primitives
 }
 
