@@ -43,7 +43,7 @@ type Config struct {
 	Inputs       int            // scheduler inputs kept
 }
 
-// Default is the configuration of an empty file, except for the node name, which
+// Default returns the configuration of an empty file, except for the node name, which
 // [Load] takes from the host.
 func Default() Config {
 	var c Config

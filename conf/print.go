@@ -9,7 +9,7 @@ import (
 	"systole/conf/release"
 )
 
-// Sample is the commented sample file: every key with its default, commented out.
+// Sample returns the commented sample file: every key with its default, commented out.
 func Sample() string {
 	var b strings.Builder
 	b.WriteString("# Configuration of systoled. Every setting is optional; the commented-out values\n# are the defaults. Cluster-wide settings are stored in the CIB (crm configure).\n")
@@ -23,7 +23,7 @@ func Sample() string {
 	return b.String()
 }
 
-// Manual is the manual page systole.conf(5), in man(7) markup.
+// Manual returns the manual page systole.conf(5), in man(7) markup.
 func Manual() string {
 	var b strings.Builder
 	b.WriteString(`.TH SYSTOLE.CONF 5 "" "Systole ` + release.Version() + `" "Systole"

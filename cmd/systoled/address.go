@@ -9,7 +9,7 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// advertised is the address that the other nodes dial.
+// advertised returns the address that the other nodes dial.
 func (d *daemon) advertised() string {
 	if d.conf.Advertise.IsValid() {
 		return d.conf.Advertise.String()
@@ -42,7 +42,7 @@ func (d *daemon) lostAddress() string {
 		"A node needs a fixed address.", addr.Addr(), d.howToRenumber())
 }
 
-// howToRenumber is the one remedy for a changed address.
+// howToRenumber returns the one remedy for a changed address.
 func (d *daemon) howToRenumber() string {
 	if d.conf.Advertise.IsValid() {
 		return `set "advertise" in systole.conf to the new one, and restart systoled`

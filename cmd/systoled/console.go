@@ -23,7 +23,7 @@ import (
 
 func (d *daemon) consoleDir() string { return filepath.Join(d.conf.ClusterDir, "console") }
 
-// consoleProgram is crm, which is installed beside this program.
+// consoleProgram returns the path of crm, which serves the web console and is installed beside this program.
 func consoleProgram() (string, error) {
 	self, err := os.Executable()
 	if err != nil {

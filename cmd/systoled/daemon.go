@@ -424,7 +424,7 @@ func (d *daemon) openGossip(witness bool) (err error) {
 	return err
 }
 
-// seeds are the addresses of the other nodes.
+// seeds returns the addresses of the other nodes.
 func (d *daemon) seeds() []string {
 	var all []string
 	for _, node := range d.fabric.Peers() {

@@ -56,7 +56,7 @@ func (l *lateNode) manages(instance string) bool {
 	return n != nil && n.Manages(instance)
 }
 
-// status is empty while there is no node.
+// status returns the cluster's status, which is empty while there is no node.
 func (l *lateNode) status() *status.Status {
 	if n := l.node.Load(); n != nil {
 		return status.Unpack(n.CIB().Root(), time.Now())

@@ -18,7 +18,7 @@ import (
 	"systole/crm/service/metrics"
 )
 
-// metricsSource is what /metrics shows, gathered at each scrape.
+// metricsSource returns what /metrics shows, gathered at each scrape.
 func (d *daemon) metricsSource() metrics.Source {
 	st, dc, wire := d.node.Store().Stats(), d.node.Store().DC(), d.wire.Stats()
 	s := metrics.Source{

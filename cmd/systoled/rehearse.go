@@ -83,7 +83,7 @@ func (d *daemon) checkInstalledBinary(ctx context.Context) error {
 // rehearsed is the output of a successful rehearsal.
 const rehearsed = "systoled can start"
 
-// rehearse is "systoled --rehearse". It returns the exit status.
+// rehearse implements "systoled --rehearse", and returns the exit status.
 func rehearse(cfg conf.Config, stdin io.Reader, stdout, stderr io.Writer) int {
 	var before predecessor
 	err := json.NewDecoder(stdin).Decode(&before)

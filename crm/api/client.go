@@ -290,7 +290,7 @@ func (c *Client) connectionError(err error) error {
 
 const defaultClusterDir = "/var/lib/systole"
 
-// howToStart is the advice for a daemon that is not running. It mentions a new cluster only where there is none.
+// howToStart returns the advice for a daemon that is not running. It mentions a new cluster only where there is none.
 func howToStart(clusterDir string) string {
 	const check = "Check with systemctl status systoled"
 	if files, err := os.ReadDir(clusterDir); len(files) > 0 || errors.Is(err, os.ErrPermission) {

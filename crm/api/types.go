@@ -156,7 +156,7 @@ type PairStatus struct {
 	Trouble bool `json:"trouble,omitempty"`
 }
 
-// String is the state and the sentence, as a line of a status has them.
+// String returns the state and the sentence, as a line of a status has them.
 func (p PairStatus) String() string { return p.State + " - " + p.Sentence }
 
 // NodeStatus is the current state of a node, as seen by the node that was queried.

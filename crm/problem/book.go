@@ -22,7 +22,7 @@ const outageDebounce = 3 * time.Second
 // relapseWindow is how long a failure must be absent after a retry, because the next monitor may find it again.
 const relapseWindow = 10 * time.Second
 
-// openAfter is how long a problem must last before it is announced.
+// openAfter returns how long a problem must last before it is announced.
 func (p Problem) openAfter() time.Duration {
 	if p.Intermittent && p.Handling == Recovering {
 		return retryCycle
@@ -30,7 +30,7 @@ func (p Problem) openAfter() time.Duration {
 	return announceDelay[p.Handling]
 }
 
-// closeAfter is how long a problem must stay away before it is over.
+// closeAfter returns how long a problem must stay away before it is over.
 func (p Problem) closeAfter() time.Duration {
 	switch {
 	case p.Intermittent:

@@ -22,7 +22,7 @@ type Fix struct {
 	Target string `json:"target,omitempty"`
 }
 
-// Command is the fix as a command line; "" for the zero value.
+// Command returns the fix as a command line; "" for the zero value.
 func (f Fix) Command() string {
 	switch f.Action {
 	case Cleanup, Clear, Start:

@@ -88,7 +88,7 @@ type Problem struct {
 	Intermittent bool `json:"-"`
 }
 
-// ID is the same for as long as the problem lasts: "down:www", "no-quorum@n2".
+// ID returns a key that stays the same while the problem lasts, such as "down:www" or "no-quorum@n2".
 func (p Problem) ID() string {
 	id := string(p.Kind)
 	if p.Subject != "" {
@@ -111,7 +111,7 @@ func (p Problem) Headline() string {
 	return p.Summary
 }
 
-// String is the whole problem on one line.
+// String returns the whole problem on one line.
 func (p Problem) String() string {
 	if p.Over() {
 		return p.Headline()
@@ -119,7 +119,7 @@ func (p Problem) String() string {
 	return p.Summary + ". " + p.Explanation()
 }
 
-// Lead is the first line of a report on a sorted list that is not empty: "CRITICAL: www is down (and 1 more)".
+// Lead returns the first line of a report on a sorted list that is not empty: "CRITICAL: www is down (and 1 more)".
 func Lead(all []Problem) string {
 	line := strings.ToUpper(string(all[0].Severity)) + ": " + all[0].Summary
 	if len(all) > 1 {
@@ -128,13 +128,13 @@ func Lead(all []Problem) string {
 	return line
 }
 
-// Brief is the summary and the cause, without a final period.
+// Brief returns the summary and the cause, without a final period.
 func (p Problem) Brief() string { return strings.TrimRight(p.Summary+". "+p.Cause, ". ") }
 
-// Explanation is the details on one line.
+// Explanation returns the details on one line.
 func (p Problem) Explanation() string { return strings.Join(p.Details(), " ") }
 
-// Details are the sentences below the headline: the cause and the remedy. The handling is among them only if it is a reason to wait, and there is no remedy.
+// Details returns the sentences below the headline: the cause and the remedy. The handling is among them only if it is a reason to wait, and there is no remedy.
 func (p Problem) Details() []string {
 	handling := ""
 	if p.Handling == Recovering && p.Remedy == "" {

@@ -228,7 +228,7 @@ func fencingEvents(e Event, old, state command.NodeRecord) []Event {
 	return []Event{e}
 }
 
-// NotFenced is the event of a fencing that failed, which only the DC knows of.
+// NotFenced returns the event of a fencing that failed, which only the DC knows of.
 func NotFenced(f fencing.Event, err error, now time.Time) Event {
 	return Event{Kind: Fencing, Time: now, Node: f.Target, Task: f.Action, RC: 1, Reason: err.Error(),
 		Desc: OneLine(fmt.Sprintf("%s of %s for %s on %s: %v", f.Action, f.Target, f.Client, f.Origin, err))}
@@ -274,7 +274,7 @@ func (e Event) Left() bool { return e.Kind == Node && e.Desc != "member" && !e.F
 // isProbe reports whether the operation is a probe: a one-time check whether a resource is running.
 func (e Event) isProbe() bool { return e.Task == string(resources.ActionMonitor) && e.Interval == 0 }
 
-// Text is the event as a sentence for people, on one line.
+// Text returns the event as a sentence for people, on one line.
 func (e Event) Text() string {
 	text := ""
 	switch e.Kind {

@@ -155,7 +155,7 @@ const fencingTask = "st_notify_fence"
 // field is one named value of an event, which an agent gets as CRM_alert_NAME.
 type field struct{ name, value string }
 
-// fields are the event under the names that Pacemaker Administration ("Alert Agents") gives.
+// fields returns the event under the names that Pacemaker Administration ("Alert Agents") gives.
 func (c Call) fields() []field {
 	e, number := c.Event, strconv.Itoa
 	all := []field{
@@ -185,7 +185,7 @@ func (c Call) fields() []field {
 	return all
 }
 
-// Environment is what an alert agent gets: its own parameters, and the event as CRM_alert_* and, for
+// Environment returns what an alert agent gets: its own parameters, and the event as CRM_alert_* and, for
 // scripts written for ClusterMon, as CRM_notify_*.
 func (c Call) Environment() []string {
 	env := []string{"PATH=/sbin:/bin:/usr/sbin:/usr/bin"}

@@ -98,7 +98,7 @@ func newKey() (*ecdsa.PrivateKey, error) {
 	return key, nil
 }
 
-// serial is a positive number of 159 bits (RFC 5280, 4.1.2.2 allows 160).
+// serial returns a positive number of 159 bits (RFC 5280, 4.1.2.2 allows 160).
 func serial() *big.Int {
 	b := random(20)
 	b[0] &= 0x7f

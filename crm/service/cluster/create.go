@@ -145,7 +145,7 @@ func makeDir(path string) (*Dir, error) {
 	return d, d.remove(fileFirstEvents, fileFormer, dirSecrets, fileLinks, fileFormPeer, fileTokens, fileLeft) // also of a restore that was cut short
 }
 
-// howToLeave is the remedy for a node that is in the wrong cluster.
+// howToLeave returns the remedy for a node that is in the wrong cluster.
 func howToLeave(path string) string {
 	return "If this machine is a copy of a member, never finished joining, or is the cluster's last node, " +
 		"stop systoled and delete " + path +
@@ -163,7 +163,7 @@ func checkNode(name, addr string) error {
 	return nil
 }
 
-// firstCIB is the configuration a cluster begins with: its name and its node.
+// firstCIB returns the configuration a cluster begins with: its name and its node.
 func firstCIB(clusterName, node string) []byte {
 	const set = "cib-bootstrap-options"
 	property := func(name, value string) *cib.Element {

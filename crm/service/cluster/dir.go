@@ -119,10 +119,10 @@ func OpenDamagedDir(path string) *Dir {
 // Path returns the path of the directory.
 func (d *Dir) Path() string { return d.path }
 
-// StorePath is where the raft store of this node lives.
+// StorePath returns where the raft store of this node lives.
 func (d *Dir) StorePath() string { return d.file("raft") }
 
-// EventsPath is the file with this node's history of events.
+// EventsPath returns the file with this node's history of events.
 func (d *Dir) EventsPath() string { return filepath.Join(d.StorePath(), "events") }
 
 // SecretsPath returns the directory of the secrets (crm/service/secret) within the cluster directory at path.
@@ -146,7 +146,7 @@ func checkPrivate(path string) error {
 	return nil
 }
 
-// read gives a file's content; a missing optional one is nil.
+// read returns a file's content, or nil for a missing file that is not required. It refuses a file that others can read.
 func (d *Dir) read(name string, required bool) ([]byte, error) {
 	path := d.file(name)
 	b, err := os.ReadFile(path)
@@ -168,7 +168,7 @@ func (d *Dir) damagedError(name string, err error) error {
 	return fmt.Errorf("%s is damaged (%w): %s", d.file(name), err, d.remedy(name))
 }
 
-// remedy is the least drastic way to replace a file that the node needs.
+// remedy returns the least drastic way to replace a file that the node needs.
 func (d *Dir) remedy(name string) string {
 	switch name {
 	case fileTrust, fileMembers:

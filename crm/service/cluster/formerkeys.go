@@ -27,7 +27,7 @@ func (d *Dir) saveFormerKeys(next Trust) error {
 	return nil
 }
 
-// VaultKeys are all keys that the secrets may be sealed with, the present one first.
+// VaultKeys returns all keys that the secrets may be sealed with, the present one first.
 func (d *Dir) VaultKeys() (keys [][]byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -46,7 +46,7 @@ func (c certificates) merged(more certificates, t Trust) certificates {
 	return out
 }
 
-// issued are the valid certificates this node knows of.
+// issued returns the valid certificates this node knows of.
 func (d *Dir) issued() certificates {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -196,7 +196,7 @@ func withPort(host string) string {
 	return net.JoinHostPort(host, strconv.Itoa(DefaultPort))
 }
 
-// JoinHost is the shortest way to name a node's "ip:port" to crm cluster join.
+// JoinHost returns the shortest way to name a node's "ip:port" to crm cluster join.
 func JoinHost(addr string) string {
 	a, err := netip.ParseAddrPort(addr)
 	if err != nil || a.Port() != DefaultPort {

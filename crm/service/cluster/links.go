@@ -163,7 +163,7 @@ func (s *Server) changeLinks(ctx context.Context, r LinkRequest) (report Report,
 	return report, nil
 }
 
-// useLinks gives this node other addresses.
+// useLinks switches this node to new addresses, and saves them.
 func (s *Server) useLinks(ctx context.Context, addrs []string) (none struct{}, _ error) {
 	own := Addresses{s.o.Dir.Identity().Node: addrs}
 	if len(addrs) == 0 {

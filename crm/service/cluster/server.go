@@ -101,7 +101,7 @@ func (s *Server) PeerHandler() http.Handler {
 	return withPeer(mux)
 }
 
-// AdminHandler is api.Handler.Cluster: it answers [Admin].
+// AdminHandler serves the requests of [Admin], as api.Handler.Cluster.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+pathStatus, api.Endpoint(maxPeerBody, s.status))

@@ -73,7 +73,7 @@ func (d *Dir) issuer() (cert *x509.Certificate, ca *authority) {
 	return cert, ca
 }
 
-// FirstCIB is the CIB that a bootstrapping node begins with, nil for others.
+// FirstCIB returns the CIB that a bootstrapping node begins with, nil for others.
 func (d *Dir) FirstCIB() ([]byte, error) {
 	if !d.Identity().Bootstrap {
 		return nil, nil
@@ -88,7 +88,7 @@ func (d *Dir) FirstCIB() ([]byte, error) {
 	return doc, nil
 }
 
-// FirstEvents are the events that a restored cluster begins with, nil for others.
+// FirstEvents returns the events that a restored cluster begins with, nil for others.
 func (d *Dir) FirstEvents() (events []api.HistoryEvent, err error) {
 	if !d.Identity().Bootstrap {
 		return nil, nil
@@ -178,7 +178,7 @@ func (d *Dir) setCertificate(der []byte, key *ecdsa.PrivateKey) error {
 	return nil
 }
 
-// setCAKey keeps a CA key, if it is one of the trusted CAs'.
+// setCAKey stores a CA key. It fails unless the key belongs to one of the trusted CAs.
 func (d *Dir) setCAKey(keyPEM Secret) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -196,7 +196,7 @@ func (d *Dir) setCAKey(keyPEM Secret) error {
 	return nil
 }
 
-// caKey is the CA key this node holds, nil without one.
+// caKey returns the CA key this node holds, nil without one.
 func (d *Dir) caKey() (Secret, error) {
 	_, ca := d.issuer()
 	if ca == nil {
@@ -224,7 +224,7 @@ func (d *Dir) issueToken(now time.Time, life time.Duration) (text string, expire
 	return t.text(), expires, nil
 }
 
-// checkToken says what is wrong with a token, without using it up.
+// checkToken returns an error unless the request's token is valid. It does not spend the token.
 func (d *Dir) checkToken(r joinRequest, now time.Time) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -129,7 +129,7 @@ func (s *Server) answersOnlyByUDP(node string) bool {
 	return s.o.Network != nil && slices.ContainsFunc(s.o.Network.Peer(node).Links, onlyUDP)
 }
 
-// Warnings are whole sentences for status, each with its remedy.
+// Warnings returns whole sentences for status, each with its remedy.
 func (s *Server) Warnings(ctx context.Context) []string {
 	st, err := s.status(ctx, struct{}{})
 	if err != nil {

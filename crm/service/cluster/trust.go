@@ -84,7 +84,7 @@ func (t Trust) order(generation uint64, digest Secret) int {
 
 func (t Trust) newerThan(old Trust) bool { return t.order(old.Generation, old.digest()) > 0 }
 
-// next is a copy to change, one generation later.
+// next returns a copy to change, one generation later.
 func (t Trust) next() Trust {
 	t.Generation++
 	t.Keys = slices.Clone(t.Keys)

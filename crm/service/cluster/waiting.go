@@ -29,13 +29,13 @@ func (s *Server) lockedOut() bool {
 	return dc == "" || waitsAlone
 }
 
-// joinAgain is what a node must do that has missed the replacement of the CA.
+// joinAgain returns the instructions for a node that has missed the replacement of the CA.
 func (s *Server) joinAgain(node string) string {
 	return fmt.Sprintf(`Stop systoled on %s and delete %s there, run "crm cluster remove %[1]s" on another node, `+
 		"and join %[1]s again with a new token", node, s.o.Dir.Path())
 }
 
-// JoinWarnings has one sentence while the DC keeps this node waiting, or the other nodes refuse its certificate.
+// JoinWarnings returns one warning while the DC keeps this node waiting, or the other nodes refuse its certificate.
 func (s *Server) JoinWarnings() []string {
 	if s.lockedOut() {
 		self := s.o.Dir.Identity().Node

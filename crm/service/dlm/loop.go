@@ -229,7 +229,7 @@ func (l *loop) readSpaces() (all []lockspace.Local, err error) {
 	return all, nil
 }
 
-// act takes a step that concerns the kernel.
+// act executes a step that changes the kernel's state.
 func (l *loop) act(step lockspace.Step) error {
 	space := kernel.Space(step.Space)
 	switch step.Verb {

@@ -43,7 +43,7 @@ func (j *Journal) Past(now time.Time) *health.Past {
 	return past
 }
 
-// siteOf is the resource and the node of an event that has one of each.
+// siteOf returns the resource and the node of an event that has one of each.
 func siteOf(e *api.HistoryEvent) health.Site {
 	return health.Site{Resource: status.BaseName(e.Resources[0]), Node: e.Nodes[0]}
 }

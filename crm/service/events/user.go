@@ -36,7 +36,7 @@ func byHand(e command.Entry, a alerts.Event) bool {
 	return e.User != "root" && (e.Kind == command.KindAttrs || e.Kind == command.KindCIB) && a.Attribute != command.AttrTerminateBy
 }
 
-// fencedFor is the user who had a node fenced, or confirmed that it is off; "" if nobody did.
+// fencedFor returns the user who had a node fenced, or confirmed that it is off; "" if nobody did.
 func fencedFor(was, is command.NodeRecord) string {
 	if by := strings.Split(is.Fenced.By, " "); len(by) == 3 && by[1] != "systoled" {
 		return by[1]

@@ -136,7 +136,7 @@ func (s *Server) write(ctx context.Context, e rawEdit) (none struct{}, _ error) 
 	return none, replaceFile(e.Path, e.After)
 }
 
-// replaceFile is durable, because the next thing to happen may be a test of the fencing.
+// replaceFile writes a file atomically and durably, because a test of the fencing may reset the machine next.
 func replaceFile(path string, text []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err

@@ -109,7 +109,7 @@ func withLine(text, line string) string {
 	return text + line + "\n"
 }
 
-// awaitWatchdogs is the test of this kind: a daemon reports its watchdog only once it has armed it.
+// awaitWatchdogs waits until all nodes report a watchdog, which a daemon does only after it has armed the device.
 func (p *Plan) awaitWatchdogs(ctx context.Context) error {
 	return eventually(ctx, func() error {
 		doc, err := p.CIB(ctx)

@@ -97,7 +97,7 @@ func (r Record) String() string {
 	return string(text)
 }
 
-// ID is the number by which all kernels know a lockspace; never 0.
+// ID returns the number by which all kernels know a lockspace; never 0.
 func ID(name string) uint32 { return max(crc32.ChecksumIEEE([]byte(name)), 1) }
 
 // Node returns a node by its number; the zero value if there is none.

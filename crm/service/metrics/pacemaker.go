@@ -121,7 +121,7 @@ func role(r *status.Resource, promotable bool) string {
 	return strings.ToLower(r.Role.String())
 }
 
-// ancestors are the group and the clone or bundle a primitive is in, "" for none, and whether its instances can be promoted.
+// ancestors returns the group and the clone or bundle a primitive is in, "" for none, and whether its instances can be promoted.
 func ancestors(s *status.Status, r *status.Resource) (group, clone string, promotable bool) {
 	for p := r.Parent; p != status.NoRes; p = s.Resources[p].Parent {
 		switch parent := &s.Resources[p]; parent.Kind {
@@ -165,7 +165,7 @@ func failures(out *series, s *status.Status) {
 	}
 }
 
-// scoreValue is a score as a float; INFINITY is infinite.
+// scoreValue returns a score as a float; INFINITY is infinite.
 func scoreValue(s score.Score) float64 {
 	switch {
 	case s >= score.Infinity:

@@ -66,7 +66,7 @@ var fileDescriptions = map[string]string{
 	"timing.json": "derived and measured times", "version.txt": "the program version", "inputs": "scheduler inputs; replay with crm simulate -x FILE",
 }
 
-// contents is the list of what a report holds, and of what it lacks.
+// contents returns the list of what a report holds, and of what it lacks.
 func contents(parts []Part, s Span) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "From %s to %s. Secret values are redacted; keys and certificates are not included.\n", s.From.UTC().Format(time.RFC3339), s.To.UTC().Format(time.RFC3339))

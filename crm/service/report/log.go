@@ -15,7 +15,7 @@ import (
 // journalTimeout bounds the reading of the journal.
 const journalTimeout = 20 * time.Second
 
-// DaemonLog is the log of the daemon that calls it: the journal, or the file that its standard error goes to.
+// DaemonLog returns the log of the daemon that calls it: the journal, or the file that its standard error goes to.
 func DaemonLog(ctx context.Context, s Span, limit int) ([]byte, error) {
 	if path, err := os.Readlink("/proc/self/fd/2"); err == nil && strings.HasPrefix(path, "/") {
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {

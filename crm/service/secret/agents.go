@@ -98,7 +98,7 @@ func (v *Vault) resolve(resource string, params map[string]string) (resolved map
 	return resolved, missing
 }
 
-// baseID is a resource's id without the number of an instance.
+// baseID returns a resource's id without the number of an instance.
 func baseID(resource string) string {
 	id, _, _ := strings.Cut(resource, ":")
 	return id

@@ -65,7 +65,7 @@ const (
 	peerTimeout = 5 * time.Second
 )
 
-// others are all other nodes. A witness keeps the secrets too: it may be the survivor.
+// others returns all other nodes. A witness keeps the secrets too: it may be the survivor.
 func (s *Server) others() []cluster.Member {
 	return slices.DeleteFunc(slices.Clone(s.o.Members()), func(m cluster.Member) bool { return m.Name == s.o.Node })
 }
@@ -175,7 +175,7 @@ func (s *Server) set(ctx context.Context, c Change) (Spread, error) {
 	return Spread{late}, nil
 }
 
-// event says who made the change. known says whether the secret existed before.
+// event returns the history event for the change. known is true if the secret existed before.
 func (c Change) event(by api.Peer, known bool) command.Told {
 	t := command.Told{Kind: string(api.EventChange), Time: time.Now(), User: by.User}
 	did, what := "set", fmt.Sprintf("secret %q of %s", c.Parameter, c.Resource)
@@ -269,7 +269,7 @@ func (a Admin) Set(ctx context.Context, c Change) (Spread, error) {
 	return out, err
 }
 
-// Get is a secret's value.
+// Get returns a secret's value.
 func (a Admin) Get(ctx context.Context, k Key) (Value, error) {
 	var out Value
 	err := a.API.Do(ctx, http.MethodPost, AdminPrefix+"get", k, &out)

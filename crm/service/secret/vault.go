@@ -87,7 +87,7 @@ func Read(dir string, keys [][]byte) *Vault {
 	return &Vault{all: all}
 }
 
-// Get is the value of a secret.
+// Get returns the value of a secret.
 func (v *Vault) Get(k Key) (cluster.Secret, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -208,7 +208,7 @@ func Import(clusterDir string, plain cluster.Secret, keys [][]byte) error {
 	return err
 }
 
-// Dir is where a cluster directory has its vault.
+// Dir returns where a cluster directory has its vault.
 func Dir(clusterDir string) string { return cluster.SecretsPath(clusterDir) }
 
 func (v *Vault) snapshot() set {
