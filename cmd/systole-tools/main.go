@@ -23,13 +23,13 @@ import (
 )
 
 func main() {
-	collectLate()
-	os.Exit(run(interruptible{context.Background(), sync.OnceValue(signals)}, os.Args))
+	delayFirstGC()
+	os.Exit(run(lazySignalContext{context.Background(), sync.OnceValue(signals)}, os.Args))
 }
 
-// collectLate has the garbage collector begin at 64 MiB instead of 4: most calls have ended by then.
+// delayFirstGC has the garbage collector begin at 64 MiB instead of 4: most calls have ended by then.
 // After its first round it works as always.
-func collectLate() {
+func delayFirstGC() {
 	const late = 1600 // percent of 4 MiB
 	debug.SetGCPercent(late)
 	runtime.SetFinalizer(new([64]byte), func(*[64]byte) {
@@ -39,9 +39,9 @@ func collectLate() {
 	})
 }
 
-// interruptible is a context that ends with a signal. Until somebody asks it, a signal ends the
+// lazySignalContext is a context that ends with a signal. Until somebody asks it, a signal ends the
 // process: most calls have nothing to tidy up, and listening costs two threads.
-type interruptible struct {
+type lazySignalContext struct {
 	context.Context
 	listening func() context.Context
 }
@@ -52,18 +52,18 @@ func signals() context.Context {
 }
 
 // Done begins to listen.
-func (i interruptible) Done() <-chan struct{} { return i.listening().Done() }
+func (i lazySignalContext) Done() <-chan struct{} { return i.listening().Done() }
 
 // Err begins to listen.
-func (i interruptible) Err() error { return i.listening().Err() }
+func (i lazySignalContext) Err() error { return i.listening().Err() }
 
 // Value is that of the context that listens, so that [context.Cause] knows the signal.
-func (i interruptible) Value(key any) any { return i.listening().Value(key) }
+func (i lazySignalContext) Value(key any) any { return i.listening().Value(key) }
 
 func run(ctx context.Context, argv []string) int {
 	name := filepath.Base(argv[0])
 	stdio := cli.OS(name, func(bool) cli.Agents {
-		fmt.Fprintf(os.Stderr, "%s: %v\n", name, becomeCrm(append([]string{"crm", "tool", name}, argv[1:]...)))
+		fmt.Fprintf(os.Stderr, "%s: %v\n", name, execCrm(append([]string{"crm", "tool", name}, argv[1:]...)))
 		os.Exit(int(exit.NotInstalled))
 		return nil
 	})
@@ -75,8 +75,8 @@ func run(ctx context.Context, argv []string) int {
 	return t(ctx, stdio, argv[1:])
 }
 
-// becomeCrm has the program beside this one do the whole call. It returns only when that cannot be started.
-func becomeCrm(argv []string) error {
+// execCrm has the program beside this one do the whole call. It returns only when that cannot be started.
+func execCrm(argv []string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err

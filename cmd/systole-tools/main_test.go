@@ -35,7 +35,7 @@ func TestUnknownName(t *testing.T) {
 
 // TestInterrupt: whoever waits for the context learns of a signal, also through contexts made of it.
 func TestInterrupt(t *testing.T) {
-	ctx, cancel := context.WithCancel(interruptible{context.Background(), sync.OnceValue(signals)})
+	ctx, cancel := context.WithCancel(lazySignalContext{context.Background(), sync.OnceValue(signals)})
 	defer cancel()
 	if err := ctx.Err(); err != nil {
 		t.Fatalf("before the signal: %v", err)
@@ -56,7 +56,7 @@ func TestCollectLate(t *testing.T) {
 		metrics.Read(now)
 		return now[0].Value.Uint64()
 	}
-	collectLate()
+	delayFirstGC()
 	if percent() <= 100 {
 		t.Errorf("the collector begins at %d %%", percent())
 	}

@@ -12,9 +12,9 @@ import (
 
 // Line reads a line from a terminal. Unlike a plain read, it ends with ctx, and so with Ctrl-C. Ctrl-D gives [io.EOF].
 func Line(ctx context.Context, terminal *os.File) ([]byte, error) {
-	const glanceMillis, longestLine = 50, 4096 // the second is the kernel's limit (termios(3))
+	const pollMillis, longestLine = 50, 4096 // the second is the kernel's limit (termios(3))
 	for ctx.Err() == nil {
-		ready, err := unix.Poll([]unix.PollFd{{Fd: int32(terminal.Fd()), Events: unix.POLLIN}}, glanceMillis)
+		ready, err := unix.Poll([]unix.PollFd{{Fd: int32(terminal.Fd()), Events: unix.POLLIN}}, pollMillis)
 		if err != nil && !errors.Is(err, unix.EINTR) {
 			return nil, err
 		}
@@ -33,16 +33,16 @@ func Line(ctx context.Context, terminal *os.File) ([]byte, error) {
 // Password is [Line] for something that must not be seen.
 func Password(ctx context.Context, terminal *os.File) ([]byte, error) {
 	fd := int(terminal.Fd())
-	usual, err := unix.IoctlGetTermios(fd, unix.TCGETS)
+	original, err := unix.IoctlGetTermios(fd, unix.TCGETS)
 	if err != nil {
 		return nil, err
 	}
-	unseen := *usual
-	unseen.Lflag = unseen.Lflag&^unix.ECHO | unix.ICANON | unix.ISIG
-	unseen.Iflag |= unix.ICRNL
-	if err := unix.IoctlSetTermios(fd, unix.TCSETS, &unseen); err != nil {
+	noEcho := *original
+	noEcho.Lflag = noEcho.Lflag&^unix.ECHO | unix.ICANON | unix.ISIG
+	noEcho.Iflag |= unix.ICRNL
+	if err := unix.IoctlSetTermios(fd, unix.TCSETS, &noEcho); err != nil {
 		return nil, err
 	}
-	defer unix.IoctlSetTermios(fd, unix.TCSETS, usual)
+	defer unix.IoctlSetTermios(fd, unix.TCSETS, original)
 	return Line(ctx, terminal)
 }

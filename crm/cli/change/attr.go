@@ -23,8 +23,8 @@ type Attr struct {
 	// Private keeps the change out of a set that other objects refer to.
 	Private bool
 
-	score string       // of a set that has to be made
-	among *cib.Element // the configuration, whose ids a new pair must not take; nil if it is not known
+	score  string       // of a set that has to be made
+	config *cib.Element // the configuration, whose ids a new pair must not take; nil if it is not known
 }
 
 // Found is an attribute that is there.
@@ -51,7 +51,7 @@ func Find(owner *cib.Element, a Attr) []Found {
 
 // Set gives an owner an attribute: the first matching one gets the value, a new one
 // goes into the set named, or the default one. It returns the new owner, and
-// the ids of set and nvpair. In the configuration, call [Attr.Aim] first.
+// the ids of set and nvpair. In the configuration, call [Attr.Target] first.
 func Set(owner *cib.Element, a Attr, value string) (changed *cib.Element, setID, pairID string) {
 	if found := Find(owner, a); len(found) > 0 {
 		f := found[0]
@@ -64,7 +64,7 @@ func Set(owner *cib.Element, a Attr, value string) (changed *cib.Element, setID,
 	}
 	pairID = a.ID
 	if pairID == "" {
-		pairID = freeID(SanitizeID(setID+"-"+a.Name), owner, a.among)
+		pairID = freeID(SanitizeID(setID+"-"+a.Name), owner, a.config)
 	}
 	pair := cib.New("nvpair", "id", pairID, "name", a.Name, "value", value)
 	for set := range owner.Each(a.Tag) {
@@ -119,7 +119,7 @@ func ResourceAttr(tag, rsc, name string) Attr {
 
 // Put gives an attribute of an owner in root a value that is in force on a node. on may be nil.
 func Put(root, owner *cib.Element, a Attr, value string, on effective.Attributes, now time.Time) *cib.Element {
-	changed, _, _ := Set(owner, a.Aim(effective.Read(root, now), owner, on), value)
+	changed, _, _ := Set(owner, a.Target(effective.Read(root, now), owner, on), value)
 	return With(root, owner, changed)
 }
 

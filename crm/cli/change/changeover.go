@@ -30,15 +30,15 @@ func property(root *cib.Element, name string) (section *cib.Element, a Attr) {
 	return section, a
 }
 
-// ChangesOver says whether old is the CIB of services that still run: another cluster manager has left them in
+// CanAdoptServices says whether old is the CIB of services that still run: another cluster manager has left them in
 // maintenance, and the present cluster has no resources yet. The status in any other document is out of date.
-func ChangesOver(present, old *cib.Element, now time.Time) bool {
+func CanAdoptServices(present, old *cib.Element, now time.Time) bool {
 	return len(Find(property(old, "dc-version"))) > 0 && effective.Read(old, now).Options().Maintenance() &&
 		len(present.Path("configuration", "resources").Children()) == 0
 }
 
-// managersOwn are the transient attributes that concern the cluster manager, not the services.
-var managersOwn = []string{"shutdown", "terminate", "probe_complete", "#feature-set"}
+// managerAttrs are the transient attributes that concern the cluster manager, not the services.
+var managerAttrs = []string{"shutdown", "terminate", "probe_complete", "#feature-set"}
 
 // WithAttributesOf gives the nodes that are online the transient attributes that they had in old. Agents set some of them
 // only at a start, or after a delay, and rules and promotions depend on them. Values that the nodes have set here stay.
@@ -54,7 +54,7 @@ func WithAttributesOf(root, old *cib.Element) (*cib.Element, error) {
 		}
 		attrs := &command.Attrs{Node: was.Name}
 		for name, value := range was.Attributes() {
-			if is.Attribute(name) == "" && !slices.Contains(managersOwn, name) {
+			if is.Attribute(name) == "" && !slices.Contains(managerAttrs, name) {
 				attrs.Changes = append(attrs.Changes, command.AttrChange{Name: name, Value: value})
 			}
 		}

@@ -35,8 +35,8 @@ type Relocated struct {
 	BanID    string    // the id of that ban
 	// Notes are sentences for people, in order.
 	Notes []string
-	// Obstacles are sentences about bans that outweigh the move.
-	Obstacles []string
+	// Blockers are sentences about bans that outweigh the move.
+	Blockers []string
 }
 
 // Move makes the constraint that moves a resource to a node; without a node,
@@ -46,7 +46,7 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 		return BanFrom(root, r, now)
 	}
 	s := status.Unpack(root, now)
-	out, rsc, err := r.begin(s, now)
+	out, rsc, err := r.resolve(s, now)
 	if err != nil {
 		return root, out, err
 	}
@@ -72,7 +72,7 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 	if r.Force && len(at) == 1 && at[0] != node.Index {
 		root = out.ban(root, s.Nodes[at[0]].Name)
 	}
-	out.Obstacles = obstacles(effective.Read(root, now), rsc.BaseID, node.Name)
+	out.Blockers = blockingBans(effective.Read(root, now), rsc.BaseID, node.Name)
 	return root, out, nil
 }
 
@@ -82,8 +82,8 @@ func isMigrating(s *status.Status, r *status.Resource) bool {
 		slices.ContainsFunc(r.Children, func(member status.ResID) bool { return isMigrating(s, &s.Resources[member]) })
 }
 
-// obstacles names the constraints that keep a resource off a node: its own, and those of what is around it or in it.
-func obstacles(v *effective.View, id, node string) (found []string) {
+// blockingBans names the constraints that keep a resource off a node: its own, and those of what is around it or in it.
+func blockingBans(v *effective.View, id, node string) (found []string) {
 	on := []effective.Attributes{v.Node(node)}
 	for _, r := range v.Resources() {
 		if r.ID != id && !slices.ContainsFunc(r.Within, func(outer *model.Resource) bool { return outer.ID == id }) {
@@ -102,7 +102,7 @@ func obstacles(v *effective.View, id, node string) (found []string) {
 // BanFrom makes the constraint that keeps a resource off a node.
 func BanFrom(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocated, error) {
 	s := status.Unpack(root, now)
-	out, rsc, err := r.begin(s, now)
+	out, rsc, err := r.resolve(s, now)
 	if err != nil {
 		return root, out, err
 	}
@@ -132,8 +132,8 @@ func (r *Relocated) ban(root *cib.Element, node string) *cib.Element {
 	return root
 }
 
-// begin finds the resource and the end of the constraint.
-func (r Relocation) begin(s *status.Status, now time.Time) (Relocated, *status.Resource, error) {
+// resolve finds the resource and the end of the constraint.
+func (r Relocation) resolve(s *status.Status, now time.Time) (Relocated, *status.Resource, error) {
 	out := Relocated{Resource: r.Resource, Promoted: r.Promoted}
 	rsc := FindResource(s, r.Resource)
 	if rsc == nil {

@@ -53,14 +53,14 @@ func ownAddress(ctx context.Context, c *shell.Call, cfg conf.Config, bind string
 		return "", exit.Errorf(exit.Usage, "--bind %w", err)
 	}
 	ip, _, _ := net.SplitHostPort(bind)
-	if notHere(ip) {
+	if isNonLocal(ip) {
 		c.Warn("this machine does not have the address %s, so other nodes will not be able to reach it there (unless you use NAT); set the correct address in systole.conf (advertise = IP) before systoled starts", ip)
 	}
 	return bind, nil
 }
 
-// notHere says that no interface has the address: the kernel refuses a socket there. Nothing is sent.
-func notHere(ip string) bool {
+// isNonLocal says that no interface has the address: the kernel refuses a socket there. Nothing is sent.
+func isNonLocal(ip string) bool {
 	s, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.ParseIP(ip)})
 	if err == nil {
 		s.Close()

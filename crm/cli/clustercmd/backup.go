@@ -116,8 +116,8 @@ func clusterRestore(ctx context.Context, c *shell.Call) error {
 		defer f.Close()
 		in = f
 	}
-	report, err := cluster.Restore(ctx, in, cluster.RestoreOptions{Dir: cfg.ClusterDir, Addr: addr, More: more, Node: node, User: who(), Now: c.Now(),
+	report, err := cluster.Restore(ctx, in, cluster.RestoreOptions{Dir: cfg.ClusterDir, Addr: addr, More: more, Node: node, User: currentUser(), Now: c.Now(),
 		Passphrase: key, NoSecrets: without, Force: c.Force(),
 		KeepSecrets: func(plain cluster.Secret, keys [][]byte) error { return secret.Import(cfg.ClusterDir, plain, keys) }})
-	return tellReport(c, report, err)
+	return printReport(c, report, err)
 }

@@ -23,13 +23,13 @@ func Commands() []*shell.Command {
 		formCommand(),
 		{Name: "leave", Short: "Remove this node from the cluster, and delete its keys", Run: clusterLeave},
 		{Name: "remove", Args: "NODE", Short: "Remove another node from the cluster", Max: 1, Flags: removeFlags, Run: clusterRemove, Complete: shell.Nodes},
-		{Name: "status", Aliases: []string{"st"}, Short: "Show the cluster's members and their state", Shows: shell.ShowsBeside(tellClusterStatus, clusterStatus)},
-		{Name: "link", Args: "list | add [NODE=]ADDRESS… | remove [NODE=]ADDRESS…", Short: "Show, add or remove the links between the nodes", Min: 1, Max: 1 + 32*4, Shows: shell.Shows(clusterLink, tellLinks),
+		{Name: "status", Aliases: []string{"st"}, Short: "Show the cluster's members and their state", Shows: shell.ShowsBeside(showClusterStatus, clusterStatus)},
+		{Name: "link", Args: "list | add [NODE=]ADDRESS… | remove [NODE=]ADDRESS…", Short: "Show, add or remove the links between the nodes", Min: 1, Max: 1 + 32*4, Shows: shell.Shows(clusterLink, printLinks),
 			Long: "An address without a node name applies to this node. The command refuses to remove a link if a node would be isolated as a result.", Example: "crm cluster link add a=10.1.0.1 b=10.1.0.2 c=10.1.0.3"},
 		{Name: "address", Args: "[NODE=]ADDRESS[,ADDRESS…]…", Short: "Update the node addresses stored on this node, while systoled is stopped", Min: 1, Max: 32 * 4, Run: clusterAddress,
 			Long: "The given addresses replace all previous addresses of the named nodes. An address without a node name applies to this node.", Example: "crm cluster address a=10.2.0.1 b=10.2.0.2 c=10.2.0.3"},
 		{Name: "diff", Args: "[--from NODE] [--to NODE] [PATH…]", Short: "Show how files differ between the nodes", Max: -1,
-			Flags: clusterDiffFlags, Shows: shell.Shows(clusterDiff, tellFileComparisons),
+			Flags: clusterDiffFlags, Shows: shell.Shows(clusterDiff, printFileComparisons),
 			Long: "Without paths, the command compares the files that agents name, " +
 				"and those that resources list in the meta attribute same-files. Only root may run it. " +
 				"The exit status is 1 if files differ, and 69 if a node could not be compared."},
@@ -46,7 +46,7 @@ func Commands() []*shell.Command {
 			Long: "Without a name, the services are tested one at a time, until one fails. " +
 				"The command shows its plan and asks. Each move interrupts the service. Only root may run it. With --fence, run it on the standby. " +
 				"The exit status is 1 if the drill fails, and 107 if the cluster is not ready for it."},
-		{Name: "timing", Short: "Show the timings measured on this node, and the timeouts derived from detect-within (the failure detection time in systole.conf)", Shows: shell.Shows(clusterTiming, tellTiming)},
+		{Name: "timing", Short: "Show the timings measured on this node, and the timeouts derived from detect-within (the failure detection time in systole.conf)", Shows: shell.Shows(clusterTiming, printTiming)},
 		{Name: "rotate-keys", Short: "Replace the cluster key on all nodes", Flags: rotateFlags, Run: clusterRotate},
 		{Name: "backup", Args: "[--key-file FILE] FILE", Short: "Write a backup archive", Min: 1, Max: 1, Flags: keyFileFlag, Run: clusterBackup,
 			Long: "The archive contains the configuration and the event history. With --key-file, the archive also contains resource secrets and console accounts, encrypted with the passphrase or key in the key file; you need the same passphrase or key to restore them."},

@@ -39,15 +39,15 @@ func openAdmin(c *shell.Call) (cluster.Admin, error) {
 	return cluster.Admin{API: client}, err
 }
 
-// startWithin is how long a new node may take to come online.
-const startWithin = time.Minute
+// startTimeout is how long a new node may take to come online.
+const startTimeout = time.Minute
 
 // startDaemon enables and starts the daemon, and waits until the node is online.
 func startDaemon(ctx context.Context, c *shell.Call) error {
-	if said, err := exec.CommandContext(ctx, "systemctl", "--quiet", "enable", "--now", "systoled").CombinedOutput(); err != nil {
-		return fmt.Errorf("systemctl enable --now systoled failed: %w: %s\nthe node is configured, but you need to start systoled yourself", err, bytes.TrimSpace(said))
+	if output, err := exec.CommandContext(ctx, "systemctl", "--quiet", "enable", "--now", "systoled").CombinedOutput(); err != nil {
+		return fmt.Errorf("systemctl enable --now systoled failed: %w: %s\nthe node is configured, but you need to start systoled yourself", err, bytes.TrimSpace(output))
 	}
-	node, err := awaitOnline(ctx, c, startWithin)
+	node, err := awaitOnline(ctx, c, startTimeout)
 	if err == nil {
 		c.IO.Printf("systoled is enabled, and %s is online.\n", node)
 		warnOfFailover(ctx, c)

@@ -41,13 +41,13 @@ func clusterDrill(ctx context.Context, c *shell.Call) error {
 	if err != nil {
 		return source.Coded(err)
 	}
-	tellDrillPlan(c, request.Agreed)
-	warnOfObstacles(ctx, c, request.Agreed)
+	printDrillPlan(c, request.Agreed)
+	warnOfBlockers(ctx, c, request.Agreed)
 	if err := c.Confirm(ctx, "Start the drill (y/n)? "); err != nil {
 		return err
 	}
 	c.IO.Printf("\n")
-	outcome, err := conductor.Drill(ctx, client, request, func(p conductor.Progress) { tellDrillStep(c, p) })
+	outcome, err := conductor.Drill(ctx, client, request, func(p conductor.Progress) { printDrillStep(c, p) })
 	if err != nil {
 		return source.Coded(err)
 	}
@@ -61,8 +61,8 @@ func clusterDrill(ctx context.Context, c *shell.Call) error {
 	return exit.Errorf(exit.Error, "the drill failed: %s", display.Folded(outcome.Error))
 }
 
-// warnOfObstacles tells what is no problem, and so has not prevented the plan, such as a process that would be killed.
-func warnOfObstacles(ctx context.Context, c *shell.Call, plan drill.Plan) {
+// warnOfBlockers tells what is no problem, and so has not prevented the plan, such as a process that would be killed.
+func warnOfBlockers(ctx context.Context, c *shell.Call, plan drill.Plan) {
 	doc, err := c.Source.Read(ctx)
 	if err != nil {
 		return
@@ -74,7 +74,7 @@ func warnOfObstacles(ctx context.Context, c *shell.Call, plan drill.Plan) {
 	}
 }
 
-func tellDrillPlan(c *shell.Call, plan drill.Plan) {
+func printDrillPlan(c *shell.Call, plan drill.Plan) {
 	c.IO.Printf("The drill has these steps. Each move interrupts the services that it moves.\n")
 	for i, step := range plan.Steps() {
 		c.IO.Printf("%3d. %s\n", i+1, step.Title)
@@ -84,7 +84,7 @@ func tellDrillPlan(c *shell.Call, plan drill.Plan) {
 	}
 }
 
-func tellDrillStep(c *shell.Call, p conductor.Progress) {
+func printDrillStep(c *shell.Call, p conductor.Progress) {
 	line := fmt.Sprintf("%6.1f s  %s", p.Took.Seconds(), p.Step)
 	switch {
 	case p.Error != "":

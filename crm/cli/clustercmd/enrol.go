@@ -30,9 +30,9 @@ func enrol(
 	}
 	if !start {
 		made, err := create()
-		return true, tellReport(c, made, err)
+		return true, printReport(c, made, err)
 	}
-	if !daemonEnds(ctx, c) {
+	if !awaitDaemonExit(ctx, c) {
 		return false, errFormerDaemon
 	}
 	made, err := create()
@@ -63,7 +63,7 @@ func enrolAgain(
 		if !runs || !enabled {
 			return true, startDaemon(ctx, c)
 		}
-		if _, err := awaitOnline(ctx, c, startWithin); err != nil {
+		if _, err := awaitOnline(ctx, c, startTimeout); err != nil {
 			return false, err
 		}
 	}
@@ -71,8 +71,8 @@ func enrolAgain(
 	return false, nil
 }
 
-// answerWithin is how long a daemon that is just starting may take to answer.
-const answerWithin = 10 * time.Second
+// answerTimeout is how long a daemon that is just starting may take to answer.
+const answerTimeout = 10 * time.Second
 
 // daemonCluster says whether a daemon runs here, and the id of its cluster if it tells.
 func daemonCluster(ctx context.Context, c *shell.Call) (id string, runs bool) {
@@ -80,18 +80,18 @@ func daemonCluster(ctx context.Context, c *shell.Call) (id string, runs bool) {
 	if err != nil {
 		return "", false
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	st, err := a.Status(ctx)
 	return st.ClusterID, api.ExitCode(err) != api.CodeNotConnected || ctx.Err() != nil
 }
 
-// exitWithin is how long a daemon may still answer after crm cluster leave.
-const exitWithin = 3 * time.Second
+// exitTimeout is how long a daemon may still answer after crm cluster leave.
+const exitTimeout = 3 * time.Second
 
-// daemonEnds says whether no daemon runs here, now or in a moment.
-func daemonEnds(ctx context.Context, c *shell.Call) bool {
-	return eventually(ctx, exitWithin, func() bool {
+// awaitDaemonExit says whether no daemon runs here, now or in a moment.
+func awaitDaemonExit(ctx context.Context, c *shell.Call) bool {
+	return eventually(ctx, exitTimeout, func() bool {
 		_, runs := daemonCluster(ctx, c)
 		return !runs
 	})

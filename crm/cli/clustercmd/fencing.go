@@ -83,7 +83,7 @@ func SetUpFencing(ctx context.Context, c *shell.Call, kindName string, settings 
 		return err
 	}
 	if kind.Name != "witness" { // every node must then feed a watchdog
-		if r.Nodes, err = wantingFencing(ctx, c, r.Nodes); err != nil {
+		if r.Nodes, err = nodesNeedingFencing(ctx, c, r.Nodes); err != nil {
 			return err
 		}
 	}
@@ -96,7 +96,7 @@ func SetUpFencing(ctx context.Context, c *shell.Call, kindName string, settings 
 	if err != nil {
 		return fmt.Errorf("%w\nnothing was changed", err)
 	}
-	return fencingSetup{c, client, plan}.carryOut(ctx)
+	return fencingSetup{c, client, plan}.run(ctx)
 }
 
 // nodesToFence refuses a cluster with an offline node, which could not be tested and might be fenced at once.
@@ -114,7 +114,7 @@ func nodesToFence(st api.Status) (nodes []string, _ error) {
 	return nodes, nil
 }
 
-func wantingFencing(ctx context.Context, c *shell.Call, nodes []string) ([]string, error) {
+func nodesNeedingFencing(ctx context.Context, c *shell.Call, nodes []string) ([]string, error) {
 	doc, err := c.Source.Read(ctx)
 	if err != nil {
 		return nil, err
@@ -134,7 +134,7 @@ type fencingSetup struct {
 	plan   *fencesetup.Plan
 }
 
-func (s fencingSetup) carryOut(ctx context.Context) error {
+func (s fencingSetup) run(ctx context.Context) error {
 	changes, err := s.showPlan(ctx)
 	if err != nil || s.DryRun() {
 		return err
@@ -209,8 +209,8 @@ func (s fencingSetup) refuseUnclean(d *shell.Draft) error {
 	return nil
 }
 
-// fencingCommitWithin bounds a commit that Ctrl-C does not end, because its outcome must be known.
-const fencingCommitWithin = 2 * time.Minute
+// fencingCommitTimeout bounds a commit that Ctrl-C does not end, because its outcome must be known.
+const fencingCommitTimeout = 2 * time.Minute
 
 func (s fencingSetup) commitPlan(ctx context.Context) error {
 	d, err := s.draft(ctx)
@@ -220,7 +220,7 @@ func (s fencingSetup) commitPlan(ctx context.Context) error {
 	if err := s.refuseUnclean(d); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fencingCommitWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fencingCommitTimeout)
 	defer cancel()
 	if err := d.Verify(ctx); err != nil || !d.Changed() {
 		return err

@@ -90,7 +90,7 @@ func clusterDiff(ctx context.Context, c *shell.Call) (answer []fileComparison, v
 	return answer, verdict
 }
 
-func tellFileComparisons(c *shell.Call, all []fileComparison) error {
+func printFileComparisons(c *shell.Call, all []fileComparison) error {
 	for _, found := range all {
 		switch {
 		case found.Error != "":

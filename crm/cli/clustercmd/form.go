@@ -48,7 +48,7 @@ func clusterForm(ctx context.Context, c *shell.Call) error {
 	node, _ := c.Flags.GetString("node")
 	timeout, _ := c.Flags.GetDuration("timeout")
 	o := cluster.FormOptions{Dir: cfg.ClusterDir, Cluster: name, Node: cmp.Or(node, cfg.NodeName),
-		Version: release.Version(), User: who(), Now: c.Now, Force: c.Force()}
+		Version: release.Version(), User: currentUser(), Now: c.Now, Force: c.Force()}
 	if o.Addr, o.Peer, err = ownAndPeer(cfg, c.Args); err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func clusterForm(ctx context.Context, c *shell.Call) error {
 	if err != nil {
 		return err
 	}
-	return awaitPair(ctx, c, o.Peer, min(timeout, 2*startWithin), complete)
+	return awaitPair(ctx, c, o.Peer, min(timeout, 2*startTimeout), complete)
 }
 
 // awaitPair waits until the pair is complete, so that the next command can configure it.

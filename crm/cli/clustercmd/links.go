@@ -69,9 +69,9 @@ func clusterLink(ctx context.Context, c *shell.Call) (none linkAnswer, _ error) 
 	return linkAnswer{Links: list.Links, Silent: list.Silent}, source.Coded(err)
 }
 
-func tellLinks(c *shell.Call, list linkAnswer) error {
+func printLinks(c *shell.Call, list linkAnswer) error {
 	if list.Done != nil {
-		return tellReport(c, cluster.Report{Done: list.Done}, nil)
+		return printReport(c, cluster.Report{Done: list.Done}, nil)
 	}
 	var table strings.Builder
 	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
@@ -110,6 +110,6 @@ func clusterAddress(_ context.Context, c *shell.Call) error {
 	if own := addrs[self]; own != nil && cfg.Advertise.IsValid() && cfg.Advertise.String() != own[0] {
 		return exit.Errorf(exit.Config, "systole.conf has advertise = %s, which would override the address %s: remove or change that line first", cfg.Advertise, own[0])
 	}
-	report, err := cluster.Readdress(dir, addrs, who(), c.Now())
-	return tellReport(c, report, err)
+	report, err := cluster.Readdress(dir, addrs, currentUser(), c.Now())
+	return printReport(c, report, err)
 }

@@ -24,16 +24,16 @@ import (
 
 // This file has the commands by which nodes come and go: init, token, join, leave, remove and rotate-keys.
 
-// who is the user, for the audit record.
-func who() string {
+// currentUser is the user, for the audit record.
+func currentUser() string {
 	if u, err := user.Current(); err == nil {
 		return u.Username
 	}
 	return strconv.Itoa(os.Getuid())
 }
 
-// tellReport prints what a cluster operation did.
-func tellReport(c *shell.Call, r cluster.Report, err error) error {
+// printReport prints what a cluster operation did.
+func printReport(c *shell.Call, r cluster.Report, err error) error {
 	for _, line := range r.Done {
 		c.IO.Println(line)
 	}
@@ -69,17 +69,17 @@ func clusterInit(ctx context.Context, c *shell.Call) error {
 	if c.Flags.Changed("bind") {
 		intent.Addrs = append([]string{addr}, more...)
 	}
-	changed, err := enrol(ctx, c, cfg, intent, starts(c), func() (cluster.Report, error) {
-		return cluster.Init(cluster.InitOptions{Dir: cfg.ClusterDir, Cluster: name, Node: node, Addr: addr, More: more, User: who(), Now: c.Now()})
+	changed, err := enrol(ctx, c, cfg, intent, wantsStart(c), func() (cluster.Report, error) {
+		return cluster.Init(cluster.InitOptions{Dir: cfg.ClusterDir, Cluster: name, Node: node, Addr: addr, More: more, User: currentUser(), Now: c.Now()})
 	})
-	if err != nil || !changed || !starts(c) {
+	if err != nil || !changed || !wantsStart(c) {
 		return err
 	}
 	return printToken(ctx, c, cluster.DefaultTokenLife, false)
 }
 
-// starts says whether init or join is to start the daemon.
-func starts(c *shell.Call) bool {
+// wantsStart says whether init or join is to start the daemon.
+func wantsStart(c *shell.Call) bool {
 	start, _ := c.Flags.GetBool("start")
 	yes, _ := c.Flags.GetBool("yes")
 	return start || yes
@@ -159,7 +159,7 @@ func clusterJoin(ctx context.Context, c *shell.Call) error {
 	if err != nil {
 		return err
 	}
-	o := cluster.JoinOptions{Dir: cfg.ClusterDir, Host: host, Node: cfg.NodeName, Version: release.Version(), Witness: cfg.Witness, User: who(), Now: c.Now}
+	o := cluster.JoinOptions{Dir: cfg.ClusterDir, Host: host, Node: cfg.NodeName, Version: release.Version(), Witness: cfg.Witness, User: currentUser(), Now: c.Now}
 	if c.Flags.Changed("bind") || cfg.Advertise.IsValid() || cfg.Bind.IsValid() && !cfg.Bind.Addr().IsUnspecified() {
 		if o.Addr, o.More, err = ownAddresses(ctx, c, cfg); err != nil {
 			return err
@@ -180,7 +180,7 @@ func clusterJoin(ctx context.Context, c *shell.Call) error {
 	if !c.OnTerminal() {
 		_, _ = token() // a member needs none, but must not break the pipe that brings one
 	}
-	_, err = enrol(ctx, c, cfg, intent, starts(c), func() (_ cluster.Report, err error) {
+	_, err = enrol(ctx, c, cfg, intent, wantsStart(c), func() (_ cluster.Report, err error) {
 		if o.Token, err = token(); err != nil {
 			return cluster.Report{}, err
 		}
@@ -224,7 +224,7 @@ func clusterLeave(ctx context.Context, c *shell.Call) error {
 		return exit.Errorf(exit.Usage, "canceled; this node has not left the cluster")
 	}
 	report, err := a.Leave(ctx)
-	return tellReport(c, report, err)
+	return printReport(c, report, err)
 }
 
 func removeFlags(fs *pflag.FlagSet) {
@@ -246,7 +246,7 @@ func clusterRemove(ctx context.Context, c *shell.Call) error {
 	force, _ := c.Flags.GetBool("force")
 	distrust, _ := c.Flags.GetBool("distrust")
 	report, err := a.Remove(ctx, cluster.RemoveRequest{Node: node, Force: force || c.Force(), Distrust: distrust})
-	return tellReport(c, report, err)
+	return printReport(c, report, err)
 }
 
 func rotateFlags(fs *pflag.FlagSet) {
@@ -262,5 +262,5 @@ func clusterRotate(ctx context.Context, c *shell.Call) error {
 	ca, _ := c.Flags.GetBool("ca")
 	force, _ := c.Flags.GetBool("force")
 	report, err := a.RotateKeys(ctx, cluster.RotateRequest{CA: ca, Force: force || c.Force()})
-	return tellReport(c, report, err)
+	return printReport(c, report, err)
 }

@@ -48,11 +48,11 @@ func clusterRecover(ctx context.Context, c *shell.Call) error {
 	}
 	id := dir.Identity()
 	report, err := cluster.Recover(ctx, cluster.RecoverOptions{
-		Dir: cfg.ClusterDir, Bind: cfg.Bind.String(), Lost: lost, User: who(), Now: c.Now(),
+		Dir: cfg.ClusterDir, Bind: cfg.Bind.String(), Lost: lost, User: currentUser(), Now: c.Now(),
 		Servers: func() ([]cluster.Member, error) { return servers(dir.StorePath(), id) },
 		Rebuild: func() error { return rebuild(dir) },
 	})
-	return tellReport(c, report, err)
+	return printReport(c, report, err)
 }
 
 // closedStore opens this node's store while the daemon does not run.

@@ -84,7 +84,7 @@ func controlSystoled(verb, done string) func(context.Context, *shell.Call) error
 		if !c.Waits() || verb != "start" && verb != "restart" {
 			return nil
 		}
-		if _, err := awaitOnline(ctx, c, startWithin); err != nil {
+		if _, err := awaitOnline(ctx, c, startTimeout); err != nil {
 			return err
 		}
 		return c.Idle(ctx)

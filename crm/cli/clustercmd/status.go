@@ -35,7 +35,7 @@ func clusterStatus(ctx context.Context, c *shell.Call) (a clusterAnswer, err err
 	if adm, err := (cluster.Admin{API: client}).Status(ctx); err == nil {
 		a.Admin = &adm
 		if !a.Quorum || a.DC == "" {
-			asHeard(a.Nodes, adm.Members)
+			correctOnline(a.Nodes, adm.Members)
 		}
 	}
 	return a, nil
@@ -44,7 +44,7 @@ func clusterStatus(ctx context.Context, c *shell.Call) (a clusterAnswer, err err
 // justStarted is how long a new daemon may take to find the other nodes and catch up with them.
 const justStarted = 30 * time.Second
 
-func tellClusterStatus(ctx context.Context, c *shell.Call) error {
+func showClusterStatus(ctx context.Context, c *shell.Call) error {
 	a, err := clusterStatus(ctx, c)
 	if err != nil {
 		return err
@@ -71,9 +71,9 @@ func tellClusterStatus(ctx context.Context, c *shell.Call) error {
 	return nil
 }
 
-// asHeard corrects who is online without a quorum: nobody writes it down then,
+// correctOnline corrects who is online without a quorum: nobody writes it down then,
 // gossip is seconds late, and the members were asked just now.
-func asHeard(nodes []api.NodeStatus, members []cluster.Member) {
+func correctOnline(nodes []api.NodeStatus, members []cluster.Member) {
 	for i := range nodes {
 		for _, m := range members {
 			if m.Name == nodes[i].Name {
@@ -154,7 +154,7 @@ var derivedTimes = map[string]string{
 	"ride-out":             "how long an interruption is tolerated",
 }
 
-func tellTiming(c *shell.Call, t api.Timing) error {
+func printTiming(c *shell.Call, t api.Timing) error {
 	ms := func(m api.Millis) string {
 		return strconv.FormatFloat(math.Round(float64(m)*1000)/1000, 'f', -1, 64) + " ms"
 	}

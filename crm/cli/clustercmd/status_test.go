@@ -14,7 +14,7 @@ func TestTimingExplainsBeatAndHeartbeat(t *testing.T) {
 	var out strings.Builder
 	c := &shell.Call{Shell: &shell.Shell{IO: &cli.IO{Out: &out}}}
 	derived := []api.TimingValue{{Name: "beat", Value: 35}, {Name: "heartbeat", Value: 210}, {Name: "newer", Value: 1}}
-	if err := tellTiming(c, api.Timing{Derived: derived}); err != nil {
+	if err := printTiming(c, api.Timing{Derived: derived}); err != nil {
 		t.Fatal(err)
 	}
 	want := regexp.MustCompile(`beat +35 ms +interval .*\n +heartbeat +210 ms +timeout .*\n +newer +1 ms\n`)

@@ -33,7 +33,7 @@ func warnOfThirdNode(ctx context.Context, c *shell.Call) {
 	if len(pair.Auxiliaries(doc.Root(), c.Now())) > 0 {
 		when = "for as long as the new node has a vote"
 	}
-	for _, f := range withThirdNode(doc) {
+	for _, f := range thirdNodeFindings(doc) {
 		c.Warn("%s, %s", when, f.Msg)
 	}
 	if change := dataWithThirdVote(doc, c.Now()); change != "" {
@@ -54,7 +54,7 @@ func dataWithThirdVote(doc *cib.CIB, now time.Time) string {
 	return "data fails over after a timeout, without proof that its node is off; to keep confirming that yourself, first run crm configure property unfenced-takeover=confirm"
 }
 
-func withThirdNode(doc *cib.CIB) []verify.Finding {
+func thirdNodeFindings(doc *cib.CIB) []verify.Finding {
 	if pair.MachinesIn(doc.Root(), time.Now()) == nil {
 		return nil
 	}

@@ -20,7 +20,7 @@ func TestThirdNodeEndsFailoverUnderIgnore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := withThirdNode(doc); len(got) != want {
+		if got := thirdNodeFindings(doc); len(got) != want {
 			t.Errorf("%s: got %v, want %d warnings", policy, got, want)
 		}
 	}

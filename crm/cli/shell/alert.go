@@ -12,7 +12,7 @@ import (
 // alertCommands are those of the level alert.
 func alertCommands() []*Command {
 	return []*Command{
-		{Name: "test", Args: "[ID]", Short: "Send a test event and report whether it was delivered", Max: 1, Shows: Shows(alertTest, tellOutcomes), Complete: theObjects,
+		{Name: "test", Args: "[ID]", Short: "Send a test event and report whether it was delivered", Max: 1, Shows: Shows(alertTest, printAlertOutcomes), Complete: completeObjectIDs,
 			Long: "The event is sent from this node, to the named alert or to all alerts. The exit status is 1 if any delivery fails.", Example: "crm alert test people"},
 	}
 }
@@ -43,7 +43,7 @@ func alertTest(ctx context.Context, c *Call) ([]alerts.Outcome, error) {
 	return outcomes, nil
 }
 
-func tellOutcomes(c *Call, outcomes []alerts.Outcome) error {
+func printAlertOutcomes(c *Call, outcomes []alerts.Outcome) error {
 	for _, o := range outcomes {
 		to := o.Alert
 		if o.Recipient != o.Alert {

@@ -26,15 +26,15 @@ func analyzeFlags(fs *pflag.FlagSet) {
 // analyzeFailures runs every loss and failure through the scheduler. It ends with [exit.Unsatisfied] when one of them
 // stops something.
 func analyzeFailures(ctx context.Context, c *Call) (report analyze.Report, err error) {
-	root, now, err := c.decision(ctx)
+	root, now, err := c.schedulerInput(ctx)
 	if err != nil {
 		return report, err
 	}
 	if root.Child("configuration") == nil {
 		return report, exit.Errorf(exit.Config, "the CIB has no <configuration>, so there is nothing to analyze")
 	}
-	if apart := c.apart(ctx, root); apart != "" { // what the peer had is not studied
-		c.Warn("%s", apart)
+	if splitNotice := c.splitPairNotice(ctx, root); splitNotice != "" { // what the peer had is not studied
+		c.Warn("%s", splitNotice)
 	}
 	v := effective.Read(root, now)
 	o := analyze.Options{Targets: soleTargets(v), Devices: fencing.Ways}

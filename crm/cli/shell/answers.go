@@ -21,7 +21,7 @@ import (
 
 // board is the state of the cluster.
 func (c *Call) board(ctx context.Context) (display.Board, error) {
-	v, err := mon.Look(ctx, c.Source, display.Options{})
+	v, err := mon.Fetch(ctx, c.Source, display.Options{})
 	if err != nil {
 		return display.Board{}, err
 	}
@@ -88,10 +88,10 @@ func nodeStates(ctx context.Context, c *Call) ([]display.NodeState, error) {
 // resourceOperations are what the nodes remember of a resource's operations.
 func resourceOperations(ctx context.Context, c *Call) ([]display.Operation, error) {
 	names := append(slices.Clone(c.Args), "", "")
-	if err := c.known(ctx, names[0], names[1]); err != nil {
+	if err := c.checkNames(ctx, names[0], names[1]); err != nil {
 		return nil, err
 	}
-	v, err := mon.Look(ctx, c.Source, display.Options{Resource: names[0], Node: names[1]})
+	v, err := mon.Fetch(ctx, c.Source, display.Options{Resource: names[0], Node: names[1]})
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func verifyFindings(ctx context.Context, c *Call) ([]finding, error) {
 }
 
 func editedFindings(ctx context.Context, c *Call) ([]finding, error) {
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -177,10 +177,10 @@ func simulateAnswer(ctx context.Context, c *Call) ([]planned, error) {
 }
 
 func editedPlan(ctx context.Context, c *Call) ([]planned, error) {
-	if more := missing(c.Args, []string{"actions", "nograph"}); len(more) > 0 {
+	if more := subtract(c.Args, []string{"actions", "nograph"}); len(more) > 0 {
 		c.Warn("ignoring %q, because JSON output contains only the actions", more[0])
 	}
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -214,14 +214,14 @@ func scoresAnswer(ctx context.Context, c *Call) ([]allocation, error) {
 	return all, nil
 }
 
-// attributes are ITEM {set|delete|show} NAME, of which only show has an answer: the value that
+// attributeOutput are ITEM {set|delete|show} NAME, of which only show has an answer: the value that
 // a Pacemaker-named program prints.
-func attributes(text func(context.Context, *Call) error) *Showing {
+func attributeOutput(text func(context.Context, *Call) error) *Showing {
 	return ShowsBeside(text, func(ctx context.Context, c *Call) (namedValue, error) {
 		if c.Args[1] != "show" {
 			return namedValue{}, exit.Errorf(exit.Usage, "only the show command supports JSON output; omit -o json")
 		}
-		value, err := c.captured(ctx, text)
+		value, err := c.captureOutput(ctx, text)
 		if _, after, ok := strings.Cut(value, " value="); ok && strings.HasPrefix(value, "scope=") { // crm_attribute's line
 			value = after
 		}
@@ -229,8 +229,8 @@ func attributes(text func(context.Context, *Call) error) *Showing {
 	})
 }
 
-// captured is what a command prints, without the line's end.
-func (c *Call) captured(ctx context.Context, text func(context.Context, *Call) error) (string, error) {
+// captureOutput is what a command prints, without the line's end.
+func (c *Call) captureOutput(ctx context.Context, text func(context.Context, *Call) error) (string, error) {
 	var b strings.Builder
 	stdio, before := *c.IO, c.IO
 	stdio.Out, stdio.Terminal = &b, false
@@ -276,7 +276,7 @@ func configureObjects(ctx context.Context, c *Call) ([]object, error) {
 		}
 		return c.objects(ctx, d, nil, c.Args[1:])
 	}
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return nil, err
 	}

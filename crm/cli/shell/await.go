@@ -13,15 +13,15 @@ import (
 )
 
 // waits says whether the consequences of changes to a CIB are waited for.
-func (sh *Shell) waits(src *source.Source) bool { return sh.set.wait && src.Live() }
+func (sh *Shell) waits(src *source.Source) bool { return sh.opts.wait && src.Live() }
 
 // await carries out -w: it waits until the cluster has nothing more to do. Its error says which aims were
 // missed, or else what has gone wrong since the CIB before.
-func (sh *Shell) await(ctx context.Context, src *source.Source, before *cib.Element, aims ...aim) error {
+func (sh *Shell) await(ctx context.Context, src *source.Source, before *cib.Element, goals ...goal) error {
 	if !sh.waits(src) {
 		return nil
 	}
-	if err := idle(ctx, src); err != nil {
+	if err := waitIdle(ctx, src); err != nil {
 		return err
 	}
 	after, err := src.Read(ctx)
@@ -35,23 +35,23 @@ func (sh *Shell) await(ctx context.Context, src *source.Source, before *cib.Elem
 		}
 	}
 	var missed []string
-	for _, a := range aims {
+	for _, a := range goals {
 		missed = append(missed, a(is)...)
 	}
 	if missed == nil {
-		missed = setbacks(was, is)
+		missed = regressions(was, is)
 	}
 	if missed != nil {
 		return exit.With(exit.Unsatisfied, errors.New(strings.Join(missed, "\n")))
 	}
-	for _, id := range idleNewcomers(was, is) {
-		sh.Warn("%s", explained(id, "is not running"))
+	for _, id := range newButNotRunning(was, is) {
+		sh.Warn("%s", withExplainHint(id, "is not running"))
 	}
 	return nil
 }
 
-// awaiting does something that does not pass through [Shell.store], and then carries out -w.
-func (sh *Shell) awaiting(ctx context.Context, do func() error, aims ...aim) error {
+// runAndAwait does something that does not pass through [Shell.store], and then carries out -w.
+func (sh *Shell) runAndAwait(ctx context.Context, do func() error, goals ...goal) error {
 	if err := sh.NoDryRun(); err != nil {
 		return err
 	}
@@ -65,21 +65,21 @@ func (sh *Shell) awaiting(ctx context.Context, do func() error, aims ...aim) err
 	if err := do(); err != nil {
 		return err
 	}
-	return sh.await(ctx, sh.Source, before.Root(), aims...)
+	return sh.await(ctx, sh.Source, before.Root(), goals...)
 }
 
-// unawaited does the first step of a command without -w, which is for the last.
-func (sh *Shell) unawaited(step func() error) error {
-	defer func(wait bool) { sh.set.wait = wait }(sh.set.wait)
-	sh.set.wait = false
+// withoutWait does the first step of a command without -w, which is for the last.
+func (sh *Shell) withoutWait(step func() error) error {
+	defer func(wait bool) { sh.opts.wait = wait }(sh.opts.wait)
+	sh.opts.wait = false
 	return step()
 }
 
 // Idle waits until the running cluster has nothing more to do.
-func (sh *Shell) Idle(ctx context.Context) error { return idle(ctx, sh.Source) }
+func (sh *Shell) Idle(ctx context.Context) error { return waitIdle(ctx, sh.Source) }
 
-// idle waits until the cluster has nothing more to do.
-func idle(ctx context.Context, src *source.Source) error {
+// waitIdle waits until the cluster has nothing more to do.
+func waitIdle(ctx context.Context, src *source.Source) error {
 	client, err := src.Client()
 	if err != nil {
 		return err

@@ -31,8 +31,8 @@ func (c *Call) Stray(word string) error {
 	return exit.Errorf(exit.Usage, "unexpected argument %q; usage: %s", word, c.Usage)
 }
 
-// ignore warns of such a word where the command does no harm without it.
-func (sh *Shell) ignore(word string) { sh.Warn("ignoring unexpected argument %q", word) }
+// warnIgnored warns of such a word where the command does no harm without it.
+func (sh *Shell) warnIgnored(word string) { sh.Warn("ignoring unexpected argument %q", word) }
 
 // NotWithAll is the error for a node that is named beside --all.
 func NotWithAll(node string) error {
@@ -40,14 +40,14 @@ func NotWithAll(node string) error {
 }
 
 // Force says that crm -F overrides safety checks.
-func (sh *Shell) Force() bool { return sh.set.force }
+func (sh *Shell) Force() bool { return sh.opts.force }
 
 // DryRun says that the command must only show what it would do.
-func (sh *Shell) DryRun() bool { return sh.set.dryRun }
+func (sh *Shell) DryRun() bool { return sh.opts.dryRun }
 
 // NoDryRun refuses --dry-run for something that cannot be tried on paper.
 func (sh *Shell) NoDryRun() error {
-	if sh.set.dryRun {
+	if sh.opts.dryRun {
 		return exit.Errorf(exit.Usage, "the effect of this command cannot be previewed; nothing was done")
 	}
 	return nil

@@ -27,8 +27,8 @@ func Words(list ...string) Completer {
 	return func(context.Context, *Shell, []string) []string { return list }
 }
 
-// local is the CIB for completion; nothing when it cannot be read.
-func (sh *Shell) local(ctx context.Context) *cib.Element {
+// completionCIB is the CIB for completion; nothing when it cannot be read.
+func (sh *Shell) completionCIB(ctx context.Context) *cib.Element {
 	if sh.edit != nil {
 		return sh.edit.root()
 	}
@@ -41,7 +41,7 @@ func (sh *Shell) local(ctx context.Context) *cib.Element {
 
 // Resources completes the id of a resource.
 func Resources(ctx context.Context, sh *Shell, _ []string) []string {
-	return resourceIDs(sh.local(ctx))
+	return resourceIDs(sh.completionCIB(ctx))
 }
 
 // Services completes the name of a service.
@@ -54,10 +54,12 @@ func Services(ctx context.Context, sh *Shell, _ []string) []string {
 }
 
 // Nodes completes the name of a node.
-func Nodes(ctx context.Context, sh *Shell, _ []string) []string { return nodeNames(sh.local(ctx)) }
+func Nodes(ctx context.Context, sh *Shell, _ []string) []string {
+	return nodeNames(sh.completionCIB(ctx))
+}
 
-func theObjects(ctx context.Context, sh *Shell, _ []string) []string {
-	conf := sh.local(ctx).Child("configuration")
+func completeObjectIDs(ctx context.Context, sh *Shell, _ []string) []string {
+	conf := sh.completionCIB(ctx).Child("configuration")
 	if conf == nil {
 		return nil
 	}
@@ -68,7 +70,7 @@ func theObjects(ctx context.Context, sh *Shell, _ []string) []string {
 	return ids
 }
 
-func theAgents(ctx context.Context, sh *Shell, before []string) []string {
+func completeAgents(ctx context.Context, sh *Shell, before []string) []string {
 	var out []string
 	for _, p := range sh.Agents.Providers(ctx, "") {
 		types, err := sh.Agents.List(ctx, "ocf", p)
@@ -93,11 +95,11 @@ func completeObject(keyword string) Completer {
 	case "primitive", "rsc_template":
 		return completePrimitive
 	case "property":
-		return func(context.Context, *Shell, []string) []string { return equals(options.Properties()) }
+		return func(context.Context, *Shell, []string) []string { return withEqualsSign(options.Properties()) }
 	case "rsc_defaults":
-		return func(context.Context, *Shell, []string) []string { return equals(options.MetaAttributes()) }
+		return func(context.Context, *Shell, []string) []string { return withEqualsSign(options.MetaAttributes()) }
 	case "op_defaults":
-		return func(context.Context, *Shell, []string) []string { return equals(options.OperationAttributes()) }
+		return func(context.Context, *Shell, []string) []string { return withEqualsSign(options.OperationAttributes()) }
 	case "group", "clone", "ms", "tag", "monitor", "rsc_ticket":
 		return InTurn(Words(), Resources)
 	case "location":
@@ -118,7 +120,7 @@ func completePrimitive(ctx context.Context, sh *Shell, before []string) []string
 	case 0:
 		return nil
 	case 1:
-		return theAgents(ctx, sh, before)
+		return completeAgents(ctx, sh, before)
 	}
 	section := "params"
 	for _, w := range before[2:] {
@@ -130,12 +132,12 @@ func completePrimitive(ctx context.Context, sh *Shell, before []string) []string
 	keywords := []string{"params", "meta", "op", "utilization", "operations"}
 	switch section {
 	case "meta":
-		return append(keywords, equals(options.MetaAttributes())...)
+		return append(keywords, withEqualsSign(options.MetaAttributes())...)
 	case "op":
 		if before[len(before)-1] == "op" {
 			return []string{"monitor", "start", "stop", "promote", "demote", "notify"}
 		}
-		return append(keywords, equals(options.OperationAttributes())...)
+		return append(keywords, withEqualsSign(options.OperationAttributes())...)
 	case "params":
 		id, err := sh.Agents.ParseID(ctx, before[1])
 		if err != nil {
@@ -152,7 +154,7 @@ func completePrimitive(ctx context.Context, sh *Shell, before []string) []string
 	return keywords
 }
 
-func equals(names []string) []string {
+func withEqualsSign(names []string) []string {
 	out := make([]string, 0, len(names))
 	for _, n := range names {
 		out = append(out, strings.TrimSpace(n)+"=")

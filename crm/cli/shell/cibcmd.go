@@ -31,17 +31,17 @@ func (sh *Shell) live() *source.Source {
 	}
 	p := source.Locate(env)
 	switch {
-	case sh.set.cibFile != "":
-		p = source.Place{Kind: source.File, Path: sh.set.cibFile}
-	case sh.set.socket != "":
-		p = source.Place{Kind: source.Live, Path: sh.set.socket}
+	case sh.opts.cibFile != "":
+		p = source.Place{Kind: source.File, Path: sh.opts.cibFile}
+	case sh.opts.socket != "":
+		p = source.Place{Kind: source.Live, Path: sh.opts.socket}
 	}
 	return source.At(p, env)
 }
 
 // cibNew makes a shadow CIB, of the live one or empty, and works on it.
 func cibNew(ctx context.Context, c *Call) error {
-	force, empty := c.set.force, false
+	force, empty := c.opts.force, false
 	for _, a := range c.Args[1:] {
 		switch a {
 		case "withstatus":
@@ -79,8 +79,8 @@ func cibNew(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// nothingEdited refuses to leave a CIB with changes that are not committed.
-func (c *Call) nothingEdited() error {
+// requireNoPendingChanges refuses to leave a CIB with changes that are not committed.
+func (c *Call) requireNoPendingChanges() error {
 	if c.edit != nil && c.edit.changed() {
 		return exit.Errorf(exit.Unsafe, "there are uncommitted changes; before you switch to another CIB, commit them or discard them with \"refresh\"")
 	}
@@ -89,7 +89,7 @@ func (c *Call) nothingEdited() error {
 
 // cibUse changes to a shadow CIB, or back to the live one.
 func cibUse(ctx context.Context, c *Call) error {
-	if err := c.nothingEdited(); err != nil {
+	if err := c.requireNoPendingChanges(); err != nil {
 		return err
 	}
 	if len(c.Args) == 0 || c.Args[0] == "live" {
@@ -129,7 +129,7 @@ func cibReset(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	if err := c.nothingEdited(); err != nil {
+	if err := c.requireNoPendingChanges(); err != nil {
 		return err
 	}
 	c.edit = nil
@@ -140,7 +140,7 @@ func cibReset(ctx context.Context, c *Call) error {
 func cibCommit(ctx context.Context, c *Call) error {
 	force := len(c.Args) == 2
 	if force && c.Args[1] != "force" {
-		c.ignore(c.Args[1])
+		c.warnIgnored(c.Args[1])
 		force = false
 	}
 	p, err := c.shadowNamed()
@@ -156,9 +156,9 @@ func cibCommit(ctx context.Context, c *Call) error {
 		edit: func(root *cib.Element) (*cib.Element, error) {
 			return withConfiguration(root, doc.Configuration()), nil
 		},
-		leeway: leeway{force: force || c.set.force, brought: true},
+		overrides: overrides{force: force || c.opts.force, imported: true},
 	})
-	if after != nil && !c.set.dryRun {
+	if after != nil && !c.opts.dryRun {
 		c.Info("committed '%s' shadow CIB to the cluster", p.Name)
 	}
 	return err
@@ -211,7 +211,7 @@ func cibList(ctx context.Context, c *Call) (names []string, err error) {
 
 // cibImport makes a shadow CIB of a file, packed or not, such as a saved scheduler input.
 func cibImport(ctx context.Context, c *Call) error {
-	if err := c.nothingEdited(); err != nil {
+	if err := c.requireNoPendingChanges(); err != nil {
 		return err
 	}
 	doc, err := source.ReadFile(c.Args[0])
@@ -240,10 +240,10 @@ func cibImport(ctx context.Context, c *Call) error {
 // cibStatus prints the status section as the shell sees it.
 func cibStatus(ctx context.Context, c *Call) error {
 	if len(c.Args) > 0 && c.Args[0] != "show" {
-		return exit.Errorf(exit.Usage, "cibstatus only prints the status; %s", plain(tryFailures))
+		return exit.Errorf(exit.Usage, "cibstatus only prints the status; %s", stripBackticks(tryFailures))
 	}
 	if len(c.Args) > 1 {
-		c.ignore(c.Args[1])
+		c.warnIgnored(c.Args[1])
 	}
 	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {

@@ -61,7 +61,7 @@ func (c *Command) child(word string) (*Command, error) {
 			return s, nil
 		}
 	}
-	if err := c.instead(word); err != nil {
+	if err := c.crmshOnlyError(word); err != nil {
 		return nil, err
 	}
 	candidates := abbreviated(word, commands)
@@ -74,8 +74,8 @@ func (c *Command) child(word string) (*Command, error) {
 	return nil, exit.Errorf(exit.Usage, "%s: no such command; %s", strings.TrimSpace(strings.Join(append(c.path(), word), " ")), c.suggestion(word))
 }
 
-// pair finds a command whose name are the first two words: one that stands behind another command.
-func (c *Command) pair(words []string) *Command {
+// twoWordCommand finds a command whose name are the first two words: one that stands behind another command.
+func (c *Command) twoWordCommand(words []string) *Command {
 	for _, s := range c.Sub {
 		if len(words) > 1 && s.Name == words[0]+" "+words[1] {
 			return s
@@ -139,7 +139,7 @@ func (c *Command) parse(sh *Shell, s clitext.Statement, args []string) (*Call, e
 		}
 	} else {
 		if err := fs.Parse(args); err != nil {
-			return nil, cmp.Or(c.insteadOfOption(err), exit.Errorf(exit.Usage, "%w; usage: %s", err, c.usage()))
+			return nil, cmp.Or(c.crmshOnlyOptionError(err), exit.Errorf(exit.Usage, "%w; usage: %s", err, c.usage()))
 		}
 		args = fs.Args()
 	}
@@ -148,10 +148,10 @@ func (c *Command) parse(sh *Shell, s clitext.Statement, args []string) (*Call, e
 	case len(args) < c.Min:
 		return nil, exit.Errorf(exit.Usage, "an argument is missing; usage: %s", c.usage())
 	case c.Max >= 0 && len(args) > c.Max:
-		return nil, cmp.Or(c.instead(args[0]), call.Stray(args[c.Max]))
+		return nil, cmp.Or(c.crmshOnlyError(args[0]), call.Stray(args[c.Max]))
 	}
 	if dry {
-		sh.set.dryRun = true
+		sh.opts.dryRun = true
 	}
 	if !c.Changes && !c.Harmless && c.Shows == nil {
 		return call, sh.NoDryRun()

@@ -35,7 +35,7 @@ func objectCommand(name, args, short, example string, aliases ...string) *Comman
 
 // define carries out a statement that defines an object.
 func define(ctx context.Context, c *Call) error {
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}
@@ -59,11 +59,11 @@ func configureShow(ctx context.Context, c *Call) error {
 	if len(c.Args) > 0 && strings.HasPrefix(c.Args[0], "@") {
 		return showVersion(ctx, c, strings.TrimPrefix(c.Args[0], "@"), c.Args[1:])
 	}
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}
-	text, err := e.draft.Show(c.Args, e.from, clitext.ShowOptions{Root: e.base.Root(), DocumentOrder: !c.set.sorted, Secrets: c.secrets(ctx, e.draft)})
+	text, err := e.draft.Show(c.Args, e.from, clitext.ShowOptions{Root: e.base.Root(), DocumentOrder: !c.opts.sorted, Secrets: c.secrets(ctx, e.draft)})
 	if err != nil {
 		return exit.With(exit.NoSuch, err)
 	}
@@ -73,7 +73,7 @@ func configureShow(ctx context.Context, c *Call) error {
 
 // configureSave writes objects to a file, in the CIB's own order.
 func configureSave(ctx context.Context, c *Call) error {
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func configureLoad(ctx context.Context, c *Call) error {
 	if len(bytes.TrimSpace(doc)) == 0 || mode != clitext.LoadUpdate && clitext.Blank(string(doc)) {
 		return exit.With(exit.DataErr, InInput(args[1], errors.New("the input defines no objects, so nothing was loaded; to delete the configuration, use crm configure erase")))
 	}
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}
@@ -126,22 +126,22 @@ func configureLoad(ctx context.Context, c *Call) error {
 	if err := e.draft.Load(string(doc), mode); err != nil {
 		return exit.With(exit.DataErr, InInput(args[1], err))
 	}
-	if mode == clitext.LoadUpdate && modest(string(doc)) {
-		c.keep(e, before)
+	if mode == clitext.LoadUpdate && hasKeepOptions(string(doc)) {
+		c.keepClusterOptions(e, before)
 	}
-	c.translate(e, oldcib.Programs)
-	c.takeOver(e, nil)
+	c.applyImportStep(e, oldcib.Programs)
+	c.adaptToLiveCluster(e, nil)
 	return nil
 }
 
 // loadXML loads a document of any age.
-func (sh *Shell) loadXML(e *editing, doc []byte, mode clitext.LoadMode) error {
+func (sh *Shell) loadXML(e *editSession, doc []byte, mode clitext.LoadMode) error {
 	old, err := cib.Parse(doc)
 	if err != nil {
 		return err
 	}
 	root, notes, err := oldcib.Upgrade(old)
-	sh.upgraded(notes)
+	sh.printUpgradeNotes(notes)
 	if err != nil {
 		return err
 	}
@@ -150,37 +150,37 @@ func (sh *Shell) loadXML(e *editing, doc []byte, mode clitext.LoadMode) error {
 	if err := e.draft.LoadXML(root, mode); err != nil {
 		return err
 	}
-	e.brought = true
-	sh.translate(e, oldcib.Programs)
+	e.imported = true
+	sh.applyImportStep(e, oldcib.Programs)
 	if oldcib.FromHeartbeat(old) && !addsToSite {
-		sh.translate(e, oldcib.Takeover)
+		sh.applyImportStep(e, oldcib.Takeover)
 		sh.Info(`ha.cf was not read; to keep its deadtime and ping nodes, use "crm import cib" instead`)
 		for _, line := range outlook.Of(e.draft.Configuration(), nil, sh.Now()) {
 			sh.Info("%s", line)
 		}
 	}
-	sh.takeOver(e, root)
+	sh.adaptToLiveCluster(e, root)
 	return nil
 }
 
-// translate applies one step of an import to the draft, and tells what it did.
-func (sh *Shell) translate(e *editing, step func(*cib.Element, time.Time) (*cib.Element, cib.Notes)) {
+// applyImportStep applies one step of an import to the draft, and tells what it did.
+func (sh *Shell) applyImportStep(e *editSession, step func(*cib.Element, time.Time) (*cib.Element, cib.Notes)) {
 	conf, notes := step(e.draft.Configuration(), sh.Now())
 	if conf != e.draft.Configuration() {
 		e.draft.Replace(conf)
 	}
-	sh.upgraded(notes)
+	sh.printUpgradeNotes(notes)
 }
 
-// takeOver fits what was loaded to a running cluster, in case it comes from another cluster manager. doc is nil for a text.
-func (sh *Shell) takeOver(e *editing, doc *cib.Element) {
+// adaptToLiveCluster fits what was loaded to a running cluster, in case it comes from another cluster manager. doc is nil for a text.
+func (sh *Shell) adaptToLiveCluster(e *editSession, doc *cib.Element) {
 	if !sh.Source.Live() {
 		return
 	}
 	if conf := change.WithoutOldManager(e.root()).Child("configuration"); conf != e.draft.Configuration() {
 		e.draft.Replace(conf)
 	}
-	if doc != nil && change.ChangesOver(e.base.Root(), doc, sh.Now()) {
+	if doc != nil && change.CanAdoptServices(e.base.Root(), doc, sh.Now()) {
 		e.predecessor = doc
 		sh.Info("the old cluster is in maintenance mode, so its transient node attributes are imported too")
 	}
@@ -188,7 +188,7 @@ func (sh *Shell) takeOver(e *editing, doc *cib.Element) {
 
 // configureDelete deletes objects. One that is not there may be a typing error, or deleted by an earlier run of a script: force says which.
 func configureDelete(ctx context.Context, c *Call) error {
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func configureDelete(ctx context.Context, c *Call) error {
 	for _, word := range c.Args {
 		fit, _ := e.draft.Select([]string{word}, nil) // Delete tells if there is none
 		switch {
-		case len(fit) == 0 && !e.draft.Has(word) && (force || c.set.force):
+		case len(fit) == 0 && !e.draft.Has(word) && (force || c.opts.force):
 			c.Info("there is no object %q, so there is nothing to delete", word)
 		case !clitext.IsPattern(word) || len(fit) == 0:
 			ids = append(ids, word)
@@ -213,7 +213,7 @@ func configureDelete(ctx context.Context, c *Call) error {
 		return exit.With(exit.NoSuch, err)
 	}
 	if force {
-		e.doomed = append(e.doomed, missing(before, resourceIDs(e.root()))...)
+		e.forceDeleted = append(e.forceDeleted, subtract(before, resourceIDs(e.root()))...)
 	}
 	for _, n := range notes {
 		c.Info("%s", n)
@@ -226,11 +226,11 @@ func forceFlag(fs *pflag.FlagSet) {
 }
 
 func configureRename(ctx context.Context, c *Call) error {
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}
-	if old, now := c.Args[0], c.Args[1]; c.set.force && !e.draft.Has(old) && e.draft.Has(now) {
+	if old, now := c.Args[0], c.Args[1]; c.opts.force && !e.draft.Has(old) && e.draft.Has(now) {
 		c.Info("there is no object %q, and %q already exists, so nothing was renamed", old, now)
 		return nil
 	}
@@ -241,7 +241,7 @@ func configureRename(ctx context.Context, c *Call) error {
 }
 
 func configureVerify(ctx context.Context, c *Call) error {
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}
@@ -251,7 +251,7 @@ func configureVerify(ctx context.Context, c *Call) error {
 }
 
 func configureCommit(ctx context.Context, c *Call) error {
-	force := c.set.force
+	force := c.opts.force
 	for _, a := range c.Args {
 		switch a {
 		case "force":
@@ -266,7 +266,7 @@ func configureCommit(ctx context.Context, c *Call) error {
 
 func configureRefresh(ctx context.Context, c *Call) error {
 	c.edit = nil
-	_, err := c.editing(ctx)
+	_, err := c.openEdit(ctx)
 	return err
 }
 
@@ -274,7 +274,7 @@ func configureErase(ctx context.Context, c *Call) error {
 	if len(c.Args) == 1 && c.Args[0] != "nodes" {
 		return exit.Errorf(exit.Usage, "the only argument that erase accepts is \"nodes\"")
 	}
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}
@@ -287,7 +287,7 @@ func configureErase(ctx context.Context, c *Call) error {
 }
 
 func configureSet(ctx context.Context, c *Call) error {
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}
@@ -301,7 +301,7 @@ func configureSet(ctx context.Context, c *Call) error {
 }
 
 func configureModgroup(ctx context.Context, c *Call) error {
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}
@@ -325,22 +325,22 @@ func configureModgroup(ctx context.Context, c *Call) error {
 // configureUpgrade brings the vocabulary of the CIB to the newest.
 func configureUpgrade(ctx context.Context, c *Call) error {
 	if len(c.Args) > 0 && c.Args[0] != "force" {
-		c.ignore(c.Args[0])
+		c.warnIgnored(c.Args[0])
 	}
-	before, after, notes, err := c.Source.Upgrade(ctx, source.Change{Client: "crm configure upgrade", DryRun: c.set.dryRun})
+	before, after, notes, err := c.Source.Upgrade(ctx, source.Change{Client: "crm configure upgrade", DryRun: c.opts.dryRun})
 	if err != nil {
 		return err
 	}
-	c.upgraded(notes)
+	c.printUpgradeNotes(notes)
 	c.edit = nil
-	if c.set.dryRun {
+	if c.opts.dryRun {
 		return preview.Write(c.IO.Out, before.Root(), after.Root(), c.Now())
 	}
 	return c.await(ctx, c.Source, before.Root())
 }
 
-// upgraded tells what an upgrade did, and warns of what it could not keep.
-func (sh *Shell) upgraded(notes cib.Notes) {
+// printUpgradeNotes tells what an upgrade did, and warns of what it could not keep.
+func (sh *Shell) printUpgradeNotes(notes cib.Notes) {
 	for _, n := range notes.Changed {
 		sh.Info("%s", n)
 	}
@@ -350,7 +350,7 @@ func (sh *Shell) upgraded(notes cib.Notes) {
 }
 
 func configureSchema(ctx context.Context, c *Call) error {
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}
@@ -385,7 +385,7 @@ type property struct {
 
 // configureGetProperty is one property, or all that there are.
 func configureGetProperty(ctx context.Context, c *Call) ([]property, error) {
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -415,10 +415,10 @@ func configureGetProperty(ctx context.Context, c *Call) ([]property, error) {
 	return all, nil
 }
 
-// tellProperty needs no cluster for the names.
-func tellProperty(ctx context.Context, c *Call) error {
+// printProperty needs no cluster for the names.
+func printProperty(ctx context.Context, c *Call) error {
 	if len(c.Args) == 0 {
-		return printedLines(c, options.Properties())
+		return printLines(c, options.Properties())
 	}
 	all, err := configureGetProperty(ctx, c)
 	for _, p := range all {
@@ -429,7 +429,7 @@ func tellProperty(ctx context.Context, c *Call) error {
 
 // configureTimeouts sets the time-outs the agents advise.
 func configureTimeouts(ctx context.Context, c *Call) error {
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}
@@ -479,9 +479,9 @@ func missingOperations(v *effective.View, r effective.Resource, m *resources.Met
 	if clone, _ := v.Cloned(r); clone.Promotable {
 		actions = append(actions, "promote", "demote")
 	}
-	actions = append(actions, missing(short, actions)...)
+	actions = append(actions, subtract(short, actions)...)
 	for op := range r.Source.Child("operations").Each("op") {
-		actions = missing(actions, []string{op.Get("name")})
+		actions = subtract(actions, []string{op.Get("name")})
 	}
 	for _, action := range actions {
 		if verify.Advised(m, action, "", "") != "" {

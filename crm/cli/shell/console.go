@@ -25,7 +25,7 @@ import (
 // consoleCommands are those of the level console: accounts of the web console.
 func consoleCommands() []*Command {
 	return []*Command{
-		{Name: "accounts", Short: "List the web console accounts", Shows: Shows(consoleAccounts, tellAccounts),
+		{Name: "accounts", Short: "List the web console accounts", Shows: Shows(consoleAccounts, printAccounts),
 			Long: "For each account, the list shows when the password was set and which roles are assigned in the account's acl_target."},
 		{Name: "passwd", Args: "NAME [--delete]", Short: "Create a web console account, or change its password", Min: 1, Max: 1, Run: consolePasswd,
 			Flags: func(fs *pflag.FlagSet) { fs.Bool("delete", false, "delete the account") },
@@ -64,7 +64,7 @@ func consoleAccounts(ctx context.Context, c *Call) (all []consoleAccount, _ erro
 	return all, nil
 }
 
-func tellAccounts(c *Call, all []consoleAccount) error {
+func printAccounts(c *Call, all []consoleAccount) error {
 	if len(all) == 0 {
 		c.Info("the console has no accounts; crm console passwd NAME creates one")
 	}
@@ -105,13 +105,13 @@ func consolePasswd(ctx context.Context, c *Call) error {
 		c.Warn("%s", late)
 	}
 	if !change.Delete {
-		c.sayRights(ctx, name)
+		c.noteMissingRole(ctx, name)
 	}
 	return nil
 }
 
-// sayRights tells what an account may do as things are.
-func (c *Call) sayRights(ctx context.Context, name string) {
+// noteMissingRole tells what an account may do as things are.
+func (c *Call) noteMissingRole(ctx context.Context, name string) {
 	base, err := c.Source.ReadLocal(ctx)
 	if err != nil || len(acl.Roles(base, acl.User{Name: name})) > 0 {
 		return

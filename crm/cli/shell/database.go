@@ -21,7 +21,7 @@ import (
 func databaseCommands() []*Command {
 	return []*Command{
 		{Name: "compare", Args: "RESOURCE", Short: "Compare the tables of each replica with the primary's", Min: 1, Max: 1,
-			Shows: Shows(databaseCompare, tellDatabaseComparisons), Complete: Resources, Example: "crm database compare db",
+			Shows: Shows(databaseCompare, printDatabaseComparisons), Complete: Resources, Example: "crm database compare db",
 			Long: "The database stays in service. A replica that differs cannot take over until it is rebuilt, or a later comparison finds it equal. " +
 				"Only root may run the command. The exit status is 1 if tables differ, and 69 if some could not be compared."},
 		{Name: "rebuild", Args: "RESOURCE NODE [--yes]", Short: "Replace a replica's data with a copy of the primary's, keeping the old files", Min: 2, Max: 2,
@@ -53,7 +53,7 @@ func databaseCompare(ctx context.Context, c *Call) (all []mysql.Comparison, verd
 	return all, verdict
 }
 
-func tellDatabaseComparisons(c *Call, all []mysql.Comparison) error {
+func printDatabaseComparisons(c *Call, all []mysql.Comparison) error {
 	for _, found := range all {
 		switch {
 		case len(found.Different) > 0:
@@ -85,7 +85,7 @@ func databaseRebuild(ctx context.Context, c *Call) error {
 	if r.node == "" {
 		return c.Stray(r.node)
 	}
-	if err := c.known(ctx, r.resource, r.node); err != nil {
+	if err := c.checkNames(ctx, r.resource, r.node); err != nil {
 		return err
 	}
 	if _, err := r.request(ctx, mysql.TaskPlan); err != nil {
@@ -114,8 +114,8 @@ func (r rebuilding) request(ctx context.Context, task mysql.Task) (mysql.Seeding
 	return now, nil
 }
 
-// stagePatience is how long the command waits in the stages that depend on the cluster.
-var stagePatience = map[mysql.Stage]time.Duration{mysql.StageReady: 2 * time.Minute, mysql.StageInstalled: time.Hour}
+// stageTimeouts is how long the command waits in the stages that depend on the cluster.
+var stageTimeouts = map[mysql.Stage]time.Duration{mysql.StageReady: 2 * time.Minute, mysql.StageInstalled: time.Hour}
 
 func (r rebuilding) follow(ctx context.Context) error {
 	var last mysql.Seeding
@@ -126,12 +126,12 @@ func (r rebuilding) follow(ctx context.Context) error {
 			return err
 		}
 		if now.Stage == "" || now.String() != last.String() {
-			if err := r.enter(ctx, now); err != nil || now.Stage == mysql.StageDone {
+			if err := r.reportStage(ctx, now); err != nil || now.Stage == mysql.StageDone {
 				return err
 			}
 			last, since = now, time.Now()
 		}
-		if patience, bounded := stagePatience[now.Stage]; bounded && time.Since(since) > patience {
+		if timeout, bounded := stageTimeouts[now.Stage]; bounded && time.Since(since) > timeout {
 			return exit.Errorf(exit.Timeout, `the copy is complete, but %v is not ready yet; the rebuild ends by itself once the instance runs, so see "crm health"`, r)
 		}
 		select {
@@ -142,8 +142,8 @@ func (r rebuilding) follow(ctx context.Context) error {
 	}
 }
 
-// enter reports a step.
-func (r rebuilding) enter(ctx context.Context, now mysql.Seeding) error {
+// reportStage reports a step.
+func (r rebuilding) reportStage(ctx context.Context, now mysql.Seeding) error {
 	switch now.Stage {
 	case "":
 		why := cmp.Or(now.Error, "the daemon there has no record of it any more")

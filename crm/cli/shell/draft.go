@@ -14,13 +14,13 @@ type Draft struct {
 	Objects *clitext.Draft
 
 	sh   *Shell
-	edit *editing
+	edit *editSession
 }
 
 // NewDraft reads the current configuration.
 func (sh *Shell) NewDraft(ctx context.Context) (*Draft, error) {
 	sub := sh.subshell()
-	e, err := sub.editing(ctx)
+	e, err := sub.openEdit(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (d *Draft) Differences(ctx context.Context) (string, error) {
 }
 
 // Verify prints the warnings that the change brings, and returns its errors.
-func (d *Draft) Verify(ctx context.Context) error { return d.sh.verified(ctx, d.edit) }
+func (d *Draft) Verify(ctx context.Context) error { return d.sh.verifyChanges(ctx, d.edit) }
 
 // Commit is crm configure commit, with all its checks.
 func (d *Draft) Commit(ctx context.Context) error { return d.sh.commit(ctx, false) }

@@ -15,28 +15,28 @@ import (
 	"systole/crm/exit"
 )
 
-// editing is a configuration session: what was read, and what has been made of it.
-type editing struct {
+// editSession is a configuration session: what was read, and what has been made of it.
+type editSession struct {
 	base  *cib.CIB
 	from  *clitext.Draft // base's configuration
 	draft *clitext.Draft
-	// brought is a configuration that ran elsewhere: what agents here say of it are warnings.
-	brought bool
+	// imported is a configuration that ran elsewhere: what agents here say of it are warnings.
+	imported bool
 	// predecessor is the CIB of the cluster whose running services this one takes over, or nil.
 	predecessor *cib.Element
-	// doomed are the resources that delete --force has taken away.
-	doomed []string
-	// foreseen is the configuration for which --dry-run has said what the cluster would do.
-	foreseen *cib.Element
+	// forceDeleted are the resources that delete --force has taken away.
+	forceDeleted []string
+	// previewed is the configuration for which --dry-run has said what the cluster would do.
+	previewed *cib.Element
 }
 
 // changed tells whether there is something to commit.
-func (e *editing) changed() bool {
+func (e *editSession) changed() bool {
 	return !cib.Equal(e.from.Configuration(), e.draft.Configuration())
 }
 
 // root is the document with the edited configuration.
-func (e *editing) root() *cib.Element {
+func (e *editSession) root() *cib.Element {
 	return withConfiguration(e.base.Root(), e.draft.Configuration())
 }
 
@@ -50,8 +50,8 @@ func withConfiguration(root, conf *cib.Element) *cib.Element {
 	return root.WithChildren(children...)
 }
 
-// editing opens the configuration, once for a session.
-func (sh *Shell) editing(ctx context.Context) (*editing, error) {
+// openEdit opens the configuration, once for a session.
+func (sh *Shell) openEdit(ctx context.Context) (*editSession, error) {
 	if sh.edit != nil {
 		return sh.edit, nil
 	}
@@ -59,7 +59,7 @@ func (sh *Shell) editing(ctx context.Context) (*editing, error) {
 	if err != nil {
 		return nil, err
 	}
-	sh.edit = &editing{base: base, from: clitext.NewDraft(base.Configuration())}
+	sh.edit = &editSession{base: base, from: clitext.NewDraft(base.Configuration())}
 	sh.edit.draft = sh.edit.from.Clone()
 	sh.edit.draft.Resolve = func(typ string) (class, provider string) { return sh.Agents.Resolve(ctx, typ) }
 	return sh.edit, nil
@@ -68,30 +68,30 @@ func (sh *Shell) editing(ctx context.Context) (*editing, error) {
 // commit verifies and writes what was edited. Errors that the configuration had
 // before do not stand in the way of a change.
 func (sh *Shell) commit(ctx context.Context, force bool) error {
-	e, err := sh.editing(ctx)
-	if err != nil || !e.changed() || sh.set.dryRun && cib.Equal(e.foreseen, e.draft.Configuration()) {
+	e, err := sh.openEdit(ctx)
+	if err != nil || !e.changed() || sh.opts.dryRun && cib.Equal(e.previewed, e.draft.Configuration()) {
 		return err
 	}
-	conf, err := revealed(e.from.Configuration(), e.draft.Configuration())
+	conf, err := unmaskSecrets(e.from.Configuration(), e.draft.Configuration())
 	if err != nil {
 		return fmt.Errorf("%w\n%w", err, errNotCommitted)
 	}
 	if conf != e.draft.Configuration() {
 		e.draft.Replace(conf)
 	}
-	if sh.modest {
-		sh.keep(e, e.base.Root())
+	if sh.keepsOptions {
+		sh.keepClusterOptions(e, e.base.Root())
 	}
-	err = sh.verified(ctx, e)
+	err = sh.verifyChanges(ctx, e)
 	if err == nil {
-		err = sh.taken(ctx, e.base.Root(), e.root())
+		err = sh.validateWithAgents(ctx, e.base.Root(), e.root())
 	}
 	if err != nil {
 		switch {
 		case force:
 			sh.Complain(err)
 			sh.Info("commit forced")
-		case sh.typed:
+		case sh.isInteractive:
 			sh.Complain(err)
 			if answer := sh.ask("Commit anyway (y/n)? "); answer != "y" && answer != "yes" {
 				return exit.With(exit.Of(err), errNotCommitted)
@@ -101,25 +101,25 @@ func (sh *Shell) commit(ctx context.Context, force bool) error {
 		}
 	}
 	after, err := sh.write(ctx, e, force)
-	if sh.set.dryRun {
-		e.foreseen = e.draft.Configuration()
+	if sh.opts.dryRun {
+		e.previewed = e.draft.Configuration()
 	}
-	if sh.set.dryRun || after == nil {
+	if sh.opts.dryRun || after == nil {
 		return err
 	}
 	from := clitext.NewDraft(after.Configuration())
 	draft := from.Clone()
 	draft.Resolve = e.draft.Resolve
-	sh.edit = &editing{base: after, from: from, draft: draft}
+	sh.edit = &editSession{base: after, from: from, draft: draft}
 	return err
 }
 
 // errNotCommitted says that a commit was refused.
 var errNotCommitted = errors.New("nothing was committed")
 
-// verified checks the edited configuration, prints warnings that are new, and
+// verifyChanges checks the edited configuration, prints warnings that are new, and
 // returns the errors that are.
-func (sh *Shell) verified(ctx context.Context, e *editing) error {
+func (sh *Shell) verifyChanges(ctx context.Context, e *editSession) error {
 	found := verify.Check(ctx, e.root(), sh.Agents)
 	if len(found) == 0 {
 		return nil
@@ -127,7 +127,7 @@ func (sh *Shell) verified(ctx context.Context, e *editing) error {
 	before := verify.Check(ctx, e.base.Root(), sh.Agents)
 	fresh := slices.DeleteFunc(found, func(f verify.Finding) bool { return slices.Contains(before, f) })
 	for i := range fresh {
-		if fresh[i].Agent && e.brought {
+		if fresh[i].Agent && e.imported {
 			fresh[i].Severity = cib.Warning
 		}
 		if fresh[i].Refused && sh.Source.Live() { // a file harms nobody
@@ -155,7 +155,7 @@ func (sh *Shell) WarnOfFindings(found []verify.Finding) {
 // write commits the difference. When others have changed the configuration
 // meanwhile, both changes stand if they are about different objects; else the
 // commit is refused, unless forced.
-func (sh *Shell) write(ctx context.Context, e *editing, force bool) (*cib.CIB, error) {
+func (sh *Shell) write(ctx context.Context, e *editSession, force bool) (*cib.CIB, error) {
 	merge := func(root *cib.Element) (_ *cib.Element, err error) {
 		if e.predecessor != nil { // in the same commit, so that no plan sees the rules without the attributes
 			if root, err = change.WithAttributesOf(root, e.predecessor); err != nil {
@@ -166,7 +166,7 @@ func (sh *Shell) write(ctx context.Context, e *editing, force bool) (*cib.CIB, e
 		if cib.Equal(now.Configuration(), e.from.Configuration()) {
 			return withConfiguration(root, e.draft.Configuration()), nil
 		}
-		if both := clashes(e, now); len(both) > 0 && !force {
+		if both := conflictingObjects(e, now); len(both) > 0 && !force {
 			return nil, exit.Errorf(exit.Old, "%s changed in the cluster while you were editing; run \"refresh\" and edit again, or use \"commit force\" to overwrite the cluster's version", strings.Join(both, ", "))
 		}
 		patch := cib.Diff(e.from.Configuration(), e.draft.Configuration())
@@ -176,11 +176,11 @@ func (sh *Shell) write(ctx context.Context, e *editing, force bool) (*cib.CIB, e
 		}
 		return withConfiguration(root, merged), nil
 	}
-	return sh.store(ctx, sh.Source, proposal{Change: source.Change{Client: "crm configure"}, edit: merge, leeway: leeway{force, e.doomed, e.brought}})
+	return sh.store(ctx, sh.Source, proposal{Change: source.Change{Client: "crm configure"}, edit: merge, overrides: overrides{force, e.forceDeleted, e.imported}})
 }
 
-// clashes are the objects that both this session and somebody else changed.
-func clashes(e *editing, now *clitext.Draft) []string {
+// conflictingObjects are the objects that both this session and somebody else changed.
+func conflictingObjects(e *editSession, now *clitext.Draft) []string {
 	mine, err1 := e.draft.Select([]string{"changed"}, e.from)
 	gone, err2 := e.from.Select([]string{"changed"}, e.draft) // deleted here, or changed
 	theirs, err3 := now.Select([]string{"changed"}, e.from)

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// aside is how much of what came before and after --around shows.
-	aside = 5 * time.Minute
-	// newest is how many events are told when no time is named.
-	newest = 50
+	// aroundWindow is how much of what came before and after --around shows.
+	aroundWindow = 5 * time.Minute
+	// defaultEventCount is how many events are told when no time is named.
+	defaultEventCount = 50
 )
 
 // What the help says of the options that name the ends of a stretch of time.
@@ -53,16 +53,16 @@ func historyEvents(ctx context.Context, c *Call) ([]api.HistoryEvent, error) {
 	}
 	slices.SortStableFunc(events, func(a, b api.HistoryEvent) int { return a.Time.Compare(b.Time) })
 	if len(events) == 0 {
-		if err := c.everKnown(ctx, client, q); err != nil {
+		if err := c.checkEventFilter(ctx, client, q); err != nil {
 			return nil, err
 		}
-		c.Info("nothing happened%s", within(q))
+		c.Info("nothing happened%s", describeRange(q))
 	}
 	return events, nil
 }
 
-// everKnown refuses a node or resource that is neither configured nor named by any event, whatever its time.
-func (c *Call) everKnown(ctx context.Context, client *api.Client, q api.EventQuery) error {
+// checkEventFilter refuses a node or resource that is neither configured nor named by any event, whatever its time.
+func (c *Call) checkEventFilter(ctx context.Context, client *api.Client, q api.EventQuery) error {
 	if q.Node == "" && q.Resource == "" {
 		return nil
 	}
@@ -71,22 +71,22 @@ func (c *Call) everKnown(ctx context.Context, client *api.Client, q api.EventQue
 		return err
 	}
 	root := base.Root()
-	unheard := func(q api.EventQuery) bool {
+	hasNoEvents := func(q api.EventQuery) bool {
 		events, err := client.Events(ctx, q)
 		return err == nil && len(events) == 0
 	}
 	if q.Resource != "" && cib.FindID(base.Section("resources"), status.BaseName(q.Resource)) == nil && base.Section("tags").Find(q.Resource) == nil &&
-		unheard(api.EventQuery{Resource: q.Resource, Last: 1}) {
+		hasNoEvents(api.EventQuery{Resource: q.Resource, Last: 1}) {
 		return noResource(root, q.Resource)
 	}
-	if q.Node != "" && !slices.Contains(nodeNames(root), q.Node) && unheard(api.EventQuery{Node: q.Node, Last: 1}) {
+	if q.Node != "" && !slices.Contains(nodeNames(root), q.Node) && hasNoEvents(api.EventQuery{Node: q.Node, Last: 1}) {
 		return exit.Errorf(exit.NoSuch, "there is no node %q%s", q.Node, didYouMean(q.Node, nodeNames(root)))
 	}
 	return nil
 }
 
-// tellEvents prints a line for each event, in which ! marks what a person must know.
-func tellEvents(c *Call, events []api.HistoryEvent) error {
+// printEvents prints a line for each event, in which ! marks what a person must know.
+func printEvents(c *Call, events []api.HistoryEvent) error {
 	for _, e := range events {
 		mark := " "
 		if e.Warning {
@@ -101,7 +101,7 @@ func tellEvents(c *Call, events []api.HistoryEvent) error {
 func (c *Call) eventQuery() (q api.EventQuery, err error) {
 	q.Node, _ = c.Flags.GetString("node")
 	q.Resource, _ = c.Flags.GetString("resource")
-	if q.Since, q.Until, err = c.span("since", "until"); err != nil {
+	if q.Since, q.Until, err = c.timeRange("since", "until"); err != nil {
 		return q, err
 	}
 	around, _ := c.Flags.GetString("around")
@@ -113,15 +113,15 @@ func (c *Call) eventQuery() (q api.EventQuery, err error) {
 		if err != nil {
 			return q, exit.With(exit.Usage, fmt.Errorf("--around: %w", err))
 		}
-		q.Since, q.Until = at.Add(-aside), at.Add(aside)
+		q.Since, q.Until = at.Add(-aroundWindow), at.Add(aroundWindow)
 	case q.Since.IsZero() && q.Until.IsZero():
-		q.Last = newest
+		q.Last = defaultEventCount
 	}
 	return q, nil
 }
 
-// span reads a stretch of time from two options; a missing end is zero.
-func (c *Call) span(from, to string) (since, until time.Time, err error) {
+// timeRange reads a stretch of time from two options; a missing end is zero.
+func (c *Call) timeRange(from, to string) (since, until time.Time, err error) {
 	read := func(name string) (at time.Time) {
 		if text, _ := c.Flags.GetString(name); text != "" && err == nil {
 			if at, err = isotime.ParsePast(text, c.Now()); err != nil {
@@ -146,8 +146,8 @@ func (c *Call) span(from, to string) (since, until time.Time, err error) {
 	return since, until, exit.Errorf(exit.Usage, "--%s is before --%s", to, from)
 }
 
-// within says in words which time a query is about.
-func within(q api.EventQuery) string {
+// describeRange says in words which time a query is about.
+func describeRange(q api.EventQuery) string {
 	text := ""
 	if !q.Since.IsZero() {
 		text += " since " + q.Since.Format(time.DateTime)

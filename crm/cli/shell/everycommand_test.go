@@ -114,9 +114,9 @@ func TestAbsentElements(t *testing.T) {
 // Each word in the table gets its advice, and none hides a command or an option that is there.
 func TestSubstitutes(t *testing.T) {
 	file := fileOf(t, sparse)
-	for _, s := range substitutes {
+	for _, s := range crmshOnly {
 		for word := range strings.FieldsSeq(s.words) {
-			if code, said, _ := onFile(t, file, s.after+" "+word+" x"); code != 64 || !strings.Contains(said, plain(s.advice)) {
+			if code, said, _ := onFile(t, file, s.after+" "+word+" x"); code != 64 || !strings.Contains(said, stripBackticks(s.advice)) {
 				t.Errorf("crm %s %s: status %d\n%s", s.after, word, code, said)
 			}
 		}

@@ -37,7 +37,7 @@ func inputFlags(fs *pflag.FlagSet) {
 
 // explainResource says why a resource is where it is, why not elsewhere, and what would change that.
 func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
-	root, now, err := c.decision(ctx)
+	root, now, err := c.schedulerInput(ctx)
 	if err != nil {
 		return explain.Answer{}, err
 	}
@@ -50,13 +50,13 @@ func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
 		}
 		q.Node = c.Args[1]
 	}
-	apart := c.apart(ctx, root)
-	if apart != "" {
+	splitNotice := c.splitPairNotice(ctx, root)
+	if splitNotice != "" {
 		q.Tries = -1 // no change would be taken
 	}
 	answer, err := explain.Ask(q)
-	if answer.Pair = apart; err != nil && apart != "" {
-		c.Warn("%s", apart) // one that has booted alone knows no resources yet
+	if answer.Pair = splitNotice; err != nil && splitNotice != "" {
+		c.Warn("%s", splitNotice) // one that has booted alone knows no resources yet
 	}
 	if err != nil {
 		hint := didYouMean(q.Resource, resourceIDs(root))
@@ -65,7 +65,7 @@ func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
 		}
 		return answer, exit.With(exit.Of(err), fmt.Errorf("%w%s", err, hint))
 	}
-	if c.aboutNow() {
+	if c.aboutLiveState() {
 		all, _ := c.Source.Problems(ctx) // the answer stands without them
 		dropConfirmations(answer.Fencings, all)
 		against := dropUnready(&answer, q, all)
@@ -95,13 +95,13 @@ func dropConfirmations(fencings []explain.Fencing, problems []problem.Problem) {
 func dropUnready(answer *explain.Answer, q explain.Question, problems []problem.Problem) map[string]bool {
 	against := map[string]bool{}
 	answer.Suggestions = slices.DeleteFunc(answer.Suggestions, func(s explain.Suggestion) bool {
-		doubts := slices.DeleteFunc(slices.Clone(problems), func(p problem.Problem) bool { return !p.SpeaksAgainst(p.Subject, s.Node) })
-		if len(doubts) == 0 {
+		objections := slices.DeleteFunc(slices.Clone(problems), func(p problem.Problem) bool { return !p.SpeaksAgainst(p.Subject, s.Node) })
+		if len(objections) == 0 {
 			return false
 		}
 		move, _ := readiness.Foresee(q.Root, s.Apply(q.Root), q.Now)
 		unready := false
-		for _, p := range doubts {
+		for _, p := range objections {
 			cloned := isCloned(q.Root, p.Subject) // clients would reach its instance
 			if slices.Contains(move.Starts[s.Node], p.Subject) || cloned {
 				against[p.ID()] = true
@@ -141,14 +141,14 @@ func waitsOf(answer explain.Answer, t api.TransitionStatus) (waits []string) {
 	return waits
 }
 
-// aboutNow says whether a question is about the running cluster as it is.
-func (c *Call) aboutNow() bool {
+// aboutLiveState says whether a question is about the running cluster as it is.
+func (c *Call) aboutLiveState() bool {
 	return c.Source.Live() && !slices.ContainsFunc([]string{"file", "input", "transition"}, c.Flags.Changed)
 }
 
-// apart is the pair's sentence if the question is about the present, and this machine waits for proof that its peer is off.
-func (c *Call) apart(ctx context.Context, root *cib.Element) string {
-	if !c.aboutNow() || len(nodeNames(root)) > 2 && pair.MachinesIn(root, c.Now()) == nil {
+// splitPairNotice is the pair's sentence if the question is about the present, and this machine waits for proof that its peer is off.
+func (c *Call) splitPairNotice(ctx context.Context, root *cib.Element) string {
+	if !c.aboutLiveState() || len(nodeNames(root)) > 2 && pair.MachinesIn(root, c.Now()) == nil {
 		return ""
 	}
 	if st, err := c.DaemonStatus(ctx); err == nil && st.Pair != nil && st.Pair.Trouble && st.Pair.State != "alone" {
@@ -157,8 +157,8 @@ func (c *Call) apart(ctx context.Context, root *cib.Element) string {
 	return ""
 }
 
-// decision is the CIB that a question is about, and the moment: the present ones, or those of a saved scheduler input.
-func (c *Call) decision(ctx context.Context) (*cib.Element, time.Time, error) {
+// schedulerInput is the CIB that a question is about, and the moment: the present ones, or those of a saved scheduler input.
+func (c *Call) schedulerInput(ctx context.Context) (*cib.Element, time.Time, error) {
 	file, _ := c.Flags.GetString("file")
 	if input, _ := c.Flags.GetString("input"); input != "" {
 		if file != "" {
@@ -175,7 +175,7 @@ func (c *Call) decision(ctx context.Context) (*cib.Element, time.Time, error) {
 		if err != nil {
 			return nil, time.Time{}, exit.With(exit.NoInput, err)
 		}
-		return decided(doc, c.Now())
+		return parseSchedulerInput(doc, c.Now())
 	case number > 0:
 		return c.savedInput(ctx, number)
 	}
@@ -186,8 +186,8 @@ func (c *Call) decision(ctx context.Context) (*cib.Element, time.Time, error) {
 	return base.Root(), plannedAt(base.Root(), c.Now()), nil
 }
 
-// decided reads a saved input; a file without a date of its own was planned for at the time given.
-func decided(doc []byte, otherwise time.Time) (*cib.Element, time.Time, error) {
+// parseSchedulerInput reads a saved input; a file without a date of its own was planned for at the time given.
+func parseSchedulerInput(doc []byte, otherwise time.Time) (*cib.Element, time.Time, error) {
 	saved, err := cib.ParseCIB(doc)
 	if err != nil {
 		return nil, time.Time{}, err
@@ -220,7 +220,7 @@ func (c *Call) savedInput(ctx context.Context, number int) (*cib.Element, time.T
 			if err != nil {
 				return nil, time.Time{}, source.Coded(err)
 			}
-			return decided(doc, f.Time)
+			return parseSchedulerInput(doc, f.Time)
 		}
 	}
 	return nil, time.Time{}, exit.Errorf(exit.NoSuch, "this node has no saved input for transition %d; run the command on the node that was the DC at the time", number)

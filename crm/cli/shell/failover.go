@@ -53,7 +53,7 @@ func isDown(all []problem.Problem, service string) bool {
 
 // votes returns the voters and the auxiliaries of a running cluster with more than two nodes; nil otherwise.
 func (c *Call) votes(ctx context.Context) (voters quorum.Voters, auxiliaries []string) {
-	if !c.aboutNow() {
+	if !c.aboutLiveState() {
 		return nil, nil
 	}
 	st, err := c.DaemonStatus(ctx)

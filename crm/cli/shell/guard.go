@@ -13,34 +13,34 @@ import (
 	"systole/crm/status"
 )
 
-// leeway is what a change may do that the guard would refuse.
-type leeway struct {
+// overrides is what a change may do that the guard would refuse.
+type overrides struct {
 	force bool // any resource may go while it runs
-	// doomed are the resources that may: delete --force has named them, or what they depend on.
-	doomed []string
-	// brought is a whole document from elsewhere. It need not have the members, which the cluster keeps.
-	brought bool
+	// forceDeleted are the resources that may: delete --force has named them, or what they depend on.
+	forceDeleted []string
+	// imported is a whole document from elsewhere. It need not have the members, which the cluster keeps.
+	imported bool
 }
 
 // guard refuses a configuration that lacks a resource that runs, or a member of the cluster. It looks at
 // the result, so it is the same for delete, rename, edit, erase, load, rollback and the commit of a copy.
-func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *cib.Element, may leeway) error {
+func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *cib.Element, allow overrides) error {
 	if !to.Live() { // what a file says of running resources is history
 		return nil
 	}
-	if gone := missing(nodeNames(before), nodeNames(after)); len(gone) > 0 && !may.brought {
-		if err := keepsMembers(ctx, to, gone); err != nil {
+	if gone := subtract(nodeNames(before), nodeNames(after)); len(gone) > 0 && !allow.imported {
+		if err := refuseMemberRemoval(ctx, to, gone); err != nil {
 			return err
 		}
 	}
-	gone := missing(resourceIDs(before), append(resourceIDs(after), may.doomed...))
-	if len(gone) == 0 || may.force {
+	gone := subtract(resourceIDs(before), append(resourceIDs(after), allow.forceDeleted...))
+	if len(gone) == 0 || allow.force {
 		return nil
 	}
 	s := status.Unpack(before, sh.Now())
 	var running, places []string
 	for _, id := range gone { // containers come before their members
-		if nodes := change.RunningOn(s, id); len(nodes) > 0 && !slices.ContainsFunc(running, func(outer string) bool { return holds(s, outer, change.FindResource(s, id)) }) {
+		if nodes := change.RunningOn(s, id); len(nodes) > 0 && !slices.ContainsFunc(running, func(outer string) bool { return contains(s, outer, change.FindResource(s, id)) }) {
 			running, places = append(running, id), append(places, id+" is running on "+strings.Join(nodes, ", "))
 		}
 	}
@@ -55,8 +55,8 @@ func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *ci
 		strings.Join(places, "; "), them, strings.Join(running, " ")), errNotCommitted)
 }
 
-// keepsMembers returns an error if one of the nodes is a member: the cluster would put it back at once.
-func keepsMembers(ctx context.Context, live *source.Source, nodes []string) error {
+// refuseMemberRemoval returns an error if one of the nodes is a member: the cluster would put it back at once.
+func refuseMemberRemoval(ctx context.Context, live *source.Source, nodes []string) error {
 	client, err := live.Client()
 	if err != nil {
 		return err
@@ -73,8 +73,8 @@ func keepsMembers(ctx context.Context, live *source.Source, nodes []string) erro
 	return nil
 }
 
-// missing returns those of the names that are not among the others.
-func missing(names, others []string) []string {
+// subtract returns those of the names that are not among the others.
+func subtract(names, others []string) []string {
 	has := map[string]bool{}
 	for _, name := range others {
 		has[name] = true

@@ -53,12 +53,12 @@ type healthAnswer struct {
 // healthStates are the states of a Nagios plugin, by their exit statuses.
 var healthStates = []string{"OK", "WARNING", "CRITICAL", "UNKNOWN"}
 
-// healthWithin bounds the whole command, and checksWithin its checks. Nagios ends a plugin after 10 s by default.
-// forecastWithin bounds the forecast if problems have decided the verdict already.
+// healthTimeout bounds the whole command, and checksTimeout its checks. Nagios ends a plugin after 10 s by default.
+// forecastTimeout bounds the forecast if problems have decided the verdict already.
 const (
-	healthWithin   = 9 * time.Second
-	checksWithin   = 7 * time.Second
-	forecastWithin = 4 * time.Second
+	healthTimeout   = 9 * time.Second
+	checksTimeout   = 7 * time.Second
+	forecastTimeout = 4 * time.Second
 )
 
 func healthFlags(fs *pflag.FlagSet) {
@@ -66,7 +66,7 @@ func healthFlags(fs *pflag.FlagSet) {
 }
 
 func clusterHealth(ctx context.Context, c *Call) (healthAnswer, error) {
-	ctx, cancel := context.WithTimeout(ctx, healthWithin)
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	reports := c.checkStandbys(ctx)
 	all, err := c.Source.Problems(ctx)
@@ -78,7 +78,7 @@ func clusterHealth(ctx context.Context, c *Call) (healthAnswer, error) {
 	case len(all) == 0:
 		outlook, err = c.awaitForecast(ctx, reports == nil)
 	default:
-		brief, cancel := context.WithTimeout(ctx, forecastWithin)
+		brief, cancel := context.WithTimeout(ctx, forecastTimeout)
 		defer cancel()
 		outlook, noForecast = c.Source.Failover(brief, all)
 	}
@@ -227,7 +227,7 @@ func (c *Call) checkStandbys(ctx context.Context) []standby.Report {
 	if check, _ := c.Flags.GetBool("check"); !check {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, checksWithin)
+	ctx, cancel := context.WithTimeout(ctx, checksTimeout)
 	defer cancel()
 	return c.AskStandbys(ctx)
 }
@@ -244,8 +244,8 @@ func (c *Call) AskStandbys(ctx context.Context) (reports []standby.Report) {
 	return reports
 }
 
-// tellHealth leaves out what does not help to end an outage, if a terminal has no room for it.
-func tellHealth(c *Call, a healthAnswer) error {
+// printHealth leaves out what does not help to end an outage, if a terminal has no room for it.
+func printHealth(c *Call, a healthAnswer) error {
 	layout, height := c.screen()
 	text := healthText(layout, a)
 	if a.State == "CRITICAL" && len(a.Problems) > 0 && height > 0 && strings.Count(text, "\n") >= height {
@@ -321,8 +321,8 @@ func (c *Call) TellProblems(all []problem.Problem, warnings []string) {
 	}
 }
 
-// warnOfSilence follows an output that shows resources where they last ran, although that node may be down.
-func (c *Call) warnOfSilence(ctx context.Context) {
+// warnIfStale follows an output that shows resources where they last ran, although that node may be down.
+func (c *Call) warnIfStale(ctx context.Context) {
 	if !c.Source.Live() {
 		return
 	}

@@ -17,7 +17,7 @@ func TestBarInHealth(t *testing.T) {
 	for terminal, want := range map[bool]string{true: "WARNING: run dump | load\n", false: "WARNING: run dump ¦ load\n"} {
 		sh, out, _ := newShell(t, filepath.Join(t.TempDir(), "cib.xml"))
 		sh.IO.Terminal = terminal
-		if err := tellHealth(&Call{Shell: sh}, healthAnswer{State: "WARNING", Summary: "run dump | load"}); err != nil || out.String() != want {
+		if err := printHealth(&Call{Shell: sh}, healthAnswer{State: "WARNING", Summary: "run dump | load"}); err != nil || out.String() != want {
 			t.Errorf("terminal %v: printed %q, want %q; error: %v", terminal, out, want, err)
 		}
 	}

@@ -27,7 +27,7 @@ func (sh *Shell) help(c *Command) error {
 	if len(c.Aliases) > 0 {
 		out.Printf("Aliases: %s\n", strings.Join(c.Aliases, ", "))
 	}
-	for _, ch := range c.chapters() {
+	for _, ch := range c.helpSections() {
 		out.Printf("\n%s:\n", ch.title)
 		for _, s := range ch.commands {
 			out.Printf("%s\n", s.entry())

@@ -14,9 +14,9 @@ import (
 	"systole/resources"
 )
 
-// tellsSecret says whether a line that was typed may hold the value of a secret: such
+// mayContainSecret says whether a line that was typed may hold the value of a secret: such
 // lines are not kept in the history.
-func tellsSecret(line string) bool {
+func mayContainSecret(line string) bool {
 	words := strings.Fields(line)
 	for i, w := range words {
 		name, value, assigned := strings.Cut(strings.Trim(strings.ToLower(w), `"'`), "=")
@@ -49,17 +49,17 @@ func (sh *Shell) secrets(ctx context.Context, d *clitext.Draft) redact.Secrets {
 	}))
 }
 
-// revealed gives an edited configuration the values back that show hid from the text it was
+// unmaskSecrets gives an edited configuration the values back that show hid from the text it was
 // made of. Its error names one that was never known.
-func revealed(before, edited *cib.Element) (*cib.Element, error) {
+func unmaskSecrets(before, edited *cib.Element) (*cib.Element, error) {
 	known := map[string][]string{}
-	pairs(before, "", func(place, condition string, nv *cib.Element) *cib.Element {
+	mapNVPairs(before, "", func(place, condition string, nv *cib.Element) *cib.Element {
 		known[place] = append(known[place], nv.Get("value"))
 		known[place+condition] = append(known[place+condition], nv.Get("value"))
 		return nv
 	})
 	lost := ""
-	edited = pairs(edited, "", func(place, condition string, nv *cib.Element) *cib.Element {
+	edited = mapNVPairs(edited, "", func(place, condition string, nv *cib.Element) *cib.Element {
 		if nv.Get("value") != redact.Masked {
 			return nv
 		}
@@ -77,10 +77,10 @@ func revealed(before, edited *cib.Element) (*cib.Element, error) {
 	return edited, nil
 }
 
-// pairs replaces every nvpair and recipient by what f makes of it. The place of a pair is the object it belongs to,
+// mapNVPairs replaces every nvpair and recipient by what f makes of it. The place of a pair is the object it belongs to,
 // the operation if it is one's, and its name: ids of sets may be regenerated. The ids of recipients are numbered from the first,
 // so their place includes how many there are.
-func pairs(e *cib.Element, place string, f func(place, condition string, nv *cib.Element) *cib.Element) *cib.Element {
+func mapNVPairs(e *cib.Element, place string, f func(place, condition string, nv *cib.Element) *cib.Element) *cib.Element {
 	switch e.Name() {
 	case "instance_attributes", "meta_attributes", "utilization", "operations", "configuration":
 	case "recipient":
@@ -100,7 +100,7 @@ func pairs(e *cib.Element, place string, f func(place, condition string, nv *cib
 		if c.Name() == "recipient" {
 			at = fmt.Sprintf(" of %d", len(slices.Collect(e.Each("recipient"))))
 		}
-		e = e.ReplaceChild(i, pairs(c, at, f))
+		e = e.ReplaceChild(i, mapNVPairs(c, at, f))
 	}
 	return e
 }

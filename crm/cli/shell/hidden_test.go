@@ -17,7 +17,7 @@ func TestHistoryKeepsNoSecrets(t *testing.T) {
 		"node attribute a set zone north":                                 false,
 		"":                                                                false,
 	} {
-		if got := tellsSecret(line); got != secret {
+		if got := mayContainSecret(line); got != secret {
 			t.Errorf("%q tells a secret: %t, want %t", line, got, secret)
 		}
 	}

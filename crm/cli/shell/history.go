@@ -25,7 +25,7 @@ func configureHistory(ctx context.Context, c *Call) ([]api.Change, error) {
 	return changes, source.Coded(err)
 }
 
-func tellHistory(c *Call, changes []api.Change) error {
+func printHistory(c *Call, changes []api.Change) error {
 	for _, ch := range changes {
 		line := fmt.Sprintf("%-8s %s  %-10s %s", ch.Version, ch.Time.UTC().Format("2006-01-02 15:04:05Z"), ch.User, ch.Origin)
 		if ch.Comment != "" {
@@ -78,7 +78,7 @@ func showVersion(ctx context.Context, c *Call, version string, selection []strin
 // configureDiff prints what differs: between two versions, between one and the
 // present, or, without arguments, what would be committed.
 func configureDiff(ctx context.Context, c *Call) ([]difference, error) {
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -110,11 +110,11 @@ func (sh *Shell) differences(ctx context.Context, from, to *clitext.Draft) ([]di
 	if err != nil {
 		return nil, err
 	}
-	come, err := to.Select([]string{"changed"}, from)
+	added, err := to.Select([]string{"changed"}, from)
 	if err != nil {
 		return nil, err
 	}
-	ids := slices.Concat(gone, come)
+	ids := slices.Concat(gone, added)
 	slices.Sort(ids)
 	secrets := map[*clitext.Draft]redact.Secrets{from: sh.secrets(ctx, from), to: sh.secrets(ctx, to)}
 	var all []difference
@@ -124,7 +124,7 @@ func (sh *Shell) differences(ctx context.Context, from, to *clitext.Draft) ([]di
 			has  []string
 			in   *clitext.Draft
 			text *string
-		}{{gone, from, &d.Before}, {come, to, &d.After}} {
+		}{{gone, from, &d.Before}, {added, to, &d.After}} {
 			if !slices.Contains(side.has, id) {
 				continue
 			}
@@ -137,7 +137,7 @@ func (sh *Shell) differences(ctx context.Context, from, to *clitext.Draft) ([]di
 	return all, nil
 }
 
-func tellDifferences(c *Call, all []difference) error {
+func printDifferences(c *Call, all []difference) error {
 	c.IO.Printf("%s", describeDifferences(all))
 	return nil
 }
@@ -162,7 +162,7 @@ func configureRollback(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}

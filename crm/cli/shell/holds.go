@@ -11,90 +11,90 @@ import (
 	"systole/crm/status"
 )
 
-// hold is a meta attribute that keeps the cluster's hands off a resource. Somebody has set it for a reason, so
+// unmanageAttr is a meta attribute that keeps the cluster's hands off a resource. Somebody has set it for a reason, so
 // a command about one hold ends another only if it is forced.
-type hold struct {
-	name    string
-	holding bool   // the value that does so
-	ends    string // the command that ends it, with %s for the resource
+type unmanageAttr struct {
+	name           string
+	unmanagedValue bool   // the value that does so
+	undoCommand    string // the command that ends it, with %s for the resource
 }
 
 var (
-	unmanaged     = hold{"is-managed", false, "crm resource manage %s"}
-	inMaintenance = hold{"maintenance", true, "crm resource maintenance %s off"}
+	unmanaged     = unmanageAttr{"is-managed", false, "crm resource manage %s"}
+	inMaintenance = unmanageAttr{"maintenance", true, "crm resource maintenance %s off"}
 )
 
-// is says whether a value of the attribute holds.
-func (h hold) is(value string) bool {
+// unmanages says whether a value of the attribute holds.
+func (h unmanageAttr) unmanages(value string) bool {
 	truth, ok := cib.ParseBool(value)
-	return ok && truth == h.holding
+	return ok && truth == h.unmanagedValue
 }
 
-// setHold begins or ends a hold on resources. With crm -F it takes the rivals away, and ending it also ends that of members.
-func (c *Call) setHold(ctx context.Context, words []string, h hold, on bool, rivals ...hold) error {
-	spare := h.is
-	if c.set.force && !on {
+// setUnmanaged begins or ends a hold on resources. With crm -F it takes the rivals away, and ending it also ends that of members.
+func (c *Call) setUnmanaged(ctx context.Context, words []string, h unmanageAttr, on bool, conflicting ...unmanageAttr) error {
+	spare := h.unmanages
+	if c.opts.force && !on {
 		spare = nil
 	}
 	ids, after, err := c.changeEach(ctx, words, func(root *cib.Element, id string) (*cib.Element, error) {
-		e, err := owner(root, id)
+		e, err := metaOwner(root, id)
 		if err != nil {
 			return nil, err
 		}
-		for _, rival := range rivals {
-			if c.set.force {
-				root = dropMeta(root, e.ID(), rival.name)
+		for _, other := range conflicting {
+			if c.opts.force {
+				root = dropMeta(root, e.ID(), other.name)
 			}
 		}
-		return withMeta(root, id, h.name, strconv.FormatBool(on == h.holding), spare, c.Now())
+		return withMeta(root, id, h.name, strconv.FormatBool(on == h.unmanagedValue), spare, c.Now())
 	}, nil)
 	if !on {
-		c.warnOfHolds(after, ids)
+		c.warnIfUnmanaged(after, ids)
 	}
 	return err
 }
 
-// warnOfHolds names what keeps the cluster's hands off the resources. root may be nil.
-func (sh *Shell) warnOfHolds(root *cib.Element, ids []string) {
+// warnIfUnmanaged names what keeps the cluster's hands off the resources. root may be nil.
+func (sh *Shell) warnIfUnmanaged(root *cib.Element, ids []string) {
 	if root == nil {
 		return
 	}
 	s := status.Unpack(root, sh.Now())
-	var said []string
+	var warned []string
 	for _, id := range ids {
-		for _, p := range partsOf(s, id) {
-			for _, why := range missing(holdsOn(s, p.instances[0]), said) {
+		for _, p := range primitivesIn(s, id) {
+			for _, why := range subtract(unmanagedReasons(s, p.instances[0]), warned) {
 				sh.Warn("the cluster is not managing %s", why)
-				said = append(said, why)
+				warned = append(warned, why)
 			}
 		}
 	}
 }
 
-// holdsOn says who is held by what, and how that ends, for a primitive and the resources around it.
-func holdsOn(s *status.Status, r *status.Resource) (why []string) {
+// unmanagedReasons says who is held by what, and how that ends, for a primitive and the resources around it.
+func unmanagedReasons(s *status.Status, r *status.Resource) (why []string) {
 	if s.Options.Maintenance {
 		return []string{"any resources because maintenance mode is on; to turn it off, run crm maintenance off"}
 	}
-	for _, h := range []hold{unmanaged, inMaintenance} {
-		if r.Managed || !h.is(r.Meta[h.name]) {
+	for _, h := range []unmanageAttr{unmanaged, inMaintenance} {
+		if r.Managed || !h.unmanages(r.Meta[h.name]) {
 			continue
 		}
 		origin := r
-		for origin.Parent != status.NoRes && h.is(s.Resources[origin.Parent].Meta[h.name]) {
+		for origin.Parent != status.NoRes && h.unmanages(s.Resources[origin.Parent].Meta[h.name]) {
 			origin = &s.Resources[origin.Parent]
 		}
-		why = append(why, fmt.Sprintf("%s because the resource has %s=%t; to undo that setting, run %s", origin.BaseID, h.name, h.holding, fmt.Sprintf(h.ends, origin.BaseID)))
+		why = append(why, fmt.Sprintf("%s because the resource has %s=%t; to undo that setting, run %s", origin.BaseID, h.name, h.unmanagedValue, fmt.Sprintf(h.undoCommand, origin.BaseID)))
 	}
 	return why
 }
 
 func resourceManage(ctx context.Context, c *Call) error {
-	return c.setHold(ctx, c.Args, unmanaged, false, inMaintenance)
+	return c.setUnmanaged(ctx, c.Args, unmanaged, false, inMaintenance)
 }
 
 func resourceUnmanage(ctx context.Context, c *Call) error {
-	return c.setHold(ctx, c.Args, unmanaged, true, inMaintenance)
+	return c.setUnmanaged(ctx, c.Args, unmanaged, true, inMaintenance)
 }
 
 func resourceMaintenance(ctx context.Context, c *Call) error {
@@ -105,14 +105,14 @@ func resourceMaintenance(ctx context.Context, c *Call) error {
 	if !ok {
 		return exit.Errorf(exit.Usage, "expected on or off after the resource")
 	}
-	return c.setHold(ctx, c.Args[:1], inMaintenance, on, unmanaged)
+	return c.setUnmanaged(ctx, c.Args[:1], inMaintenance, on, unmanaged)
 }
 
 // maintenance is maintenance on and off, of the resources named or else of the whole cluster.
 func maintenance(on bool) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		if len(c.Args) > 0 {
-			return c.setHold(ctx, c.Args, inMaintenance, on)
+			return c.setUnmanaged(ctx, c.Args, inMaintenance, on)
 		}
 		return c.update(ctx, "maintenance", func(root *cib.Element) (*cib.Element, error) {
 			return change.SetProperty(root, "maintenance-mode", strconv.FormatBool(on), c.Now()), nil

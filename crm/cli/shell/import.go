@@ -75,11 +75,11 @@ func importWith(read func(*Call) (importer.Result, error)) func(context.Context,
 		if err := c.NoDryRun(); err != nil && output != "" {
 			return err
 		}
-		r, err := unlessEnded(ctx, func() (importer.Result, error) { return read(c) })
+		r, err := readCancelable(ctx, func() (importer.Result, error) { return read(c) })
 		if err != nil {
 			return err
 		}
-		if err := r.Report.WrongFile(); err != nil && !c.set.force {
+		if err := r.Report.WrongFile(); err != nil && !c.opts.force {
 			return wrongFile(err)
 		}
 		r.Err = plaintext.Abridged(r.Err)
@@ -87,7 +87,7 @@ func importWith(read func(*Call) (importer.Result, error)) func(context.Context,
 		if r.Config.Empty() {
 			return exit.With(exit.DataErr, fmt.Errorf("%w\nnothing was written", cmp.Or(r.Err, fmt.Errorf("no resources could be created from %s", strings.Join(c.Args, ", ")))))
 		}
-		if r.Err != nil && !c.set.force {
+		if r.Err != nil && !c.opts.force {
 			return exit.With(exit.DataErr, fmt.Errorf("%w\nnothing was written; fix the errors, or continue anyway with crm -F", r.Err))
 		}
 		script := r.Config.Script("# Made by crm import from " + strings.Join(c.Args, ", ") + ".\n" + importHeading)
@@ -100,9 +100,9 @@ func importWith(read func(*Call) (importer.Result, error)) func(context.Context,
 			c.IO.Printf("%s", script)
 		}
 		if err == nil {
-			err = tellOutlook(ctx, c, r, load)
+			err = printCrashOutlook(ctx, c, r, load)
 		}
-		if lost := r.Report.Lost(); err == nil && len(lost) > 0 && !c.set.force {
+		if lost := r.Report.Lost(); err == nil && len(lost) > 0 && !c.opts.force {
 			if len(lost) == 1 {
 				return exit.Errorf(exit.Unsatisfied, "1 line is not supported (%s); the report above says why. Everything else was imported", lost[0].Place)
 			}
@@ -112,10 +112,10 @@ func importWith(read func(*Call) (importer.Result, error)) func(context.Context,
 	}
 }
 
-// tellOutlook ends the report with what a crash will do. After a load, the options that the cluster has kept count.
-func tellOutlook(ctx context.Context, c *Call, r importer.Result, loaded bool) error {
+// printCrashOutlook ends the report with what a crash will do. After a load, the options that the cluster has kept count.
+func printCrashOutlook(ctx context.Context, c *Call, r importer.Result, loaded bool) error {
 	draft := clitext.NewDraft(nil)
-	if loaded && !c.set.dryRun {
+	if loaded && !c.opts.dryRun {
 		now, err := c.Source.Read(ctx)
 		if err != nil {
 			return err
@@ -133,8 +133,8 @@ func tellOutlook(ctx context.Context, c *Call, r importer.Result, loaded bool) e
 	return nil
 }
 
-// unlessEnded returns what read does, or an error as soon as ctx is done. Reading changes nothing, so it can be left behind.
-func unlessEnded(ctx context.Context, read func() (importer.Result, error)) (importer.Result, error) {
+// readCancelable returns what read does, or an error as soon as ctx is done. Reading changes nothing, so it can be left behind.
+func readCancelable(ctx context.Context, read func() (importer.Result, error)) (importer.Result, error) {
 	var r importer.Result
 	done := make(chan error, 1)
 	go func() {
@@ -158,17 +158,17 @@ const importHeading = keepOptions + `: if the cluster already has resources, crm
 
 // loadImported commits a configuration. The cluster's own options stay.
 func loadImported(ctx context.Context, c *Call, config importer.Config) error {
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}
-	c.modest = true
-	defer func() { c.modest = false }()
+	c.keepsOptions = true
+	defer func() { c.keepsOptions = false }()
 	if err := e.draft.Load(config.Text(), clitext.LoadUpdate); err != nil {
 		c.edit = nil
 		return exit.With(exit.DataErr, err)
 	}
-	err = c.commit(ctx, c.set.force)
+	err = c.commit(ctx, c.opts.force)
 	c.edit = nil
 	return err
 }
@@ -185,7 +185,7 @@ func importKeepalived(c *Call) (importer.Result, error) {
 		if err != nil {
 			return importer.Result{}, err
 		}
-		sources = append(sources, keepalived.Source{File: f, Node: node, Open: included(node, f.Name), HasScriptAccount: noAccount == nil})
+		sources = append(sources, keepalived.Source{File: f, Node: node, Open: includeOpener(node, f.Name), HasScriptAccount: noAccount == nil})
 	}
 	if beside, _ := c.Flags.GetBool("beside"); beside {
 		return keepalived.Beside(sources...), nil
@@ -195,12 +195,12 @@ func importKeepalived(c *Call) (importer.Result, error) {
 
 func importLdirectord(c *Call) (importer.Result, error) {
 	f, err := importFile(c, c.Args[0], importer.Ldirectord)
-	return ldirectord.Import(ldirectord.Source{File: f, Open: included("", f.Name), Names: address}), err
+	return ldirectord.Import(ldirectord.Source{File: f, Open: includeOpener("", f.Name), Names: resolveHost}), err
 }
 
 func importIpvsadm(c *Call) (importer.Result, error) {
 	f, err := importFile(c, c.Args[0], importer.Ipvsadm)
-	return ipvsadm.Import(f, address), err
+	return ipvsadm.Import(f, resolveHost), err
 }
 
 func importHaresources(c *Call) (importer.Result, error) {
@@ -208,7 +208,7 @@ func importHaresources(c *Call) (importer.Result, error) {
 	if err != nil {
 		return importer.Result{}, err
 	}
-	src := haresources.Source{Resources: f, Open: included("", f.Name), Names: address}
+	src := haresources.Source{Resources: f, Open: includeOpener("", f.Name), Names: resolveHost}
 	src.Cluster, err = importHaCf(c)
 	return haresources.Import(src), err
 }
@@ -219,7 +219,7 @@ func importCIB(c *Call) (importer.Result, error) {
 		return importer.Result{}, err
 	}
 	cluster, err := importHaCf(c)
-	return oldcib.Import(oldcib.Source{File: f, Cluster: cluster, Names: address, Now: c.Now()}), err
+	return oldcib.Import(oldcib.Source{File: f, Cluster: cluster, Names: resolveHost, Now: c.Now()}), err
 }
 
 // importHaCf reads the second argument, if there is one.
@@ -235,7 +235,7 @@ func importHaCf(c *Call) (importer.File, error) {
 }
 
 func importPiranha(c *Call) (r importer.Result, err error) {
-	src := piranha.Source{Names: address}
+	src := piranha.Source{Names: resolveHost}
 	src.Primary, _ = c.Flags.GetString("primary")
 	src.Backup, _ = c.Flags.GetString("backup")
 	if src.Backup != "" && (src.Primary == "" || src.Primary == src.Backup) {
@@ -260,7 +260,7 @@ func anyImportFile(c *Call, name string, format importer.Format) (importer.File,
 		name = "standard input"
 	}
 	f := importer.File{Name: name, Text: string(doc)}
-	if err := format.Check(f); err != nil && !c.set.force {
+	if err := format.Check(f); err != nil && !c.opts.force {
 		return importer.File{}, wrongFile(err)
 	}
 	return f, err
@@ -270,8 +270,8 @@ func wrongFile(err error) error {
 	return exit.Errorf(exit.DataErr, "%w\nnothing was written; check the file name, or get the full report with crm -F", err)
 }
 
-// address looks a name up, for what an old configuration calls by its name. IPv4 comes first.
-func address(host string) (netip.Addr, error) {
+// resolveHost looks a name up, for what an old configuration calls by its name. IPv4 comes first.
+func resolveHost(host string) (netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)

@@ -11,12 +11,12 @@ import (
 	"systole/crm/cli/source"
 )
 
-// included gives the files that the configuration in the file top names. One that came from another
+// includeOpener gives the files that the configuration in the file top names. One that came from another
 // machine with its included files names them by their place there: they are looked for beside it,
 // and a file of this machine is not taken for one of that machine.
-func included(node, top string) importer.Opener {
+func includeOpener(node, top string) importer.Opener {
 	return func(from, name string) ([]importer.File, error) {
-		pattern, guessed, err := located(top, from, name, foreign(node))
+		pattern, guessed, err := resolveInclude(top, from, name, isOtherHost(node))
 		if err != nil {
 			return nil, err
 		}
@@ -40,19 +40,19 @@ func included(node, top string) importer.Opener {
 	}
 }
 
-// foreign tells whether a node is another machine than this one.
-func foreign(node string) bool {
+// isOtherHost tells whether a node is another machine than this one.
+func isOtherHost(node string) bool {
 	host, err := os.Hostname()
 	here, _, _ := strings.Cut(host, ".")
 	node, _, _ = strings.Cut(node, ".")
 	return err == nil && node != "" && !strings.EqualFold(node, here)
 }
 
-// homes are the folders of the old programs, for which the folder of a copied configuration stands.
-var homes = []string{"/etc/keepalived/", "/usr/local/etc/keepalived/", "/etc/ha.d/"}
+// configDirs are the folders of the old programs, for which the folder of a copied configuration stands.
+var configDirs = []string{"/etc/keepalived/", "/usr/local/etc/keepalived/", "/etc/ha.d/"}
 
-// located is where a file that from names is on this machine.
-func located(top, from, name string, copied bool) (pattern string, guessed bool, err error) {
+// resolveInclude is where a file that from names is on this machine.
+func resolveInclude(top, from, name string, copied bool) (pattern string, guessed bool, err error) {
 	if !filepath.IsAbs(name) {
 		return filepath.Join(filepath.Dir(from), name), false, nil
 	}
@@ -61,7 +61,7 @@ func located(top, from, name string, copied bool) (pattern string, guessed bool,
 	if err != nil || strings.HasPrefix(name, here+"/") || strings.HasPrefix(here, "/etc/") { // no copy
 		return name, false, nil
 	}
-	for _, home := range homes {
+	for _, home := range configDirs {
 		rest, below := strings.CutPrefix(name, home)
 		if beside := filepath.Join(dir, rest); below && (len(matches(beside)) > 0 || mayBeEmpty(beside)) {
 			return beside, false, nil
@@ -93,18 +93,18 @@ func matches(pattern string) []string {
 
 // glob expands a pattern as a shell does: with braces, and no wildcard matches the dot that begins a name.
 func glob(pattern string) (all []string, err error) {
-	for _, p := range braces(pattern) {
+	for _, p := range expandBraces(pattern) {
 		names, err := filepath.Glob(p)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, slices.DeleteFunc(names, func(name string) bool { return dotted(filepath.Clean(p), filepath.Clean(name)) })...)
+		all = append(all, slices.DeleteFunc(names, func(name string) bool { return matchesHiddenFile(filepath.Clean(p), filepath.Clean(name)) })...)
 	}
 	return all, nil
 }
 
-// dotted tells whether a part of a name begins with a dot that its pattern does not have.
-func dotted(pattern, name string) bool {
+// matchesHiddenFile tells whether a part of a name begins with a dot that its pattern does not have.
+func matchesHiddenFile(pattern, name string) bool {
 	for ; name != filepath.Dir(name); pattern, name = filepath.Dir(pattern), filepath.Dir(name) {
 		if filepath.Base(name)[0] == '.' && filepath.Base(pattern)[0] != '.' {
 			return true
@@ -116,8 +116,8 @@ func dotted(pattern, name string) bool {
 // maxBraces bounds how many patterns one with braces stands for.
 const maxBraces = 1000
 
-// braces expands {a,b} as csh does, also within each other.
-func braces(pattern string) []string {
+// expandBraces expands {a,b} as csh does, also within each other.
+func expandBraces(pattern string) []string {
 	open := strings.IndexByte(pattern, '{')
 	if open < 0 {
 		return []string{pattern}
@@ -136,7 +136,7 @@ func braces(pattern string) []string {
 			}
 			var out []string
 			for _, part := range append(parts, pattern[start:i]) {
-				if out = append(out, braces(pattern[:open]+part+pattern[i+1:])...); len(out) > maxBraces {
+				if out = append(out, expandBraces(pattern[:open]+part+pattern[i+1:])...); len(out) > maxBraces {
 					return out[:maxBraces]
 				}
 			}

@@ -16,7 +16,7 @@ func TestBraces(t *testing.T) {
 		"x{/{,cat,dog},ba}": {"x/", "x/cat", "x/dog", "xba"},
 		"{a":                {"{a"},
 	} {
-		if diff := cmp.Diff(want, braces(pattern)); diff != "" {
+		if diff := cmp.Diff(want, expandBraces(pattern)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", pattern, diff)
 		}
 	}
@@ -34,7 +34,7 @@ func TestIncludedOfAnotherMachine(t *testing.T) {
 		}
 	}
 	from := filepath.Join(dir, "copy/keepalived.conf")
-	open := included("some-other-machine", from)
+	open := includeOpener("some-other-machine", from)
 	if files, err := open(from, "/etc/keepalived/conf.d/*.conf"); err != nil || len(files) != 1 || files[0].Text != "its own" {
 		t.Errorf("%v, %v", files, err)
 	}

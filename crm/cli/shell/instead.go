@@ -10,8 +10,8 @@ import (
 	"systole/crm/exit"
 )
 
-// substitute says what to do in place of some words of crmsh that crm does not have.
-type substitute struct {
+// crmshAdvice says what to do in place of some words of crmsh that crm does not have.
+type crmshAdvice struct {
 	after  string // the level or command before them, "" at the top
 	words  string // commands or options, separated by blanks
 	advice string // commands stand between backticks
@@ -22,8 +22,8 @@ const (
 	beQuiet     = "send standard output to /dev/null"
 )
 
-// substitutes has all such words. Errors and the page of the reference are made from it.
-var substitutes = []substitute{
+// crmshOnly has all such words. Errors and the page of the reference are made from it.
+var crmshOnly = []crmshAdvice{
 	{"", "corosync", "Systole does not use Corosync: `crm cluster status` shows the members, `crm cluster link` shows the links, and the settings are in systole.conf"},
 	{"", "script", "use `crm template`, which sets up a complete service"},
 	{"", "cibstatus", tryFailures},
@@ -73,27 +73,27 @@ var substitutes = []substitute{
 	{"report", "-d -Z", "the report is always a new archive: unpack or delete it yourself"},
 }
 
-// instead returns an error with the substitute for a word after this level or command; nil if there is none.
-func (c *Command) instead(word string) error {
+// crmshOnlyError returns an error with the substitute for a word after this level or command; nil if there is none.
+func (c *Command) crmshOnlyError(word string) error {
 	path := strings.Join(c.path(), " ")
-	for _, s := range substitutes {
+	for _, s := range crmshOnly {
 		if s.after == path && slices.Contains(strings.Fields(s.words), word) {
-			return exit.Errorf(exit.Usage, "%s exists only in crmsh; %s", strings.TrimSpace(path+" "+word), plain(s.advice))
+			return exit.Errorf(exit.Usage, "%s exists only in crmsh; %s", strings.TrimSpace(path+" "+word), stripBackticks(s.advice))
 		}
 	}
 	return nil
 }
 
-// insteadOfOption is [Command.instead] for the option that a parser's error calls unknown.
-func (c *Command) insteadOfOption(err error) error {
+// crmshOnlyOptionError is [Command.instead] for the option that a parser's error calls unknown.
+func (c *Command) crmshOnlyOptionError(err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
-		return c.instead(dashed(unknown.GetSpecifiedName()))
+		return c.crmshOnlyError(dashed(unknown.GetSpecifiedName()))
 	}
 	return nil
 }
 
-// plain is an advice without its markup.
-func plain(advice string) string { return strings.ReplaceAll(advice, "`", "") }
+// stripBackticks is an advice without its markup.
+func stripBackticks(advice string) string { return strings.ReplaceAll(advice, "`", "") }
 
 // dashed is the name of an option as it is typed.
 func dashed(name string) string {
@@ -108,7 +108,7 @@ func CrmshPage() string {
 	var b strings.Builder
 	b.WriteString("# Unsupported crmsh commands and options\n\nIf you use one of these crmsh commands or options, `crm` prints the advice shown and exits with status 64. " +
 		"See also the [differences in the supported commands](../operating/crmsh-pcs.md#where-crm-differs-from-crmsh).\n\n| context | command or option | advice |\n|---|---|---|\n")
-	for _, s := range substitutes {
+	for _, s := range crmshOnly {
 		b.WriteString("| `" + strings.TrimSpace("crm "+s.after) + "` | `" + strings.ReplaceAll(s.words, " ", "`, `") + "` | " + cell(s.advice) + " |\n")
 	}
 	return b.String()

@@ -19,7 +19,7 @@ import (
 func (sh *Shell) interactive(ctx context.Context) error {
 	line := liner.NewLiner()
 	defer line.Close()
-	sh.typed, sh.prompter = true, line.Prompt
+	sh.isInteractive, sh.prompter = true, line.Prompt
 	line.SetCtrlCAborts(true)
 	line.SetTabCompletionStyle(liner.TabPrints)
 	line.SetWordCompleter(func(text string, pos int) (head string, candidates []string, tail string) {
@@ -28,10 +28,10 @@ func (sh *Shell) interactive(ctx context.Context) error {
 	})
 	history := sh.historyFile()
 	if b, err := os.ReadFile(history); err == nil {
-		lines := slices.DeleteFunc(strings.SplitAfter(string(b), "\n"), tellsSecret) // an earlier release kept them
-		_, _ = line.ReadHistory(strings.NewReader(strings.Join(lines, "")))          // a damaged history is no reason not to start
+		lines := slices.DeleteFunc(strings.SplitAfter(string(b), "\n"), mayContainSecret) // an earlier release kept them
+		_, _ = line.ReadHistory(strings.NewReader(strings.Join(lines, "")))               // a damaged history is no reason not to start
 	}
-	for !sh.ended && ctx.Err() == nil {
+	for !sh.quit && ctx.Err() == nil {
 		text, err := sh.prompted(line)
 		switch {
 		case errors.Is(err, liner.ErrPromptAborted):
@@ -42,7 +42,7 @@ func (sh *Shell) interactive(ctx context.Context) error {
 		case err != nil:
 			return err
 		}
-		if strings.TrimSpace(text) != "" && !tellsSecret(text) {
+		if strings.TrimSpace(text) != "" && !mayContainSecret(text) {
 			line.AppendHistory(strings.ReplaceAll(text, "\\\n", " "))
 		}
 		sh.typedLine(ctx, text)
@@ -93,7 +93,7 @@ func (sh *Shell) prompt() string {
 	case source.File:
 		name = filepath.Base(p.Path)
 	}
-	return "crm(" + name + ")" + strings.Join(sh.here.path(), " ") + "# "
+	return "crm(" + name + ")" + strings.Join(sh.level.path(), " ") + "# "
 }
 
 // historyFile is where the history is kept between sessions.
@@ -128,9 +128,9 @@ func (sh *Shell) completeLine(ctx context.Context, text string) (head string, ca
 
 // candidates are the words that may follow.
 func (sh *Shell) candidates(ctx context.Context, words []string) []string {
-	at := sh.here
+	at := sh.level
 	for i, w := range words {
-		if two := at.pair(words[i:]); two != nil {
+		if two := at.twoWordCommand(words[i:]); two != nil {
 			return two.argument(ctx, sh, words[i+2:])
 		}
 		next, err := at.child(w)

@@ -17,8 +17,8 @@ import (
 // imports have it; what people write themselves says what they want.
 const keepOptions = "# keep-options"
 
-// modest tells whether a script has the line.
-func modest(text string) bool {
+// hasKeepOptions tells whether a script has the line.
+func hasKeepOptions(text string) bool {
 	for line := range strings.Lines(text) {
 		if strings.HasPrefix(line, keepOptions) {
 			return true
@@ -27,19 +27,19 @@ func modest(text string) bool {
 	return false
 }
 
-// keep gives the draft the options of the CIB before, and says which.
-func (sh *Shell) keep(e *editing, before *cib.Element) {
-	conf, notes := kept(before, e.draft.Configuration())
+// keepClusterOptions gives the draft the options of the CIB before, and says which.
+func (sh *Shell) keepClusterOptions(e *editSession, before *cib.Element) {
+	conf, notes := mergeOptions(before, e.draft.Configuration())
 	e.draft.Replace(conf)
 	for _, n := range notes {
 		sh.Info("%s", n)
 	}
 }
 
-// kept gives an edited configuration the options of the CIB before. notes name what the edited
+// mergeOptions gives an edited configuration the options of the CIB before. notes name what the edited
 // one would have set, with the command that does. A cluster without resources takes
 // what it has no value for; but where there are fence devices, fencing stays on, and a takeover that was meant to replace it is left out.
-func kept(root, edited *cib.Element) (conf *cib.Element, notes []string) {
+func mergeOptions(root, edited *cib.Element) (conf *cib.Element, notes []string) {
 	runs, fences := verify.InUse(root)
 	before := root.Child("configuration")
 	wanted := options.Read(edited, time.Now())

@@ -30,7 +30,7 @@ func TestObstaclesAskWarnOrRefuse(t *testing.T) {
 		if want.answer != script {
 			c.prompter = func(string) (string, error) { return want.answer, nil }
 		}
-		err := c.weigh(t.Context(), []readiness.Obstacle{{Weight: want.weight, Text: "the reason"}})
+		err := c.confirmOrRefuse(t.Context(), []readiness.Obstacle{{Weight: want.weight, Text: "the reason"}})
 		if err != nil {
 			said.WriteString(err.Error())
 		}

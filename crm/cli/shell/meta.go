@@ -14,15 +14,15 @@ import (
 
 // changeEach makes one change of all the resources that the words stand for. It returns their ids, and the CIB that came of it;
 // none if it was not made. wanted may be nil.
-func (c *Call) changeEach(ctx context.Context, words []string, edit func(root *cib.Element, id string) (*cib.Element, error), wanted func(id string) aim) (ids []string, after *cib.Element, err error) {
-	var aims []aim
+func (c *Call) changeEach(ctx context.Context, words []string, edit func(root *cib.Element, id string) (*cib.Element, error), wanted func(id string) goal) (ids []string, after *cib.Element, err error) {
+	var goals []goal
 	if wanted != nil {
-		aims = append(aims, each(&ids, wanted))
+		goals = append(goals, allOf(&ids, wanted))
 	}
 	err = c.update(ctx, c.name, func(root *cib.Element) (_ *cib.Element, err error) {
-		ids = expanded(root, words)
+		ids = expandNames(root, words)
 		for _, id := range ids {
-			if err = noInstance(root, id); err != nil {
+			if err = refuseInstance(root, id); err != nil {
 				return nil, err
 			}
 			if root, err = edit(root, id); err != nil {
@@ -31,7 +31,7 @@ func (c *Call) changeEach(ctx context.Context, words []string, edit func(root *c
 		}
 		after = root
 		return root, nil
-	}, aims...)
+	}, goals...)
 	if err != nil && exit.Of(err) != exit.Unsatisfied {
 		return nil, nil, err
 	}
@@ -39,7 +39,7 @@ func (c *Call) changeEach(ctx context.Context, words []string, edit func(root *c
 }
 
 // setRole is start, stop, promote and demote.
-func setRole(role string, wanted func(id string) aim) func(context.Context, *Call) error {
+func setRole(role string, wanted func(id string) goal) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		ids, after, err := c.changeEach(ctx, c.Args, func(root *cib.Element, id string) (_ *cib.Element, err error) {
 			if role == "Promoted" || role == "Unpromoted" {
@@ -49,7 +49,7 @@ func setRole(role string, wanted func(id string) aim) func(context.Context, *Cal
 			}
 			return withMeta(root, id, "target-role", role, nil, c.Now())
 		}, wanted)
-		c.warnOfHolds(after, ids)
+		c.warnIfUnmanaged(after, ids)
 		return err
 	}
 }
@@ -68,8 +68,8 @@ func promotable(root *cib.Element, id string, now time.Time) (string, error) {
 	return r.Outermost().ID, nil
 }
 
-// owner is the resource that takes the meta attributes meant for one: the instances of a clone have no will of their own.
-func owner(root *cib.Element, id string) (*cib.Element, error) {
+// metaOwner is the resource that takes the meta attributes meant for one: the instances of a clone have no will of their own.
+func metaOwner(root *cib.Element, id string) (*cib.Element, error) {
 	if _, in := change.Resource(root, id); in != nil && (in.Name() == "clone" || in.Name() == "master") {
 		return in, nil
 	}
@@ -79,7 +79,7 @@ func owner(root *cib.Element, id string) (*cib.Element, error) {
 // withMeta gives a resource a meta attribute. What is in it loses its own value, which would outweigh that; but members
 // that can be set apart keep a value for which spare is true. spare may be nil.
 func withMeta(root *cib.Element, id, name, value string, spare func(value string) bool, now time.Time) (*cib.Element, error) {
-	top, err := owner(root, id)
+	top, err := metaOwner(root, id)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func withMeta(root *cib.Element, id, name, value string, spare func(value string
 		if !slices.ContainsFunc(r.Within, func(outer *model.Resource) bool { return outer.ID == top.ID() }) {
 			continue
 		}
-		own, _ := owner(root, r.ID)
+		own, _ := metaOwner(root, r.ID)
 		if _, pair := v.Origin(r.Source, "meta_attributes", name, nil); pair == nil || spare != nil && own.ID() == r.ID && spare(v.Meta(r)[name]) {
 			continue
 		}

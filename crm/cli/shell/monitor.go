@@ -31,7 +31,7 @@ func runMonitor(ctx context.Context, c *Call) error {
 		return err
 	}
 	return monitor.Run(ctx, monitor.Cluster{
-		Look: c.lookLive,
+		Poll: c.fetchSnapshot,
 		Watch: func(ctx context.Context, changed func()) error {
 			for _, err := range client.Watch(ctx, 0) {
 				if err != nil {
@@ -41,24 +41,24 @@ func runMonitor(ctx context.Context, c *Call) error {
 			}
 			return nil
 		},
-		Directors: c.balancers,
-		Command:   c.quietly,
-		Events:    c.lately,
+		Directors: c.fetchDirectors,
+		Command:   c.runCaptured,
+		Events:    c.recentEvents,
 		Log:       daemonLog,
 	}, c.IO.Getenv("TERM"))
 }
 
-// lookLive reads what the screen shows.
-func (c *Call) lookLive(ctx context.Context) (*monitor.Facts, error) {
+// fetchSnapshot reads what the screen shows.
+func (c *Call) fetchSnapshot(ctx context.Context) (*monitor.Snapshot, error) {
 	client, err := c.Source.Client()
 	if err != nil {
 		return nil, err
 	}
-	v, err := mon.Look(ctx, c.Source, display.Options{})
+	v, err := mon.Fetch(ctx, c.Source, display.Options{})
 	if err != nil {
 		return nil, errors.New(source.Message(err))
 	}
-	f := &monitor.Facts{Board: v.Board(), Calm: health.Calm(v.Status), Weights: lvs.Weights(v.Status.Source, v.Updated)}
+	f := &monitor.Snapshot{Board: v.Board(), Calm: health.Calm(v.Status), Weights: lvs.Weights(v.Status.Source, v.Updated)}
 	f.Farm = lvs.FarmText(v.Status)
 	if f.Status, err = client.Status(ctx); err != nil {
 		return nil, errors.New(source.Message(source.Coded(err)))
@@ -73,8 +73,8 @@ func (c *Call) lookLive(ctx context.Context) (*monitor.Facts, error) {
 	return f, nil
 }
 
-// balancers are the directors of all nodes, and what is missing of them.
-func (c *Call) balancers(ctx context.Context) (nodes []api.NodeDirectors, missing string) {
+// fetchDirectors are the directors of all nodes, and what is missing of them.
+func (c *Call) fetchDirectors(ctx context.Context) (nodes []api.NodeDirectors, missing string) {
 	nodes, alone, err := c.Directors(ctx)
 	if err != nil {
 		return nil, "the directors were not queried: " + source.Message(err)
@@ -82,8 +82,8 @@ func (c *Call) balancers(ctx context.Context) (nodes []api.NodeDirectors, missin
 	return nodes, alone
 }
 
-// quietly runs another command on the same cluster, and gives what it prints.
-func (c *Call) quietly(ctx context.Context, args []string) (string, error) {
+// runCaptured runs another command on the same cluster, and gives what it prints.
+func (c *Call) runCaptured(ctx context.Context, args []string) (string, error) {
 	var out strings.Builder
 	stdio := *c.IO
 	stdio.In, stdio.Out, stdio.Err, stdio.Terminal, stdio.Env = strings.NewReader(""), &out, &out, false, c.env
@@ -99,8 +99,8 @@ const (
 	eventsShown   = 300
 )
 
-// lately are the newest events, newest first.
-func (c *Call) lately(ctx context.Context) (string, error) {
+// recentEvents are the newest events, newest first.
+func (c *Call) recentEvents(ctx context.Context) (string, error) {
 	client, err := c.Source.Client()
 	if err != nil {
 		return "", err

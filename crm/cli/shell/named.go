@@ -19,8 +19,8 @@ func mustExist(root *cib.Element, id string) (*cib.Element, error) {
 	return nil, noResource(root, id)
 }
 
-// noInstance refuses the name of a clone's instance where a command would change all instances.
-func noInstance(root *cib.Element, word string) error {
+// refuseInstance refuses the name of a clone's instance where a command would change all instances.
+func refuseInstance(root *cib.Element, word string) error {
 	if e, _ := change.Resource(root, word); e != nil && e.ID() != word {
 		return exit.Errorf(exit.Usage, "%s is one instance of a clone, but this command would change all instances; specify %s instead, or stop one instance with crm resource ban %[2]s NODE", word, e.ID())
 	}
@@ -29,17 +29,17 @@ func noInstance(root *cib.Element, word string) error {
 
 // noResource is the error for a word that is not the id of a resource.
 func noResource(root *cib.Element, word string) error {
-	if ids := standsFor(root, word); len(ids) > 0 {
+	if ids := matchTagOrPattern(root, word); len(ids) > 0 {
 		return exit.Errorf(exit.Usage, "%s matches %s, but this command takes a single resource; name one", word, strings.Join(ids, ", "))
 	}
-	if id := runnerOf(root, word); id != "" {
+	if id := resourceForUnit(root, word); id != "" {
 		return exit.Errorf(exit.NoSuch, "there is no resource %q; did you mean %s?", word, id)
 	}
 	return exit.Errorf(exit.NoSuch, "there is no resource %q%s", word, didYouMean(word, resourceIDs(root)))
 }
 
-// runnerOf returns the first resource that runs a unit of systemd, or an instance of it; "" if there is none.
-func runnerOf(root *cib.Element, unit string) string {
+// resourceForUnit returns the first resource that runs a unit of systemd, or an instance of it; "" if there is none.
+func resourceForUnit(root *cib.Element, unit string) string {
 	for _, id := range resourceIDs(root) {
 		e, _ := change.Resource(root, id)
 		if e == nil || e.Get("class") != "systemd" {
@@ -53,8 +53,8 @@ func runnerOf(root *cib.Element, unit string) string {
 	return ""
 }
 
-// standsFor returns the resources in a tag, or those that fit a pattern.
-func standsFor(root *cib.Element, word string) []string {
+// matchTagOrPattern returns the resources in a tag, or those that fit a pattern.
+func matchTagOrPattern(root *cib.Element, word string) []string {
 	tag := root.Path("configuration", "tags").Find(word)
 	if tag == nil && !clitext.IsPattern(word) {
 		return nil
@@ -62,14 +62,14 @@ func standsFor(root *cib.Element, word string) []string {
 	return slices.DeleteFunc(resourceIDs(root), func(id string) bool { return tag.Find(id) == nil && !clitext.Matches(word, id) })
 }
 
-// expanded replaces tags and patterns by their resources. Other words stay, also if they name nothing.
-func expanded(root *cib.Element, words []string) (ids []string) {
+// expandNames replaces tags and patterns by their resources. Other words stay, also if they name nothing.
+func expandNames(root *cib.Element, words []string) (ids []string) {
 	for _, w := range words {
-		more := standsFor(root, w)
+		more := matchTagOrPattern(root, w)
 		if len(more) == 0 {
 			more = []string{w}
 		}
-		ids = append(ids, missing(more, ids)...)
+		ids = append(ids, subtract(more, ids)...)
 	}
 	return ids
 }
@@ -80,5 +80,5 @@ func (c *Call) resourcesNamed(ctx context.Context, words []string) ([]string, er
 	if err != nil {
 		return nil, err
 	}
-	return expanded(base.Root(), words), nil
+	return expandNames(base.Root(), words), nil
 }

@@ -24,7 +24,7 @@ type Script struct {
 
 // subshell runs commands on the same CIB, without this one's options and uncommitted changes.
 func (sh *Shell) subshell() *Shell {
-	return &Shell{IO: sh.IO, Source: sh.Source, Agents: sh.Agents, Now: sh.Now, root: sh.root, here: sh.root}
+	return &Shell{IO: sh.IO, Source: sh.Source, Agents: sh.Agents, Now: sh.Now, root: sh.root, level: sh.root}
 }
 
 // RunScript is crm -f on the same CIB. It inherits no option, not even --dry-run.
@@ -35,7 +35,7 @@ func (sh *Shell) RunScript(ctx context.Context, s Script) error {
 // RunAndWait is crm -w with one command, on the same CIB. It inherits no option, not even --dry-run.
 func (sh *Shell) RunAndWait(ctx context.Context, words ...string) error {
 	sub := sh.subshell()
-	sub.set.wait = true
+	sub.opts.wait = true
 	return sub.run(ctx, clitext.FromArgs(words))
 }
 
@@ -47,16 +47,16 @@ func (sh *Shell) OnPaper(ctx context.Context, scripts ...Script) (*cib.CIB, erro
 		return nil, exit.With(exit.CantCreate, err)
 	}
 	defer os.RemoveAll(dir)
-	paper := filepath.Join(dir, "cib.xml")
-	if err := source.WriteFile(paper, []byte(cib.Empty().String())); err != nil {
+	scratch := filepath.Join(dir, "cib.xml")
+	if err := source.WriteFile(scratch, []byte(cib.Empty().String())); err != nil {
 		return nil, err
 	}
 	quiet := *sh.IO
 	quiet.In, quiet.Out, quiet.Err = strings.NewReader(""), io.Discard, io.Discard
 	sub := sh.subshell()
 	sub.IO = &quiet
-	sub.set.force = true
-	sub.use(source.Place{Kind: source.File, Path: paper})
+	sub.opts.force = true
+	sub.use(source.Place{Kind: source.File, Path: scratch})
 	for _, s := range scripts {
 		err = errors.Join(err, sub.batch(ctx, s.Name, strings.NewReader(s.Text)))
 	}

@@ -85,8 +85,8 @@ func (c *Call) nodesNamed(ctx context.Context) ([]string, error) {
 	return []string{name}, err
 }
 
-// nodeSwitch sets an attribute of nodes. wanted is what that is to bring about on each.
-func nodeSwitch(comment, name, value string, wanted ...func(node string) aim) func(context.Context, *Call) error {
+// setNodeFlag sets an attribute of nodes. wanted is what that is to bring about on each.
+func setNodeFlag(comment, name, value string, wanted ...func(node string) goal) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		lifetime := ""
 		if n := len(c.Args); n > 0 && (c.Args[n-1] == "reboot" || c.Args[n-1] == "forever") {
@@ -106,9 +106,9 @@ func nodeSwitch(comment, name, value string, wanted ...func(node string) aim) fu
 		if err != nil {
 			return err
 		}
-		var aims []aim
+		var goals []goal
 		for _, w := range wanted {
-			aims = append(aims, each(&nodes, w))
+			goals = append(goals, allOf(&nodes, w))
 		}
 		edit := func(root *cib.Element) (*cib.Element, error) {
 			for _, node := range nodes {
@@ -121,19 +121,19 @@ func nodeSwitch(comment, name, value string, wanted ...func(node string) aim) fu
 			return root, nil
 		}
 		if vacates := name == "standby" && cib.True(value); vacates {
-			if err := c.lookFirst(ctx, edit); err != nil {
+			if err := c.precheckMove(ctx, edit); err != nil {
 				return err
 			}
 		}
 		if lifetime == "reboot" {
-			return c.awaiting(ctx, func() error { return c.untilReboot(ctx, nodes, name, value) }, aims...)
+			return c.runAndAwait(ctx, func() error { return c.setTransient(ctx, nodes, name, value) }, goals...)
 		}
-		return c.update(ctx, comment, edit, aims...)
+		return c.update(ctx, comment, edit, goals...)
 	}
 }
 
-// untilReboot sets a transient attribute of nodes, or of none if one of them is unknown.
-func (c *Call) untilReboot(ctx context.Context, nodes []string, name, value string) error {
+// setTransient sets a transient attribute of nodes, or of none if one of them is unknown.
+func (c *Call) setTransient(ctx context.Context, nodes []string, name, value string) error {
 	base, err := c.Source.Read(ctx)
 	if err != nil {
 		return err
@@ -146,22 +146,22 @@ func (c *Call) untilReboot(ctx context.Context, nodes []string, name, value stri
 		}
 	}
 	for _, n := range nodes {
-		if err := c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-N", n, "-l", "reboot", "-n", name, "-v", value); err != nil {
+		if err := c.runTool(ctx, "crm_attribute", tools.CrmAttribute, "-N", n, "-l", "reboot", "-n", name, "-v", value); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// nodeRelease ends what [nodeSwitch] began, for a while or for good.
-func nodeRelease(comment, name string) func(context.Context, *Call) error {
-	forGood := nodeSwitch(comment, name, "off")
+// clearNodeFlag ends what [nodeSwitch] began, for a while or for good.
+func clearNodeFlag(comment, name string) func(context.Context, *Call) error {
+	forGood := setNodeFlag(comment, name, "off")
 	return func(ctx context.Context, c *Call) error {
-		err := c.unawaited(func() error { return forGood(ctx, c) })
+		err := c.withoutWait(func() error { return forGood(ctx, c) })
 		if exit.Of(err) == exit.Quorum && c.onlyTemporary(ctx, name) {
 			err = nil
 		}
-		if err != nil || c.set.dryRun {
+		if err != nil || c.opts.dryRun {
 			return err
 		}
 		nodes, err := c.nodesNamed(ctx)
@@ -177,7 +177,7 @@ func nodeRelease(comment, name string) func(context.Context, *Call) error {
 			if err != nil {
 				return err
 			}
-			if err := c.releaseNow(ctx, base, e.Get("uname"), name); err != nil {
+			if err := c.clearTransientFlag(ctx, base, e.Get("uname"), name); err != nil {
 				return err
 			}
 		}
@@ -202,11 +202,11 @@ func (c *Call) onlyTemporary(ctx context.Context, name string) bool {
 	})
 }
 
-// releaseNow takes away what would have lasted until the node restarts, and names what
+// clearTransientFlag takes away what would have lasted until the node restarts, and names what
 // still keeps the node from running resources.
-func (c *Call) releaseNow(ctx context.Context, base *cib.CIB, node, name string) error {
+func (c *Call) clearTransientFlag(ctx context.Context, base *cib.CIB, node, name string) error {
 	if _, set := maps.Collect(record.RecordOf(base, node).Attributes())[name]; set {
-		if err := c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-N", node, "-l", "reboot", "-n", name, "--delete"); err != nil {
+		if err := c.runTool(ctx, "crm_attribute", tools.CrmAttribute, "-N", node, "-l", "reboot", "-n", name, "--delete"); err != nil {
 			return err
 		}
 		c.Info("%s: the temporary %s setting was removed too; otherwise it would have stayed in effect until the node's next restart", node, name)
@@ -239,11 +239,11 @@ func nodeAttribute(kind ...string) func(context.Context, *Call) error {
 		case verb == "delete" && len(c.Args) == 3:
 			args = append(args, "--delete")
 		case verb == "show" && len(c.Args) == 3:
-			return c.tool(ctx, "crm_attribute", tools.CrmAttribute, append(args, "--query")...)
+			return c.runTool(ctx, "crm_attribute", tools.CrmAttribute, append(args, "--query")...)
 		default:
 			return exit.Errorf(exit.Usage, "expected NODE set NAME VALUE, NODE delete NAME, or NODE show NAME")
 		}
-		return c.change(ctx, "crm_attribute", tools.CrmAttribute, args...)
+		return c.runToolAndAwait(ctx, "crm_attribute", tools.CrmAttribute, args...)
 	}
 }
 
@@ -310,7 +310,7 @@ func nodeServer(ctx context.Context, c *Call) ([]nodeAddress, error) {
 	return all, nil
 }
 
-func tellAddresses(c *Call, all []nodeAddress) error {
+func printAddresses(c *Call, all []nodeAddress) error {
 	for _, a := range all {
 		c.IO.Println(cmp.Or(a.Address, a.Node))
 	}
@@ -343,16 +343,16 @@ func nodeFence(ctx context.Context, c *Call) error {
 			return err
 		}
 	}
-	if !c.set.force && c.typed && c.ask("Fencing will kill everything running on "+c.Args[0]+". Continue (y/n)? ") != "y" {
+	if !c.opts.force && c.isInteractive && c.ask("Fencing will kill everything running on "+c.Args[0]+". Continue (y/n)? ") != "y" {
 		return exit.Errorf(exit.Usage, "not fenced")
 	}
 	if waits {
 		return c.fencePeer(ctx, base.Root())
 	}
-	err = c.awaiting(ctx, func() error {
-		return c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-t", "status", "-N", c.Args[0], "-n", "terminate", "-v", "true")
+	err = c.runAndAwait(ctx, func() error {
+		return c.runTool(ctx, "crm_attribute", tools.CrmAttribute, "-t", "status", "-N", c.Args[0], "-n", "terminate", "-v", "true")
 	}, fenced(c.Args[0]))
-	if err == nil && c.Source.Live() && !c.set.wait {
+	if err == nil && c.Source.Live() && !c.opts.wait {
 		c.Info("the cluster is fencing %s; to see the result: stonith_admin --history %[1]s", c.Args[0])
 	}
 	return err
@@ -367,7 +367,7 @@ func (c *Call) fencePeer(ctx context.Context, before *cib.Element) error {
 	if status.Unpack(before, c.Now()).Options.FenceAction == "off" {
 		option = "--fence"
 	}
-	if err := c.tool(ctx, "stonith_admin", tools.StonithAdmin, option, c.Args[0]); err != nil {
+	if err := c.runTool(ctx, "stonith_admin", tools.StonithAdmin, option, c.Args[0]); err != nil {
 		return err
 	}
 	c.Info("%s was fenced, and this node is now running alone", c.Args[0])
@@ -383,7 +383,7 @@ func (c *Call) refuseFencing(ctx context.Context, node string) error {
 		return err
 	case st.Pair != nil && pair.Waits(st.Pair.State) && node != st.Pair.Peer:
 		return exit.Errorf(exit.Quorum, "this command cannot fence %s while the two nodes are out of contact. %s", node, st.Pair.Sentence)
-	case c.set.force:
+	case c.opts.force:
 		return nil
 	}
 	var voters quorum.Voters
@@ -419,18 +419,18 @@ func nodeClearstate(ctx context.Context, c *Call) error {
 			continue
 		}
 		if n.Online {
-			return c.awaiting(ctx, func() error {
+			return c.runAndAwait(ctx, func() error {
 				_, err := client.Resource(ctx, api.ResourceRequest{Verb: api.ResourceRefresh, Node: n.Name})
 				return source.Coded(err)
 			})
 		}
-		if !c.set.force && c.ask("Is "+n.Name+" really down? If it is still running resources, data will be corrupted. (y/n) ") != "y" {
+		if !c.opts.force && c.ask("Is "+n.Name+" really down? If it is still running resources, data will be corrupted. (y/n) ") != "y" {
 			return exit.Errorf(exit.Unsafe, "not confirmed; make sure that %s is powered off, then repeat with crm -F", n.Name)
 		}
 		if st.Pair != nil { // that also names the risk which remains
-			return c.change(ctx, "stonith_admin", tools.StonithAdmin, "--confirm", n.Name)
+			return c.runToolAndAwait(ctx, "stonith_admin", tools.StonithAdmin, "--confirm", n.Name)
 		}
-		return c.awaiting(ctx, func() error { return source.Coded(client.ConfirmFence(ctx, n.Name)) })
+		return c.runAndAwait(ctx, func() error { return source.Coded(client.ConfirmFence(ctx, n.Name)) })
 	}
 	return exit.Errorf(exit.NoSuch, "there is no node %q", c.Args[0])
 }
@@ -442,7 +442,7 @@ func nodeDelete(ctx context.Context, c *Call) error {
 		return err
 	}
 	for _, name := range c.Args { // none is deleted if one is misspelled; crm -F also removes a name that is not listed
-		if _, err := mustBeNode(base.Root(), name); err != nil && !c.set.force {
+		if _, err := mustBeNode(base.Root(), name); err != nil && !c.opts.force {
 			return err
 		}
 	}
@@ -452,8 +452,8 @@ func nodeDelete(ctx context.Context, c *Call) error {
 			if err != nil {
 				return err
 			}
-			err = c.awaiting(ctx, func() error {
-				_, err := cluster.Admin{API: client}.Remove(ctx, cluster.RemoveRequest{Node: name, Force: c.set.force})
+			err = c.runAndAwait(ctx, func() error {
+				_, err := cluster.Admin{API: client}.Remove(ctx, cluster.RemoveRequest{Node: name, Force: c.opts.force})
 				return source.Coded(err)
 			})
 			if err != nil {

@@ -12,7 +12,7 @@ import (
 
 // SetOnNodes sets an attribute of the nodes in Args. A last word "reboot" makes it transient, as for crm node standby.
 func (c *Call) SetOnNodes(ctx context.Context, name, value string) error {
-	return nodeSwitch(c.name, name, value)(ctx, c)
+	return setNodeFlag(c.name, name, value)(ctx, c)
 }
 
 // DeleteOnNodes deletes a permanent attribute of the nodes in Args.
@@ -31,13 +31,13 @@ func (c *Call) DeleteOnNodes(ctx context.Context, name string) error {
 
 // ClearOnNodes is [Call.DeleteOnNodes] for the transient attribute too.
 func (c *Call) ClearOnNodes(ctx context.Context, name string) error {
-	err := c.unawaited(func() error { return c.DeleteOnNodes(ctx, name) })
-	if err != nil || c.set.dryRun {
+	err := c.withoutWait(func() error { return c.DeleteOnNodes(ctx, name) })
+	if err != nil || c.opts.dryRun {
 		return err
 	}
-	return c.awaiting(ctx, func() error {
+	return c.runAndAwait(ctx, func() error {
 		for _, node := range c.Args {
-			err := c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-N", node, "-l", "reboot", "-n", name, "-D")
+			err := c.runTool(ctx, "crm_attribute", tools.CrmAttribute, "-N", node, "-l", "reboot", "-n", name, "-D")
 			if err != nil {
 				return err
 			}

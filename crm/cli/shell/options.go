@@ -27,7 +27,7 @@ func optionName(word string) string {
 // setOption changes a preference for the rest of the session.
 func setOption(ctx context.Context, c *Call) error {
 	name := optionName(c.Args[0])
-	setting := c.set.switches()[name]
+	setting := c.opts.switches()[name]
 	switch {
 	case setting == nil && (slices.Contains(crmshOptions, name) || strings.HasPrefix(name, "color.") || strings.HasPrefix(name, "path.")):
 		c.Warn("%q is a crmsh preference and has no effect here", c.Args[0])
@@ -58,15 +58,15 @@ type preferences struct {
 }
 
 func showOptions(ctx context.Context, c *Call) (preferences, error) {
-	if len(c.Args) > 0 && c.Args[0] != "all" && c.set.switches()[optionName(c.Args[0])] == nil {
-		c.ignore(c.Args[0])
+	if len(c.Args) > 0 && c.Args[0] != "all" && c.opts.switches()[optionName(c.Args[0])] == nil {
+		c.warnIgnored(c.Args[0])
 		c.Args = nil
 	}
-	return preferences{c.set.force, c.set.sorted, c.set.wait}, nil
+	return preferences{c.opts.force, c.opts.sorted, c.opts.wait}, nil
 }
 
-func tellOptions(c *Call, _ preferences) error {
-	all := c.set.switches()
+func printOptions(c *Call, _ preferences) error {
+	all := c.opts.switches()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if len(c.Args) == 0 || c.Args[0] == "all" || optionName(c.Args[0]) == name {
 			c.IO.Println(name, map[bool]string{true: "yes", false: "no"}[*all[name]])

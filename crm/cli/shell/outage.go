@@ -14,7 +14,7 @@ import (
 // warnOfOutage says whether it has warned. Without nodes it is about this one. It is silent if the daemon does not
 // answer, because a node must be able to stop then too.
 func (c *Call) warnOfOutage(ctx context.Context, how forecast.Departure, nodes ...string) bool {
-	ctx, cancel := context.WithTimeout(ctx, readWithin)
+	ctx, cancel := context.WithTimeout(ctx, precheckTimeout)
 	defer cancel()
 	st, err := c.DaemonStatus(ctx)
 	if err != nil {

@@ -18,63 +18,63 @@ import (
 // Showing is what a command shows: text for people, and with -o json the same as a value for programs. A command
 // makes one with [Shows] or [ShowsBeside], for [Command.Shows].
 type Showing struct {
-	form reflect.Type // of the answer, from which its documentation is made
-	text func(context.Context, *Call) error
-	ask  func(context.Context, *Call) (any, error)
+	resultType reflect.Type // of the answer, from which its documentation is made
+	text       func(context.Context, *Call) error
+	query      func(context.Context, *Call) (any, error)
 }
 
 // Shows is an answer, and how people are told it. An answer may come with a verdict: the
 // exit status of an [ErrJudged].
-func Shows[T any](ask func(context.Context, *Call) (T, error), tell func(*Call, T) error) *Showing {
+func Shows[T any](query func(context.Context, *Call) (T, error), print func(*Call, T) error) *Showing {
 	return ShowsBeside(func(ctx context.Context, c *Call) error {
-		answer, err := ask(ctx, c)
+		answer, err := query(ctx, c)
 		if err != nil && !errors.Is(err, ErrJudged) {
 			return err
 		}
-		return errors.Join(tell(c, answer), err)
-	}, ask)
+		return errors.Join(print(c, answer), err)
+	}, query)
 }
 
 // ErrJudged is the error of a command that has an answer, and ends with a status because of what it is.
 var ErrJudged = fmt.Errorf("%w", ErrTold)
 
 // ShowsBeside is for texts whose form is that of another program, which prints them.
-func ShowsBeside[T any](text func(context.Context, *Call) error, ask func(context.Context, *Call) (T, error)) *Showing {
-	return &Showing{form: reflect.TypeFor[T](), text: text, ask: func(ctx context.Context, c *Call) (any, error) { return ask(ctx, c) }}
+func ShowsBeside[T any](text func(context.Context, *Call) error, query func(context.Context, *Call) (T, error)) *Showing {
+	return &Showing{resultType: reflect.TypeFor[T](), text: text, query: func(ctx context.Context, c *Call) (any, error) { return query(ctx, c) }}
 }
 
 // ShowsJSONWith is usual, unless a boolean flag asks for another answer, which is printed only as JSON.
-func ShowsJSONWith[T any](flag string, ask func(context.Context, *Call) (T, error), usual *Showing) *Showing {
+func ShowsJSONWith[T any](flag string, query func(context.Context, *Call) (T, error), usual *Showing) *Showing {
 	flagged := func(c *Call) bool { yes, _ := c.Flags.GetBool(flag); return yes }
 	return &Showing{
-		form: usual.form,
+		resultType: usual.resultType,
 		text: func(ctx context.Context, c *Call) error {
 			if !flagged(c) {
 				return usual.text(ctx, c)
 			}
-			answer, err := ask(ctx, c)
+			answer, err := query(ctx, c)
 			if err != nil {
 				return err
 			}
 			return c.printJSON(answer)
 		},
-		ask: func(ctx context.Context, c *Call) (any, error) {
+		query: func(ctx context.Context, c *Call) (any, error) {
 			if !flagged(c) {
-				return usual.ask(ctx, c)
+				return usual.query(ctx, c)
 			}
-			return ask(ctx, c)
+			return query(ctx, c)
 		},
 	}
 }
 
-// printed tells an answer that has its own words.
-func printed[T any](c *Call, answer T) error {
+// printValue tells an answer that has its own words.
+func printValue[T any](c *Call, answer T) error {
 	c.IO.Printf("%v", answer)
 	return nil
 }
 
-// printedLines tells a list of words.
-func printedLines(c *Call, lines []string) error {
+// printLines tells a list of words.
+func printLines(c *Call, lines []string) error {
 	for _, l := range lines {
 		c.IO.Println(l)
 	}
@@ -100,7 +100,7 @@ func Answers(root *Command) map[string]reflect.Type {
 	all := map[string]reflect.Type{}
 	for path, c := range leaves(root) {
 		if c.Shows != nil {
-			all[path] = c.Shows.form
+			all[path] = c.Shows.resultType
 		}
 	}
 	return all
@@ -114,7 +114,7 @@ func (s *Showing) run(ctx context.Context, c *Call) error {
 	default:
 		return exit.Errorf(exit.Usage, "--output must be text or json, not %q", o)
 	}
-	answer, err := s.ask(ctx, c)
+	answer, err := s.query(ctx, c)
 	if err != nil && !errors.Is(err, ErrJudged) {
 		return err
 	}
@@ -141,33 +141,33 @@ func takeOutput(args []string) (rest []string, format string) {
 func (c *Call) printJSON(answer any) error {
 	enc := json.NewEncoder(c.IO.Out)
 	enc.SetIndent("", "  ")
-	return enc.Encode(presented(reflect.ValueOf(answer)).Interface())
+	return enc.Encode(normalizeForJSON(reflect.ValueOf(answer)).Interface())
 }
 
-// presented is a copy of an answer as all of them are printed: no list or table is null, times are in
+// normalizeForJSON is a copy of an answer as all of them are printed: no list or table is null, times are in
 // UTC, and values whose names say that they are secret are masked.
-func presented(v reflect.Value) reflect.Value {
+func normalizeForJSON(v reflect.Value) reflect.Value {
 	out := reflect.New(v.Type()).Elem()
 	out.Set(v)
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {
 			out = reflect.New(v.Type().Elem())
-			out.Elem().Set(presented(v.Elem()))
+			out.Elem().Set(normalizeForJSON(v.Elem()))
 		}
 	case reflect.Interface:
 		if !v.IsNil() {
-			out.Set(presented(v.Elem()))
+			out.Set(normalizeForJSON(v.Elem()))
 		}
 	case reflect.Slice:
 		out.Set(reflect.MakeSlice(v.Type(), v.Len(), v.Len()))
 		for i := range v.Len() {
-			out.Index(i).Set(presented(v.Index(i)))
+			out.Index(i).Set(normalizeForJSON(v.Index(i)))
 		}
 	case reflect.Map:
 		out.Set(reflect.MakeMapWithSize(v.Type(), v.Len()))
 		for _, key := range v.MapKeys() {
-			value := presented(v.MapIndex(key))
+			value := normalizeForJSON(v.MapIndex(key))
 			if key.Kind() == reflect.String && value.Kind() == reflect.String {
 				value = masked(key.String(), value)
 			}
@@ -179,7 +179,7 @@ func presented(v reflect.Value) reflect.Value {
 		}
 		for i := range v.NumField() {
 			if v.Type().Field(i).IsExported() {
-				out.Field(i).Set(presented(v.Field(i)))
+				out.Field(i).Set(normalizeForJSON(v.Field(i)))
 			}
 		}
 		if name, value := out.FieldByName("Name"), out.FieldByName("Value"); name.IsValid() && value.IsValid() && name.Kind() == reflect.String && value.Kind() == reflect.String {

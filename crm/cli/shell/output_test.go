@@ -101,7 +101,7 @@ func TestPresented(t *testing.T) {
 		List: []inner{{"admin_password", "x"}, {"ip", "192.0.2.1"}, {"api_token", "lrm://"}}, Map: map[string]string{"Passwd": "x", "zone": "north"},
 		Any: []string(nil), Ptr: &inner{"secret", "x"}, Time: time.Date(2026, 1, 1, 1, 0, 0, 0, east), quiet: []int{1},
 	}
-	got := presented(reflect.ValueOf(given)).Interface().(outer)
+	got := normalizeForJSON(reflect.ValueOf(given)).Interface().(outer)
 	want := outer{
 		List: []inner{{"admin_password", "******"}, {"ip", "192.0.2.1"}, {"api_token", "lrm://"}}, None: []string{}, Map: map[string]string{"Passwd": "******", "zone": "north"},
 		Any: []string{}, Ptr: &inner{"secret", "******"}, Time: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), quiet: []int{1},

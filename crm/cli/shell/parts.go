@@ -8,21 +8,21 @@ import (
 	"systole/crm/status"
 )
 
-// part is a configured primitive with all its instances. What a bundle makes for itself is one part, with the bundle's id.
-type part struct {
+// primitiveState is a configured primitive with all its instances. What a bundle makes for itself is one part, with the bundle's id.
+type primitiveState struct {
 	id        string
 	s         *status.Status
 	instances []*status.Resource
 }
 
-type parts []part
+type primitiveStates []primitiveState
 
-// partsOf are the primitives in a resource, or all if the id is "".
-func partsOf(s *status.Status, id string) (all parts) {
+// primitivesIn are the primitives in a resource, or all if the id is "".
+func primitivesIn(s *status.Status, id string) (all primitiveStates) {
 	at := map[string]int{}
 	for i := range s.Resources {
 		r := &s.Resources[i]
-		if r.Kind != model.Primitive || id != "" && !holds(s, id, r) {
+		if r.Kind != model.Primitive || id != "" && !contains(s, id, r) {
 			continue
 		}
 		name := r.BaseID
@@ -30,20 +30,20 @@ func partsOf(s *status.Status, id string) (all parts) {
 			name = s.Resources[r.Parent].BaseID
 		}
 		if _, known := at[name]; !known {
-			at[name], all = len(all), append(all, part{id: name, s: s})
+			at[name], all = len(all), append(all, primitiveState{id: name, s: s})
 		}
 		all[at[name]].instances = append(all[at[name]].instances, r)
 	}
 	return all
 }
 
-// holds says whether the resource with the id is r, or has r in it.
-func holds(s *status.Status, id string, r *status.Resource) bool {
-	return r.BaseID == id || r.ID == id || r.Parent != status.NoRes && holds(s, id, &s.Resources[r.Parent])
+// contains says whether the resource with the id is r, or has r in it.
+func contains(s *status.Status, id string, r *status.Resource) bool {
+	return r.BaseID == id || r.ID == id || r.Parent != status.NoRes && contains(s, id, &s.Resources[r.Parent])
 }
 
-func (all parts) byID() map[string]part {
-	index := map[string]part{}
+func (all primitiveStates) byID() map[string]primitiveState {
+	index := map[string]primitiveState{}
 	for _, p := range all {
 		index[p.id] = p
 	}
@@ -51,7 +51,7 @@ func (all parts) byID() map[string]part {
 }
 
 // nodes are those on which any of the parts is active.
-func (all parts) nodes() (names []string) {
+func (all primitiveStates) nodes() (names []string) {
 	for _, p := range all {
 		for _, r := range p.instances {
 			for _, n := range r.Active {
@@ -63,39 +63,39 @@ func (all parts) nodes() (names []string) {
 	return slices.Compact(names)
 }
 
-func (all parts) promoted() bool {
-	return slices.ContainsFunc(all, func(p part) bool {
+func (all primitiveStates) promoted() bool {
+	return slices.ContainsFunc(all, func(p primitiveState) bool {
 		return slices.ContainsFunc(p.instances, func(r *status.Resource) bool { return r.Role == status.RolePromoted })
 	})
 }
 
-// works says whether an instance runs, and has not failed.
-func (p part) works() bool {
+// healthy says whether an instance runs, and has not failed.
+func (p primitiveState) healthy() bool {
 	return slices.ContainsFunc(p.instances, func(r *status.Resource) bool { return r.IsActive() && (!r.Failed || r.FailureIgnored) })
 }
 
 // disabled says whether it is switched off, or no longer configured.
-func (p part) disabled() bool {
+func (p primitiveState) disabled() bool {
 	return !slices.ContainsFunc(p.instances, func(r *status.Resource) bool {
 		return !r.Orphan && effective.TargetRole(r.Meta) != effective.RoleStopped
 	})
 }
 
 // deleted says whether it is no longer configured.
-func (p part) deleted() bool {
+func (p primitiveState) deleted() bool {
 	return !slices.ContainsFunc(p.instances, func(r *status.Resource) bool { return !r.Orphan })
 }
 
-// unwanted says whether it runs although the cluster was to stop it.
-func (p part) unwanted() bool {
+// failedToStop says whether it runs although the cluster was to stop it.
+func (p primitiveState) failedToStop() bool {
 	return p.disabled() && slices.ContainsFunc(p.instances, func(r *status.Resource) bool { return r.IsActive() && (r.Managed || r.Failed) })
 }
 
 // down says whether it should run, and works nowhere.
-func (p part) down() bool { return !p.disabled() && !p.works() }
+func (p primitiveState) down() bool { return !p.disabled() && !p.healthy() }
 
 // failures is a number that grows with every failure on any node.
-func (p part) failures() (sum int64) {
+func (p primitiveState) failures() (sum int64) {
 	if len(p.instances) == 0 {
 		return 0
 	}

@@ -10,8 +10,8 @@ import (
 	"systole/crm/exit"
 )
 
-// tool runs one of the Pacemaker-named programs on the shell's CIB.
-func (sh *Shell) tool(ctx context.Context, name string, t cli.Program, args ...string) error {
+// runTool runs one of the Pacemaker-named programs on the shell's CIB.
+func (sh *Shell) runTool(ctx context.Context, name string, t cli.Program, args ...string) error {
 	stdio := *sh.IO
 	stdio.Name = name
 	stdio.Env, stdio.Agents = sh.env, ra.Open
@@ -21,9 +21,9 @@ func (sh *Shell) tool(ctx context.Context, name string, t cli.Program, args ...s
 	return nil
 }
 
-// change is [Shell.tool] for one that changes something: its consequences are waited for when asked.
-func (sh *Shell) change(ctx context.Context, name string, t cli.Program, args ...string) error {
-	return sh.awaiting(ctx, func() error { return sh.tool(ctx, name, t, args...) })
+// runToolAndAwait is [Shell.tool] for one that changes something: its consequences are waited for when asked.
+func (sh *Shell) runToolAndAwait(ctx context.Context, name string, t cli.Program, args ...string) error {
+	return sh.runAndAwait(ctx, func() error { return sh.runTool(ctx, name, t, args...) })
 }
 
 // ErrTold is the error of a program that has said itself what went wrong.

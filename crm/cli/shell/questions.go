@@ -48,7 +48,7 @@ func (c *Call) Prompt(ctx context.Context) func(question string) (string, error)
 }
 
 // Declines asks only in an interactive session, and says whether the answer was anything but "y".
-func (sh *Shell) Declines(question string) bool { return sh.typed && sh.ask(question) != "y" }
+func (sh *Shell) Declines(question string) bool { return sh.isInteractive && sh.ask(question) != "y" }
 
 // AskTerminal asks on the terminal even for a single command. The caller checks [Shell.OnTerminal] first.
 func (sh *Shell) AskTerminal(ctx context.Context, text string) string {

@@ -32,7 +32,7 @@ func raClasses(ctx context.Context, c *Call) (all []agentClass, err error) {
 	return all, err
 }
 
-func tellClasses(c *Call, all []agentClass) error {
+func printClasses(c *Call, all []agentClass) error {
 	for _, class := range all {
 		text := class.Class
 		if len(class.Providers) > 0 {
@@ -49,7 +49,7 @@ func raList(ctx context.Context, c *Call) ([]string, error) {
 		provider = c.Args[1]
 	}
 	if provider != "" && c.Args[0] != "ocf" {
-		c.ignore(provider)
+		c.warnIgnored(provider)
 		provider = ""
 	}
 	names, err := c.Agents.List(ctx, c.Args[0], provider)
@@ -61,7 +61,7 @@ func raList(ctx context.Context, c *Call) ([]string, error) {
 
 func raProviders(ctx context.Context, c *Call) ([]string, error) {
 	if len(c.Args) > 1 && c.Args[1] != "ocf" {
-		c.ignore(c.Args[1])
+		c.warnIgnored(c.Args[1])
 	}
 	list := c.Agents.Providers(ctx, c.Args[0])
 	if len(list) == 0 {
@@ -70,13 +70,13 @@ func raProviders(ctx context.Context, c *Call) ([]string, error) {
 	return list, nil
 }
 
-func tellProviders(c *Call, list []string) error {
+func printProviders(c *Call, list []string) error {
 	c.IO.Println(strings.Join(list, " "))
 	return nil
 }
 
-// documents are the names under which options are explained like an agent.
-var documents = map[string]options.Daemon{
+// daemonsByName are the names under which options are explained like an agent.
+var daemonsByName = map[string]options.Daemon{
 	"pengine": options.Scheduler, "crmd": options.Controller, "cib": options.Manager, "stonithd": options.Fencer,
 	string(options.Scheduler): options.Scheduler, string(options.Controller): options.Controller,
 	string(options.Manager): options.Manager, string(options.Fencer): options.Fencer,
@@ -127,7 +127,7 @@ func describe(name string, m *resources.Metadata) agentInfo {
 
 // raInfo is an agent's metadata.
 func raInfo(ctx context.Context, c *Call) (agentInfo, error) {
-	if d, ok := documents[c.Args[0]]; ok && len(c.Args) == 1 {
+	if d, ok := daemonsByName[c.Args[0]]; ok && len(c.Args) == 1 {
 		return describe(string(d), options.Metadata(d)), nil
 	}
 	name := c.Args[0]
@@ -148,7 +148,7 @@ func raInfo(ctx context.Context, c *Call) (agentInfo, error) {
 	return describe(id.String(), m), nil
 }
 
-func tellAgent(c *Call, a agentInfo) error {
+func printAgent(c *Call, a agentInfo) error {
 	m := a.metadata
 	c.IO.Printf("%s (%s)\n\n%s\n", m.Short, a.Agent, a.Long)
 	if len(m.Parameters) > 0 {

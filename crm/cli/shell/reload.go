@@ -58,7 +58,7 @@ func (c *Call) reloadTargets(ctx context.Context, name, node string) ([]api.Reso
 		return nil, err
 	}
 	for _, id := range ids {
-		if err := c.known(ctx, id, node); err != nil {
+		if err := c.checkNames(ctx, id, node); err != nil {
 			return nil, err
 		}
 	}

@@ -21,10 +21,10 @@ func relocate(ctx context.Context, c *Call, ban bool) error {
 	if ban {
 		move = change.BanFrom
 	}
-	if err := c.emptyNode(); err != nil {
+	if err := c.refuseEmptyNode(); err != nil {
 		return err
 	}
-	r := change.Relocation{Resource: c.Args[0], Force: c.set.force}
+	r := change.Relocation{Resource: c.Args[0], Force: c.opts.force}
 	for _, a := range c.Args[1:] {
 		switch {
 		case a == "force":
@@ -57,13 +57,13 @@ func relocate(ctx context.Context, c *Call, ban bool) error {
 		destinations = []readiness.Destination{{Resource: r.Resource, Node: r.Node}}
 	}
 	if !r.Force {
-		if err := c.lookFirst(ctx, edit, destinations...); err != nil {
+		if err := c.precheckMove(ctx, edit, destinations...); err != nil {
 			return err
 		}
 	}
 	err := c.update(ctx, "resource move", edit, func(s *status.Status) []string {
 		stored = true
-		if missed := keptOff(r.Resource, done.Banned)(s); missed != nil || ban {
+		if missed := notRunningOn(r.Resource, done.Banned)(s); missed != nil || ban {
 			return missed
 		}
 		return movedTo(r.Resource, r.Node)(s)
@@ -75,7 +75,7 @@ func relocate(ctx context.Context, c *Call, ban bool) error {
 	if err != nil && stored {
 		return fmt.Errorf("%w\nthe constraint stays in place %s", err, until)
 	}
-	if err != nil || c.set.dryRun {
+	if err != nil || c.opts.dryRun {
 		return err
 	}
 	if done.Banned != "" {
@@ -84,14 +84,14 @@ func relocate(ctx context.Context, c *Call, ban bool) error {
 	if r.Node != "" && done.Banned != r.Node {
 		c.Info("%s will run on %s %s", r.Resource, r.Node, until)
 	}
-	for _, o := range done.Obstacles {
+	for _, o := range done.Blockers {
 		c.Warn("%s", o)
 	}
 	return nil
 }
 
-// emptyNode refuses an empty word after the resource: without a node the command would mean other nodes.
-func (c *Call) emptyNode() error {
+// refuseEmptyNode refuses an empty word after the resource: without a node the command would mean other nodes.
+func (c *Call) refuseEmptyNode() error {
 	if len(c.Args) > 1 && c.Args[1] == "" {
 		return exit.Errorf(exit.Usage, "the node name is empty; usage: %s", c.Usage)
 	}
@@ -104,7 +104,7 @@ func isLifetime(s string) bool {
 }
 
 func resourceClear(ctx context.Context, c *Call) error {
-	if err := c.emptyNode(); err != nil {
+	if err := c.refuseEmptyNode(); err != nil {
 		return err
 	}
 	node := ""
@@ -117,7 +117,7 @@ func resourceClear(ctx context.Context, c *Call) error {
 		if _, err := mustBeNode(root, node); node != "" && err != nil {
 			return nil, err
 		}
-		for _, id := range expanded(root, c.Args[:1]) {
+		for _, id := range expandNames(root, c.Args[:1]) {
 			if _, err := mustExist(root, id); err != nil {
 				return nil, err
 			}
@@ -126,7 +126,7 @@ func resourceClear(ctx context.Context, c *Call) error {
 		}
 		return root, nil
 	})
-	if err == nil && !c.set.dryRun {
+	if err == nil && !c.opts.dryRun {
 		for _, id := range ids {
 			c.Info("removed constraint %s", id)
 		}

@@ -39,8 +39,8 @@ func reportFlags(fs *pflag.FlagSet) {
 // meantAsTime matches what is no file name, even if it cannot be read as a time: 25:00, 1 hour ago, 12H, 27.12.2026.
 var meantAsTime = regexp.MustCompile(`(^|\s)(\d+:\d+(:\d+)?|ago|\d+[YmdhHM]|\d+[./]\d+[./]\d+)$`)
 
-// reportWords gives -f and DEST their meaning, as --from and --file. In crmsh -f is the time.
-func (c *Call) reportWords() error {
+// resolveReportArgs gives -f and DEST their meaning, as --from and --file. In crmsh -f is the time.
+func (c *Call) resolveReportArgs() error {
 	set := func(name, value string) error {
 		if c.Flags.Changed(name) {
 			return exit.Errorf(exit.Usage, "--%s is set twice, because the argument %q also sets it; omit either the option or the argument", name, value)
@@ -73,7 +73,7 @@ func (c *Call) reportNodes(st api.Status) (nodes []string, _ error) {
 	if single, _ := c.Flags.GetBool("single-node"); single {
 		named = append(named, st.Node)
 	}
-	if unknown := missing(named, nodes); len(unknown) > 0 {
+	if unknown := subtract(named, nodes); len(unknown) > 0 {
 		return nil, exit.Errorf(exit.NoSuch, "there is no node %q%s", unknown[0], didYouMean(unknown[0], nodes))
 	}
 	return slices.DeleteFunc(nodes, func(n string) bool { return len(named) > 0 && !slices.Contains(named, n) }), nil
@@ -81,10 +81,10 @@ func (c *Call) reportNodes(st api.Status) (nodes []string, _ error) {
 
 // makeReport writes an archive of what all nodes have about a stretch of time.
 func makeReport(ctx context.Context, c *Call) error {
-	if err := c.reportWords(); err != nil {
+	if err := c.resolveReportArgs(); err != nil {
 		return err
 	}
-	from, to, err := c.span("from", "to")
+	from, to, err := c.timeRange("from", "to")
 	if err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func makeReport(ctx context.Context, c *Call) error {
 		refused = cmp.Or(err, refused)
 		return body, err
 	}, span, c.Now())
-	if err == nil && answering(parts) == 0 {
+	if err == nil && nodesWithData(parts) == 0 {
 		err = source.Coded(refused)
 	}
 	if err = errors.Join(err, out.Close()); err != nil {
@@ -136,11 +136,11 @@ func makeReport(ctx context.Context, c *Call) error {
 			c.Warn("%s: missing %s", p.Node, m)
 		}
 	}
-	c.IO.Printf("%s contains data from %d of %d nodes; contents.txt in the archive lists what was collected\n", file, answering(parts), len(parts))
+	c.IO.Printf("%s contains data from %d of %d nodes; contents.txt in the archive lists what was collected\n", file, nodesWithData(parts), len(parts))
 	return nil
 }
 
-func answering(parts []report.Part) (n int) {
+func nodesWithData(parts []report.Part) (n int) {
 	for _, p := range parts {
 		if len(p.Files) > 0 {
 			n++

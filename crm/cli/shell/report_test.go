@@ -21,7 +21,7 @@ func TestReportWords(t *testing.T) {
 			t.Fatalf("%s: %v", args, err)
 		}
 		got := "refused"
-		if c.reportWords() == nil {
+		if c.resolveReportArgs() == nil {
 			got = c.Flags.Lookup("from").Value.String() + "|" + c.Flags.Lookup("to").Value.String() + "|" + c.Flags.Lookup("file").Value.String()
 		}
 		if got != want {
@@ -41,7 +41,7 @@ func TestEndLaterToday(t *testing.T) {
 			t.Fatalf("%s: %v", args, err)
 		}
 		got := "refused"
-		if _, until, err := c.span("from", "to"); err == nil {
+		if _, until, err := c.timeRange("from", "to"); err == nil {
 			got = until.Format("01-02 15:04")
 		}
 		if got != want {

@@ -31,12 +31,12 @@ func resourceTool(option string) func(context.Context, *Call) error {
 	}
 }
 
-// resourceForget is cleanup and refresh.
-func resourceForget(option string) func(context.Context, *Call) error {
+// resourceCleanup is cleanup and refresh.
+func resourceCleanup(option string) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		options := []string{option}
-		rest := missing(c.Args, []string{"force"})
-		if len(rest) < len(c.Args) || c.set.force {
+		rest := subtract(c.Args, []string{"force"})
+		if len(rest) < len(c.Args) || c.opts.force {
 			options = append(options, "--force")
 		}
 		if len(rest) > 2 {
@@ -46,7 +46,7 @@ func resourceForget(option string) func(context.Context, *Call) error {
 		if err != nil {
 			return err
 		}
-		return c.awaiting(ctx, do, each(&ids, recovered))
+		return c.runAndAwait(ctx, do, allOf(&ids, recovered))
 	}
 }
 
@@ -56,7 +56,7 @@ func (c *Call) forEach(ctx context.Context, words []string, options ...string) (
 	if ids, err = c.resourcesNamed(ctx, words[:1]); err != nil {
 		return nil, nil, err
 	}
-	if err := c.known(ctx, ids[0], words[1]); err != nil {
+	if err := c.checkNames(ctx, ids[0], words[1]); err != nil {
 		return nil, nil, err
 	}
 	if words[1] != "" {
@@ -68,7 +68,7 @@ func (c *Call) forEach(ctx context.Context, words []string, options ...string) (
 			if id != "" {
 				args = append(args, "--resource", id)
 			}
-			if err := c.tool(ctx, "crm_resource", tools.CrmResource, args...); err != nil {
+			if err := c.runTool(ctx, "crm_resource", tools.CrmResource, args...); err != nil {
 				return err
 			}
 		}
@@ -79,8 +79,8 @@ func (c *Call) forEach(ctx context.Context, words []string, options ...string) (
 // resourceStatus lists resources, or says where some are.
 func resourceStatus(ctx context.Context, c *Call) error {
 	if len(c.Args) == 0 {
-		defer c.warnOfSilence(ctx)
-		return c.tool(ctx, "crm_resource", tools.CrmResource, "--list")
+		defer c.warnIfStale(ctx)
+		return c.runTool(ctx, "crm_resource", tools.CrmResource, "--list")
 	}
 	return resourceLocate(ctx, c)
 }
@@ -90,7 +90,7 @@ func resourceLocate(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	ids := expanded(base.Root(), c.Args)
+	ids := expandNames(base.Root(), c.Args)
 	if section := base.Section("resources"); len(ids) == 0 && section != nil {
 		for _, e := range section.Children() {
 			if cib.IsResource(e.Name()) {
@@ -99,11 +99,11 @@ func resourceLocate(ctx context.Context, c *Call) error {
 		}
 	}
 	for _, id := range ids {
-		if err := c.tool(ctx, "crm_resource", tools.CrmResource, "--locate", "--resource", id); err != nil {
+		if err := c.runTool(ctx, "crm_resource", tools.CrmResource, "--locate", "--resource", id); err != nil {
 			return err
 		}
 	}
-	c.warnOfSilence(ctx)
+	c.warnIfStale(ctx)
 	return nil
 }
 
@@ -111,56 +111,56 @@ func resourceLocate(ctx context.Context, c *Call) error {
 func resourceAttribute(kind ...string) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		rsc, verb, name := c.Args[0], c.Args[1], c.Args[2]
-		if err := c.known(ctx, rsc, ""); err != nil {
+		if err := c.checkNames(ctx, rsc, ""); err != nil {
 			return err
 		}
 		args := append(slices.Clone(kind), "--resource", rsc)
-		var aims []aim
+		var goals []goal
 		switch {
 		case verb == "set" && len(c.Args) == 4:
 			tag := map[string]string{"": "instance_attributes", "--meta": "meta_attributes", "--utilization": "utilization"}[strings.Join(kind, "")]
-			if err := c.fits(ctx, rsc, tag, name, c.Args[3]); err != nil {
+			if err := c.verifyNewValue(ctx, rsc, tag, name, c.Args[3]); err != nil {
 				return err
 			}
 			args = append(args, "--set-parameter", name, "--parameter-value="+c.Args[3])
-			if wanted := roleAims[effective.ParseRole(c.Args[3])]; wanted != nil && tag == "meta_attributes" && name == "target-role" {
-				aims = append(aims, wanted(rsc))
+			if wanted := roleGoals[effective.ParseRole(c.Args[3])]; wanted != nil && tag == "meta_attributes" && name == "target-role" {
+				goals = append(goals, wanted(rsc))
 			}
 		case verb == "delete" && len(c.Args) == 3:
 			args = append(args, "--delete-parameter", name)
 		case verb == "show" && len(c.Args) == 3:
-			return c.tool(ctx, "crm_resource", tools.CrmResource, append(args, "--get-parameter", name)...)
+			return c.runTool(ctx, "crm_resource", tools.CrmResource, append(args, "--get-parameter", name)...)
 		default:
 			return exit.Errorf(exit.Usage, "expected RESOURCE set NAME VALUE, RESOURCE delete NAME, or RESOURCE show NAME")
 		}
-		return c.awaiting(ctx, func() error { return c.tool(ctx, "crm_resource", tools.CrmResource, args...) }, aims...)
+		return c.runAndAwait(ctx, func() error { return c.runTool(ctx, "crm_resource", tools.CrmResource, args...) }, goals...)
 	}
 }
 
-// fits checks a new value of a resource as commit does: what makes no sense is a warning, what
+// verifyNewValue checks a new value of a resource as commit does: what makes no sense is a warning, what
 // the agent cannot take an error.
-func (sh *Shell) fits(ctx context.Context, rsc, tag, name, value string) error {
+func (sh *Shell) verifyNewValue(ctx context.Context, rsc, tag, name, value string) error {
 	base, err := sh.Source.Read(ctx)
 	if err != nil {
 		return err
 	}
 	e, _ := change.Resource(base.Root(), rsc)
-	if e == nil || sh.set.force {
+	if e == nil || sh.opts.force {
 		return nil // crm_resource says so
 	}
 	after := change.SetResource(base.Root(), e, tag, name, value, sh.Now())
 	before := verify.Check(ctx, base.Root(), sh.Agents)
 	fresh := slices.DeleteFunc(verify.Check(ctx, after, sh.Agents), func(f verify.Finding) bool { return slices.Contains(before, f) })
 	sh.WarnOfFindings(fresh)
-	if err = errors.Join(verify.Error(fresh), sh.taken(ctx, base.Root(), after)); err != nil {
+	if err = errors.Join(verify.Error(fresh), sh.validateWithAgents(ctx, base.Root(), after)); err != nil {
 		return exit.With(exit.Of(err), fmt.Errorf("%w\nnothing was changed; fix the errors, or make the change anyway with crm -F", err))
 	}
 	return nil
 }
 
-// known refuses the names of a resource and a node that the cluster has nothing of, neither
+// checkNames refuses the names of a resource and a node that the cluster has nothing of, neither
 // configured nor left over.
-func (c *Call) known(ctx context.Context, rsc, node string) error {
+func (c *Call) checkNames(ctx context.Context, rsc, node string) error {
 	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return err
@@ -184,22 +184,22 @@ func resourceSecret(ctx context.Context, c *Call) error {
 		args[at] = "get"
 	}
 	args = tools.SecretArgs(args)
-	return c.awaiting(ctx, func() error { return c.tool(ctx, "cibsecret", tools.Cibsecret, args...) })
+	return c.runAndAwait(ctx, func() error { return c.runTool(ctx, "cibsecret", tools.Cibsecret, args...) })
 }
 
 // resourceFailcount is failcount show, set and delete.
 func resourceFailcount(ctx context.Context, c *Call) error {
 	rsc, verb, node := c.Args[0], c.Args[1], c.Args[2]
-	if err := c.known(ctx, rsc, node); err != nil {
+	if err := c.checkNames(ctx, rsc, node); err != nil {
 		return err
 	}
 	switch {
 	case verb == "show" && len(c.Args) == 3:
-		return c.tool(ctx, "crm_failcount", tools.CrmFailcount, "-G", "-r", rsc, "-N", node)
+		return c.runTool(ctx, "crm_failcount", tools.CrmFailcount, "-G", "-r", rsc, "-N", node)
 	case verb == "delete" && len(c.Args) == 3:
-		return c.change(ctx, "crm_failcount", tools.CrmFailcount, "-D", "-r", rsc, "-N", node)
+		return c.runToolAndAwait(ctx, "crm_failcount", tools.CrmFailcount, "-D", "-r", rsc, "-N", node)
 	case verb == "set" && len(c.Args) >= 4:
-		return c.awaiting(ctx, func() error { return c.setFailcount(ctx, rsc, node, c.Args[3], c.Args[4:]) })
+		return c.runAndAwait(ctx, func() error { return c.setFailcount(ctx, rsc, node, c.Args[3], c.Args[4:]) })
 	}
 	return exit.Errorf(exit.Usage, "expected RESOURCE show NODE, RESOURCE delete NODE, or RESOURCE set NODE VALUE [OPERATION [INTERVAL]]")
 }
@@ -253,18 +253,18 @@ func resourceRestart(ctx context.Context, c *Call) error {
 		return err
 	}
 	for _, id := range ids { // none is restarted if one is misspelled
-		if err := c.known(ctx, id, ""); err != nil {
+		if err := c.checkNames(ctx, id, ""); err != nil {
 			return err
 		}
 	}
-	return c.awaiting(ctx, func() error {
+	return c.runAndAwait(ctx, func() error {
 		for _, id := range ids {
-			if err := c.tool(ctx, "crm_resource", tools.CrmResource, "--restart", "--resource", id); err != nil {
+			if err := c.runTool(ctx, "crm_resource", tools.CrmResource, "--restart", "--resource", id); err != nil {
 				return err
 			}
 		}
 		return nil
-	}, each(&ids, func(id string) aim { return movedTo(id, "") }))
+	}, allOf(&ids, func(id string) goal { return movedTo(id, "") }))
 }
 
 func resourceScores(ctx context.Context, c *Call) error {

@@ -15,8 +15,8 @@ import (
 )
 
 // selected are the objects a rewriting command is about, and their text.
-func (c *Call) selected(ctx context.Context, selection []string) (e *editing, ids []string, text string, err error) {
-	if e, err = c.editing(ctx); err != nil {
+func (c *Call) selected(ctx context.Context, selection []string) (e *editSession, ids []string, text string, err error) {
+	if e, err = c.openEdit(ctx); err != nil {
 		return nil, nil, "", err
 	}
 	terms := selection
@@ -112,7 +112,7 @@ func configureFilter(ctx context.Context, c *Call) error {
 
 // configureSimulate shows what would happen if the edited configuration were committed.
 func configureSimulate(ctx context.Context, c *Call) error {
-	e, err := c.editing(ctx)
+	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}

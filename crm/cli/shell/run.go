@@ -14,10 +14,10 @@ import (
 // (configure primitive …): those are left again when it is done, which commits.
 func (sh *Shell) run(ctx context.Context, s clitext.Statement) error {
 	words := append([]string{s.Keyword()}, s.Args()...)
-	if done, err := sh.moves(ctx, words); done {
+	if done, err := sh.navigate(ctx, words); done {
 		return err
 	}
-	from := sh.here
+	from := sh.level
 	if strings.HasPrefix(words[0], "/") && len(words[0]) > 1 { // /resource status: from the top, wherever we are
 		from, words[0] = sh.root, words[0][1:]
 	}
@@ -30,17 +30,17 @@ func (sh *Shell) run(ctx context.Context, s clitext.Statement) error {
 		return sh.help(target)
 	}
 	if target.isLevel() && len(args) == 0 {
-		sh.past, sh.here = sh.here, target
+		sh.previousLevel, sh.level = sh.level, target
 		return nil
 	}
-	before := sh.set.dryRun // --dry-run is for this command only
-	defer func() { sh.set.dryRun = before }()
+	before := sh.opts.dryRun // --dry-run is for this command only
+	defer func() { sh.opts.dryRun = before }()
 	c, err := target.parse(sh, s.Skip(skip-1), args)
 	if err != nil {
 		return err
 	}
 	if err := target.Run(ctx, c); err != nil {
-		if target.inside("configure") && !sh.here.inside("configure") {
+		if target.inside("configure") && !sh.level.inside("configure") {
 			sh.edit = nil
 		}
 		return err
@@ -51,7 +51,7 @@ func (sh *Shell) run(ctx context.Context, s clitext.Statement) error {
 		}
 		sh.edit.draft.Notes = nil
 	}
-	return sh.leave(ctx, sh.here)
+	return sh.leave(ctx, sh.level)
 }
 
 // find follows words down from a level to a command. skip is how many words it took.
@@ -64,13 +64,13 @@ func (sh *Shell) find(from *Command, words []string) (target *Command, skip int,
 		if words[skip] == "--help" || words[skip] == "-h" {
 			return sh.helpCommand(target), len(words), nil
 		}
-		if two := target.pair(words[skip:]); two != nil {
+		if two := target.twoWordCommand(words[skip:]); two != nil {
 			target, skip = two, skip+2
 			continue
 		}
 		next, err := target.child(words[skip])
 		if err != nil && skip == 0 && target.parent != nil {
-			if up, upErr := sh.root.child(words[skip]); upErr == nil && target.instead(words[skip]) == nil && (up.isLevel() || up.Name == "quit") {
+			if up, upErr := sh.root.child(words[skip]); upErr == nil && target.crmshOnlyError(words[skip]) == nil && (up.isLevel() || up.Name == "quit") {
 				next, err = up, nil // a level's name works from anywhere
 			}
 		}
@@ -106,14 +106,14 @@ func (c *Command) inside(level string) bool {
 	return false
 }
 
-// moveArguments says how many arguments the words of [Shell.moves] take.
-var moveArguments = map[string]int{"quit": 0, "exit": 0, "bye": 0, "up": 0, "end": 0, "..": 0, "cd": 1, "ls": 1}
+// navigationArgs says how many arguments the words of [Shell.moves] take.
+var navigationArgs = map[string]int{"quit": 0, "exit": 0, "bye": 0, "up": 0, "end": 0, "..": 0, "cd": 1, "ls": 1}
 
-// moves handles the words that walk through levels.
-func (sh *Shell) moves(ctx context.Context, words []string) (done bool, err error) {
+// navigate handles the words that walk through levels.
+func (sh *Shell) navigate(ctx context.Context, words []string) (done bool, err error) {
 	var to *Command
-	if most, is := moveArguments[words[0]]; is && len(words) > most+1 {
-		sh.ignore(words[most+1])
+	if most, is := navigationArgs[words[0]]; is && len(words) > most+1 {
+		sh.warnIgnored(words[most+1])
 		words = words[:most+1]
 	}
 	switch words[0] {
@@ -121,10 +121,10 @@ func (sh *Shell) moves(ctx context.Context, words []string) (done bool, err erro
 		if err := sh.leave(ctx, sh.root); err != nil {
 			return true, err
 		}
-		sh.ended = true
+		sh.quit = true
 		return true, nil
 	case "up", "end", "..":
-		to = sh.here.parent
+		to = sh.level.parent
 	case "cd":
 		if len(words) == 1 {
 			to = sh.root
@@ -148,16 +148,16 @@ func (sh *Shell) moves(ctx context.Context, words []string) (done bool, err erro
 	if err := sh.leave(ctx, to); err != nil {
 		return true, err
 	}
-	sh.past, sh.here = sh.here, to
+	sh.previousLevel, sh.level = sh.level, to
 	return true, nil
 }
 
 // walk follows a path of levels: "..", "-", "../resource", "/configure".
 func (sh *Shell) walk(path string) (*Command, error) {
-	if path == "-" && sh.past != nil {
-		return sh.past, nil
+	if path == "-" && sh.previousLevel != nil {
+		return sh.previousLevel, nil
 	}
-	to := sh.here
+	to := sh.level
 	if strings.HasPrefix(path, "/") {
 		to = sh.root
 	}
@@ -191,7 +191,7 @@ func (sh *Shell) leave(ctx context.Context, to *Command) error {
 		sh.edit = nil
 		return nil
 	}
-	if sh.typed && sh.here.inside("configure") {
+	if sh.isInteractive && sh.level.inside("configure") {
 		switch sh.ask("There are uncommitted changes. Commit them (y/n/cancel)? ") {
 		case "n", "no":
 			sh.edit = nil
@@ -201,8 +201,8 @@ func (sh *Shell) leave(ctx context.Context, to *Command) error {
 			return errors.New("you are still at the configure level; run \"commit\" to apply the changes, or \"refresh\" to discard them")
 		}
 	}
-	err := sh.commit(ctx, sh.set.force)
-	if err == nil || !sh.here.inside("configure") { // else the next command, in any level, would commit what was refused
+	err := sh.commit(ctx, sh.opts.force)
+	if err == nil || !sh.level.inside("configure") { // else the next command, in any level, would commit what was refused
 		sh.edit = nil
 	}
 	return err
@@ -210,7 +210,7 @@ func (sh *Shell) leave(ctx context.Context, to *Command) error {
 
 // levelOf tells whether the words lead to a level and no further.
 func (sh *Shell) levelOf(words []string) (*Command, bool) {
-	at := sh.here
+	at := sh.level
 	for _, w := range words {
 		next, err := at.child(w)
 		if err != nil || !next.isLevel() {
@@ -218,7 +218,7 @@ func (sh *Shell) levelOf(words []string) (*Command, bool) {
 		}
 		at = next
 	}
-	return at, at != sh.here
+	return at, at != sh.level
 }
 
 // visible are the names of the commands in a level.

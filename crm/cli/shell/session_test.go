@@ -24,8 +24,8 @@ func newShell(t *testing.T, file string) (sh *Shell, out, errs *bytes.Buffer) {
 		return map[string]string{"CIB_file": file, "HOME": t.TempDir()}[name]
 	}}
 	sh = &Shell{IO: stdio, root: tree(), Now: time.Now}
-	sh.here = sh.root
-	sh.set.sorted = true
+	sh.level = sh.root
+	sh.opts.sorted = true
 	sh.open()
 	return sh, out, errs
 }
@@ -132,7 +132,7 @@ func TestTree(t *testing.T) {
 			t.Errorf("%s: is it a level or a command?", c.usage())
 		}
 		listed := 0
-		for _, ch := range c.chapters() {
+		for _, ch := range c.helpSections() {
 			listed += len(ch.commands)
 		}
 		if listed != len(c.public()) {

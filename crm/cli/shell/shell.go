@@ -28,15 +28,15 @@ type Shell struct {
 	Agents *ra.Agents
 	Now    func() time.Time
 
-	set settings
+	opts settings
 
-	// here is the level of the session; past are the levels before it, for `cd -`.
-	here, past *Command
-	root       *Command
-	edit       *editing // the configuration being edited, nil when none is open
-	typed      bool     // a person types the commands
-	ended      bool     // quit was said
-	modest     bool     // the script that runs brings options for a new cluster only
+	// level is the level of the session; past are the levels before it, for `cd -`.
+	level, previousLevel *Command
+	root                 *Command
+	edit                 *editSession // the configuration being edited, nil when none is open
+	isInteractive        bool         // a person types the commands
+	quit                 bool         // quit was said
+	keepsOptions         bool         // the script that runs brings options for a new cluster only
 	// prompter asks the person of a session; nil elsewhere.
 	prompter func(question string) (string, error)
 }
@@ -53,12 +53,12 @@ type settings struct {
 // Run is the program crm, with the commands of a [Tree].
 func Run(ctx context.Context, root *Command, stdio *cli.IO, args []string) int {
 	sh := &Shell{IO: stdio, root: root, Now: time.Now}
-	sh.here = sh.root
+	sh.level = sh.root
 	rest, err := sh.globals(args)
 	if err != nil {
-		return sh.report(err)
+		return sh.exitStatus(err)
 	}
-	if sh.set.version {
+	if sh.opts.version {
 		stdio.Printf("crm %s\n", release.Full())
 		return 0
 	}
@@ -66,30 +66,30 @@ func Run(ctx context.Context, root *Command, stdio *cli.IO, args []string) int {
 	switch {
 	case len(rest) > 0:
 		err = sh.single(ctx, rest)
-	case sh.set.file != "":
-		err = sh.batchFile(ctx, sh.set.file)
+	case sh.opts.file != "":
+		err = sh.batchFile(ctx, sh.opts.file)
 	default:
 		err = sh.session(ctx)
 	}
-	return sh.report(err)
+	return sh.exitStatus(err)
 }
 
 // globals reads the options before the first command.
 func (sh *Shell) globals(args []string) ([]string, error) {
-	fs := globalFlags(&sh.set)
+	fs := globalFlags(&sh.opts)
 	if err := fs.Parse(args); err != nil {
 		if errors.Is(err, pflag.ErrHelp) {
 			return []string{"help"}, nil
 		}
-		return nil, cmp.Or(sh.root.insteadOfOption(err), exit.Errorf(exit.Usage, "%w; crm --help lists the options", err))
+		return nil, cmp.Or(sh.root.crmshOnlyOptionError(err), exit.Errorf(exit.Usage, "%w; crm --help lists the options", err))
 	}
 	display, _ := fs.GetString("display")
-	if len(missing(strings.Split(display, ","), []string{"", "plain", "color"})) > 0 {
+	if len(subtract(strings.Split(display, ","), []string{"", "plain", "color"})) > 0 {
 		sh.Warn("ignoring --display %s, because crm prints only plain text", display)
 	}
-	if sh.set.cibFile != "" && sh.set.socket != "" {
+	if sh.opts.cibFile != "" && sh.opts.socket != "" {
 		sh.Warn("ignoring --socket, which is overridden by --cib-file")
-		sh.set.socket = ""
+		sh.opts.socket = ""
 	}
 	return fs.Args(), nil
 }
@@ -119,12 +119,12 @@ func globalFlags(s *settings) *pflag.FlagSet {
 func (sh *Shell) open() {
 	env := sh.IO.Getenv
 	switch {
-	case sh.set.shadow != "" && sh.set.shadow != "live":
-		sh.use(source.Place{Kind: source.Shadow, Path: source.ShadowPath(env, sh.set.shadow), Name: sh.set.shadow})
-	case sh.set.cibFile != "":
-		sh.use(source.Place{Kind: source.File, Path: sh.set.cibFile})
-	case sh.set.socket != "" || sh.set.shadow == "live":
-		sh.use(source.Place{Kind: source.Live, Path: sh.set.socket})
+	case sh.opts.shadow != "" && sh.opts.shadow != "live":
+		sh.use(source.Place{Kind: source.Shadow, Path: source.ShadowPath(env, sh.opts.shadow), Name: sh.opts.shadow})
+	case sh.opts.cibFile != "":
+		sh.use(source.Place{Kind: source.File, Path: sh.opts.cibFile})
+	case sh.opts.socket != "" || sh.opts.shadow == "live":
+		sh.use(source.Place{Kind: source.Live, Path: sh.opts.socket})
 	default:
 		sh.use(source.Locate(env))
 	}
@@ -137,8 +137,8 @@ func (sh *Shell) use(p source.Place) {
 	sh.edit = nil
 }
 
-// report prints what went wrong and gives the exit status.
-func (sh *Shell) report(err error) int {
+// exitStatus prints what went wrong and gives the exit status.
+func (sh *Shell) exitStatus(err error) int {
 	if err == nil {
 		return 0
 	}
@@ -168,19 +168,19 @@ func (sh *Shell) Info(format string, args ...any) {
 // single runs one command of the system's shell; a level alone opens a session in it.
 func (sh *Shell) single(ctx context.Context, args []string) error {
 	if level, ok := sh.levelOf(args); ok {
-		sh.here = level
+		sh.level = level
 		return sh.session(ctx)
 	}
-	if sh.set.file != "" {
-		return exit.Errorf(exit.Usage, "commands cannot come from both %s and the command line; leave out either -f or %q", sh.set.file, strings.Join(args, " "))
+	if sh.opts.file != "" {
+		return exit.Errorf(exit.Usage, "commands cannot come from both %s and the command line; leave out either -f or %q", sh.opts.file, strings.Join(args, " "))
 	}
 	return sh.run(ctx, clitext.FromArgs(args))
 }
 
 // session reads commands from standard input, a person's or a file's.
 func (sh *Shell) session(ctx context.Context) error {
-	if sh.set.file != "" {
-		return sh.batchFile(ctx, sh.set.file)
+	if sh.opts.file != "" {
+		return sh.batchFile(ctx, sh.opts.file)
 	}
 	if sh.OnTerminal() && sh.IO.Terminal {
 		return sh.interactive(ctx)
@@ -210,26 +210,26 @@ func (sh *Shell) batch(ctx context.Context, name string, r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	sh.modest = modest(string(text))
-	defer func() { sh.modest = false }()
+	sh.keepsOptions = hasKeepOptions(string(text))
+	defer func() { sh.keepsOptions = false }()
 	statements, err := clitext.Statements(string(text))
 	if err != nil {
-		return exit.With(exit.Usage, placed(plaintext.Abridged(err), name, 0))
+		return exit.With(exit.Usage, withPosition(plaintext.Abridged(err), name, 0))
 	}
 	for _, s := range statements {
 		if err := sh.run(ctx, s); err != nil {
 			sh.edit = nil
-			return placed(err, name, s.Line())
+			return withPosition(err, name, s.Line())
 		}
-		if sh.ended || ctx.Err() != nil {
+		if sh.quit || ctx.Err() != nil {
 			break
 		}
 	}
 	return errors.Join(sh.leave(ctx, sh.root), ctx.Err())
 }
 
-// placed puts the file and line of a batch before an error that does not name them.
-func placed(err error, name string, line int) error {
+// withPosition puts the file and line of a batch before an error that does not name them.
+func withPosition(err error, name string, line int) error {
 	where := ""
 	if _, has := errors.AsType[*clitext.SyntaxError](err); !has {
 		where = fmt.Sprintf("line %d: ", line)

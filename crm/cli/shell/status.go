@@ -37,11 +37,11 @@ func showStatus(ctx context.Context, c *Call) error {
 		Status:   sync.OnceValues(func() (api.Status, error) { return c.DaemonStatus(ctx) }), // takes seconds while there is no DC
 		Problems: sync.OnceValues(func() ([]problem.Problem, error) { return c.Source.Problems(ctx) }),
 	}
-	forPeople := !slices.ContainsFunc(c.Args, forPrograms)
+	forPeople := !slices.ContainsFunc(c.Args, isMachineFormat)
 	if forPeople {
 		daemon.Layout, _ = c.screen()
 	}
-	if err := c.tool(ctx, "crm_mon", mon.AsSystole(daemon), args...); err != nil || !c.Source.Live() || !forPeople {
+	if err := c.runTool(ctx, "crm_mon", mon.AsSystole(daemon), args...); err != nil || !c.Source.Live() || !forPeople {
 		return err
 	}
 	st, _ := daemon.Status() // the status itself has been shown
@@ -74,15 +74,15 @@ func (sh *Shell) DaemonStatus(ctx context.Context) (api.Status, error) {
 	return st, source.Coded(err)
 }
 
-// forPrograms are the formats of the status to which no sentence may be added.
-func forPrograms(arg string) bool {
+// isMachineFormat are the formats of the status to which no sentence may be added.
+func isMachineFormat(arg string) bool {
 	return slices.Contains([]string{"xml", "simple", "-X", "-s", "--as-xml", "--simple-status"}, arg) || strings.HasPrefix(arg, "--output-")
 }
 
 // verifyCluster checks the configuration the cluster has.
 func verifyCluster(ctx context.Context, c *Call) error {
 	if len(c.Args) > 0 && c.Args[0] != "scores" {
-		c.ignore(c.Args[0])
+		c.warnIgnored(c.Args[0])
 		c.Args = nil
 	}
 	base, err := c.Source.ReadLocal(ctx)

@@ -24,8 +24,8 @@ func (sh *Shell) WarnIfUnfenced(conf *cib.Element) {
 	}
 }
 
-// unmonitored warns of the servers that a change leaves without a monitor in a running cluster.
-func (sh *Shell) unmonitored(before, after *cib.Element) {
+// warnOfUnmonitored warns of the servers that a change leaves without a monitor in a running cluster.
+func (sh *Shell) warnOfUnmonitored(before, after *cib.Element) {
 	if !sh.Source.Live() {
 		return
 	}
@@ -37,15 +37,15 @@ func (sh *Shell) unmonitored(before, after *cib.Element) {
 	}
 }
 
-// taken has the agents of a running cluster look at the parameters of new and changed
+// validateWithAgents has the agents of a running cluster look at the parameters of new and changed
 // resources. Its error names those that cannot run; what is in doubt is a warning.
-func (sh *Shell) taken(ctx context.Context, before, after *cib.Element) error {
-	sh.unmonitored(before, after)
+func (sh *Shell) validateWithAgents(ctx context.Context, before, after *cib.Element) error {
+	sh.warnOfUnmonitored(before, after)
 	known := map[string]verify.Primitive{}
 	for _, p := range verify.Primitives(before) {
 		known[p.ID] = p
 	}
-	var ask []validate.Question
+	var query []validate.Question
 	agents := map[string]resources.AgentID{}
 	for _, p := range verify.Primitives(after) {
 		old, there := known[p.ID]
@@ -54,16 +54,16 @@ func (sh *Shell) taken(ctx context.Context, before, after *cib.Element) error {
 			continue
 		}
 		agents[p.ID] = p.Agent
-		ask = append(ask, validate.Question{Resource: p.ID, Agent: p.Agent, Params: p.Params, Meta: p.Meta})
+		query = append(query, validate.Question{Resource: p.ID, Agent: p.Agent, Params: p.Params, Meta: p.Meta})
 	}
-	if len(ask) == 0 || !sh.Source.Live() {
+	if len(query) == 0 || !sh.Source.Live() {
 		return nil
 	}
 	client, err := sh.Source.Client()
 	if err != nil {
 		return err
 	}
-	answers, err := validate.Cluster(ctx, client, ask)
+	answers, err := validate.Cluster(ctx, client, query)
 	if err != nil {
 		sh.Warn("could not ask the resource agents to validate the parameters: %v", err)
 		return nil

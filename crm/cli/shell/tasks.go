@@ -7,11 +7,11 @@ import (
 
 // This file arranges the commands of a level by what a user wants to do.
 
-// task is a heading in the help, with the names of its commands in the order in which one needs them.
-type task struct{ title, names string }
+// helpGroup is a heading in the help, with the names of its commands in the order in which one needs them.
+type helpGroup struct{ title, names string }
 
-// tasks has the levels that are too long to read as one list, by their path.
-var tasks = map[string][]task{
+// helpGroups has the levels that are too long to read as one list, by their path.
+var helpGroups = map[string][]helpGroup{
 	"": {
 		{"Set up", "cluster, template, configure, alert, console"},
 		{"Look", "health, status, monitor, explain, history events, history, verify, analyze, simulate, ra, report"},
@@ -43,18 +43,18 @@ var tasks = map[string][]task{
 	},
 }
 
-// chapter is a task with its commands.
-type chapter struct {
+// helpSection is a task with its commands.
+type helpSection struct {
 	title    string
 	commands []*Command
 }
 
-// chapters has each public command of a level once. Those that no task names come last.
-func (c *Command) chapters() []chapter {
-	var all []chapter
+// helpSections has each public command of a level once. Those that no task names come last.
+func (c *Command) helpSections() []helpSection {
+	var all []helpSection
 	rest, restTitle := c.public(), "Commands"
-	for _, t := range tasks[strings.Join(c.path(), " ")] {
-		ch := chapter{title: t.title}
+	for _, t := range helpGroups[strings.Join(c.path(), " ")] {
+		ch := helpSection{title: t.title}
 		for name := range strings.SplitSeq(t.names, ", ") {
 			i := slices.IndexFunc(rest, func(s *Command) bool { return s.Name == name })
 			ch.commands = append(ch.commands, rest[i])
@@ -64,7 +64,7 @@ func (c *Command) chapters() []chapter {
 		restTitle = "Other commands"
 	}
 	if len(rest) > 0 {
-		all = append(all, chapter{restTitle, rest})
+		all = append(all, helpSection{restTitle, rest})
 	}
 	return all
 }

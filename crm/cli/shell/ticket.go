@@ -19,10 +19,10 @@ func siteTicket(ctx context.Context, c *Call) error {
 	}
 	args = append([]string{"-t", ticket}, args...)
 	if verb == "show" || verb == "time" {
-		return c.tool(ctx, "crm_ticket", tools.CrmTicket, args...)
+		return c.runTool(ctx, "crm_ticket", tools.CrmTicket, args...)
 	}
-	if c.set.force {
+	if c.opts.force {
 		args = append(args, "--force")
 	}
-	return c.change(ctx, "crm_ticket", tools.CrmTicket, args...)
+	return c.runToolAndAwait(ctx, "crm_ticket", tools.CrmTicket, args...)
 }

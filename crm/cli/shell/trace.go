@@ -12,11 +12,11 @@ import (
 	"systole/crm/exit"
 )
 
-// tracing is what trace and untrace are about. What is not named is "".
-type tracing struct{ op, interval, dir string }
+// traceSpec is what trace and untrace are about. What is not named is "".
+type traceSpec struct{ op, interval, dir string }
 
-// tracingOf reads [OP [INTERVAL] [DIR]].
-func tracingOf(words []string) (t tracing, _ error) {
+// parseTraceSpec reads [OP [INTERVAL] [DIR]].
+func parseTraceSpec(words []string) (t traceSpec, _ error) {
 	if n := len(words); n == 3 || n == 2 && strings.HasPrefix(words[1], "/") {
 		t.dir, words = words[n-1], words[:n-1]
 	}
@@ -33,13 +33,13 @@ func tracingOf(words []string) (t tracing, _ error) {
 	return t, nil
 }
 
-// covers says whether an operation is meant.
-func (t tracing) covers(op *cib.Element) bool {
+// matches says whether an operation is meant.
+func (t traceSpec) matches(op *cib.Element) bool {
 	return op.Name() == "op" && op.Get("id-ref") == "" && (t.op == "" || op.Get("name") == t.op) && (t.interval == "" || sameInterval(op.Get("interval"), t.interval))
 }
 
 // recurs says whether only recurring operations are meant. Those run only if they are configured.
-func (t tracing) recurs() bool {
+func (t traceSpec) recurs() bool {
 	return t.interval == "" && t.op == "monitor" || t.interval != "" && !sameInterval(t.interval, "0")
 }
 
@@ -52,7 +52,7 @@ func sameInterval(a, b string) bool {
 
 // resourceTrace has an agent's operations write traces.
 func resourceTrace(ctx context.Context, c *Call) error {
-	t, err := tracingOf(c.Args[1:])
+	t, err := parseTraceSpec(c.Args[1:])
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func resourceTrace(ctx context.Context, c *Call) error {
 		v, found := effective.Read(root, c.Now()), false
 		for _, p := range change.Primitives(e) {
 			if r, ok := v.Resource(p.ID()); ok {
-				if ops := t.operations(v, r, p, root); slices.ContainsFunc(ops.Children(), t.covers) {
+				if ops := t.operations(v, r, p, root); slices.ContainsFunc(ops.Children(), t.matches) {
 					root, found = change.With(root, p, withOperations(p, t.traced(v, ops))), true
 				}
 			}
@@ -75,31 +75,31 @@ func resourceTrace(ctx context.Context, c *Call) error {
 		return root, nil
 	}, nil)
 	if err == nil {
-		c.warnOfMuteAgents(after, ids)
+		c.warnOfUntraceable(after, ids)
 	}
 	return err
 }
 
-// warnOfMuteAgents names the primitives in resources whose agents write no traces.
-func (c *Call) warnOfMuteAgents(root *cib.Element, ids []string) {
-	var mute []string
+// warnOfUntraceable names the primitives in resources whose agents write no traces.
+func (c *Call) warnOfUntraceable(root *cib.Element, ids []string) {
+	var untraceable []string
 	v := effective.Read(root, c.Now())
 	for _, id := range ids {
 		e, _ := change.Resource(root, id)
 		for _, p := range change.Primitives(e) {
 			if r, ok := v.Resource(p.ID()); ok && (r.Class != "ocf" || r.Provider == "systole") {
-				mute = append(mute, p.ID())
+				untraceable = append(untraceable, p.ID())
 			}
 		}
 	}
-	if len(mute) > 0 {
-		c.Warn("%s: only shell agents write traces; see journalctl -u systoled for this agent's output", strings.Join(mute, ", "))
+	if len(untraceable) > 0 {
+		c.Warn("%s: only shell agents write traces; see journalctl -u systoled for this agent's output", strings.Join(untraceable, ", "))
 	}
 }
 
 // operations returns the operations of the primitive p, with an entry of its own for each that is to be traced. One that it shares
 // with others, by a template or an id-ref, is copied, so that it keeps its settings and the others are not traced.
-func (t tracing) operations(v *effective.View, r effective.Resource, p, root *cib.Element) *cib.Element {
+func (t traceSpec) operations(v *effective.View, r effective.Resource, p, root *cib.Element) *cib.Element {
 	ops := cmp.Or(p.Child("operations"), cib.New("operations"))
 	borrowed := ops.Get("id-ref") != ""
 	if borrowed {
@@ -107,13 +107,13 @@ func (t tracing) operations(v *effective.View, r effective.Resource, p, root *ci
 	}
 	add := func(op *cib.Element) { ops = ops.Append(change.WithFreeIDs(op, root.Child("configuration"), ops)) }
 	for _, shared := range r.Ops {
-		if ops.Find(shared.ID) != nil || !borrowed && !t.covers(shared.Source) {
+		if ops.Find(shared.ID) != nil || !borrowed && !t.matches(shared.Source) {
 			continue
 		}
 		if at := ops.IndexFunc(func(o *cib.Element) bool { return o.Get("id-ref") == shared.ID }); at >= 0 {
 			ops = ops.RemoveChild(at)
 		}
-		add(copied(shared.Source, r.ID+"-"))
+		add(withIDPrefix(shared.Source, r.ID+"-"))
 	}
 	wanted := []string{t.op}
 	if t.op == "" {
@@ -123,7 +123,7 @@ func (t tracing) operations(v *effective.View, r effective.Resource, p, root *ci
 		}
 	}
 	for _, name := range wanted {
-		if !t.recurs() && ops.IndexFunc(tracing{op: name, interval: t.interval}.covers) < 0 {
+		if !t.recurs() && ops.IndexFunc(traceSpec{op: name, interval: t.interval}.matches) < 0 {
 			add(cib.New("op", "id", r.ID+"-"+name+"-0", "name", name, "interval", "0"))
 		}
 	}
@@ -131,12 +131,12 @@ func (t tracing) operations(v *effective.View, r effective.Resource, p, root *ci
 }
 
 // traced gives the operations that are meant the parameters for tracing.
-func (t tracing) traced(v *effective.View, ops *cib.Element) *cib.Element {
+func (t traceSpec) traced(v *effective.View, ops *cib.Element) *cib.Element {
 	for i, op := range ops.Children() {
 		for _, p := range []namedValue{{"trace_ra", "1"}, {"trace_dir", t.dir}} {
-			if t.covers(op) && p.Value != "" {
+			if t.matches(op) && p.Value != "" {
 				at := change.Attr{Tag: "instance_attributes", Name: p.Name, Default: op.ID() + "-instance_attributes"}
-				op, _, _ = change.Set(op, at.Aim(v, op, nil), p.Value)
+				op, _, _ = change.Set(op, at.Target(v, op, nil), p.Value)
 			}
 		}
 		ops = ops.ReplaceChild(i, op)
@@ -146,7 +146,7 @@ func (t tracing) traced(v *effective.View, ops *cib.Element) *cib.Element {
 
 // resourceUntrace ends tracing.
 func resourceUntrace(ctx context.Context, c *Call) error {
-	t, err := tracingOf(c.Args[1:])
+	t, err := parseTraceSpec(c.Args[1:])
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func resourceUntrace(ctx context.Context, c *Call) error {
 }
 
 // untraced takes the parameters for tracing away, and with them the sets and operations that were there only for them.
-func (t tracing) untraced(ops *cib.Element) *cib.Element {
+func (t traceSpec) untraced(ops *cib.Element) *cib.Element {
 	for i, op := range slices.Backward(ops.Children()) {
 		bare := op
 		for _, name := range []string{"trace_ra", "trace_dir"} {
@@ -180,7 +180,7 @@ func (t tracing) untraced(ops *cib.Element) *cib.Element {
 			}
 		}
 		switch {
-		case bare == op || !t.covers(op):
+		case bare == op || !t.matches(op):
 		case len(bare.Children()) == 0 && len(bare.AttrList()) == 3 && sameInterval(bare.Get("interval"), "0"): // id, name and interval
 			ops = ops.RemoveChild(i)
 		default:
@@ -202,13 +202,13 @@ func withOperations(p, ops *cib.Element) *cib.Element {
 	}
 }
 
-// copied is an element with a prefix before all of its ids.
-func copied(e *cib.Element, prefix string) *cib.Element {
+// withIDPrefix is an element with a prefix before all of its ids.
+func withIDPrefix(e *cib.Element, prefix string) *cib.Element {
 	if e.ID() != "" {
 		e = e.With("id", prefix+e.ID())
 	}
 	for i, c := range e.Children() {
-		e = e.ReplaceChild(i, copied(c, prefix))
+		e = e.ReplaceChild(i, withIDPrefix(c, prefix))
 	}
 	return e
 }

@@ -43,7 +43,7 @@ func ParsePlain(path string) *cib.Element {
 	}
 	defer f.Close()
 	st, err := f.Stat()
-	if err != nil || !st.Mode().IsRegular() || st.Size() > cib.DefaultMaxBytes || roomFor(int(st.Size())) != nil {
+	if err != nil || !st.Mode().IsRegular() || st.Size() > cib.DefaultMaxBytes || checkMemory(int(st.Size())) != nil {
 		return nil
 	}
 	return cib.ParsePlain(f)
@@ -90,7 +90,7 @@ func limited(doc []byte) ([]byte, error) {
 	if len(doc) > cib.DefaultMaxBytes {
 		return nil, exit.Errorf(exit.DataErr, "the document is larger than %d MiB", cib.DefaultMaxBytes>>20)
 	}
-	if err := roomFor(len(doc)); err != nil {
+	if err := checkMemory(len(doc)); err != nil {
 		return nil, err
 	}
 	return plaintext.Read(doc), nil

@@ -12,9 +12,9 @@ import (
 // memoryPerByte is what a tool takes for each byte of a document, measured with crm_verify.
 const memoryPerByte = 20
 
-// roomFor refuses a document that does not fit into the memory this process may have
+// checkMemory refuses a document that does not fit into the memory this process may have
 // (ulimit -v): Go ends a program that has run out without saying for what.
-func roomFor(size int) error {
+func checkMemory(size int) error {
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_AS, &limit) != nil || limit.Cur == unix.RLIM_INFINITY {
 		return nil

@@ -17,7 +17,7 @@ import (
 func (s *Source) As(name string) *Source {
 	c := *s
 	if name != "" {
-		c.user, c.tried = name, true
+		c.user, c.enforceACL = name, true
 	}
 	return &c
 }
@@ -36,40 +36,40 @@ func Account(name string) acl.User {
 	return who
 }
 
-// sight is what the user has of a file; nil is everything.
-func (s *Source) sight(c *cib.CIB) (*acl.Sight, error) {
-	if !s.tried || s.user == "root" || s.user == "hacluster" {
+// aclView is what the user has of a file; nil is everything.
+func (s *Source) aclView(c *cib.CIB) (*acl.Sight, error) {
+	if !s.enforceACL || s.user == "root" || s.user == "hacluster" {
 		return nil, nil
 	}
 	return acl.Look(c, Account(s.user), time.Now(), nil)
 }
 
-// seen is as much of a file as the user may read.
-func (s *Source) seen(c *cib.CIB) (*cib.CIB, error) {
-	sight, err := s.sight(c)
-	if err != nil || sight == nil {
+// readable is as much of a file as the user may read.
+func (s *Source) readable(c *cib.CIB) (*cib.CIB, error) {
+	view, err := s.aclView(c)
+	if err != nil || view == nil {
 		return c, err
 	}
-	return cib.FromRoot(sight.Shown())
+	return cib.FromRoot(view.Shown())
 }
 
 // permitted are the operations that do to the whole file what ops do to the part that the user sees.
 func (s *Source) permitted(whole *cib.CIB, ops []cib.Op) ([]cib.Op, error) {
-	sight, err := s.sight(whole)
-	if err != nil || sight == nil || sight.Writes() && sight.Reads() {
+	view, err := s.aclView(whole)
+	if err != nil || view == nil || view.Writes() && view.Reads() {
 		return ops, err
 	}
 	if slices.ContainsFunc(ops, func(op cib.Op) bool { return op.Kind == cib.OpBump }) {
 		return nil, exit.Errorf(exit.InsufficientPriv, "user %s may not change the CIB version, because that requires write access to the whole CIB", s.user)
 	}
-	shown, err := cib.FromRoot(sight.Shown())
+	shown, err := cib.FromRoot(view.Shown())
 	if err != nil {
 		return nil, err
 	}
 	if shown, err = shown.Apply(ops, nil, cib.Stamp{}); err != nil {
 		return nil, err
 	}
-	after, err := sight.Change(shown.Root())
+	after, err := view.Change(shown.Root())
 	if err != nil {
 		return nil, err
 	}

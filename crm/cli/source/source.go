@@ -21,16 +21,16 @@ import (
 // for a missing file, 4 for missing permission, 103 for a lost race, 106
 // without quorum, 78 for a CIB that is not valid.
 type Source struct {
-	place  Place
-	client *api.Client // nil unless live
-	user   string
-	tried  bool // the user was named, and so is held to the access lists of a file
-	bare   bool // see Configuration
+	place      Place
+	client     *api.Client // nil unless live
+	user       string
+	enforceACL bool // the user was named, and so is held to the access lists of a file
+	configOnly bool // see Configuration
 }
 
 // Open finds the CIB the environment names. Nothing is read or dialled yet.
 func Open(env func(string) string) *Source {
-	s := &Source{place: Locate(env), user: env("CIB_user"), tried: env("CIB_user") != ""}
+	s := &Source{place: Locate(env), user: env("CIB_user"), enforceACL: env("CIB_user") != ""}
 	if s.place.Kind == Live {
 		s.client = api.NewClient(s.place.Path)
 	}
@@ -99,7 +99,7 @@ func (s *Source) variable() string {
 // may have a hundred times as much status as configuration, they read and change only the latter.
 func (s *Source) Configuration() *Source {
 	c := *s
-	c.bare = true
+	c.configOnly = true
 	return &c
 }
 
@@ -112,13 +112,13 @@ func (s *Source) ReadLocal(ctx context.Context) (*cib.CIB, error) { return s.rea
 
 func (s *Source) read(ctx context.Context, local bool) (*cib.CIB, error) {
 	if s.client == nil {
-		c, err := s.present()
+		c, err := s.readUpgraded()
 		if err != nil {
 			return nil, err
 		}
-		return s.seen(c)
+		return s.readable(c)
 	}
-	reply, err := s.ask(ctx, local)
+	reply, err := s.fetch(ctx, local)
 	if err != nil {
 		return nil, Coded(err)
 	}
@@ -129,15 +129,15 @@ func (s *Source) read(ctx context.Context, local bool) (*cib.CIB, error) {
 	return c, nil
 }
 
-func (s *Source) ask(ctx context.Context, local bool) (api.CIBReply, error) {
-	if s.bare && !local {
+func (s *Source) fetch(ctx context.Context, local bool) (api.CIBReply, error) {
+	if s.configOnly && !local {
 		return s.client.Configuration(ctx)
 	}
 	return s.client.CIB(ctx, local)
 }
 
-// present is the file in words that this program understands. A change of it writes all of it.
-func (s *Source) present() (*cib.CIB, error) {
+// readUpgraded is the file in words that this program understands. A change of it writes all of it.
+func (s *Source) readUpgraded() (*cib.CIB, error) {
 	c, err := s.readFile()
 	if err != nil {
 		return nil, err
@@ -231,7 +231,7 @@ func (s *Source) Write(ctx context.Context, c Change) (version, output string, e
 }
 
 func (s *Source) writeFile(c Change) (version, output string, err error) {
-	before, err := s.present()
+	before, err := s.readUpgraded()
 	if err != nil {
 		return "", "", err
 	}

@@ -30,17 +30,17 @@ var AttrdUpdater = call.Tool{
 		},
 		{
 			Name: "update-delay", Short: "Y", Help: "change only the attribute's delay; the new delay is `time`, or the value of -d if no time is given",
-			Bare: " ", Takes: "pattern node", Refuses: "all",
+			NoOptValue: " ", Takes: "pattern node", Refuses: "all",
 		},
 		{Name: "query", Short: "Q", Help: "print the value", Takes: "pattern node all", ReadOnly: true},
 		{Name: "delete", Short: "D", Help: "delete the attribute", Takes: "pattern node", Refuses: "all"},
 		{Name: "refresh", Short: "R", Help: "ignored; every value is written to the CIB, immediately or after its delay", Takes: "node", ReadOnly: true},
 	},
 	// Agents give the same options to every call.
-	Always:   "name delay set private section quiet wait lifetime",
-	Ranked:   "refresh query",
-	Rivals:   []string{"name pattern", "all node"},
-	Optional: []string{"-Y", "--update-delay", "--update-delay-only"},
+	GlobalOptions: "name delay set private section quiet wait lifetime",
+	Precedence:    "refresh query",
+	Exclusive:     []string{"name pattern", "all node"},
+	OptionalValue: []string{"-Y", "--update-delay", "--update-delay-only"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var a attrdCall
 		fs.StringVarP(&a.Name, "name", "n", "", "name of the attribute")
@@ -56,7 +56,7 @@ var AttrdUpdater = call.Tool{
 		fs.BoolP("quiet", "q", false, "ignored; updates never print anything")
 		call.Hide(fs, "set", "section", "lifetime", "wait", "quiet")
 		call.Alias(fs, "value", "v", "update")
-		fs.SetNormalizeFunc(renamed(map[string]string{"update-delay-only": "update-delay"}))
+		fs.SetNormalizeFunc(longAliases(map[string]string{"update-delay-only": "update-delay"}))
 		return onCluster(func(p *program, _ []string) error { return a.run(p) })
 	},
 }.Run
@@ -84,7 +84,7 @@ func (a *attrdCall) run(p *program) (err error) {
 	}
 	switch p.Command {
 	case "query":
-		return askAttrd(p, a.AttrUpdate, a.pattern)
+		return queryAttrd(p, a.AttrUpdate, a.pattern)
 	case "update", "update-both":
 		a.Value = &p.Value
 	case "update-delay":
@@ -128,7 +128,7 @@ func (p *program) chosenAttributes(u api.AttrUpdate, pattern string) ([]api.Attr
 	return matching(list, pattern)
 }
 
-func askAttrd(p *program, u api.AttrUpdate, pattern string) error {
+func queryAttrd(p *program, u api.AttrUpdate, pattern string) error {
 	list, err := p.chosenAttributes(u, pattern)
 	if err != nil {
 		return err

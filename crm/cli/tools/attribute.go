@@ -38,20 +38,20 @@ var CrmAttribute = crmAttribute.Run
 const whichAttribute = "name id set-name pattern promotion lifetime node type utilization"
 
 var crmAttribute = call.Tool{
-	Name:     "crm_attribute",
-	About:    "query and change cluster options and node attributes",
-	Notes:    "\nExample: record which site a node is in\n  crm_attribute --node a --name site --update north\n",
-	Optional: []string{"-p", "--promotion"},
+	Name:          "crm_attribute",
+	About:         "query and change cluster options and node attributes",
+	Notes:         "\nExample: record which site a node is in\n  crm_attribute --node a --name site --update north\n",
+	OptionalValue: []string{"-p", "--promotion"},
 	Commands: []call.Command{
 		{Name: "query", Short: "G", Help: "print the value", ReadOnly: true},
 		{Name: "update", Short: "v", Help: "set the `value`"},
 		{Name: "delete", Short: "D", Help: "delete the attribute or option"},
 		{Name: "list-options", Help: "list the options of this `type`: cluster", Takes: "all", ReadOnly: true},
 	},
-	Default:   "query",
-	Always:    whichAttribute + " default quiet inhibit-policy-engine",
-	Rivals:    []string{"pattern promotion name", "pattern id"},
-	Narrowing: "node",
+	Default:       "query",
+	GlobalOptions: whichAttribute + " default quiet inhibit-policy-engine",
+	Exclusive:     []string{"pattern promotion name", "pattern id"},
+	Narrowing:     "node",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var a attribute
 		fs.StringVarP(&a.name, "name", "n", "", "name of the attribute or option")
@@ -71,7 +71,7 @@ var crmAttribute = call.Tool{
 		fs.BoolP("inhibit-policy-engine", "!", false, "ignored; the cluster reacts to every change")
 		call.Hide(fs, "inhibit-policy-engine")
 		fs.Lookup("promotion").NoOptDefVal = " "
-		fs.SetNormalizeFunc(renamed(map[string]string{
+		fs.SetNormalizeFunc(longAliases(map[string]string{
 			"attr-name": "name", "attr-value": "update", "attr-id": "id", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node",
 		}))
 		return onCluster(func(p *program, _ []string) error {
@@ -100,8 +100,8 @@ func (a *attribute) lifetime(fs *pflag.FlagSet) {
 	})
 }
 
-// renamed lets old long options stand for new ones.
-func renamed(names map[string]string) func(*pflag.FlagSet, string) pflag.NormalizedName {
+// longAliases lets old long options stand for new ones.
+func longAliases(names map[string]string) func(*pflag.FlagSet, string) pflag.NormalizedName {
 	return func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if n, ok := names[name]; ok {
 			name = n
@@ -122,7 +122,7 @@ func (a *attribute) run(p *program) error {
 		a.name = "master-" + rsc
 		a.typ = cmp.Or(a.typ, "status")
 	}
-	if err := a.place(p); err != nil {
+	if err := a.resolveSection(p); err != nil {
 		return err
 	}
 	switch {
@@ -131,11 +131,11 @@ func (a *attribute) run(p *program) error {
 	case a.hasValue:
 		return a.update(p)
 	}
-	return a.ask(p)
+	return a.query(p)
 }
 
-// place decides which section the attribute is in, and of which node.
-func (a *attribute) place(p *program) error {
+// resolveSection decides which section the attribute is in, and of which node.
+func (a *attribute) resolveSection(p *program) error {
 	if a.typ == "" {
 		a.typ = "crm_config"
 		if a.node != "" || a.utilization {
@@ -210,15 +210,15 @@ func (a *attribute) owner(root *cib.Element) (grown, owner *cib.Element, at chan
 	return grown, owner, at, nil
 }
 
-// on is the node that the rules of the owner's sets may ask about.
-func (a *attribute) on(v *effective.View, owner *cib.Element) effective.Attributes {
+// ruleAttributes is the node that the rules of the owner's sets may ask about.
+func (a *attribute) ruleAttributes(v *effective.View, owner *cib.Element) effective.Attributes {
 	if a.typ != "nodes" {
 		return nil
 	}
 	return v.Node(owner.Get("uname"))
 }
 
-func (a *attribute) ask(p *program) (err error) {
+func (a *attribute) query(p *program) (err error) {
 	var list []api.Attr
 	switch {
 	case a.typ == "crm_config" && a.name == "dc-version" && p.src.Live():
@@ -231,7 +231,7 @@ func (a *attribute) ask(p *program) (err error) {
 			list = []api.Attr{{Name: a.name, Value: options.Version}}
 		}
 	case a.typ == "status" && (a.set != "" || a.id != ""):
-		_, pairs, err := a.recorded(p)
+		_, pairs, err := a.findTransient(p)
 		if err != nil {
 			return err
 		}
@@ -252,7 +252,7 @@ func (a *attribute) ask(p *program) (err error) {
 			return err
 		}
 		v := effective.Read(c.Root(), p.now)
-		if set, _ := v.Origin(owner, at.Tag, at.Name, a.on(v, owner)); set != nil && at.Set == "" && at.ID == "" {
+		if set, _ := v.Origin(owner, at.Tag, at.Name, a.ruleAttributes(v, owner)); set != nil && at.Set == "" && at.ID == "" {
 			values := map[string]string{}
 			v.Pairs(values, set)
 			list = []api.Attr{{Name: at.Name, Value: values[at.Name]}}
@@ -294,7 +294,7 @@ func (a *attribute) update(p *program) error {
 		if a.pattern != "" {
 			return a.updateMatching(p, &a.value)
 		}
-		if err := a.aimAtID(p); err != nil {
+		if err := a.resolveID(p); err != nil {
 			return err
 		}
 		err := p.setTransient(api.AttrUpdate{Node: a.node, Name: a.name, Value: &a.value, Set: a.set})
@@ -310,11 +310,11 @@ func (a *attribute) update(p *program) error {
 			return nil, err
 		}
 		v := effective.Read(grown, p.now)
-		at = at.Aim(v, owner, a.on(v, owner))
+		at = at.Target(v, owner, a.ruleAttributes(v, owner))
 		if a.name == "" && len(change.Find(owner, at)) == 0 {
 			return nil, exit.Errorf(exit.NoSuch, "there is no attribute with the id %s; to create one, specify its name with -n", a.id)
 		}
-		changed, _, _ := change.Set(owner, at, counted(a.name, a.value, func() string {
+		changed, _, _ := change.Set(owner, at, applyIncrement(a.name, a.value, func() string {
 			if f := change.Find(owner, at); len(f) > 0 {
 				return f[0].Value
 			}
@@ -325,12 +325,12 @@ func (a *attribute) update(p *program) error {
 	return err
 }
 
-// aimAtID finds the set of the transient attribute that --id names. A new one cannot get an id of the caller's choice.
-func (a *attribute) aimAtID(p *program) error {
+// resolveID finds the set of the transient attribute that --id names. A new one cannot get an id of the caller's choice.
+func (a *attribute) resolveID(p *program) error {
 	if a.id == "" {
 		return nil
 	}
-	state, pairs, err := a.recorded(p)
+	state, pairs, err := a.findTransient(p)
 	switch {
 	case err != nil:
 		return err
@@ -410,7 +410,7 @@ func deletable(found []change.Found, owner string) error {
 func (a *attribute) deleteTransient(p *program) (err error) {
 	var had []change.Found
 	if a.id != "" || !p.src.Live() {
-		if _, had, err = a.recorded(p); err != nil || len(had) == 0 {
+		if _, had, err = a.findTransient(p); err != nil || len(had) == 0 {
 			return err
 		}
 		if err := deletable(had, a.node); err != nil {
@@ -425,8 +425,8 @@ func (a *attribute) deleteTransient(p *program) (err error) {
 	return err
 }
 
-// recorded finds the node's state and the transient attributes that are meant in the CIB, because only there do they have sets and ids.
-func (a *attribute) recorded(p *program) (state *cib.Element, pairs []change.Found, err error) {
+// findTransient finds the node's state and the transient attributes that are meant in the CIB, because only there do they have sets and ids.
+func (a *attribute) findTransient(p *program) (state *cib.Element, pairs []change.Found, err error) {
 	c, err := p.src.Read(p.Ctx)
 	if err != nil {
 		return nil, nil, err
@@ -435,9 +435,9 @@ func (a *attribute) recorded(p *program) (state *cib.Element, pairs []change.Fou
 	return state, change.Find(state.Child("transient_attributes"), change.Attr{Tag: "instance_attributes", Name: a.name, Set: a.set, ID: a.id}), nil
 }
 
-// counted carries out value++ and value+=N (also written with the attribute's
+// applyIncrement carries out value++ and value+=N (also written with the attribute's
 // own name) on an attribute that is there; any other value is taken as it is.
-func counted(name, value string, old func() string) string {
+func applyIncrement(name, value string, old func() string) string {
 	before := old()
 	if before == "" {
 		return value

@@ -47,9 +47,9 @@ var CrmStandby = call.Tool{
 		{Name: "update", Short: "v", Help: "set standby mode to `value` (on or off)"},
 		{Name: "delete", Short: "D", Help: "let the node run resources again"},
 	},
-	Default:   "query",
-	Always:    "lifetime node id quiet",
-	Narrowing: "node",
+	Default:       "query",
+	GlobalOptions: "lifetime node id quiet",
+	Narrowing:     "node",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := attribute{name: "standby"}
 		a.lifetime(fs)
@@ -57,7 +57,7 @@ var CrmStandby = call.Tool{
 		fs.StringVarP(&a.id, "id", "i", "", "id of the nvpair")
 		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print only the value")
 		call.Alias(fs, "node-old", "U", "node")
-		fs.SetNormalizeFunc(renamed(map[string]string{"attr-value": "update", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node"}))
+		fs.SetNormalizeFunc(longAliases(map[string]string{"attr-value": "update", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node"}))
 		return onCluster(func(p *program, _ []string) error {
 			a.command(p)
 			if a.hasValue || a.del {
@@ -70,7 +70,7 @@ var CrmStandby = call.Tool{
 				}
 				return a.endStandby(p)
 			}
-			return a.askStandby(p)
+			return a.queryStandby(p)
 		})
 	},
 }.Run
@@ -87,8 +87,8 @@ func (a *attribute) endStandby(p *program) error {
 	return now.run(p)
 }
 
-// askStandby looks at the permanent attribute first, then at the transient one.
-func (a *attribute) askStandby(p *program) error {
+// queryStandby looks at the permanent attribute first, then at the transient one.
+func (a *attribute) queryStandby(p *program) error {
 	if a.node != "" && a.node != "localhost" {
 		if _, err := p.stateWith(a.node); err != nil {
 			return err

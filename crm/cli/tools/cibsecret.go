@@ -24,10 +24,10 @@ import (
 
 // Cibsecret is cibsecret: parameters whose values are not in the CIB.
 var Cibsecret = call.Tool{
-	Name:     "cibsecret",
-	About:    "keep sensitive resource parameters out of the CIB",
-	TextOnly: true,
-	Words:    true,
+	Name:      "cibsecret",
+	About:     "keep sensitive resource parameters out of the CIB",
+	TextOnly:  true,
+	TakesArgs: true,
 	Notes: `
 Commands:
   set RESOURCE PARAMETER [VALUE]   store a secret; without VALUE, prompt for it or read it from standard input
@@ -64,11 +64,11 @@ Example: give a database its password without leaving it in the shell's history
 type secretCall struct {
 	*program
 	key   secret.Key
-	apart bool // from the CIB
+	noCIB bool // from the CIB
 	admin secret.Admin
 }
 
-func runSecret(p *program, args []string, apart bool) error {
+func runSecret(p *program, args []string, noCIB bool) error {
 	if len(args) == 0 {
 		return exit.Errorf(exit.Usage, "specify a command: set, get, check, stash, unstash, delete or sync")
 	}
@@ -76,11 +76,11 @@ func runSecret(p *program, args []string, apart bool) error {
 	if err != nil {
 		return err
 	}
-	c := &secretCall{program: p, apart: apart, admin: secret.Admin{API: client}}
+	c := &secretCall{program: p, noCIB: noCIB, admin: secret.Admin{API: client}}
 	verb, args := args[0], args[1:]
 	if verb == "sync" && len(args) == 0 {
 		late, err := c.admin.Sync(p.Ctx)
-		return c.spread(late, err)
+		return c.warnIfLate(late, err)
 	}
 	run, known := map[string]func([]string) error{
 		"set": c.set, "get": c.get, "check": c.check, "stash": c.stash, "unstash": c.unstash, "delete": c.delete,
@@ -91,7 +91,7 @@ func runSecret(p *program, args []string, apart bool) error {
 	if len(args) < 2 || (len(args) > 2 && verb != "set") || len(args) > 3 {
 		return exit.Errorf(exit.Usage, "usage: %s RESOURCE PARAMETER", verb)
 	}
-	if apart && (verb == "stash" || verb == "unstash") {
+	if noCIB && (verb == "stash" || verb == "unstash") {
 		return exit.Errorf(exit.Usage, "%s moves a value between the CIB and the secret store, so it cannot be used with -C", verb)
 	}
 	c.key = secret.Key{Resource: args[0], Parameter: args[1]}
@@ -101,8 +101,8 @@ func runSecret(p *program, args []string, apart bool) error {
 	return run(args[2:])
 }
 
-// spread tells which nodes are late.
-func (c *secretCall) spread(s secret.Spread, err error) error {
+// warnIfLate tells which nodes are late.
+func (c *secretCall) warnIfLate(s secret.Spread, err error) error {
 	if err != nil {
 		return source.Coded(err)
 	}
@@ -130,8 +130,8 @@ func (c *secretCall) values(root *cib.Element) ([]string, error) {
 	return v.PossibleParams(r)[c.key.Parameter], nil
 }
 
-// own are the pairs of the parameter that belong to the resource itself, and not to a template, a group or a shared set.
-func (c *secretCall) own(e *cib.Element) []change.Found {
+// ownPairs are the pairs of the parameter that belong to the resource itself, and not to a template, a group or a shared set.
+func (c *secretCall) ownPairs(e *cib.Element) []change.Found {
 	return slices.DeleteFunc(change.Find(e, c.attr()), func(f change.Found) bool { return f.Pair.Get("id-ref") != "" })
 }
 
@@ -152,7 +152,7 @@ func (c *secretCall) replace(from, to string) error {
 			return nil, c.noResource()
 		}
 		changed := e
-		for _, f := range c.own(e) {
+		for _, f := range c.ownPairs(e) {
 			switch at := (change.Attr{Tag: f.Set.Name(), Set: f.Set.ID(), ID: f.Pair.ID(), Name: f.Name}); {
 			case f.Value != from:
 			case to == "":
@@ -176,10 +176,10 @@ func (c *secretCall) replace(from, to string) error {
 	return err
 }
 
-// keep stores a value, then has the CIB refer to it in the place of old: a reference is never
+// store stores a value, then has the CIB refer to it in the place of old: a reference is never
 // there before what it refers to.
-func (c *secretCall) keep(old string, value []byte) error {
-	if err := c.spread(c.admin.Set(c.Ctx, secret.Change{Key: c.key, Value: value})); err != nil || c.apart {
+func (c *secretCall) store(old string, value []byte) error {
+	if err := c.warnIfLate(c.admin.Set(c.Ctx, secret.Change{Key: c.key, Value: value})); err != nil || c.noCIB {
 		return err
 	}
 	return c.replace(old, secret.Reference)
@@ -199,8 +199,8 @@ func (c *secretCall) renewsAlone() bool {
 }
 
 func (c *secretCall) set(args []string) error {
-	c.apart = c.apart || c.renewsAlone()
-	if !c.apart {
+	c.noCIB = c.noCIB || c.renewsAlone()
+	if !c.noCIB {
 		doc, err := c.src.Read(c.Ctx)
 		if err != nil {
 			return err
@@ -209,7 +209,7 @@ func (c *secretCall) set(args []string) error {
 		if err != nil {
 			return fmt.Errorf("%w; to store the secret before you configure the resource, add -C", err)
 		}
-		if e, _ := change.Resource(doc.Root(), c.key.Resource); len(c.own(e)) > 0 && !slices.Contains(values, secret.Reference) {
+		if e, _ := change.Resource(doc.Root(), c.key.Resource); len(c.ownPairs(e)) > 0 && !slices.Contains(values, secret.Reference) {
 			return exit.Errorf(exit.Exists, "the CIB already has a value for parameter %s of resource %s: use \"cibsecret stash\" to turn that value into a secret, or delete the value from the CIB first", c.key.Parameter, c.key.Resource)
 		}
 	}
@@ -217,7 +217,7 @@ func (c *secretCall) set(args []string) error {
 	if err != nil {
 		return err
 	}
-	return c.keep(secret.Reference, value)
+	return c.store(secret.Reference, value)
 }
 
 // maxTyped bounds a value read from a stream.
@@ -265,7 +265,7 @@ func (c *secretCall) check([]string) error {
 	if _, err := c.admin.Get(c.Ctx, c.key); err != nil {
 		return source.Coded(err)
 	}
-	if c.apart {
+	if c.noCIB {
 		return nil
 	}
 	values, err := c.inCIB()
@@ -287,7 +287,7 @@ func (c *secretCall) stash([]string) error {
 	case len(values) > 1:
 		return exit.Errorf(exit.Config, "rules define %d different values for %s of %s, but a secret can have only one value: remove all but one of the values first", len(values), c.key.Parameter, c.key.Resource)
 	}
-	if err := c.keep(values[0], []byte(values[0])); err != nil {
+	if err := c.store(values[0], []byte(values[0])); err != nil {
 		return err
 	}
 	c.IO.Errorf("the plain-text value remains in the configuration history, and in any template, group or shared set from which it was inherited; if other users can read any of these, set a new value for the secret")
@@ -302,12 +302,12 @@ func (c *secretCall) unstash([]string) error {
 	if err := c.replace(secret.Reference, string(v.Value)); err != nil {
 		return err
 	}
-	return c.spread(c.admin.Set(c.Ctx, secret.Change{Key: c.key, Delete: true}))
+	return c.warnIfLate(c.admin.Set(c.Ctx, secret.Change{Key: c.key, Delete: true}))
 }
 
 // delete takes the reference away first: what refers to a secret finds it.
 func (c *secretCall) delete([]string) error {
-	if !c.apart {
+	if !c.noCIB {
 		values, err := c.inCIB()
 		if slices.Contains(values, secret.Reference) {
 			err = c.replace(secret.Reference, "")
@@ -316,7 +316,7 @@ func (c *secretCall) delete([]string) error {
 			return err
 		}
 	}
-	return c.spread(c.admin.Set(c.Ctx, secret.Change{Key: c.key, Delete: true}))
+	return c.warnIfLate(c.admin.Set(c.Ctx, secret.Change{Key: c.key, Delete: true}))
 }
 
 // SecretArgs are the arguments of cibsecret for "crm resource secret", which takes

@@ -15,7 +15,7 @@ import (
 // CorosyncCmapctl is corosync-cmapctl with the keys that pcs and fence_scsi use. "pcs quorum unblock" asks whether this node waits
 // and which nodes have joined, confirms with stonith_admin that the others are off, and then cancels the wait.
 func CorosyncCmapctl(ctx context.Context, stdio *cli.IO, args []string) int {
-	return corosync(ctx, stdio, "corosync-cmapctl", args, func(st api.Status) error {
+	return runCorosyncTool(ctx, stdio, "corosync-cmapctl", args, func(st api.Status) error {
 		option, names := "", args
 		if len(args) > 0 && strings.HasPrefix(args[0], "-") {
 			option, names = args[0], args[1:]
@@ -37,7 +37,7 @@ func CorosyncCmapctl(ctx context.Context, stdio *cli.IO, args []string) int {
 				stdio.Printf("%s\n", keys[i])
 			}
 		case option == "-s" && len(names) > 0 && names[0] == "quorum.cancel_wait_for_all":
-			if waits(st) {
+			if pairWaits(st) {
 				return refuseVotes(st)
 			}
 		default:
@@ -47,8 +47,8 @@ func CorosyncCmapctl(ctx context.Context, stdio *cli.IO, args []string) int {
 	})
 }
 
-// waits says whether this is a machine of a pair that has no proof that its peer is off.
-func waits(st api.Status) bool { return st.Pair != nil && pair.Waits(st.Pair.State) }
+// pairWaits says whether this is a machine of a pair that has no proof that its peer is off.
+func pairWaits(st api.Status) bool { return st.Pair != nil && pair.Waits(st.Pair.State) }
 
 type cmapKey struct {
 	name, kind string
@@ -62,15 +62,15 @@ func (k cmapKey) String() string { return fmt.Sprintf("%s (%s) = %v", k.name, k.
 func cmapKeys(st api.Status) []cmapKey {
 	var nodes, members []cmapKey
 	for _, n := range st.Nodes {
-		id, status := number(st, n.Name), "left"
-		if n.Name == st.Node || n.Online && !waits(st) { // a machine that waits shows its peer as it last heard it
+		id, status := nodeID(st, n.Name), "left"
+		if n.Name == st.Node || n.Online && !pairWaits(st) { // a machine that waits shows its peer as it last heard it
 			status = "joined"
 		}
 		nodes = append(nodes, cmapKey{fmt.Sprintf("nodelist.node.%d.name", id-1), "str", n.Name}, cmapKey{fmt.Sprintf("nodelist.node.%d.nodeid", id-1), "u32", id})
 		members = append(members, cmapKey{fmt.Sprintf("runtime.members.%d.status", id), "str", status})
 	}
 	waiting := 0
-	if waits(st) {
+	if pairWaits(st) {
 		waiting = 1
 	}
 	return append(slices.Concat(nodes, members), cmapKey{"runtime.votequorum.wait_for_all_status", "u8", waiting}, cmapKey{"totem.cluster_name", "str", st.Cluster})

@@ -19,7 +19,7 @@ import (
 // CorosyncQuorumtool is corosync-quorumtool, told from raft's membership: one
 // vote for each voter, quorum is the majority.
 func CorosyncQuorumtool(ctx context.Context, stdio *cli.IO, args []string) int {
-	return corosync(ctx, stdio, "corosync-quorumtool", args, func(st api.Status) error {
+	return runCorosyncTool(ctx, stdio, "corosync-quorumtool", args, func(st api.Status) error {
 		switch {
 		case hasOption(args, "ev"):
 			return refuseVotes(st)
@@ -76,12 +76,12 @@ func refuseVotes(st api.Status) error {
 
 // CorosyncCfgtool is corosync-cfgtool -s: the links of this node.
 func CorosyncCfgtool(ctx context.Context, stdio *cli.IO, args []string) int {
-	return corosync(ctx, stdio, "corosync-cfgtool", args, func(st api.Status) error {
+	return runCorosyncTool(ctx, stdio, "corosync-cfgtool", args, func(st api.Status) error {
 		if hasOption(args, "RLkHrlu") { // these ask for a change
 			return exit.Errorf(exit.Usage, `%q is not supported: use -s to print the links, "crm cluster link" to change them, or "systemctl reload systoled" to reload systole.conf`, strings.Join(args, " "))
 		}
 		ignoreOthers(stdio, "corosync-cfgtool", args, "sb")
-		stdio.Printf("Local node ID %d, transport systole\n", number(st, st.Node))
+		stdio.Printf("Local node ID %d, transport systole\n", nodeID(st, st.Node))
 		for _, n := range st.Nodes {
 			if n.Name == st.Node {
 				for id, own := range linksOf(n) {
@@ -113,7 +113,7 @@ func printLink(stdio *cli.IO, st api.Status, id int, own string) {
 		case id < len(links) && n.Online && (links[id].State == "up" || links[id].State == "unknown"):
 			state = "connected"
 		}
-		stdio.Printf("\t\tnodeid: %10d:\t%s\n", number(st, n.Name), state)
+		stdio.Printf("\t\tnodeid: %10d:\t%s\n", nodeID(st, n.Name), state)
 	}
 }
 
@@ -124,8 +124,8 @@ var corosyncHelp = map[string]string{
 	"corosync-cfgtool":    "corosync-cfgtool - show the links between this node and the others\n\nOptions:\n  -s   print the state of each link (the default)\n",
 }
 
-// corosync runs one of them on the live cluster.
-func corosync(ctx context.Context, stdio *cli.IO, name string, args []string, print func(api.Status) error) int {
+// runCorosyncTool runs one of them on the live cluster.
+func runCorosyncTool(ctx context.Context, stdio *cli.IO, name string, args []string, print func(api.Status) error) int {
 	if slices.Contains(args, "-h") || slices.Contains(args, "--help") {
 		stdio.Printf("%s", corosyncHelp[name])
 		return 0
@@ -140,9 +140,9 @@ func corosync(ctx context.Context, stdio *cli.IO, name string, args []string, pr
 	})(c, nil))
 }
 
-// number is a node's id, as crm_node prints it. Members have numbers for ids; a node that was only configured may have
+// nodeID is a node's id, as crm_node prints it. Members have numbers for ids; a node that was only configured may have
 // a word, and then gets a number above the others. An unknown node has 0.
-func number(st api.Status, name string) int {
+func nodeID(st api.Status, name string) int {
 	highest, place := 0, 0
 	for i, n := range st.Nodes {
 		id, _ := strconv.Atoi(n.ID)
@@ -179,7 +179,7 @@ func quorumStatus(stdio *cli.IO, st api.Status) {
 	if st.Quorum {
 		quorate = "Yes"
 	}
-	stdio.Printf("Quorum information\n------------------\nQuorum provider:  systole\nNodes:            %d\nNode ID:          %d\nRing ID:          %d.%x\nQuorate:          %s\n\n", len(st.Nodes), number(st, st.Node), number(st, st.DC), st.Term, quorate)
+	stdio.Printf("Quorum information\n------------------\nQuorum provider:  systole\nNodes:            %d\nNode ID:          %d\nRing ID:          %d.%x\nQuorate:          %s\n\n", len(st.Nodes), nodeID(st, st.Node), nodeID(st, st.DC), st.Term, quorate)
 	flags, needed := "", quorum.Of(all)
 	if st.Quorum {
 		flags = "Quorate"
@@ -204,6 +204,6 @@ func quorumMembers(stdio *cli.IO, st api.Status) {
 		if n.Name == st.Node {
 			local = " (local)"
 		}
-		stdio.Printf("%10d %10d         NR %s%s\n", number(st, n.Name), vote, n.Name, local)
+		stdio.Printf("%10d %10d         NR %s%s\n", nodeID(st, n.Name), vote, n.Name, local)
 	}
 }

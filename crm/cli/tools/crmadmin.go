@@ -15,20 +15,20 @@ import (
 
 // Crmadmin is crmadmin: the state of the controller.
 var Crmadmin = call.Tool{
-	Name:     "crmadmin",
-	About:    "show the state of the cluster controller",
-	Optional: []string{"-N", "--nodes"},
+	Name:          "crmadmin",
+	About:         "show the state of the cluster controller",
+	OptionalValue: []string{"-N", "--nodes"},
 	Commands: []call.Command{
 		{Name: "dc_lookup", Short: "D", Help: "print the node that is the DC", ReadOnly: true},
 		{Name: "status", Short: "S", Help: "print the state of the controller on a `node`", ReadOnly: true},
 		{
 			Name: "nodes", Short: "N", Help: "list the nodes of these `kinds`: all, or a comma-separated list of cluster, guest and remote",
-			Bare: "all", Takes: "bash-export", ReadOnly: true,
+			NoOptValue: "all", Takes: "bash-export", ReadOnly: true,
 		},
 		{Name: "pacemakerd", Short: "P", Help: "print the state of the daemon", Takes: "ipc-name", ReadOnly: true},
 	},
-	Ranked: "dc_lookup status pacemakerd",
-	Always: "quiet timeout",
+	Precedence:    "dc_lookup status pacemakerd",
+	GlobalOptions: "quiet timeout",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		bash := fs.BoolP("bash-export", "B", false, "list nodes as shell assignments")
 		quiet := fs.BoolP("quiet", "q", false, "print only the essential information")
@@ -36,14 +36,14 @@ var Crmadmin = call.Tool{
 		fs.StringP("ipc-name", "i", "", "ignored; the daemon identifies callers by their user ID")
 		call.Hide(fs, "ipc-name")
 		return onCluster(func(p *program, _ []string) error {
-			limit, err := span(*timeout)
+			limit, err := parseDuration(*timeout)
 			if err != nil {
 				return err
 			}
-			defer p.within(limit)()
+			defer p.setTimeout(limit)()
 			switch p.Command {
 			case "dc_lookup":
-				return p.designated(*quiet)
+				return p.printDC(*quiet)
 			case "status":
 				return p.controllerState(p.Value, *quiet)
 			case "pacemakerd":
@@ -56,7 +56,7 @@ var Crmadmin = call.Tool{
 	},
 }.Run
 
-func (p *program) designated(quiet bool) error {
+func (p *program) printDC(quiet bool) error {
 	st, err := p.status()
 	switch {
 	case err != nil:

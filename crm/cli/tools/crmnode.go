@@ -27,8 +27,8 @@ var CrmNode = call.Tool{
 		{Name: "name-for-id", Short: "N", Help: "print the name of the node with this `id`", ReadOnly: true},
 		{Name: "remove", Short: "R", Help: "remove a stopped `node` from the cluster"},
 	},
-	Ranked: "remove name-for-id",
-	Always: "force corosync",
+	Precedence:    "remove name-for-id",
+	GlobalOptions: "force corosync",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		force := fs.BoolP("force", "f", false, "confirm the removal of a node")
 		fs.BoolP("corosync", "C", false, "ignored; there is only one cluster stack")
@@ -54,7 +54,7 @@ func (p *program) aboutNodes(question string) error {
 		switch question {
 		case "name":
 			name, err := os.Hostname()
-			p.answer("name", name)
+			p.printValue("name", name)
 			return err
 		case "list":
 			return p.nodesOfFile()
@@ -66,14 +66,14 @@ func (p *program) aboutNodes(question string) error {
 	}
 	switch question {
 	case "name":
-		p.answer("name", st.Node)
+		p.printValue("name", st.Node)
 	case "cluster-id":
-		p.answer("id", fmt.Sprint(st.NodeID))
+		p.printValue("id", fmt.Sprint(st.NodeID))
 	case "quorum":
 		if st.Quorum {
-			p.answer("quorum", "1")
+			p.printValue("quorum", "1")
 		} else {
-			p.answer("quorum", "0")
+			p.printValue("quorum", "0")
 		}
 	case "list":
 		for _, n := range st.Nodes {
@@ -86,7 +86,7 @@ func (p *program) aboutNodes(question string) error {
 				names = append(names, n.Name+" ")
 			}
 		}
-		p.answer("partition", strings.Join(names, ""))
+		p.printValue("partition", strings.Join(names, ""))
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func nameFor(p *program, id string) error {
 	if n == nil {
 		return exit.Errorf(exit.NoSuch, "there is no node with the id %s", id)
 	}
-	p.answer("name", n.Get("uname"))
+	p.printValue("name", n.Get("uname"))
 	return nil
 }
 

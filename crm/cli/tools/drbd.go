@@ -37,7 +37,7 @@ import (
 var DRBDFencePeer = drbdHandler("drbd-fence-peer", "prevent an unreachable DRBD peer from being promoted (DRBD's fence-peer handler)", mirror.fence, drbd.Tools{}).Run
 
 // DRBDUnfencePeer is drbd-unfence-peer: it gives the hold back.
-var DRBDUnfencePeer = drbdHandler("drbd-unfence-peer", "allow a DRBD peer to be promoted again once it is in sync (DRBD's after-resync-target handler, or unfence-peer in DRBD 9)", afterwards(mirror.unfence, again), drbd.Tools{}).Run
+var DRBDUnfencePeer = drbdHandler("drbd-unfence-peer", "allow a DRBD peer to be promoted again once it is in sync (DRBD's after-resync-target handler, or unfence-peer in DRBD 9)", detached(mirror.unfence, spawnSelf), drbd.Tools{}).Run
 
 func drbdHandler(name, about string, do func(mirror, *program) error, kernel drbd.Tools) call.Tool {
 	return call.Tool{
@@ -71,23 +71,23 @@ func (m mirror) calledByDRBD(p *program) bool {
 	return len(m.peers) > 0 || p.Getenv("DRBD_PEER_ADDRESS") != ""
 }
 
-// apartEnv marks the process that does a handler's work after DRBD had its answer.
-const apartEnv = "SYSTOLE_APART"
+// detachedEnv marks the process that does a handler's work after DRBD had its answer.
+const detachedEnv = "SYSTOLE_APART"
 
-// afterwards answers DRBD at once and has the work done by a process of its own. While this handler runs, the side that has
+// detached answers DRBD at once and has the work done by a process of its own. While this handler runs, the side that has
 // caught up does nothing else: the other side does not learn that it has, and a stop waits. The agent, which names no peers,
 // wants to know when the work is done.
-func afterwards(do func(mirror, *program) error, again func(env string) error) func(mirror, *program) error {
+func detached(do func(mirror, *program) error, spawn func(env string) error) func(mirror, *program) error {
 	return func(m mirror, p *program) error {
-		if !m.calledByDRBD(p) || p.Getenv(apartEnv) != "" {
+		if !m.calledByDRBD(p) || p.Getenv(detachedEnv) != "" {
 			return do(m, p)
 		}
-		return again(apartEnv + "=1")
+		return spawn(detachedEnv + "=1")
 	}
 }
 
-// again starts this program once more, in a session of its own, and does not wait for it.
-func again(env string) error {
+// spawnSelf starts this program once more, in a session of its own, and does not wait for it.
+func spawnSelf(env string) error {
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
 	cmd.Args[0], cmd.Env, cmd.Dir = os.Args[0], append(os.Environ(), env), "/"
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -104,8 +104,8 @@ const (
 	// The pause between two looks at the cluster grows with the wait, which may last for days.
 	handlerPause        = 100 * time.Millisecond
 	longestHandlerPause = time.Second
-	// requestWithin bounds a request to the cluster, so that a handler soon looks at DRBD again.
-	requestWithin = 5 * time.Second
+	// requestTimeout bounds a request to the cluster, so that a handler soon looks at DRBD again.
+	requestTimeout = 5 * time.Second
 )
 
 // mirror is a resource of DRBD, seen from one of its sides.
@@ -122,38 +122,38 @@ type mirror struct {
 func (m mirror) fence(p *program) error {
 	wasPromoted := false // DRBD also asks on a secondary, before it promotes it
 	for {
-		c, obstacle := p.readSoon()
+		c, blocker := p.readWithTimeout()
 		disk, err := m.kernel.State(p.Ctx, m.resource)
 		if err != nil && !wasPromoted {
 			return err
 		}
 		if err == nil {
-			if why := needless(disk, wasPromoted); why != "" {
+			if why := reasonToSkip(disk, wasPromoted); why != "" {
 				return exit.Errorf(exit.Error, "%s: %s, so this node will not block the promotion of its peer", m.resource, why)
 			}
 			wasPromoted = disk.Promoted()
 		}
-		obstacle = cmp.Or(obstacle, err) // a primary's writes may be waiting, so one failed look is no reason to give up
-		if obstacle == nil {
-			change, answer, err := m.hold(c, time.Now())
+		blocker = cmp.Or(blocker, err) // a primary's writes may be waiting, so one failed look is no reason to give up
+		if blocker == nil {
+			change, answer, err := m.takeHold(c, time.Now())
 			if err == nil {
-				err = p.writeSoon(change)
+				err = p.writeWithTimeout(change)
 			} else if exit.Of(err) != exit.TempFail {
 				return err
 			}
 			if err == nil {
-				return call.Ended(answer)
+				return call.ExitSilently(answer)
 			}
-			obstacle = err
+			blocker = err
 		}
-		if !wake.Sleep(p.Ctx, retryAfter(obstacle, time.Since(p.now))) {
-			return fmt.Errorf("%s: %w", m.resource, obstacle)
+		if !wake.Sleep(p.Ctx, retryAfter(blocker, time.Since(p.now))) {
+			return fmt.Errorf("%s: %w", m.resource, blocker)
 		}
 	}
 }
 
-// needless says why a side must not take the hold; "" if it may.
-func needless(disk drbd.State, wasPromoted bool) string {
+// reasonToSkip says why a side must not take the hold; "" if it may.
+func reasonToSkip(disk drbd.State, wasPromoted bool) string {
 	switch {
 	case !disk.Up:
 		return "the resource is down"
@@ -175,22 +175,22 @@ func retryAfter(err error, waited time.Duration) time.Duration {
 	return min(handlerPause+waited/20, longestHandlerPause)
 }
 
-func (p *program) readSoon() (*cib.CIB, error) {
-	ctx, cancel := context.WithTimeout(p.Ctx, requestWithin)
+func (p *program) readWithTimeout() (*cib.CIB, error) {
+	ctx, cancel := context.WithTimeout(p.Ctx, requestTimeout)
 	defer cancel()
 	return p.src.Read(ctx)
 }
 
-func (p *program) writeSoon(change source.Change) error {
-	ctx, cancel := context.WithTimeout(p.Ctx, requestWithin)
+func (p *program) writeWithTimeout(change source.Change) error {
+	ctx, cancel := context.WithTimeout(p.Ctx, requestTimeout)
 	defer cancel()
 	_, _, err := p.src.Write(ctx, change)
 	return err
 }
 
-// hold is the change that takes the hold, and what DRBD is told when it is committed. It raises the
+// takeHold is the change that takes the hold, and what DRBD is told when it is committed. It raises the
 // version also where the hold is there already: whoever is about to give it back has read it before, and is refused.
-func (m mirror) hold(c *cib.CIB, now time.Time) (change source.Change, answer exit.Code, err error) {
+func (m mirror) takeHold(c *cib.CIB, now time.Time) (change source.Change, answer exit.Code, err error) {
 	s := status.Unpack(c.Root(), now)
 	top, err := m.clone(s)
 	if err != nil {
@@ -282,7 +282,7 @@ func (m mirror) unfence(p *program) error {
 				return err
 			}
 		}
-		if err := m.staysWhole(p, notice); err != nil {
+		if err := m.staysInSync(p, notice); err != nil {
 			return err
 		}
 		v := c.Version()
@@ -294,8 +294,8 @@ func (m mirror) unfence(p *program) error {
 	}
 }
 
-// staysWhole watches the mirror for some time, and returns an error as soon as it is not whole.
-func (m mirror) staysWhole(p *program, left time.Duration) error {
+// staysInSync watches the mirror for some time, and returns an error as soon as it is not whole.
+func (m mirror) staysInSync(p *program, left time.Duration) error {
 	for {
 		step := min(left, longestHandlerPause)
 		if !wake.Sleep(p.Ctx, step) {

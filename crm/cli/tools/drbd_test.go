@@ -106,7 +106,7 @@ func TestHoldOfWhoTakesOver(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := (mirror{resource: "r0", own: "b", peers: []string{"a"}}).hold(c, time.Now()); exit.Of(err) != exit.TempFail {
+		if _, _, err := (mirror{resource: "r0", own: "b", peers: []string{"a"}}).takeHold(c, time.Now()); exit.Of(err) != exit.TempFail {
 			t.Errorf("while a is %s: %v", state, err)
 		}
 	}
@@ -179,7 +179,7 @@ func TestHandlerDoesNotKeepDRBD(t *testing.T) {
 	s.fence(4, "")
 	s = newSide(t, "b", s.cib(), diskWhole)
 	again := 0
-	tool := drbdHandler("drbd-unfence-peer", "", afterwards(mirror.unfence, func(string) error { again++; return nil }), s.kernel).Run
+	tool := drbdHandler("drbd-unfence-peer", "", detached(mirror.unfence, func(string) error { again++; return nil }), s.kernel).Run
 	s.play(tool, step{"", 0, ""})
 	s.held("a") // still
 	s.env["DRBD_PEERS"] = ""
@@ -188,7 +188,7 @@ func TestHandlerDoesNotKeepDRBD(t *testing.T) {
 	if again != 2 {
 		t.Errorf("the work was left to %d processes", again)
 	}
-	s.env[apartEnv] = "1"
+	s.env[detachedEnv] = "1"
 	s.play(tool, step{"", 0, ""})
 	s.held("")
 
@@ -196,7 +196,7 @@ func TestHandlerDoesNotKeepDRBD(t *testing.T) {
 	s.fence(4, "")
 	s = newSide(t, "a", s.cib(), diskWhole)
 	s.env["DRBD_PEERS"] = ""
-	s.play(drbdHandler("drbd-unfence-peer", "", afterwards(mirror.unfence, nil), s.kernel).Run, step{"", 0, ""})
+	s.play(drbdHandler("drbd-unfence-peer", "", detached(mirror.unfence, nil), s.kernel).Run, step{"", 0, ""})
 	s.held("")
 }
 

@@ -21,8 +21,8 @@ var CrmFailcount = call.Tool{
 		{Name: "delete", Short: "D", Help: "clear the fail count and the resource's history"},
 		{Name: "update", Short: "v", Help: "set the fail count to `value`; only 0, which clears it, is supported"},
 	},
-	Default: "query",
-	Always:  "resource node operation interval quiet",
+	Default:       "query",
+	GlobalOptions: "resource node operation interval quiet",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var a resourceCall
 		fs.StringVarP(&a.resource, "resource", "r", "", "resource to act on")
@@ -31,7 +31,7 @@ var CrmFailcount = call.Tool{
 		fs.StringVarP(&a.interval, "interval", "I", "", "act only on failures of the operation with this interval")
 		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print only the number")
 		call.Alias(fs, "node-old", "U", "node")
-		fs.SetNormalizeFunc(renamed(map[string]string{"attr-value": "update", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node", "resource-id": "resource"}))
+		fs.SetNormalizeFunc(longAliases(map[string]string{"attr-value": "update", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node", "resource-id": "resource"}))
 		return onCluster(func(p *program, _ []string) (err error) {
 			switch a.resource = cmp.Or(a.resource, p.Getenv("OCF_RESOURCE_INSTANCE")); {
 			case a.resource == "":
@@ -56,7 +56,7 @@ func (a *resourceCall) failcount(p *program) error {
 		p.Ignore("--interval, which applies only with --operation")
 		a.interval = ""
 	}
-	interval, err := failures(a.operation, a.interval)
+	interval, err := parseFailureInterval(a.operation, a.interval)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (a *resourceCall) failcount(p *program) error {
 			meant[r.BaseID], meant[r.HistoryName()] = true, true
 		}
 	}
-	_, unknown := found(s, a.resource)
+	_, unknown := lookupResource(s, a.resource)
 	total := score.Score(0)
 	for _, t := range attrs {
 		f, _ := model.ParseFailureAttr(t.Name)

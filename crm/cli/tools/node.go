@@ -162,7 +162,7 @@ func setNodeState(root, ns *cib.Element, u api.AttrUpdate) *cib.Element {
 	if u.Value == nil {
 		changed, _, _ = change.Delete(ta, a)
 	} else {
-		changed, _, _ = change.Set(ta, a, counted(u.Name, *u.Value, func() string {
+		changed, _, _ = change.Set(ta, a, applyIncrement(u.Name, *u.Value, func() string {
 			if f := change.Find(ta, a); len(f) > 0 {
 				return f[0].Value
 			}

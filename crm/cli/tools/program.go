@@ -37,8 +37,8 @@ func onCluster(work func(p *program, args []string) error) call.Work {
 	}
 }
 
-// within bounds how long the rest of the call may take; 0 is no bound. The caller defers what it returns.
-func (p *program) within(limit time.Duration) (cancel func()) {
+// setTimeout bounds how long the rest of the call may take; 0 is no bound. The caller defers what it returns.
+func (p *program) setTimeout(limit time.Duration) (cancel func()) {
 	if limit == 0 {
 		return func() {}
 	}
@@ -46,8 +46,8 @@ func (p *program) within(limit time.Duration) (cancel func()) {
 	return cancel
 }
 
-// answer prints the one value that was asked for; in XML it is the text of an element with the tag.
-func (p *program) answer(tag, value string) {
+// printValue prints the one value that was asked for; in XML it is the text of an element with the tag.
+func (p *program) printValue(tag, value string) {
 	if p.XML != nil {
 		p.XML.Add(cib.New(tag).WithText(value))
 	}

@@ -71,7 +71,7 @@ var resourceCommands = []call.Command{
 	{Name: "why", Short: "Y", Help: "explain why resources are not running", Takes: "resource node", ReadOnly: true},
 	{
 		Name: "validate", Help: "ask the agent to validate the configuration, optionally at this check `level`",
-		Bare: "0", Takes: ofAgent + " class provider agent option", Assignments: true, ReadOnly: true,
+		NoOptValue: "0", Takes: ofAgent + " class provider agent option", Assignments: true, ReadOnly: true,
 	},
 	{Name: "cleanup", Short: "C", Help: "clear failures", Takes: "resource node operation interval", Refuses: byAgent + " promoted expired"},
 	{
@@ -97,7 +97,7 @@ var resourceCommands = []call.Command{
 	{Name: "force-promote", Help: "promote the resource on this node, bypassing the cluster", Takes: ofAgent + " node", Assignments: true},
 	{
 		Name: "force-check", Help: "check the resource on this node, optionally at this check `level`",
-		Bare: "0", Takes: ofAgent, Assignments: true, ReadOnly: true,
+		NoOptValue: "0", Takes: ofAgent, Assignments: true, ReadOnly: true,
 	},
 }
 
@@ -107,12 +107,12 @@ var CrmResource = call.Tool{
 	About: "query and manage cluster resources",
 	Notes: "\nWith --validate, --digests and --force-ACTION, NAME=VALUE arguments override the configured parameters.\n" +
 		"\nExample: keep a resource off a node for five minutes\n  crm_resource --resource web --ban --node a --lifetime PT5M\n",
-	Optional:  []string{"--force-check", "--validate"},
-	Commands:  resourceCommands,
-	Default:   "list",
-	Always:    "quiet force xml-file resource-type", // scripts from Heartbeat 2 give the type with every command
-	Rivals:    []string{"meta utilization", "resource class", "resource provider", "resource agent"},
-	Narrowing: "resource node",
+	OptionalValue: []string{"--force-check", "--validate"},
+	Commands:      resourceCommands,
+	Default:       "list",
+	GlobalOptions: "quiet force xml-file resource-type", // scripts from Heartbeat 2 give the type with every command
+	Exclusive:     []string{"meta utilization", "resource class", "resource provider", "resource agent"},
+	Narrowing:     "resource node",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := &resourceCall{}
 		fs.StringVarP(&a.resource, "resource", "r", "", "resource to act on")
@@ -141,7 +141,7 @@ var CrmResource = call.Tool{
 		call.Alias(fs, "host-uname", "H", "node")
 		call.Alias(fs, "list-cts", "c", "list-raw")
 		call.Hide(fs, "get-property", "set-property", "xml-file")
-		fs.SetNormalizeFunc(renamed(map[string]string{
+		fs.SetNormalizeFunc(longAliases(map[string]string{
 			"migrate": "move", "un-move": "clear", "un-migrate": "clear", "unmove": "clear", "reprobe": "refresh", "host": "node", "force-monitor": "force-check", "resource-id": "resource",
 		}))
 		defineAll(fs)
@@ -149,10 +149,10 @@ var CrmResource = call.Tool{
 			if *file != "" {
 				p.src = source.At(source.Place{Kind: source.File, Path: *file}, p.Getenv)
 			}
-			if a.timeout, err = span(*timeout); err != nil {
+			if a.timeout, err = parseDuration(*timeout); err != nil {
 				return err
 			}
-			if a.overrides, err = assignments(append(*options, words...)); err != nil {
+			if a.overrides, err = parseAssignments(append(*options, words...)); err != nil {
 				return err
 			}
 			return a.run(p, p.Command, p.Value)

@@ -41,7 +41,7 @@ func (a *resourceCall) throughDaemon(p *program, what string, req api.ForceReque
 	if err != nil {
 		return err
 	}
-	_, _, r, err := a.chosen(p)
+	_, _, r, err := a.target(p)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (a *resourceCall) throughDaemon(p *program, what string, req api.ForceReque
 	if err != nil {
 		return source.Coded(err)
 	}
-	return a.answered(p, what, agentOf(r), reply)
+	return a.printAgentResult(p, what, agentOf(r), reply)
 }
 
 // validate asks an agent whether parameters are good: of a resource, or given. It needs no cluster.
@@ -68,7 +68,7 @@ func (a *resourceCall) validate(p *program, level string) error {
 	op := resources.Op{Resource: name, Instance: name, Action: resources.ActionValidateAll, Timeout: a.timeout, CheckLevel: req.Level,
 		Agent: resources.AgentID{Class: resources.Class(a.class), Provider: a.provider, Type: a.agent}, Params: map[string]string{}, Meta: map[string]string{}}
 	if a.resource != "" {
-		_, s, r, err := a.chosen(p)
+		_, s, r, err := a.target(p)
 		if err != nil {
 			return err
 		}
@@ -78,18 +78,18 @@ func (a *resourceCall) validate(p *program, level string) error {
 			return exit.Errorf(exit.Unimplemented, "%s has no agent; specify a primitive", a.resource)
 		}
 		op.Agent = configured.Agent()
-		maps.Copy(op.Params, v.Params(configured, a.where(s)))
+		maps.Copy(op.Params, v.Params(configured, a.ruleAttributes(s)))
 	}
 	maps.Copy(op.Params, a.overrides)
 	res, err := agents.Execute(p.Ctx, op)
 	if err != nil {
 		return err
 	}
-	return a.answered(p, "validate", op.Agent, api.ForceReply{Code: int(res.Code), Status: int(res.Status), Reason: res.Reason, Output: res.Output})
+	return a.printAgentResult(p, "validate", op.Agent, api.ForceReply{Code: int(res.Code), Status: int(res.Status), Reason: res.Reason, Output: res.Output})
 }
 
-// answered prints what an agent said and ends with its code.
-func (a *resourceCall) answered(p *program, what string, agent resources.AgentID, reply api.ForceReply) error {
+// printAgentResult prints what an agent said and ends with its code.
+func (a *resourceCall) printAgentResult(p *program, what string, agent resources.AgentID, reply api.ForceReply) error {
 	if p.XML != nil {
 		p.XML.Add(a.actionElement(what, agent, reply))
 	}
@@ -100,7 +100,7 @@ func (a *resourceCall) answered(p *program, what string, agent resources.AgentID
 	if out := strings.TrimSpace(reply.Output); out != "" && !a.quiet {
 		p.Println(out)
 	}
-	return call.Ended(exit.Code(reply.Code))
+	return call.ExitSilently(exit.Code(reply.Code))
 }
 
 // actionElement is what an agent said, as pcs reads it.
@@ -154,17 +154,17 @@ func (a *resourceCall) agents(p *program, command, param string) error {
 		if err != nil {
 			return err
 		}
-		p.lines(cib.New("standards"), "standard", inOrder(classes, "ocf", "lsb", "service", "systemd", "stonith"))
+		p.printList(cib.New("standards"), "standard", inOrder(classes, "ocf", "lsb", "service", "systemd", "stonith"))
 		return nil
 	case "list-ocf-providers":
-		p.lines(cib.New("providers", "standard", "ocf"), "provider", agents.Providers(p.Ctx, ""))
+		p.printList(cib.New("providers", "standard", "ocf"), "provider", agents.Providers(p.Ctx, ""))
 		return nil
 	case "list-ocf-alternatives":
 		list := agents.Providers(p.Ctx, param)
 		if len(list) == 0 {
 			return exit.Errorf(exit.NoSuch, "no provider has an OCF agent named %s", param)
 		}
-		p.lines(cib.New("providers", "for", param), "provider", list)
+		p.printList(cib.New("providers", "for", param), "provider", list)
 		return nil
 	case "list-agents":
 		class, provider, _ := strings.Cut(param, ":")
@@ -179,7 +179,7 @@ func (a *resourceCall) agents(p *program, command, param string) error {
 		if provider != "" {
 			e = e.With("provider", provider)
 		}
-		p.lines(e, "agent", list)
+		p.printList(e, "agent", list)
 		return nil
 	}
 	id, err := agents.ParseID(p.Ctx, param)

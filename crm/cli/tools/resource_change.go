@@ -59,7 +59,7 @@ func (a *resourceCall) relocate(p *program, command string) error {
 	for _, n := range done.Notes {
 		p.Println(n)
 	}
-	for _, o := range done.Obstacles {
+	for _, o := range done.Blockers {
 		fmt.Fprintf(p.Err, "%s: %s\n", p.Tool, o)
 	}
 	if done.Banned != "" && !a.quiet {
@@ -79,7 +79,7 @@ func (a *resourceCall) clear(p *program) error {
 	err := a.edit(p, func(root *cib.Element) (*cib.Element, error) {
 		s := status.Unpack(root, p.now)
 		everything := a.expired && a.resource == ""
-		if _, err := found(s, a.resource); err != nil && !everything {
+		if _, err := lookupResource(s, a.resource); err != nil && !everything {
 			return nil, err
 		}
 		c := change.Cleared{Resource: a.resource, Node: a.node, AnyPrefer: a.force, Promoted: a.promoted}
@@ -131,7 +131,7 @@ func (a *resourceCall) remove(p *program) error {
 
 // cleanup forgets failures, refresh all history.
 func (a *resourceCall) cleanup(p *program, refresh bool) error {
-	interval, err := failures(a.operation, a.interval)
+	interval, err := parseFailureInterval(a.operation, a.interval)
 	if err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func (a *resourceCall) cleanup(p *program, refresh bool) error {
 		}
 		what := "all resources"
 		if a.resource != "" {
-			if _, err := found(s, a.resource); err != nil {
+			if _, err := lookupResource(s, a.resource); err != nil {
 				return err
 			}
 			what = a.resource

@@ -16,7 +16,7 @@ import (
 // constraints prints the location and colocation constraints of a resource: with
 // those of what it is placed with, one step far or as far as it goes.
 func (a *resourceCall) constraints(p *program, recursive bool) error {
-	c, _, r, err := a.chosen(p)
+	c, _, r, err := a.target(p)
 	if err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func (a *resourceCall) constraints(p *program, recursive bool) error {
 			}
 		}
 	}
-	t := stack{p: p, list: pairwise(c.Root(), p.now), deep: recursive}
+	t := constraintTree{p: p, list: pairwise(c.Root(), p.now), deep: recursive}
 	t.locations(id, "", "")
 	for _, dependents := range []bool{true, false} {
 		t.seen = map[string]bool{id: true}
@@ -60,8 +60,8 @@ func pairwise(root *cib.Element, now time.Time) (list model.Constraints) {
 	return list
 }
 
-// stack walks through colocations and prints as it goes.
-type stack struct {
+// constraintTree walks through colocations and prints as it goes.
+type constraintTree struct {
 	p    *program
 	list model.Constraints
 	seen map[string]bool
@@ -69,7 +69,7 @@ type stack struct {
 }
 
 // locations prints under an indent; heads below the first level have a bullet.
-func (t *stack) locations(id, indent, bullet string) {
+func (t *constraintTree) locations(id, indent, bullet string) {
 	first := true
 	for _, c := range t.list {
 		l, ok := c.(*model.Location)
@@ -106,7 +106,7 @@ func ruleNode(rule *cib.Element) (node, score string) {
 }
 
 // colocated prints who is placed with the resource (dependents), or whom it is placed with.
-func (t *stack) colocated(id, indent, bullet string, dependents bool) {
+func (t *constraintTree) colocated(id, indent, bullet string, dependents bool) {
 	first := true
 	for _, c := range t.list {
 		l, ok := c.(*model.Colocation)

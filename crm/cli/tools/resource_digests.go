@@ -17,7 +17,7 @@ import (
 // digests prints the fingerprints by which changes of parameters are noticed, for the operation that the node's history has of
 // the resource. The history also says which parameters are private, and which need a restart.
 func (a *resourceCall) digests(p *program) error {
-	_, s, r, err := a.chosen(p)
+	_, s, r, err := a.target(p)
 	if err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func (a *resourceCall) digests(p *program) error {
 		return exit.Errorf(exit.Unimplemented, "%s has no agent; specify a primitive", a.resource)
 	}
 	ev := s.Evaluator()
-	op := digested(ev.History(node.Index, r.HistoryName()))
+	op := digestedOp(ev.History(node.Index, r.HistoryName()))
 	task, interval := op.Get("operation"), cmp.Or(a.overrides["CRM_meta_interval"], op.Get("interval"), "0")
 	ms, err := strconv.ParseUint(interval, 10, 32)
 	if err != nil {
@@ -75,8 +75,8 @@ func (a *resourceCall) digests(p *program) error {
 	return nil
 }
 
-// digested is the entry of a history that says most about parameters; without a history it is a start.
-func digested(history *cib.Element) *cib.Element {
+// digestedOp is the entry of a history that says most about parameters; without a history it is a start.
+func digestedOp(history *cib.Element) *cib.Element {
 	var ops []*cib.Element
 	if history != nil {
 		ops = status.SortedOps(history)

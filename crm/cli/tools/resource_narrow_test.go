@@ -75,13 +75,13 @@ func TestRestartThatFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	before, after := status.Unpack(root, time.Time{}), status.Unpack(root, time.Time{})
-	if id := (&resourceCall{resource: "ip"}).notBack(before, after, "site"); id != "" {
+	if id := (&resourceCall{resource: "ip"}).notRestarted(before, after, "site"); id != "" {
 		t.Errorf("%s counts as not back although it runs", id)
 	}
 	www, _ := after.Resource("www")
 	www.Failed = true
 	for _, restarted := range []string{"www", "ip", "site"} {
-		if id := (&resourceCall{resource: restarted}).notBack(before, after, "site"); id != "www" {
+		if id := (&resourceCall{resource: restarted}).notRestarted(before, after, "site"); id != "www" {
 			t.Errorf("after a restart of %s, %q is not back; want www", restarted, id)
 		}
 	}

@@ -29,7 +29,7 @@ func (a *resourceCall) operations(p *program, all bool) error {
 			}
 			ops := status.SortedOps(h)
 			if !all {
-				ops = current(ops)
+				ops = currentOps(ops)
 			}
 			for _, op := range ops {
 				p.operation(s, r, h, op, n.Name)
@@ -39,8 +39,8 @@ func (a *resourceCall) operations(p *program, all bool) error {
 	return nil
 }
 
-// current are the operations from the last start on, or those after the last stop.
-func current(ops []*cib.Element) []*cib.Element {
+// currentOps are the operations from the last start on, or those after the last stop.
+func currentOps(ops []*cib.Element) []*cib.Element {
 	for i, op := range slices.Backward(ops) {
 		switch resources.Action(op.Get("operation")) {
 		case resources.ActionStart, resources.ActionMigrateFrom:
@@ -72,7 +72,7 @@ func (p *program) operation(s *status.Status, r *status.Resource, h, op *cib.Ele
 		key = op.ID()
 	}
 	line := fmt.Sprintf("%s\t(%s):\t %s: %s (node=%s, call=%s, rc=%s", h.ID(), agent, state, key, node, op.Get("call-id"), op.Get("rc-code"))
-	if t, ok := epoch(op.Get("last-rc-change")); ok {
+	if t, ok := parseEpoch(op.Get("last-rc-change")); ok {
 		line += fmt.Sprintf(", last-rc-change='%s'", t.Format(time.ANSIC))
 		if ms := op.Get("exec-time"); ms != "" {
 			line += ", exec=" + ms + "ms"
@@ -81,7 +81,7 @@ func (p *program) operation(s *status.Status, r *status.Resource, h, op *cib.Ele
 	line += "): " + statusText(op.Get("op-status"))
 	if p.XML != nil {
 		e := cib.New("operation", "op", key, "node", node, "call", op.Get("call-id"), "rc", op.Get("rc-code"), "status", statusText(op.Get("op-status")), "rsc", h.ID(), "agent", fmt.Sprintf("%s:%s:%s", agent.Class, agent.Provider, agent.Type))
-		if t, ok := epoch(op.Get("last-rc-change")); ok {
+		if t, ok := parseEpoch(op.Get("last-rc-change")); ok {
 			e = e.With("last-rc-change", t.Format(time.ANSIC)).With("exec-time", op.Get("exec-time"))
 		}
 		p.XML.Within("operations", e)
@@ -98,8 +98,8 @@ func statusText(code string) string {
 	}[code]
 }
 
-// epoch reads seconds since 1970.
-func epoch(text string) (time.Time, bool) {
+// parseEpoch reads seconds since 1970.
+func parseEpoch(text string) (time.Time, bool) {
 	var n int64
 	if _, err := fmt.Sscanf(text, "%d", &n); err != nil || n <= 0 {
 		return time.Time{}, false

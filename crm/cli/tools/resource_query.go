@@ -25,8 +25,8 @@ func (p *program) state() (*cib.CIB, *status.Status, error) {
 	return c, status.Unpack(c.Root(), p.now), nil
 }
 
-// found looks a resource up; the error is crm_resource's.
-func found(s *status.Status, id string) (*status.Resource, error) {
+// lookupResource looks a resource up; the error is crm_resource's.
+func lookupResource(s *status.Status, id string) (*status.Resource, error) {
 	if r := change.FindResource(s, id); r != nil {
 		return r, nil
 	}
@@ -38,13 +38,13 @@ func partOf(s *status.Status, r *status.Resource, id string) bool {
 	return r.ID == id || r.BaseID == id || r.Parent != status.NoRes && partOf(s, &s.Resources[r.Parent], id)
 }
 
-// chosen is the resource that the call names, in the state of the cluster.
-func (a *resourceCall) chosen(p *program) (*cib.CIB, *status.Status, *status.Resource, error) {
+// target is the resource that the call names, in the state of the cluster.
+func (a *resourceCall) target(p *program) (*cib.CIB, *status.Status, *status.Resource, error) {
 	c, s, err := p.state()
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	r, err := found(s, a.resource)
+	r, err := lookupResource(s, a.resource)
 	return c, s, r, err
 }
 
@@ -54,7 +54,7 @@ func (a *resourceCall) list(p *program) error {
 		return err
 	}
 	if a.resource != "" {
-		if _, err := found(s, a.resource); err != nil {
+		if _, err := lookupResource(s, a.resource); err != nil {
 			return err
 		}
 	}
@@ -115,7 +115,7 @@ func (a *resourceCall) listRaw(p *program) error {
 
 // queryXML prints the state and the XML of a resource.
 func (a *resourceCall) queryXML(p *program, expanded bool) error {
-	c, s, r, err := a.chosen(p)
+	c, s, r, err := a.target(p)
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func stateLines(s *status.Status, r *status.Resource, asked string) string {
 
 // locate says where a resource is active.
 func (a *resourceCall) locate(p *program) error {
-	_, s, r, err := a.chosen(p)
+	_, s, r, err := a.target(p)
 	if err != nil {
 		return err
 	}
@@ -246,8 +246,8 @@ func places(s *status.Status, r *status.Resource) func(yield func(place) bool) {
 	}
 }
 
-// lines prints a list, one to a line.
-func (p *program) lines(e *cib.Element, inner string, list []string) {
+// printList prints a list, one to a line.
+func (p *program) printList(e *cib.Element, inner string, list []string) {
 	for _, x := range list {
 		if p.XML == nil {
 			p.Println(x)

@@ -36,14 +36,14 @@ func (a *resourceCall) wait(p *program) error {
 	return nil
 }
 
-// hold is a change of the configuration that stops what is to be restarted, and the change that takes it back.
-type hold struct {
-	begin, end func(root *cib.Element) (*cib.Element, error)
+// temporaryStop is a change of the configuration that stops what is to be restarted, and the change that takes it back.
+type temporaryStop struct {
+	apply, revert func(root *cib.Element) (*cib.Element, error)
 }
 
 // restart stops a resource, waits, and starts it again.
 func (a *resourceCall) restart(p *program) error {
-	_, s, r, err := a.chosen(p)
+	_, s, r, err := a.target(p)
 	if err != nil {
 		return err
 	}
@@ -57,16 +57,16 @@ func (a *resourceCall) restart(p *program) error {
 	if _, err := p.client(); err != nil {
 		return err
 	}
-	h, top := stopped(p, r.BaseID), &s.Resources[s.Top(r.Index)]
+	h, top := stopByTargetRole(p, r.BaseID), &s.Resources[s.Top(r.Index)]
 	if st, ok := p.src.WaitingPair(p.Ctx); ok { // a stop reaches only this node then, and a ban is refused
 		a.node = cmp.Or(a.node, st.Node)
 		if a.node != st.Node {
 			return exit.Errorf(exit.Quorum, "%s cannot be restarted on %s. %s", a.resource, a.node, st.Pair.Sentence)
 		}
 	} else if a.node != "" && (top.Kind == model.Clone || top.Kind == model.Bundle) {
-		h = banned(top.ID, a.node)
+		h = stopByBan(top.ID, a.node)
 	}
-	if _, _, err := p.src.Update(p.Ctx, source.Change{Client: "crm_resource"}, h.begin); err != nil {
+	if _, _, err := p.src.Update(p.Ctx, source.Change{Client: "crm_resource"}, h.apply); err != nil {
 		return err
 	}
 	p.Printf("Waiting for %s to stop\n", a.resource)
@@ -77,12 +77,12 @@ func (a *resourceCall) restart(p *program) error {
 		return ""
 	})
 	// Whatever came of that, and even after the user gave up waiting, the resource must not be left stopped.
-	_, _, endErr := p.src.Update(context.WithoutCancel(p.Ctx), source.Change{Client: "crm_resource"}, h.end)
+	_, _, endErr := p.src.Update(context.WithoutCancel(p.Ctx), source.Change{Client: "crm_resource"}, h.revert)
 	if err != nil || endErr != nil {
 		return errors.Join(endErr, err)
 	}
 	p.Printf("Waiting for %s to start again\n", a.resource)
-	return a.await(p, "start again", func(now *status.Status) string { return a.notBack(s, now, top.ID) })
+	return a.await(p, "start again", func(now *status.Status) string { return a.notRestarted(s, now, top.ID) })
 }
 
 // running counts the active primitives of the resource: those on the node, if one is named.
@@ -101,9 +101,9 @@ func (a *resourceCall) running(s *status.Status) (here int) {
 	return here
 }
 
-// notBack names a primitive of which fewer instances work than before the restart; "" if there is none. The other members of the
+// notRestarted names a primitive of which fewer instances work than before the restart; "" if there is none. The other members of the
 // group count too, because the restart has stopped those that come later.
-func (a *resourceCall) notBack(before, after *status.Status, top string) (id string) {
+func (a *resourceCall) notRestarted(before, after *status.Status, top string) (id string) {
 	for i := range before.Resources {
 		r := &before.Resources[i]
 		if r.Kind != model.Primitive || !r.IsActive() || !partOf(before, r, top) {
@@ -131,7 +131,7 @@ func working(s *status.Status, id string) (n int) {
 }
 
 // await waits for the cluster, and then looks whether it has done what was wanted: behind names a resource that has not.
-func (a *resourceCall) await(p *program, what string, behind func(*status.Status) string) error {
+func (a *resourceCall) await(p *program, what string, lagging func(*status.Status) string) error {
 	if err := a.wait(p); err != nil {
 		return err
 	}
@@ -139,22 +139,22 @@ func (a *resourceCall) await(p *program, what string, behind func(*status.Status
 	if err != nil {
 		return err
 	}
-	if id := behind(status.Unpack(c.Root(), p.now)); id != "" {
+	if id := lagging(status.Unpack(c.Root(), p.now)); id != "" {
 		return exit.Errorf(exit.Error, "%s did not %s; run crm explain %[1]s to see why", id, what)
 	}
 	return nil
 }
 
-// stopped holds a resource by its target-role, and by that of each member that has one of its own.
-func stopped(p *program, id string) hold {
+// stopByTargetRole holds a resource by its target-role, and by that of each member that has one of its own.
+func stopByTargetRole(p *program, id string) temporaryStop {
 	type former struct {
 		owner string
 		at    change.Attr
 		had   []change.Found
 	}
 	var changed []former
-	return hold{
-		begin: func(root *cib.Element) (*cib.Element, error) {
+	return temporaryStop{
+		apply: func(root *cib.Element) (*cib.Element, error) {
 			changed = nil // the edit may be tried again
 			e, _ := change.Resource(root, id)
 			if e == nil {
@@ -162,14 +162,14 @@ func stopped(p *program, id string) hold {
 			}
 			for _, id := range append(overriding(effective.Read(root, p.now), e, "meta_attributes", "target-role"), id) {
 				owner, _ := change.Resource(root, id)
-				at := change.ResourceAttr("meta_attributes", id, "target-role").Aim(effective.Read(root, p.now), owner, nil)
+				at := change.ResourceAttr("meta_attributes", id, "target-role").Target(effective.Read(root, p.now), owner, nil)
 				changed = append(changed, former{id, at, change.Find(owner, at)})
 				next, _, _ := change.Set(owner, at, "Stopped")
 				root = change.With(root, owner, next)
 			}
 			return root, nil
 		},
-		end: func(root *cib.Element) (*cib.Element, error) {
+		revert: func(root *cib.Element) (*cib.Element, error) {
 			for _, f := range changed {
 				owner, _ := change.Resource(root, f.owner)
 				if owner == nil { // deleted meanwhile
@@ -186,9 +186,9 @@ func stopped(p *program, id string) hold {
 	}
 }
 
-// banned holds the instances of a clone that are on one node. The ban has an id of its own, so that one which a person made stays;
+// stopByBan holds the instances of a clone that are on one node. The ban has an id of its own, so that one which a person made stays;
 // if the tool is killed, --clear removes it.
-func banned(clone, node string) hold {
+func stopByBan(clone, node string) temporaryStop {
 	ban := cib.New("rsc_location", "id", change.SanitizeID(change.BanID(clone, node)+"-restart"), "rsc", clone, "node", node, "score", "-INFINITY")
 	with := func(bans ...*cib.Element) func(*cib.Element) (*cib.Element, error) {
 		return func(root *cib.Element) (*cib.Element, error) {
@@ -197,5 +197,5 @@ func banned(clone, node string) hold {
 			return change.With(root, section, section.WithChildren(append(others, bans...)...)), nil
 		}
 	}
-	return hold{begin: with(ban), end: with()}
+	return temporaryStop{apply: with(ban), revert: with()}
 }

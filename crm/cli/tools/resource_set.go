@@ -53,19 +53,19 @@ func (a *resourceCall) owners(p *program, root *cib.Element, id, name string) ([
 		}
 		e = in
 	}
-	return append(a.withoutHeld(p, v, members, name), e.ID()), nil
+	return append(a.withoutUnmanaged(p, v, members, name), e.ID()), nil
 }
 
-// withoutHeld leaves out the members of a cloned group that the change would return to the cluster's control. Other members are
+// withoutUnmanaged leaves out the members of a cloned group that the change would return to the cluster's control. Other members are
 // released, as in Pacemaker. Somebody may be working on such a member, so both outcomes are reported even with --quiet.
-func (a *resourceCall) withoutHeld(p *program, v *effective.View, members []string, name string) []string {
+func (a *resourceCall) withoutUnmanaged(p *program, v *effective.View, members []string, name string) []string {
 	return slices.DeleteFunc(members, func(id string) bool {
 		r, ok := v.Resource(id)
 		if !ok {
 			return false
 		}
 		own := v.Meta(r)[name]
-		if !holds(name, own) || holds(name, a.value) {
+		if !unmanages(name, own) || unmanages(name, a.value) {
 			return false
 		}
 		inClonedGroup := len(r.Within) > 1
@@ -78,8 +78,8 @@ func (a *resourceCall) withoutHeld(p *program, v *effective.View, members []stri
 	})
 }
 
-// holds says whether a meta attribute with this value keeps the cluster from managing a resource.
-func holds(name, value string) bool {
+// unmanages says whether a meta attribute with this value keeps the cluster from managing a resource.
+func unmanages(name, value string) bool {
 	return !effective.Managed(map[string]string{name: value}, nil)
 }
 
@@ -97,7 +97,7 @@ func (a *resourceCall) editAttribute(p *program, name string, one func(*effectiv
 	var lines []string
 	err := a.edit(p, func(root *cib.Element) (*cib.Element, error) {
 		lines = nil // the edit may be tried again
-		on := a.where(status.Unpack(root, p.now))
+		on := a.ruleAttributes(status.Unpack(root, p.now))
 		ids := []string{a.resource}
 		if a.recursive && a.meta {
 			ids = dependents(root, a.resource, p.now)
@@ -132,7 +132,7 @@ func (a *resourceCall) setParameter(p *program, name string) error {
 		fmt.Fprintf(p.Err, "%s: --recursive applies only to meta attributes, so %s is set only for %s\n", p.Tool, name, a.resource)
 	}
 	return a.editAttribute(p, name, func(v *effective.View, owner *cib.Element, at change.Attr, on effective.Attributes) (*cib.Element, string, error) {
-		at = at.Aim(v, owner, on)
+		at = at.Target(v, owner, on)
 		changed, set, pair := change.Set(owner, at, a.value)
 		line := fmt.Sprintf(textSet, owner.ID(), pair)
 		if len(change.Find(owner, at)) == 0 {

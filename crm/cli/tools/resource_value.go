@@ -33,14 +33,14 @@ func (a *resourceCall) getParameter(p *program, name string) error {
 	case a.utilization:
 		values = v.Utilization(r.Resource)
 	default:
-		values = v.Params(r, a.where(s))
+		values = v.Params(r, a.ruleAttributes(s))
 	}
 	value, ok := values[name]
-	return a.answer(p, "attributes", name, value, ok)
+	return a.printAttribute(p, "attributes", name, value, ok)
 }
 
-// where are the attributes of the node whose parameters are meant: the node given by --node, else one that runs the resource.
-func (a *resourceCall) where(s *status.Status) effective.Attributes {
+// ruleAttributes are the attributes of the node whose parameters are meant: the node given by --node, else one that runs the resource.
+func (a *resourceCall) ruleAttributes(s *status.Status) effective.Attributes {
 	if a.meta || a.utilization { // their rules know no node
 		return nil
 	}
@@ -66,11 +66,11 @@ func (a *resourceCall) getProperty(p *program, name string) error {
 		return exit.Errorf(exit.NoSuch, textNoResource, a.resource)
 	}
 	value, ok := e.Lookup(name)
-	return a.answer(p, "properties", name, value, ok)
+	return a.printAttribute(p, "properties", name, value, ok)
 }
 
-// answer prints one value; kind is the name of the list that holds it in XML.
-func (a *resourceCall) answer(p *program, kind, name, value string, ok bool) error {
+// printAttribute prints one value; kind is the name of the list that holds it in XML.
+func (a *resourceCall) printAttribute(p *program, kind, name, value string, ok bool) error {
 	if !ok {
 		if p.XML != nil {
 			return exit.Errorf(exit.OK, textNotFound, name, a.resource)

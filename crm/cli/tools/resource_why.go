@@ -25,7 +25,7 @@ func (a *resourceCall) why(p *program) error {
 		}
 		return nil
 	}
-	r, err := found(s, a.resource)
+	r, err := lookupResource(s, a.resource)
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (a *resourceCall) whyOne(p *program, s *status.Status, r *status.Resource, 
 	}
 	p.Printf("Resource %s %s%s\n", id, verb, where)
 	check := cib.New("check", "id", id)
-	for _, h := range a.hindrances(s, r) {
+	for _, h := range a.blockers(s, r) {
 		check = check.With(h.attr, h.value)
 		p.Printf("%s %s\n", id, h.words)
 	}
@@ -65,26 +65,26 @@ func (a *resourceCall) whyOne(p *program, s *status.Status, r *status.Resource, 
 	}
 }
 
-// hindrance is one thing that holds a resource, for programs and for people.
-type hindrance struct{ attr, value, words string }
+// blocker is one thing that holds a resource, for programs and for people.
+type blocker struct{ attr, value, words string }
 
-func (a *resourceCall) hindrances(s *status.Status, r *status.Resource) (found []hindrance) {
+func (a *resourceCall) blockers(s *status.Status, r *status.Resource) (found []blocker) {
 	switch role := effective.TargetRole(r.Meta); {
 	case role == status.RoleStopped:
-		found = append(found, hindrance{"remain_stopped", "true", "is configured to stay stopped (target-role)"})
+		found = append(found, blocker{"remain_stopped", "true", "is configured to stay stopped (target-role)"})
 	case role == status.RoleUnpromoted && r.Promotable:
-		found = append(found, hindrance{"promotable", "false", "is configured not to be promoted (target-role)"})
+		found = append(found, blocker{"promotable", "false", "is configured not to be promoted (target-role)"})
 	}
 	if !r.Managed {
-		found = append(found, hindrance{"unmanaged", "true", "is not managed by the cluster (is-managed)"})
+		found = append(found, blocker{"unmanaged", "true", "is not managed by the cluster (is-managed)"})
 	}
 	if r.Locked != status.NoNode {
 		node := s.Nodes[r.Locked].Name
-		found = append(found, hindrance{"locked-to", node, "is waiting for " + node + " to come back (shutdown-lock)"})
+		found = append(found, blocker{"locked-to", node, "is waiting for " + node + " to come back (shutdown-lock)"})
 	}
 	healthy := func(n status.Node) bool { return (a.node == "" || n.Name == a.node) && !display.Unhealthy(s, &n) }
 	if len(s.Nodes) > 0 && !slices.ContainsFunc(s.Nodes, healthy) && !cib.True(r.Meta["allow-unhealthy-nodes"]) {
-		found = append(found, hindrance{"unhealthy", "true", "does not run on unhealthy nodes (node-health-strategy)"})
+		found = append(found, blocker{"unhealthy", "true", "does not run on unhealthy nodes (node-health-strategy)"})
 	}
 	return found
 }

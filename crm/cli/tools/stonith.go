@@ -28,10 +28,10 @@ type stonithCall struct {
 
 // StonithAdmin is stonith_admin: fencing by hand, devices and history.
 var StonithAdmin = call.Tool{
-	Name:     "stonith_admin",
-	About:    "fence nodes manually, and show fence devices and fencing history",
-	Notes:    "\nExample: confirm that a node is powered off, after checking it yourself\n  stonith_admin --confirm a\n",
-	Optional: []string{"-H", "--history"},
+	Name:          "stonith_admin",
+	About:         "fence nodes manually, and show fence devices and fencing history",
+	Notes:         "\nExample: confirm that a node is powered off, after checking it yourself\n  stonith_admin --confirm a\n",
+	OptionalValue: []string{"-H", "--history"},
 	Commands: []call.Command{
 		{Name: "reboot", Short: "B", Help: "fence a `node` by rebooting it", Takes: "tolerance delay device option env-option secret-option"},
 		{Name: "fence", Short: "F", Help: "fence a `node`", Takes: "tolerance delay device option env-option secret-option"},
@@ -39,7 +39,7 @@ var StonithAdmin = call.Tool{
 		{Name: "confirm", Short: "C", Help: "confirm that a `node` is powered off, after checking it yourself"},
 		{
 			Name: "history", Short: "H", Help: "show the fencing history, optionally for one `node` only",
-			Bare: "*", Takes: "cleanup broadcast", ReadOnly: true, WritesWith: "cleanup",
+			NoOptValue: "*", Takes: "cleanup broadcast", ReadOnly: true, WritesWith: "cleanup",
 		},
 		{Name: "list", Short: "l", Help: "list the devices that can fence a `node`", ReadOnly: true},
 		{Name: "list-registered", Short: "L", Help: "list the devices", ReadOnly: true},
@@ -49,7 +49,7 @@ var StonithAdmin = call.Tool{
 		{Name: "validate", Short: "K", Help: "ask the agent (-a) to validate the options (-o)", Takes: "agent option env-option", ReadOnly: true},
 		{Name: "query", Short: "Q", Help: "check whether a `device` is available", ReadOnly: true},
 	},
-	Always: "timeout tag quiet",
+	GlobalOptions: "timeout tag quiet",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := &stonithCall{}
 		fs.StringVarP(&a.agent, "agent", "a", "", "the fence agent")
@@ -73,10 +73,10 @@ var StonithAdmin = call.Tool{
 				*options = append(*options, name+"="+value)
 			}
 			var errs [4]error
-			a.timeout, errs[0] = span(*timeout)
-			a.tolerance, errs[1] = span(*tolerance)
-			a.delay, errs[2] = span(*delay)
-			a.params, errs[3] = assignments(*options)
+			a.timeout, errs[0] = parseDuration(*timeout)
+			a.tolerance, errs[1] = parseDuration(*tolerance)
+			a.delay, errs[2] = parseDuration(*delay)
+			a.params, errs[3] = parseAssignments(*options)
 			if err := cmp.Or(errs[:]...); err != nil {
 				return err
 			}
@@ -90,7 +90,7 @@ var fenceActions = map[string]string{"reboot": "reboot", "fence": "off", "unfenc
 
 func (a *stonithCall) run(p *program, command, param string) error {
 	if fenceActions[command] == "" { // the daemon bounds a fencing, and gives the reason
-		defer p.within(a.timeout)()
+		defer p.setTimeout(a.timeout)()
 	}
 	if a.agent == "" && (command == "metadata" || command == "validate") {
 		return exit.Errorf(exit.Usage, "specify the fence agent with --agent")
@@ -156,7 +156,7 @@ func (a *stonithCall) devices(p *program, client *api.Client, command, param str
 // printDevices prints names and how many there are.
 func (a *stonithCall) printDevices(p *program, list []string) error {
 	for _, n := range list {
-		p.answer("item", n)
+		p.printValue("item", n)
 	}
 	switch {
 	case a.quiet:
@@ -178,7 +178,7 @@ func (a *stonithCall) targets(p *program, client *api.Client, device string) err
 	for _, d := range list {
 		if d.Name == device {
 			for _, t := range d.Targets {
-				p.answer("item", t)
+				p.printValue("item", t)
 			}
 			return nil
 		}

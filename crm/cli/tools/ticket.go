@@ -43,9 +43,9 @@ var CrmTicket = call.Tool{
 		{Name: "get-attr", Short: "G", Help: "print an `attribute`", Takes: "default", ReadOnly: true},
 		{Name: "delete-attr", Short: "D", Help: "delete an `attribute`"},
 	},
-	Default: "info",
-	Always:  "ticket force quiet",
-	Rivals:  []string{"grant revoke", "standby activate"},
+	Default:       "info",
+	GlobalOptions: "ticket force quiet",
+	Exclusive:     []string{"grant revoke", "standby activate"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := &ticketCall{}
 		fs.StringVarP(&a.ticket, "ticket", "t", "", "ticket to act on")
@@ -155,7 +155,7 @@ func (p *program) ticketLine(t status.Ticket, details bool) {
 		standby = "[standby] "
 	}
 	var granted string
-	if at, ok := epoch(t.LastGranted); ok {
+	if at, ok := parseEpoch(t.LastGranted); ok {
 		granted = "last-granted='" + at.Format(time.ANSIC) + "'"
 	}
 	if details {
@@ -242,9 +242,9 @@ func (a *ticketCall) get(p *program, name string) error {
 	case a.hasFallback:
 		value = a.fallback
 	default:
-		return call.Ended(exit.NoSuch)
+		return call.ExitSilently(exit.NoSuch)
 	}
-	p.answer("value", value)
+	p.printValue("value", value)
 	return nil
 }
 

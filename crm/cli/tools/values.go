@@ -8,8 +8,8 @@ import (
 	"systole/crm/exit"
 )
 
-// span reads the value of an option that is a length of time; "" is 0.
-func span(text string) (time.Duration, error) {
+// parseDuration reads the value of an option that is a length of time; "" is 0.
+func parseDuration(text string) (time.Duration, error) {
 	ms, ok := effective.Millis(text)
 	if !ok && text != "" {
 		return 0, exit.Errorf(exit.Usage, "%q is not a duration; use a value such as 30s, or a number of seconds", text)
@@ -17,8 +17,8 @@ func span(text string) (time.Duration, error) {
 	return time.Duration(max(ms, 0)) * time.Millisecond, nil
 }
 
-// assignments reads parameters from the command line.
-func assignments(words []string) (map[string]string, error) {
+// parseAssignments reads parameters from the command line.
+func parseAssignments(words []string) (map[string]string, error) {
 	params := map[string]string{}
 	for _, word := range words {
 		name, value, ok := strings.Cut(word, "=")
@@ -30,10 +30,10 @@ func assignments(words []string) (map[string]string, error) {
 	return params, nil
 }
 
-// failures reads --operation and --interval, which choose among the failures of a resource.
-func failures(operation, interval string) (time.Duration, error) {
+// parseFailureInterval reads --operation and --interval, which choose among the failures of a resource.
+func parseFailureInterval(operation, interval string) (time.Duration, error) {
 	if operation == "" && interval != "" {
 		return 0, exit.Errorf(exit.Usage, "--interval applies to one operation: specify that operation with --operation")
 	}
-	return span(interval)
+	return parseDuration(interval)
 }

@@ -41,8 +41,8 @@ func (c *checker) instances(r effective.Resource, meta map[string]string) {
 	switch {
 	case clone.Unique:
 	case cib.True(meta["globally-unique"]):
-		c.note(fails, "globally-unique=true is ignored, because an init script or a systemd unit cannot distinguish between instances: choose an OCF agent, or delete the attribute")
+		c.addFinding(fails, "globally-unique=true is ignored, because an init script or a systemd unit cannot distinguish between instances: choose an OCF agent, or delete the attribute")
 	case clone.NodeMax > 1:
-		c.note(fails, "clone-node-max=%d is ignored: running several instances on one node requires globally-unique=true and an OCF agent", clone.NodeMax)
+		c.addFinding(fails, "clone-node-max=%d is ignored: running several instances on one node requires globally-unique=true and an OCF agent", clone.NodeMax)
 	}
 }

@@ -33,7 +33,7 @@ func (c *checker) commands(r effective.Resource) {
 		for _, command := range c.view.PossibleParams(r)[name] {
 			isBroken := Command(command) != nil
 			if isBroken || hasShellSyntax(command) {
-				c.note(Finding{Severity: cib.Warning, Object: r.ID, Refused: isBroken}, "parameter %s: %v", name, errNoShell)
+				c.addFinding(Finding{Severity: cib.Warning, Object: r.ID, Refused: isBroken}, "parameter %s: %v", name, errNoShell)
 			}
 		}
 	}

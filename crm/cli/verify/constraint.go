@@ -16,21 +16,21 @@ func (c *checker) constraints() {
 	for _, e := range children(c.conf.Child("constraints")) {
 		for _, attr := range []string{"rsc", "with-rsc", "first", "then"} {
 			if id, ok := e.Lookup(attr); ok {
-				c.names(e, id)
+				c.reference(e, id)
 			}
 		}
 		for set := range e.Each("resource_set") {
 			for r := range set.Each("resource_ref") {
-				c.names(e, r.ID())
+				c.reference(e, r.ID())
 			}
 		}
 		if n, ok := e.Lookup("node"); ok && !c.nodes[n] {
-			c.add(cib.Warning, e.ID(), "there is no node %q%s", n, near(n, c.nodes))
+			c.add(cib.Warning, e.ID(), "there is no node %q%s", n, didYouMean(n, c.nodes))
 		}
 		for set := range e.Each("rule") {
 			for x := range set.Each("expression") {
 				if n := x.Get("value"); x.Get("attribute") == "#uname" && x.Get("operation") == "eq" && !c.nodes[n] {
-					c.add(cib.Warning, e.ID(), "there is no node %q%s", n, near(n, c.nodes))
+					c.add(cib.Warning, e.ID(), "there is no node %q%s", n, didYouMean(n, c.nodes))
 				}
 			}
 		}
@@ -53,7 +53,7 @@ func (c *checker) constraints() {
 	for level := range c.conf.Child("fencing-topology").Each("fencing-level") {
 		for _, dev := range strings.Split(level.Get("devices"), ",") {
 			if d := c.rsc[dev]; d == nil {
-				c.told[level.ID()] = true
+				c.reported[level.ID()] = true
 				c.add(cib.Error, "fencing_topology", "there is no fence device %q; define it, or remove it from the fencing level for %s", dev, level.Get("target"))
 			}
 		}
@@ -66,8 +66,8 @@ func (c *checker) lacksRoles(id string) bool {
 	return ok && r.Outermost().Bundle == nil && !c.view.Promotable(r)
 }
 
-// names checks one reference of a constraint.
-func (c *checker) names(e *cib.Element, id string) {
+// reference checks one reference of a constraint.
+func (c *checker) reference(e *cib.Element, id string) {
 	kind := strings.TrimPrefix(e.Name(), "rsc_")
 	switch {
 	case c.rsc[id] == nil && c.tags[id] == nil && c.view.Config.Templates[id] == nil:
@@ -75,7 +75,7 @@ func (c *checker) names(e *cib.Element, id string) {
 		for r := range c.rsc {
 			known[r] = true
 		}
-		hint := near(id, known)
+		hint := didYouMean(id, known)
 		if hint == "" {
 			hint = "; define it, or delete the constraint"
 		}
@@ -87,7 +87,7 @@ func (c *checker) names(e *cib.Element, id string) {
 	}
 }
 
-func near(name string, known map[string]bool) string {
+func didYouMean(name string, known map[string]bool) string {
 	var list []string
 	for k := range known {
 		list = append(list, k)
@@ -111,15 +111,15 @@ func (c *checker) properties() {
 	}
 }
 
-// written are properties the cluster or its tools write, which no table lists.
-var written = []string{"last-lrm-refresh", "expected-quorum-votes"}
+// internalProperties are properties the cluster or its tools write, which no table lists.
+var internalProperties = []string{"last-lrm-refresh", "expected-quorum-votes"}
 
 func (c *checker) property(nv *cib.Element) {
 	name, value := nv.Get("name"), nv.Get("value")
 	p, ok := options.Property(name)
 	if !ok {
 		switch n := clitext.Nearest(name, options.Properties()); {
-		case slices.Contains(written, name) || name == "":
+		case slices.Contains(internalProperties, name) || name == "":
 		case n != "":
 			c.add(cib.Error, "property", "%q is not a cluster property; did you mean %s?", name, n)
 		default:
@@ -128,7 +128,7 @@ func (c *checker) property(nv *cib.Element) {
 		return
 	}
 	if err := p.Check(value); err != nil {
-		c.told[nv.ID()] = true
+		c.reported[nv.ID()] = true
 		c.add(cib.Error, "property", "%s: %v", name, err)
 	}
 }
@@ -145,11 +145,11 @@ func (c *checker) fencing() {
 	switch {
 	case !service || device || !o.Fencing() || byWatchdog && o.Truth("have-watchdog"):
 	case byWatchdog && c.pairNodes() != nil:
-		c.aboutFailover(true, "no resource will be started: there is no fence device, and two nodes cannot rely on stonith-watchdog-timeout; "+
+		c.addFailoverWarning(true, "no resource will be started: there is no fence device, and two nodes cannot rely on stonith-watchdog-timeout; "+
 			"add a device or a witness (crm cluster fencing setup)")
 	case byWatchdog:
-		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true, Rank: AboutFailover}, "no resource will be started: there is no fence device, and no node has the watchdog that stonith-watchdog-timeout relies on; set watchdog = /dev/watchdog in systole.conf on every node and reload systoled")
+		c.addFinding(Finding{Severity: cib.Warning, Object: "property", Fails: true, Rank: AboutFailover}, "no resource will be started: there is no fence device, and no node has the watchdog that stonith-watchdog-timeout relies on; set watchdog = /dev/watchdog in systole.conf on every node and reload systoled")
 	default:
-		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true, Rank: AboutFailover}, "stonith-enabled is true and there is no fence device: no resource will be started; configure a device (crm ra list stonith), or set stonith-enabled=false if every resource can safely run on two nodes at the same time")
+		c.addFinding(Finding{Severity: cib.Warning, Object: "property", Fails: true, Rank: AboutFailover}, "stonith-enabled is true and there is no fence device: no resource will be started; configure a device (crm ra list stonith), or set stonith-enabled=false if every resource can safely run on two nodes at the same time")
 	}
 }

@@ -38,7 +38,7 @@ func (c *checker) cycles() {
 func (c *checker) orders(kinds ...string) orders {
 	g := orders{}
 	for _, e := range c.order {
-		c.contain(g, e)
+		c.addContainerEdges(g, e)
 	}
 	for e := range c.conf.Child("constraints").Each("rsc_order") {
 		kind := cmp.Or(e.Get("kind"), "Mandatory")
@@ -46,7 +46,7 @@ func (c *checker) orders(kinds ...string) orders {
 			kind = "Optional"
 		}
 		if slices.ContainsFunc(kinds, func(k string) bool { return strings.EqualFold(k, kind) }) {
-			c.ordered(g, e)
+			c.addConstraintEdges(g, e)
 		}
 	}
 	return g
@@ -62,8 +62,8 @@ func (g orders) reach(s step, after map[step]bool) {
 	}
 }
 
-// contain adds what containers imply: members run inside, a group's one after another.
-func (c *checker) contain(g orders, e *cib.Element) {
+// addContainerEdges adds what containers imply: members run inside, a group's one after another.
+func (c *checker) addContainerEdges(g orders, e *cib.Element) {
 	for _, action := range []string{"start", "promote"} {
 		begin, end := step{e.ID(), action, false}, step{e.ID(), action, true}
 		g.add(begin, end, "")
@@ -83,8 +83,8 @@ func (c *checker) contain(g orders, e *cib.Element) {
 	g.add(step{e.ID(), "start", true}, step{e.ID(), "promote", false}, "")
 }
 
-// ordered adds one constraint.
-func (c *checker) ordered(g orders, e *cib.Element) {
+// addConstraintEdges adds one constraint.
+func (c *checker) addConstraintEdges(g orders, e *cib.Element) {
 	link := func(first, firstAction, then, thenAction string) {
 		if first != then || first == e.Get("first") && then == e.Get("then") { // a tag may include the other side, which then waits only for the rest
 			g.add(step{first, firstAction, true}, step{then, thenAction, false}, e.ID())
@@ -92,8 +92,8 @@ func (c *checker) ordered(g orders, e *cib.Element) {
 	}
 	if e.Child("resource_set") == nil {
 		action := cmp.Or(e.Get("first-action"), "start")
-		for _, first := range c.standsFor(e.Get("first")) {
-			for _, then := range c.standsFor(e.Get("then")) {
+		for _, first := range c.expand(e.Get("first")) {
+			for _, then := range c.expand(e.Get("then")) {
 				link(first, action, then, cmp.Or(e.Get("then-action"), action))
 			}
 		}
@@ -104,7 +104,7 @@ func (c *checker) ordered(g orders, e *cib.Element) {
 	for set := range e.Each("resource_set") {
 		var members []string
 		for r := range set.Each("resource_ref") {
-			members = append(members, c.standsFor(r.ID())...)
+			members = append(members, c.expand(r.ID())...)
 		}
 		action := cmp.Or(set.Get("action"), "start")
 		sequential := set.Get("sequential") != "false"
@@ -130,8 +130,8 @@ func (c *checker) ordered(g orders, e *cib.Element) {
 	}
 }
 
-// standsFor returns the resources that a name in a constraint means: itself, or those of a tag or a template.
-func (c *checker) standsFor(name string) (ids []string) {
+// expand returns the resources that a name in a constraint means: itself, or those of a tag or a template.
+func (c *checker) expand(name string) (ids []string) {
 	if c.rsc[name] != nil {
 		return []string{name}
 	}
@@ -197,7 +197,7 @@ func (c *checker) cycle(path []edge, severity cib.Severity, format string) {
 	for _, w := range why {
 		if !strings.Contains(w, " ") {
 			constraints = append(constraints, w)
-			c.told[w] = c.told[w] || severity == cib.Error
+			c.reported[w] = c.reported[w] || severity == cib.Error
 		}
 	}
 	object := "order"

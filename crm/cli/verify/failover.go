@@ -21,9 +21,9 @@ func Failover(root *cib.Element) []Finding {
 	return c.found
 }
 
-// aboutFailover adds a warning about the cluster options. foreign says that Pacemaker would fail over.
-func (c *checker) aboutFailover(foreign bool, format string, args ...any) {
-	c.note(Finding{Severity: cib.Warning, Object: "property", Foreign: foreign, Rank: AboutFailover}, format, args...)
+// addFailoverWarning adds a warning about the cluster options. foreign says that Pacemaker would fail over.
+func (c *checker) addFailoverWarning(foreign bool, format string, args ...any) {
+	c.addFinding(Finding{Severity: cib.Warning, Object: "property", Foreign: foreign, Rank: AboutFailover}, format, args...)
 }
 
 func (c *checker) failover() {
@@ -35,13 +35,13 @@ func (c *checker) failover() {
 	for _, cause := range forecast.Obstacles(c.view, fencing.Ways) {
 		switch {
 		case cause.Reason == forecast.Policy && cause.Subject == o.NoQuorumPolicy(): // and not that of maintenance mode
-			c.aboutFailover(true, "%s would not fail over: %v. %s", forecast.Some(services), cause, cause.Remedy())
+			c.addFailoverWarning(true, "%s would not fail over: %v. %s", forecast.Some(services), cause, cause.Remedy())
 		case cause.Reason == forecast.NoDevice && cause.Node != "" && !o.Maintenance() && !c.lacksPowerDevice(cause.Node):
-			c.aboutFailover(false, `%v, so a failover from that node waits for "stonith_admin --confirm". %s`, cause, cause.Remedy())
+			c.addFailoverWarning(false, `%v, so a failover from that node waits for "stonith_admin --confirm". %s`, cause, cause.Remedy())
 		}
 	}
 	if c.takesOnlyAddresses() {
-		c.leftBehind()
+		c.warnOfUnmoved()
 	}
 }
 
@@ -62,14 +62,14 @@ func (c *checker) takesOnlyAddresses() bool {
 	return c.pairNodes() != nil && s.Takeover == pair.Addresses && !s.Fencing
 }
 
-// leftBehind names what two-node-takeover=addresses does not move.
-func (c *checker) leftBehind() {
+// warnOfUnmoved names what two-node-takeover=addresses does not move.
+func (c *checker) warnOfUnmoved() {
 	for _, g := range forecast.ByCause(forecast.Configured(c.view, fencing.Ways).Services) {
 		if g.Cause.Reason != forecast.UnknownService && g.Cause.Reason != forecast.Unconfirmed {
 			continue
 		}
 		why := strings.TrimSuffix(g.Cause.String()+". "+g.Cause.Remedy(), ". ")
 		f := Finding{Severity: cib.Warning, Object: g.Names[0], Rank: AboutFailover}
-		c.note(f, `%s would fail over only after "stonith_admin --confirm": %s`, forecast.Some(g.Stuck), why)
+		c.addFinding(f, `%s would fail over only after "stonith_admin --confirm": %s`, forecast.Some(g.Stuck), why)
 	}
 }

@@ -13,14 +13,14 @@ const namesInFold = 3
 // Fold returns the warnings among findings as lines for people, the worst first. A warning that many objects share is one line.
 // Lesser warnings beyond the limit are only counted; one that says that something will not work is always returned.
 func Fold(found []Finding, limit int) (lines []string, omitted int) {
-	var grave, ordinary, advice []Finding
+	var serious, ordinary, advice []Finding
 	objects := map[string][]string{}
 	for _, f := range found {
 		switch {
 		case f.Severity != cib.Warning:
 			continue
-		case f.grave():
-			grave = append(grave, f)
+		case f.serious():
+			serious = append(serious, f)
 		case f.Agent:
 			advice = append(advice, f)
 		default:
@@ -29,10 +29,10 @@ func Fold(found []Finding, limit int) (lines []string, omitted int) {
 		objects[f.Msg] = append(objects[f.Msg], f.Object)
 	}
 	folded := map[string]bool{}
-	for _, f := range slices.Concat(grave, ordinary, advice) {
+	for _, f := range slices.Concat(serious, ordinary, advice) {
 		switch sharing := objects[f.Msg]; {
 		case folded[f.Msg]:
-		case len(lines) >= limit && !f.grave():
+		case len(lines) >= limit && !f.serious():
 			omitted++
 		case f.Object == "":
 			lines = append(lines, f.Msg)
@@ -46,4 +46,4 @@ func Fold(found []Finding, limit int) (lines []string, omitted int) {
 	return lines, omitted
 }
 
-func (f Finding) grave() bool { return f.Rank > Ordinary || f.Foreign || f.Fails || f.Refused }
+func (f Finding) serious() bool { return f.Rank > Ordinary || f.Foreign || f.Fails || f.Refused }

@@ -25,20 +25,20 @@ const (
 // lockServices are the agents and units that cannot do without Corosync's lock manager.
 var lockServices = []string{"o2cb", "clvm", "clvmd", "lvmlockd", "cmirrord"}
 
-// notifying finds the options with which Pacemaker's crm_mon sends mail or traps, or tells an external agent of fencing.
-var notifying = sync.OnceValue(func() *regexp.Regexp {
+// notifyOptions finds the options with which Pacemaker's crm_mon sends mail or traps, or tells an external agent of fencing.
+var notifyOptions = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?:^|\s)(-[STW]|--snmp-traps|--mail-to|--watch-fencing)`)
 })
 
-func (c *checker) notHere(object, format string, args ...any) {
-	c.note(Finding{Severity: cib.Warning, Object: object, Foreign: true}, format, args...)
+func (c *checker) unsupported(object, format string, args ...any) {
+	c.addFinding(Finding{Severity: cib.Warning, Object: object, Foreign: true}, format, args...)
 }
 
-// Foreign is the part of [Check] that this file has, and [Moving].
+// Foreign is the part of [Check] that this file has, and [MigrationFindings].
 func Foreign(root *cib.Element) []Finding {
 	c := newChecker(root)
 	c.foreign()
-	return append(c.found, Moving(root)...)
+	return append(c.found, MigrationFindings(root)...)
 }
 
 func (c *checker) foreign() {
@@ -47,17 +47,17 @@ func (c *checker) foreign() {
 		case model.Primitive:
 			c.foreignPrimitive(r)
 		case model.Bundle:
-			c.notHere(r.ID, "bundles are not supported: run the container as a primitive (ocf:heartbeat:podman or docker), in a group with its address")
+			c.unsupported(r.ID, "bundles are not supported: run the container as a primitive (ocf:heartbeat:podman or docker), in a group with its address")
 		}
 	}
 	for n := range c.conf.Child("nodes").Each("node") {
 		if name := n.Get("uname"); n.Get("type") == "remote" && c.rsc[name] == nil {
-			c.notHere(name, "this is a remote node, but %s", noRemote)
+			c.unsupported(name, "this is a remote node, but %s", noRemote)
 		}
 	}
 	for _, port := range []string{"remote-tls-port", "remote-clear-port"} {
 		if c.root.Get(port) != "" {
-			c.notHere("", "%s: remote access to the CIB is not supported; run the tools on a cluster node, over ssh", port)
+			c.unsupported("", "%s: remote access to the CIB is not supported; run the tools on a cluster node, over ssh", port)
 		}
 	}
 }
@@ -65,51 +65,51 @@ func (c *checker) foreign() {
 func (c *checker) foreignPrimitive(r effective.Resource) {
 	agent, name := r.Agent(), strings.TrimSuffix(r.Type, ".service")
 	if guest := effective.Guest(r.Resource)["remote-node"]; guest != "" {
-		c.notHere(r.ID, "remote-node makes %s a guest node, but %s", guest, noRemote)
+		c.unsupported(r.ID, "remote-node makes %s a guest node, but %s", guest, noRemote)
 	}
 	switch {
 	case r.Class == "ocf" && r.Provider == "pacemaker" && name == "remote":
-		c.notHere(r.ID, "this resource connects to a remote node, but %s", noRemote)
+		c.unsupported(r.ID, "this resource connects to a remote node, but %s", noRemote)
 	case name == resources.FenceSBD:
 		c.sharedDisks(r)
 	case name == "external/sbd" || name == "sbd":
-		c.notHere(r.ID, "%s is not supported: replace it with stonith:fence_sbd, and name the disks in its parameter devices", agent)
+		c.unsupported(r.ID, "%s is not supported: replace it with stonith:fence_sbd, and name the disks in its parameter devices", agent)
 	case name == "fence_watchdog":
-		c.notHere(r.ID, "sbd without a disk is not supported: %s", byOwnWatchdog)
+		c.unsupported(r.ID, "sbd without a disk is not supported: %s", byOwnWatchdog)
 	case r.Class == "stonith" && !strings.HasPrefix(name, "fence_"):
-		c.notHere(r.ID, "the fence plugin %s does not run here: translate it with crm import cib, or choose a fence_ agent (crm ra list stonith)", r.Type)
+		c.unsupported(r.ID, "the fence plugin %s does not run here: translate it with crm import cib, or choose a fence_ agent (crm ra list stonith)", r.Type)
 	case name == "dlm" || name == "dlm_controld":
-		c.notHere(r.ID, "%s needs Corosync: for GFS2, replace it with ocf:systole:controld", agent)
+		c.unsupported(r.ID, "%s needs Corosync: for GFS2, replace it with ocf:systole:controld", agent)
 	case slices.Contains(lockServices, name):
-		c.notHere(r.ID, "%s uses cluster-wide locking (DLM) %s", agent, noLocks)
+		c.unsupported(r.ID, "%s uses cluster-wide locking (DLM) %s", agent, noLocks)
 	case r.Provider == "booth" || name == "booth" || strings.HasPrefix(name, "booth-") || strings.HasPrefix(name, "booth@"):
-		c.notHere(r.ID, "%s is part of booth, which is not supported: delete the resource, and grant tickets yourself with crm site ticket", agent)
+		c.unsupported(r.ID, "%s is part of booth, which is not supported: delete the resource, and grant tickets yourself with crm site ticket", agent)
 	case r.Class == "upstart" || r.Class == "nagios":
-		c.notHere(r.ID, "the class %s is not supported: choose a systemd unit or an OCF agent (crm ra classes)", r.Class)
+		c.unsupported(r.ID, "the class %s is not supported: choose a systemd unit or an OCF agent (crm ra classes)", r.Class)
 	case r.Class != "ocf" && (strings.HasPrefix(name, "corosync") || strings.HasPrefix(name, "pacemaker")) && name != "corosync-qnetd":
-		c.notHere(r.ID, "%s is part of Corosync or Pacemaker, neither of which runs alongside Systole: delete the resource", agent)
+		c.unsupported(r.ID, "%s is part of Corosync or Pacemaker, neither of which runs alongside Systole: delete the resource", agent)
 	}
 	params := c.view.PossibleParams(r)
 	for _, need := range []struct{ param, value string }{{"fstype", "ocfs2"}, {"vg_access_mode", "lvmlockd"}, {"vg_access_mode", "clvmd"}} {
 		if slices.ContainsFunc(params[need.param], func(value string) bool { return strings.EqualFold(value, need.value) }) {
-			c.notHere(r.ID, "%s=%s uses cluster-wide locking (DLM) %s", need.param, need.value, noLocks)
+			c.unsupported(r.ID, "%s=%s uses cluster-wide locking (DLM) %s", need.param, need.value, noLocks)
 		}
 	}
 	c.needsOfGFS2(r, params["fstype"])
 	switch name {
 	case "fence_scsi", "fence_mpath":
 		if c.view.Meta(r)["provides"] != "unfencing" {
-			c.notHere(r.ID, "%s needs meta provides=unfencing: without it, nodes are not unfenced, so no node registers its reservation key with the disk", name)
+			c.unsupported(r.ID, "%s needs meta provides=unfencing: without it, nodes are not unfenced, so no node registers its reservation key with the disk", name)
 		}
 	case "ClusterMon":
-		if option := notifying().FindStringSubmatch(strings.Join(params["extra_options"], " ")); option != nil {
-			c.notHere(r.ID, "extra_options contains %s, but crm_mon does not send mail, send SNMP traps or report fencing: configure an alert (crm configure alert)", option[1])
+		if option := notifyOptions().FindStringSubmatch(strings.Join(params["extra_options"], " ")); option != nil {
+			c.unsupported(r.ID, "extra_options contains %s, but crm_mon does not send mail, send SNMP traps or report fencing: configure an alert (crm configure alert)", option[1])
 		}
 	}
 }
 
-// Moving is what has to be done if the configuration comes from Pacemaker, and cannot be told from one of our own.
-func Moving(root *cib.Element) (found []Finding) {
+// MigrationFindings is what has to be done if the configuration comes from Pacemaker, and cannot be told from one of our own.
+func MigrationFindings(root *cib.Element) (found []Finding) {
 	conf := root.Child("configuration")
 	if conf == nil {
 		return nil

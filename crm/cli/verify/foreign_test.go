@@ -17,7 +17,7 @@ func said(t *testing.T, text string, such func(Finding) bool) (found []string) {
 		t.Fatal(err)
 	}
 	root := cib.Empty().Root().WithChildren(d.Configuration(), cib.New("status"))
-	for _, f := range append(Check(t.Context(), root, nil), Moving(root)...) {
+	for _, f := range append(Check(t.Context(), root, nil), MigrationFindings(root)...) {
 		if such(f) {
 			found = append(found, f.String())
 		}

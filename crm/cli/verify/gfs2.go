@@ -19,7 +19,7 @@ func (c *checker) needsOfGFS2(r effective.Resource, fstypes []string) {
 	if isControld(r) {
 		o := options.Read(c.conf, time.Now())
 		if err := lockspace.Obstacle(o.Fencing(), fencing.Read(c.view, "", nil).Storage()); err != nil {
-			c.notHere(r.ID, "this resource will not start because %v", err)
+			c.unsupported(r.ID, "this resource will not start because %v", err)
 		} else if o.NoQuorumPolicy() == "stop" {
 			c.add(cib.Warning, r.ID, "with no-quorum-policy=stop, a node that loses quorum tries to unmount GFS2, which may fail and get the node fenced: set no-quorum-policy=freeze")
 		}
@@ -35,7 +35,7 @@ func (c *checker) needsOfGFS2(r effective.Resource, fstypes []string) {
 	}
 	switch {
 	case len(after) == 0:
-		c.notHere(r.ID, "this GFS2 file system has no lock manager (dlm.service needs Corosync and cannot be used): add a clone of ocf:systole:controld, and order the file system after that clone")
+		c.unsupported(r.ID, "this GFS2 file system has no lock manager (dlm.service needs Corosync and cannot be used): add a clone of ocf:systole:controld, and order the file system after that clone")
 	case !after[step{r.ID, "start", false}] && len(c.tags) == 0: // the graph does not know tags
 		c.add(cib.Warning, r.ID, "this GFS2 file system is not ordered after controld: add a mandatory order constraint and a colocation constraint, or put controld and the file system into one group")
 	}

@@ -10,8 +10,8 @@ import (
 
 // This file names attributes that are valid and have no effect.
 
-// idle looks at all sets of attributes, and at all lists of references.
-func (c *checker) idle() {
+// ineffectiveAttributes looks at all sets of attributes, and at all lists of references.
+func (c *checker) ineffectiveAttributes() {
 	for owner := range cib.All(c.conf) {
 		for _, e := range owner.Children() {
 			object := cmp.Or(owner.Get("uname"), owner.ID(), e.ID())
@@ -54,8 +54,8 @@ func (c *checker) repeated(object string, list *cib.Element) {
 	}
 }
 
-// outweighed warns of properties and defaults that another set overrides at all times.
-func (c *checker) outweighed() {
+// overriddenOptions warns of properties and defaults that another set overrides at all times.
+func (c *checker) overriddenOptions() {
 	for _, name := range []string{"crm_config", "rsc_defaults", "op_defaults"} {
 		section := c.conf.Child(name)
 		if section == nil {

@@ -33,17 +33,17 @@ func (c *checker) pair() {
 	const choices = "configure a fence device and set stonith-enabled=true. Alternatively, set two-node-takeover=addresses (addresses move as with VRRP) or two-node-takeover=everything (shared data is at risk)"
 	switch {
 	case wait != "":
-		c.aboutFailover(false, "two-node-takeover=%s: %s. %s", s.Takeover, s.Takeover.Price(), wait)
+		c.addFailoverWarning(false, "two-node-takeover=%s: %s. %s", s.Takeover, s.Takeover.Price(), wait)
 	case s.Takeover != pair.Nothing:
-		c.aboutFailover(false, "two-node-takeover=%s: %s", s.Takeover, s.Takeover.Price())
+		c.addFailoverWarning(false, "two-node-takeover=%s: %s", s.Takeover, s.Takeover.Price())
 	case !s.Fencing && o.Text("no-quorum-policy") == "ignore":
-		c.aboutFailover(true, "in a two-node cluster, no-quorum-policy=ignore does not make one node take over from the other, so remove it; "+
+		c.addFailoverWarning(true, "in a two-node cluster, no-quorum-policy=ignore does not make one node take over from the other, so remove it; "+
 			"for automatic failover, %s", choices)
 	case !s.Fencing:
-		c.aboutFailover(true, `if one of the two nodes fails, the other takes over only after "stonith_admin --confirm"; for automatic failover, %s`, choices)
+		c.addFailoverWarning(true, `if one of the two nodes fails, the other takes over only after "stonith_admin --confirm"; for automatic failover, %s`, choices)
 	}
 	if s.Fencing && slices.ContainsFunc(nodes, c.lacksPowerDevice) {
-		c.aboutFailover(true, "in a two-node cluster, watchdog fencing and storage-only fence devices cannot prove that a node is down, "+
+		c.addFailoverWarning(true, "in a two-node cluster, watchdog fencing and storage-only fence devices cannot prove that a node is down, "+
 			"so every failover needs manual confirmation: add a witness, or a fence device that cuts the power")
 	}
 }
@@ -54,9 +54,9 @@ func (c *checker) takeoverDeadline(o options.Options) {
 	switch {
 	case asked == 0:
 	case kept == 0:
-		c.aboutFailover(false, "takeover-deadline has no effect without two-node-takeover=everything; remove it")
+		c.addFailoverWarning(false, "takeover-deadline has no effect without two-node-takeover=everything; remove it")
 	case kept > asked:
-		c.aboutFailover(false, "takeover-deadline=%v leaves an isolated node no time to stop its resources, so the pair waits longer; set at least %v",
+		c.addFailoverWarning(false, "takeover-deadline=%v leaves an isolated node no time to stop its resources, so the pair waits longer; set at least %v",
 			asked, pair.WholeSeconds(kept))
 	}
 }
@@ -112,9 +112,9 @@ func (c *checker) tieBreaker(host string) {
 	}
 	switch {
 	case err != nil || addr.IsUnspecified() || addr.IsMulticast():
-		c.note(Finding{Severity: cib.Error, Object: "property", Rank: AboutFailover},
+		c.addFinding(Finding{Severity: cib.Error, Object: "property", Rank: AboutFailover},
 			"two-node-tiebreaker: %q is not the IP address of a host; specify a space-separated list of addresses (for example, the gateway's address)", host)
 	case addr.IsLoopback() || slices.ContainsFunc(c.view.Resources(), ours):
-		c.aboutFailover(false, "two-node-tiebreaker: %s is a loopback address or one of the cluster's virtual IPs, so pinging it does not test the network; use the gateway's address", host)
+		c.addFailoverWarning(false, "two-node-tiebreaker: %s is a loopback address or one of the cluster's virtual IPs, so pinging it does not test the network; use the gateway's address", host)
 	}
 }

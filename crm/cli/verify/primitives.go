@@ -29,7 +29,7 @@ func Primitives(root *cib.Element) (out []Primitive) {
 	v := effective.Read(root, time.Now())
 	for _, r := range v.Resources() {
 		if r.Kind == model.Primitive && !lacksTemplate(v, r) {
-			out = append(out, Primitive{ID: r.ID, Agent: r.Agent(), Params: v.Params(r, nil), Meta: instance(v, r), Varies: v.Varies(r)})
+			out = append(out, Primitive{ID: r.ID, Agent: r.Agent(), Params: v.Params(r, nil), Meta: cloneMeta(v, r), Varies: v.Varies(r)})
 		}
 	}
 	return out
@@ -48,8 +48,8 @@ func lacksTemplate(v *effective.View, r effective.Resource) bool {
 	return r.Template != "" && v.Config.Templates[r.Template] == nil
 }
 
-// instance is what an instance is told when the primitive is in a clone.
-func instance(v *effective.View, r effective.Resource) map[string]string {
+// cloneMeta is what an instance is told when the primitive is in a clone.
+func cloneMeta(v *effective.View, r effective.Resource) map[string]string {
 	clone, ok := v.Cloned(r)
 	if !ok {
 		return nil

@@ -104,12 +104,12 @@ func (c *checker) primitive(ctx context.Context, r effective.Resource, agents Ag
 		return
 	}
 	c.parameters(r, m)
-	c.offered(r, m)
-	c.standIn(r, m)
+	c.unsupportedOperations(r, m)
+	c.builtinReplacement(r, m)
 }
 
-// standIn warns where a built-in agent treats the resource differently from the missing script.
-func (c *checker) standIn(r effective.Resource, m *resources.Metadata) {
+// builtinReplacement warns where a built-in agent treats the resource differently from the missing script.
+func (c *checker) builtinReplacement(r effective.Resource, m *resources.Metadata) {
 	for _, d := range m.DifferencesFrom(r.Agent()) {
 		given := c.view.PossibleParams(r)
 		if given[d.With] != nil && given[d.Without] == nil {
@@ -173,14 +173,14 @@ func (c *checker) parameters(r effective.Resource, m *resources.Metadata) {
 		}
 	}
 	for _, p := range m.Parameters {
-		if _, ok := given[p.Name]; p.Required && !ok && !deviceGets(id, p.Name) {
+		if _, ok := given[p.Name]; p.Required && !ok && !suppliedByCluster(id, p.Name) {
 			c.add(cib.Error, r.ID, "parameter %s is required by %s but missing; add params %s=…", p.Name, id, p.Name)
 		}
 	}
 }
 
-// deviceGets tells parameters that the cluster gives a fence agent itself.
-func deviceGets(id resources.AgentID, name string) bool {
+// suppliedByCluster tells parameters that the cluster gives a fence agent itself.
+func suppliedByCluster(id resources.AgentID, name string) bool {
 	return id.Class == resources.ClassStonith && (name == "action" || name == "port" || name == "plug" || name == "nodename")
 }
 
@@ -193,15 +193,15 @@ func (c *checker) operations(r effective.Resource) {
 		for _, attr := range []string{"interval", "timeout"} {
 			value := op.Source.Get(attr)
 			if _, ok := effective.Millis(value); !ok && value != "" {
-				c.told[op.ID] = true
+				c.reported[op.ID] = true
 				c.add(cib.Error, r.ID, "op %s: %s %q is not a duration; use 10s, 5min or a number of seconds", op.Name, attr, value)
 			}
 		}
 	}
 }
 
-// offered warns of operations that the agent does not have. The cluster itself starts and stops a fence device.
-func (c *checker) offered(r effective.Resource, m *resources.Metadata) {
+// unsupportedOperations warns of operations that the agent does not have. The cluster itself starts and stops a fence device.
+func (c *checker) unsupportedOperations(r effective.Resource, m *resources.Metadata) {
 	for _, op := range r.Ops {
 		name := op.Name
 		if own := r.Agent().Class == resources.ClassStonith && (name == "start" || name == "stop"); !own && !m.Offers(name) && name != "" {

@@ -8,6 +8,6 @@ import (
 func (c *checker) rideOut() {
 	span := c.view.Options().RideOut()
 	if span > 5*time.Minute {
-		c.aboutFailover(false, "ride-out delays the failover after a crash by %v; a number without a unit means seconds", span)
+		c.addFailoverWarning(false, "ride-out delays the failover after a crash by %v; a number without a unit means seconds", span)
 	}
 }

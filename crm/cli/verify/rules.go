@@ -29,23 +29,23 @@ func (c *checker) rules(e, owner *cib.Element) {
 func (c *checker) rule(rule, owner *cib.Element) {
 	f := Finding{Severity: cib.Warning, Object: cmp.Or(owner.Get("uname"), owner.ID()), Rank: AboutRules}
 	for _, err := range rules.Check(rule) {
-		c.note(f, "a rule cannot be read: %v", err)
+		c.addFinding(f, "a rule cannot be read: %v", err)
 	}
 	for _, err := range rules.Ignored(rule) {
-		c.note(f, "%v", err)
+		c.addFinding(f, "%v", err)
 	}
 	for _, err := range rules.Futile(rule, c.view.Now) {
-		c.note(f, "a rule can never match: %v", err)
+		c.addFinding(f, "a rule can never match: %v", err)
 	}
 	for e := range cib.All(rule) {
-		if owner.Name() == "rsc_location" && c.namesStranger(e) {
-			c.note(f, "a rule cannot match: there is no node %s; check the name, unless that node has yet to join", e.Get("value"))
+		if owner.Name() == "rsc_location" && c.namesUnknownNode(e) {
+			c.addFinding(f, "a rule cannot match: there is no node %s; check the name, unless that node has yet to join", e.Get("value"))
 		}
 	}
 }
 
-// namesStranger is silent for fewer than two nodes: such a cluster is still being set up.
-func (c *checker) namesStranger(e *cib.Element) bool {
+// namesUnknownNode is silent for fewer than two nodes: such a cluster is still being set up.
+func (c *checker) namesUnknownNode(e *cib.Element) bool {
 	names := e.Get("attribute") == "#uname" && e.Get("operation") == "eq" && e.Get("value-source") == ""
 	if !names || len(c.nodes) < 2 {
 		return false

@@ -19,7 +19,7 @@ func (c *checker) sharedDisks(r effective.Resource) {
 	}
 	for _, devices := range values {
 		if _, err := sbd.Paths(devices); err != nil {
-			c.notHere(r.ID, "%v", err)
+			c.unsupported(r.ID, "%v", err)
 		}
 	}
 }

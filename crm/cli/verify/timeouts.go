@@ -45,7 +45,7 @@ func Timeouts(ctx context.Context, root *cib.Element, metadata MetadataOf) (foun
 		var gets, write []string
 		for _, l := range limits {
 			if l.tooShort() {
-				gets, write = append(gets, fmt.Sprintf("%s %gs", l.action, l.gets.Seconds())), append(write, l.setting+l.advised)
+				gets, write = append(gets, fmt.Sprintf("%s %gs", l.action, l.actual.Seconds())), append(write, l.setting+l.advised)
 			}
 		}
 		if gets != nil {
@@ -56,17 +56,17 @@ func Timeouts(ctx context.Context, root *cib.Element, metadata MetadataOf) (foun
 	return found
 }
 
-// limit is the time that one action has.
-type limit struct {
+// actionTimeout is the time that one action has.
+type actionTimeout struct {
 	action  string
-	gets    time.Duration
+	actual  time.Duration
 	advised string // as the agent writes it; "" if it gives no advice
 	setting string // the crm text that sets the time, up to its value
 }
 
-func (l limit) tooShort() bool {
+func (l actionTimeout) tooShort() bool {
 	want, _ := effective.Millis(l.advised)
-	return l.gets < time.Duration(want)*time.Millisecond
+	return l.actual < time.Duration(want)*time.Millisecond
 }
 
 // ShortOfTime names the operations of a primitive about which [Timeouts] warns, whether or not they are configured.
@@ -89,7 +89,7 @@ func ShortOfTime(conf *cib.Element, id string, m *resources.Metadata, now time.T
 }
 
 // operationLimits are those of the operations that the cluster runs for a primitive, and of all others that are configured.
-func operationLimits(ev *status.Evaluator, r *status.Resource, m *resources.Metadata) (limits []limit) {
+func operationLimits(ev *status.Evaluator, r *status.Resource, m *resources.Metadata) (limits []actionTimeout) {
 	type key struct {
 		action string
 		millis int64
@@ -119,7 +119,7 @@ func operationLimits(ev *status.Evaluator, r *status.Resource, m *resources.Meta
 		meta := ev.OpMeta(r.Index, k.action, uint32(k.millis), false)
 		millis, _ := strconv.ParseInt(meta.Values["timeout"], 10, 64)
 		role, level := meta.Values["role"], ev.OpParams(meta.Config, status.NoNode)["OCF_CHECK_LEVEL"]
-		l := limit{k.action, time.Duration(millis) * time.Millisecond, Advised(m, k.action, role, level), "op " + k.action}
+		l := actionTimeout{k.action, time.Duration(millis) * time.Millisecond, Advised(m, k.action, role, level), "op " + k.action}
 		switch {
 		case k.millis > 0:
 			l.setting += " interval=" + meta.Config.Interval
@@ -136,10 +136,10 @@ func operationLimits(ev *status.Evaluator, r *status.Resource, m *resources.Meta
 }
 
 // fenceLimits are those of the actions by which a device fences. They are not operations: parameters set their times.
-func fenceLimits(params map[string]string, whole time.Duration, m *resources.Metadata) (limits []limit) {
+func fenceLimits(params map[string]string, whole time.Duration, m *resources.Metadata) (limits []actionTimeout) {
 	d := fencing.Device{Params: params}
 	for _, action := range []string{"reboot", "off", "on", "list", "status"} {
-		limits = append(limits, limit{action, d.Timeout(action, whole),
+		limits = append(limits, actionTimeout{action, d.Timeout(action, whole),
 			Advised(m, d.Action(action), "", ""), "params pcmk_" + action + "_timeout="})
 	}
 	return limits

@@ -92,10 +92,10 @@ func Check(ctx context.Context, root *cib.Element, agents Agents) []Finding {
 	c.foreign()
 	c.constraints()
 	c.cycles()
-	c.apart()
+	c.contradictoryColocations()
 	c.properties()
-	c.idle()
-	c.outweighed()
+	c.ineffectiveAttributes()
+	c.overriddenOptions()
 	c.fencing()
 	c.failover()
 	c.pair()
@@ -114,10 +114,10 @@ type checker struct {
 	root, conf *cib.Element
 	view       *effective.View
 	found      []Finding
-	known      map[Finding]bool // the same may be noticed twice
-	// told are elements of which enough has been said here: the document's own
+	seen       map[Finding]bool // the same may be noticed twice
+	// reported are elements of which enough has been said here: the document's own
 	// validation need not say it again in other words.
-	told map[string]bool
+	reported map[string]bool
 
 	rsc    map[string]*cib.Element // resources, also members
 	parent map[string]*cib.Element // container of a member
@@ -128,19 +128,19 @@ type checker struct {
 
 func newChecker(root *cib.Element) *checker {
 	conf := root.Child("configuration")
-	return &checker{known: map[Finding]bool{}, told: map[string]bool{}, root: root, conf: conf, view: effective.Read(root, time.Now())}
+	return &checker{seen: map[Finding]bool{}, reported: map[string]bool{}, root: root, conf: conf, view: effective.Read(root, time.Now())}
 }
 
 func (c *checker) add(s cib.Severity, object, format string, args ...any) {
-	c.note(Finding{Severity: s, Object: object}, format, args...)
+	c.addFinding(Finding{Severity: s, Object: object}, format, args...)
 }
 
-// note adds a finding with its message.
-func (c *checker) note(f Finding, format string, args ...any) {
+// addFinding adds a finding with its message.
+func (c *checker) addFinding(f Finding, format string, args ...any) {
 	f.Msg = fmt.Sprintf(format, args...)
-	if !c.known[f] {
-		c.known[f] = true
-		c.told[f.Object] = c.told[f.Object] || f.Severity == cib.Error
+	if !c.seen[f] {
+		c.seen[f] = true
+		c.reported[f.Object] = c.reported[f.Object] || f.Severity == cib.Error
 		c.found = append(c.found, f)
 	}
 }
@@ -153,7 +153,7 @@ func (c *checker) document() {
 		if i := strings.LastIndex(where, "[@id='"); i >= 0 {
 			where = strings.TrimSuffix(where[i+len("[@id='"):], "']")
 		}
-		if !c.told[where] {
+		if !c.reported[where] {
 			c.add(p.Severity, where, "%s", p.Msg)
 		}
 	}

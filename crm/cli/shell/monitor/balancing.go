@@ -14,51 +14,51 @@ import (
 	"systole/crm/view/display"
 )
 
-// balancers are the directors of the cluster, as they spoke last.
-type balancers struct {
-	nodes   []api.NodeDirectors
-	missing string    // what stood in the way of more
-	asked   time.Time // last
-	waiting bool      // for an answer
+// directorState are the directors of the cluster, as they spoke last.
+type directorState struct {
+	nodes    []api.NodeDirectors
+	missing  string    // what stood in the way of more
+	polledAt time.Time // last
+	waiting  bool      // for an answer
 }
 
-func (b *balancers) heard(h Balanced) {
+func (b *directorState) update(h DirectorsPolled) {
 	b.waiting, b.missing = false, h.Why
 	if h.Nodes != nil {
 		b.nodes = h.Nodes
 	}
 }
 
-// directorsEvery is how often directors are asked: all nodes are, each time.
-const directorsEvery = 2 * time.Second
+// directorsInterval is how often directors are asked: all nodes are, each time.
+const directorsInterval = 2 * time.Second
 
-// askDirectors asks for them beside everything else, where there are any: a lost node holds up their answer.
-func (m Model) askDirectors() (Model, []Effect) {
-	b := &m.balancers
-	balanced := slices.ContainsFunc(m.facts.Board.Resources, func(r display.ResourceState) bool {
+// pollDirectors asks for them beside everything else, where there are any: a lost node holds up their answer.
+func (m Model) pollDirectors() (Model, []Effect) {
+	b := &m.directors
+	balanced := slices.ContainsFunc(m.snapshot.Board.Resources, func(r display.ResourceState) bool {
 		return r.Agent == "ocf:systole:ipvs" || strings.HasSuffix(r.Agent, ":ldirectord")
 	})
-	if !balanced || b.waiting || m.now.Sub(b.asked) < directorsEvery {
+	if !balanced || b.waiting || m.now.Sub(b.polledAt) < directorsInterval {
 		return m, nil
 	}
-	b.waiting, b.asked = true, m.now
+	b.waiting, b.polledAt = true, m.now
 	return m, []Effect{{Directors: true}}
 }
 
 // balancing are the services of the directors with their servers, and what the cluster says of weights.
 func (m Model) balancing() []Line {
-	if m.facts == nil {
+	if m.snapshot == nil {
 		return nil
 	}
 	var out []Line
 	add := func(style Style, format string, args ...any) {
 		out = append(out, line(style, fmt.Sprintf(format, args...)))
 	}
-	var resting, mute []string
-	for _, n := range m.balancers.nodes {
+	var standbys, unreachable []string
+	for _, n := range m.directors.nodes {
 		where := cmp.Or(n.Node, "this node")
 		if n.Error != "" {
-			mute = append(mute, where)
+			unreachable = append(unreachable, where)
 		}
 		for _, d := range n.Silent {
 			add(Alert, " %s on %s is not responding: %s", d.Resource, where, d.Why)
@@ -68,7 +68,7 @@ func (m Model) balancing() []Line {
 				add(Alert, " %s on %s: %s", d.Resource, where, d.Problem)
 			}
 			if d.Role == control.Standby {
-				resting = append(resting, standby(d, where))
+				standbys = append(standbys, standby(d, where))
 				continue
 			}
 			for _, v := range d.Services {
@@ -76,21 +76,21 @@ func (m Model) balancing() []Line {
 			}
 		}
 	}
-	for _, text := range resting {
+	for _, text := range standbys {
 		add(Plain, " %s", text)
 	}
-	if len(mute) > 0 {
-		add(Quiet, " no information about directors on %s", strings.Join(mute, ", "))
+	if len(unreachable) > 0 {
+		add(Quiet, " no information about directors on %s", strings.Join(unreachable, ", "))
 	}
-	if m.balancers.missing != "" {
-		add(Quiet, " %s", m.balancers.missing)
+	if m.directors.missing != "" {
+		add(Quiet, " %s", m.directors.missing)
 	}
 	if len(out) == 0 {
 		return nil
 	}
-	for _, w := range m.facts.Weights {
+	for _, w := range m.snapshot.Weights {
 		if w.Why != "" {
-			add(Plain, " %s gets %s: %s", w.Node, share(w.Drain, w.Set, w.Number), w.Why)
+			add(Plain, " %s gets %s: %s", w.Node, describeWeight(w.Drain, w.Set, w.Number), w.Why)
 		}
 	}
 	return out
@@ -143,7 +143,7 @@ func standby(d control.Status, where string) string {
 	return text
 }
 
-func share(drain, set bool, number int) string {
+func describeWeight(drain, set bool, number int) string {
 	switch {
 	case drain:
 		return "no new connections"

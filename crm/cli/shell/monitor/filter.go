@@ -48,11 +48,11 @@ func (f filter) String() string {
 }
 
 // shown are the resources that match, with the groups and clones that they are in. A member also matches by the names of those.
-func (f filter) shown(facts *Facts) []display.ResourceState {
-	if facts == nil {
+func (f filter) shown(snapshot *Snapshot) []display.ResourceState {
+	if snapshot == nil {
 		return nil
 	}
-	all := devicesLast(facts.Board.Resources)
+	all := devicesLast(snapshot.Board.Resources)
 	switch {
 	case f.String() != "":
 	case f.details:
@@ -69,7 +69,7 @@ func (f filter) shown(facts *Facts) []display.ResourceState {
 		}
 		text := strings.ToLower(strings.Join(about, " "))
 		missing := slices.ContainsFunc(strings.Fields(strings.ToLower(f.text)), func(word string) bool { return !strings.Contains(text, word) })
-		if _, troubled := problem.Of(facts.Problems, r.ID); !missing && (troubled || !f.problems) {
+		if _, hasProblem := problem.Of(snapshot.Problems, r.ID); !missing && (hasProblem || !f.problems) {
 			for _, id := range paths[r.ID] {
 				keep[id] = true
 			}

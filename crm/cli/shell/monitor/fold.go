@@ -59,10 +59,10 @@ func alike(members []display.ResourceState) bool {
 
 // topOf returns the row into which a resource is folded; "" if there is no such resource.
 func (m Model) topOf(id string) (top string) {
-	if m.facts == nil {
+	if m.snapshot == nil {
 		return ""
 	}
-	for _, r := range m.facts.Board.Resources {
+	for _, r := range m.snapshot.Board.Resources {
 		if r.In == "" {
 			top = r.ID
 		}

@@ -20,8 +20,8 @@ import (
 	"systole/crm/view/display"
 )
 
-// Facts are what the cluster said at one moment.
-type Facts struct {
+// Snapshot are what the cluster said at one moment.
+type Snapshot struct {
 	// Calm is the headline while there are no problems.
 	Calm     string
 	Failover string // the forecast in one line
@@ -38,21 +38,21 @@ type Facts struct {
 
 // Model is the state of the screen. The zero value has not heard of the cluster yet.
 type Model struct {
-	now   time.Time
-	facts *Facts
-	heard time.Time // when facts came
-	// away is since when the cluster does not answer, zero while it does; why is what stands in its way.
-	away time.Time
-	why  string
+	now      time.Time
+	snapshot *Snapshot
+	polledAt time.Time // when facts came
+	// unreachableSince is since when the cluster does not answer, zero while it does; why is what stands in its way.
+	unreachableSince  time.Time
+	unreachableReason string
 
-	balancers      balancers
+	directors      directorState
 	filter         filter
 	resource, node string // what is chosen, by name, so that it stays chosen while others come and go
 	page           *page  // stands in place of the board
-	question       *question
-	said           string // what came of the last action
-	asked          int    // numbers the requests, so that late answers are known as such
-	acting         int    // number of the last action: what comes of it is said, whatever was pressed since
+	confirmation   *confirmation
+	message        string // what came of the last action
+	lastRequest    int    // numbers the requests, so that late answers are known as such
+	lastAction     int    // number of the last action: what comes of it is said, whatever was pressed since
 }
 
 // page is a text over the whole screen.
@@ -63,8 +63,8 @@ type page struct {
 	waiting int // number of the request that will bring the text, 0 when it is there
 }
 
-// question is an action that waits for a yes.
-type question struct {
+// confirmation is an action that waits for a yes.
+type confirmation struct {
 	text    string   // what is asked
 	command []string // of crm
 	lines   []string // what it will do
@@ -72,25 +72,25 @@ type question struct {
 	refused bool // it cannot be done, and lines say why
 }
 
-// Happening is what the screen reacts to.
-type Happening interface{ happening() }
+// Event is what the screen reacts to.
+type Event interface{ event() }
 
 // The happenings.
 type (
 	// Key is a key that was pressed: a character, or up, down, left, right, pgup, pgdn, home, end, enter, tab, esc, backspace.
 	Key string
-	// Heard is an answer of the cluster.
-	Heard struct {
-		Facts *Facts
-		At    time.Time
+	// Polled is an answer of the cluster.
+	Polled struct {
+		Snapshot *Snapshot
+		At       time.Time
 	}
-	// Lost says that the cluster does not answer.
-	Lost struct {
+	// PollFailed says that the cluster does not answer.
+	PollFailed struct {
 		Why string
 		At  time.Time
 	}
-	// Balanced is what the directors said. Why says what is missing in it; without Nodes nothing came.
-	Balanced struct {
+	// DirectorsPolled is what the directors said. Why says what is missing in it; without Nodes nothing came.
+	DirectorsPolled struct {
 		Nodes []api.NodeDirectors
 		Why   string
 	}
@@ -104,12 +104,12 @@ type (
 	}
 )
 
-func (Key) happening()      {}
-func (Heard) happening()    {}
-func (Lost) happening()     {}
-func (Balanced) happening() {}
-func (Tick) happening()     {}
-func (Answer) happening()   {}
+func (Key) event()             {}
+func (Polled) event()          {}
+func (PollFailed) event()      {}
+func (DirectorsPolled) event() {}
+func (Tick) event()            {}
+func (Answer) event()          {}
 
 // Effect is something for the loop to do. It answers with [Answer] and the number.
 type Effect struct {
@@ -123,51 +123,51 @@ type Effect struct {
 	Quit      bool
 }
 
-// silentAfter is how old facts may be before the screen says so. A daemon that hangs gives no error.
-const silentAfter = 5 * time.Second
+// staleAfter is how old facts may be before the screen says so. A daemon that hangs gives no error.
+const staleAfter = 5 * time.Second
 
 // Update is the next state, and what is to be done for it.
-func (m Model) Update(h Happening) (Model, []Effect) {
+func (m Model) Update(h Event) (Model, []Effect) {
 	switch h := h.(type) {
 	case Tick:
 		m.now = time.Time(h)
-		if m.facts != nil && m.away.IsZero() && m.now.Sub(m.heard) > silentAfter {
-			m.away, m.why = m.heard, "systoled accepts requests, but does not answer them"
+		if m.snapshot != nil && m.unreachableSince.IsZero() && m.now.Sub(m.polledAt) > staleAfter {
+			m.unreachableSince, m.unreachableReason = m.polledAt, "systoled accepts requests, but does not answer them"
 		}
-	case Heard:
-		if !m.away.IsZero() {
-			m.said = ""
+	case Polled:
+		if !m.unreachableSince.IsZero() {
+			m.message = ""
 		}
-		m.now, m.facts, m.heard, m.away, m.why = h.At, h.Facts, h.At, time.Time{}, ""
-		m.choose()
-		return m.askDirectors()
-	case Balanced:
-		m.balancers.heard(h)
-	case Lost:
-		m.now, m.why = h.At, h.Why
-		if m.away.IsZero() {
-			m.away = h.At
+		m.now, m.snapshot, m.polledAt, m.unreachableSince, m.unreachableReason = h.At, h.Snapshot, h.At, time.Time{}, ""
+		m.fixSelection()
+		return m.pollDirectors()
+	case DirectorsPolled:
+		m.directors.update(h)
+	case PollFailed:
+		m.now, m.unreachableReason = h.At, h.Why
+		if m.unreachableSince.IsZero() {
+			m.unreachableSince = h.At
 		}
 	case Answer:
-		return m.answered(h), nil
+		return m.onAnswer(h), nil
 	case Key:
 		switch {
-		case m.question != nil:
-			return m.replied(h)
+		case m.confirmation != nil:
+			return m.onConfirmKey(h)
 		case m.page != nil:
-			return m.read(h)
+			return m.onPageKey(h)
 		case m.filter.typing && h != "ctrl-c":
-			return m.searched(h), nil
+			return m.onSearchKey(h), nil
 		}
-		return m.pressed(h)
+		return m.onBoardKey(h)
 	}
 	return m, nil
 }
 
-// searched is a key in the search line. The choice goes to the first resource with the text in its own name, not to its group.
-func (m Model) searched(k Key) Model {
+// onSearchKey is a key in the search line. The choice goes to the first resource with the text in its own name, not to its group.
+func (m Model) onSearchKey(k Key) Model {
 	m.filter = m.filter.typed(k)
-	m.choose()
+	m.fixSelection()
 	rows, text := m.rows(), strings.ToLower(m.filter.text)
 	if i := slices.IndexFunc(rows, func(id string) bool { return strings.Contains(strings.ToLower(id), text) }); i >= 0 && text != "" {
 		m.resource = rows[i]
@@ -175,8 +175,8 @@ func (m Model) searched(k Key) Model {
 	return m
 }
 
-// choose keeps the choice among what there is.
-func (m *Model) choose() {
+// fixSelection keeps the choice among what there is.
+func (m *Model) fixSelection() {
 	if rows := m.rows(); !slices.Contains(rows, m.resource) {
 		if m.resource = m.topOf(m.resource); !slices.Contains(rows, m.resource) {
 			m.resource = first(rows)
@@ -195,15 +195,15 @@ func first(names []string) string {
 }
 
 func (m Model) rows() (ids []string) {
-	for _, r := range m.filter.shown(m.facts) {
+	for _, r := range m.filter.shown(m.snapshot) {
 		ids = append(ids, r.ID)
 	}
 	return ids
 }
 
 func (m Model) nodes() (names []string) {
-	if m.facts != nil {
-		for _, n := range m.facts.Board.Nodes {
+	if m.snapshot != nil {
+		for _, n := range m.snapshot.Board.Nodes {
 			names = append(names, n.Name)
 		}
 	}
@@ -221,9 +221,9 @@ func moved(names []string, from string, by int) string {
 // pageKeys is how far page up and page down go.
 const pageKeys = 10
 
-// pressed is a key on the board.
-func (m Model) pressed(k Key) (Model, []Effect) {
-	m.said = ""
+// onBoardKey is a key on the board.
+func (m Model) onBoardKey(k Key) (Model, []Effect) {
+	m.message = ""
 	before := m.node
 	switch k {
 	case "q", "ctrl-c":
@@ -250,40 +250,40 @@ func (m Model) pressed(k Key) (Model, []Effect) {
 		m.node = moved(m.nodes(), m.node, 1)
 	case "/":
 		m.filter.text, m.filter.typing = "", true
-		m.choose()
+		m.fixSelection()
 	case "d":
 		m.filter.details = !m.filter.details
-		m.choose()
+		m.fixSelection()
 	case "!":
 		m.filter.problems = !m.filter.problems
-		m.choose()
+		m.fixSelection()
 	case "esc":
 		m.filter = filter{}
-		m.choose()
+		m.fixSelection()
 	case "p":
-		m.page = &page{title: "Problems, most severe first", lines: or(m.problemsInFull(), "There are no problems.")}
+		m.page = &page{title: "Problems, most severe first", lines: orPlaceholder(m.problemsInFull(), "There are no problems.")}
 	case "?":
 		m.page = &page{title: "Keys", lines: strings.Split(strings.TrimSpace(help), "\n")}
 	case "f":
-		m.page = &page{title: "Failures and fencing", lines: or(plain(m.troubles()), "Nothing has failed, and no node has been fenced.")}
+		m.page = &page{title: "Failures and fencing", lines: orPlaceholder(plain(m.failures()), "Nothing has failed, and no node has been fenced.")}
 	case "b":
-		m.page = &page{title: "Load balancing", lines: or(plain(m.balancing()), "No load balancer director is running.")}
+		m.page = &page{title: "Load balancing", lines: orPlaceholder(plain(m.balancing()), "No load balancer director is running.")}
 	case "v":
-		return m.ask("Events, newest first", Effect{Events: true})
+		return m.openPage("Events, newest first", Effect{Events: true})
 	case "l":
-		return m.ask("Log of systoled on this node", Effect{Log: true})
+		return m.openPage("Log of systoled on this node", Effect{Log: true})
 	case "e", "enter":
 		if m.resource != "" {
-			return m.ask("Why "+m.resource+" is where it is", Effect{Command: []string{"explain", m.resource}})
+			return m.openPage("Why "+m.resource+" is where it is", Effect{Command: []string{"explain", m.resource}})
 		}
 	default:
-		return m.act(k)
+		return m.proposeAction(k)
 	}
 	return m, nil
 }
 
-// or are some lines, or one in their place where there are none.
-func or(lines []string, none string) []string {
+// orPlaceholder are some lines, or one in their place where there are none.
+func orPlaceholder(lines []string, none string) []string {
 	if len(lines) == 0 {
 		return []string{none}
 	}
@@ -313,58 +313,58 @@ o          online: let the node run resources again
 q          quit, or back to the main screen
 `
 
-// ask opens a page that an effect fills.
-func (m Model) ask(title string, e Effect) (Model, []Effect) {
-	m.asked++
-	e.Number = m.asked
-	m.page = &page{title: title, waiting: m.asked}
+// openPage opens a page that an effect fills.
+func (m Model) openPage(title string, e Effect) (Model, []Effect) {
+	m.lastRequest++
+	e.Number = m.lastRequest
+	m.page = &page{title: title, waiting: m.lastRequest}
 	return m, []Effect{e}
 }
 
-// act is a key that changes something: it only makes the question.
-func (m Model) act(k Key) (Model, []Effect) {
-	q := question{}
+// proposeAction is a key that changes something: it only makes the question.
+func (m Model) proposeAction(k Key) (Model, []Effect) {
+	q := confirmation{}
 	switch {
 	case k == "c" && m.resource != "":
-		q = question{text: "Clean up " + m.resource + "?", command: []string{"resource", "cleanup", m.resource}, lines: m.forgotten()}
+		q = confirmation{text: "Clean up " + m.resource + "?", command: []string{"resource", "cleanup", m.resource}, lines: m.cleanupPreview()}
 	case k == "+" && m.resource != "":
-		q = question{text: "Start " + m.resource + "?", command: []string{"resource", "start", m.resource}}
+		q = confirmation{text: "Start " + m.resource + "?", command: []string{"resource", "start", m.resource}}
 	case k == "-" && m.resource != "":
-		q = question{text: "Stop " + m.resource + "?", command: []string{"resource", "stop", m.resource}}
+		q = confirmation{text: "Stop " + m.resource + "?", command: []string{"resource", "stop", m.resource}}
 	case k == "m" && m.resource != "" && m.node != "":
-		q = question{text: fmt.Sprintf("Move %s to %s?", m.resource, m.node), command: []string{"resource", "move", m.resource, m.node}}
+		q = confirmation{text: fmt.Sprintf("Move %s to %s?", m.resource, m.node), command: []string{"resource", "move", m.resource, m.node}}
 	case k == "u" && m.resource != "":
-		q = question{text: "Clear the move and ban constraints for " + m.resource + "?", command: []string{"resource", "clear", m.resource}}
+		q = confirmation{text: "Clear the move and ban constraints for " + m.resource + "?", command: []string{"resource", "clear", m.resource}}
 	case k == "s" && m.node != "":
-		q = question{text: "Move everything off " + m.node + "?", command: []string{"node", "standby", m.node}}
+		q = confirmation{text: "Move everything off " + m.node + "?", command: []string{"node", "standby", m.node}}
 	case k == "o" && m.node != "":
-		q = question{text: "Let " + m.node + " run resources again?", command: []string{"node", "online", m.node}}
+		q = confirmation{text: "Let " + m.node + " run resources again?", command: []string{"node", "online", m.node}}
 	default:
 		return m, nil
 	}
-	if !m.away.IsZero() {
-		m.said = "The cluster is not responding, so nothing can be changed now."
+	if !m.unreachableSince.IsZero() {
+		m.message = "The cluster is not responding, so nothing can be changed now."
 		return m, nil
 	}
-	m.question = &q
+	m.confirmation = &q
 	if q.lines != nil {
 		return m, nil
 	}
-	m.asked++
-	q.waiting = m.asked
-	return m, []Effect{{Number: m.asked, Command: append(slices.Clone(q.command), "--dry-run")}}
+	m.lastRequest++
+	q.waiting = m.lastRequest
+	return m, []Effect{{Number: m.lastRequest, Command: append(slices.Clone(q.command), "--dry-run")}}
 }
 
-// forgotten says what a cleanup of the chosen resource does.
-func (m Model) forgotten() []string {
+// cleanupPreview says what a cleanup of the chosen resource does.
+func (m Model) cleanupPreview() []string {
 	var lines []string
-	names := m.facts.below(m.resource)
-	for _, f := range m.facts.Board.Failures {
+	names := m.snapshot.descendants(m.resource)
+	for _, f := range m.snapshot.Board.Failures {
 		if slices.Contains(names, f.Resource) {
 			lines = append(lines, fmt.Sprintf("  * clear: %s of %s failed on %s: %s", f.Operation, f.Resource, f.Node, f.Result))
 		}
 	}
-	for _, f := range m.facts.Board.FailCounts {
+	for _, f := range m.snapshot.Board.FailCounts {
 		if slices.Contains(names, f.Resource) {
 			lines = append(lines, fmt.Sprintf("  * clear: %s failed %s on %s", f.Resource, times(f.Count), f.Node))
 		}
@@ -375,8 +375,8 @@ func (m Model) forgotten() []string {
 	return append([]string{"The cluster would:"}, append(lines, "  * probe the resource again, and possibly start it on a node where it failed")...)
 }
 
-// below are a resource and all that is in it, as instances are called too.
-func (f *Facts) below(id string) []string {
+// descendants are a resource and all that is in it, as instances are called too.
+func (f *Snapshot) descendants(id string) []string {
 	names := []string{id}
 	for _, r := range f.Board.Resources {
 		if r.ID != id && !slices.Contains(names, r.In) {
@@ -390,25 +390,25 @@ func (f *Facts) below(id string) []string {
 	return names
 }
 
-// replied is a key on a question. Only y does it, and only once it stands there what it will do.
-func (m Model) replied(k Key) (Model, []Effect) {
-	q := m.question
+// onConfirmKey is a key on a question. Only y does it, and only once it stands there what it will do.
+func (m Model) onConfirmKey(k Key) (Model, []Effect) {
+	q := m.confirmation
 	if k == "ctrl-c" {
 		return m, []Effect{{Quit: true}}
 	}
 	if k == "y" && q.waiting == 0 && !q.refused {
-		m.asked++
-		m.question, m.said, m.acting = nil, "...", m.asked
-		return m, []Effect{{Number: m.asked, Command: q.command}}
+		m.lastRequest++
+		m.confirmation, m.message, m.lastAction = nil, "...", m.lastRequest
+		return m, []Effect{{Number: m.lastRequest, Command: q.command}}
 	}
 	if k != "y" {
-		m.question, m.said = nil, "Nothing was changed."
+		m.confirmation, m.message = nil, "Nothing was changed."
 	}
 	return m, nil
 }
 
-// read is a key on a page.
-func (m Model) read(k Key) (Model, []Effect) {
+// onPageKey is a key on a page.
+func (m Model) onPageKey(k Key) (Model, []Effect) {
 	p := *m.page
 	switch k {
 	case "ctrl-c":
@@ -434,22 +434,22 @@ func (m Model) read(k Key) (Model, []Effect) {
 	return m, nil
 }
 
-// answered takes the text of a request that is still wanted.
-func (m Model) answered(a Answer) Model {
+// onAnswer takes the text of a request that is still wanted.
+func (m Model) onAnswer(a Answer) Model {
 	lines := strings.Split(strings.TrimRight(a.Text, "\n"), "\n")
 	switch {
 	case m.page != nil && m.page.waiting == a.Number:
 		p := *m.page
 		p.lines, p.waiting = lines, 0
 		m.page = &p
-	case m.question != nil && m.question.waiting == a.Number:
-		q := *m.question
+	case m.confirmation != nil && m.confirmation.waiting == a.Number:
+		q := *m.confirmation
 		q.lines, q.waiting, q.refused = lines, 0, a.Failed
-		m.question = &q
-	case m.acting == a.Number:
-		m.said = "Done. " + strings.Join(strings.Fields(a.Text), " ")
+		m.confirmation = &q
+	case m.lastAction == a.Number:
+		m.message = "Done. " + strings.Join(strings.Fields(a.Text), " ")
 		if a.Failed {
-			m.said = "NOT done: " + strings.Join(strings.Fields(a.Text), " ")
+			m.message = "NOT done: " + strings.Join(strings.Fields(a.Text), " ")
 		}
 	}
 	return m

@@ -16,7 +16,7 @@ const othersShown = 2
 
 // problems are the worst problem with its cause and remedy, and the headlines of the next ones, in at most so many lines.
 func (m Model) problems(width, height int) []Line {
-	all := incident.Group(m.facts.Problems)
+	all := incident.Group(m.snapshot.Problems)
 	if len(all) == 0 {
 		return nil
 	}
@@ -81,19 +81,19 @@ func styleOf(p problem.Problem) Style {
 
 // problemsInFull are the lines of the page of problems.
 func (m Model) problemsInFull() (lines []string) {
-	if m.facts == nil {
+	if m.snapshot == nil {
 		return nil
 	}
-	for _, in := range incident.Group(m.facts.Problems) {
+	for _, in := range incident.Group(m.snapshot.Problems) {
 		lines = append(lines, strings.Split(incident.Layout{Now: m.now}.Text(in), "\n")...)
 	}
-	for _, w := range problem.Unquoted(m.facts.Problems, m.facts.Status.Warnings) {
+	for _, w := range problem.Unquoted(m.snapshot.Problems, m.snapshot.Status.Warnings) {
 		lines = append(lines, "Note: "+w)
 	}
 	return lines
 }
 
-// obscuring is the problem because of which all that is known of a node is old.
-func (m Model) obscuring(node string) (problem.Problem, bool) {
-	return problem.Obscuring(m.facts.Problems, m.facts.Status.Node, node)
+// staleReason is the problem because of which all that is known of a node is old.
+func (m Model) staleReason(node string) (problem.Problem, bool) {
+	return problem.Obscuring(m.snapshot.Problems, m.snapshot.Status.Node, node)
 }

@@ -11,7 +11,7 @@ import (
 
 // Cluster is what the screen is about: ways to ask it, and to have something done.
 type Cluster struct {
-	Look func(context.Context) (*Facts, error)
+	Poll func(context.Context) (*Snapshot, error)
 	// Watch calls back after every change, until the connection breaks.
 	Watch func(ctx context.Context, changed func()) error
 	// Directors asks all nodes for their directors, and says what is missing. It may take long when a node is lost.
@@ -26,8 +26,8 @@ type Cluster struct {
 
 // How often the cluster is looked at.
 const (
-	lookEvery = time.Second            // at the latest: problems and what is awaited change without a commit
-	lookRest  = 200 * time.Millisecond // at the soonest: a busy cluster commits more often
+	maxPollInterval = time.Second            // at the latest: problems and what is awaited change without a commit
+	minPollInterval = 200 * time.Millisecond // at the soonest: a busy cluster commits more often
 )
 
 // terminal shows lines and yields keys. A nil key is a change of the size.
@@ -45,10 +45,10 @@ func Run(ctx context.Context, c Cluster, term string) error {
 	}
 	defer t.close()
 	ctx, cancel := context.WithCancel(ctx)
-	loop := loop{Cluster: c, happened: make(chan Happening)}
+	loop := loop{Cluster: c, events: make(chan Event)}
 	defer loop.workers.Wait()
 	defer cancel()
-	loop.workers.Go(func() { loop.follow(ctx) })
+	loop.workers.Go(func() { loop.poll(ctx) })
 	loop.run(ctx, t)
 	return nil
 }
@@ -56,8 +56,8 @@ func Run(ctx context.Context, c Cluster, term string) error {
 // loop carries out what the model asks for. The model belongs to run alone.
 type loop struct {
 	Cluster
-	happened chan Happening
-	workers  sync.WaitGroup
+	events  chan Event
+	workers sync.WaitGroup
 }
 
 func (l *loop) run(ctx context.Context, t terminal) {
@@ -75,7 +75,7 @@ func (l *loop) run(ctx context.Context, t terminal) {
 				return
 			}
 			m, effects = m.Update(k)
-		case h := <-l.happened:
+		case h := <-l.events:
 			m, effects = m.Update(h)
 		case now := <-tick.C:
 			m, effects = m.Update(Tick(now))
@@ -89,9 +89,9 @@ func (l *loop) run(ctx context.Context, t terminal) {
 	}
 }
 
-func (l *loop) tell(ctx context.Context, h Happening) {
+func (l *loop) send(ctx context.Context, h Event) {
 	select {
-	case l.happened <- h:
+	case l.events <- h:
 	case <-ctx.Done():
 	}
 }
@@ -99,7 +99,7 @@ func (l *loop) tell(ctx context.Context, h Happening) {
 func (l *loop) do(ctx context.Context, e Effect) {
 	if e.Directors {
 		nodes, missing := l.Directors(ctx)
-		l.tell(ctx, Balanced{Nodes: nodes, Why: missing})
+		l.send(ctx, DirectorsPolled{Nodes: nodes, Why: missing})
 		return
 	}
 	ask := func(ctx context.Context) (string, error) { return l.Command(ctx, e.Command) }
@@ -113,11 +113,11 @@ func (l *loop) do(ctx context.Context, e Effect) {
 	if err != nil && text == "" {
 		text = err.Error()
 	}
-	l.tell(ctx, Answer{Number: e.Number, Text: text, Failed: err != nil})
+	l.send(ctx, Answer{Number: e.Number, Text: text, Failed: err != nil})
 }
 
-// follow looks at the cluster whenever it has changed.
-func (l *loop) follow(ctx context.Context) {
+// poll looks at the cluster whenever it has changed.
+func (l *loop) poll(ctx context.Context) {
 	changes := make(chan struct{}, 1)
 	l.workers.Go(func() {
 		for ctx.Err() == nil {
@@ -127,19 +127,19 @@ func (l *loop) follow(ctx context.Context) {
 				default: // one is waiting already
 				}
 			})
-			wake.Sleep(ctx, lookEvery)
+			wake.Sleep(ctx, maxPollInterval)
 		}
 	})
 	for ctx.Err() == nil {
-		facts, err := l.Look(ctx)
+		snapshot, err := l.Poll(ctx)
 		switch {
 		case ctx.Err() != nil:
 		case err != nil:
-			l.tell(ctx, Lost{Why: err.Error(), At: time.Now()})
+			l.send(ctx, PollFailed{Why: err.Error(), At: time.Now()})
 		default:
-			l.tell(ctx, Heard{Facts: facts, At: time.Now()})
+			l.send(ctx, Polled{Snapshot: snapshot, At: time.Now()})
 		}
-		wake.Sleep(ctx, lookRest)
-		wake.Doze(ctx, lookEvery-lookRest, changes)
+		wake.Sleep(ctx, minPollInterval)
+		wake.Doze(ctx, maxPollInterval-minPollInterval, changes)
 	}
 }

@@ -25,7 +25,7 @@ import (
 var start = time.Date(2026, 11, 20, 8, 0, 0, 0, time.UTC)
 
 // facts are those of a CIB of package display, changed by pairs of old and new text.
-func facts(t *testing.T, name string, changes ...string) *Facts {
+func facts(t *testing.T, name string, changes ...string) *Snapshot {
 	t.Helper()
 	src, err := os.ReadFile("../../../view/display/testdata/" + name)
 	if err != nil {
@@ -37,31 +37,31 @@ func facts(t *testing.T, name string, changes ...string) *Facts {
 	}
 	v := display.View{Status: status.Unpack(root, start), Updated: start}
 	problems := health.Find(health.Facts{Status: v.Status, Now: start})
-	return &Facts{Board: v.Board(), Calm: health.Calm(v.Status), Problems: problems, Status: api.Status{Cluster: "prod", Node: "beta", Transition: api.TransitionStatus{State: api.TransitionIdle}}, Weights: lvs.Weights(root, start)}
+	return &Snapshot{Board: v.Board(), Calm: health.Calm(v.Status), Problems: problems, Status: api.Status{Cluster: "prod", Node: "beta", Transition: api.TransitionStatus{State: api.TransitionIdle}}, Weights: lvs.Weights(root, start)}
 }
 
 // play changes facts in the ways that the golden screens name.
-var play = map[string]func(*Facts){
-	"busy": func(f *Facts) {
+var play = map[string]func(*Snapshot){
+	"busy": func(f *Snapshot) {
 		f.Status.Transition = api.TransitionStatus{State: api.TransitionRunning, Waiting: []string{"proof that delta is silent"},
 			Awaited: []api.Awaited{{Node: "alpha", Resource: "nginx", Task: "start", Since: start.Add(-3 * time.Second), Until: start.Add(17 * time.Second)}}}
 	},
-	"calm": func(f *Facts) { f.Problems = nil },
-	"no quorum": func(f *Facts) {
+	"calm": func(f *Snapshot) { f.Problems = nil },
+	"no quorum": func(f *Snapshot) {
 		f.Problems = []problem.Problem{{Kind: problem.NoQuorum, Severity: problem.Critical, Handling: problem.NeedsPerson, Since: start.Add(-time.Minute), Resources: []string{"vip", "lazy"},
 			Nodes: []string{"beta", "alpha"}, Summary: "Node beta has no quorum", Cause: "There is no majority, because alpha and delta do not answer.", Remedy: "Bring back a majority of the nodes."}}
 	},
-	"failed stop": func(f *Facts) {
+	"failed stop": func(f *Snapshot) {
 		f.Board.Nodes[0].Clean = false
 		f.Board.Fencing = []display.Fencing{{Target: "delta", State: "failed", Reason: "long settled", Completed: start.Add(-15 * time.Minute)}}
 		f.Problems = []problem.Problem{{Kind: problem.Unfenced, Subject: "alpha", Severity: problem.Critical, Handling: problem.NeedsPerson, Resources: []string{"vip"},
 			Summary: "Node alpha cannot be fenced", Cause: strings.Repeat("The cause is long. ", 40), Remedy: `Make sure that alpha is off and run "stonith_admin --confirm alpha".`}}
 	},
-	"events": func(f *Facts) {
+	"events": func(f *Snapshot) {
 		f.Events = []api.HistoryEvent{{Time: start.Add(-time.Minute), Text: "vip started on alpha"}, {Time: start, Warning: true, Text: "Node delta is lost: nothing is heard of it"}}
 	},
-	"a director": func(f *Facts) { f.Board.Resources[0].Agent = "ocf:systole:ipvs" },
-	"odd names": func(f *Facts) {
+	"a director": func(f *Snapshot) { f.Board.Resources[0].Agent = "ocf:systole:ipvs" },
+	"odd names": func(f *Snapshot) {
 		f.Board.Resources[0].ID = "vip\x1b[31m\u202eevil\x07"
 		f.Board.Nodes[0].Name = "a-node-with-a-very-long-name-01\x1b]0;x\x07"
 		f.Board.Failures[0].Reason = "two\nlines\x1b[2J and 日本語"
@@ -70,7 +70,7 @@ var play = map[string]func(*Facts){
 			f.Board.Resources[0].Instances[i].Node = f.Board.Nodes[0].Name
 		}
 	},
-	"many": func(f *Facts) {
+	"many": func(f *Snapshot) {
 		f.Board.Resources = nil
 		for i := range 100 {
 			f.Board.Resources = append(f.Board.Resources, display.ResourceState{ID: fmt.Sprintf("resource-%02d", i), Kind: "primitive", Managed: true,
@@ -80,7 +80,7 @@ var play = map[string]func(*Facts){
 }
 
 // said is what directors say; any text may be somebody's.
-var said = map[string]Balanced{
+var said = map[string]DirectorsPolled{
 	"two": {Nodes: []api.NodeDirectors{
 		{Node: "beta", Directors: []control.Status{{Resource: "lvs", Role: control.Standby, Services: []director.Virtual{{Servers: []director.Server{{State: director.StateDown}}}}}}},
 		{Node: "alpha", Directors: []control.Status{{Resource: "lvs", Role: control.Active, Services: []director.Virtual{{
@@ -120,11 +120,11 @@ func TestScreens(t *testing.T) {
 						play[strings.ReplaceAll(name, "_", " ")](f)
 					}
 				}
-				m, effects = m.Update(Heard{f, now})
+				m, effects = m.Update(Polled{f, now})
 			case "directors":
 				m, effects = m.Update(said[d.CmdArgs[0].Key])
 			case "away":
-				m, effects = m.Update(Lost{strings.TrimSpace(d.Input), now})
+				m, effects = m.Update(PollFailed{strings.TrimSpace(d.Input), now})
 			case "wait":
 				by, err := time.ParseDuration(d.CmdArgs[0].Key)
 				if err != nil {
@@ -139,7 +139,7 @@ func TestScreens(t *testing.T) {
 					effects = append(effects, more...)
 				}
 			case "answer":
-				m, effects = m.Update(Answer{Number: m.asked, Text: d.Input, Failed: len(d.CmdArgs) > 0})
+				m, effects = m.Update(Answer{Number: m.lastRequest, Text: d.Input, Failed: len(d.CmdArgs) > 0})
 			case "screen":
 				width, _ := strconv.Atoi(d.CmdArgs[0].Key)
 				height, _ := strconv.Atoi(d.CmdArgs[1].Key)
@@ -179,9 +179,9 @@ func screen(t *testing.T, m Model, width, height int) string {
 
 // Anyone who reads a page while an action is under way learns after that it failed.
 func TestFailureBehindAPage(t *testing.T) {
-	m, _ := Model{}.Update(Heard{facts(t, "mixed.xml"), start})
+	m, _ := Model{}.Update(Polled{facts(t, "mixed.xml"), start})
 	m, _ = m.Update(Key("c"))
-	m, _ = m.Update(Answer{Number: m.asked})
+	m, _ = m.Update(Answer{Number: m.lastRequest})
 	m, effects := m.Update(Key("y"))
 	m, _ = m.Update(Key("v"))
 	m, _ = m.Update(Answer{Number: effects[0].Number, Text: "no quorum", Failed: true})
@@ -195,7 +195,7 @@ func TestPairIsShown(t *testing.T) {
 	f := facts(t, "well.xml")
 	f.Failover = "ready, to b"
 	f.Status.Pair = &api.PairStatus{State: "together", Sentence: strings.Repeat("This sentence fills most of a line of the screen. ", 4) + "The end."}
-	m, _ := Model{}.Update(Heard{f, start})
+	m, _ := Model{}.Update(Polled{f, start})
 	if got := screen(t, m, 80, 24); !strings.Contains(got, "Pair: together") || !strings.Contains(got, "Failover: ready, to b") || strings.Contains(got, "The end.") {
 		t.Error(got)
 	}
@@ -207,13 +207,13 @@ func TestProblemsOnSmallScreens(t *testing.T) {
 	play["failed stop"](f)
 	for range 5 {
 		for _, keys := range [][]Key{nil, {"!"}, {"c"}, {"/", "x"}} {
-			m, _ := Model{}.Update(Heard{f, start})
+			m, _ := Model{}.Update(Polled{f, start})
 			for _, k := range keys {
 				m, _ = m.Update(k)
 			}
-			away, _ := m.Update(Lost{strings.Repeat("no answer ", 20), start})
-			for height := leastHeight; height < 30; height++ {
-				for _, width := range []int{leastWidth, 80} {
+			away, _ := m.Update(PollFailed{strings.Repeat("no answer ", 20), start})
+			for height := minHeight; height < 30; height++ {
+				for _, width := range []int{minWidth, 80} {
 					if got := screen(t, m, width, height) + screen(t, away, width, height); strings.Count(got, "CRITICAL: Node alpha") < 2 {
 						t.Errorf("keys %v, %d x %d:\n%s", keys, width, height, got)
 					}

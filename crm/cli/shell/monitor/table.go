@@ -14,20 +14,20 @@ import (
 
 // Widths of the table's columns.
 const (
-	leastCell = 11 // "unpromoted" and a blank
-	oldCell   = 15 // with "was " before it
-	mostCell  = 18
+	minCellWidth   = 11 // "unpromoted" and a blank
+	staleCellWidth = 15 // with "was " before it
+	maxCellWidth   = 18
 )
 
 // table is nodes x resources, with as many of both as there is room for around the chosen ones.
 func (m Model) table(width, height int) []Line {
-	b, shown := m.facts.Board, m.filter.shown(m.facts)
+	b, shown := m.snapshot.Board, m.filter.shown(m.snapshot)
 	names := m.nameColumn(width)
-	cell := leastCell
+	cell := minCellWidth
 	for _, n := range b.Nodes {
-		cell = max(cell, min(displaywidth.String(clean(n.Name))+1, mostCell))
-		if _, old := m.obscuring(n.Name); old {
-			cell = max(cell, oldCell)
+		cell = max(cell, min(displaywidth.String(clean(n.Name))+1, maxCellWidth))
+		if _, old := m.staleReason(n.Name); old {
+			cell = max(cell, staleCellWidth)
 		}
 	}
 	nodes := window(len(b.Nodes), slices.Index(m.nodes(), m.node), max((width-names)/cell, 1))
@@ -37,16 +37,16 @@ func (m Model) table(width, height int) []Line {
 	}
 	rows := window(len(shown), slices.IndexFunc(shown, func(r display.ResourceState) bool { return r.ID == m.resource }), max(height-len(out)-2, 1))
 
-	head, states := Line{{fit(hidden(nodes, len(b.Nodes), "nodes "), names), Quiet}}, Line{{fit(hidden(rows, len(shown), ""), names), Quiet}}
+	head, states := Line{{fit(rangeLabel(nodes, len(b.Nodes), "nodes "), names), Quiet}}, Line{{fit(rangeLabel(rows, len(shown), ""), names), Quiet}}
 	for _, n := range b.Nodes[nodes.from:nodes.to] {
 		style := Plain
 		if n.Name == m.node {
-			style = Chosen
+			style = Selected
 		}
 		head = append(head, Span{fit(n.Name, cell-1), style}, Span{" ", Plain})
 		word, style := nodeWord(n), nodeStyle(n)
-		if p, old := m.obscuring(n.Name); old {
-			word, style = obscuredWord(p, n)
+		if p, old := m.staleReason(n.Name); old {
+			word, style = staleNodeWord(p, n)
 		}
 		states = append(states, Span{fit(word, cell), style})
 	}
@@ -69,8 +69,8 @@ func window(all, chosen, room int) span {
 	return span{from, from + room}
 }
 
-// hidden says which part is shown, when it is not everything.
-func hidden(s span, all int, what string) string {
+// rangeLabel says which part is shown, when it is not everything.
+func rangeLabel(s span, all int, what string) string {
 	if s.to-s.from == all {
 		return ""
 	}
@@ -80,21 +80,21 @@ func hidden(s span, all int, what string) string {
 // nameColumn is wide enough for every resource, within two fifths of the screen or what the nodes leave.
 func (m Model) nameColumn(width int) int {
 	widest := 16 // "nodes 1-5 of 12"
-	for _, r := range m.facts.Board.Resources {
+	for _, r := range m.snapshot.Board.Resources {
 		widest = max(widest, displaywidth.String(clean(m.label(r)))+3)
 	}
-	return min(widest, max(width*2/5, width-len(m.facts.Board.Nodes)*mostCell))
+	return min(widest, max(width*2/5, width-len(m.snapshot.Board.Nodes)*maxCellWidth))
 }
 
 // label is a resource's name with its address or unit, further right the deeper it is in groups and clones.
 func (m Model) label(r display.ResourceState) string {
 	depth := 0
 	for in := r.In; in != "" && depth < 4; depth++ {
-		i := slices.IndexFunc(m.facts.Board.Resources, func(x display.ResourceState) bool { return x.ID == in })
+		i := slices.IndexFunc(m.snapshot.Board.Resources, func(x display.ResourceState) bool { return x.ID == in })
 		if i < 0 {
 			break
 		}
-		in = m.facts.Board.Resources[i].In
+		in = m.snapshot.Board.Resources[i].In
 	}
 	name, labels := r.Heading()
 	text := strings.Repeat("  ", depth) + name
@@ -108,7 +108,7 @@ func (m Model) label(r display.ResourceState) string {
 func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, cell, width int) Line {
 	l := Line{{" ", Plain}, {" ", Plain}, {fit(m.label(r), names-3), Plain}, {" ", Plain}}
 	if r.ID == m.resource {
-		l[0].Text, l[2].Style = ">", Chosen
+		l[0].Text, l[2].Style = ">", Selected
 	}
 	if len(r.Instances) == 0 {
 		return append(l, Span{r.Kind, Quiet})
@@ -116,12 +116,12 @@ func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, ce
 	var remark Span
 	ids := []string{r.ID}
 	if r.Kind != "primitive" {
-		for _, member := range primitivesByTop(m.facts.Board.Resources)[r.ID] {
+		for _, member := range primitivesByTop(m.snapshot.Board.Resources)[r.ID] {
 			ids = append(ids, member.ID)
 		}
 	}
-	p, troubled := problem.Of(m.facts.Problems, ids...)
-	if troubled {
+	p, hasProblem := problem.Of(m.snapshot.Problems, ids...)
+	if hasProblem {
 		l[1], remark = Span{"!", styleOf(p)}, Span{p.Kind.Label(), styleOf(p)}
 	}
 	if !slices.ContainsFunc(r.Instances, func(i display.InstanceState) bool { return i.Node != "" }) {
@@ -152,7 +152,7 @@ func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, ce
 		if p.Kind == problem.Down && style == Good {
 			word, style = "down", styleOf(p)
 		}
-		if _, old := m.obscuring(n.Name); old && word != "-" && word != unknown {
+		if _, old := m.staleReason(n.Name); old && word != "-" && word != unknown {
 			word, style = "was "+word, Quiet
 		}
 		l = append(l, Span{fit(word, cell), style})
@@ -166,8 +166,8 @@ func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, ce
 // unknown is the state of what a lost node was running.
 const unknown = "unknown"
 
-// doing are the words for operations in progress.
-var doing = map[string]string{
+// progressWords are the words for operations in progress.
+var progressWords = map[string]string{
 	"start": "starting", "stop": "stopping", "promote": "promoting", "demote": "demoting",
 	"migrate_to": "moving", "migrate_from": "moving",
 }
@@ -178,8 +178,8 @@ func instanceWord(r display.ResourceState, i display.InstanceState, n display.No
 		return unknown, Alert
 	case i.Blocked:
 		return "BLOCKED", Alert
-	case doing[i.Doing] != "":
-		return doing[i.Doing], Warning
+	case progressWords[i.Doing] != "":
+		return progressWords[i.Doing], Warning
 	case i.Failed:
 		return "FAILED", Alert
 	case r.Removed:
@@ -190,8 +190,8 @@ func instanceWord(r display.ResourceState, i display.InstanceState, n display.No
 	return strings.ToLower(i.Role), Good
 }
 
-// obscuredWord is the state of a node of which a problem leaves only old knowledge.
-func obscuredWord(p problem.Problem, n display.NodeState) (string, Style) {
+// staleNodeWord is the state of a node of which a problem leaves only old knowledge.
+func staleNodeWord(p problem.Problem, n display.NodeState) (string, Style) {
 	switch {
 	case slices.Contains(p.Nodes, n.Name):
 		return "LOST", Alert

@@ -31,13 +31,13 @@ func open(kind string) (terminal, error) {
 	if err := s.Init(); err != nil {
 		return nil, err
 	}
-	t := &full{screen: s, pressed: make(chan Key), ended: make(chan struct{})}
+	t := &fullScreen{screen: s, pressed: make(chan Key), ended: make(chan struct{})}
 	go t.read()
 	return t, nil
 }
 
-// full is a terminal with a cursor.
-type full struct {
+// fullScreen is a terminal with a cursor.
+type fullScreen struct {
 	screen  tcell.Screen
 	pressed chan Key
 	ended   chan struct{}
@@ -46,14 +46,14 @@ type full struct {
 // styles are those of a screen with colours, and of one without: a colour there would be taken for reverse.
 func styles(colours bool) map[Style]tcell.Style {
 	d := tcell.StyleDefault
-	s := map[Style]tcell.Style{Plain: d, Quiet: d.Dim(true), Good: d, Warning: d.Bold(true), Alert: d.Bold(true), Chosen: d.Reverse(true)}
+	s := map[Style]tcell.Style{Plain: d, Quiet: d.Dim(true), Good: d, Warning: d.Bold(true), Alert: d.Bold(true), Selected: d.Reverse(true)}
 	if colours {
 		s[Good], s[Warning], s[Alert] = d.Foreground(color.Green), d.Foreground(color.Olive), s[Alert].Foreground(color.Red)
 	}
 	return s
 }
 
-func (t *full) show(m Model) {
+func (t *fullScreen) show(m Model) {
 	t.screen.Clear()
 	width, height := t.screen.Size()
 	styles := styles(t.screen.Colors() > 0)
@@ -70,21 +70,21 @@ func (t *full) show(m Model) {
 	t.screen.Show()
 }
 
-// named are keys without a character.
-var named = map[tcell.Key]Key{
+// keyNames are keys without a character.
+var keyNames = map[tcell.Key]Key{
 	tcell.KeyUp: "up", tcell.KeyDown: "down", tcell.KeyLeft: "left", tcell.KeyRight: "right", tcell.KeyPgUp: "pgup", tcell.KeyPgDn: "pgdn",
 	tcell.KeyHome: "home", tcell.KeyEnd: "end", tcell.KeyEnter: "enter", tcell.KeyEscape: "esc", tcell.KeyTab: "tab", tcell.KeyCtrlC: "ctrl-c",
 	tcell.KeyBackspace: "backspace",
 }
 
 // read passes keys on. After a change of the size comes the empty key, which only has the screen drawn again.
-func (t *full) read() {
+func (t *fullScreen) read() {
 	defer close(t.pressed)
 	for e := range t.screen.EventQ() {
 		var k Key
 		switch e := e.(type) {
 		case *tcell.EventKey:
-			if k = named[e.Key()]; e.Key() == tcell.KeyRune {
+			if k = keyNames[e.Key()]; e.Key() == tcell.KeyRune {
 				k = Key(e.Str())
 			}
 		case *tcell.EventResize:
@@ -100,9 +100,9 @@ func (t *full) read() {
 	}
 }
 
-func (t *full) keys() <-chan Key { return t.pressed }
+func (t *fullScreen) keys() <-chan Key { return t.pressed }
 
-func (t *full) close() {
+func (t *fullScreen) close() {
 	close(t.ended)
 	t.screen.Fini()
 }
@@ -125,9 +125,9 @@ func openDumb() (terminal, error) {
 	return t, nil
 }
 
-// glance is how long it may take to notice that nobody wants keys any more. A read cannot be
+// keyPollInterval is how long it may take to notice that nobody wants keys any more. A read cannot be
 // interrupted, and would take the next key from the shell: so there is none before a key was pressed.
-const glance = 50 * time.Millisecond
+const keyPollInterval = 50 * time.Millisecond
 
 func (t *dumb) read() {
 	defer close(t.pressed)
@@ -138,7 +138,7 @@ func (t *dumb) read() {
 			return
 		default:
 		}
-		if n, err := unix.Poll(in, int(glance.Milliseconds())); n == 0 || errors.Is(err, unix.EINTR) {
+		if n, err := unix.Poll(in, int(keyPollInterval.Milliseconds())); n == 0 || errors.Is(err, unix.EINTR) {
 			continue
 		}
 		n, err := os.Stdin.Read(typed)
@@ -173,7 +173,7 @@ func (t *dumb) show(m Model) {
 	if err != nil || width == 0 || height == 0 {
 		width, height = 80, 24
 	}
-	lines := plain(m.still().View(width-1, height-1)) // the cursor stands below
+	lines := plain(m.frozen().View(width-1, height-1)) // the cursor stands below
 	if slices.Equal(lines, t.last) {
 		return
 	}

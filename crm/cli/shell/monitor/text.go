@@ -12,12 +12,12 @@ type Style uint8
 
 // The styles.
 const (
-	Plain   Style = iota
-	Quiet         // headings, and what is as it should be
-	Good          // runs
-	Warning       // the services run, but something is wrong
-	Alert         // a service is down, or may be
-	Chosen        // the keys are about it
+	Plain    Style = iota
+	Quiet          // headings, and what is as it should be
+	Good           // runs
+	Warning        // the services run, but something is wrong
+	Alert          // a service is down, or may be
+	Selected       // the keys are about it
 )
 
 // Span is a text of one style.

@@ -15,29 +15,29 @@ import (
 
 // The smallest screen that makes sense.
 const (
-	leastWidth  = 40
-	leastHeight = 12
+	minWidth  = 40
+	minHeight = 12
 )
 
 // View are the lines of a screen, at most as many and as wide as it is.
 func (m Model) View(width, height int) []Line {
-	if width < leastWidth || height < leastHeight {
-		return []Line{line(Plain, cut(fmt.Sprintf("needs %d x %d", leastWidth, leastHeight), width))}
+	if width < minWidth || height < minHeight {
+		return []Line{line(Plain, cut(fmt.Sprintf("needs %d x %d", minWidth, minHeight), width))}
 	}
-	top := m.top(width)
+	top := m.header(width)
 	if m.page != nil {
 		return append(top, m.page.view(width, height-len(top))...)
 	}
-	if m.facts == nil {
+	if m.snapshot == nil {
 		return append(top, nil, line(Quiet, "q quit"))
 	}
-	bottom := m.bottom(width, height/2)
+	bottom := m.footer(width, height/2)
 	top = append(top, m.problems(width, (height-len(top)-len(bottom))*2/5)...)
-	if p := m.facts.Status.Pair; p != nil && m.away.IsZero() {
+	if p := m.snapshot.Status.Pair; p != nil && m.unreachableSince.IsZero() {
 		top = append(top, line(Plain, cut(clean("Pair: "+pair.Describe(p.State, p.Peer)), width)))
 	}
-	if m.facts.Failover != "" && m.away.IsZero() {
-		top = append(top, line(Plain, cut(clean("Failover: "+m.facts.Failover), width)))
+	if m.snapshot.Failover != "" && m.unreachableSince.IsZero() {
+		top = append(top, line(Plain, cut(clean("Failover: "+m.snapshot.Failover), width)))
 	}
 	room := height - len(top) - len(bottom)
 	sections := m.sections(width)
@@ -48,7 +48,7 @@ func (m Model) View(width, height int) []Line {
 		}
 	}
 	table := m.table(width, max(room-want, room*2/3))
-	if !m.away.IsZero() {
+	if !m.unreachableSince.IsZero() {
 		table = styled(Quiet, plain(table))
 	}
 	room -= len(table)
@@ -64,20 +64,20 @@ func (m Model) View(width, height int) []Line {
 	return append(out, bottom...)
 }
 
-// top says which cluster this is, and whether it answers.
-func (m Model) top(width int) []Line {
+// header says which cluster this is, and whether it answers.
+func (m Model) header(width int) []Line {
 	clock := m.now.Format(time.TimeOnly)
-	if width >= 2*leastWidth {
+	if width >= 2*minWidth {
 		clock += m.now.Format(" MST")
 	}
-	if m.facts == nil {
-		title := Line{{fit("crm monitor", width-len(clock)), Chosen}, {clock, Chosen}}
-		if m.away.IsZero() {
+	if m.snapshot == nil {
+		title := Line{{fit("crm monitor", width-len(clock)), Selected}, {clock, Selected}}
+		if m.unreachableSince.IsZero() {
 			return []Line{title, line(Plain, "Asking the cluster...")}
 		}
-		return append([]Line{title}, styled(Alert, clipped(m.absence(), width, noticeLines))...)
+		return append([]Line{title}, styled(Alert, clipped(m.unreachableNotice(), width, noticeLines))...)
 	}
-	b, st := m.facts.Board, m.facts.Status
+	b, st := m.snapshot.Board, m.snapshot.Status
 	online := 0
 	for _, n := range b.Nodes {
 		if n.Online {
@@ -93,19 +93,19 @@ func (m Model) top(width int) []Line {
 		dc = "DC " + b.DC
 	}
 	state := fmt.Sprintf("%s  %d of %d nodes online", dc, online, len(b.Nodes))
-	if slices.ContainsFunc(b.Nodes, func(n display.NodeState) bool { _, old := m.obscuring(n.Name); return old }) {
+	if slices.ContainsFunc(b.Nodes, func(n display.NodeState) bool { _, old := m.staleReason(n.Name); return old }) {
 		state = "only " + st.Node + " is known to be online"
 	}
 	text := fmt.Sprintf(" %s  %s", cut(clean(name), width/3), clean(state))
-	out := []Line{{{fit(displaywidth.TruncateString(text, width-len(clock)-2, ""), width-len(clock)-1), Chosen}, {clock + " ", Chosen}}}
-	if !m.away.IsZero() {
-		out = append(out, styled(Alert, clipped(m.absence(), width, noticeLines))...)
+	out := []Line{{{fit(displaywidth.TruncateString(text, width-len(clock)-2, ""), width-len(clock)-1), Selected}, {clock + " ", Selected}}}
+	if !m.unreachableSince.IsZero() {
+		out = append(out, styled(Alert, clipped(m.unreachableNotice(), width, noticeLines))...)
 	}
-	if m.away.IsZero() && len(m.facts.Problems) == 0 {
-		out = append(out, styled(Good, clipped("OK: "+m.facts.Calm, width, 1))...)
+	if m.unreachableSince.IsZero() && len(m.snapshot.Problems) == 0 {
+		out = append(out, styled(Good, clipped("OK: "+m.snapshot.Calm, width, 1))...)
 	}
-	if m.away.IsZero() && m.facts.Farm != "" {
-		out = append(out, styled(Plain, clipped(m.facts.Farm, width, 1))...)
+	if m.unreachableSince.IsZero() && m.snapshot.Farm != "" {
+		out = append(out, styled(Plain, clipped(m.snapshot.Farm, width, 1))...)
 	}
 	if b.Danger != "" {
 		out = append(out, styled(Warning, clipped("Data is not protected: "+b.Danger, width, noticeLines))...)
@@ -113,13 +113,13 @@ func (m Model) top(width int) []Line {
 	return out
 }
 
-// absence says since when the cluster does not answer.
-func (m Model) absence() string {
-	text := fmt.Sprintf("No answer since %s (%s)", m.away.Format(time.TimeOnly), problem.Length(m.now.Sub(m.away)))
-	if m.facts != nil {
+// unreachableNotice says since when the cluster does not answer.
+func (m Model) unreachableNotice() string {
+	text := fmt.Sprintf("No answer since %s (%s)", m.unreachableSince.Format(time.TimeOnly), problem.Length(m.now.Sub(m.unreachableSince)))
+	if m.snapshot != nil {
 		text += ", so the data below is stale"
 	}
-	return text + ": " + m.why
+	return text + ": " + m.unreachableReason
 }
 
 // noticeLines bounds one notice; the board matters more.
@@ -178,9 +178,9 @@ func (l Line) within(width int) Line {
 
 func (m Model) sections(width int) []section {
 	return []section{
-		{"now", "crm cluster status", wrapped(m.waits(), width)},
+		{"now", "crm cluster status", wrapped(m.pendingActions(), width)},
 		{"load balancing", "press b", wrapped(m.balancing(), width)},
-		{"lately", "press v", wrapped(m.lately(), width)},
+		{"lately", "press v", wrapped(m.recentEvents(), width)},
 	}
 }
 
@@ -195,13 +195,13 @@ func wrapped(lines []Line, width int) []Line {
 	return out
 }
 
-// waits are what the cluster does now, and until when it waits for it.
-func (m Model) waits() []Line {
+// pendingActions are what the cluster does now, and until when it waits for it.
+func (m Model) pendingActions() []Line {
 	var out []Line
 	add := func(style Style, format string, args ...any) {
 		out = append(out, line(style, " "+fmt.Sprintf(format, args...)))
 	}
-	t := m.facts.Status.Transition
+	t := m.snapshot.Status.Transition
 	for _, w := range t.Waiting {
 		add(Alert, "the DC is waiting for %s", w)
 	}
@@ -219,7 +219,7 @@ func (m Model) waits() []Line {
 		}
 		add(Plain, "%s", text)
 	}
-	for _, n := range m.facts.Board.Nodes {
+	for _, n := range m.snapshot.Board.Nodes {
 		if n.Leaving && n.Online {
 			add(Plain, "%s is leaving", n.Name)
 		}
@@ -230,14 +230,14 @@ func (m Model) waits() []Line {
 	return out
 }
 
-// troubles are the failures that are remembered, and fencing.
-func (m Model) troubles() []Line {
-	if m.facts == nil {
+// failures are the failures that are remembered, and fencing.
+func (m Model) failures() []Line {
+	if m.snapshot == nil {
 		return nil
 	}
-	at := m.moment
+	at := m.timestamp
 	var out []Line
-	for _, f := range m.facts.Board.Fencing {
+	for _, f := range m.snapshot.Board.Fencing {
 		switch {
 		case f.State == "pending":
 			out = append(out, line(Alert, fmt.Sprintf(" fencing of %s (%s) is in progress, requested by %s", f.Target, f.Action, f.Origin)))
@@ -247,26 +247,26 @@ func (m Model) troubles() []Line {
 			out = append(out, line(Alert, fmt.Sprintf(" %sfencing of %s FAILED: %s", at(f.Completed), f.Target, f.Reason)))
 		}
 	}
-	for _, f := range m.facts.Board.Failures {
+	for _, f := range m.snapshot.Board.Failures {
 		text := fmt.Sprintf(" %s%s: %s on %s: %s", at(f.Time), f.Resource, f.Operation, f.Node, f.Result)
 		if f.Reason != "" {
 			text += " (" + f.Reason + ")"
 		}
 		out = append(out, line(Alert, text))
 	}
-	for _, f := range m.facts.Board.Fencing {
+	for _, f := range m.snapshot.Board.Fencing {
 		if f.State == "success" {
 			out = append(out, line(Plain, fmt.Sprintf(" %s%s was fenced (%s) by %s", at(f.Completed), f.Target, f.Action, f.By)))
 		}
 	}
-	if !m.facts.Board.FencingKnown {
+	if !m.snapshot.Board.FencingKnown {
 		out = append(out, line(Alert, " the fencing history could not be read"))
 	}
 	return out
 }
 
-// moment is a time of today, or a day, with a blank behind it.
-func (m Model) moment(t time.Time) string {
+// timestamp is a time of today, or a day, with a blank behind it.
+func (m Model) timestamp(t time.Time) string {
 	switch {
 	case t.IsZero():
 		return ""
@@ -276,23 +276,23 @@ func (m Model) moment(t time.Time) string {
 	return t.Local().Format(time.DateOnly) + " "
 }
 
-// lately are the newest events, newest first.
-func (m Model) lately() []Line {
+// recentEvents are the newest events, newest first.
+func (m Model) recentEvents() []Line {
 	var out []Line
-	for _, e := range slices.Backward(m.facts.Events) {
+	for _, e := range slices.Backward(m.snapshot.Events) {
 		style := Plain
 		if e.Warning {
 			style = Warning
 		}
-		out = append(out, line(style, " "+m.moment(e.Time)+e.Text))
+		out = append(out, line(style, " "+m.timestamp(e.Time)+e.Text))
 	}
 	return out
 }
 
-// bottom is the question, or what the keys are about and which there are.
-func (m Model) bottom(width, height int) []Line {
-	if q := m.question; q != nil {
-		out := []Line{line(Chosen, fit(" "+q.text, width))}
+// footer is the question, or what the keys are about and which there are.
+func (m Model) footer(width, height int) []Line {
+	if q := m.confirmation; q != nil {
+		out := []Line{line(Selected, fit(" "+q.text, width))}
 		if q.waiting != 0 {
 			return append(out, line(Plain, "Finding out what would happen..."), line(Quiet, "any key: no"))
 		}
@@ -314,23 +314,23 @@ func (m Model) bottom(width, height int) []Line {
 	if m.filter.typing {
 		return []Line{line(Plain, cut("Search: "+m.filter.text+"_", width)), line(Quiet, "enter: keep filter    esc: show all")}
 	}
-	said := line(Quiet, cut(clean(m.choice()), width))
-	if m.said != "" {
-		said = line(Alert, cut(clean(m.said), width))
+	status := line(Quiet, cut(clean(m.selectionLine()), width))
+	if m.message != "" {
+		status = line(Alert, cut(clean(m.message), width))
 	}
 	keys := "? keys  / search  ! only problems  e explain  + start  - stop  c clean up  q"
-	return []Line{said, line(Quiet, displaywidth.TruncateString(keys, width, ""))}
+	return []Line{status, line(Quiet, displaywidth.TruncateString(keys, width, ""))}
 }
 
-// choice says in full what the keys are about, and why that row is marked.
-func (m Model) choice() string {
-	for _, r := range m.facts.Board.Resources {
+// selectionLine says in full what the keys are about, and why that row is marked.
+func (m Model) selectionLine() string {
+	for _, r := range m.snapshot.Board.Resources {
 		if r.ID == m.resource {
 			text := r.ID
 			if r.Agent != "" {
 				text += " (" + r.Agent + ")"
 			}
-			if p, troubled := problem.Of(m.facts.Problems, r.ID); troubled {
+			if p, hasProblem := problem.Of(m.snapshot.Problems, r.ID); hasProblem {
 				return r.ID + " and node " + m.node + "  ! " + p.Summary
 			}
 			return text + " and node " + m.node
@@ -366,12 +366,12 @@ func (p *page) view(width, height int) []Line {
 	return append(out, line(Quiet, keys))
 }
 
-// still is the model with its clock at the last answer, so that time alone changes nothing.
-func (m Model) still() Model {
-	if !m.heard.IsZero() || !m.away.IsZero() {
-		m.now = m.heard
-		if !m.away.IsZero() {
-			m.now = m.away
+// frozen is the model with its clock at the last answer, so that time alone changes nothing.
+func (m Model) frozen() Model {
+	if !m.polledAt.IsZero() || !m.unreachableSince.IsZero() {
+		m.now = m.polledAt
+		if !m.unreachableSince.IsZero() {
+			m.now = m.unreachableSince
 		}
 	}
 	return m

@@ -28,26 +28,26 @@ type Tool struct {
 	TextOnly bool
 	// OnCIB are the tools that need no more than a CIB. A few of their answers have always been a little different.
 	OnCIB bool
-	// Optional are options whose value may be missing, or stand after a blank.
-	Optional []string
+	// OptionalValue are options whose value may be missing, or stand after a blank.
+	OptionalValue []string
 	// Commands are what the tool can do; Default names the one that is meant if none is given.
 	Commands []Command
 	Default  string
-	// Ranked are the commands that win over others, the strongest first. Among the rest, the last one given wins.
-	Ranked string
+	// Precedence are the commands that win over others, the strongest first. Among the rest, the last one given wins.
+	Precedence string
 	// OneCommand refuses a second command, even if it is only a query.
 	OneCommand bool
-	// NoStrays refuses a word that no option has taken, even in a query.
-	NoStrays bool
-	// Always are the options that go with every command, separated by blanks: those that cannot make one do more than was meant.
-	Always string
-	// Rivals are lists of options that exclude each other. A change refuses two of them; in a query, the first of the list wins.
-	Rivals []string
+	// NoExtraArgs refuses a word that no option has taken, even in a query.
+	NoExtraArgs bool
+	// GlobalOptions are the options that go with every command, separated by blanks: those that cannot make one do more than was meant.
+	GlobalOptions string
+	// Exclusive are lists of options that exclude each other. A change refuses two of them; in a query, the first of the list wins.
+	Exclusive []string
 	// Narrowing are the options without which a command does more, or acts on something else. An empty value, as from an unset
 	// variable of a script, is refused for them in a change.
 	Narrowing string
-	// Words says that a tool without commands reads the words that are no options.
-	Words bool
+	// TakesArgs says that a tool without commands reads the words that are no options.
+	TakesArgs bool
 	// ReadOnly says that a tool without commands changes nothing.
 	ReadOnly bool
 	// Flags defines the tool's other options; what it returns does the work.
@@ -71,7 +71,7 @@ type Call struct {
 
 // Run is the tool as a [cli.Program].
 func (t Tool) Run(ctx context.Context, stdio *cli.IO, args []string) int {
-	args = Joined(args, t.Optional)
+	args = JoinOptionalValues(args, t.OptionalValue)
 	own := *stdio
 	c := &Call{IO: &own, Ctx: ctx, Tool: t.Name}
 	fs := pflag.NewFlagSet(t.Name, pflag.ContinueOnError)
@@ -195,9 +195,9 @@ func (t Tool) unknown(err error) error {
 	return exit.Errorf(exit.Usage, "Unknown option -%s", e.GetSpecifiedShortnames())
 }
 
-// Joined joins an option that may stand without a value to the word after
+// JoinOptionalValues joins an option that may stand without a value to the word after
 // it, if that is neither an option nor NAME=VALUE: "-p rsc" becomes "-p=rsc".
-func Joined(args, options []string) []string {
+func JoinOptionalValues(args, options []string) []string {
 	var out []string
 	for i := 0; i < len(args); i++ {
 		a := args[i]

@@ -17,17 +17,17 @@ type setting struct {
 	single      bool // a second value would replace the first
 }
 
-// choice is a command line from which the unread parts are taken out.
-type choice struct {
+// commandLine is a command line from which the unread parts are taken out.
+type commandLine struct {
 	command  Command
 	settings []setting
 	words    []string
 	ignored  []string // for the warning
 }
 
-func (t Tool) choose(settings []setting, words []string) (*choice, error) {
-	c := &choice{settings: settings, words: words, command: Command{Words: t.Words, ReadOnly: t.ReadOnly}}
-	for _, step := range []func(Tool) error{c.findCommand, c.dropUnread, c.dropRepeated, c.dropEmpty, c.dropRivals, c.dropWords} {
+func (t Tool) choose(settings []setting, words []string) (*commandLine, error) {
+	c := &commandLine{settings: settings, words: words, command: Command{TakesArgs: t.TakesArgs, ReadOnly: t.ReadOnly}}
+	for _, step := range []func(Tool) error{c.findCommand, c.dropInapplicable, c.dropRepeated, c.dropEmpty, c.dropExclusive, c.dropExtraArgs} {
 		if err := step(t); err != nil {
 			return nil, err
 		}
@@ -36,7 +36,7 @@ func (t Tool) choose(settings []setting, words []string) (*choice, error) {
 }
 
 // position is where an option is given last; -1 if it is not.
-func (c *choice) position(name string) int {
+func (c *commandLine) position(name string) int {
 	for i, s := range slices.Backward(c.settings) {
 		if s.name == name {
 			return i
@@ -45,21 +45,21 @@ func (c *choice) position(name string) int {
 	return -1
 }
 
-func (c *choice) has(name string) bool { return c.position(name) >= 0 }
+func (c *commandLine) has(name string) bool { return c.position(name) >= 0 }
 
-func (c *choice) drop(name, why string) {
+func (c *commandLine) drop(name, why string) {
 	if c.has(name) {
 		c.settings = slices.DeleteFunc(c.settings, func(s setting) bool { return s.name == name })
 		c.ignored = append(c.ignored, fmt.Sprintf("--%s, which %s", name, why))
 	}
 }
 
-func (c *choice) changes(command Command) bool {
+func (c *commandLine) changes(command Command) bool {
 	return !command.ReadOnly || c.has(command.WritesWith)
 }
 
 // findCommand chooses among the commands that are given. A query may give way to another command; a change never does.
-func (c *choice) findCommand(t Tool) error {
+func (c *commandLine) findCommand(t Tool) error {
 	given := t.commands(func(command Command) bool { return c.has(command.Name) })
 	if len(given) == 0 {
 		given = t.commands(func(command Command) bool { return command.Name == t.Default })
@@ -78,13 +78,13 @@ func (c *choice) findCommand(t Tool) error {
 }
 
 // winner is the command that takes all others, else the highest ranked, else the last.
-func (c *choice) winner(t Tool, given []Command) Command {
+func (c *commandLine) winner(t Tool, given []Command) Command {
 	for _, command := range given {
 		if !slices.ContainsFunc(given, func(other Command) bool { return !command.takes(other.Name) }) {
 			return command
 		}
 	}
-	for name := range strings.FieldsSeq(t.Ranked) {
+	for name := range strings.FieldsSeq(t.Precedence) {
 		i := slices.IndexFunc(given, func(command Command) bool { return command.Name == name })
 		if i >= 0 {
 			return given[i]
@@ -93,12 +93,12 @@ func (c *choice) winner(t Tool, given []Command) Command {
 	return slices.MaxFunc(given, func(a, b Command) int { return c.position(a.Name) - c.position(b.Name) })
 }
 
-func (c *choice) dropUnread(t Tool) error {
+func (c *commandLine) dropInapplicable(t Tool) error {
 	if c.command.Name == "" {
 		return nil
 	}
 	for _, s := range slices.Clone(c.settings) {
-		if c.command.takes(s.name) || among(t.Always, s.name) {
+		if c.command.takes(s.name) || among(t.GlobalOptions, s.name) {
 			continue
 		}
 		if among(c.command.Refuses, s.name) {
@@ -112,11 +112,11 @@ func (c *choice) dropUnread(t Tool) error {
 }
 
 // dropRepeated keeps the last value of an option. Agents do override those that go with every command.
-func (c *choice) dropRepeated(t Tool) error {
+func (c *commandLine) dropRepeated(t Tool) error {
 	var kept []setting
 	for _, s := range c.settings {
 		last := c.settings[c.position(s.name)]
-		replaced := s.single && s.value != last.value && !among(t.Always, s.name)
+		replaced := s.single && s.value != last.value && !among(t.GlobalOptions, s.name)
 		switch {
 		case !replaced:
 			kept = append(kept, s)
@@ -130,7 +130,7 @@ func (c *choice) dropRepeated(t Tool) error {
 	return nil
 }
 
-func (c *choice) dropEmpty(t Tool) error {
+func (c *commandLine) dropEmpty(t Tool) error {
 	for name := range strings.FieldsSeq(t.Narrowing) {
 		if !c.has(name) || c.settings[c.position(name)].value != "" {
 			continue
@@ -143,9 +143,9 @@ func (c *choice) dropEmpty(t Tool) error {
 	return nil
 }
 
-func (c *choice) dropRivals(t Tool) error {
-	for _, rivals := range t.Rivals {
-		given := slices.DeleteFunc(strings.Fields(rivals), func(name string) bool { return !c.has(name) })
+func (c *commandLine) dropExclusive(t Tool) error {
+	for _, group := range t.Exclusive {
+		given := slices.DeleteFunc(strings.Fields(group), func(name string) bool { return !c.has(name) })
 		if len(given) < 2 {
 			continue
 		}
@@ -159,14 +159,14 @@ func (c *choice) dropRivals(t Tool) error {
 	return nil
 }
 
-func (c *choice) dropWords(t Tool) error {
+func (c *commandLine) dropExtraArgs(t Tool) error {
 	var kept []string
 	for _, word := range c.words {
 		switch {
-		case c.command.Words, c.command.Assignments && strings.Contains(word, "="):
+		case c.command.TakesArgs, c.command.Assignments && strings.Contains(word, "="):
 			kept = append(kept, word)
-		case t.NoStrays, c.changes(c.command):
-			return Stray(t.Name, word)
+		case t.NoExtraArgs, c.changes(c.command):
+			return ExtraArgError(t.Name, word)
 		default:
 			c.ignored = append(c.ignored, Unexpected(word))
 		}
@@ -175,8 +175,8 @@ func (c *choice) dropWords(t Tool) error {
 	return nil
 }
 
-// Stray refuses a word that no option has taken.
-func Stray(tool, word string) error {
+// ExtraArgError refuses a word that no option has taken.
+func ExtraArgError(tool, word string) error {
 	return exit.Errorf(exit.Usage, "%s, so nothing was done; put it after the option it belongs to (%s --help lists the options)", Unexpected(word), tool)
 }
 

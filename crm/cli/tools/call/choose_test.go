@@ -20,9 +20,9 @@ var toy = Tool{
 		{Name: "ban", Takes: "node tag timeout"},
 		{Name: "erase", Refuses: "node"},
 	},
-	Ranked:    "count",
-	Rivals:    []string{"node tag"},
-	Narrowing: "node",
+	Precedence: "count",
+	Exclusive:  []string{"node tag"},
+	Narrowing:  "node",
 	Flags: func(fs *pflag.FlagSet) Work {
 		fs.String("node", "", "")
 		fs.String("tag", "", "")

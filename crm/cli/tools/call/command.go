@@ -12,12 +12,12 @@ type Command struct {
 	Name, Short string
 	// Help is its line in the help. A word in back quotes means that the option has a value.
 	Help string
-	// Bare is the value of the option if none is given; "" if it must have one.
-	Bare string
+	// NoOptValue is the value of the option if none is given; "" if it must have one.
+	NoOptValue string
 	// Takes are the other options that it reads, separated by blanks. They may be commands too.
 	Takes string
-	// Words says that it reads the words that are no options.
-	Words bool
+	// TakesArgs says that it reads the words that are no options.
+	TakesArgs bool
 	// Assignments says that it reads only those of the form NAME=VALUE.
 	Assignments bool
 	// ReadOnly says that it changes nothing, unless the option WritesWith is given.
@@ -33,7 +33,7 @@ func (c Command) define(fs *pflag.FlagSet) {
 		return
 	}
 	fs.StringP(c.Name, c.Short, "", c.Help)
-	fs.Lookup(c.Name).NoOptDefVal = c.Bare
+	fs.Lookup(c.Name).NoOptDefVal = c.NoOptValue
 }
 
 func (c Command) takes(option string) bool {

@@ -33,7 +33,7 @@ func (a *admin) showAccess(r *call.Call) error {
 	src := source.Open(r.Getenv).As("root")
 	c, err := src.Read(r.Ctx)
 	if err != nil {
-		return a.failed(src, "query", err)
+		return a.callError(src, "query", err)
 	}
 	rights, err := acl.Rights(c, source.Account(name))
 	if err != nil {
@@ -42,7 +42,7 @@ func (a *admin) showAccess(r *call.Call) error {
 	top := c.Root()
 	if a.scope != "" {
 		if top = c.Section(a.scope); top == nil {
-			return a.failed(src, "query", exit.Errorf(exit.NoSuch, "there is no section %s", a.scope))
+			return a.callError(src, "query", exit.Errorf(exit.NoSuch, "there is no section %s", a.scope))
 		}
 	}
 	r.Printf("<!-- ACLs as evaluated for user %s -->\n", name)

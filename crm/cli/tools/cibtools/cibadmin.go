@@ -51,7 +51,7 @@ var adminCommands = []call.Command{
 	{Name: "replace", Short: "R", Help: "replace an element, a section or the whole CIB", Takes: withAll},
 	{Name: "delete", Short: "D", Help: "delete the first element with this tag and these attributes", Takes: withAll},
 	{Name: "delete-all", Short: "d", Help: "delete all elements with this tag and these attributes", Takes: withAll},
-	{Name: "empty", Short: "a", Help: "print an empty CIB, optionally for the given schema", Words: true, ReadOnly: true},
+	{Name: "empty", Short: "a", Help: "print an empty CIB, optionally for the given schema", TakesArgs: true, ReadOnly: true},
 	{Name: "md5-sum", Short: "5", Help: "print the on-disk digest of a document", Takes: withData, ReadOnly: true},
 	{Name: "md5-sum-versioned", Short: "6", Help: "print the on-the-wire digest of a document", Takes: withData, ReadOnly: true},
 	{Name: "features", Short: "!", Help: "print the features of this build", ReadOnly: true},
@@ -63,14 +63,14 @@ var Cibadmin = call.Tool{
 	About: "query and change the CIB as XML",
 	Notes: "\nExamples:\n  cibadmin --query --scope resources\n  cibadmin --modify --allow-create --scope crm_config --xml-file options.xml\n" +
 		"  cibadmin --delete --xml-text '<primitive id=\"old\"/>'\n",
-	OnCIB:      true,
-	TextOnly:   true,
-	Commands:   adminCommands,
-	OneCommand: true,
-	NoStrays:   true,
-	Always:     "force timeout user sync-call local node no-bcast",
-	Rivals:     []string{withData, "xpath show-access"},
-	Narrowing:  "xpath",
+	OnCIB:         true,
+	TextOnly:      true,
+	Commands:      adminCommands,
+	OneCommand:    true,
+	NoExtraArgs:   true,
+	GlobalOptions: "force timeout user sync-call local node no-bcast",
+	Exclusive:     []string{withData, "xpath show-access"},
+	Narrowing:     "xpath",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var a admin
 		fs.BoolVarP(&a.force, "force", "f", false, "allow potentially dangerous operations")
@@ -120,14 +120,14 @@ func (a *admin) run(r *call.Call, args []string) error {
 	case command == "":
 		return exit.Errorf(exit.Usage, "specify a command, such as --query; --help lists the commands")
 	case len(args) > 1:
-		return call.Stray(r.Tool, args[1])
+		return call.ExtraArgError(r.Tool, args[1])
 	case a.paths && a.xpath == "":
 		r.Ignore("--node-path, which applies only to --xpath")
 		a.paths = false
 	case strings.HasPrefix(command, "delete") && a.xpath != "" && a.data.given():
 		return exit.Errorf(exit.Usage, "both an XPath and XML were given, so nothing was deleted; specify either the XPath or the XML, not both")
 	case slices.Contains([]string{"erase", "delete-all", "upgrade"}, command) && !a.force:
-		return call.Plain(exit.Unsafe, "this command can have far-reaching effects: repeat it with --force to confirm")
+		return call.PlainError(exit.Unsafe, "this command can have far-reaching effects: repeat it with --force to confirm")
 	}
 	ctx, cancel := context.WithTimeout(r.Ctx, time.Duration(max(a.timeout, 1))*time.Second)
 	defer cancel()
@@ -164,7 +164,7 @@ func (a *admin) query(ctx context.Context, r *call.Call) error {
 	}
 	c, err := read(ctx)
 	if err != nil {
-		return a.failed(src, "query", err)
+		return a.callError(src, "query", err)
 	}
 	if a.xpath != "" {
 		return a.find(src, r, c)
@@ -174,7 +174,7 @@ func (a *admin) query(ctx context.Context, r *call.Call) error {
 		fmt.Fprintf(r.Err, "%s: there is no section %q; using the whole CIB", r.Tool, a.scope)
 	} else if slices.Contains(cib.Sections(), a.scope) {
 		if e = c.Section(a.scope); e == nil {
-			return a.failed(src, "query", exit.Errorf(exit.NoSuch, "there is no section %s", a.scope))
+			return a.callError(src, "query", exit.Errorf(exit.NoSuch, "there is no section %s", a.scope))
 		}
 	}
 	printXML(r.Out, a.trimmed(e))
@@ -195,14 +195,14 @@ func (a *admin) trimmed(e *cib.Element) *cib.Element {
 func (a *admin) find(src *source.Source, r *call.Call, c *cib.CIB) error {
 	x, err := cib.CompileXPath(a.xpath)
 	if err != nil {
-		return a.failed(src, "query", exit.With(exit.NoSuch, err))
+		return a.callError(src, "query", exit.With(exit.NoSuch, err))
 	}
 	found, err := x.Find(c.Root())
 	switch {
 	case err != nil:
-		return a.failed(src, "query", exit.With(exit.NoSuch, err))
+		return a.callError(src, "query", exit.With(exit.NoSuch, err))
 	case len(found) == 0:
-		return a.failed(src, "query", call.Ended(exit.NoSuch))
+		return a.callError(src, "query", call.ExitSilently(exit.NoSuch))
 	case a.paths:
 		for _, p := range found {
 			r.Println(p.IDPath(c.Root()))
@@ -222,27 +222,27 @@ func (a *admin) find(src *source.Source, r *call.Call, c *cib.CIB) error {
 func (a *admin) change(ctx context.Context, r *call.Call, kind cib.OpKind) error {
 	src := source.Open(r.Getenv).As(a.user)
 	if !knownScope(a.scope) {
-		return a.failed(src, string(kind), exit.Errorf(exit.NoSuch, "there is no section %q; valid sections are %s", a.scope, strings.Join(cib.Sections(), ", ")))
+		return a.callError(src, string(kind), exit.Errorf(exit.NoSuch, "there is no section %q; valid sections are %s", a.scope, strings.Join(cib.Sections(), ", ")))
 	}
 	if kind == cib.OpUpgrade {
 		_, _, notes, err := src.Upgrade(ctx, source.Change{Client: "cibadmin"})
-		lost(r, notes)
+		printUpgradeNotes(r, notes)
 		if err != nil {
-			return a.failed(src, string(kind), err)
+			return a.callError(src, string(kind), err)
 		}
 		return nil
 	}
-	if err := a.confined(ctx, src); err != nil {
-		return a.failed(src, string(kind), err)
+	if err := a.checkXPathInScope(ctx, src); err != nil {
+		return a.callError(src, string(kind), err)
 	}
 	op := cib.Op{Kind: kind, Section: a.scope, XPath: a.xpath, AllowCreate: a.allowCreate}
 	if a.data.given() {
 		data, err := a.data.parse(r)
 		switch {
 		case err != nil && a.data.hasText:
-			return a.failed(src, string(kind), exit.With(exit.NoSuch, err))
+			return a.callError(src, string(kind), exit.With(exit.NoSuch, err))
 		case err != nil:
-			return call.Plain(exit.Config, "%s cannot be read as XML: %v", a.data.name(), err)
+			return call.PlainError(exit.Config, "%s cannot be read as XML: %v", a.data.name(), err)
 		}
 		if data.Name() == "cib" {
 			upgrade := cib.Present
@@ -251,14 +251,14 @@ func (a *admin) change(ctx context.Context, r *call.Call, kind cib.OpKind) error
 			}
 			var notes cib.Notes
 			if data, notes, err = upgrade(data); err != nil {
-				return a.failed(src, string(kind), err)
+				return a.callError(src, string(kind), err)
 			}
-			lost(r, notes)
+			printUpgradeNotes(r, notes)
 		}
 		op.Data = data
 	}
 	if op.Data == nil && (kind == cib.OpCreate || kind == cib.OpModify || kind == cib.OpReplace || kind == cib.OpPatch || (kind == cib.OpDelete || kind == cib.OpDeleteAll) && op.XPath == "") {
-		return a.failed(src, string(kind), exit.Errorf(exit.Software, "no XML given: use -X, -x or -p"))
+		return a.callError(src, string(kind), exit.Errorf(exit.Software, "no XML given: use -X, -x or -p"))
 	}
 	output, err := write(ctx, src, op)
 	if exit.Of(err) == exit.Exists && op.Data != nil {
@@ -266,15 +266,15 @@ func (a *admin) change(ctx context.Context, r *call.Call, kind cib.OpKind) error
 		printXML(r.Out, cib.New("failed").Append(failed))
 	}
 	if err != nil {
-		return a.failed(src, string(kind), err)
+		return a.callError(src, string(kind), err)
 	}
 	r.Printf("%s", output)
 	return nil
 }
 
-// confined refuses an XPath that leaves a section named after it. Here the XPath always decides; with Pacemaker the later
+// checkXPathInScope refuses an XPath that leaves a section named after it. Here the XPath always decides; with Pacemaker the later
 // option does, so such a call would change more here than there.
-func (a *admin) confined(ctx context.Context, src *source.Source) error {
+func (a *admin) checkXPathInScope(ctx context.Context, src *source.Source) error {
 	if a.xpath == "" || !a.scopeLast || !slices.Contains(cib.Sections(), a.scope) {
 		return nil
 	}
@@ -318,8 +318,8 @@ func write(ctx context.Context, src *source.Source, op cib.Op) (output string, e
 	return output, err
 }
 
-// lost names what an upgrade could not keep; with -V also what it changed.
-func lost(r *call.Call, notes cib.Notes) {
+// printUpgradeNotes names what an upgrade could not keep; with -V also what it changed.
+func printUpgradeNotes(r *call.Call, notes cib.Notes) {
 	for _, n := range notes.Lost {
 		fmt.Fprintf(r.Err, "%s: not kept: %s\n", r.Tool, n)
 	}
@@ -330,48 +330,48 @@ func lost(r *call.Call, notes cib.Notes) {
 	}
 }
 
-// failed words a refusal: first as clients know it, then why.
-func (a *admin) failed(src *source.Source, request string, err error) error {
+// callError words a refusal: first as clients know it, then why.
+func (a *admin) callError(src *source.Source, request string, err error) error {
 	code := exit.Of(err)
 	text, known := callTexts[code]
 	if !known {
 		return err
 	}
 	if code == exit.Disconnect {
-		return call.Plain(code, textNoCluster+"\n%s", err)
+		return call.PlainError(code, textNoCluster+"\n%s", err)
 	}
 	name := "Call"
 	if src.Live() {
 		name = "Call cib_" + request
 	}
 	if why := err.Error(); why != "" {
-		return call.Plain(code, "%s failed: %s\n%s", name, text, why)
+		return call.PlainError(code, "%s failed: %s\n%s", name, text, why)
 	}
-	return call.Plain(code, "%s failed: %s", name, text)
+	return call.PlainError(code, "%s failed: %s", name, text)
 }
 
 func (a *admin) digest(r *call.Call, versioned bool) error {
 	if !a.data.given() {
-		return call.Plain(exit.Usage, "provide the XML with -X, -x or -p")
+		return call.PlainError(exit.Usage, "provide the XML with -X, -x or -p")
 	}
 	e, err := a.data.parse(r)
 	if err != nil {
-		return call.Plain(exit.Config, "%s cannot be read as XML: %v", a.data.name(), err)
+		return call.PlainError(exit.Config, "%s cannot be read as XML: %v", a.data.name(), err)
 	}
 	r.Println(Digest(e, versioned))
 	return nil
 }
 
-// stamped are the attributes of <cib> that the versioned digest leaves out: they say who
+// writerAttrs are the attributes of <cib> that the versioned digest leaves out: they say who
 // wrote it, not what it says.
-var stamped = []string{"origin", "cib-last-written", "update-origin", "update-client", "update-user"}
+var writerAttrs = []string{"origin", "cib-last-written", "update-origin", "update-client", "update-user"}
 
 // Digest is the MD5 sum that Pacemaker's tools compare documents by: of the
 // compact XML; on disk with a blank before and a line end after, as it was when the
 // format was new, and so too over the wire for a document without crm_feature_set.
 func Digest(e *cib.Element, versioned bool) string {
 	if versioned && e.Get("crm_feature_set") != "" {
-		for _, name := range stamped {
+		for _, name := range writerAttrs {
 			e = e.Without(name)
 		}
 		sum := md5.Sum(e.AppendCompact(nil))

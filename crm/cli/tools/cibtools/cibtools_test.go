@@ -392,7 +392,7 @@ func TestVerifySays(t *testing.T) {
 
 // unstamped leaves out who wrote the file and when.
 func unstamped(root *cib.Element) *cib.Element {
-	for _, name := range stamped {
+	for _, name := range writerAttrs {
 		root = root.Without(name)
 	}
 	return root

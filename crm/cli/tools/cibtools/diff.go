@@ -17,13 +17,13 @@ type differ struct {
 // CrmDiff is crm_diff: the difference of two documents as a patch, and patches
 // applied. It ends with 1 when the documents differ.
 var CrmDiff = call.Tool{
-	Name:     "crm_diff",
-	About:    "compare two configurations, or apply a patch",
-	Notes:    "\nExample:\n  crm_diff --original old.xml --new new.xml > patch.xml\n  crm_diff --original old.xml --patch patch.xml\n",
-	OnCIB:    true,
-	TextOnly: true,
-	Rivals:   []string{"original-string original", "patch new-string new"},
-	ReadOnly: true,
+	Name:      "crm_diff",
+	About:     "compare two configurations, or apply a patch",
+	Notes:     "\nExample:\n  crm_diff --original old.xml --new new.xml > patch.xml\n  crm_diff --original old.xml --patch patch.xml\n",
+	OnCIB:     true,
+	TextOnly:  true,
+	Exclusive: []string{"original-string original", "patch new-string new"},
+	ReadOnly:  true,
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var d differ
 		fs.StringVarP(&d.original.file, "original", "o", "", "file with the original XML, or - for standard input")
@@ -47,7 +47,7 @@ var CrmDiff = call.Tool{
 
 func (d *differ) run(r *call.Call) error {
 	if d.asCIB && d.noVersion {
-		return call.Plain(exit.Usage, "error: -u/--no-version incompatible with -c/--cib")
+		return call.PlainError(exit.Usage, "error: -u/--no-version incompatible with -c/--cib")
 	}
 	original, err := d.read(r, d.original, "first")
 	if err != nil {
@@ -72,7 +72,7 @@ func (d *differ) run(r *call.Call) error {
 		out = out.With("digest", Digest(changed, true))
 	}
 	printXML(r.Out, out)
-	return call.Ended(exit.Error)
+	return call.ExitSilently(exit.Error)
 }
 
 // versioned is a document with the version of the original, if versions are to take no part. Who wrote a version, and when, belongs to it.
@@ -92,11 +92,11 @@ func (d *differ) versioned(e, original *cib.Element) *cib.Element {
 
 func (d *differ) read(r *call.Call, doc document, which string) (*cib.Element, error) {
 	if !doc.given() {
-		return nil, call.Plain(exit.DataErr, "the %s document is missing: specify the first document with --original, and the second with --new or --patch", which)
+		return nil, call.PlainError(exit.DataErr, "the %s document is missing: specify the first document with --original, and the second with --new or --patch", which)
 	}
 	e, err := doc.parse(r)
 	if err != nil {
-		return nil, call.Plain(exit.DataErr, "the %s document, %s, cannot be read: %v", which, doc.name(), err)
+		return nil, call.PlainError(exit.DataErr, "the %s document, %s, cannot be read: %v", which, doc.name(), err)
 	}
 	return e, nil
 }

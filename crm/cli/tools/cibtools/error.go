@@ -15,13 +15,13 @@ import (
 
 // CrmError is crm_error: names and texts of statuses.
 var CrmError = call.Tool{
-	Name:     "crm_error",
-	About:    "explain an exit status or error code",
-	Notes:    "\nExample:\n  crm_error --exit 105\n",
-	OnCIB:    true,
-	Words:    true,
-	Rivals:   []string{"exit rc"},
-	ReadOnly: true,
+	Name:      "crm_error",
+	About:     "explain an exit status or error code",
+	Notes:     "\nExample:\n  crm_error --exit 105\n",
+	OnCIB:     true,
+	TakesArgs: true,
+	Exclusive: []string{"exit rc"},
+	ReadOnly:  true,
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		names := fs.BoolP("name", "n", false, "print the symbolic name too")
 		list := fs.BoolP("list", "l", false, "list all known codes")

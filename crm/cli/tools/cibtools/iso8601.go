@@ -43,13 +43,13 @@ func (f timeForm) format(t time.Time) string {
 
 // ISO8601 is iso8601: dates, periods and durations read and written.
 var ISO8601 = call.Tool{
-	Name:     "iso8601",
-	About:    "parse and print ISO 8601 dates",
-	Notes:    "\nExample:\n  iso8601 --date '2024-01-31 12:00:00 +01:00' --duration P1M\n",
-	OnCIB:    true,
-	TextOnly: true,
-	Rivals:   []string{"now date", "epoch seconds ordinal week"},
-	ReadOnly: true,
+	Name:      "iso8601",
+	About:     "parse and print ISO 8601 dates",
+	Notes:     "\nExample:\n  iso8601 --date '2024-01-31 12:00:00 +01:00' --duration P1M\n",
+	OnCIB:     true,
+	TextOnly:  true,
+	Exclusive: []string{"now date", "epoch seconds ordinal week"},
+	ReadOnly:  true,
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var f timeForm
 		now := fs.BoolP("now", "n", false, "print the current time")
@@ -97,7 +97,7 @@ var ISO8601 = call.Tool{
 				r.Printf("Period: %s to %s\n", f.format(p.Start), f.format(p.End))
 			}
 			if fs.Changed("expected") && result != *expected {
-				return call.Ended(exit.Error)
+				return call.ExitSilently(exit.Error)
 			}
 			return nil
 		}

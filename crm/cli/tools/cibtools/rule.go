@@ -86,9 +86,9 @@ func checkRules(r *call.Call, root *cib.Element, ids []string, now time.Time) er
 		}
 	}
 	if len(failures) > 0 {
-		return call.Plain(last, "%s", errors.Join(failures...))
+		return call.PlainError(last, "%s", errors.Join(failures...))
 	}
-	return call.Ended(last)
+	return call.ExitSilently(last)
 }
 
 // checkRule looks at the one date expression of a rule, as the tool does: other

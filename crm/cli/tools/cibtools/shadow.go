@@ -46,8 +46,8 @@ var CrmShadow = call.Tool{
 		{Name: "reset", Short: "r", Help: "recreate the `shadow` from the cluster's configuration"},
 		{Name: "switch", Short: "s", Help: "switch to the `shadow`"},
 	},
-	OneCommand: true,
-	Always:     "force batch",
+	OneCommand:    true,
+	GlobalOptions: "force batch",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var s shadow
 		fs.BoolVarP(&s.force, "force", "f", false, "allow potentially dangerous operations")
@@ -67,7 +67,7 @@ func (s *shadow) run(r *call.Call) error {
 		return exit.Errorf(exit.Usage, "specify a command, such as --create NAME; --help lists the commands")
 	case "which", "display", "edit", "diff", "file":
 		if s.name = s.environment("CIB_shadow"); s.name == "" {
-			return call.Plain(exit.NoSuch, "no shadow is in use: CIB_shadow is not set")
+			return call.PlainError(exit.NoSuch, "no shadow is in use: CIB_shadow is not set")
 		}
 		return s.query(r)
 	}
@@ -92,7 +92,7 @@ func (s *shadow) cluster() *source.Source {
 func (s *shadow) read() (*cib.CIB, error) {
 	doc, err := source.ReadFile(s.path())
 	if err != nil {
-		return nil, call.Plain(exit.NoSuch, "shadow %s cannot be read: %v", s.name, err)
+		return nil, call.PlainError(exit.NoSuch, "shadow %s cannot be read: %v", s.name, err)
 	}
 	return cib.ParseCIB(doc)
 }
@@ -158,7 +158,7 @@ func (s *shadow) diff(r *call.Call) error {
 	for _, c := range p.Changes {
 		printChange(r, c)
 	}
-	return call.Ended(exit.Error)
+	return call.ExitSilently(exit.Error)
 }
 
 func printChange(r *call.Call, c cib.Change) {
@@ -195,7 +195,7 @@ func printChange(r *call.Call, c cib.Change) {
 
 func clusterError(err error) error {
 	if exit.Of(err) == exit.Disconnect {
-		return call.Plain(exit.Disconnect, textNoCluster+"\n%v", err)
+		return call.PlainError(exit.Disconnect, textNoCluster+"\n%v", err)
 	}
 	return err
 }
@@ -209,15 +209,15 @@ func (s *shadow) change(r *call.Call) error {
 	switch s.command {
 	case "create", "create-empty":
 		if exists && !s.force {
-			return call.Plain(exit.CantCreate, "shadow %s already exists: use --force to replace it", s.name)
+			return call.PlainError(exit.CantCreate, "shadow %s already exists: use --force to replace it", s.name)
 		}
 	case "commit", "delete":
 		if !s.force {
-			return call.Plain(exit.Usage, "repeat the command with --force to confirm: --commit overwrites the cluster's configuration, and --delete removes the shadow")
+			return call.PlainError(exit.Usage, "repeat the command with --force to confirm: --commit overwrites the cluster's configuration, and --delete removes the shadow")
 		}
 	}
 	if !exists && (s.command == "commit" || s.command == "switch" || s.command == "reset") {
-		return call.Plain(exit.NoSuch, "there is no shadow %s", s.name)
+		return call.PlainError(exit.NoSuch, "there is no shadow %s", s.name)
 	}
 	switch s.command {
 	case "create-empty":

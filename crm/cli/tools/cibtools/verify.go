@@ -17,12 +17,12 @@ import (
 // CrmVerify is crm_verify: everything wrong with a configuration. Errors end it
 // with 78; what they are -V says, and -VV adds warnings.
 var CrmVerify = call.Tool{
-	Name:     "crm_verify",
-	About:    "check a configuration",
-	Notes:    "\nExamples:\n  crm_verify --live-check -VV\n  crm_verify --xml-file cib.xml -V\n",
-	OnCIB:    true,
-	Rivals:   []string{withData + " live-check"},
-	ReadOnly: true,
+	Name:      "crm_verify",
+	About:     "check a configuration",
+	Notes:     "\nExamples:\n  crm_verify --live-check -VV\n  crm_verify --xml-file cib.xml -V\n",
+	OnCIB:     true,
+	Exclusive: []string{withData + " live-check"},
+	ReadOnly:  true,
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var d document
 		live := fs.BoolP("live-check", "L", false, "check the running cluster, or the file named by CIB_file")
@@ -73,7 +73,7 @@ func toVerify(r *call.Call, live bool, d document) (root *cib.Element, name stri
 	}
 	if d.given() && root.Name() == "cib" && cib.Outdated(root) {
 		if _, notes, err := cib.Upgrade(root); err == nil {
-			lost(r, cib.Notes{Lost: notes.Lost}) // that it is old is no fault
+			printUpgradeNotes(r, cib.Notes{Lost: notes.Lost}) // that it is old is no fault
 		}
 	}
 	if root, _, err = cib.Present(root); err != nil {
@@ -87,11 +87,11 @@ func toVerify(r *call.Call, live bool, d document) (root *cib.Element, name stri
 
 // check prints what is wrong. What the document's own vocabulary forbids is
 // always shown; the rest as -V asks for it. Of a document that may come from another cluster (brought), what would not work here is always shown too.
-func check(r *call.Call, root *cib.Element, name string, agents cli.Agents, brought bool) error {
+func check(r *call.Call, root *cib.Element, name string, agents cli.Agents, imported bool) error {
 	bad := false
-	said := make(map[string]bool)
+	printed := make(map[string]bool)
 	for _, p := range cib.Validate(root) {
-		said[p.Msg] = true
+		printed[p.Msg] = true
 		if p.Severity == cib.Error {
 			bad = true
 			fmt.Fprintf(r.Err, "%s:%d: element %s: validity error : %s (%s)\n", name, p.Line, tagOf(p.Path), p.Msg, p.Path)
@@ -103,8 +103,8 @@ func check(r *call.Call, root *cib.Element, name string, agents cli.Agents, brou
 		root = upgraded
 	}
 	found := verify.Check(r.Ctx, root, nil)
-	if brought {
-		found = append(found, verify.Moving(root)...)
+	if imported {
+		found = append(found, verify.MigrationFindings(root)...)
 	}
 	if agents != nil {
 		found = append(found, verify.Timeouts(r.Ctx, root, agents.Metadata)...)
@@ -117,10 +117,10 @@ func check(r *call.Call, root *cib.Element, name string, agents cli.Agents, brou
 		severe := f.Severity == cib.Error || f.Fails
 		bad = bad || severe
 		switch {
-		case said[f.Msg]:
+		case printed[f.Msg]:
 		case severe && r.Verbose > 0:
 			fmt.Fprintf(r.Err, "(verify) \terror: %s\n", text)
-		case f.Foreign && brought:
+		case f.Foreign && imported:
 			fmt.Fprintf(r.Err, "(verify) \twarning: not kept: %s\n", text)
 		case !severe && r.Verbose > 1, (f.Foreign || f.Rank > verify.Ordinary) && r.Verbose > 0:
 			fmt.Fprintf(r.Err, "(verify) \twarning: %s\n", text)
@@ -134,7 +134,7 @@ func check(r *call.Call, root *cib.Element, name string, agents cli.Agents, brou
 		hint = textMore
 	}
 	if r.XML != nil {
-		return call.Ended(exit.Config)
+		return call.ExitSilently(exit.Config)
 	}
 	return exit.Errorf(exit.Config, "the configuration is not valid%s", hint)
 }

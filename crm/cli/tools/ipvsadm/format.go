@@ -26,14 +26,14 @@ type printer struct {
 	view view
 }
 
-func (p printer) f(format string, args ...any) { fmt.Fprintf(p.w, format, args...) } // a closed pipe is no concern of a listing
+func (p printer) printf(format string, args ...any) { fmt.Fprintf(p.w, format, args...) } // a closed pipe is no concern of a listing
 
 // table prints services; info is nil when only one was asked for.
 func (p printer) table(info *table.Info, entries []table.Entry) {
 	if info != nil {
-		p.f("IP Virtual Server version %s (size=%d)\n", versionText(*info), info.ConnSize)
+		p.printf("IP Virtual Server version %s (size=%d)\n", versionText(*info), info.ConnSize)
 	}
-	p.f("%s\n", headings[p.view.what])
+	p.printf("%s\n", headings[p.view.what])
 	for _, e := range p.sorted(entries) {
 		p.service(e)
 		for _, s := range e.Servers {
@@ -78,8 +78,8 @@ func protocolOf(k table.Key) string {
 	return k.Protocol.String()
 }
 
-// end is the name of a service without its protocol.
-func (p printer) end(k table.Key) string {
+// serviceName is the name of a service without its protocol.
+func (p printer) serviceName(k table.Key) string {
 	switch {
 	case k.IsMark() && k.Family == table.IPv6:
 		return fmt.Sprintf("%d IPv6", k.Mark)
@@ -96,26 +96,26 @@ func (p printer) service(e table.Entry) {
 	}
 	switch p.view.what {
 	case "stats", "rate":
-		p.f("%-4s %-28s%s\n", kind, p.end(e.Key), p.counters(e.Counters))
+		p.printf("%-4s %-28s%s\n", kind, p.serviceName(e.Key), p.counters(e.Counters))
 		return
 	}
-	p.f("%-4s %s %s", kind, p.end(e.Key), e.Scheduler)
+	p.printf("%-4s %s %s", kind, p.serviceName(e.Key), e.Scheduler)
 	if flags := e.Flags.SchedFlagNames(e.Scheduler); len(flags) > 0 {
-		p.f(" (%s)", strings.Join(flags, ","))
+		p.printf(" (%s)", strings.Join(flags, ","))
 	}
 	if e.Persistent > 0 {
-		p.f(" persistent %d", e.Persistent/time.Second)
+		p.printf(" persistent %d", e.Persistent/time.Second)
 		if e.Mask != 0 && e.Mask != table.FullMask(e.Family) {
-			p.f(" mask %s", e.MaskText())
+			p.printf(" mask %s", e.MaskText())
 		}
 		if e.Engine != "" {
-			p.f(" pe %s", e.Engine)
+			p.printf(" pe %s", e.Engine)
 		}
 	}
 	if e.Flags&table.OnePacket != 0 {
-		p.f(" ops")
+		p.printf(" ops")
 	}
-	p.f("\n")
+	p.printf("\n")
 }
 
 var forwardNames = map[table.Forward]string{
@@ -126,15 +126,15 @@ func (p printer) server(e table.Entry, s table.ServerEntry) {
 	name := p.name(protocolOf(e.Key), s.Addr)
 	switch p.view.what {
 	case "stats", "rate":
-		p.f("  -> %-28s%s\n", name, p.counters(s.Counters))
+		p.printf("  -> %-28s%s\n", name, p.counters(s.Counters))
 	case "thresholds":
-		p.f("  -> %-28s %-10d %-10d %-10d %-10d\n", name, s.Upper, s.Lower, s.Active, s.Inactive)
+		p.printf("  -> %-28s %-10d %-10d %-10d %-10d\n", name, s.Upper, s.Lower, s.Active, s.Inactive)
 	case "persistent-conn":
-		p.f("  -> %-28s %-9d %-11d %-10d %-10d\n", name, s.Weight, s.Persistent, s.Active, s.Inactive)
+		p.printf("  -> %-28s %-9d %-11d %-10d %-10d\n", name, s.Weight, s.Persistent, s.Active, s.Inactive)
 	case "tun-info":
-		p.f("  -> %-28s %-7s %-13s %-6d %-10d %-10d\n", name, forwardNames[s.Forward], tunnelInfo(s.Server), s.Weight, s.Active, s.Inactive)
+		p.printf("  -> %-28s %-7s %-13s %-6d %-10d %-10d\n", name, forwardNames[s.Forward], tunnelInfo(s.Server), s.Weight, s.Active, s.Inactive)
 	default:
-		p.f("  -> %-28s %-7s %-6d %-10d %-10d\n", name, forwardNames[s.Forward], s.Weight, s.Active, s.Inactive)
+		p.printf("  -> %-28s %-7s %-6d %-10d %-10d\n", name, forwardNames[s.Forward], s.Weight, s.Active, s.Inactive)
 	}
 }
 
@@ -183,26 +183,26 @@ func largeNumber(n uint64, exact bool) string {
 // saved prints the table as commands.
 func (p printer) saved(entries []table.Entry) {
 	for _, e := range p.sorted(entries) {
-		key := saveKey(e.Key, p.end(e.Key))
-		p.f("-A %s -s %s", key, e.Scheduler)
+		key := saveKey(e.Key, p.serviceName(e.Key))
+		p.printf("-A %s -s %s", key, e.Scheduler)
 		if e.Persistent > 0 {
-			p.f(" -p %d", e.Persistent/time.Second)
+			p.printf(" -p %d", e.Persistent/time.Second)
 			if e.Mask != 0 && e.Mask != table.FullMask(e.Family) {
-				p.f(" -M %s", e.MaskText())
+				p.printf(" -M %s", e.MaskText())
 			}
 			if e.Engine != "" {
-				p.f(" --pe %s", e.Engine)
+				p.printf(" --pe %s", e.Engine)
 			}
 		}
 		if e.Flags&table.OnePacket != 0 {
-			p.f(" -o")
+			p.printf(" -o")
 		}
 		if flags := e.Flags.SchedFlagNames(e.Scheduler); len(flags) > 0 {
-			p.f(" -b %s", strings.Join(flags, ","))
+			p.printf(" -b %s", strings.Join(flags, ","))
 		}
-		p.f("\n")
+		p.printf("\n")
 		for _, s := range e.Servers {
-			p.f("-a %s -r %s %s -w %d%s\n", key, p.name(protocolOf(e.Key), s.Addr), saveForward[s.Forward], s.Weight, saveTunnel(s.Server))
+			p.printf("-a %s -r %s %s -w %d%s\n", key, p.name(protocolOf(e.Key), s.Addr), saveForward[s.Forward], s.Weight, saveTunnel(s.Server))
 		}
 	}
 }
@@ -245,7 +245,7 @@ func (p printer) connections(conns []table.Connection) {
 	if p.view.engine {
 		heading += "        pe name          pe_data"
 	}
-	p.f("IPVS connection entries\n%s\n", heading)
+	p.printf("IPVS connection entries\n%s\n", heading)
 	for _, c := range conns {
 		protocol := strings.ToLower(c.Protocol)
 		line := fmt.Sprintf("%-3s %02d:%02d  %-11s %-18s %-18s ", c.Protocol, int(c.Expires/time.Minute), int(c.Expires/time.Second)%60, c.State,
@@ -254,16 +254,16 @@ func (p printer) connections(conns []table.Connection) {
 		if p.view.engine && c.Engine != "" {
 			server = fmt.Sprintf("%-18s %-16s %s", server, c.Engine, c.EngineData)
 		}
-		p.f("%s%s\n", line, server)
+		p.printf("%s%s\n", line, server)
 	}
 }
 
 func (p printer) timeouts(t table.Timeouts) {
-	p.f("Timeout (tcp tcpfin udp): %d %d %d\n", t.TCP/time.Second, t.TCPFin/time.Second, t.UDP/time.Second)
+	p.printf("Timeout (tcp tcpfin udp): %d %d %d\n", t.TCP/time.Second, t.TCPFin/time.Second, t.UDP/time.Second)
 }
 
 func (p printer) daemons(ds []table.Daemon) {
 	for _, d := range ds {
-		p.f("%s sync daemon (mcast=%s, syncid=%d, maxlen=%d, group=%s, port=%d, ttl=%d)\n", d.State, d.Interface, d.ID, d.MaxLen, d.Group, d.Port, d.TTL)
+		p.printf("%s sync daemon (mcast=%s, syncid=%d, maxlen=%d, group=%s, port=%d, ttl=%d)\n", d.State, d.Interface, d.ID, d.MaxLen, d.Group, d.Port, d.TTL)
 	}
 }

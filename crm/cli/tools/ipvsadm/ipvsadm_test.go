@@ -104,7 +104,7 @@ func TestListings(t *testing.T) {
 	if want := headings[""] + "\nTCP  192.0.2.12:80 mh (mh-port)\n"; one != want {
 		t.Errorf("one service: %q, want %q", one, want)
 	}
-	p.run(exitNone, "", "-Ln -t 192.0.2.99:80")
+	p.run(exitNoService, "", "-Ln -t 192.0.2.99:80")
 }
 
 // What -S prints makes the same table again.

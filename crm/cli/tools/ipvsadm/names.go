@@ -20,11 +20,11 @@ type resolver struct {
 	ports map[string]string // "80/tcp": "http"
 }
 
-// resolveWait bounds one question to the name service.
-const resolveWait = 3 * time.Second
+// resolveTimeout bounds one question to the name service.
+const resolveTimeout = 3 * time.Second
 
 func (r *resolver) host(name string) (netip.Addr, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, resolveWait)
+	ctx, cancel := context.WithTimeout(r.ctx, resolveTimeout)
 	defer cancel()
 	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
 	if err != nil {
@@ -63,7 +63,7 @@ func (r *resolver) hostName(a netip.Addr) string {
 	if name, ok := r.names[a]; ok {
 		return name
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, resolveWait)
+	ctx, cancel := context.WithTimeout(r.ctx, resolveTimeout)
 	defer cancel()
 	name := a.String()
 	if a.Is6() {

@@ -29,9 +29,9 @@ const (
 type argument uint8
 
 const (
-	none argument = iota
-	one
-	perhaps // the next word, unless it begins with a dash
+	noValue argument = iota
+	requiredValue
+	optionalValue // the next word, unless it begins with a dash
 )
 
 // option is one way to write something; short is 0 where there is only the long form.
@@ -67,34 +67,34 @@ var options = []option{
 	{long: "list", short: 'l', verb: list},
 	{long: "zero", short: 'Z', verb: zero, help: "reset the counters of one virtual service, or of all virtual services"},
 	{long: "set", verb: setTimeouts, help: "set the timeouts in seconds: TCP, TCP after FIN, UDP; 0 leaves a timeout unchanged"},
-	{long: "start-daemon", takes: one, verb: startDaemon, help: "start a sync daemon: master or backup"},
-	{long: "stop-daemon", takes: one, verb: stopDaemon, help: "stop a sync daemon"},
+	{long: "start-daemon", takes: requiredValue, verb: startDaemon, help: "start a sync daemon: master or backup"},
+	{long: "stop-daemon", takes: requiredValue, verb: stopDaemon, help: "stop a sync daemon"},
 	{long: "help", short: 'h', verb: help, help: "print this help"},
 	{long: "version", short: 'v', verb: version, help: "print the version"},
 
-	{long: "tcp-service", short: 't', takes: one, with: keyed, help: "TCP virtual service, as ADDRESS:PORT"},
-	{long: "udp-service", short: 'u', takes: one, with: keyed, help: "UDP virtual service, as ADDRESS:PORT"},
-	{long: "sctp-service", takes: one, with: keyed, help: "SCTP virtual service, as ADDRESS:PORT"},
-	{long: "fwmark-service", short: 'f', takes: one, with: keyed, help: "virtual service for packets with this firewall mark"},
+	{long: "tcp-service", short: 't', takes: requiredValue, with: keyed, help: "TCP virtual service, as ADDRESS:PORT"},
+	{long: "udp-service", short: 'u', takes: requiredValue, with: keyed, help: "UDP virtual service, as ADDRESS:PORT"},
+	{long: "sctp-service", takes: requiredValue, with: keyed, help: "SCTP virtual service, as ADDRESS:PORT"},
+	{long: "fwmark-service", short: 'f', takes: requiredValue, with: keyed, help: "virtual service for packets with this firewall mark"},
 	{long: "ipv6", short: '6', with: keyed, help: "the firewall mark applies to IPv6 packets"},
-	{long: "scheduler", short: 's', takes: one, with: services, help: "scheduling algorithm (default wlc)"},
-	{long: "persistent", short: 'p', takes: perhaps, with: services, help: "keep sending a client's connections to the same server for this many seconds (default 360)"},
-	{long: "netmask", short: 'M', takes: one, with: services, help: "treat clients in the same network as one client; the value is a netmask, or a prefix length for IPv6"},
-	{long: "pe", takes: one, with: services, help: "persistence engine (sip)"},
+	{long: "scheduler", short: 's', takes: requiredValue, with: services, help: "scheduling algorithm (default wlc)"},
+	{long: "persistent", short: 'p', takes: optionalValue, with: services, help: "keep sending a client's connections to the same server for this many seconds (default 360)"},
+	{long: "netmask", short: 'M', takes: requiredValue, with: services, help: "treat clients in the same network as one client; the value is a netmask, or a prefix length for IPv6"},
+	{long: "pe", takes: requiredValue, with: services, help: "persistence engine (sip)"},
 	{long: "ops", short: 'o', with: services, help: "schedule each packet separately (UDP)"},
-	{long: "sched-flags", short: 'b', takes: one, with: services, help: "comma-separated scheduler flags"},
-	{long: "real-server", short: 'r', takes: one, with: []verb{addServer, editServer, deleteServer}, help: "the real server ADDRESS[:PORT]"},
+	{long: "sched-flags", short: 'b', takes: requiredValue, with: services, help: "comma-separated scheduler flags"},
+	{long: "real-server", short: 'r', takes: requiredValue, with: []verb{addServer, editServer, deleteServer}, help: "the real server ADDRESS[:PORT]"},
 	{long: "gatewaying", short: 'g', with: servers, help: "direct routing (the default)"},
 	{long: "ipip", short: 'i', with: servers, help: "forward through a tunnel"},
 	{long: "masquerading", short: 'm', with: servers, help: "NAT"},
-	{long: "tun-type", takes: one, with: servers, help: "ipip, gue or gre"},
-	{long: "tun-port", takes: one, with: servers, help: "port of a gue tunnel"},
+	{long: "tun-type", takes: requiredValue, with: servers, help: "ipip, gue or gre"},
+	{long: "tun-port", takes: requiredValue, with: servers, help: "port of a gue tunnel"},
 	{long: "tun-nocsum", with: servers, help: "tunnel without checksums"},
 	{long: "tun-csum", with: servers, help: "tunnel with checksums"},
 	{long: "tun-remcsum", with: servers, help: "gue tunnel with remote checksum"},
-	{long: "weight", short: 'w', takes: one, with: servers, help: "weight of the server (default 1); 0 means no new connections"},
-	{long: "u-threshold", short: 'x', takes: one, with: servers, help: "upper threshold: above this many connections, the server gets no new connections"},
-	{long: "l-threshold", short: 'y', takes: one, with: servers, help: "lower threshold: below this many connections, the server gets new connections again"},
+	{long: "weight", short: 'w', takes: requiredValue, with: servers, help: "weight of the server (default 1); 0 means no new connections"},
+	{long: "u-threshold", short: 'x', takes: requiredValue, with: servers, help: "upper threshold: above this many connections, the server gets no new connections"},
+	{long: "l-threshold", short: 'y', takes: requiredValue, with: servers, help: "lower threshold: below this many connections, the server gets new connections again"},
 	{long: "connection", short: 'c', with: []verb{list}, help: "list connections"},
 	{long: "timeout", with: []verb{list}, help: "list the timeouts"},
 	{long: "daemon", with: []verb{list}, help: "list the sync daemons"},
@@ -107,12 +107,12 @@ var options = []option{
 	{long: "nosort", with: []verb{list}, help: "list in the kernel's order, without sorting"},
 	{long: "sort", with: []verb{list}, help: "sort the list (the default)"},
 	{long: "numeric", short: 'n', with: []verb{list, save}, help: "print addresses and ports as numbers instead of names"},
-	{long: "syncid", takes: one, with: starting, help: "sync ID shared by a group of directors, 0 to 255 (default 0: all)"},
-	{long: "sync-maxlen", takes: one, with: starting, help: "maximum length of a sync message"},
-	{long: "mcast-interface", takes: one, with: starting, help: "interface for the sync daemon (default eth0)"},
-	{long: "mcast-group", takes: one, with: starting, help: "multicast group for sync messages"},
-	{long: "mcast-port", takes: one, with: starting, help: "UDP port for sync messages"},
-	{long: "mcast-ttl", takes: one, with: starting, help: "TTL of sync messages"},
+	{long: "syncid", takes: requiredValue, with: starting, help: "sync ID shared by a group of directors, 0 to 255 (default 0: all)"},
+	{long: "sync-maxlen", takes: requiredValue, with: starting, help: "maximum length of a sync message"},
+	{long: "mcast-interface", takes: requiredValue, with: starting, help: "interface for the sync daemon (default eth0)"},
+	{long: "mcast-group", takes: requiredValue, with: starting, help: "multicast group for sync messages"},
+	{long: "mcast-port", takes: requiredValue, with: starting, help: "UDP port for sync messages"},
+	{long: "mcast-ttl", takes: requiredValue, with: starting, help: "TTL of sync messages"},
 }
 
 // aliases are other spellings of long options.
@@ -167,7 +167,7 @@ Options:
 		if o.short != 0 {
 			short = "-" + string(o.short) + ", "
 		}
-		value := map[argument]string{one: " X", perhaps: " [X]"}[o.takes]
+		value := map[argument]string{requiredValue: " X", optionalValue: " [X]"}[o.takes]
 		b.WriteString("  " + short + pad("--"+o.long+value, 24) + o.help + "\n")
 	}
 	return b.String()

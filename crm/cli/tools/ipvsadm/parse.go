@@ -116,13 +116,13 @@ func split(args []string) (given []givenOption, rest []string, err error) {
 		value := func(o *option, attached string, has bool) error {
 			g := givenOption{o, attached}
 			switch {
-			case o.takes == none && has:
+			case o.takes == noValue && has:
 				return fmt.Errorf("--%s takes no value", o.long)
-			case o.takes == one && !has:
+			case o.takes == requiredValue && !has:
 				if g.value, has = next(); !has {
 					return fmt.Errorf("--%s needs a value", o.long)
 				}
-			case o.takes == perhaps && !has && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-"):
+			case o.takes == optionalValue && !has && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-"):
 				g.value, _ = next()
 			}
 			given = append(given, g)
@@ -144,13 +144,13 @@ func split(args []string) (given []givenOption, rest []string, err error) {
 				if o == nil {
 					return nil, nil, fmt.Errorf("unknown option -%s", rest[:1])
 				}
-				attached, has := strings.TrimPrefix(rest[1:], "="), len(rest) > 1 && o.takes == one
+				attached, has := strings.TrimPrefix(rest[1:], "="), len(rest) > 1 && o.takes == requiredValue
 				if rest = rest[1:]; has {
 					rest = ""
 				} else {
 					attached = ""
 				}
-				if o.takes == perhaps && rest != "" { // more letters follow: no value
+				if o.takes == optionalValue && rest != "" { // more letters follow: no value
 					given = append(given, givenOption{o, ""})
 					continue
 				}

@@ -24,9 +24,9 @@ import (
 
 // Exit statuses of ipvsadm: what it does not understand, and what the kernel refuses.
 const (
-	exitUsage   = 2
-	exitRefused = 255
-	exitNone    = 1 // the service to list is not there
+	exitUsage     = 2
+	exitRefused   = 255
+	exitNoService = 1 // the service to list is not there
 )
 
 // Kernel is an IPVS table.
@@ -76,8 +76,8 @@ func OnThisNode(ctx context.Context) Program {
 	}
 }
 
-// errNone: the service to list is not in the table.
-var errNone = errors.New("there is no such virtual service")
+// errNoService: the service to list is not in the table.
+var errNoService = errors.New("there is no such virtual service")
 
 // CRMExit is the exit status of crm for one of ipvsadm.
 func CRMExit(code int) exit.Code {
@@ -86,7 +86,7 @@ func CRMExit(code int) exit.Code {
 		return exit.OK
 	case exitUsage:
 		return exit.Usage
-	case exitNone:
+	case exitNoService:
 		return exit.NoSuch
 	}
 	return exit.Error
@@ -108,8 +108,8 @@ func (p Program) Run(stdio *cli.IO, args []string) int {
 	}
 	if err := p.do(stdio, c); err != nil {
 		stdio.Errorf("%v", err)
-		if errors.Is(err, errNone) {
-			return exitNone
+		if errors.Is(err, errNoService) {
+			return exitNoService
 		}
 		return exitRefused
 	}
@@ -125,10 +125,10 @@ func (p Program) do(stdio *cli.IO, c command) error {
 	if c.do == restore {
 		return p.restore(stdio, k)
 	}
-	return p.carryOut(stdio.Out, k, c)
+	return p.execute(stdio.Out, k, c)
 }
 
-func (p Program) carryOut(w io.Writer, k Kernel, c command) error {
+func (p Program) execute(w io.Writer, k Kernel, c command) error {
 	switch c.do {
 	case list:
 		return p.list(w, k, c)
@@ -180,7 +180,7 @@ func (p Program) list(w io.Writer, k Kernel, c command) error {
 	if c.keyed {
 		entries = slices.DeleteFunc(entries, func(e table.Entry) bool { return e.Key != c.service.Key })
 		if len(entries) == 0 {
-			return fmt.Errorf("%s: %w", c.service.Key, errNone)
+			return fmt.Errorf("%s: %w", c.service.Key, errNoService)
 		}
 		pr.table(nil, entries)
 		return nil
@@ -246,7 +246,7 @@ func (p Program) restore(stdio *cli.IO, k Kernel) error {
 			err = fmt.Errorf("--%s is not allowed in a saved table", c.do)
 		}
 		if err == nil {
-			err = p.carryOut(stdio.Out, k, c)
+			err = p.execute(stdio.Out, k, c)
 		}
 		if err != nil {
 			return fmt.Errorf("line %d: %w; the preceding lines have been applied", n, plaintext.Abridged(err))

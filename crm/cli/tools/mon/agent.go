@@ -18,13 +18,13 @@ import (
 // entry.
 type history map[[3]string]string
 
-// agentPatience bounds one run of the external agent, so that a hanging program cannot
+// agentTimeout bounds one run of the external agent, so that a hanging program cannot
 // stop the monitor.
-const agentPatience = 30 * time.Second
+const agentTimeout = 30 * time.Second
 
-// report runs the external agent for every result that is new since the last view. The
+// notifyAgent runs the external agent for every result that is new since the last view. The
 // first view only sets the mark.
-func (m *monitor) report(ctx context.Context, v *display.View) {
+func (m *monitor) notifyAgent(ctx context.Context, v *display.View) {
 	if m.agent == "" {
 		return
 	}
@@ -35,7 +35,7 @@ func (m *monitor) report(ctx context.Context, v *display.View) {
 				key := [3]string{r.Name, h.Resource(), op.ID()}
 				now[key] = op.Outcome()
 				if m.seen != nil && m.seen[key] != now[key] && !op.Pending() {
-					m.call(ctx, r.Name, h.Resource(), op)
+					m.runAgent(ctx, r.Name, h.Resource(), op)
 				}
 			}
 		}
@@ -43,9 +43,9 @@ func (m *monitor) report(ctx context.Context, v *display.View) {
 	m.seen = now
 }
 
-// call runs the agent with the variables of the field's crm_mon -E.
-func (m *monitor) call(ctx context.Context, node, rsc string, op command.Operation) {
-	ctx, cancel := context.WithTimeout(ctx, agentPatience)
+// runAgent runs the agent with the variables of the field's crm_mon -E.
+func (m *monitor) runAgent(ctx context.Context, node, rsc string, op command.Operation) {
+	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
 	target := "0"
 	if key := strings.Split(op.Key(), ":"); len(key) == 4 {

@@ -57,19 +57,19 @@ func parse(args []string) (request, error) {
 	f.StringVar(&r.format, "output-as", "console", "console, text, html or xml")
 	f.StringVar(&r.output, "output-to", "-", "write output to `file`")
 	f.VarP(&s, "include", "I", "also show these `sections`")
-	f.VarP(s.excluder(), "exclude", "U", "do not show these `sections`")
+	f.VarP(s.excludeFlag(), "exclude", "U", "do not show these `sections`")
 	f.StringVar(&r.options.Node, "node", "", "show only this `node`, or the nodes with this tag")
 	f.StringVar(&r.options.Resource, "resource", "", "show only this `resource`, or the resources with this tag")
 	f.BoolVarP(&r.options.GroupByNode, "group-by-node", "n", false, "group resources by node")
 	f.BoolVarP(&r.options.Inactive, "inactive", "r", false, "also show inactive resources")
-	f.VarP(s.adder(display.ShowFailCounts), "failcounts", "f", "show fail counts")
-	f.VarP(s.adder(display.ShowOperations), "operations", "o", "show the operation history")
+	f.VarP(s.includeFlag(display.ShowFailCounts), "failcounts", "f", "show fail counts")
+	f.VarP(s.includeFlag(display.ShowOperations), "operations", "o", "show the operation history")
 	timing := f.BoolP("timing-details", "t", false, "show the operation history with timings")
-	f.VarP(s.adder(display.ShowTickets), "tickets", "c", "show tickets")
-	f.VarP(s.fencer(), "fence-history", "m", "show fencing history: `0` none, 1 failed and pending, 2 all, 3 every event")
-	f.VarP(s.banner(), "neg-locations", "L", "show bans, optionally only those whose id begins with `prefix`")
-	f.VarP(s.adder(display.ShowAttributes), "show-node-attributes", "A", "show node attributes")
-	f.VarP(s.hider(), "hide-headers", "D", "omit the summary")
+	f.VarP(s.includeFlag(display.ShowTickets), "tickets", "c", "show tickets")
+	f.VarP(s.fencingFlag(), "fence-history", "m", "show fencing history: `0` none, 1 failed and pending, 2 all, 3 every event")
+	f.VarP(s.bansFlag(), "neg-locations", "L", "show bans, optionally only those whose id begins with `prefix`")
+	f.VarP(s.includeFlag(display.ShowAttributes), "show-node-attributes", "A", "show node attributes")
+	f.VarP(s.hideHeadersFlag(), "hide-headers", "D", "omit the summary")
 	f.BoolVarP(&r.options.Detail, "show-detail", "R", false, "show more detail")
 	f.BoolVarP(&r.options.Brief, "brief", "b", false, "show resource counts instead of individual resources")
 	f.BoolVarP(&r.simple, "simple-status", "s", false, "print a one-line status for monitoring tools")
@@ -100,7 +100,7 @@ func parse(args []string) (request, error) {
 	for name, value := range map[string]string{"failcounts": "true", "operations": "true", "tickets": "true", "show-node-attributes": "true", "hide-headers": "true", "fence-history": "2", "neg-locations": "*"} {
 		f.Lookup(name).NoOptDefVal = value
 	}
-	if err := f.Parse(joined(call.Joined(args, []string{"-m", "--fence-history", "-L", "--neg-locations"}))); err != nil {
+	if err := f.Parse(splitAttachedValues(call.JoinOptionalValues(args, []string{"-m", "--fence-history", "-L", "--neg-locations"}))); err != nil {
 		return r, exit.Errorf(exit.Usage, "%v; see crm_mon --help", err)
 	}
 	if *help || *all {
@@ -132,9 +132,9 @@ func parse(args []string) (request, error) {
 	return r, r.complete(&s)
 }
 
-// joined writes the value of an option with optional value, -m3 or -m 3 style options of the
+// splitAttachedValues writes the value of an option with optional value, -m3 or -m 3 style options of the
 // field, the way the parser wants it: -m=3.
-func joined(args []string) []string {
+func splitAttachedValues(args []string) []string {
 	args = slices.Clone(args)
 	for i, a := range args {
 		for _, short := range []string{"-m", "-L"} {

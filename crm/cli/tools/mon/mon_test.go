@@ -181,9 +181,9 @@ func TestExternalAgent(t *testing.T) {
 	}
 	m := &monitor{request: request{agent: agent, receiver: "me"}, stdio: &cli.IO{Out: &bytes.Buffer{}, Err: os.Stderr}}
 	first := view(t, "mixed.xml", nil)
-	m.report(t.Context(), first)
-	m.report(t.Context(), first)
-	m.report(t.Context(), view(t, "mixed.xml", func(src string) string {
+	m.notifyAgent(t.Context(), first)
+	m.notifyAgent(t.Context(), first)
+	m.notifyAgent(t.Context(), view(t, "mixed.xml", func(src string) string {
 		return strings.Replace(src, `transition-magic="0:0;2:1:0:`, `transition-magic="0:7;9:1:0:`, 1)
 	}))
 	got, err := os.ReadFile(log)

@@ -106,7 +106,7 @@ func (m *monitor) follow(ctx context.Context) error {
 			m.clear()
 			m.stdio.Printf("%s\n", source.Message(err))
 		default:
-			m.report(ctx, v)
+			m.notifyAgent(ctx, v)
 			if err := m.show(v); err != nil {
 				return err
 			}
@@ -144,7 +144,7 @@ func (m *monitor) watch(ctx context.Context, changes chan<- struct{}) {
 }
 
 func (m *monitor) fetch(ctx context.Context) (*display.View, error) {
-	v, err := Look(ctx, m.source, m.options)
+	v, err := Fetch(ctx, m.source, m.options)
 	if err != nil || !m.source.Live() || m.simple || m.format == "xml" {
 		return v, err
 	}
@@ -158,7 +158,7 @@ func (m *monitor) fetch(ctx context.Context) (*display.View, error) {
 		v.Pair = st.Pair.String()
 	}
 	if m.daemon != nil {
-		m.daemon.introduce(v, st)
+		m.daemon.addHeading(v, st)
 		v.Lags = display.Lags(v.Status)
 	}
 	v.Failover = m.failover(ctx, st)
@@ -176,8 +176,8 @@ func (m *monitor) daemonStatus(ctx context.Context) (api.Status, error) {
 	return client.Status(ctx)
 }
 
-// Look reads everything a view needs.
-func Look(ctx context.Context, src *source.Source, o display.Options) (*display.View, error) {
+// Fetch reads everything a view needs.
+func Fetch(ctx context.Context, src *source.Source, o display.Options) (*display.View, error) {
 	c, err := src.ReadLocal(ctx)
 	if err != nil {
 		return nil, err

@@ -81,20 +81,20 @@ func (v value) String() string { return "" }
 // Type names the value in messages.
 func (v value) Type() string { return v.kind }
 
-func (s *sections) excluder() value {
+func (s *sections) excludeFlag() value {
 	return value{func(list string) error { return s.each(list, false) }, "sections"}
 }
 
-// adder is an option that shows sections more.
-func (s *sections) adder(show display.Show) value {
+// includeFlag is an option that shows sections more.
+func (s *sections) includeFlag(show display.Show) value {
 	return value{func(string) error { s.steps = append(s.steps, add(show)); return nil }, "bool"}
 }
 
-func (s *sections) hider() value {
+func (s *sections) hideHeadersFlag() value {
 	return value{func(string) error { s.steps = append(s.steps, remove(display.ShowSummary)); return nil }, "bool"}
 }
 
-func (s *sections) banner() value {
+func (s *sections) bansFlag() value {
 	return value{func(prefix string) error {
 		s.steps = append(s.steps, add(display.ShowBans))
 		s.bans = strings.TrimPrefix(prefix, "*")
@@ -102,8 +102,8 @@ func (s *sections) banner() value {
 	}, "prefix"}
 }
 
-// fencer is -m with its levels.
-func (s *sections) fencer() value {
+// fencingFlag is -m with its levels.
+func (s *sections) fencingFlag() value {
 	return value{func(level string) error {
 		s.steps = append(s.steps, remove(display.ShowFencing))
 		switch level {

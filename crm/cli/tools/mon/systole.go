@@ -24,8 +24,8 @@ type Daemon struct {
 	Verdict string
 }
 
-// introduce puts the result at the top of a view.
-func (d *Daemon) introduce(v *display.View, st api.Status) {
+// addHeading puts the result at the top of a view.
+func (d *Daemon) addHeading(v *display.View, st api.Status) {
 	// The daemon's version, which differs from this program's between an upgrade and the reload.
 	v.Heading = strings.TrimSpace("Systole "+st.Version) + " is running"
 	if v.Pair != "" {

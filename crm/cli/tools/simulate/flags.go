@@ -39,7 +39,7 @@ type request struct {
 	format    string
 	output    string
 	version   bool
-	answered  bool   // the report is printed
+	printed   bool   // the report is printed
 	help      string // the text of help, when it was asked for
 }
 
@@ -119,7 +119,7 @@ func parse(args []string) (request, error) {
 	}
 	for _, word := range f.Args() {
 		if r.inPlace {
-			return r, call.Stray("crm_simulate", word)
+			return r, call.ExtraArgError("crm_simulate", word)
 		}
 		r.ignored = append(r.ignored, call.Unexpected(word))
 	}
@@ -164,8 +164,8 @@ func (r *request) complete() error {
 	return nil
 }
 
-// home is the file that --in-place stores into: the one that was named, or that of CIB_file or CIB_shadow.
-func (r *request) home(env func(string) string) (string, error) {
+// inPlaceFile is the file that --in-place stores into: the one that was named, or that of CIB_file or CIB_shadow.
+func (r *request) inPlaceFile(env func(string) string) (string, error) {
 	place := source.Locate(env)
 	switch {
 	case !r.inPlace:

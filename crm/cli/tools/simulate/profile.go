@@ -54,7 +54,7 @@ func (r *request) timed(path string) (time.Duration, error) {
 	if err != nil {
 		return 0, exit.Errorf(exit.NoInput, "%s: %w", path, err)
 	}
-	now, _, err := r.moment(root, start)
+	now, _, err := r.effectiveTime(root, start)
 	if err != nil {
 		return 0, err
 	}

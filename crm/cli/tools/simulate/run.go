@@ -31,14 +31,14 @@ import (
 // A run is short, so the garbage collector waits until there is more memory in use than a document of that size should need: 143 MB of
 // XML take 236 MiB when a node is lost.
 const (
-	memoryLeast   = 256 << 20 // bytes
-	memoryPercent = 450       // of the size of the document
+	minMemoryLimit = 256 << 20 // bytes
+	memoryPercent  = 450       // of the size of the document
 )
 
 // Run is the program; see [cli.Program].
 func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(memoryLeast))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(minMemoryLimit))
 	r, err := parse(args)
 	c := &call.Call{IO: stdio, Tool: "crm_simulate"}
 	c.Ignore(r.ignored...)
@@ -53,7 +53,7 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	default:
 		err = r.perform(ctx, stdio, args)
 	}
-	if err != nil && r.format == "xml" && !r.answered { // who reads XML gets it as XML
+	if err != nil && r.format == "xml" && !r.printed { // who reads XML gets it as XML
 		c.AnswerInXML("crm_simulate " + strings.Join(args, " "))
 	}
 	return c.End(err)
@@ -61,7 +61,7 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 
 // perform does one simulation from reading to printing.
 func (r *request) perform(ctx context.Context, stdio *cli.IO, args []string) error {
-	home, err := r.home(stdio.Getenv)
+	inPlaceFile, err := r.inPlaceFile(stdio.Getenv)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (r *request) perform(ctx context.Context, stdio *cli.IO, args []string) err
 		return err
 	}
 	present := time.Now()
-	now, original, err := r.moment(root, present)
+	now, original, err := r.effectiveTime(root, present)
 	if err != nil {
 		return err
 	}
@@ -113,10 +113,10 @@ func (r *request) perform(ctx context.Context, stdio *cli.IO, args []string) err
 	if err := r.save(stdio, r.saveOut, root); err != nil {
 		return err
 	}
-	if err := r.save(stdio, home, root); err != nil {
+	if err := r.save(stdio, inPlaceFile, root); err != nil {
 		return err
 	}
-	if report.Problem = stuck(report.Plan, report.Executed); report.Problem != nil {
+	if report.Problem = stuckError(report.Plan, report.Executed); report.Problem != nil {
 		defer fmt.Fprintln(stdio.Err, textStuck)
 	}
 	return errors.Join(r.print(stdio, &report, "crm_simulate "+strings.Join(args, " ")), report.Problem)
@@ -142,8 +142,8 @@ const textStuck = "Transition failed: terminated"
 // waitingShown bounds how many actions of a stuck plan are named.
 const waitingShown = 10
 
-// stuck is the error of a plan that cannot be carried out although nothing failed.
-func stuck(plan *scheduler.Result, done *simulate.Execution) error {
+// stuckError is the error of a plan that cannot be carried out although nothing failed.
+func stuckError(plan *scheduler.Result, done *simulate.Execution) error {
 	if done == nil {
 		return nil
 	}
@@ -198,7 +198,7 @@ func (r *request) read(ctx context.Context, stdio *cli.IO) (*cib.Element, error)
 // parse reads the file that was named.
 func (r *request) parse(stdio *cli.IO) (*cib.Element, error) {
 	if st, err := os.Stat(r.file); err == nil {
-		allow(st.Size())
+		setMemoryLimit(st.Size())
 		if root := source.ParsePlain(r.file); root != nil {
 			return root, nil
 		}
@@ -213,12 +213,12 @@ func (r *request) parse(stdio *cli.IO) (*cib.Element, error) {
 	if err != nil {
 		return nil, err
 	}
-	allow(int64(len(doc)))
+	setMemoryLimit(int64(len(doc)))
 	return cib.Parse(doc)
 }
 
-// allow takes the memory that a document of this size should need.
-func allow(size int64) { debug.SetMemoryLimit(max(memoryLeast, size*memoryPercent/100)) }
+// setMemoryLimit takes the memory that a document of this size should need.
+func setMemoryLimit(size int64) { debug.SetMemoryLimit(max(minMemoryLimit, size*memoryPercent/100)) }
 
 // check refuses a configuration that no cluster would take, after telling everything that
 // is wrong with it. The status is not looked at.
@@ -245,9 +245,9 @@ func check(root *cib.Element, messages io.Writer) error {
 	return nil
 }
 
-// moment is the time to plan for: -t, the moment a saved scheduler input was planned for
+// effectiveTime is the time to plan for: -t, the moment a saved scheduler input was planned for
 // (attribute execution-date of the CIB, seconds since the epoch), or the present.
-func (r *request) moment(root *cib.Element, present time.Time) (at time.Time, original bool, err error) {
+func (r *request) effectiveTime(root *cib.Element, present time.Time) (at time.Time, original bool, err error) {
 	if r.at != "" {
 		at, err = isotime.Parse(r.at, present)
 		return at, false, exit.With(exit.Usage, err)
@@ -320,7 +320,7 @@ func write(stdio *cli.IO, path string, doc []byte) error {
 
 // print writes the report where it is wanted.
 func (r *request) print(stdio *cli.IO, report *display.Simulation, request string) error {
-	r.answered = true
+	r.printed = true
 	out := stdio.Out
 	if r.output != "-" && r.output != "" {
 		var b bytes.Buffer
