@@ -9,13 +9,9 @@ import (
 	"systole/agents"
 )
 
-// runAgent runs this binary as what agents start (a child process), or as the
-// native agent it is linked as: /usr/lib/ocf/resource.d/systole/IPaddr2 and so
-// on. ok is false when it is neither.
+// runAgent runs this binary as a built-in resource agent, if it was called through a link such as
+// /usr/lib/ocf/resource.d/systole/IPaddr2. ok is false for any other name.
 func runAgent(ctx context.Context, argv []string) (code int, ok bool) {
-	if ran, code := agents.RunChild(); ran {
-		return code, true
-	}
 	name := filepath.Base(argv[0])
 	if !slices.Contains(agents.Native(), name) {
 		return 0, false

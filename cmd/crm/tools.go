@@ -12,8 +12,7 @@ import (
 // exitUsage is CRM_EX_USAGE.
 const exitUsage = 64
 
-// programs is every name the binary answers to. Most of them are linked to the
-// smaller systole-tools, which has the same ones.
+// programs maps each name of this binary to its program. Most of the installed links point to the smaller systole-tools.
 var programs = func() map[string]cli.Program {
 	all := maps.Clone(tools.Programs)
 	all["crm"] = commands.Run

@@ -1,7 +1,6 @@
-// Command systole-tools is the Pacemaker-named tools, chosen by the name it is
-// called by. `crm tool NAME` runs the same ones; this program has nothing else
-// in it and starts faster. What asks for resource agents is handed on to crm.
-// It ends before the number of processors changes, so nothing watches that.
+// Command systole-tools is the multi-call binary for the Pacemaker-named tools, such as crm_mon. "crm tool NAME" runs
+// the same tools, but this binary is smaller and starts faster. A call that needs resource agents executes crm instead.
+// The process is short-lived, so the runtime need not watch for changes in the number of CPUs.
 //
 //go:debug updatemaxprocs=0
 package main
@@ -33,14 +32,14 @@ func delayFirstGC() {
 	const late = 1600 // percent of 4 MiB
 	debug.SetGCPercent(late)
 	runtime.SetFinalizer(new([64]byte), func(*[64]byte) {
-		if now := debug.SetGCPercent(100); now != late { // the tool has its own way
+		if now := debug.SetGCPercent(100); now != late { // the tool has set its own value, so restore it
 			debug.SetGCPercent(now)
 		}
 	})
 }
 
-// lazySignalContext is a context that ends with a signal. Until somebody asks it, a signal ends the
-// process: most calls have nothing to tidy up, and listening costs two threads.
+// lazySignalContext is a context that SIGINT and SIGTERM cancel, but that installs its handler only on first use. Until
+// then a signal kills the process: most calls have nothing to clean up, and the handler costs two threads.
 type lazySignalContext struct {
 	context.Context
 	listening func() context.Context
@@ -51,10 +50,10 @@ func signals() context.Context {
 	return ctx
 }
 
-// Done begins to listen.
+// Done installs the signal handler, and returns the channel of its context.
 func (i lazySignalContext) Done() <-chan struct{} { return i.listening().Done() }
 
-// Err begins to listen.
+// Err installs the signal handler, and returns the error of its context.
 func (i lazySignalContext) Err() error { return i.listening().Err() }
 
 // Value is that of the context that listens, so that [context.Cause] knows the signal.
@@ -75,7 +74,7 @@ func run(ctx context.Context, argv []string) int {
 	return t(ctx, stdio, argv[1:])
 }
 
-// execCrm has the program beside this one do the whole call. It returns only when that cannot be started.
+// execCrm replaces this process with the crm binary in the same directory. It returns only on failure.
 func execCrm(argv []string) error {
 	self, err := os.Executable()
 	if err != nil {

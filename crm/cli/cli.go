@@ -1,11 +1,10 @@
 // Package cli is what the shell crm and the Pacemaker-named tools have in common.
-// A program is a function of a context, its surroundings and its arguments, and
+// A program is a function of a context, an [IO] and its arguments, and
 // its result is an exit status. Programs never call os.Exit, never read os.Args or
 // os.Environ, and never write to os.Stdout; so a test runs them like any other function.
 //
-// Below it are the parts of their work: source has the CIB they read and write,
-// change and verify are what happens to it, preview is what the cluster would do
-// then, and ra asks resource agents.
+// The subpackages do the work: source reads and writes the CIB (the cluster's XML configuration and status), change
+// edits it, verify checks it, preview shows the effect of a change, and ra reads resource agents.
 package cli
 
 import (
@@ -18,23 +17,24 @@ import (
 	"systole/resources"
 )
 
-// IO is what a tool sees of the process it runs in. It is handed down and not
-// changed; a tool that starts a second one with other streams copies it.
+// IO is the standard streams and the environment of a program. It is never modified: a program that runs another one
+// with different streams passes a copy.
 type IO struct {
 	In       io.Reader
 	Out, Err io.Writer
 	// Env looks up one environment variable, "" when it is not set.
 	Env func(string) string
-	// Terminal says that a person watches Out: colour and redrawing are welcome.
+	// Terminal is true if Out is a terminal, so that the program may use colour and redraw the screen.
 	Terminal bool
 	// Name is the name the tool was called by, as it appears in its messages.
 	Name string
-	// Agents opens what is known of resource agents (package ra has it). It is a question to the main function because agents are
-	// most of a program that links them, and few calls of a tool ask for them.
+	// Agents opens the resource agents of this machine (see package ra); live is true if the CIB is the running
+	// cluster's. The main function supplies it, because linking the agents makes a binary large, and few calls need
+	// them.
 	Agents func(live bool) Agents
 }
 
-// Agents knows the resource agents of this machine.
+// Agents lists, describes and runs the resource agents of this machine.
 type Agents interface {
 	Classes(context.Context) ([]string, error)
 	Providers(ctx context.Context, typ string) []string
@@ -49,7 +49,7 @@ type Agents interface {
 // It returns soon after ctx is done.
 type Program func(ctx context.Context, stdio *IO, args []string) int
 
-// OS is the IO of this process, for main functions.
+// OS returns the IO of this process, for main functions.
 func OS(name string, agents func(live bool) Agents) *IO {
 	return &IO{Agents: agents, In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Getenv, Terminal: isTerminal(os.Stdout), Name: name}
 }
@@ -67,14 +67,13 @@ func (t *IO) Getenv(name string) string {
 	return t.Env(name)
 }
 
-// Printf writes to Out. A write error (a closed pipe) is of no interest to a
-// tool: what it did is done, and its exit status says so.
+// Printf writes to Out. It ignores write errors such as a closed pipe: the exit status reports the work, which is done.
 func (t *IO) Printf(format string, args ...any) { t.print(fmt.Sprintf(format, args...)) }
 
 // Println writes one line to Out.
 func (t *IO) Println(args ...any) { t.print(fmt.Sprintln(args...)) }
 
-// print keeps what users and agents have written from controlling a terminal. A program gets it as it is.
+// print writes text to Out. On a terminal, it first neutralizes control characters from users and agents.
 func (t *IO) print(text string) {
 	if t.Terminal {
 		text = display.Lines(text)

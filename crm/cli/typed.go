@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Line reads a line from a terminal. Unlike a plain read, it ends with ctx, and so with Ctrl-C. Ctrl-D gives [io.EOF].
+// ReadLine reads a line from a terminal. Unlike a plain read, it returns when ctx is done. Ctrl-D gives [io.EOF].
 func Line(ctx context.Context, terminal *os.File) ([]byte, error) {
 	const pollMillis, longestLine = 50, 4096 // the second is the kernel's limit (termios(3))
 	for ctx.Err() == nil {
@@ -30,7 +30,7 @@ func Line(ctx context.Context, terminal *os.File) ([]byte, error) {
 	return nil, context.Cause(ctx)
 }
 
-// Password is [Line] for something that must not be seen.
+// ReadPassword is [ReadLine] with echo turned off.
 func Password(ctx context.Context, terminal *os.File) ([]byte, error) {
 	fd := int(terminal.Fd())
 	original, err := unix.IoctlGetTermios(fd, unix.TCGETS)

@@ -8,8 +8,11 @@ import (
 	"systole/crm/score"
 )
 
-// InForce narrows an attribute to the pair that gives it its value on a node. It returns the attribute as it is, and false, if
-// the owner has no such pair of its own, or if the caller has named a set or a pair already.
+// This file decides where to write an attribute. An object can have several sets of attributes (<nvpair> elements),
+// with rules and scores, so a value written to the wrong set would have no effect.
+
+// InForce returns a with Set and ID naming the owner's nvpair that is in effect on the node on. It returns a unchanged,
+// and false, if that value is unset or inherited, or if a already names a set or an nvpair.
 func (a Attr) InForce(v *effective.View, owner *cib.Element, on effective.Attributes) (Attr, bool) {
 	set, pair := v.Origin(owner, a.Tag, a.Name, on)
 	if a.Set != "" || a.ID != "" || pair == nil || pair.Get("id-ref") != "" || !slices.Contains(owner.Children(), set) || a.mustAvoid(v, set) {
@@ -19,7 +22,7 @@ func (a Attr) InForce(v *effective.View, owner *cib.Element, on effective.Attrib
 	return a, true
 }
 
-// mustAvoid says whether a private change must stay out of a set.
+// mustAvoid reports whether the change is Private, and another object refers to set by id-ref.
 func (a Attr) mustAvoid(v *effective.View, set *cib.Element) bool {
 	if !a.Private {
 		return false
@@ -32,9 +35,9 @@ func (a Attr) mustAvoid(v *effective.View, set *cib.Element) bool {
 	return false
 }
 
-// Target narrows an attribute to the place where [Set] takes effect on a node: the owner's pair that is in force, or else a set
-// without a rule that overrides all others. A value in a template or behind an id-ref is overridden, not edited, because other
-// objects share it. A set or a pair that the caller has named is left as it is.
+// Target returns a with the location at which [Set] takes effect on a node: the nvpair that is in effect, or else a set
+// without a rule that overrides all others. A value from a template or an id-ref is overridden, never edited, because
+// other objects share it. If a already names a set or an nvpair, that location stays.
 func (a Attr) Target(v *effective.View, owner *cib.Element, on effective.Attributes) Attr {
 	a.config = v.Config.Source
 	if at, own := a.InForce(v, owner, on); own || a.Set != "" || a.ID != "" {
@@ -44,6 +47,7 @@ func (a Attr) Target(v *effective.View, owner *cib.Element, on effective.Attribu
 	if overriding, _ := v.Origin(owner, a.Tag, a.Name, on); overriding != nil && score.ParseOr(overriding.Get("score"), 0) > 0 {
 		at.score = overriding.Get("score") // of equal scores the later set wins
 	}
+	// Try the default ID, then with "-1" appended, until it is unused or names a set in which the value would win.
 	for at.Set = a.Default; ; at.Set += "-1" {
 		set := owner.Find(at.Set)
 		if set == nil && cib.FindID(v.Config.Source, at.Set) == nil {

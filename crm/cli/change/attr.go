@@ -1,6 +1,7 @@
 package change
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,26 +9,21 @@ import (
 	"systole/crm/effective"
 )
 
-// Attr says which attribute of which owner.
+// Attr selects an attribute of an owner, which is a resource, a node or a section of options. In the CIB, the owner
+// contains sets such as <meta_attributes>, and each set contains <nvpair name="…" value="…"> elements.
 type Attr struct {
-	// Tag of the sets: instance_attributes, meta_attributes, utilization,
-	// cluster_property_set.
-	Tag string
-	// Set is the id of the one set meant; "" is any, and for a new one the Default.
-	Set string
-	// ID of the nvpair; "" is any.
-	ID   string
-	Name string
-	// Default is the id of a set that has to be made.
-	Default string
-	// Private keeps the change out of a set that other objects refer to.
-	Private bool
+	Tag     string // of the sets: instance_attributes, meta_attributes, utilization or cluster_property_set
+	Set     string // the ID of the set; "" matches any
+	ID      string // the ID of the nvpair; "" matches any
+	Name    string
+	Default string // the ID of the set for a new attribute, if Set is ""
+	Private bool   // keeps the change out of a set that other objects refer to
 
-	score  string       // of a set that has to be made
+	score  string       // the score for a new set
 	config *cib.Element // the configuration, whose ids a new pair must not take; nil if it is not known
 }
 
-// Found is an attribute that is there.
+// Found is an existing attribute: its set, its nvpair, and the nvpair's name and value.
 type Found struct {
 	Set, Pair   *cib.Element
 	Name, Value string
@@ -49,19 +45,15 @@ func Find(owner *cib.Element, a Attr) []Found {
 	return out
 }
 
-// Set gives an owner an attribute: the first matching one gets the value, a new one
-// goes into the set named, or the default one. It returns the new owner, and
-// the ids of set and nvpair. In the configuration, call [Attr.Target] first.
+// Set updates the first matching attribute, or adds one to the named or default set. It returns the new owner and the
+// IDs of the set and the nvpair. To be sure that the value takes effect, call [Attr.Target] first.
 func Set(owner *cib.Element, a Attr, value string) (changed *cib.Element, setID, pairID string) {
 	if found := Find(owner, a); len(found) > 0 {
 		f := found[0]
 		set := replaceChild(f.Set, f.Pair, f.Pair.With("value", value))
 		return replaceChild(owner, f.Set, set), f.Set.ID(), f.Pair.ID()
 	}
-	setID = a.Set
-	if setID == "" {
-		setID = a.Default
-	}
+	setID = cmp.Or(a.Set, a.Default)
 	pairID = a.ID
 	if pairID == "" {
 		pairID = freeID(SanitizeID(setID+"-"+a.Name), owner, a.config)
@@ -79,18 +71,18 @@ func Set(owner *cib.Element, a Attr, value string) (changed *cib.Element, setID,
 	return owner.Append(set.Append(pair)), setID, pairID
 }
 
-// Delete takes the first matching attribute away; the set stays, perhaps empty.
+// Delete removes the first matching attribute. Its set stays, even if empty.
 func Delete(owner *cib.Element, a Attr) (changed *cib.Element, f Found, ok bool) {
 	found := Find(owner, a)
 	if len(found) == 0 {
 		return owner, Found{}, false
 	}
 	f = found[0]
-	set := f.Set.WithChildren(slices.DeleteFunc(slices.Clone(f.Set.Children()), func(c *cib.Element) bool { return c == f.Pair })...)
+	set := f.Set.RemoveChild(slices.Index(f.Set.Children(), f.Pair))
 	return replaceChild(owner, f.Set, set), f, true
 }
 
-// DeleteAll takes every matching attribute away.
+// DeleteAll removes every matching attribute.
 func DeleteAll(owner *cib.Element, a Attr) *cib.Element {
 	for more := true; more; {
 		owner, _, more = Delete(owner, a)
@@ -99,12 +91,10 @@ func DeleteAll(owner *cib.Element, a Attr) *cib.Element {
 }
 
 func replaceChild(e, old, by *cib.Element) *cib.Element {
-	children := slices.Clone(e.Children())
-	children[slices.Index(children, old)] = by
-	return e.WithChildren(children...)
+	return e.ReplaceChild(slices.Index(e.Children(), old), by)
 }
 
-// With replaces an owner that was found in root.
+// With returns root with its descendant owner replaced by changed.
 func With(root, owner, changed *cib.Element) *cib.Element {
 	if owner == changed {
 		return root
@@ -112,12 +102,12 @@ func With(root, owner, changed *cib.Element) *cib.Element {
 	return replace(root, owner, changed)
 }
 
-// ResourceAttr is the attribute of a resource: its default set is named after it.
+// ResourceAttr selects an attribute of a resource.
 func ResourceAttr(tag, rsc, name string) Attr {
 	return Attr{Tag: tag, Name: name, Default: rsc + "-" + tag}
 }
 
-// Put gives an attribute of an owner in root a value that is in force on a node. on may be nil.
+// Put sets an attribute of an owner in root so that it takes effect on the node on, which may be nil.
 func Put(root, owner *cib.Element, a Attr, value string, on effective.Attributes, now time.Time) *cib.Element {
 	changed, _, _ := Set(owner, a.Target(effective.Read(root, now), owner, on), value)
 	return With(root, owner, changed)
@@ -128,7 +118,7 @@ func SetResource(root, rsc *cib.Element, tag, name, value string, now time.Time)
 	return Put(root, rsc, ResourceAttr(tag, rsc.ID(), name), value, nil, now)
 }
 
-// NodeAttr is the permanent attribute of a node, by its id; utilization has a set of its own.
+// NodeAttr selects a permanent attribute of a node, or a utilization attribute.
 func NodeAttr(nodeID, name string, utilization bool) Attr {
 	if utilization {
 		return Attr{Tag: "utilization", Name: name, Default: "nodes-" + nodeID + "-utilization"}
@@ -136,25 +126,25 @@ func NodeAttr(nodeID, name string, utilization bool) Attr {
 	return Attr{Tag: "instance_attributes", Name: name, Default: "nodes-" + nodeID}
 }
 
-// OptionSection describes where cluster-wide options are.
+// OptionSection names a section of cluster-wide options, the tag of its sets, and the ID of its default set.
 type OptionSection struct {
 	Section, Tag, Default string
 }
 
-// OptionSections are the places of options by crm_attribute's type.
+// OptionSections maps each --type of crm_attribute that holds options to its section.
 var OptionSections = map[string]OptionSection{
 	"crm_config":   {"crm_config", "cluster_property_set", "cib-bootstrap-options"},
 	"rsc_defaults": {"rsc_defaults", "meta_attributes", "rsc-options"},
 	"op_defaults":  {"op_defaults", "meta_attributes", "op-options"},
 }
 
-// Options is the section's element, made if missing, and the attribute in it.
+// Options returns root with the section s added if it was missing, that section, and the selector for an option in it.
 func Options(root *cib.Element, s OptionSection, name string) (withSection, section *cib.Element, a Attr) {
 	withSection, section = ensure(root, "configuration", s.Section)
 	return withSection, section, Attr{Tag: s.Tag, Name: name, Default: s.Default}
 }
 
-// Tickets is the element below status that holds tickets, made if missing.
+// Tickets returns root with <tickets> added to the status if it was missing, and that element.
 func Tickets(root *cib.Element) (withTickets, tickets *cib.Element) {
 	return ensure(root, "status", "tickets")
 }

@@ -1,18 +1,16 @@
-// Package change is what the tools do to a CIB, as functions from one document
-// to the next: attributes of resources, nodes and the cluster, the constraints
-// of move, ban and clear, tickets. It reads no clock and touches nothing; the
-// caller commits what comes out. Ids and places are Pacemaker's, because other
-// tools find things by them.
+// Package change edits a CIB for the shell and the tools: attributes of resources, nodes and the cluster, the
+// constraints of move, ban and clear, and tickets. Its functions return a new document and do no I/O; the caller
+// commits the result. New elements get the IDs and locations that Pacemaker uses, because other tools rely on them.
 package change
 
 import (
 	"slices"
+	"strings"
 
 	"systole/crm/cib"
 )
 
-// replace puts e in the place of old, wherever that is below root. It finds old
-// by identity.
+// replace returns root with its descendant old, which is found by identity, replaced by e.
 func replace(root, old, e *cib.Element) *cib.Element {
 	for path, x := range cib.Walk(root) {
 		if x == old {
@@ -22,8 +20,7 @@ func replace(root, old, e *cib.Element) *cib.Element {
 	return root
 }
 
-// ensure follows tags below an element, making what is missing, and gives the
-// root with the innermost one.
+// ensure creates the missing elements on a path of tags below root. It returns the new root and the innermost element.
 func ensure(root *cib.Element, tags ...string) (*cib.Element, *cib.Element) {
 	e := root
 	for _, tag := range tags {
@@ -45,7 +42,7 @@ func replaceOrRoot(root, old, e *cib.Element) *cib.Element {
 	return replace(root, old, e)
 }
 
-// resources yields every resource of a document with its container, members before none.
+// resources yields every resource with its container (nil at the top level), each container before its members.
 func resources(root *cib.Element) func(yield func(e, in *cib.Element) bool) {
 	return func(yield func(e, in *cib.Element) bool) {
 		var walk func(e, in *cib.Element) bool
@@ -76,16 +73,10 @@ func resources(root *cib.Element) func(yield func(e, in *cib.Element) bool) {
 // Resource finds a configured resource and its container (nil at the top);
 // both are nil when there is none. An instance number after a colon is ignored.
 func Resource(root *cib.Element, id string) (e, in *cib.Element) {
-	for try := range 2 {
-		if try == 1 {
-			i := slices.Index([]byte(id), ':')
-			if i < 0 {
-				return nil, nil
-			}
-			id = id[:i]
-		}
+	base, _, _ := strings.Cut(id, ":")
+	for _, wanted := range []string{id, base} {
 		for r, container := range resources(root) {
-			if r.ID() == id {
+			if r.ID() == wanted {
 				return r, container
 			}
 		}
@@ -93,7 +84,7 @@ func Resource(root *cib.Element, id string) (e, in *cib.Element) {
 	return nil, nil
 }
 
-// Primitives are the primitives in a resource, itself included.
+// Primitives returns the primitives in a resource, or the resource itself if it is one.
 func Primitives(e *cib.Element) []*cib.Element {
 	if e.Name() == "primitive" {
 		return []*cib.Element{e}

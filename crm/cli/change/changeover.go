@@ -9,10 +9,10 @@ import (
 	"systole/crm/effective"
 )
 
-// This file takes over from another cluster manager whose CIB is loaded.
+// This file supports the migration from another cluster manager, such as Pacemaker, whose CIB is loaded into Systole.
 
-// WithoutOldManager removes what another cluster manager has written about itself into the properties. Nothing would
-// ever correct it.
+// WithoutOldManager removes the old manager's dc-version property, and sets its cluster-infrastructure to "systole".
+// Nothing else would ever update them.
 func WithoutOldManager(root *cib.Element) *cib.Element {
 	options, version := property(root, "dc-version")
 	cleared, _, found := Delete(options, version)
@@ -30,18 +30,18 @@ func property(root *cib.Element, name string) (section *cib.Element, a Attr) {
 	return section, a
 }
 
-// CanAdoptServices says whether old is the CIB of services that still run: another cluster manager has left them in
-// maintenance, and the present cluster has no resources yet. The status in any other document is out of date.
+// CanAdoptServices reports whether the status in old describes services that still run: the other manager has left them
+// in maintenance mode, and the present cluster has no resources yet. In any other document the status is out of date.
 func CanAdoptServices(present, old *cib.Element, now time.Time) bool {
 	return len(Find(property(old, "dc-version"))) > 0 && effective.Read(old, now).Options().Maintenance() &&
 		len(present.Path("configuration", "resources").Children()) == 0
 }
 
-// managerAttrs are the transient attributes that concern the cluster manager, not the services.
+// managerAttrs lists the transient attributes that concern the cluster manager, and not the services.
 var managerAttrs = []string{"shutdown", "terminate", "probe_complete", "#feature-set"}
 
-// WithAttributesOf gives the nodes that are online the transient attributes that they had in old. Agents set some of them
-// only at a start, or after a delay, and rules and promotions depend on them. Values that the nodes have set here stay.
+// WithAttributesOf copies the transient attributes of the online nodes from old to root, without overwriting any. Rules
+// and promotions depend on them, and agents set some only at a start or after a delay.
 func WithAttributesOf(root, old *cib.Element) (*cib.Element, error) {
 	c, err := cib.FromRoot(root)
 	if err != nil {

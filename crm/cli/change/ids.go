@@ -8,7 +8,7 @@ import (
 	"systole/crm/cib"
 )
 
-// SanitizeID makes an XML id of a text: what one may not have becomes a dot.
+// SanitizeID replaces each character that is not allowed in an XML ID with a dot.
 func SanitizeID(s string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -28,8 +28,8 @@ func freeID(id string, trees ...*cib.Element) string {
 	return free
 }
 
-// WithFreeIDs returns a new element with ids that nothing in the trees has. An id made from the name of
-// a resource may be in use: a resource that had this name before keeps its inner ids.
+// WithFreeIDs returns e with each of its IDs changed, if necessary, so that none occurs in trees. Even an ID derived
+// from a resource's name may be taken, because a renamed resource keeps its inner IDs.
 func WithFreeIDs(e *cib.Element, trees ...*cib.Element) *cib.Element {
 	if e.ID() != "" {
 		e = e.With("id", freeID(e.ID(), trees...))

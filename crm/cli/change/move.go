@@ -10,7 +10,9 @@ import (
 	"systole/crm/model"
 )
 
-// Location is a constraint that a person made with move or ban.
+// This file creates and removes the location constraints of "move" and "ban". They are recognized by their ID prefixes.
+
+// Location describes the constraint for a move or a ban.
 type Location struct {
 	Resource, Node string
 	// Promoted limits it to the promoted role.
@@ -19,7 +21,6 @@ type Location struct {
 	Until time.Time
 }
 
-// roleName is the role such constraints carry.
 func (l Location) roleName() string {
 	if l.Promoted {
 		return "Promoted"
@@ -27,24 +28,24 @@ func (l Location) roleName() string {
 	return "Started"
 }
 
-// PreferID is the id of the constraint move makes.
+// PreferID returns the ID of the constraint that a move creates.
 func PreferID(rsc string) string { return model.MovePrefix + rsc }
 
-// BanID is the id of the constraint ban makes.
+// BanID returns the ID of the constraint that a ban creates.
 func BanID(rsc, node string) string { return model.BanPrefix + rsc + "-on-" + node }
 
-// Prefer makes the constraint of a move: a preference of INFINITY.
+// Prefer adds the constraint of a move: a score of INFINITY for the node.
 func Prefer(root *cib.Element, l Location) *cib.Element {
 	return addConstraint(root, l.element(PreferID(l.Resource), "INFINITY", "cli-prefer-rule-"+l.Resource, "cli-prefer-expr-"+l.Resource, "cli-prefer-lifetime-end-"+l.Resource))
 }
 
-// Ban makes the constraint of a ban: a score of -INFINITY.
+// Ban adds the constraint of a ban: a score of -INFINITY for the node.
 func Ban(root *cib.Element, l Location) *cib.Element {
 	id := BanID(l.Resource, l.Node)
 	return addConstraint(root, l.element(id, "-INFINITY", id+"-rule", id+"-expr", id+"-lifetime"))
 }
 
-// UntilFormat is how the end of a constraint's life is written.
+// UntilFormat is the time format of a constraint's expiry.
 const UntilFormat = "2006-01-02 15:04:05Z"
 
 func (l Location) element(id, score, ruleID, exprID, dateID string) *cib.Element {
@@ -58,8 +59,7 @@ func (l Location) element(id, score, ruleID, exprID, dateID string) *cib.Element
 	))
 }
 
-// addConstraint puts a constraint in the place of the one that it supersedes, or at the end. A move supersedes the
-// last move of the resource, a ban its ban from the same node.
+// addConstraint adds e to the constraints. A move replaces the resource's last move, and a ban its ban from the same node.
 func addConstraint(root, e *cib.Element) *cib.Element {
 	root, section := ensure(root, "configuration", "constraints")
 	same := Cleared{Resource: e.Get("rsc"), kind: model.MovePrefix}
@@ -74,22 +74,22 @@ func addConstraint(root, e *cib.Element) *cib.Element {
 	return replace(root, section, section.ReplaceChild(at, WithFreeIDs(e, others)))
 }
 
-// Cleared says what Clear is to take away.
+// ClearFilter selects the constraints that [Clear] removes.
 type Cleared struct {
 	Resource string
 	// Node, if not empty, limits it to constraints for this node.
 	Node string
 	// Promoted limits it to constraints for the promoted role.
 	Promoted bool
-	// AnyPrefer takes the move's constraint whatever node it is for.
+	// AnyPrefer selects the constraint of a move even if it is for another node than Node.
 	AnyPrefer bool
-	// Expired, if not nil, takes only constraints it says have ended.
+	// Expired, if not nil, limits it to constraints with a rule for which the function returns true.
 	Expired func(rule *cib.Element) bool
 
 	kind string // model.MovePrefix or model.BanPrefix for only those constraints
 }
 
-// Clear takes away what move and ban made, and gives the ids.
+// Clear removes the selected constraints of move and ban, and returns their IDs.
 func Clear(root *cib.Element, c Cleared) (*cib.Element, []string) {
 	section := root.Path("configuration", "constraints")
 	if section == nil {
@@ -127,7 +127,7 @@ func (c Cleared) matches(e *cib.Element) bool {
 	return true
 }
 
-// Made lists the constraints that move and ban made for a resource.
+// ManualConstraints returns the constraints that move and ban have created for a resource.
 func Made(root *cib.Element, rsc string) []*cib.Element {
 	var out []*cib.Element
 	for e := range root.Path("configuration", "constraints").Each("rsc_location") {
@@ -138,7 +138,7 @@ func Made(root *cib.Element, rsc string) []*cib.Element {
 	return out
 }
 
-// Moved says whether a move holds the resource on the node, for good.
+// Moved reports whether a move without an expiry pins the resource to the node.
 func Moved(root *cib.Element, rsc, node string) bool {
 	return slices.ContainsFunc(Made(root, rsc), func(e *cib.Element) bool {
 		return strings.HasPrefix(e.ID(), model.MovePrefix) && e.Get("node") == node

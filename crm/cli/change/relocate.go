@@ -15,32 +15,29 @@ import (
 	"systole/crm/status"
 )
 
-// Relocation is a wish to have a resource elsewhere.
+// Relocation is a request to move or ban a resource.
 type Relocation struct {
 	Resource string
-	// Node to go to, or to be banned from; "" is the node it is active on.
+	// Node is the destination of a move, or the node to ban. If it is "", the resource's current node is banned.
 	Node string
 	// Lifetime is an ISO 8601 duration or date; "" is for ever.
 	Lifetime string
-	Promoted bool
-	Force    bool
+	Promoted bool // applies only to the promoted role
+	Force    bool // a move also bans the resource from its current node
 }
 
-// Relocated says what Move or BanFrom did.
+// Relocated describes what [Move] or [BanFrom] did.
 type Relocated struct {
 	Resource string
 	Promoted bool
 	Until    time.Time // zero is for ever
 	Banned   string    // the node it is banned from, "" if none
 	BanID    string    // the id of that ban
-	// Notes are sentences for people, in order.
-	Notes []string
-	// Blockers are sentences about bans that outweigh the move.
-	Blockers []string
+	Notes    []string  // messages for the user
+	Blockers []string  // a message for each ban that overrides the move
 }
 
-// Move makes the constraint that moves a resource to a node; without a node,
-// the one that bans it from where it is. The rules are crm_resource's.
+// Move adds the constraint that moves a resource to a node. Without a node, it bans the resource from its current node.
 func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocated, error) {
 	if r.Node == "" {
 		return BanFrom(root, r, now)
@@ -76,13 +73,13 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 	return root, out, nil
 }
 
-// isMigrating says whether a resource or one of its members is leaving the node that it is shown on.
+// isMigrating reports whether a resource or one of its members is migrating away from the node that it is shown on.
 func isMigrating(s *status.Status, r *status.Resource) bool {
 	return r.PendingTask == "migrate_to" ||
 		slices.ContainsFunc(r.Children, func(member status.ResID) bool { return isMigrating(s, &s.Resources[member]) })
 }
 
-// blockingBans names the constraints that keep a resource off a node: its own, and those of what is around it or in it.
+// blockingBans describes the constraints that keep a resource off a node, including those on its containers and members.
 func blockingBans(v *effective.View, id, node string) (found []string) {
 	on := []effective.Attributes{v.Node(node)}
 	for _, r := range v.Resources() {
@@ -132,7 +129,7 @@ func (r *Relocated) ban(root *cib.Element, node string) *cib.Element {
 	return root
 }
 
-// resolve finds the resource and the end of the constraint.
+// resolve validates the request, and returns the resource and a result with the expiry filled in.
 func (r Relocation) resolve(s *status.Status, now time.Time) (Relocated, *status.Resource, error) {
 	out := Relocated{Resource: r.Resource, Promoted: r.Promoted}
 	rsc := FindResource(s, r.Resource)
@@ -165,8 +162,8 @@ func lifetimeEnd(text string, now time.Time) (time.Time, error) {
 	return d.AddTo(now), err
 }
 
-// FindResource finds a resource by the id people use: the configured one, of a
-// clone's member any instance, or an instance's.
+// FindResource finds a resource by its configured ID or an instance ID. For a cloned resource it returns the first
+// instance.
 func FindResource(s *status.Status, id string) *status.Resource {
 	if r, ok := s.Resource(id); ok {
 		return r
@@ -179,17 +176,13 @@ func FindResource(s *status.Status, id string) *status.Resource {
 	return nil
 }
 
-// activeNodes are the nodes a resource, or any part of it, is active on; of
-// promotable ones on request only those that are promoted.
+// activeNodes returns the nodes on which a resource or any member is active, or only those on which it is promoted.
 func activeNodes(s *status.Status, r *status.Resource, promoted bool) []status.NodeID {
 	var out []status.NodeID
 	add := func(n status.NodeID) {
-		for _, have := range out {
-			if have == n {
-				return
-			}
+		if !slices.Contains(out, n) {
+			out = append(out, n)
 		}
-		out = append(out, n)
 	}
 	if len(r.Children) == 0 {
 		for _, n := range r.Active {
@@ -207,7 +200,7 @@ func activeNodes(s *status.Status, r *status.Resource, promoted bool) []status.N
 	return out
 }
 
-// RunningOn are the names of the nodes a resource is active on, in order found.
+// RunningOn returns the names of the nodes on which a resource is active.
 func RunningOn(s *status.Status, id string) []string {
 	r := FindResource(s, id)
 	if r == nil {

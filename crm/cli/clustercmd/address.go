@@ -15,13 +15,13 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// This file finds the addresses at which a new node is reached.
+// This file determines the addresses at which other nodes reach a new node.
 
 func bindFlag(fs *pflag.FlagSet) {
 	fs.StringArray("bind", nil, "address at which other nodes reach this node, `IP[:PORT]`; repeat for up to 4 links")
 }
 
-// ownAddresses are those of all --bind flags; more is nil without any.
+// ownAddresses returns the address of the first link, and those of any further --bind options.
 func ownAddresses(ctx context.Context, c *shell.Call, cfg conf.Config) (first string, more []string, err error) {
 	binds, _ := c.Flags.GetStringArray("bind")
 	if len(binds) == 0 {
@@ -36,8 +36,7 @@ func ownAddresses(ctx context.Context, c *shell.Call, cfg conf.Config) (first st
 	return binds[0], binds[1:], nil
 }
 
-// ownAddress is the ip:port this node is reached at: what was asked for, what the
-// configuration says, or the address towards the rest of the world.
+// ownAddress returns this node's IP:PORT: from bind, or else from systole.conf, or else as detected by [cluster.OwnAddr].
 func ownAddress(ctx context.Context, c *shell.Call, cfg conf.Config, bind string) (string, error) {
 	if bind == "" {
 		switch {
@@ -59,7 +58,7 @@ func ownAddress(ctx context.Context, c *shell.Call, cfg conf.Config, bind string
 	return bind, nil
 }
 
-// isNonLocal says that no interface has the address: the kernel refuses a socket there. Nothing is sent.
+// isNonLocal reports whether no interface has the address, by trying to bind a socket to it. Nothing is sent.
 func isNonLocal(ip string) bool {
 	s, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.ParseIP(ip)})
 	if err == nil {

@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ import (
 	"systole/crm/service/secret"
 )
 
-// clusterBackup writes the configuration and, sealed, the secrets to a file.
+// clusterBackup writes the configuration, the events and, given a passphrase, the encrypted secrets to a new file.
 func clusterBackup(ctx context.Context, c *shell.Call) error {
 	a, err := openAdmin(c)
 	if err != nil {
@@ -55,7 +56,7 @@ func keyFileFlag(fs *pflag.FlagSet) {
 // maxKeyFile bounds a key file, in bytes.
 const maxKeyFile = 64 << 10
 
-// passphrase is what --key-file names, nil without it: never an argument, which every user of the machine can see.
+// passphrase reads the file of --key-file, or returns nil. It is never an argument, which all local users could see.
 func passphrase(ctx context.Context, c *shell.Call) (cluster.Secret, error) {
 	file, _ := c.Flags.GetString("key-file")
 	in := c.IO.In
@@ -96,9 +97,6 @@ func clusterRestore(ctx context.Context, c *shell.Call) error {
 		return err
 	}
 	node, _ := c.Flags.GetString("node")
-	if node == "" {
-		node = cfg.NodeName
-	}
 	if file, _ := c.Flags.GetString("key-file"); file == "-" && c.Args[0] == "-" {
 		return exit.Errorf(exit.Usage, "the backup and the passphrase cannot both come from standard input")
 	}
@@ -116,7 +114,7 @@ func clusterRestore(ctx context.Context, c *shell.Call) error {
 		defer f.Close()
 		in = f
 	}
-	report, err := cluster.Restore(ctx, in, cluster.RestoreOptions{Dir: cfg.ClusterDir, Addr: addr, More: more, Node: node, User: currentUser(), Now: c.Now(),
+	report, err := cluster.Restore(ctx, in, cluster.RestoreOptions{Dir: cfg.ClusterDir, Addr: addr, More: more, Node: cmp.Or(node, cfg.NodeName), User: currentUser(), Now: c.Now(),
 		Passphrase: key, NoSecrets: without, Force: c.Force(),
 		KeepSecrets: func(plain cluster.Secret, keys [][]byte) error { return secret.Import(cfg.ClusterDir, plain, keys) }})
 	return printReport(c, report, err)

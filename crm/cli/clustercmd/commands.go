@@ -6,7 +6,7 @@ import (
 	"systole/crm/cli/shell"
 )
 
-// Commands are those of the level cluster.
+// Commands returns the subcommands of "crm cluster".
 func Commands() []*shell.Command {
 	restoreFlags := func(fs *pflag.FlagSet) {
 		keyFileFlag(fs)

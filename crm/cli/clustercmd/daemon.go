@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os/exec"
@@ -15,22 +16,14 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// This file reaches this machine's daemon: its configuration, its administration, and its start.
+// This file reads the local daemon's configuration, connects to the daemon, and starts it.
 
-// confEnv names another configuration file of the daemon.
+// confEnv is the environment variable that overrides the path of systole.conf.
 const confEnv = "SYSTOLE_CONF"
 
-// daemonConf is the configuration the daemon on this machine reads.
 func daemonConf(c *shell.Call) (conf.Config, error) {
-	path := c.IO.Getenv(confEnv)
-	if path == "" {
-		path = conf.Path
-	}
-	cfg, err := conf.Load(path)
-	if err != nil {
-		return cfg, exit.With(exit.Config, err)
-	}
-	return cfg, nil
+	cfg, err := conf.Load(cmp.Or(c.IO.Getenv(confEnv), conf.Path))
+	return cfg, exit.With(exit.Config, err)
 }
 
 // openAdmin returns a client for the daemon's administration.
@@ -64,7 +57,7 @@ func awaitOnline(ctx context.Context, c *shell.Call, within time.Duration) (stri
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	for {
-		s, _ := client.Status(ctx) // it does not answer yet
+		s, _ := client.Status(ctx) // errors are expected while the daemon starts
 		if s.DC != "" && slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == s.Node && n.Online }) {
 			return s.Node, nil
 		}

@@ -16,7 +16,7 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file has "crm cluster drill".
+// This file implements "crm cluster drill", a test failover. The daemon runs it; this command confirms and shows it.
 
 func clusterDrillFlags(fs *pflag.FlagSet) {
 	fs.Bool("fence", false, "also reset the emptied node with its fence device")
@@ -61,7 +61,7 @@ func clusterDrill(ctx context.Context, c *shell.Call) error {
 	return exit.Errorf(exit.Error, "the drill failed: %s", display.Folded(outcome.Error))
 }
 
-// warnOfBlockers tells what is no problem, and so has not prevented the plan, such as a process that would be killed.
+// warnOfBlockers prints the risks that were too small to prevent the plan, such as a process that would be killed.
 func warnOfBlockers(ctx context.Context, c *shell.Call, plan drill.Plan) {
 	doc, err := c.Source.Read(ctx)
 	if err != nil {

@@ -14,9 +14,10 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// This file has what init, join and form share: they can be repeated, and do not take a former cluster's daemon for the new one.
+// This file has what "crm cluster init", "join" and "form" share. They are idempotent, and must never mistake a daemon
+// that still runs this machine's former cluster for that of the new one.
 
-// enrol makes this machine a node with create, unless it is one already, and may start its daemon.
+// enrol calls create to make this machine a node, unless it already is one. If start is true, it also starts the daemon.
 func enrol(
 	ctx context.Context, c *shell.Call, cfg conf.Config, intent cluster.Intent, start bool,
 	create func() (cluster.Report, error),
@@ -46,7 +47,7 @@ func enrol(
 var errFormerDaemon = exit.Errorf(exit.Exists, "systoled is still running this machine's former cluster, whose files have been deleted; "+
 	"run systemctl stop systoled, which also stops that cluster's resources here, delete the cluster directory again, and repeat the command")
 
-// enrolAgain does what an earlier command has left undone.
+// enrolAgain handles a machine that is already a node. It checks that the request matches, and starts the daemon if asked.
 func enrolAgain(
 	ctx context.Context, c *shell.Call, dir *cluster.Dir, intent cluster.Intent, start bool,
 ) (changed bool, _ error) {
@@ -74,7 +75,7 @@ func enrolAgain(
 // answerTimeout is how long a daemon that is just starting may take to answer.
 const answerTimeout = 10 * time.Second
 
-// daemonCluster says whether a daemon runs here, and the id of its cluster if it tells.
+// daemonCluster reports whether a daemon runs here, and returns the ID of its cluster if the daemon answers.
 func daemonCluster(ctx context.Context, c *shell.Call) (id string, runs bool) {
 	a, err := openAdmin(c)
 	if err != nil {
@@ -89,7 +90,7 @@ func daemonCluster(ctx context.Context, c *shell.Call) (id string, runs bool) {
 // exitTimeout is how long a daemon may still answer after crm cluster leave.
 const exitTimeout = 3 * time.Second
 
-// awaitDaemonExit says whether no daemon runs here, now or in a moment.
+// awaitDaemonExit waits up to exitTimeout, and reports whether no daemon runs here.
 func awaitDaemonExit(ctx context.Context, c *shell.Call) bool {
 	return eventually(ctx, exitTimeout, func() bool {
 		_, runs := daemonCluster(ctx, c)
@@ -97,7 +98,7 @@ func awaitDaemonExit(ctx context.Context, c *shell.Call) bool {
 	})
 }
 
-// eventually says whether a condition comes to hold in time.
+// eventually polls holds until it is true, and returns false after the time within.
 func eventually(ctx context.Context, within time.Duration, holds func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()

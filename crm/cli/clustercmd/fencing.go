@@ -28,7 +28,7 @@ import (
 	"systole/crm/view/display"
 )
 
-// This file has "crm cluster fencing setup": its questions, and its commit. crm/service/fencesetup does the rest.
+// This file implements the prompts and the commit of "crm cluster fencing setup". Package fencesetup plans and tests it.
 
 func fencingCommand() *shell.Command {
 	return &shell.Command{
@@ -99,7 +99,8 @@ func SetUpFencing(ctx context.Context, c *shell.Call, kindName string, settings 
 	return fencingSetup{c, client, plan}.run(ctx)
 }
 
-// nodesToFence refuses a cluster with an offline node, which could not be tested and might be fenced at once.
+// nodesToFence returns all nodes except witnesses. It refuses an offline node, which cannot be tested and might be
+// fenced at once.
 func nodesToFence(st api.Status) (nodes []string, _ error) {
 	for _, n := range st.Nodes {
 		if !n.Online {
@@ -127,7 +128,7 @@ func nodesNeedingFencing(ctx context.Context, c *shell.Call, nodes []string) ([]
 	return nodes, nil
 }
 
-// fencingSetup is a run of the command that has its plan.
+// fencingSetup is one run of the command, once its plan is made.
 type fencingSetup struct {
 	*shell.Call
 	client *api.Client
@@ -209,7 +210,7 @@ func (s fencingSetup) refuseUnclean(d *shell.Draft) error {
 	return nil
 }
 
-// fencingCommitTimeout bounds a commit that Ctrl-C does not end, because its outcome must be known.
+// fencingCommitTimeout limits the commit. Ctrl-C does not interrupt it, because its outcome must be known.
 const fencingCommitTimeout = 2 * time.Minute
 
 func (s fencingSetup) commitPlan(ctx context.Context) error {
@@ -233,7 +234,7 @@ func (s fencingSetup) commitPlan(ctx context.Context) error {
 	return errors.Join(err, fencesetup.ErrUncertain)
 }
 
-// startDevices also clears what earlier settings have made fail.
+// startDevices clears earlier failures of the fence devices, waits for the cluster, and checks that they run.
 func (s fencingSetup) startDevices(ctx context.Context) error {
 	for _, d := range s.plan.Devices {
 		if _, err := s.client.Resource(ctx, api.ResourceRequest{Verb: api.ResourceCleanup, Resource: d.ID}); err != nil {
@@ -256,7 +257,7 @@ func (s fencingSetup) startDevices(ctx context.Context) error {
 	return nil
 }
 
-// fencingDialogue is a [fencesetup.Person]. It lives no longer than its command's context.
+// fencingDialogue implements [fencesetup.Person] on the terminal. It lives no longer than its command's context.
 type fencingDialogue struct {
 	*shell.Call
 	ctx      context.Context
@@ -270,7 +271,7 @@ func newFencingDialogue(ctx context.Context, c *shell.Call) (fencingDialogue, er
 	return fencingDialogue{c, ctx, yes, password}, err
 }
 
-// PasswordFromFile returns nil without --password-file.
+// PasswordFromFile reads the password from the file of --password-file. It returns nil without that option.
 func PasswordFromFile(c *shell.Call) (cluster.Secret, error) {
 	file, _ := c.Flags.GetString("password-file")
 	if file == "" {

@@ -15,7 +15,7 @@ import (
 	"systole/crm/view/display"
 )
 
-// This file has "crm cluster diff" and "crm cluster copy".
+// This file implements "crm cluster diff" and "copy", which keep the services' configuration files equal on all nodes.
 
 func clusterDiffFlags(fs *pflag.FlagSet) {
 	fs.String("from", "", "the source `NODE` (default: this node)")

@@ -20,7 +20,7 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// This file is the command crm cluster form.
+// This file implements "crm cluster form", with which two machines form a cluster from a shared secret, without a token.
 
 func formCommand() *shell.Command {
 	return &shell.Command{
@@ -112,7 +112,7 @@ func ownAndPeer(cfg conf.Config, args []string) (own, peer netip.AddrPort, _ err
 	return own, peer, nil
 }
 
-// listensAt says whether an address can be that of this machine's daemon. Binding to it would prove nothing under ip_nonlocal_bind.
+// listensAt reports whether addr can be this machine's daemon. A test bind would prove nothing under ip_nonlocal_bind.
 func listensAt(cfg conf.Config, addr netip.AddrPort) bool {
 	if cfg.Bind.IsValid() && !cfg.Bind.Addr().IsUnspecified() {
 		return addr == cfg.Bind

@@ -15,9 +15,9 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// This file has the commands for the links between the nodes, and for addresses that change.
+// This file implements "crm cluster link" and "crm cluster address". A link is one network path between the nodes.
 
-// nodeAddresses reads arguments of the form [NODE=]ADDRESS[,ADDRESS…]. Those without a name are of the node self.
+// nodeAddresses parses arguments of the form [NODE=]ADDRESS[,ADDRESS…]. An address without a name belongs to self.
 func nodeAddresses(args []string, self string) (cluster.Addresses, error) {
 	all := cluster.Addresses{}
 	for _, arg := range args {
@@ -47,7 +47,8 @@ type linkAnswer struct {
 
 func clusterLink(ctx context.Context, c *shell.Call) (none linkAnswer, _ error) {
 	verb, args := c.Args[0], c.Args[1:]
-	if !(verb == "list" && len(args) == 0 || (verb == "add" || verb == "remove") && len(args) > 0) {
+	valid := verb == "list" && len(args) == 0 || (verb == "add" || verb == "remove") && len(args) > 0
+	if !valid {
 		return none, exit.Errorf(exit.Usage, "usage: crm cluster link list, or crm cluster link add|remove [NODE=]ADDRESS…")
 	}
 	addrs, err := nodeAddresses(args, "")

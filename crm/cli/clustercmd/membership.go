@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -24,7 +25,7 @@ import (
 
 // This file has the commands by which nodes come and go: init, token, join, leave, remove and rotate-keys.
 
-// currentUser is the user, for the audit record.
+// currentUser returns the user's name, for the audit record.
 func currentUser() string {
 	if u, err := user.Current(); err == nil {
 		return u.Username
@@ -59,12 +60,7 @@ func clusterInit(ctx context.Context, c *shell.Call) error {
 	}
 	name, _ := c.Flags.GetString("name")
 	node, _ := c.Flags.GetString("node")
-	if node == "" {
-		node = cfg.NodeName
-	}
-	if name == "" {
-		name = "systole"
-	}
+	name, node = cmp.Or(name, "systole"), cmp.Or(node, cfg.NodeName)
 	intent := cluster.Intent{Cluster: name, Node: node}
 	if c.Flags.Changed("bind") {
 		intent.Addrs = append([]string{addr}, more...)
@@ -78,14 +74,14 @@ func clusterInit(ctx context.Context, c *shell.Call) error {
 	return printToken(ctx, c, cluster.DefaultTokenLife, false)
 }
 
-// wantsStart says whether init or join is to start the daemon.
+// wantsStart reports whether init or join must also start the daemon.
 func wantsStart(c *shell.Call) bool {
 	start, _ := c.Flags.GetBool("start")
 	yes, _ := c.Flags.GetBool("yes")
 	return start || yes
 }
 
-// nodeOperand is the one node or host that join and remove are about. crmsh names it with -c.
+// nodeOperand returns the node or host for join and remove: the only argument, or crmsh's option -c.
 func nodeOperand(c *shell.Call) (string, error) {
 	words := slices.Clone(c.Args)
 	if word, _ := c.Flags.GetString("cluster-node"); word != "" {
@@ -129,7 +125,7 @@ func printToken(ctx context.Context, c *shell.Call, valid time.Duration, quiet b
 	return nil
 }
 
-// joinHost is this node's address. Its name may mean nothing to the new machine.
+// joinHost returns this node's address for the join command, since the new machine may not resolve its name.
 func joinHost(ctx context.Context, a cluster.Admin) string {
 	st, _ := a.Status(ctx) // the token is good without the advice
 	for _, m := range st.Members {
@@ -178,7 +174,7 @@ func clusterJoin(ctx context.Context, c *shell.Call) error {
 	}
 	token := sync.OnceValues(func() (string, error) { return readToken(ctx, c) })
 	if !c.OnTerminal() {
-		_, _ = token() // a member needs none, but must not break the pipe that brings one
+		_, _ = token() // read it even if this node is already a member, so that the writer gets no broken pipe
 	}
 	_, err = enrol(ctx, c, cfg, intent, wantsStart(c), func() (_ cluster.Report, err error) {
 		if o.Token, err = token(); err != nil {
@@ -189,7 +185,7 @@ func clusterJoin(ctx context.Context, c *shell.Call) error {
 	return err
 }
 
-// readToken takes it from a file, from standard input, or from a person who types it unseen.
+// readToken reads the join token from a file, from standard input, or from the terminal without echo.
 func readToken(ctx context.Context, c *shell.Call) (string, error) {
 	file, _ := c.Flags.GetString("token-file")
 	switch {

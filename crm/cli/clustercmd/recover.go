@@ -18,14 +18,12 @@ import (
 	"systole/crm/service/events"
 )
 
-// This file has "crm cluster recover".
-
 func recoverFlags(fs *pflag.FlagSet) {
 	fs.StringArray("lost", nil, "a voting node that is permanently lost; repeat the option for each lost node")
 	fs.Bool("yes", false, "confirm that the lost nodes are powered off")
 }
 
-// clusterRecover makes one survivor a cluster of its own, after a majority is gone for ever.
+// clusterRecover makes this node a cluster of its own after most voters are lost for good. The daemon must be stopped.
 func clusterRecover(ctx context.Context, c *shell.Call) error {
 	cfg, err := daemonConf(c)
 	if err != nil {
@@ -55,7 +53,7 @@ func clusterRecover(ctx context.Context, c *shell.Call) error {
 	return printReport(c, report, err)
 }
 
-// closedStore opens this node's store while the daemon does not run.
+// closedStore returns the configuration for opening this node's Raft store offline.
 func closedStore(path string, id cluster.Identity) store.Config {
 	return store.Config{
 		Dir: path, Node: id.Node, Incarnation: id.ID,
@@ -63,7 +61,7 @@ func closedStore(path string, id cluster.Identity) store.Config {
 	}
 }
 
-// servers are the raft servers the closed store of this node knows.
+// servers returns the Raft servers that this node's store records.
 func servers(path string, id cluster.Identity) ([]cluster.Member, error) {
 	all, err := store.Configuration(closedStore(path, id))
 	if err != nil {
@@ -76,8 +74,8 @@ func servers(path string, id cluster.Identity) ([]cluster.Member, error) {
 	return members, nil
 }
 
-// rebuild makes the closed store one of this node alone. That replaces the log by a snapshot, so the events in it are written
-// down now: a power cut may have taken the last ones from their file.
+// rebuild rewrites the store with this node as its only member. That replaces the log with a snapshot, so the events in
+// the log are saved to the event file too, which may have lost the latest ones in a power cut.
 func rebuild(dir *cluster.Dir) error {
 	file := events.File(dir.EventsPath())
 	recorder := events.NewRecorder(file, slog.New(slog.DiscardHandler))

@@ -20,10 +20,10 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// This file has the commands that run a program on nodes. A daemon that is stopped cannot be asked to start, so other
-// nodes are reached by ssh.
+// This file implements "crm cluster start", "stop", "run" and the like. They reach other nodes over ssh, because a
+// stopped daemon cannot be asked to start.
 
-// systoledCommands control systoled through systemd.
+// systoledCommands returns the commands that control systoled through systemd, and "run" and "wait_for_startup".
 func systoledCommands() (list []*shell.Command) {
 	for _, verb := range []struct{ name, short, done string }{
 		{"start", "Start systoled", "started"},
@@ -66,7 +66,7 @@ func controlSystoled(verb, done string) func(context.Context, *shell.Call) error
 			if err := failures(m.run(ctx, "true")); err != nil {
 				return fmt.Errorf("%w\nnothing was %s; specify only the nodes that are responding, or run %s on each node", err, done, script)
 			}
-			if !all { // otherwise the outage is meant
+			if !all { // otherwise the outage is intended
 				if err := c.AskAboutOutage(ctx, forecast.ShutDown, c.Args...); err != nil {
 					return err
 				}
@@ -101,12 +101,12 @@ func clusterRun(ctx context.Context, c *shell.Call) error {
 		for line := range strings.Lines(r.output) {
 			c.IO.Printf("%s: %s\n", r.node, strings.TrimSuffix(line, "\n"))
 		}
-		results[i].output = "" // said once
+		results[i].output = "" // already printed, so keep it out of the error
 	}
 	return failures(results)
 }
 
-// startupWait is how long wait_for_startup waits unless told, as in crmsh.
+// startupWait is the default timeout of wait_for_startup, as in crmsh.
 const startupWait = 10 * time.Second
 
 func waitForStartup(ctx context.Context, c *shell.Call) error {
@@ -122,7 +122,7 @@ func waitForStartup(ctx context.Context, c *shell.Call) error {
 	return err
 }
 
-// machines are nodes on which programs are to run.
+// machines is a list of nodes to run a script on. self is this node, which needs no ssh.
 type machines struct {
 	self  string
 	nodes []string
@@ -142,7 +142,7 @@ func namedMachines(ctx context.Context, c *shell.Call, named []string) (machines
 	return machines{members.self, slices.Compact(slices.Sorted(slices.Values(named)))}, nil
 }
 
-// allMachines asks the daemon who is in the cluster. If it does not run, its directory knows.
+// allMachines returns the members from the daemon or, if it does not answer, from the cluster directory.
 func allMachines(ctx context.Context, c *shell.Call) (m machines, _ error) {
 	if st, err := c.DaemonStatus(ctx); err == nil {
 		m.self = st.Node
@@ -167,7 +167,7 @@ func allMachines(ctx context.Context, c *shell.Call) (m machines, _ error) {
 	return m, nil
 }
 
-// result is what came of a script on a node.
+// result is the outcome of a script on one node.
 type result struct {
 	node, output string
 	err          error
@@ -191,7 +191,7 @@ func (m machines) run(ctx context.Context, script string) []result {
 	return results
 }
 
-// failures has a line for each node on which a script failed.
+// failures returns an error with a line for each node on which the script failed, or nil.
 func failures(results []result) error {
 	var all []error
 	for _, r := range results {

@@ -35,7 +35,8 @@ import (
 	"systole/resources"
 )
 
-// This file has "crm cluster standalone", which runs the agents of a service while no daemon does.
+// This file implements "crm cluster standalone", the emergency tool that starts and stops services by running their
+// agents directly. It refuses to work while systoled runs, and nothing monitors or fences what it starts.
 
 func standaloneCommand() *shell.Command {
 	return &shell.Command{
@@ -50,12 +51,12 @@ func standaloneCommand() *shell.Command {
 	}
 }
 
-// standalonePlan is what the command reads on this node before it acts.
+// standalonePlan holds the agent operations to run, and the directories of this node.
 type standalonePlan struct {
 	ops    []resources.Op
 	dir    *cluster.Dir
 	runDir string
-	// complete says that the operations cover all services of an undamaged store.
+	// complete is true if the operations cover all services, and the stored configuration is undamaged.
 	complete bool
 }
 
@@ -136,7 +137,8 @@ func forgetLastRun(runDir string) error {
 	return nil
 }
 
-// daemonOrDeputy returns the process that is responsible for the resources of this node.
+// daemonOrDeputy returns the process that holds the lock on this node's resources: systoled, or the deputy that stands
+// in for it.
 func daemonOrDeputy(runDir string) (pid int32, runs bool) {
 	f, err := os.Open(filepath.Join(runDir, conf.DeputyFile))
 	if err != nil {
@@ -148,7 +150,8 @@ func daemonOrDeputy(runDir string) (pid int32, runs bool) {
 	return lock.Pid, err != nil || lock.Type != unix.F_UNLCK
 }
 
-// standaloneOps returns the operations that stop some services, or else those that start them. No name stands for all.
+// standaloneOps returns the ordered operations that stop the named services, or else start them. No names means all
+// services.
 func standaloneOps(root *cib.Element, now time.Time, node, verb string, names []string) (ops []resources.Op, _ error) {
 	s := status.Unpack(root, now)
 	if _, isFarm := catalog.FarmOf(s); isFarm && verb == "start" {
@@ -191,7 +194,7 @@ func standaloneOps(root *cib.Element, now time.Time, node, verb string, names []
 	return ops, nil
 }
 
-// withDependencies adds to a start what the primitives need, and leaves out of a stop what other services need.
+// withDependencies adds the dependencies of ids for a start. For a stop, it removes those that other services still need.
 func withDependencies(d division.Dependencies, ids []string, verb string) []string {
 	chosen := d.Where(func(r effective.Resource) bool { return slices.Contains(ids, r.ID) })
 	if verb == "stop" {
@@ -247,7 +250,7 @@ func confirmAlone(ctx context.Context, c *shell.Call, ops []resources.Op) error 
 		if op.Agent.Type != "IPaddr2" || c.Force() {
 			continue
 		}
-		if taken, _ := vip.Claimed(ctx, op.Params); taken { // silence proves nothing either, hence the question
+		if taken, _ := vip.Claimed(ctx, op.Params); taken { // no answer proves nothing, so the user is asked too
 			return exit.Errorf(exit.Unsafe, "nothing was started, because another host answers for %s; "+
 				"run \"crm cluster standalone stop\" on the other nodes first", op.Params["ip"])
 		}
@@ -256,14 +259,15 @@ func confirmAlone(ctx context.Context, c *shell.Call, ops []resources.Op) error 
 		"or are both systoled and the service stopped there? (yes/no) ")
 }
 
-// unguarded frees an address where the daemon would guard it, because no lease will be renewed.
+// unguarded replaces the daemon's guard, which blocks a virtual IP when its lease expires. No lease is renewed here, so
+// Protect unblocks the address instead.
 type unguarded struct{ guard.Leftover }
 
 func (g unguarded) Protect(ctx context.Context, device, addr string) error {
 	return g.Free(ctx, device, addr)
 }
 
-// runOps ends at the first operation that fails.
+// runOps runs the agents in this process, and stops at the first operation that fails.
 func runOps(ctx context.Context, c *shell.Call, vault *secret.Vault, ops []resources.Op) error {
 	registry := agents.New(agents.Config{OCF: ocf.Config{SbinDir: ocf.ToolDir()}, Guard: unguarded{},
 		Attribute: func(context.Context, string, string, time.Duration) error { return nil }})

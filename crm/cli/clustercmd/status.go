@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -16,6 +17,8 @@ import (
 	"systole/crm/service/cluster"
 )
 
+// This file implements "crm cluster status" and "crm cluster timing".
+
 // clusterAnswer is the state of the cluster and its membership, as seen by the node that was queried.
 type clusterAnswer struct {
 	api.Status
@@ -23,7 +26,6 @@ type clusterAnswer struct {
 	Admin *cluster.Status `json:"administration,omitempty"`
 }
 
-// clusterStatus says who is in the cluster and how it is.
 func clusterStatus(ctx context.Context, c *shell.Call) (a clusterAnswer, err error) {
 	client, err := c.Source.Client()
 	if err != nil {
@@ -71,8 +73,8 @@ func showClusterStatus(ctx context.Context, c *shell.Call) error {
 	return nil
 }
 
-// correctOnline corrects who is online without a quorum: nobody writes it down then,
-// gossip is seconds late, and the members were asked just now.
+// correctOnline sets each node's Online from members, which were queried just now. Without quorum the recorded state is
+// not updated, and gossip is seconds late.
 func correctOnline(nodes []api.NodeStatus, members []cluster.Member) {
 	for i := range nodes {
 		for _, m := range members {
@@ -88,10 +90,7 @@ func printClusterStatus(c *shell.Call, st api.Status) {
 	if !st.Quorum {
 		quorum = "WITHOUT quorum"
 	}
-	dc := st.DC
-	if dc == "" {
-		dc = "none"
-	}
+	dc := cmp.Or(st.DC, "none")
 	c.IO.Printf("Cluster %s, %s, DC: %s (term %d)\n", st.Cluster, quorum, dc, st.Term)
 	for _, n := range st.Nodes {
 		state := "OFFLINE"
@@ -128,7 +127,7 @@ func printClusterStatus(c *shell.Call, st api.Status) {
 	}
 }
 
-// clusterTiming prints derived and measured times and the inequalities between them.
+// clusterTiming fetches the derived and measured times, and the inequalities that must hold between them.
 func clusterTiming(ctx context.Context, c *shell.Call) (api.Timing, error) {
 	client, err := c.Source.Client()
 	if err != nil {

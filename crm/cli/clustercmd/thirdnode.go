@@ -14,16 +14,17 @@ import (
 	"systole/crm/options"
 )
 
-// This file warns of what a new node changes about failover.
+// This file warns how a new node changes failover. Two nodes (a pair) follow their own takeover rules; three use a
+// majority.
 
-// warnOfFailover tells a node that has just joined what would not fail over.
+// warnOfFailover prints the resources that would not fail over, on a node that has just joined.
 func warnOfFailover(ctx context.Context, c *shell.Call) {
 	if doc, err := c.Source.ReadLocal(ctx); err == nil {
 		c.WarnOfFindings(verify.Failover(doc.Root()))
 	}
 }
 
-// warnOfThirdNode tells a pair what would no longer fail over under the rules of a majority.
+// warnOfThirdNode warns a pair of what would no longer fail over once a third node votes.
 func warnOfThirdNode(ctx context.Context, c *shell.Call) {
 	doc, err := c.Source.ReadLocal(ctx)
 	if err != nil {
@@ -41,7 +42,7 @@ func warnOfThirdNode(ctx context.Context, c *shell.Call) {
 	}
 }
 
-// dataWithThirdVote says how a majority would change the failover of a pair's unfenced data; "" if it would not.
+// dataWithThirdVote describes how a third vote would change the failover of a pair's unfenced data, or returns "".
 func dataWithThirdVote(doc *cib.CIB, now time.Time) string {
 	unfenced, set := risk.Look(doc.Configuration(), now), options.Read(doc.Configuration(), now)
 	chosen := set.UnfencedTakeover() != options.TakeoverUnchosen
@@ -54,6 +55,7 @@ func dataWithThirdVote(doc *cib.CIB, now time.Time) string {
 	return "data fails over after a timeout, without proof that its node is off; to keep confirming that yourself, first run crm configure property unfenced-takeover=confirm"
 }
 
+// thirdNodeFindings adds a node to a copy of a pair's CIB, and returns the failover warnings that are new.
 func thirdNodeFindings(doc *cib.CIB) []verify.Finding {
 	if pair.MachinesIn(doc.Root(), time.Now()) == nil {
 		return nil

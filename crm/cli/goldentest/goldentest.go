@@ -8,5 +8,5 @@ import (
 	_ "github.com/cockroachdb/datadriven" // it defines the flag
 )
 
-// Rewrite says whether a test is to write its golden files, instead of comparing with them.
+// Rewrite reports whether a test is to write its golden files, instead of comparing with them.
 func Rewrite() bool { return flag.Lookup("rewrite").Value.String() == "true" }

@@ -5,41 +5,30 @@ package preview
 import (
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"systole/crm/cib"
 	"systole/crm/scheduler"
 )
 
-// Write prints the changes that the scheduler would order for the new document
-// and does not order for the old one.
+// Write prints the actions that the scheduler plans for the CIB after, but not for the CIB before.
 func Write(w io.Writer, before, after *cib.Element, now time.Time) error {
 	old := map[string]bool{}
 	for _, line := range changes(before, now) {
 		old[line] = true
 	}
-	var fresh []string
-	for _, line := range changes(after, now) {
-		if !old[line] {
-			fresh = append(fresh, line)
-		}
+	fresh := slices.DeleteFunc(changes(after, now), func(line string) bool { return old[line] })
+	text := "This change would cause no new cluster actions."
+	if len(fresh) > 0 {
+		text = "The cluster would:\n  * " + strings.Join(fresh, "\n  * ")
 	}
-	if len(fresh) == 0 {
-		_, err := fmt.Fprintln(w, "This change would cause no new cluster actions.")
-		return err
-	}
-	if _, err := fmt.Fprintln(w, "The cluster would:"); err != nil {
-		return err
-	}
-	for _, line := range fresh {
-		if _, err := fmt.Fprintln(w, "  * "+line); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err := fmt.Fprintln(w, text)
+	return err
 }
 
-// changes are the lines of the scheduler's summary.
+// changes runs the scheduler, and returns one line for each planned action.
 func changes(root *cib.Element, now time.Time) []string {
 	var lines []string
 	for _, c := range scheduler.Schedule(root, now, scheduler.Options{}).Plan.Changes {
@@ -47,7 +36,7 @@ func changes(root *cib.Element, now time.Time) []string {
 		if c.Detail != "" {
 			line += " ( " + c.Detail + " )"
 		}
-		if c.Reason != "" && !c.Unplaced { // said of every stop, also of one that somebody asks for
+		if c.Reason != "" && !c.Unplaced { // every stop has that reason, even a requested one
 			line += " due to " + c.Reason
 		}
 		if c.Blocked {

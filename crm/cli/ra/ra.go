@@ -1,11 +1,11 @@
-// Package ra tells the tools about resource agents: which there are on this
-// machine and what their metadata says. A tool and the daemon it talks to are on
-// one machine, so what is installed for the one is installed for the other.
+// Package ra lists the resource agents on this machine, and reads their metadata, for the shell and the tools. They run
+// on the same machine as the daemon that they talk to, so they see the same agents.
 package ra
 
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -23,8 +23,8 @@ import (
 // milliseconds, and OCF advises 5 s.
 const metadataTimeout = 10 * time.Second
 
-// Agents knows resource agents. It caches metadata for its life, which is that
-// of one command or shell session. Safe for concurrent use.
+// Agents looks up resource agents, and caches their metadata for one command or shell session. It is safe for
+// concurrent use.
 type Agents struct {
 	live     bool
 	registry *agents.Registry
@@ -40,7 +40,7 @@ type document struct {
 	err error
 }
 
-// Open is [New] for a program's [cli.IO].
+// Open returns Agents for [cli.IO]. live is true if the CIB is the running cluster's.
 func Open(live bool) cli.Agents { return open(live) }
 
 // New makes Agents for a source.
@@ -51,8 +51,7 @@ func open(live bool) *Agents {
 	return &Agents{live: live, docs: map[resources.AgentID]document{}, metadata: map[resources.AgentID]*resources.Metadata{}, found: map[string][2]string{}, registry: registry}
 }
 
-// ParseID reads "ocf:heartbeat:Dummy", "systemd:nginx" or "stonith:fence_x"; a
-// type alone is looked for as crmsh does.
+// ParseID parses "ocf:heartbeat:Dummy", "systemd:nginx" or "stonith:fence_x". A bare type goes to [Agents.Resolve].
 func (a *Agents) ParseID(ctx context.Context, s string) (resources.AgentID, error) {
 	if id, ok := resources.ParseAgentID(s); ok {
 		return id, nil
@@ -82,10 +81,8 @@ func (a *Agents) Resolve(ctx context.Context, typ string) (class, provider strin
 func (a *Agents) resolve(ctx context.Context, typ string) (class, provider string) {
 	providers := a.Providers(ctx, typ)
 	for _, p := range append([]string{"heartbeat", "pacemaker", agents.NativeProvider}, providers...) {
-		for _, have := range providers {
-			if have == p {
-				return "ocf", p
-			}
+		if slices.Contains(providers, p) {
+			return "ocf", p
 		}
 	}
 	if strings.HasPrefix(typ, "fence_") {
@@ -94,8 +91,7 @@ func (a *Agents) resolve(ctx context.Context, typ string) (class, provider strin
 	return "", ""
 }
 
-// Document is an agent's metadata as XML. An agent that is not installed gives
-// an error with status 5 and the nearest name there is.
+// Document returns an agent's metadata as XML. For a missing agent, the error has status 5 and suggests a name.
 func (a *Agents) Document(ctx context.Context, id resources.AgentID) ([]byte, error) {
 	a.mu.Lock()
 	d, known := a.docs[id]
@@ -122,7 +118,7 @@ func (a *Agents) fetch(ctx context.Context, id resources.AgentID) ([]byte, error
 	return nil, exit.Errorf(exit.NotInstalled, "agent %s is not installed; %s", id, a.hint(ctx, string(id.Class), id.Provider, id.Type))
 }
 
-// Metadata is an agent's metadata, parsed; it must not be changed.
+// Metadata returns an agent's parsed metadata, which the caller must not modify.
 func (a *Agents) Metadata(ctx context.Context, id resources.AgentID) (*resources.Metadata, error) {
 	a.mu.Lock()
 	m := a.metadata[id]
@@ -144,7 +140,7 @@ func (a *Agents) Metadata(ctx context.Context, id resources.AgentID) (*resources
 	return m, nil
 }
 
-// Execute runs an agent in this process's name, without the daemon. It is for actions that change nothing.
+// Execute runs an agent from this process, without the daemon. It is only for actions that change nothing.
 func (a *Agents) Execute(ctx context.Context, op resources.Op) (resources.Result, error) {
 	if _, err := a.Document(ctx, op.Agent); err != nil {
 		return resources.Result{}, err
@@ -156,9 +152,8 @@ func (a *Agents) Execute(ctx context.Context, op resources.Op) (resources.Result
 	return agent.Execute(ctx, op), nil
 }
 
-// Elsewhere tells whether an agent that is missing may be installed where the
-// configuration is to be used: when it is written on a file, on a machine that
-// has nothing of the agent's class and provider.
+// Elsewhere reports whether a missing agent may be installed where the configuration will be used. That is assumed when
+// the CIB is a file, and this machine has no agent of the same class and provider.
 func (a *Agents) Elsewhere(ctx context.Context, id resources.AgentID) bool {
 	if a.live {
 		return false
@@ -169,15 +164,7 @@ func (a *Agents) Elsewhere(ctx context.Context, id resources.AgentID) bool {
 
 func (a *Agents) installed(ctx context.Context, id resources.AgentID) bool {
 	names, err := a.List(ctx, string(id.Class), id.Provider)
-	if err != nil {
-		return false
-	}
-	for _, n := range names {
-		if n == id.Type {
-			return true
-		}
-	}
-	return false
+	return err == nil && slices.Contains(names, id.Type)
 }
 
 // hint names the nearest agent, or the command that lists them.
@@ -189,13 +176,13 @@ func (a *Agents) hint(ctx context.Context, class, provider, typ string) string {
 	return strings.TrimSpace("crm ra list "+class+" "+provider) + " shows the available agents"
 }
 
-// Classes are the classes of agents.
+// Classes returns the agent classes, such as ocf and systemd.
 func (a *Agents) Classes(context.Context) ([]string, error) { return a.registry.Classes(), nil }
 
-// Providers are the OCF providers that have the type, or all when it is empty.
+// Providers returns the OCF providers that have an agent of this type, or all providers if typ is "".
 func (a *Agents) Providers(_ context.Context, typ string) []string { return a.registry.Providers(typ) }
 
-// List is the agents of a class, of one provider if that is not empty.
+// List returns the agents of a class, only those of provider unless that is "".
 func (a *Agents) List(_ context.Context, class, provider string) ([]string, error) {
 	return a.registry.List(class, provider)
 }

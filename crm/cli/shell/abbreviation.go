@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// This file finds the command that an abbreviation stands for. A new command never takes an abbreviation away from a released one.
+// This file expands abbreviated commands ("conf sh"). A new command must never make a released abbreviation ambiguous.
 
-// additions are the commands that came after each release, newest first. "make released" fails if one that matters is missing.
+// additions lists the commands added after each release, newest first. "make released" fails if a needed entry is missing.
 var additions = [][]string{
 	{"cluster standalone"},                            // after 1.3.0
 	{"database", "site schedule", "template service"}, // after 1.1.0
@@ -19,7 +19,8 @@ var additions = [][]string{
 	{"alert", "console", "lvs tell", "monitor", "report"}, // after fe024cc
 }
 
-// abbreviated returns what a word meant in the latest release in which it was unambiguous; otherwise, all that it could mean today.
+// abbreviated returns the command that word stood for in the latest release in which it was unambiguous. If there is no
+// such release, it returns all commands that word could stand for today.
 func abbreviated(word string, commands []*Command) []*Command {
 	released := slices.Clone(commands)
 	for _, added := range additions {
@@ -32,7 +33,7 @@ func abbreviated(word string, commands []*Command) []*Command {
 	return expansions(word, commands)
 }
 
-// expansions are the commands that begin with a word, or else those that have its letters in their order (cfg: configure).
+// expansions returns the commands that begin with word, or else those that have its letters in order (cfg: configure).
 func expansions(word string, commands []*Command) []*Command {
 	var begins, within []*Command
 	for _, c := range commands {

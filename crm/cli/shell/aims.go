@@ -8,20 +8,22 @@ import (
 	"systole/crm/status"
 )
 
-// goal is what a command wants of the cluster. It returns a sentence for everything that is otherwise.
+// This file defines the goals that "crm -w" checks once the cluster is idle. A missed goal gives exit status 113.
+
+// goal checks that the cluster has reached the state that a command asked for. It returns a message for each deviation.
 type goal func(*status.Status) []string
 
-// roleGoals are what a target-role wants.
+// roleGoals maps each value of the meta attribute target-role to its goal.
 var roleGoals = map[status.Role]func(id string) goal{
 	status.RoleStarted: started, status.RoleStopped: stopped, status.RolePromoted: promoted, status.RoleUnpromoted: demoted,
 }
 
-// withExplainHint is a sentence about a resource, with the command that tells more.
+// withExplainHint returns a message about a resource that ends with a pointer to "crm explain".
 func withExplainHint(id, what string) string {
 	return id + " " + what + "; run crm explain " + id + " to see why"
 }
 
-// allOf is the aim that all of the resources or nodes have. ids is read when the aim is checked.
+// allOf combines the goals of several resources or nodes. ids is a pointer, because callers fill the list later.
 func allOf(ids *[]string, one func(id string) goal) goal {
 	return func(s *status.Status) (missed []string) {
 		for _, id := range *ids {
@@ -31,7 +33,7 @@ func allOf(ids *[]string, one func(id string) goal) goal {
 	}
 }
 
-// started wants every part of a resource to work; of a clone, one instance is enough.
+// started requires every primitive in a resource to be healthy. Of a clone, one instance is enough.
 func started(id string) goal {
 	return func(s *status.Status) (missed []string) {
 		for _, p := range primitivesIn(s, id) {
@@ -43,7 +45,7 @@ func started(id string) goal {
 	}
 }
 
-// stopped wants nothing of a resource to run.
+// stopped requires that no primitive in a resource is active.
 func stopped(id string) goal {
 	return func(s *status.Status) []string {
 		if nodes := primitivesIn(s, id).nodes(); len(nodes) > 0 {
@@ -53,7 +55,7 @@ func stopped(id string) goal {
 	}
 }
 
-// promoted wants an instance of a clone to be promoted.
+// promoted requires a promoted instance of a clone.
 func promoted(id string) goal {
 	return func(s *status.Status) []string {
 		if !primitivesIn(s, id).promoted() {
@@ -63,7 +65,7 @@ func promoted(id string) goal {
 	}
 }
 
-// demoted wants no instance of a clone to be promoted.
+// demoted requires that no instance of a clone is promoted.
 func demoted(id string) goal {
 	return func(s *status.Status) []string {
 		if primitivesIn(s, id).promoted() {
@@ -73,11 +75,12 @@ func demoted(id string) goal {
 	}
 }
 
-// movedTo wants the parts of a resource that are not switched off to work on the node; on any, if that is "".
+// movedTo requires the enabled primitives in a resource to be healthy on node, or on any node if node is "".
 func movedTo(id, node string) goal {
 	return func(s *status.Status) []string {
 		for _, p := range primitivesIn(s, id) {
-			if !p.disabled() && (!p.healthy() || node != "" && !slices.Contains(primitiveStates{p}.nodes(), node)) {
+			elsewhere := node != "" && !slices.Contains(primitiveStates{p}.nodes(), node)
+			if !p.disabled() && (!p.healthy() || elsewhere) {
 				return []string{withExplainHint(id, strings.TrimSuffix("is not running on "+node, " on "))}
 			}
 		}
@@ -85,7 +88,7 @@ func movedTo(id, node string) goal {
 	}
 }
 
-// notRunningOn wants nothing of a resource to run on the node.
+// notRunningOn requires that no primitive in a resource is active on node.
 func notRunningOn(id, node string) goal {
 	return func(s *status.Status) []string {
 		if slices.Contains(primitivesIn(s, id).nodes(), node) {
@@ -95,7 +98,7 @@ func notRunningOn(id, node string) goal {
 	}
 }
 
-// recovered wants no part of a resource to be down because of a failure; "" stands for all resources.
+// recovered requires that no primitive in a resource is down because of a failure. The id "" means all resources.
 func recovered(id string) goal {
 	return func(s *status.Status) (missed []string) {
 		for _, p := range primitivesIn(s, id) {
@@ -107,7 +110,7 @@ func recovered(id string) goal {
 	}
 }
 
-// evacuated wants nothing to run on a node.
+// evacuated requires that no resource is active on node.
 func evacuated(node string) goal {
 	return func(s *status.Status) (missed []string) {
 		for _, p := range primitivesIn(s, "") {
@@ -119,7 +122,7 @@ func evacuated(node string) goal {
 	}
 }
 
-// fenced wants a node that was to be fenced to be clean.
+// fenced requires that node is no longer unclean, that is, no longer waiting to be fenced.
 func fenced(node string) goal {
 	return func(s *status.Status) []string {
 		if n, ok := s.Node(node); ok && n.Unclean {
@@ -129,8 +132,8 @@ func fenced(node string) goal {
 	}
 }
 
-// regressions are what no change wants: a resource that is new or worked is down by a new failure, or one
-// that was switched off or deleted runs on. Trouble that was there before is not the fault of the change.
+// regressions compares the status before and after a change. It reports each resource that a new failure has brought
+// down, and each that was disabled or deleted but still runs. Problems that existed before are not reported.
 func regressions(was, is *status.Status) (missed []string) {
 	before := primitivesIn(was, "").byID()
 	for _, p := range primitivesIn(is, "") {
@@ -145,7 +148,7 @@ func regressions(was, is *status.Status) (missed []string) {
 	return missed
 }
 
-// newButNotRunning are the new resources that do not run although they are not switched off. Constraints may want it so.
+// newButNotRunning returns the new, enabled resources that do not run. That is no error: constraints may forbid it.
 func newButNotRunning(was, is *status.Status) (ids []string) {
 	before := primitivesIn(was, "").byID()
 	for _, p := range primitivesIn(is, "") {

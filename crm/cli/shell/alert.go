@@ -9,7 +9,7 @@ import (
 	"systole/crm/service/alerts"
 )
 
-// alertCommands are those of the level alert.
+// alertCommands returns the subcommands of "crm alert".
 func alertCommands() []*Command {
 	return []*Command{
 		{Name: "test", Args: "[ID]", Short: "Send a test event and report whether it was delivered", Max: 1, Shows: Shows(alertTest, printAlertOutcomes), Complete: completeObjectIDs,
@@ -17,7 +17,7 @@ func alertCommands() []*Command {
 	}
 }
 
-// alertTest has the daemon tell everybody, since it has the secrets and the rights.
+// alertTest asks the daemon to send a test event, because only the daemon has the secrets and the privileges.
 func alertTest(ctx context.Context, c *Call) ([]alerts.Outcome, error) {
 	if err := c.NoDryRun(); err != nil {
 		return nil, err

@@ -14,7 +14,8 @@ import (
 	"systole/crm/view/analyze"
 )
 
-// analyzeFlags are the options of crm analyze failures.
+// This file implements "crm analyze failures", which simulates failures with the scheduler and changes nothing.
+
 func analyzeFlags(fs *pflag.FlagSet) {
 	fs.Int("depth", 1, "maximum number of simultaneous node failures to simulate (1 or 2)")
 	fs.Bool("keep-quorum", false, "assume that quorum is never lost")
@@ -23,8 +24,7 @@ func analyzeFlags(fs *pflag.FlagSet) {
 	inputFlags(fs)
 }
 
-// analyzeFailures runs every loss and failure through the scheduler. It ends with [exit.Unsatisfied] when one of them
-// stops something.
+// analyzeFailures simulates each node loss and resource failure. It fails with [exit.Unsatisfied] if any stops a resource.
 func analyzeFailures(ctx context.Context, c *Call) (report analyze.Report, err error) {
 	root, now, err := c.schedulerInput(ctx)
 	if err != nil {
@@ -33,7 +33,7 @@ func analyzeFailures(ctx context.Context, c *Call) (report analyze.Report, err e
 	if root.Child("configuration") == nil {
 		return report, exit.Errorf(exit.Config, "the CIB has no <configuration>, so there is nothing to analyze")
 	}
-	if splitNotice := c.splitPairNotice(ctx, root); splitNotice != "" { // what the peer had is not studied
+	if splitNotice := c.splitPairNotice(ctx, root); splitNotice != "" { // the peer's resources are not analyzed
 		c.Warn("%s", splitNotice)
 	}
 	v := effective.Read(root, now)
@@ -52,14 +52,14 @@ func analyzeFailures(ctx context.Context, c *Call) (report analyze.Report, err e
 	}
 	except, _ := c.Flags.GetStringSlice("except")
 	report = study.Report(outcomes, except)
-	c.WarnIfUnfenced(root.Child("configuration")) // the scheduler takes a silent node for stopped
+	c.WarnIfUnfenced(root.Child("configuration")) // without fencing, the scheduler assumes that a lost node has stopped
 	if report.Stopping > 0 {
 		return report, exit.With(exit.Unsatisfied, ErrJudged)
 	}
 	return report, nil
 }
 
-// soleTargets finds the fence devices that are configured for only one node, with that node.
+// soleTargets maps each fence device that can fence only one node to that node.
 func soleTargets(v *effective.View) map[string]string {
 	targets := map[string]string{}
 	for _, d := range fencing.Read(v, "", nil).Devices {
@@ -78,24 +78,24 @@ func soleTargets(v *effective.View) map[string]string {
 
 // runAll runs the scenarios of a study on all processors.
 func runAll(ctx context.Context, study *analyze.Study) ([]analyze.Outcome, error) {
-	defer debug.SetGCPercent(debug.SetGCPercent(300)) // small plans make much garbage beside a large CIB
+	defer debug.SetGCPercent(debug.SetGCPercent(300)) // planning allocates heavily, and each collection scans the CIB
 	scenarios := study.Scenarios()
 	outcomes, errs := make([]analyze.Outcome, len(scenarios)), make([]error, len(scenarios))
-	shares := make(chan [2]int, len(scenarios))
+	batches := make(chan [2]int, len(scenarios))
 	for from, to := 0, 0; from < len(scenarios); from = to {
 		to = from + 1
-		if scenarios[from].Failed != "" { // neighbours are often alike, and a planner plans once for them
+		if scenarios[from].Failed != "" { // adjacent resource failures are often equivalent, so one worker can reuse a plan
 			to = min(len(scenarios), to+len(scenarios)/100)
 		}
-		shares <- [2]int{from, to}
+		batches <- [2]int{from, to}
 	}
-	close(shares)
+	close(batches)
 	var workers sync.WaitGroup
 	for range min(runtime.GOMAXPROCS(0), len(scenarios)) {
 		workers.Go(func() {
 			planner := study.Planner()
-			for share := range shares {
-				for i := share[0]; i < share[1] && ctx.Err() == nil; i++ {
+			for batch := range batches {
+				for i := batch[0]; i < batch[1] && ctx.Err() == nil; i++ {
 					outcomes[i], errs[i] = planner.Run(scenarios[i])
 				}
 			}

@@ -17,9 +17,10 @@ import (
 	"systole/crm/view/display"
 )
 
-// The answers of commands whose text is that of a Pacemaker-named program.
+// This file builds the "-o json" results of commands whose text output comes from a Pacemaker-named tool such as
+// crm_mon. The comments on the result types are published in the manual.
 
-// board is the state of the cluster.
+// board returns the state of the cluster in its JSON form.
 func (c *Call) board(ctx context.Context) (display.Board, error) {
 	v, err := mon.Fetch(ctx, c.Source, display.Options{})
 	if err != nil {
@@ -35,7 +36,7 @@ func statusBoard(ctx context.Context, c *Call) (display.Board, error) {
 	return c.board(ctx)
 }
 
-// resourceStates are the resources named with what is in them, or all.
+// resourceStates returns the state of the named resources and their members, or of all resources.
 func resourceStates(ctx context.Context, c *Call) ([]display.ResourceState, error) {
 	b, err := c.board(ctx)
 	if err != nil || len(c.Args) == 0 {
@@ -64,7 +65,7 @@ func resourceStates(ctx context.Context, c *Call) ([]display.ResourceState, erro
 	return all, nil
 }
 
-// nodeStates are the nodes named, or all.
+// nodeStates returns the state of the named nodes, or of all nodes.
 func nodeStates(ctx context.Context, c *Call) ([]display.NodeState, error) {
 	b, err := c.board(ctx)
 	if err != nil || len(c.Args) == 0 {
@@ -85,7 +86,7 @@ func nodeStates(ctx context.Context, c *Call) ([]display.NodeState, error) {
 	return all, nil
 }
 
-// resourceOperations are what the nodes remember of a resource's operations.
+// resourceOperations returns the operation history for the arguments [RESOURCE [NODE]].
 func resourceOperations(ctx context.Context, c *Call) ([]display.Operation, error) {
 	names := append(slices.Clone(c.Args), "", "")
 	if err := c.checkNames(ctx, names[0], names[1]); err != nil {
@@ -214,8 +215,8 @@ func scoresAnswer(ctx context.Context, c *Call) ([]allocation, error) {
 	return all, nil
 }
 
-// attributeOutput are ITEM {set|delete|show} NAME, of which only show has an answer: the value that
-// a Pacemaker-named program prints.
+// attributeOutput makes the output of a command of the form ITEM {set|delete|show} NAME. Only "show" has a JSON result,
+// which is parsed from what text prints.
 func attributeOutput(text func(context.Context, *Call) error) *Showing {
 	return ShowsBeside(text, func(ctx context.Context, c *Call) (namedValue, error) {
 		if c.Args[1] != "show" {
@@ -229,7 +230,7 @@ func attributeOutput(text func(context.Context, *Call) error) *Showing {
 	})
 }
 
-// captureOutput is what a command prints, without the line's end.
+// captureOutput runs text and returns its standard output, without the final newline.
 func (c *Call) captureOutput(ctx context.Context, text func(context.Context, *Call) error) (string, error) {
 	var b strings.Builder
 	stdio, before := *c.IO, c.IO
@@ -267,7 +268,7 @@ func (sh *Shell) objects(ctx context.Context, d, base *clitext.Draft, selection 
 	return all, nil
 }
 
-// configureObjects is configure show.
+// configureObjects returns the result of "crm configure show".
 func configureObjects(ctx context.Context, c *Call) ([]object, error) {
 	if len(c.Args) > 0 && strings.HasPrefix(c.Args[0], "@") {
 		d, err := c.atVersion(ctx, strings.TrimPrefix(c.Args[0], "@"))
@@ -283,7 +284,7 @@ func configureObjects(ctx context.Context, c *Call) ([]object, error) {
 	return c.objects(ctx, e.draft, e.from, c.Args)
 }
 
-// resourceConstraints are the constraints that name a resource or what it is in.
+// resourceConstraints returns the constraints that refer to a resource or to its group or clone.
 func resourceConstraints(ctx context.Context, c *Call) ([]object, error) {
 	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
@@ -305,7 +306,7 @@ type nodeAddress struct {
 	Address string `json:"address"`
 }
 
-// ticketAnswer is site ticket show and time.
+// ticketAnswer returns the result of "crm site ticket show" and "crm site ticket time".
 func ticketAnswer(ctx context.Context, c *Call) (display.TicketState, error) {
 	if c.Args[0] != "show" && c.Args[0] != "time" {
 		return display.TicketState{}, exit.Errorf(exit.Usage, "only the show and time commands support JSON output; omit -o json")

@@ -12,11 +12,11 @@ import (
 	"systole/crm/status"
 )
 
-// waits says whether the consequences of changes to a CIB are waited for.
+// waits reports whether a change to src must be waited for: -w is set, and src is the running cluster.
 func (sh *Shell) waits(src *source.Source) bool { return sh.opts.wait && src.Live() }
 
-// await carries out -w: it waits until the cluster has nothing more to do. Its error says which aims were
-// missed, or else what has gone wrong since the CIB before.
+// await implements -w: it waits until the cluster is idle. It then returns an error for the missed goals or, if all
+// were reached, for the [regressions] since the CIB before. Without -w it does nothing.
 func (sh *Shell) await(ctx context.Context, src *source.Source, before *cib.Element, goals ...goal) error {
 	if !sh.waits(src) {
 		return nil
@@ -50,7 +50,7 @@ func (sh *Shell) await(ctx context.Context, src *source.Source, before *cib.Elem
 	return nil
 }
 
-// runAndAwait does something that does not pass through [Shell.store], and then carries out -w.
+// runAndAwait runs do, a change that bypasses [Shell.store], and then calls [Shell.await]. It refuses --dry-run.
 func (sh *Shell) runAndAwait(ctx context.Context, do func() error, goals ...goal) error {
 	if err := sh.NoDryRun(); err != nil {
 		return err
@@ -68,7 +68,7 @@ func (sh *Shell) runAndAwait(ctx context.Context, do func() error, goals ...goal
 	return sh.await(ctx, sh.Source, before.Root(), goals...)
 }
 
-// withoutWait does the first step of a command without -w, which is for the last.
+// withoutWait runs step with -w turned off, for a command that waits only after its last step.
 func (sh *Shell) withoutWait(step func() error) error {
 	defer func(wait bool) { sh.opts.wait = wait }(sh.opts.wait)
 	sh.opts.wait = false
@@ -78,7 +78,6 @@ func (sh *Shell) withoutWait(step func() error) error {
 // Idle waits until the running cluster has nothing more to do.
 func (sh *Shell) Idle(ctx context.Context) error { return waitIdle(ctx, sh.Source) }
 
-// waitIdle waits until the cluster has nothing more to do.
 func waitIdle(ctx context.Context, src *source.Source) error {
 	client, err := src.Client()
 	if err != nil {

@@ -12,8 +12,6 @@ import (
 	"systole/resources/plaintext"
 )
 
-// This file has what a running command gets: its words, and the options of crm.
-
 // Call is one use of a command. The shell makes it once the options are parsed and the arguments counted, and passes it
 // to [Command.Run], which must not keep it. Through the embedded [Shell], the command prints, asks and reads the CIB.
 type Call struct {
@@ -23,29 +21,29 @@ type Call struct {
 	Usage string // the usage line, for errors
 
 	name string            // the command with its level
-	stmt clitext.Statement // as typed, with the words' places
+	stmt clitext.Statement // as typed, with the positions of the words
 }
 
-// Stray is the error for a word that the command does not take.
+// ExtraArgError returns the usage error for an argument that the command does not take.
 func (c *Call) Stray(word string) error {
 	return exit.Errorf(exit.Usage, "unexpected argument %q; usage: %s", word, c.Usage)
 }
 
-// warnIgnored warns of such a word where the command does no harm without it.
+// warnIgnored warns that an unexpected but harmless argument is ignored.
 func (sh *Shell) warnIgnored(word string) { sh.Warn("ignoring unexpected argument %q", word) }
 
-// NotWithAll is the error for a node that is named beside --all.
+// NotWithAll returns the usage error for a node that is named together with --all.
 func NotWithAll(node string) error {
 	return exit.Errorf(exit.Usage, "--all means all nodes; leave out either --all or %s", node)
 }
 
-// Force says that crm -F overrides safety checks.
+// Force reports whether crm -F was given, which overrides safety checks.
 func (sh *Shell) Force() bool { return sh.opts.force }
 
-// DryRun says that the command must only show what it would do.
+// DryRun reports whether the command must only show what it would do.
 func (sh *Shell) DryRun() bool { return sh.opts.dryRun }
 
-// NoDryRun refuses --dry-run for something that cannot be tried on paper.
+// RefuseDryRun returns an error under --dry-run. Commands call it before an action that cannot be previewed.
 func (sh *Shell) NoDryRun() error {
 	if sh.opts.dryRun {
 		return exit.Errorf(exit.Usage, "the effect of this command cannot be previewed; nothing was done")
@@ -53,19 +51,18 @@ func (sh *Shell) NoDryRun() error {
 	return nil
 }
 
-// Waits says that crm -w wants the command to end only when the running cluster is idle; see [Shell.Idle].
+// Waits reports whether the command must wait until the running cluster is idle (crm -w); see [Shell.Idle].
 func (sh *Shell) Waits() bool { return sh.waits(sh.Source) }
 
 // ReadInput reads a file that the user has named, or standard input for "-".
 func (c *Call) ReadInput(file string) ([]byte, error) {
 	if file == "-" {
-		doc, err := source.ReadAll(c.IO.In)
-		return doc, err
+		return source.ReadAll(c.IO.In)
 	}
 	return source.ReadFile(file)
 }
 
-// InInput puts the file before an error; nil stays nil.
+// WithInputName prefixes each line of err with the name of the input file. It returns nil for a nil error.
 func InInput(file string, err error) error {
 	if err == nil {
 		return nil

@@ -11,23 +11,23 @@ import (
 	"systole/crm/status"
 )
 
-// Completer gives candidates for the argument that follows before. A command takes [Nodes] or [Resources], or builds
-// one with [Words] and [InTurn].
+// Completer returns the tab completions for a command's next argument, given the arguments before it. A command uses
+// [Nodes] or [Resources], or builds a Completer with [Words] and [ByPosition].
 type Completer func(ctx context.Context, sh *Shell, before []string) []string
 
-// InTurn completes each argument by its own completer; the last one repeats.
+// ByPosition completes the nth argument with the nth completer; the last completer repeats.
 func InTurn(each ...Completer) Completer {
 	return func(ctx context.Context, sh *Shell, before []string) []string {
 		return each[min(len(before), len(each)-1)](ctx, sh, before)
 	}
 }
 
-// Words are fixed candidates.
+// Words completes from a fixed list.
 func Words(list ...string) Completer {
 	return func(context.Context, *Shell, []string) []string { return list }
 }
 
-// completionCIB is the CIB for completion; nothing when it cannot be read.
+// completionCIB returns the CIB being edited, or else this node's copy. It returns an empty CIB on an error.
 func (sh *Shell) completionCIB(ctx context.Context) *cib.Element {
 	if sh.edit != nil {
 		return sh.edit.root()
@@ -114,7 +114,7 @@ func completeObject(keyword string) Completer {
 	return Words()
 }
 
-// completePrimitive knows where in the statement it is.
+// completePrimitive completes "primitive ID AGENT …" according to the section (params, meta, op) that is being typed.
 func completePrimitive(ctx context.Context, sh *Shell, before []string) []string {
 	switch len(before) {
 	case 0:

@@ -15,13 +15,13 @@ import (
 	"systole/crm/exit"
 )
 
-// shadow is the place of a shadow CIB.
+// This file implements "crm cib". A shadow CIB is a private copy in a file, where changes can be tried before a commit.
+
 func (sh *Shell) shadow(name string) source.Place {
 	return source.Place{Kind: source.Shadow, Path: source.ShadowPath(sh.IO.Getenv, name), Name: name}
 }
 
-// live is the running cluster, whatever the shell works on now; with CIB_file
-// set, that file takes its place.
+// live returns the running cluster, even while the shell uses a shadow CIB. CIB_file and --cib-file override it.
 func (sh *Shell) live() *source.Source {
 	env := func(name string) string {
 		if name == "CIB_shadow" {
@@ -39,7 +39,7 @@ func (sh *Shell) live() *source.Source {
 	return source.At(p, env)
 }
 
-// cibNew makes a shadow CIB, of the live one or empty, and works on it.
+// cibNew creates a shadow CIB, empty or as a copy of the live one, and switches to it.
 func cibNew(ctx context.Context, c *Call) error {
 	force, empty := c.opts.force, false
 	for _, a := range c.Args[1:] {
@@ -70,7 +70,7 @@ func cibNew(ctx context.Context, c *Call) error {
 	if err := source.WriteFile(p.Path, []byte(doc.String())); err != nil {
 		return err
 	}
-	edit := c.edit // what was edited but not committed goes on in the copy
+	edit := c.edit // uncommitted changes carry over to the copy
 	c.use(p)
 	if !empty {
 		c.edit = edit
@@ -79,7 +79,6 @@ func cibNew(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// requireNoPendingChanges refuses to leave a CIB with changes that are not committed.
 func (c *Call) requireNoPendingChanges() error {
 	if c.edit != nil && c.edit.changed() {
 		return exit.Errorf(exit.Unsafe, "there are uncommitted changes; before you switch to another CIB, commit them or discard them with \"refresh\"")
@@ -104,7 +103,7 @@ func cibUse(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// named is the shadow CIB an argument names, or the one in use.
+// shadowNamed returns the shadow CIB that the first argument names, or else the one in use.
 func (c *Call) shadowNamed() (source.Place, error) {
 	p := c.Source.Place()
 	if len(c.Args) > 0 {
@@ -179,7 +178,7 @@ func cibDelete(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// cibDiff prints what a shadow CIB has changed against the live one.
+// cibDiff returns the differences between the live configuration and that of a shadow CIB.
 func cibDiff(ctx context.Context, c *Call) ([]difference, error) {
 	p, err := c.shadowNamed()
 	if err != nil {
@@ -209,7 +208,7 @@ func cibList(ctx context.Context, c *Call) (names []string, err error) {
 	return names, nil
 }
 
-// cibImport makes a shadow CIB of a file, packed or not, such as a saved scheduler input.
+// cibImport creates a shadow CIB from a file, which may be compressed, and switches to it.
 func cibImport(ctx context.Context, c *Call) error {
 	if err := c.requireNoPendingChanges(); err != nil {
 		return err
@@ -237,7 +236,7 @@ func cibImport(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// cibStatus prints the status section as the shell sees it.
+// cibStatus prints the status section of the CIB in use.
 func cibStatus(ctx context.Context, c *Call) error {
 	if len(c.Args) > 0 && c.Args[0] != "show" {
 		return exit.Errorf(exit.Usage, "cibstatus only prints the status; %s", stripBackticks(tryFailures))

@@ -11,9 +11,9 @@ import (
 	"systole/crm/exit"
 )
 
-// Command is one word of the tree: a level with commands below it, or something to do. A package of commands fills in
-// the exported fields, sets one of Run, Shows and Sub, and hands the result to [Tree]. Help, completion and the manual
-// come from the same fields.
+// Command is a node in the command tree: either a level, which has subcommands ("crm resource"), or a runnable command.
+// A package of commands fills in the exported fields, sets one of Run, Shows and Sub, and passes the result to [Tree].
+// Help, completion and the manual are generated from the same fields.
 type Command struct {
 	Name    string
 	Aliases []string
@@ -21,21 +21,21 @@ type Command struct {
 	Short   string // one line, no full stop
 	Long    string
 	Example string
-	// Internal says that only programs call it, so help, completion and the manual do not list it.
+	// Internal hides the command from help, completion and the manual, because only programs call it.
 	Internal bool
 
 	Min, Max int // how many arguments; Max -1 is any number
-	// Raw arguments may begin with a dash (-inf:): only --help, --dry-run and a last -o json are options.
+	// Raw allows arguments that begin with a dash (-inf:). Only --help, --dry-run and a final -o json are then options.
 	Raw bool
-	// Changes says that the command changes something and takes --dry-run. It must heed [Shell.DryRun].
+	// Changes is true if the command changes something and takes --dry-run. It must then honour [Shell.DryRun].
 	Changes bool
-	// Harmless says that it changes nothing outside the session under crm --dry-run. The same is taken for granted of
-	// commands that have Changes or Shows; all others are refused then.
+	// Harmless allows the command under crm --dry-run, because it then changes nothing outside the session. Commands
+	// with Changes or Shows are allowed too; all others are refused.
 	Harmless bool
 	Flags    func(*pflag.FlagSet)
 	// Run returns an error with an [exit.Code]. The shell prints it, and ends with that status.
 	Run func(ctx context.Context, c *Call) error
-	// Shows takes the place of Run in a command that shows something: it has -o json.
+	// Shows replaces Run in a command that prints a result, and adds the option -o json.
 	Shows    *Showing
 	Complete Completer
 
@@ -45,7 +45,7 @@ type Command struct {
 
 func (c *Command) isLevel() bool { return c.Sub != nil }
 
-// path are the names from the root down, without the root.
+// path returns the names that lead to the command, without "crm".
 func (c *Command) path() []string {
 	if c.parent == nil {
 		return nil
@@ -53,9 +53,9 @@ func (c *Command) path() []string {
 	return append(c.parent.path(), c.Name)
 }
 
-// child finds a command below by name, alias or abbreviation.
+// child finds a subcommand by name, alias or abbreviation.
 func (c *Command) child(word string) (*Command, error) {
-	commands := slices.DeleteFunc(slices.Clone(c.Sub), func(s *Command) bool { return strings.Contains(s.Name, " ") }) // see pair
+	commands := slices.DeleteFunc(slices.Clone(c.Sub), func(s *Command) bool { return strings.Contains(s.Name, " ") }) // see twoWordCommand
 	for _, s := range commands {
 		if s.Name == word || slices.Contains(s.Aliases, word) {
 			return s, nil
@@ -74,7 +74,7 @@ func (c *Command) child(word string) (*Command, error) {
 	return nil, exit.Errorf(exit.Usage, "%s: no such command; %s", strings.TrimSpace(strings.Join(append(c.path(), word), " ")), c.suggestion(word))
 }
 
-// twoWordCommand finds a command whose name are the first two words: one that stands behind another command.
+// twoWordCommand returns the subcommand that the first two words name, such as "history events", or nil.
 func (c *Command) twoWordCommand(words []string) *Command {
 	for _, s := range c.Sub {
 		if len(words) > 1 && s.Name == words[0]+" "+words[1] {
@@ -111,7 +111,6 @@ func subsequence(word, name string) bool {
 	return true
 }
 
-// usage is the line that shows how to call the command.
 func (c *Command) usage() string {
 	return strings.TrimSpace("crm " + strings.Join(c.path(), " ") + " " + c.Args)
 }
@@ -159,7 +158,7 @@ func (c *Command) parse(sh *Shell, s clitext.Statement, args []string) (*Call, e
 	return call, nil
 }
 
-// takeDryRun finds --dry-run among raw arguments.
+// takeDryRun removes --dry-run from raw arguments, and reports whether it was there.
 func takeDryRun(args []string) (rest []string, dry bool) {
 	i := slices.Index(args, "--dry-run")
 	if i < 0 {
@@ -168,7 +167,7 @@ func takeDryRun(args []string) (rest []string, dry bool) {
 	return slices.Delete(slices.Clone(args), i, i+1), true
 }
 
-// link sets the parents of a tree.
+// link sets parent, and Run where Shows replaces it, throughout the tree below c.
 func (c *Command) link() *Command {
 	for _, s := range c.Sub {
 		s.parent = c

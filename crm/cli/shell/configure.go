@@ -25,7 +25,9 @@ import (
 	"systole/resources"
 )
 
-// objectCommand is one statement of the configuration language as a command.
+// This file implements "crm configure". Most commands edit only the draft of the [editSession], until it is committed.
+
+// objectCommand declares the command for one statement of the configuration language, such as "primitive".
 func objectCommand(name, args, short, example string, aliases ...string) *Command {
 	return &Command{
 		Name: name, Aliases: aliases, Args: args, Short: short, Example: example,
@@ -33,7 +35,7 @@ func objectCommand(name, args, short, example string, aliases ...string) *Comman
 	}
 }
 
-// define carries out a statement that defines an object.
+// define adds the object that the statement defines to the draft.
 func define(ctx context.Context, c *Call) error {
 	e, err := c.openEdit(ctx)
 	if err != nil {
@@ -48,13 +50,9 @@ func define(ctx context.Context, c *Call) error {
 			return exit.Errorf(exit.Usage, "%s has no value; use %s=VALUE, or remove the setting with crm configure edit", name, name)
 		}
 	}
-	if err := e.draft.Define(s, clitext.Create); err != nil {
-		return exit.With(exit.Usage, err)
-	}
-	return nil
+	return exit.With(exit.Usage, e.draft.Define(s, clitext.Create))
 }
 
-// configureShow prints objects.
 func configureShow(ctx context.Context, c *Call) error {
 	if len(c.Args) > 0 && strings.HasPrefix(c.Args[0], "@") {
 		return showVersion(ctx, c, strings.TrimPrefix(c.Args[0], "@"), c.Args[1:])
@@ -92,7 +90,7 @@ func configureSave(ctx context.Context, c *Call) error {
 	return source.WriteFile(file, []byte(text))
 }
 
-// configureLoad reads objects from a file.
+// configureLoad loads a file in crm syntax or XML into the draft.
 func configureLoad(ctx context.Context, c *Call) error {
 	args, asXML := c.Args, false
 	if args[0] == "xml" {
@@ -134,7 +132,7 @@ func configureLoad(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// loadXML loads a document of any age.
+// loadXML loads an XML configuration into the draft, upgrading it from an older schema if necessary.
 func (sh *Shell) loadXML(e *editSession, doc []byte, mode clitext.LoadMode) error {
 	old, err := cib.Parse(doc)
 	if err != nil {
@@ -155,15 +153,13 @@ func (sh *Shell) loadXML(e *editSession, doc []byte, mode clitext.LoadMode) erro
 	if oldcib.FromHeartbeat(old) && !addsToSite {
 		sh.applyImportStep(e, oldcib.Takeover)
 		sh.Info(`ha.cf was not read; to keep its deadtime and ping nodes, use "crm import cib" instead`)
-		for _, line := range outlook.Of(e.draft.Configuration(), nil, sh.Now()) {
-			sh.Info("%s", line)
-		}
+		sh.infoEach(outlook.Of(e.draft.Configuration(), nil, sh.Now()))
 	}
 	sh.adaptToLiveCluster(e, root)
 	return nil
 }
 
-// applyImportStep applies one step of an import to the draft, and tells what it did.
+// applyImportStep applies one conversion to the draft, and prints its notes.
 func (sh *Shell) applyImportStep(e *editSession, step func(*cib.Element, time.Time) (*cib.Element, cib.Notes)) {
 	conf, notes := step(e.draft.Configuration(), sh.Now())
 	if conf != e.draft.Configuration() {
@@ -172,7 +168,8 @@ func (sh *Shell) applyImportStep(e *editSession, step func(*cib.Element, time.Ti
 	sh.printUpgradeNotes(notes)
 }
 
-// adaptToLiveCluster fits what was loaded to a running cluster, in case it comes from another cluster manager. doc is nil for a text.
+// adaptToLiveCluster prepares a loaded configuration, which may come from another cluster manager, for the running
+// cluster. doc is the loaded XML, or nil if the input was in crm syntax.
 func (sh *Shell) adaptToLiveCluster(e *editSession, doc *cib.Element) {
 	if !sh.Source.Live() {
 		return
@@ -186,7 +183,7 @@ func (sh *Shell) adaptToLiveCluster(e *editSession, doc *cib.Element) {
 	}
 }
 
-// configureDelete deletes objects. One that is not there may be a typing error, or deleted by an earlier run of a script: force says which.
+// configureDelete deletes objects. An unknown ID is an error unless forced, which lets a script be run twice.
 func configureDelete(ctx context.Context, c *Call) error {
 	e, err := c.openEdit(ctx)
 	if err != nil {
@@ -195,7 +192,7 @@ func configureDelete(ctx context.Context, c *Call) error {
 	force, _ := c.Flags.GetBool("force")
 	var ids []string
 	for _, word := range c.Args {
-		fit, _ := e.draft.Select([]string{word}, nil) // Delete tells if there is none
+		fit, _ := e.draft.Select([]string{word}, nil) // Delete reports an unknown ID
 		switch {
 		case len(fit) == 0 && !e.draft.Has(word) && (force || c.opts.force):
 			c.Info("there is no object %q, so there is nothing to delete", word)
@@ -215,9 +212,7 @@ func configureDelete(ctx context.Context, c *Call) error {
 	if force {
 		e.forceDeleted = append(e.forceDeleted, subtract(before, resourceIDs(e.root()))...)
 	}
-	for _, n := range notes {
-		c.Info("%s", n)
-	}
+	c.infoEach(notes)
 	return nil
 }
 
@@ -234,10 +229,7 @@ func configureRename(ctx context.Context, c *Call) error {
 		c.Info("there is no object %q, and %q already exists, so nothing was renamed", old, now)
 		return nil
 	}
-	if err := e.draft.Rename(c.Args[0], c.Args[1]); err != nil {
-		return exit.With(exit.NoSuch, err)
-	}
-	return nil
+	return exit.With(exit.NoSuch, e.draft.Rename(c.Args[0], c.Args[1]))
 }
 
 func configureVerify(ctx context.Context, c *Call) error {
@@ -256,7 +248,7 @@ func configureCommit(ctx context.Context, c *Call) error {
 		switch a {
 		case "force":
 			force = true
-		case "replace": // a patch under a version check does what replace was for
+		case "replace": // accepted for crmsh; a commit is always a patch with a version check
 		default:
 			return exit.Errorf(exit.Usage, "%q is not a valid option for commit; usage: %s", a, "commit [force] [replace]")
 		}
@@ -294,10 +286,7 @@ func configureSet(ctx context.Context, c *Call) error {
 	if c.Args[1] == "" {
 		return exit.Errorf(exit.Usage, "specify the new value of %s", c.Args[0])
 	}
-	if err := e.draft.Set(c.Args[0], c.Args[1]); err != nil {
-		return exit.With(exit.NoSuch, err)
-	}
-	return nil
+	return exit.With(exit.NoSuch, e.draft.Set(c.Args[0], c.Args[1]))
 }
 
 func configureModgroup(ctx context.Context, c *Call) error {
@@ -316,13 +305,10 @@ func configureModgroup(ctx context.Context, c *Call) error {
 	default:
 		return exit.Errorf(exit.Usage, "usage: modgroup GROUP add ID [after|before ID], or modgroup GROUP remove ID")
 	}
-	if err != nil {
-		return exit.With(exit.NoSuch, err)
-	}
-	return nil
+	return exit.With(exit.NoSuch, err)
 }
 
-// configureUpgrade brings the vocabulary of the CIB to the newest.
+// configureUpgrade upgrades the CIB to the latest schema.
 func configureUpgrade(ctx context.Context, c *Call) error {
 	if len(c.Args) > 0 && c.Args[0] != "force" {
 		c.warnIgnored(c.Args[0])
@@ -339,11 +325,9 @@ func configureUpgrade(ctx context.Context, c *Call) error {
 	return c.await(ctx, c.Source, before.Root())
 }
 
-// printUpgradeNotes tells what an upgrade did, and warns of what it could not keep.
+// printUpgradeNotes prints what an upgrade changed, and warns of what it dropped.
 func (sh *Shell) printUpgradeNotes(notes cib.Notes) {
-	for _, n := range notes.Changed {
-		sh.Info("%s", n)
-	}
+	sh.infoEach(notes.Changed)
 	for _, n := range notes.Lost {
 		sh.Warn("%s", n)
 	}
@@ -383,7 +367,7 @@ type property struct {
 	Short string `json:"short"`
 }
 
-// configureGetProperty is one property, or all that there are.
+// configureGetProperty returns the named cluster property, or all of them.
 func configureGetProperty(ctx context.Context, c *Call) ([]property, error) {
 	e, err := c.openEdit(ctx)
 	if err != nil {
@@ -415,7 +399,7 @@ func configureGetProperty(ctx context.Context, c *Call) ([]property, error) {
 	return all, nil
 }
 
-// printProperty needs no cluster for the names.
+// printProperty prints the value of a property. Without an argument it lists the names, which needs no cluster.
 func printProperty(ctx context.Context, c *Call) error {
 	if len(c.Args) == 0 {
 		return printLines(c, options.Properties())
@@ -427,7 +411,7 @@ func printProperty(ctx context.Context, c *Call) error {
 	return err
 }
 
-// configureTimeouts sets the time-outs the agents advise.
+// configureTimeouts sets the operation timeouts of primitives to the values that their agents recommend.
 func configureTimeouts(ctx context.Context, c *Call) error {
 	e, err := c.openEdit(ctx)
 	if err != nil {
@@ -472,8 +456,8 @@ func configureTimeouts(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// missingOperations makes an operation for each action that changes the role of a primitive or is short of time, if the agent
-// advises a timeout for it and neither the primitive nor its template has one.
+// missingOperations returns new <op> elements for start, stop, promote, demote and the actions in short, whose timeouts
+// are too short. It skips actions that the primitive or its template defines, or that have no recommended timeout.
 func missingOperations(v *effective.View, r effective.Resource, m *resources.Metadata, conf *cib.Element, short []string) (ops []*cib.Element) {
 	actions := []string{"start", "stop"}
 	if clone, _ := v.Cloned(r); clone.Promotable {

@@ -22,7 +22,7 @@ import (
 	"systole/crm/service/secret"
 )
 
-// consoleCommands are those of the level console: accounts of the web console.
+// consoleCommands returns the subcommands of "crm console", which manage the accounts of the web console.
 func consoleCommands() []*Command {
 	return []*Command{
 		{Name: "accounts", Short: "List the web console accounts", Shows: Shows(consoleAccounts, printAccounts),
@@ -74,7 +74,7 @@ func printAccounts(c *Call, all []consoleAccount) error {
 	return nil
 }
 
-// consolePasswd keeps the hash of a password with the cluster's secrets.
+// consolePasswd stores the hash of an account's password among the cluster's secrets, or deletes the account.
 func consolePasswd(ctx context.Context, c *Call) error {
 	name := c.Args[0]
 	if err := account.Check(name); err != nil {
@@ -110,7 +110,7 @@ func consolePasswd(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// noteMissingRole tells what an account may do as things are.
+// noteMissingRole prints how to assign a role, if the account has none.
 func (c *Call) noteMissingRole(ctx context.Context, name string) {
 	base, err := c.Source.ReadLocal(ctx)
 	if err != nil || len(acl.Roles(base, acl.User{Name: name})) > 0 {
@@ -119,7 +119,7 @@ func (c *Call) noteMissingRole(ctx context.Context, name string) {
 	c.Info("the account %q has no role; assign one with crm configure acl_target %s ROLE. Unless the cluster property enable-acl is true, all accounts are read-only", name, name)
 }
 
-// newPassword is typed twice unseen, or the first line of standard input.
+// newPassword prompts twice without echo on a terminal. Otherwise it reads the first line of standard input.
 func (c *Call) newPassword(ctx context.Context, name string) ([]byte, error) {
 	f, ok := c.IO.In.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
@@ -129,10 +129,7 @@ func (c *Call) newPassword(ctx context.Context, name string) ([]byte, error) {
 		return bytes.TrimSuffix(line, []byte("\r")), err
 	}
 	var typed [2][]byte
-	for i, question := range []string{"New password for %s: ", "Retype the password: "} {
-		if i == 0 {
-			question = fmt.Sprintf(question, name)
-		}
+	for i, question := range []string{"New password for " + name + ": ", "Retype the password: "} {
 		fmt.Fprint(c.IO.Err, question)
 		var err error
 		typed[i], err = cli.Password(ctx, f)

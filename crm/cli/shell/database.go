@@ -11,12 +11,13 @@ import (
 	"systole/agents/mysql"
 	"systole/crm/api"
 	"systole/crm/cli/source"
+	"systole/crm/consensus/wake"
 	"systole/crm/exit"
 	"systole/crm/service/database"
 	"systole/crm/view/display"
 )
 
-// This file has "crm database".
+// This file implements "crm database" for MariaDB and MySQL replicas. The daemon does the work; these commands show it.
 
 func databaseCommands() []*Command {
 	return []*Command{
@@ -114,9 +115,10 @@ func (r rebuilding) request(ctx context.Context, task mysql.Task) (mysql.Seeding
 	return now, nil
 }
 
-// stageTimeouts is how long the command waits in the stages that depend on the cluster.
+// stageTimeouts limits the wait in the stages that depend on the cluster. The other stages have no limit.
 var stageTimeouts = map[mysql.Stage]time.Duration{mysql.StageReady: 2 * time.Minute, mysql.StageInstalled: time.Hour}
 
+// follow starts the rebuild, and polls and prints its progress until it ends.
 func (r rebuilding) follow(ctx context.Context) error {
 	var last mysql.Seeding
 	var since time.Time
@@ -134,15 +136,13 @@ func (r rebuilding) follow(ctx context.Context) error {
 		if timeout, bounded := stageTimeouts[now.Stage]; bounded && time.Since(since) > timeout {
 			return exit.Errorf(exit.Timeout, `the copy is complete, but %v is not ready yet; the rebuild ends by itself once the instance runs, so see "crm health"`, r)
 		}
-		select {
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, 250*time.Millisecond) {
 			return context.Cause(ctx)
-		case <-time.After(250 * time.Millisecond):
 		}
 	}
 }
 
-// reportStage reports a step.
+// reportStage prints a new stage, or returns the error of a failed one. At StageReady it cleans up the resource.
 func (r rebuilding) reportStage(ctx context.Context, now mysql.Seeding) error {
 	switch now.Stage {
 	case "":
@@ -158,6 +158,6 @@ func (r rebuilding) reportStage(ctx context.Context, now mysql.Seeding) error {
 	if now.Stage != mysql.StageReady {
 		return nil
 	}
-	_, err := r.client.Resource(ctx, api.ResourceRequest{Verb: api.ResourceCleanup, Resource: r.resource, Node: r.node}) // one that could not rejoin is stopped
+	_, err := r.client.Resource(ctx, api.ResourceRequest{Verb: api.ResourceCleanup, Resource: r.resource, Node: r.node}) // a replica that failed to rejoin stays stopped until then
 	return source.Coded(err)
 }

@@ -9,9 +9,9 @@ import (
 	"systole/crm/service/lvs/directors"
 )
 
-// Directors are the LVS directors of all nodes, or those of this one; alone says why.
-// Both crm monitor and crm lvs status show them.
-func (c *Call) Directors(ctx context.Context) (nodes []api.NodeDirectors, alone string, err error) {
+// Directors returns the state of the LVS directors (load balancers) on all nodes, for crm monitor and crm lvs status.
+// If the cluster cannot be queried, it returns only this node's directors, and localOnly gives the reason.
+func (c *Call) Directors(ctx context.Context) (nodes []api.NodeDirectors, localOnly string, err error) {
 	if c.Source.Live() {
 		client, err := c.Source.Client()
 		if err != nil {
@@ -21,12 +21,12 @@ func (c *Call) Directors(ctx context.Context) (nodes []api.NodeDirectors, alone 
 		refused, _ := errors.AsType[*api.Error](err)
 		switch {
 		case refused != nil && refused.Code == api.CodeNotConnected:
-			alone = "only the directors on this node were queried: " + source.Message(err)
-		case refused != nil && refused.Code == api.CodeSoftware: // its answer is 404
-			alone = "only the directors on this node were queried: the running daemon is from an older release"
+			localOnly = "only the directors on this node were queried: " + source.Message(err)
+		case refused != nil && refused.Code == api.CodeSoftware: // an older daemon answers 404
+			localOnly = "only the directors on this node were queried: the running daemon is from an older release"
 		default:
 			return nodes, "", source.Coded(err)
 		}
 	}
-	return []api.NodeDirectors{directors.Look(ctx, c.IO.Getenv("HA_RSCTMP"))}, alone, nil
+	return []api.NodeDirectors{directors.Look(ctx, c.IO.Getenv("HA_RSCTMP"))}, localOnly, nil
 }

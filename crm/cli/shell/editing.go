@@ -15,27 +15,26 @@ import (
 	"systole/crm/exit"
 )
 
-// editSession is a configuration session: what was read, and what has been made of it.
+// editSession is the configuration that "crm configure" is editing. Nothing reaches the CIB before [Shell.commit].
 type editSession struct {
-	base  *cib.CIB
+	base  *cib.CIB       // the CIB as it was read
 	from  *clitext.Draft // base's configuration
-	draft *clitext.Draft
-	// imported is a configuration that ran elsewhere: what agents here say of it are warnings.
+	draft *clitext.Draft // from, with the edits applied
+	// imported is true if XML was loaded. It may come from another cluster, so errors about agents become warnings.
 	imported bool
 	// predecessor is the CIB of the cluster whose running services this one takes over, or nil.
 	predecessor *cib.Element
-	// forceDeleted are the resources that delete --force has taken away.
+	// forceDeleted lists the resources that "delete --force" has removed. They may be committed while still running.
 	forceDeleted []string
-	// previewed is the configuration for which --dry-run has said what the cluster would do.
+	// previewed is the configuration that --dry-run has already previewed, so that it is not printed twice.
 	previewed *cib.Element
 }
 
-// changed tells whether there is something to commit.
 func (e *editSession) changed() bool {
 	return !cib.Equal(e.from.Configuration(), e.draft.Configuration())
 }
 
-// root is the document with the edited configuration.
+// root returns the whole CIB with the edited configuration.
 func (e *editSession) root() *cib.Element {
 	return withConfiguration(e.base.Root(), e.draft.Configuration())
 }
@@ -50,7 +49,7 @@ func withConfiguration(root, conf *cib.Element) *cib.Element {
 	return root.WithChildren(children...)
 }
 
-// openEdit opens the configuration, once for a session.
+// openEdit returns the session's editSession, and reads the CIB on first use.
 func (sh *Shell) openEdit(ctx context.Context) (*editSession, error) {
 	if sh.edit != nil {
 		return sh.edit, nil
@@ -65,8 +64,7 @@ func (sh *Shell) openEdit(ctx context.Context) (*editSession, error) {
 	return sh.edit, nil
 }
 
-// commit verifies and writes what was edited. Errors that the configuration had
-// before do not stand in the way of a change.
+// commit verifies and writes the edited configuration. Only new errors block it, and force overrides those.
 func (sh *Shell) commit(ctx context.Context, force bool) error {
 	e, err := sh.openEdit(ctx)
 	if err != nil || !e.changed() || sh.opts.dryRun && cib.Equal(e.previewed, e.draft.Configuration()) {
@@ -114,11 +112,9 @@ func (sh *Shell) commit(ctx context.Context, force bool) error {
 	return err
 }
 
-// errNotCommitted says that a commit was refused.
 var errNotCommitted = errors.New("nothing was committed")
 
-// verifyChanges checks the edited configuration, prints warnings that are new, and
-// returns the errors that are.
+// verifyChanges checks the edited configuration. It prints the new warnings, and returns the new errors.
 func (sh *Shell) verifyChanges(ctx context.Context, e *editSession) error {
 	found := verify.Check(ctx, e.root(), sh.Agents)
 	if len(found) == 0 {
@@ -130,7 +126,7 @@ func (sh *Shell) verifyChanges(ctx context.Context, e *editSession) error {
 		if fresh[i].Agent && e.imported {
 			fresh[i].Severity = cib.Warning
 		}
-		if fresh[i].Refused && sh.Source.Live() { // a file harms nobody
+		if fresh[i].Refused && sh.Source.Live() { // in a file it stays a warning
 			fresh[i].Severity = cib.Error
 		}
 	}
@@ -138,7 +134,7 @@ func (sh *Shell) verifyChanges(ctx context.Context, e *editSession) error {
 	return verify.Error(fresh)
 }
 
-// warningsShown bounds how many warnings are printed: a person reads no more.
+// warningsShown limits how many warnings are printed.
 const warningsShown = 40
 
 // WarnOfFindings prints the warnings among findings.
@@ -152,9 +148,8 @@ func (sh *Shell) WarnOfFindings(found []verify.Finding) {
 	}
 }
 
-// write commits the difference. When others have changed the configuration
-// meanwhile, both changes stand if they are about different objects; else the
-// commit is refused, unless forced.
+// write commits the edits as a patch. If someone else has changed the configuration since it was read, the two changes
+// are merged. If both touch the same object, the commit is refused unless forced.
 func (sh *Shell) write(ctx context.Context, e *editSession, force bool) (*cib.CIB, error) {
 	merge := func(root *cib.Element) (_ *cib.Element, err error) {
 		if e.predecessor != nil { // in the same commit, so that no plan sees the rules without the attributes
@@ -179,18 +174,18 @@ func (sh *Shell) write(ctx context.Context, e *editSession, force bool) (*cib.CI
 	return sh.store(ctx, sh.Source, proposal{Change: source.Change{Client: "crm configure"}, edit: merge, overrides: overrides{force, e.forceDeleted, e.imported}})
 }
 
-// conflictingObjects are the objects that both this session and somebody else changed.
+// conflictingObjects returns the objects that differ from the original both in this session's draft and in now.
 func conflictingObjects(e *editSession, now *clitext.Draft) []string {
 	mine, err1 := e.draft.Select([]string{"changed"}, e.from)
-	gone, err2 := e.from.Select([]string{"changed"}, e.draft) // deleted here, or changed
+	myDeleted, err2 := e.from.Select([]string{"changed"}, e.draft) // deleted here, or changed
 	theirs, err3 := now.Select([]string{"changed"}, e.from)
-	lost, err4 := e.from.Select([]string{"changed"}, now)
+	theirDeleted, err4 := e.from.Select([]string{"changed"}, now)
 	if err1 != nil || err2 != nil || err3 != nil || err4 != nil {
 		return nil // "changed" is a valid selection
 	}
 	var both []string
-	for _, id := range append(mine, gone...) {
-		if (slices.Contains(theirs, id) || slices.Contains(lost, id)) && !slices.Contains(both, id) {
+	for _, id := range append(mine, myDeleted...) {
+		if (slices.Contains(theirs, id) || slices.Contains(theirDeleted, id)) && !slices.Contains(both, id) {
 			both = append(both, id)
 		}
 	}

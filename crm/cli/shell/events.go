@@ -16,14 +16,16 @@ import (
 	"systole/crm/view/display"
 )
 
+// This file implements "crm history events", and parses the time options that it shares with "crm report".
+
 const (
-	// aroundWindow is how much of what came before and after --around shows.
+	// aroundWindow is how far before and after the given time --around extends.
 	aroundWindow = 5 * time.Minute
-	// defaultEventCount is how many events are told when no time is named.
+	// defaultEventCount is how many of the latest events are shown when no time is given.
 	defaultEventCount = 50
 )
 
-// What the help says of the options that name the ends of a stretch of time.
+// These are the help texts of the options that begin and end a time range.
 const (
 	fromUsage = "include events since this `time`: 3:00, \"yesterday 3:00\", -2h, 2026-03-09T04:05"
 	toUsage   = "include events until this `time`"
@@ -37,7 +39,7 @@ func eventFlags(fs *pflag.FlagSet) {
 	fs.String("resource", "", "show only events for this `resource`, its members, and the nodes it ran on")
 }
 
-// historyEvents are what happened in the cluster, in one time line.
+// historyEvents returns the events of all nodes in chronological order.
 func historyEvents(ctx context.Context, c *Call) ([]api.HistoryEvent, error) {
 	q, err := c.eventQuery()
 	if err != nil {
@@ -61,7 +63,7 @@ func historyEvents(ctx context.Context, c *Call) ([]api.HistoryEvent, error) {
 	return events, nil
 }
 
-// checkEventFilter refuses a node or resource that is neither configured nor named by any event, whatever its time.
+// checkEventFilter returns an error if --node or --resource is neither configured nor named by any event, at any time.
 func (c *Call) checkEventFilter(ctx context.Context, client *api.Client, q api.EventQuery) error {
 	if q.Node == "" && q.Resource == "" {
 		return nil
@@ -75,8 +77,10 @@ func (c *Call) checkEventFilter(ctx context.Context, client *api.Client, q api.E
 		events, err := client.Events(ctx, q)
 		return err == nil && len(events) == 0
 	}
-	if q.Resource != "" && cib.FindID(base.Section("resources"), status.BaseName(q.Resource)) == nil && base.Section("tags").Find(q.Resource) == nil &&
-		hasNoEvents(api.EventQuery{Resource: q.Resource, Last: 1}) {
+	configured := func(id string) bool {
+		return cib.FindID(base.Section("resources"), status.BaseName(id)) != nil || base.Section("tags").Find(id) != nil
+	}
+	if q.Resource != "" && !configured(q.Resource) && hasNoEvents(api.EventQuery{Resource: q.Resource, Last: 1}) {
 		return noResource(root, q.Resource)
 	}
 	if q.Node != "" && !slices.Contains(nodeNames(root), q.Node) && hasNoEvents(api.EventQuery{Node: q.Node, Last: 1}) {
@@ -85,7 +89,7 @@ func (c *Call) checkEventFilter(ctx context.Context, client *api.Client, q api.E
 	return nil
 }
 
-// printEvents prints a line for each event, in which ! marks what a person must know.
+// printEvents prints one line for each event, and marks warnings with "!".
 func printEvents(c *Call, events []api.HistoryEvent) error {
 	for _, e := range events {
 		mark := " "
@@ -97,7 +101,6 @@ func printEvents(c *Call, events []api.HistoryEvent) error {
 	return nil
 }
 
-// eventQuery reads the options.
 func (c *Call) eventQuery() (q api.EventQuery, err error) {
 	q.Node, _ = c.Flags.GetString("node")
 	q.Resource, _ = c.Flags.GetString("resource")
@@ -120,7 +123,7 @@ func (c *Call) eventQuery() (q api.EventQuery, err error) {
 	return q, nil
 }
 
-// timeRange reads a stretch of time from two options; a missing end is zero.
+// timeRange parses the two options named from and to. An option that is not set gives the zero time.
 func (c *Call) timeRange(from, to string) (since, until time.Time, err error) {
 	read := func(name string) (at time.Time) {
 		if text, _ := c.Flags.GetString(name); text != "" && err == nil {
@@ -136,7 +139,7 @@ func (c *Call) timeRange(from, to string) (since, until time.Time, err error) {
 	if until.IsZero() || !until.Before(since) {
 		return since, until, nil
 	}
-	// A time of day that is still to come was taken for yesterday's. After a beginning of today it is today's.
+	// ParsePast reads a time of day that is still to come as yesterday's. If the range begins today, use today's.
 	text, _ := c.Flags.GetString(to)
 	year, month, day := c.Now().Date()
 	today, err := isotime.ParsePast(text, time.Date(year, month, day, 23, 59, 59, 0, c.Now().Location()))
@@ -146,7 +149,6 @@ func (c *Call) timeRange(from, to string) (since, until time.Time, err error) {
 	return since, until, exit.Errorf(exit.Usage, "--%s is before --%s", to, from)
 }
 
-// describeRange says in words which time a query is about.
 func describeRange(q api.EventQuery) string {
 	text := ""
 	if !q.Since.IsZero() {

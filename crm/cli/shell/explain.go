@@ -21,7 +21,9 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// explainFlags are the options of crm explain.
+// This file implements "crm explain". Package explain computes the answer from the CIB; this file adds what only the
+// running daemon knows, and selects the scheduler input, also for "crm analyze".
+
 func explainFlags(fs *pflag.FlagSet) {
 	fs.String("on", "", "consider only this `node`")
 	fs.String("file", "", "use the CIB in `FILE`")
@@ -29,13 +31,13 @@ func explainFlags(fs *pflag.FlagSet) {
 	fs.Int("tries", explain.DefaultTries, "maximum number of changes to simulate when looking for suggestions; -1 disables suggestions")
 }
 
-// inputFlags choose a past decision instead of the present state.
+// inputFlags declares the options that select a saved scheduler input instead of the present state.
 func inputFlags(fs *pflag.FlagSet) {
 	fs.String("input", "", "use the saved scheduler input in `FILE`")
 	fs.Int("transition", 0, "use the saved input for transition `N`")
 }
 
-// explainResource says why a resource is where it is, why not elsewhere, and what would change that.
+// explainResource explains why a resource runs where it does, and suggests commands that would change that.
 func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
 	root, now, err := c.schedulerInput(ctx)
 	if err != nil {
@@ -52,11 +54,11 @@ func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
 	}
 	splitNotice := c.splitPairNotice(ctx, root)
 	if splitNotice != "" {
-		q.Tries = -1 // no change would be taken
+		q.Tries = -1 // no suggestions: a split pair accepts no changes
 	}
 	answer, err := explain.Ask(q)
 	if answer.Pair = splitNotice; err != nil && splitNotice != "" {
-		c.Warn("%s", splitNotice) // one that has booted alone knows no resources yet
+		c.Warn("%s", splitNotice) // a node that has booted alone knows no resources yet
 	}
 	if err != nil {
 		hint := didYouMean(q.Resource, resourceIDs(root))
@@ -66,13 +68,13 @@ func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
 		return answer, exit.With(exit.Of(err), fmt.Errorf("%w%s", err, hint))
 	}
 	if c.aboutLiveState() {
-		all, _ := c.Source.Problems(ctx) // the answer stands without them
+		all, _ := c.Source.Problems(ctx) // the answer is valid without them
 		dropConfirmations(answer.Fencings, all)
-		against := dropUnready(&answer, q, all)
+		reasons := dropUnready(&answer, q, all)
 		answer.Problems = slices.DeleteFunc(all, func(p problem.Problem) bool {
-			return p.Kind != problem.NoQuorum && !against[p.ID()] && !slices.ContainsFunc(answer.Accounts, func(a explain.Account) bool {
-				return slices.Contains(p.Resources, status.BaseName(a.Resource))
-			})
+			affects := func(a explain.Account) bool { return slices.Contains(p.Resources, status.BaseName(a.Resource)) }
+			relevant := p.Kind == problem.NoQuorum || reasons[p.ID()] || slices.ContainsFunc(answer.Accounts, affects)
+			return !relevant
 		})
 		if st, err := c.DaemonStatus(ctx); err == nil {
 			answer.Waits = waitsOf(answer, st.Transition)
@@ -81,7 +83,8 @@ func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
 	return answer, nil
 }
 
-// dropConfirmations removes each command that the daemon's problems do not offer. Only the daemon knows whether a lost node answers.
+// dropConfirmations removes each suggestion to confirm a fencing that the daemon's problems do not also make. Only the
+// daemon knows whether the lost node still answers.
 func dropConfirmations(fencings []explain.Fencing, problems []problem.Problem) {
 	for i, f := range fencings {
 		offers := func(p problem.Problem) bool { return p.Fix == problem.Fix{Action: problem.Confirm, Target: f.Node} }
@@ -91,9 +94,10 @@ func dropConfirmations(fencings []explain.Fencing, problems []problem.Problem) {
 	}
 }
 
-// dropUnready removes the suggestions that would move anything to a node that is not ready for it, and returns the IDs of the problems that say so.
+// dropUnready removes the suggestions that would move a resource to a node that is not ready for it. It returns the IDs
+// of the problems that were the reason.
 func dropUnready(answer *explain.Answer, q explain.Question, problems []problem.Problem) map[string]bool {
-	against := map[string]bool{}
+	reasons := map[string]bool{}
 	answer.Suggestions = slices.DeleteFunc(answer.Suggestions, func(s explain.Suggestion) bool {
 		objections := slices.DeleteFunc(slices.Clone(problems), func(p problem.Problem) bool { return !p.SpeaksAgainst(p.Subject, s.Node) })
 		if len(objections) == 0 {
@@ -104,13 +108,13 @@ func dropUnready(answer *explain.Answer, q explain.Question, problems []problem.
 		for _, p := range objections {
 			cloned := isCloned(q.Root, p.Subject) // clients would reach its instance
 			if slices.Contains(move.Starts[s.Node], p.Subject) || cloned {
-				against[p.ID()] = true
+				reasons[p.ID()] = true
 				unready = true
 			}
 		}
-		return unready && len(move.Stops) > 0 // the way to start what is down is worth knowing anyway
+		return unready && len(move.Stops) > 0 // keep a suggestion that stops nothing
 	})
-	return against
+	return reasons
 }
 
 func isCloned(root *cib.Element, primitive string) bool {
@@ -121,12 +125,12 @@ func isCloned(root *cib.Element, primitive string) bool {
 
 // waitsOf names the running actions that an answer's resource is waiting for.
 func waitsOf(answer explain.Answer, t api.TransitionStatus) (waits []string) {
-	isMeant := func(id string) bool {
+	isExplained := func(id string) bool {
 		return slices.ContainsFunc(answer.Accounts, func(a explain.Account) bool { return status.BaseName(a.Resource) == status.BaseName(id) })
 	}
 	for i, a := range t.Awaited {
-		holdsBack := slices.ContainsFunc(t.HeldBack, func(h api.HeldBack) bool { return h.By == i && isMeant(h.Resource) })
-		if !isMeant(a.Resource) && !holdsBack {
+		holdsBack := slices.ContainsFunc(t.HeldBack, func(h api.HeldBack) bool { return h.By == i && isExplained(h.Resource) })
+		if !isExplained(a.Resource) && !holdsBack {
 			continue
 		}
 		what := fmt.Sprintf("%s of %s on %s", a.Task, a.Resource, a.Node)
@@ -141,12 +145,13 @@ func waitsOf(answer explain.Answer, t api.TransitionStatus) (waits []string) {
 	return waits
 }
 
-// aboutLiveState says whether a question is about the running cluster as it is.
+// aboutLiveState reports whether the command is about the running cluster, and not a file or a past transition.
 func (c *Call) aboutLiveState() bool {
 	return c.Source.Live() && !slices.ContainsFunc([]string{"file", "input", "transition"}, c.Flags.Changed)
 }
 
-// splitPairNotice is the pair's sentence if the question is about the present, and this machine waits for proof that its peer is off.
+// splitPairNotice returns the daemon's description of a two-node cluster in which this node waits for proof that its
+// peer is off. It returns "" in all other states, and for a saved input.
 func (c *Call) splitPairNotice(ctx context.Context, root *cib.Element) string {
 	if !c.aboutLiveState() || len(nodeNames(root)) > 2 && pair.MachinesIn(root, c.Now()) == nil {
 		return ""
@@ -157,7 +162,7 @@ func (c *Call) splitPairNotice(ctx context.Context, root *cib.Element) string {
 	return ""
 }
 
-// schedulerInput is the CIB that a question is about, and the moment: the present ones, or those of a saved scheduler input.
+// schedulerInput returns the CIB and the time to schedule for: from --file, --input or --transition, or the present.
 func (c *Call) schedulerInput(ctx context.Context) (*cib.Element, time.Time, error) {
 	file, _ := c.Flags.GetString("file")
 	if input, _ := c.Flags.GetString("input"); input != "" {
@@ -186,7 +191,7 @@ func (c *Call) schedulerInput(ctx context.Context) (*cib.Element, time.Time, err
 	return base.Root(), plannedAt(base.Root(), c.Now()), nil
 }
 
-// parseSchedulerInput reads a saved input; a file without a date of its own was planned for at the time given.
+// parseSchedulerInput parses a saved input. otherwise is the time to use if the input records none.
 func parseSchedulerInput(doc []byte, otherwise time.Time) (*cib.Element, time.Time, error) {
 	saved, err := cib.ParseCIB(doc)
 	if err != nil {
@@ -195,8 +200,7 @@ func parseSchedulerInput(doc []byte, otherwise time.Time) (*cib.Element, time.Ti
 	return saved.Root(), plannedAt(saved.Root(), otherwise), nil
 }
 
-// plannedAt is the moment a document was planned for, which saved inputs tell in attribute execution-date, in seconds
-// since the epoch.
+// plannedAt returns the time in the attribute execution-date of a saved input, or otherwise if there is none.
 func plannedAt(root *cib.Element, otherwise time.Time) time.Time {
 	if at, err := strconv.ParseInt(root.Get("execution-date"), 10, 64); err == nil {
 		return time.Unix(at, 0).UTC()
@@ -204,7 +208,7 @@ func plannedAt(root *cib.Element, otherwise time.Time) time.Time {
 	return otherwise
 }
 
-// savedInput is the input of a transition as the daemon here keeps it; of several terms, the newest.
+// savedInput fetches the input of a transition from the local daemon. If several DC terms used the number, the newest wins.
 func (c *Call) savedInput(ctx context.Context, number int) (*cib.Element, time.Time, error) {
 	client, err := c.Source.Client()
 	if err != nil {

@@ -14,12 +14,12 @@ import (
 	"systole/crm/view/incident"
 )
 
-// This file shows the failover forecast.
+// This file prints the failover forecast of "crm health": what would happen to each service if its node failed now.
 
-// failoverRows bounds the table of crm health; its JSON has all services.
+// failoverRows limits the rows of the table. The JSON output has all services.
 const failoverRows = 40
 
-// failoverTable has a row for each service, the worst first.
+// failoverTable renders one row for each service, the worst first.
 func failoverTable(layout incident.Layout, a healthAnswer) string {
 	services := forecast.Wholes(a.Failover)
 	if len(services) == 0 {
@@ -29,7 +29,7 @@ func failoverTable(layout incident.Layout, a healthAnswer) string {
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "\nSERVICE\tNODE\tFAILOVER")
 	for _, s := range slices.SortedStableFunc(slices.Values(services), forecast.Compare)[:min(len(services), failoverRows)] {
-		if s.Verdict != forecast.AtRisk { // which blames the whole service
+		if s.Verdict != forecast.AtRisk { // the subject of AtRisk is already a service
 			s.Cause.Subject = a.index.UnitOrID(s.Cause.Subject)
 		}
 		outlook := s.Outlook()
@@ -51,7 +51,7 @@ func isDown(all []problem.Problem, service string) bool {
 	})
 }
 
-// votes returns the voters and the auxiliaries of a running cluster with more than two nodes; nil otherwise.
+// votes returns the voting nodes and the auxiliary (non-voting) nodes of a running cluster of more than two nodes, or nil.
 func (c *Call) votes(ctx context.Context) (voters quorum.Voters, auxiliaries []string) {
 	if !c.aboutLiveState() {
 		return nil, nil

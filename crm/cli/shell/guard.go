@@ -13,19 +13,19 @@ import (
 	"systole/crm/status"
 )
 
-// overrides is what a change may do that the guard would refuse.
+// overrides lists the exemptions from [Shell.guard] that a change has.
 type overrides struct {
-	force bool // any resource may go while it runs
-	// forceDeleted are the resources that may: delete --force has named them, or what they depend on.
+	force bool // any resource may be removed while it runs
+	// forceDeleted lists the resources that "delete --force" has removed. They may still be running.
 	forceDeleted []string
-	// imported is a whole document from elsewhere. It need not have the members, which the cluster keeps.
+	// imported is true for a whole document from elsewhere. It may omit member nodes, which the cluster keeps anyway.
 	imported bool
 }
 
-// guard refuses a configuration that lacks a resource that runs, or a member of the cluster. It looks at
-// the result, so it is the same for delete, rename, edit, erase, load, rollback and the commit of a copy.
+// guard refuses a change that removes a running resource or a member node from the configuration. It compares the CIB
+// before and after, so it covers delete, rename, edit, erase, load, rollback and shadow commits alike.
 func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *cib.Element, allow overrides) error {
-	if !to.Live() { // what a file says of running resources is history
+	if !to.Live() { // the status in a file is out of date
 		return nil
 	}
 	if gone := subtract(nodeNames(before), nodeNames(after)); len(gone) > 0 && !allow.imported {
@@ -40,7 +40,8 @@ func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *ci
 	s := status.Unpack(before, sh.Now())
 	var running, places []string
 	for _, id := range gone { // containers come before their members
-		if nodes := change.RunningOn(s, id); len(nodes) > 0 && !slices.ContainsFunc(running, func(outer string) bool { return contains(s, outer, change.FindResource(s, id)) }) {
+		inListedContainer := func(outer string) bool { return contains(s, outer, change.FindResource(s, id)) }
+		if nodes := change.RunningOn(s, id); len(nodes) > 0 && !slices.ContainsFunc(running, inListedContainer) {
 			running, places = append(running, id), append(places, id+" is running on "+strings.Join(nodes, ", "))
 		}
 	}
@@ -73,7 +74,7 @@ func refuseMemberRemoval(ctx context.Context, live *source.Source, nodes []strin
 	return nil
 }
 
-// subtract returns those of the names that are not among the others.
+// subtract returns the names that are not in others.
 func subtract(names, others []string) []string {
 	has := map[string]bool{}
 	for _, name := range others {

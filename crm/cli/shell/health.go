@@ -26,7 +26,7 @@ import (
 	"systole/resources/plaintext"
 )
 
-// This file shows the list of problems: as "crm health", below the status, and above an explanation.
+// This file implements "crm health", which is also a Nagios plugin, and prints the problems below "crm status".
 
 // healthAnswer is the output of crm health.
 type healthAnswer struct {
@@ -44,17 +44,17 @@ type healthAnswer struct {
 	// NotChecked is a list of what --check could not check, with the reasons.
 	NotChecked []string `json:"not_checked,omitempty"`
 
-	captions  map[string]string // by the name of a service
+	captions  map[string]string // the display text of each service, by its name
 	index     catalog.Index
-	notes     []string // of --check
-	unchecked []string // NotChecked for people
+	notes     []string // remarks from --check
+	unchecked []string // NotChecked as it is printed, grouped by reason
 }
 
 // healthStates are the states of a Nagios plugin, by their exit statuses.
 var healthStates = []string{"OK", "WARNING", "CRITICAL", "UNKNOWN"}
 
-// healthTimeout bounds the whole command, and checksTimeout its checks. Nagios ends a plugin after 10 s by default.
-// forecastTimeout bounds the forecast if problems have decided the verdict already.
+// healthTimeout limits the whole command, because Nagios kills a plugin after 10 s by default. checksTimeout limits
+// --check. forecastTimeout limits the failover forecast if problems have already decided the state.
 const (
 	healthTimeout   = 9 * time.Second
 	checksTimeout   = 7 * time.Second
@@ -101,7 +101,8 @@ func clusterHealth(ctx context.Context, c *Call) (healthAnswer, error) {
 	return a, exit.With(exit.Code(slices.Index(healthStates, a.State)), ErrJudged)
 }
 
-// awaitForecast may wait a moment for the first results, which the nodes get just after a change.
+// awaitForecast fetches the failover forecast. With mayWait it polls briefly while a condition is unknown, as just
+// after a change.
 func (c *Call) awaitForecast(ctx context.Context, mayWait bool) (forecast.Forecast, error) {
 	const firstResultsWithin, pause = 3 * time.Second, 250 * time.Millisecond
 	isUnknown := func(v forecast.Conditions) bool {
@@ -116,7 +117,7 @@ func (c *Call) awaitForecast(ctx context.Context, mayWait bool) (forecast.Foreca
 	}
 }
 
-// judgeHealth says OK only if there is no problem, and all checks that were asked for have come to a conclusion.
+// judgeHealth computes the result. The state is OK only if there is no problem and all requested checks have finished.
 func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []standby.Report) healthAnswer {
 	gaps := standby.Gaps(reports)
 	for _, gap := range gaps {
@@ -146,7 +147,7 @@ func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []sta
 	return a
 }
 
-// firstFalse returns the evidence against a condition, or "". A fault is seen some time before it is announced as a problem.
+// firstFalse returns the evidence of the first false condition, or "". Such a fault may not be listed as a problem yet.
 func firstFalse(all []forecast.Conditions) string {
 	for _, v := range all {
 		for _, c := range []forecast.Condition{v.Serving, v.Ready} {
@@ -158,8 +159,8 @@ func firstFalse(all []forecast.Conditions) string {
 	return ""
 }
 
-// notSeenServing has a line for each reason why it is not known whether services serve, unless a listed finding gives it.
-// If there is no problem, that includes a check that has no result yet.
+// notSeenServing explains, in one line for each reason, why it is unknown whether services answer their clients. It
+// skips reasons that are already in listed. If noProblem is true, it includes checks that have no result yet.
 func notSeenServing(all []forecast.Conditions, listed []readiness.Finding, noProblem bool) (lines []string) {
 	services := map[string][]string{}
 	for _, v := range all {
@@ -175,7 +176,7 @@ func notSeenServing(all []forecast.Conditions, listed []readiness.Finding, noPro
 	return lines
 }
 
-// byReason has one line for all resources that a node has left out for the same reason.
+// byReason formats findings, with one line for all resources that a node skipped for the same reason.
 func byReason(findings []readiness.Finding) (lines []string) {
 	const shown = 3
 	for i, f := range findings {
@@ -197,7 +198,7 @@ func byReason(findings []readiness.Finding) (lines []string) {
 	return lines
 }
 
-// describeFailover adds the captions and the basis. There is no basis without a promise, or for a file, which nobody checks.
+// describeFailover fills in a.captions and a.Basis. Basis stays empty for a CIB file, and if no service can fail over.
 func (c *Call) describeFailover(ctx context.Context, a *healthAnswer) {
 	if len(a.Failover) == 0 {
 		return
@@ -222,7 +223,7 @@ func (c *Call) describeFailover(ctx context.Context, a *healthAnswer) {
 	}
 }
 
-// checkStandbys has the nodes run their checks, if --check asks for that.
+// checkStandbys runs the standby checks if --check was given, and otherwise returns nil.
 func (c *Call) checkStandbys(ctx context.Context) []standby.Report {
 	if check, _ := c.Flags.GetBool("check"); !check {
 		return nil
@@ -232,7 +233,7 @@ func (c *Call) checkStandbys(ctx context.Context) []standby.Report {
 	return c.AskStandbys(ctx)
 }
 
-// AskStandbys has the nodes run their standby checks now. A failure to ask is a report too.
+// AskStandbys makes the nodes check now that they could take over. An error is returned as a report.
 func (c *Call) AskStandbys(ctx context.Context) (reports []standby.Report) {
 	client, err := c.Source.Client()
 	if err == nil {
@@ -244,7 +245,7 @@ func (c *Call) AskStandbys(ctx context.Context) (reports []standby.Report) {
 	return reports
 }
 
-// printHealth leaves out what does not help to end an outage, if a terminal has no room for it.
+// printHealth prints the result. If a critical result does not fit the terminal, it prints only the incidents, in brief.
 func printHealth(c *Call, a healthAnswer) error {
 	layout, height := c.screen()
 	text := healthText(layout, a)
@@ -259,7 +260,7 @@ func printHealth(c *Call, a healthAnswer) error {
 	return nil
 }
 
-// incidentsText begins with the verdict, which is the headline of the worst incident unless the command itself has failed.
+// incidentsText renders the problems, grouped into incidents. The first line is the worst one, or the command's own error.
 func incidentsText(layout incident.Layout, a healthAnswer) string {
 	all := incident.Group(a.Problems)
 	text := layout.Wrap("", a.State+": "+a.Summary)
@@ -300,8 +301,8 @@ func (c *Call) screen() (layout incident.Layout, height int) {
 	return layout, height
 }
 
-// TellProblems ends an output with those of the daemon's warnings that no problem repeats, and then with the incidents, the
-// worst last. Only critical ones go to standard output, where scripts look for the names of resources.
+// PrintProblems prints the daemon's warnings that no problem repeats, and then the incidents, the worst last. Only
+// critical incidents go to standard output, because scripts search it for the names of resources.
 func (c *Call) TellProblems(all []problem.Problem, warnings []string) {
 	layout, height := c.screen()
 	for _, w := range problem.Unquoted(all, warnings) {
@@ -321,14 +322,14 @@ func (c *Call) TellProblems(all []problem.Problem, warnings []string) {
 	}
 }
 
-// warnIfStale follows an output that shows resources where they last ran, although that node may be down.
+// warnIfStale warns that the output shows only the last known state, if a node is unreachable and may be down.
 func (c *Call) warnIfStale(ctx context.Context) {
 	if !c.Source.Live() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	all, _ := c.Source.Problems(ctx) // the output stands without them
+	all, _ := c.Source.Problems(ctx) // the output is valid without them
 	for _, p := range all {
 		nodeIsSilent := p.Kind == problem.NoQuorum || p.Kind == problem.PairWaits || p.Kind == problem.Unfenced
 		if nodeIsSilent && p.Severity == problem.Critical {

@@ -45,7 +45,7 @@ func (sh *Shell) help(c *Command) error {
 	return nil
 }
 
-// entry is a command in the list of its level, wrapped for a terminal.
+// entry formats the command's entry in the help of its level, wrapped to 80 columns.
 func (c *Command) entry() string {
 	const nameWidth, width = 20, 80
 	var lines []string
@@ -60,7 +60,6 @@ func (c *Command) entry() string {
 	return strings.Join(append(lines, line), "\n")
 }
 
-// optionUsages lists a command's own options.
 func (c *Command) optionUsages() string {
 	fs := pflag.NewFlagSet(c.Name, pflag.ContinueOnError)
 	if c.parent == nil {

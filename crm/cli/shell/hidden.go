@@ -14,13 +14,15 @@ import (
 	"systole/resources"
 )
 
-// mayContainSecret says whether a line that was typed may hold the value of a secret: such
-// lines are not kept in the history.
+// This file keeps secrets out of printed configurations and the command history, and restores masked values on commit.
+
+// mayContainSecret reports whether a typed line may contain a password or token. Such lines are not saved in the history.
 func mayContainSecret(line string) bool {
 	words := strings.Fields(line)
 	for i, w := range words {
 		name, value, assigned := strings.Cut(strings.Trim(strings.ToLower(w), `"'`), "=")
-		given := assigned && value != "" || i > 0 && words[i-1] == "set" || i > 1 && words[i-2] == "set" // "param db set password x", "secret set db password x"
+		afterSet := i > 0 && words[i-1] == "set" || i > 1 && words[i-2] == "set" // "param db set password x", "secret set db password x"
+		given := assigned && value != "" || afterSet
 		if given && redact.Named(name) {
 			return true
 		}
@@ -31,8 +33,7 @@ func mayContainSecret(line string) bool {
 	return redact.Text(line) != line
 }
 
-// secrets returns the values of a configuration that must be masked when it is printed. Without a CIB to read, or without the
-// agents, it goes by the names alone.
+// secrets returns the values to mask when d is printed. If agent metadata is unavailable, it goes by parameter names.
 func (sh *Shell) secrets(ctx context.Context, d *clitext.Draft) redact.Secrets {
 	var now *cib.Element
 	if sh.edit != nil {
@@ -49,8 +50,8 @@ func (sh *Shell) secrets(ctx context.Context, d *clitext.Draft) redact.Secrets {
 	}))
 }
 
-// unmaskSecrets gives an edited configuration the values back that show hid from the text it was
-// made of. Its error names one that was never known.
+// unmaskSecrets replaces each masked value in edited, as printed by "configure show", with the real value from before.
+// It returns an error if the real value is missing or ambiguous.
 func unmaskSecrets(before, edited *cib.Element) (*cib.Element, error) {
 	known := map[string][]string{}
 	mapNVPairs(before, "", func(place, condition string, nv *cib.Element) *cib.Element {
@@ -77,9 +78,9 @@ func unmaskSecrets(before, edited *cib.Element) (*cib.Element, error) {
 	return edited, nil
 }
 
-// mapNVPairs replaces every nvpair and recipient by what f makes of it. The place of a pair is the object it belongs to,
-// the operation if it is one's, and its name: ids of sets may be regenerated. The ids of recipients are numbered from the first,
-// so their place includes how many there are.
+// mapNVPairs replaces every <nvpair> and alert <recipient> below e with the result of f. place identifies the value
+// across an edit, which may regenerate the IDs of sets: it consists of the object, the operation if any, and the name,
+// as in "db password". Recipient IDs are numbered by position, so their place includes the number of recipients.
 func mapNVPairs(e *cib.Element, place string, f func(place, condition string, nv *cib.Element) *cib.Element) *cib.Element {
 	switch e.Name() {
 	case "instance_attributes", "meta_attributes", "utilization", "operations", "configuration":
@@ -105,7 +106,7 @@ func mapNVPairs(e *cib.Element, place string, f func(place, condition string, nv
 	return e
 }
 
-// conditionOf tells a set from the other sets of its object, which may have values for other nodes.
+// conditionOf returns a key made of a set's score and rules. It distinguishes sets that hold values for different nodes.
 func conditionOf(set *cib.Element) string {
 	condition := " " + set.Name() + set.Get("score")
 	for rule := range set.Each("rule") {

@@ -15,7 +15,8 @@ import (
 	"systole/crm/view/display"
 )
 
-// configureHistory lists the configuration's changes, newest first.
+// This file implements "crm configure history", "diff" and "rollback", which use the versions that the daemon keeps.
+
 func configureHistory(ctx context.Context, c *Call) ([]api.Change, error) {
 	client, err := c.Source.Client()
 	if err != nil {
@@ -36,7 +37,7 @@ func printHistory(c *Call, changes []api.Change) error {
 	return nil
 }
 
-// atVersion is the configuration at a version of the history ("0.12" or "12").
+// atVersion fetches the configuration at a version such as "0.12" or "12".
 func (sh *Shell) atVersion(ctx context.Context, version string) (*clitext.Draft, error) {
 	switch parts := strings.Split(version, "."); len(parts) {
 	case 1:
@@ -75,8 +76,7 @@ func showVersion(ctx context.Context, c *Call, version string, selection []strin
 	return nil
 }
 
-// configureDiff prints what differs: between two versions, between one and the
-// present, or, without arguments, what would be committed.
+// configureDiff compares two versions, or one version with the draft. Without arguments it returns the uncommitted changes.
 func configureDiff(ctx context.Context, c *Call) ([]difference, error) {
 	e, err := c.openEdit(ctx)
 	if err != nil {
@@ -142,7 +142,7 @@ func printDifferences(c *Call, all []difference) error {
 	return nil
 }
 
-// describeDifferences has the old form with -, the new one with +.
+// describeDifferences renders the old text with "-" before each line, and the new text with "+".
 func describeDifferences(all []difference) string {
 	var text strings.Builder
 	for _, d := range all {
@@ -156,7 +156,7 @@ func describeDifferences(all []difference) string {
 	return text.String()
 }
 
-// configureRollback makes an old configuration the present one; nodes stay as they are.
+// configureRollback replaces the draft with an old configuration, but keeps the present nodes.
 func configureRollback(ctx context.Context, c *Call) error {
 	old, err := c.atVersion(ctx, c.Args[0])
 	if err != nil {

@@ -11,12 +11,15 @@ import (
 	"systole/crm/status"
 )
 
-// unmanageAttr is a meta attribute that keeps the cluster's hands off a resource. Somebody has set it for a reason, so
-// a command about one hold ends another only if it is forced.
+// This file implements the commands manage, unmanage and maintenance, which stop and resume the management of resources.
+
+// unmanageAttr is a meta attribute that stops the cluster from managing a resource: is-managed=false or
+// maintenance=true. An administrator sets each for a reason, so a command about one attribute clears the other only
+// with crm -F.
 type unmanageAttr struct {
 	name           string
-	unmanagedValue bool   // the value that does so
-	undoCommand    string // the command that ends it, with %s for the resource
+	unmanagedValue bool   // the value that stops management
+	undoCommand    string // the command that resumes it, with %s for the resource
 }
 
 var (
@@ -24,15 +27,16 @@ var (
 	inMaintenance = unmanageAttr{"maintenance", true, "crm resource maintenance %s off"}
 )
 
-// unmanages says whether a value of the attribute holds.
-func (h unmanageAttr) unmanages(value string) bool {
+// unmanages reports whether this value of the attribute stops management.
+func (attr unmanageAttr) unmanages(value string) bool {
 	truth, ok := cib.ParseBool(value)
-	return ok && truth == h.unmanagedValue
+	return ok && truth == attr.unmanagedValue
 }
 
-// setUnmanaged begins or ends a hold on resources. With crm -F it takes the rivals away, and ending it also ends that of members.
-func (c *Call) setUnmanaged(ctx context.Context, words []string, h unmanageAttr, on bool, conflicting ...unmanageAttr) error {
-	spare := h.unmanages
+// setUnmanaged sets attr so that management of the resources stops (on) or resumes. With crm -F it also deletes the
+// conflicting attributes, and resuming overrides the members' own values too.
+func (c *Call) setUnmanaged(ctx context.Context, words []string, attr unmanageAttr, on bool, conflicting ...unmanageAttr) error {
+	spare := attr.unmanages
 	if c.opts.force && !on {
 		spare = nil
 	}
@@ -46,7 +50,7 @@ func (c *Call) setUnmanaged(ctx context.Context, words []string, h unmanageAttr,
 				root = dropMeta(root, e.ID(), other.name)
 			}
 		}
-		return withMeta(root, id, h.name, strconv.FormatBool(on == h.unmanagedValue), spare, c.Now())
+		return withMeta(root, id, attr.name, strconv.FormatBool(on == attr.unmanagedValue), spare, c.Now())
 	}, nil)
 	if !on {
 		c.warnIfUnmanaged(after, ids)
@@ -54,7 +58,7 @@ func (c *Call) setUnmanaged(ctx context.Context, words []string, h unmanageAttr,
 	return err
 }
 
-// warnIfUnmanaged names what keeps the cluster's hands off the resources. root may be nil.
+// warnIfUnmanaged warns of each setting that leaves one of the resources unmanaged. root may be nil.
 func (sh *Shell) warnIfUnmanaged(root *cib.Element, ids []string) {
 	if root == nil {
 		return
@@ -71,20 +75,20 @@ func (sh *Shell) warnIfUnmanaged(root *cib.Element, ids []string) {
 	}
 }
 
-// unmanagedReasons says who is held by what, and how that ends, for a primitive and the resources around it.
+// unmanagedReasons explains why a primitive is unmanaged. Each reason names the outermost resource with the setting.
 func unmanagedReasons(s *status.Status, r *status.Resource) (why []string) {
 	if s.Options.Maintenance {
 		return []string{"any resources because maintenance mode is on; to turn it off, run crm maintenance off"}
 	}
-	for _, h := range []unmanageAttr{unmanaged, inMaintenance} {
-		if r.Managed || !h.unmanages(r.Meta[h.name]) {
+	for _, attr := range []unmanageAttr{unmanaged, inMaintenance} {
+		if r.Managed || !attr.unmanages(r.Meta[attr.name]) {
 			continue
 		}
 		origin := r
-		for origin.Parent != status.NoRes && h.unmanages(s.Resources[origin.Parent].Meta[h.name]) {
+		for origin.Parent != status.NoRes && attr.unmanages(s.Resources[origin.Parent].Meta[attr.name]) {
 			origin = &s.Resources[origin.Parent]
 		}
-		why = append(why, fmt.Sprintf("%s because the resource has %s=%t; to undo that setting, run %s", origin.BaseID, h.name, h.unmanagedValue, fmt.Sprintf(h.undoCommand, origin.BaseID)))
+		why = append(why, fmt.Sprintf("%s because the resource has %s=%t; to undo that setting, run %s", origin.BaseID, attr.name, attr.unmanagedValue, fmt.Sprintf(attr.undoCommand, origin.BaseID)))
 	}
 	return why
 }
@@ -108,7 +112,7 @@ func resourceMaintenance(ctx context.Context, c *Call) error {
 	return c.setUnmanaged(ctx, c.Args[:1], inMaintenance, on, unmanaged)
 }
 
-// maintenance is maintenance on and off, of the resources named or else of the whole cluster.
+// maintenance makes "crm maintenance on" or "off", for the named resources or else for the whole cluster.
 func maintenance(on bool) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		if len(c.Args) > 0 {

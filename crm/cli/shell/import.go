@@ -26,7 +26,8 @@ import (
 	"systole/resources/plaintext"
 )
 
-// importCommands are those of the level import: one for each program whose configuration can be read.
+// This file implements "crm import". It reads the files and prints the report; the importer packages do the conversion.
+
 func importCommands() []*Command {
 	const report = "The command writes the configuration to standard output or to a file, as a script for crm -f. With --load, it commits the configuration to the cluster instead. " +
 		"The report on standard error gives the result for every input line: imported unchanged (\"taken over\"), changed (and how), not needed, or not supported (and why). It ends with what a crash will do. " +
@@ -64,7 +65,7 @@ func piranhaFlags(fs *pflag.FlagSet) {
 	fs.String("backup", "", "the `NODE` that was the backup director")
 }
 
-// importWith reads a source of some kind, reports, and passes on what became of it.
+// importWith makes an import command from a converter. The command prints the report, and writes or loads the result.
 func importWith(read func(*Call) (importer.Result, error)) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		load, _ := c.Flags.GetBool("load")
@@ -112,7 +113,7 @@ func importWith(read func(*Call) (importer.Result, error)) func(context.Context,
 	}
 }
 
-// printCrashOutlook ends the report with what a crash will do. After a load, the options that the cluster has kept count.
+// printCrashOutlook prints what a node crash will do. After --load it uses the cluster's options, which may have been kept.
 func printCrashOutlook(ctx context.Context, c *Call, r importer.Result, loaded bool) error {
 	draft := clitext.NewDraft(nil)
 	if loaded && !c.opts.dryRun {
@@ -133,7 +134,7 @@ func printCrashOutlook(ctx context.Context, c *Call, r importer.Result, loaded b
 	return nil
 }
 
-// readCancelable returns what read does, or an error as soon as ctx is done. Reading changes nothing, so it can be left behind.
+// readCancelable runs read, but returns as soon as ctx is done. read changes nothing, so it can be abandoned.
 func readCancelable(ctx context.Context, read func() (importer.Result, error)) (importer.Result, error) {
 	var r importer.Result
 	done := make(chan error, 1)
@@ -156,7 +157,7 @@ const importHeading = keepOptions + `: if the cluster already has resources, crm
 # without fencing. Configure a fence device before you add file systems or databases.
 `
 
-// loadImported commits a configuration. The cluster's own options stay.
+// loadImported commits an imported configuration, but keeps the cluster's own options.
 func loadImported(ctx context.Context, c *Call, config importer.Config) error {
 	e, err := c.openEdit(ctx)
 	if err != nil {
@@ -222,7 +223,7 @@ func importCIB(c *Call) (importer.Result, error) {
 	return oldcib.Import(oldcib.Source{File: f, Cluster: cluster, Names: resolveHost, Now: c.Now()}), err
 }
 
-// importHaCf reads the second argument, if there is one.
+// importHaCf reads Heartbeat's ha.cf from the second argument, if there is one.
 func importHaCf(c *Call) (importer.File, error) {
 	if len(c.Args) < 2 {
 		return importer.File{}, nil
@@ -245,7 +246,7 @@ func importPiranha(c *Call) (r importer.Result, err error) {
 	return piranha.Import(src), err
 }
 
-// importFile reads a source that is not Piranha's.
+// importFile reads an input file. It refuses Piranha's lvs.cf, which has its own command.
 func importFile(c *Call, name string, format importer.Format) (importer.File, error) {
 	f, err := anyImportFile(c, name, format)
 	if err == nil && piranha.Is(f.Text) {
@@ -270,7 +271,7 @@ func wrongFile(err error) error {
 	return exit.Errorf(exit.DataErr, "%w\nnothing was written; check the file name, or get the full report with crm -F", err)
 }
 
-// resolveHost looks a name up, for what an old configuration calls by its name. IPv4 comes first.
+// resolveHost resolves a host name from an imported file, and prefers an IPv4 address.
 func resolveHost(host string) (netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()

@@ -11,9 +11,10 @@ import (
 	"systole/crm/cli/source"
 )
 
-// includeOpener gives the files that the configuration in the file top names. One that came from another
-// machine with its included files names them by their place there: they are looked for beside it,
-// and a file of this machine is not taken for one of that machine.
+// This file resolves the include directives in the files of "crm import". Those files are often copies from another
+// machine, so an absolute path is first searched for next to the copy.
+
+// includeOpener returns the function that opens included files. top is the main file, and node is the machine it came from.
 func includeOpener(node, top string) importer.Opener {
 	return func(from, name string) ([]importer.File, error) {
 		pattern, guessed, err := resolveInclude(top, from, name, isOtherHost(node))
@@ -40,7 +41,7 @@ func includeOpener(node, top string) importer.Opener {
 	}
 }
 
-// isOtherHost tells whether a node is another machine than this one.
+// isOtherHost reports whether node is set and is not this machine.
 func isOtherHost(node string) bool {
 	host, err := os.Hostname()
 	here, _, _ := strings.Cut(host, ".")
@@ -48,27 +49,29 @@ func isOtherHost(node string) bool {
 	return err == nil && node != "" && !strings.EqualFold(node, here)
 }
 
-// configDirs are the folders of the old programs, for which the folder of a copied configuration stands.
+// configDirs lists the usual directories of the imported programs. The directory of a copied file takes their place.
 var configDirs = []string{"/etc/keepalived/", "/usr/local/etc/keepalived/", "/etc/ha.d/"}
 
-// resolveInclude is where a file that from names is on this machine.
+// resolveInclude returns the local pattern for name, which the file from includes. For example,
+// /etc/keepalived/conf.d/* in /tmp/a/keepalived.conf becomes /tmp/a/conf.d/*. guessed is true if only the end of the
+// path matched. If top was copied from another machine, this machine's own file of that name is refused.
 func resolveInclude(top, from, name string, copied bool) (pattern string, guessed bool, err error) {
 	if !filepath.IsAbs(name) {
 		return filepath.Join(filepath.Dir(from), name), false, nil
 	}
 	dir := filepath.Dir(top)
 	here, err := filepath.Abs(dir)
-	if err != nil || strings.HasPrefix(name, here+"/") || strings.HasPrefix(here, "/etc/") { // no copy
+	if err != nil || strings.HasPrefix(name, here+"/") || strings.HasPrefix(here, "/etc/") { // top is the original, not a copy
 		return name, false, nil
 	}
-	for _, home := range configDirs {
-		rest, below := strings.CutPrefix(name, home)
+	for _, configDir := range configDirs {
+		rest, below := strings.CutPrefix(name, configDir)
 		if beside := filepath.Join(dir, rest); below && (len(matches(beside)) > 0 || mayBeEmpty(beside)) {
 			return beside, false, nil
 		}
 	}
 	for tail := name; tail != ""; _, tail, _ = strings.Cut(strings.TrimPrefix(tail, "/"), "/") {
-		// What matches the including file is about another folder, whose files only have similar names.
+		// A pattern that matches the including file itself was meant for another directory.
 		beside := filepath.Join(filepath.Dir(from), tail)
 		if found := matches(beside); len(found) > 0 && !slices.Contains(found, filepath.Clean(from)) {
 			return beside, true, nil
@@ -80,7 +83,7 @@ func resolveInclude(top, from, name string, copied bool) (pattern string, guesse
 	return name, false, nil
 }
 
-// mayBeEmpty tells whether a pattern may match nothing: it has wildcards, and its folder is there.
+// mayBeEmpty reports whether a pattern may match nothing without an error: it has wildcards, and its directory exists.
 func mayBeEmpty(pattern string) bool {
 	_, err := os.Stat(filepath.Dir(pattern))
 	return err == nil && strings.ContainsAny(pattern, "*?[{")
@@ -91,7 +94,7 @@ func matches(pattern string) []string {
 	return names
 }
 
-// glob expands a pattern as a shell does: with braces, and no wildcard matches the dot that begins a name.
+// glob expands a pattern as a shell does: it supports braces, and a wildcard does not match a leading dot.
 func glob(pattern string) (all []string, err error) {
 	for _, p := range expandBraces(pattern) {
 		names, err := filepath.Glob(p)
@@ -103,7 +106,7 @@ func glob(pattern string) (all []string, err error) {
 	return all, nil
 }
 
-// matchesHiddenFile tells whether a part of a name begins with a dot that its pattern does not have.
+// matchesHiddenFile reports whether an element of name begins with a dot, while that element of pattern does not.
 func matchesHiddenFile(pattern, name string) bool {
 	for ; name != filepath.Dir(name); pattern, name = filepath.Dir(pattern), filepath.Dir(name) {
 		if filepath.Base(name)[0] == '.' && filepath.Base(pattern)[0] != '.' {
@@ -113,10 +116,10 @@ func matchesHiddenFile(pattern, name string) bool {
 	return false
 }
 
-// maxBraces bounds how many patterns one with braces stands for.
+// maxBraces limits how many patterns one brace expansion yields.
 const maxBraces = 1000
 
-// expandBraces expands {a,b} as csh does, also within each other.
+// expandBraces expands {a,b} as csh does, including nested braces.
 func expandBraces(pattern string) []string {
 	open := strings.IndexByte(pattern, '{')
 	if open < 0 {

@@ -10,11 +10,11 @@ import (
 	"systole/crm/exit"
 )
 
-// crmshAdvice says what to do in place of some words of crmsh that crm does not have.
+// crmshAdvice says what to use instead of commands or options of crmsh (Pacemaker's shell) that crm does not have.
 type crmshAdvice struct {
 	after  string // the level or command before them, "" at the top
 	words  string // commands or options, separated by blanks
-	advice string // commands stand between backticks
+	advice string // with commands in backticks
 }
 
 const (
@@ -22,7 +22,7 @@ const (
 	beQuiet     = "send standard output to /dev/null"
 )
 
-// crmshOnly has all such words. Errors and the page of the reference are made from it.
+// crmshOnly lists all such commands and options. Both the error messages and a page of the manual are generated from it.
 var crmshOnly = []crmshAdvice{
 	{"", "corosync", "Systole does not use Corosync: `crm cluster status` shows the members, `crm cluster link` shows the links, and the settings are in systole.conf"},
 	{"", "script", "use `crm template`, which sets up a complete service"},
@@ -73,7 +73,7 @@ var crmshOnly = []crmshAdvice{
 	{"report", "-d -Z", "the report is always a new archive: unpack or delete it yourself"},
 }
 
-// crmshOnlyError returns an error with the substitute for a word after this level or command; nil if there is none.
+// crmshOnlyError returns an error with advice if word, typed after c, exists only in crmsh. Otherwise it returns nil.
 func (c *Command) crmshOnlyError(word string) error {
 	path := strings.Join(c.path(), " ")
 	for _, s := range crmshOnly {
@@ -84,7 +84,7 @@ func (c *Command) crmshOnlyError(word string) error {
 	return nil
 }
 
-// crmshOnlyOptionError is [Command.instead] for the option that a parser's error calls unknown.
+// crmshOnlyOptionError is [Command.crmshOnlyError] for the unknown option in an error from pflag.
 func (c *Command) crmshOnlyOptionError(err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		return c.crmshOnlyError(dashed(unknown.GetSpecifiedName()))
@@ -92,7 +92,6 @@ func (c *Command) crmshOnlyOptionError(err error) error {
 	return nil
 }
 
-// stripBackticks is an advice without its markup.
 func stripBackticks(advice string) string { return strings.ReplaceAll(advice, "`", "") }
 
 // dashed is the name of an option as it is typed.
@@ -103,7 +102,7 @@ func dashed(name string) string {
 	return "--" + name
 }
 
-// CrmshPage is the page of the reference that lists the substitutes.
+// CrmshPage renders the table crmshOnly as a Markdown page of the manual.
 func CrmshPage() string {
 	var b strings.Builder
 	b.WriteString("# Unsupported crmsh commands and options\n\nIf you use one of these crmsh commands or options, `crm` prints the advice shown and exits with status 64. " +

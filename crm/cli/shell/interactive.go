@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -15,7 +16,7 @@ import (
 	"systole/crm/exit"
 )
 
-// interactive is a session with a person: prompt, history, completion.
+// interactive runs the read-eval loop on a terminal, with line editing, history and tab completion.
 func (sh *Shell) interactive(ctx context.Context) error {
 	line := liner.NewLiner()
 	defer line.Close()
@@ -28,7 +29,7 @@ func (sh *Shell) interactive(ctx context.Context) error {
 	})
 	history := sh.historyFile()
 	if b, err := os.ReadFile(history); err == nil {
-		lines := slices.DeleteFunc(strings.SplitAfter(string(b), "\n"), mayContainSecret) // an earlier release kept them
+		lines := slices.DeleteFunc(strings.SplitAfter(string(b), "\n"), mayContainSecret) // an earlier release saved such lines
 		_, _ = line.ReadHistory(strings.NewReader(strings.Join(lines, "")))               // a damaged history is no reason not to start
 	}
 	for !sh.quit && ctx.Err() == nil {
@@ -56,7 +57,7 @@ func (sh *Shell) interactive(ctx context.Context) error {
 	return nil
 }
 
-// prompted reads one logical line: a backslash at the end asks for more.
+// prompted reads one logical line. A trailing backslash continues it.
 func (sh *Shell) prompted(line *liner.State) (string, error) {
 	text, err := line.Prompt(sh.prompt())
 	for err == nil && strings.HasSuffix(text, "\\") {
@@ -67,7 +68,7 @@ func (sh *Shell) prompted(line *liner.State) (string, error) {
 	return text, err
 }
 
-// typedLine runs what a person typed; errors end nothing.
+// typedLine runs the commands of a typed line. It prints errors, and the session continues.
 func (sh *Shell) typedLine(ctx context.Context, text string) {
 	statements, err := clitext.Statements(text)
 	if err != nil {
@@ -77,14 +78,14 @@ func (sh *Shell) typedLine(ctx context.Context, text string) {
 	for _, s := range statements {
 		if err := sh.run(ctx, s); err != nil && !errors.Is(err, ErrTold) {
 			if e, ok := errors.AsType[*clitext.SyntaxError](err); ok {
-				e.Line = 0 // there is only the one
+				e.Line = 0 // a line number would be noise
 			}
 			sh.Complain(err)
 		}
 	}
 }
 
-// prompt names the CIB and the level.
+// prompt returns a prompt such as "crm(live)configure# ".
 func (sh *Shell) prompt() string {
 	name := "live"
 	switch p := sh.Source.Place(); p.Kind {
@@ -96,16 +97,12 @@ func (sh *Shell) prompt() string {
 	return "crm(" + name + ")" + strings.Join(sh.level.path(), " ") + "# "
 }
 
-// historyFile is where the history is kept between sessions.
 func (sh *Shell) historyFile() string {
-	base := sh.IO.Getenv("XDG_STATE_HOME")
-	if base == "" {
-		base = filepath.Join(sh.IO.Getenv("HOME"), ".local", "state")
-	}
+	base := cmp.Or(sh.IO.Getenv("XDG_STATE_HOME"), filepath.Join(sh.IO.Getenv("HOME"), ".local", "state"))
 	return filepath.Join(base, "systole", "crm_history")
 }
 
-// completeLine proposes words for the end of a line.
+// completeLine returns the completions for the last word of text, and the text before that word.
 func (sh *Shell) completeLine(ctx context.Context, text string) (head string, candidates []string) {
 	words := strings.Fields(text)
 	last := ""
@@ -126,7 +123,7 @@ func (sh *Shell) completeLine(ctx context.Context, text string) (head string, ca
 	return head, slices.Compact(candidates)
 }
 
-// candidates are the words that may follow.
+// candidates returns the completions for the word that follows words.
 func (sh *Shell) candidates(ctx context.Context, words []string) []string {
 	at := sh.level
 	for i, w := range words {
@@ -149,7 +146,7 @@ func (sh *Shell) candidates(ctx context.Context, words []string) []string {
 	return list
 }
 
-// argument are candidates for a command's next argument.
+// argument returns the completions for a command's next argument.
 func (c *Command) argument(ctx context.Context, sh *Shell, before []string) []string {
 	if c.Complete == nil {
 		return nil
@@ -157,7 +154,7 @@ func (c *Command) argument(ctx context.Context, sh *Shell, before []string) []st
 	return c.Complete(ctx, sh, before)
 }
 
-// complete is `crm complete WORD…`: what the shells' completion scripts call.
+// complete implements "crm complete WORD…", which the completion scripts call.
 func complete(ctx context.Context, c *Call) error {
 	words := c.Args
 	last := ""
@@ -183,7 +180,7 @@ func completion(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// completionScripts ask crm itself for candidates, so that they never grow old.
+// completionScripts holds the script for each shell. The scripts call "crm complete", so they never go out of date.
 var completionScripts = map[string]string{
 	"bash": `# bash completion for crm; put it into /usr/share/bash-completion/completions/crm
 _crm() {

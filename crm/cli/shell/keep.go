@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,12 +13,10 @@ import (
 	"systole/crm/options"
 )
 
-// keepOptions begins a comment line of scripts that bring options for a new cluster: those
-// of a cluster that has something to lose stay as they are. Examples, templates and
-// imports have it; what people write themselves says what they want.
+// keepOptions is a comment line that marks a generated script (an example, a template or an import). The cluster
+// options in such a script are meant for a new cluster, and must not override those of a cluster that is in use.
 const keepOptions = "# keep-options"
 
-// hasKeepOptions tells whether a script has the line.
 func hasKeepOptions(text string) bool {
 	for line := range strings.Lines(text) {
 		if strings.HasPrefix(line, keepOptions) {
@@ -27,18 +26,17 @@ func hasKeepOptions(text string) bool {
 	return false
 }
 
-// keepClusterOptions gives the draft the options of the CIB before, and says which.
+// keepClusterOptions applies [mergeOptions] to the draft, and prints which options were left unchanged.
 func (sh *Shell) keepClusterOptions(e *editSession, before *cib.Element) {
 	conf, notes := mergeOptions(before, e.draft.Configuration())
 	e.draft.Replace(conf)
-	for _, n := range notes {
-		sh.Info("%s", n)
-	}
+	sh.infoEach(notes)
 }
 
-// mergeOptions gives an edited configuration the options of the CIB before. notes name what the edited
-// one would have set, with the command that does. A cluster without resources takes
-// what it has no value for; but where there are fence devices, fencing stays on, and a takeover that was meant to replace it is left out.
+// mergeOptions returns edited with the properties and defaults of root restored. A new option from edited is accepted
+// only if it merely states the default, or if the cluster has no services yet. Even then, a cluster with fence devices
+// keeps fencing on, and does not accept a two-node-takeover that would replace fencing. notes has a message for each
+// rejected option, with the command that sets it.
 func mergeOptions(root, edited *cib.Element) (conf *cib.Element, notes []string) {
 	runs, fences := verify.InUse(root)
 	before := root.Child("configuration")
@@ -46,42 +44,45 @@ func mergeOptions(root, edited *cib.Element) (conf *cib.Element, notes []string)
 	onlyHastensAddresses := wanted.Fencing() && wanted.Text("two-node-takeover") == "addresses"
 	keepsTakeover := fences && !onlyHastensAddresses
 	conf = edited
-	for _, place := range []struct{ statement, section string }{{"property", "crm_config"}, {"rsc_defaults", "rsc_defaults"}, {"op_defaults", "op_defaults"}} {
+	places := []struct{ statement, section string }{
+		{"property", "crm_config"}, {"rsc_defaults", "rsc_defaults"}, {"op_defaults", "op_defaults"},
+	}
+	for _, place := range places {
 		tag := change.OptionSections[place.section].Tag
 		old, now := before.Child(place.section), edited.Child(place.section)
 		if now == nil || cib.Equal(old, now) {
 			continue
 		}
-		section := old
-		if section == nil {
-			section = cib.New(place.section)
-		}
+		section := cmp.Or(old, cib.New(place.section))
 		for set := range now.Each(tag) {
-			var taken []*cib.Element
+			var accepted []*cib.Element
 			for nv := range set.Each("nvpair") {
 				name, value := nv.Get("name"), nv.Get("value")
-				has := change.Find(old, change.Attr{Tag: tag, Name: name})
+				existing := change.Find(old, change.Attr{Tag: tag, Name: name})
 				on, _ := cib.ParseBool(value)
+				weakensFencing := fences && !on && options.Name(name) == options.Name("stonith-enabled") ||
+					keepsTakeover && name == "two-node-takeover"
 				switch p, _ := options.Property(name); {
-				case len(has) == 0 && place.statement == "property" && p.Default == value: // says what is so anyway
-					taken = append(taken, nv)
-				case slices.ContainsFunc(has, func(f change.Found) bool { return f.Value == value }):
-				case runs, len(has) > 0, fences && !on && options.Name(name) == options.Name("stonith-enabled"), keepsTakeover && name == "two-node-takeover":
+				case len(existing) == 0 && place.statement == "property" && p.Default == value: // states the default
+					accepted = append(accepted, nv)
+				case slices.ContainsFunc(existing, func(f change.Found) bool { return f.Value == value }):
+				case runs, len(existing) > 0, weakensFencing:
 					stays := "unset"
-					if len(has) > 0 {
-						stays = has[0].Value
+					if len(existing) > 0 {
+						stays = existing[0].Value
 					}
 					notes = append(notes, fmt.Sprintf("%s was not changed and is still %s; to change it, run: crm configure %s %s=%s", name, stays, place.statement, name, value))
 				default:
-					taken = append(taken, nv)
+					accepted = append(accepted, nv)
 				}
 			}
-			if len(taken) > 0 && len(change.Find(old, change.Attr{Tag: tag, Set: set.ID()})) == 0 { // with its rule, if any
-				rest := slices.DeleteFunc(slices.Clone(set.Children()), func(e *cib.Element) bool { return e.Name() == "nvpair" && !slices.Contains(taken, e) })
+			if len(accepted) > 0 && len(change.Find(old, change.Attr{Tag: tag, Set: set.ID()})) == 0 { // a new set: copy it with its rule
+				isRejected := func(e *cib.Element) bool { return e.Name() == "nvpair" && !slices.Contains(accepted, e) }
+				rest := slices.DeleteFunc(slices.Clone(set.Children()), isRejected)
 				section = section.Append(set.WithChildren(rest...))
 				continue
 			}
-			for _, nv := range taken {
+			for _, nv := range accepted {
 				section, _, _ = change.Set(section, change.Attr{Tag: tag, Set: set.ID(), ID: nv.ID(), Name: nv.Get("name")}, nv.Get("value"))
 			}
 		}

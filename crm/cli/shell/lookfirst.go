@@ -16,9 +16,10 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file looks for the obstacles to a planned move while the service still runs.
+// This file checks a move, ban or standby before it is committed, while the service still runs. It warns or refuses if
+// the move would end in an outage, for example because the target node cannot start the service.
 
-// precheckTimeout keeps a cluster without quorum from making the user wait twice.
+// precheckTimeout limits reading the CIB for a check, so that a cluster without quorum does not make the user wait twice.
 const precheckTimeout = 5 * time.Second
 
 func forceMoveFlag(fs *pflag.FlagSet) {
@@ -30,9 +31,9 @@ func (c *Call) forced() bool {
 	return own || c.opts.force
 }
 
-// precheckMove returns an error if an edit that moves resources is not to be made. It leaves the edit's own errors to the real attempt.
+// precheckMove simulates edit, and returns an error if it must not be committed. Errors of edit are left to the commit.
 func (c *Call) precheckMove(ctx context.Context, edit func(*cib.Element) (*cib.Element, error), destinations ...readiness.Destination) error {
-	if !c.Source.Live() || c.forced() || c.Source.PairWaits(ctx) { // while a pair waits, standby is the way to stop everything
+	if !c.Source.Live() || c.forced() || c.Source.PairWaits(ctx) { // in a split pair, standby is how to stop everything
 		return nil
 	}
 	reading, cancel := context.WithTimeout(ctx, precheckTimeout)
@@ -46,7 +47,7 @@ func (c *Call) precheckMove(ctx context.Context, edit func(*cib.Element) (*cib.E
 		return nil
 	}
 	move, blockers := readiness.Foresee(before.Root(), after, c.Now())
-	if all, _ := c.Flags.GetBool("all"); all { // the outage is meant
+	if all, _ := c.Flags.GetBool("all"); all { // the outage is intended
 		blockers = nil
 	}
 	for _, to := range destinations {
@@ -68,7 +69,7 @@ func (c *Call) moveBlockers(ctx context.Context, move readiness.Move) []readines
 	return found
 }
 
-// WarnOfMove has the nodes look for obstacles to a move, and prints them as warnings.
+// WarnOfMove asks the nodes what would block a move, and prints the blockers as warnings.
 func (c *Call) WarnOfMove(ctx context.Context, move readiness.Move) {
 	c.warnOf(c.moveBlockers(ctx, move))
 }
@@ -79,7 +80,7 @@ func (c *Call) warnOf(blockers []readiness.Obstacle) {
 	}
 }
 
-// confirmOrRefuse asks a person about any harm. For a script, it refuses only what is fatal.
+// confirmOrRefuse prints the blockers. It asks a user about any harmful one, and refuses a script only for a fatal one.
 func (c *Call) confirmOrRefuse(ctx context.Context, blockers []readiness.Obstacle) error {
 	harmful := slices.ContainsFunc(blockers, func(o readiness.Obstacle) bool { return o.Weight != readiness.Unknown })
 	fatal := slices.IndexFunc(blockers, func(o readiness.Obstacle) bool { return o.Weight == readiness.Fatal })

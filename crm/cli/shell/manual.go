@@ -11,8 +11,7 @@ import (
 	"systole/crm/exit"
 )
 
-// generate prints what is made from the command tree: the manual page, the same as
-// Markdown, or the completion script of a shell.
+// generate implements "crm generate": it prints the manual page, its Markdown version, or a completion script.
 func generate(ctx context.Context, c *Call) error {
 	switch c.Args[0] {
 	case "manual":
@@ -27,7 +26,7 @@ func generate(ctx context.Context, c *Call) error {
 	return exit.Errorf(exit.Usage, "cannot generate %q; use manual, markdown, bash, zsh or fish", c.Args[0])
 }
 
-// manual is crm(8), as troff.
+// manual renders crm(8) in troff from the command tree.
 func manual(root *Command) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, ".TH CRM 8 \"\" \"Systole %s\" \"Cluster administration\"\n", release.Version())
@@ -75,7 +74,7 @@ func section(b *strings.Builder, level *Command) {
 	}
 }
 
-// literal writes lines as they are.
+// literal writes text as a preformatted block.
 func literal(b *strings.Builder, text string) {
 	if strings.TrimSpace(text) == "" {
 		return
@@ -87,7 +86,7 @@ func literal(b *strings.Builder, text string) {
 	b.WriteString(".fi\n.RE\n")
 }
 
-// troff protects what troff would take for a request.
+// troff escapes text for troff.
 func troff(s string) string {
 	s = strings.ReplaceAll(s, `\`, `\e`)
 	s = strings.ReplaceAll(s, "-", `\-`)

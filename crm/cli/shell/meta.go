@@ -12,8 +12,10 @@ import (
 	"systole/crm/model"
 )
 
-// changeEach makes one change of all the resources that the words stand for. It returns their ids, and the CIB that came of it;
-// none if it was not made. wanted may be nil.
+// This file sets meta attributes of resources, such as target-role for "crm resource start" and "stop".
+
+// changeEach applies edit, in one commit, to each resource that words name. It returns their IDs and the new CIB, which
+// is nil if nothing was committed. wanted, if not nil, gives the goal that -w checks for each resource.
 func (c *Call) changeEach(ctx context.Context, words []string, edit func(root *cib.Element, id string) (*cib.Element, error), wanted func(id string) goal) (ids []string, after *cib.Element, err error) {
 	var goals []goal
 	if wanted != nil {
@@ -38,7 +40,7 @@ func (c *Call) changeEach(ctx context.Context, words []string, edit func(root *c
 	return ids, after, err
 }
 
-// setRole is start, stop, promote and demote.
+// setRole makes the command start, stop, promote or demote, which sets target-role.
 func setRole(role string, wanted func(id string) goal) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		ids, after, err := c.changeEach(ctx, c.Args, func(root *cib.Element, id string) (_ *cib.Element, err error) {
@@ -68,7 +70,8 @@ func promotable(root *cib.Element, id string, now time.Time) (string, error) {
 	return r.Outermost().ID, nil
 }
 
-// metaOwner is the resource that takes the meta attributes meant for one: the instances of a clone have no will of their own.
+// metaOwner returns the element that holds a resource's meta attributes: its clone if it is directly in one, or else
+// itself.
 func metaOwner(root *cib.Element, id string) (*cib.Element, error) {
 	if _, in := change.Resource(root, id); in != nil && (in.Name() == "clone" || in.Name() == "master") {
 		return in, nil
@@ -76,8 +79,8 @@ func metaOwner(root *cib.Element, id string) (*cib.Element, error) {
 	return mustExist(root, id)
 }
 
-// withMeta gives a resource a meta attribute. What is in it loses its own value, which would outweigh that; but members
-// that can be set apart keep a value for which spare is true. spare may be nil.
+// withMeta sets a meta attribute of a resource, and deletes the members' own values, which would override it. A member
+// that is not directly in a clone keeps its value if spare returns true for it. spare may be nil.
 func withMeta(root *cib.Element, id, name, value string, spare func(value string) bool, now time.Time) (*cib.Element, error) {
 	top, err := metaOwner(root, id)
 	if err != nil {
@@ -93,14 +96,17 @@ func withMeta(root *cib.Element, id, name, value string, spare func(value string
 			continue
 		}
 		own, _ := metaOwner(root, r.ID)
-		if _, pair := v.Origin(r.Source, "meta_attributes", name, nil); pair == nil || spare != nil && own.ID() == r.ID && spare(v.Meta(r)[name]) {
+		if _, pair := v.Origin(r.Source, "meta_attributes", name, nil); pair == nil {
+			continue
+		}
+		if spare != nil && own.ID() == r.ID && spare(v.Meta(r)[name]) {
 			continue
 		}
 		members, root = append(members, r.ID), dropMeta(root, r.ID, name)
 	}
 	root = putMeta(root, top.ID(), name, value, now)
 	v = effective.Read(root, now)
-	for _, id := range members { // a value from a template or an id-ref is overridden only by one of its own
+	for _, id := range members { // a value from a template or an id-ref cannot be deleted here, so override it
 		if r, _ := v.Resource(id); v.Meta(r)[name] != value {
 			root = putMeta(root, id, name, value, now)
 		}
@@ -108,7 +114,7 @@ func withMeta(root *cib.Element, id, name, value string, spare func(value string
 	return root, nil
 }
 
-// putMeta sets a meta attribute of a resource, if possible in a set that it has and does not share.
+// putMeta sets a meta attribute of a resource, if possible in an existing set that no other object refers to.
 func putMeta(root *cib.Element, id, name, value string, now time.Time) *cib.Element {
 	e, _ := change.Resource(root, id)
 	at := change.ResourceAttr("meta_attributes", id, name)
@@ -122,7 +128,6 @@ func putMeta(root *cib.Element, id, name, value string, now time.Time) *cib.Elem
 	return change.Put(root, e, at, value, nil, now)
 }
 
-// dropMeta takes a meta attribute of a resource away.
 func dropMeta(root *cib.Element, id, name string) *cib.Element {
 	e, _ := change.Resource(root, id)
 	return change.With(root, e, change.DeleteAll(e, change.Attr{Tag: "meta_attributes", Name: name}))

@@ -21,7 +21,7 @@ import (
 	"systole/crm/view/health"
 )
 
-// runMonitor is the live screen.
+// runMonitor implements "crm monitor": it connects the full-screen view of package monitor to the daemon.
 func runMonitor(ctx context.Context, c *Call) error {
 	if !c.OnTerminal() || !c.IO.Terminal {
 		return exit.Errorf(exit.Usage, "crm monitor needs a terminal; use crm status to print the state once, or crm status -o json in scripts")
@@ -48,7 +48,6 @@ func runMonitor(ctx context.Context, c *Call) error {
 	}, c.IO.Getenv("TERM"))
 }
 
-// fetchSnapshot reads what the screen shows.
 func (c *Call) fetchSnapshot(ctx context.Context) (*monitor.Snapshot, error) {
 	client, err := c.Source.Client()
 	if err != nil {
@@ -73,7 +72,7 @@ func (c *Call) fetchSnapshot(ctx context.Context) (*monitor.Snapshot, error) {
 	return f, nil
 }
 
-// fetchDirectors are the directors of all nodes, and what is missing of them.
+// fetchDirectors returns the LVS directors of all nodes, and a message if the list is incomplete.
 func (c *Call) fetchDirectors(ctx context.Context) (nodes []api.NodeDirectors, missing string) {
 	nodes, alone, err := c.Directors(ctx)
 	if err != nil {
@@ -82,7 +81,7 @@ func (c *Call) fetchDirectors(ctx context.Context) (nodes []api.NodeDirectors, m
 	return nodes, alone
 }
 
-// runCaptured runs another command on the same cluster, and gives what it prints.
+// runCaptured runs another crm command on the same cluster, and returns its combined output.
 func (c *Call) runCaptured(ctx context.Context, args []string) (string, error) {
 	var out strings.Builder
 	stdio := *c.IO
@@ -93,13 +92,13 @@ func (c *Call) runCaptured(ctx context.Context, args []string) (string, error) {
 	return out.String(), nil
 }
 
-// How many events the board has room for, and their page.
+// These are the numbers of events on the main screen and on the page of events.
 const (
 	eventsOnBoard = 20
 	eventsShown   = 300
 )
 
-// recentEvents are the newest events, newest first.
+// recentEvents returns the latest events as text, newest first.
 func (c *Call) recentEvents(ctx context.Context) (string, error) {
 	client, err := c.Source.Client()
 	if err != nil {
@@ -120,10 +119,9 @@ func (c *Call) recentEvents(ctx context.Context) (string, error) {
 	return cmp.Or(b.String(), "This node has no recorded events."), nil
 }
 
-// logLines is how much of the log is read.
 const logLines = 500
 
-// daemonLog is the end of the journal of systoled.
+// daemonLog returns the last lines of systoled's journal.
 func daemonLog(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "journalctl", "--unit=systoled", "--no-pager", "--quiet", "--output=short-iso", "--lines="+strconv.Itoa(logLines)).CombinedOutput()
 	switch {

@@ -11,7 +11,10 @@ import (
 	"systole/crm/exit"
 )
 
-// mustExist refuses resources that are not configured, naming the nearest.
+// This file resolves the resource names on a command line, including tags and patterns, and words the errors for wrong
+// ones.
+
+// mustExist returns the element of a configured resource, or an error that suggests a similar name.
 func mustExist(root *cib.Element, id string) (*cib.Element, error) {
 	if e, _ := change.Resource(root, id); e != nil {
 		return e, nil
@@ -19,7 +22,7 @@ func mustExist(root *cib.Element, id string) (*cib.Element, error) {
 	return nil, noResource(root, id)
 }
 
-// refuseInstance refuses the name of a clone's instance where a command would change all instances.
+// refuseInstance returns an error if word names one instance of a clone ("db:0"), for commands that affect all instances.
 func refuseInstance(root *cib.Element, word string) error {
 	if e, _ := change.Resource(root, word); e != nil && e.ID() != word {
 		return exit.Errorf(exit.Usage, "%s is one instance of a clone, but this command would change all instances; specify %s instead, or stop one instance with crm resource ban %[2]s NODE", word, e.ID())
@@ -27,7 +30,7 @@ func refuseInstance(root *cib.Element, word string) error {
 	return nil
 }
 
-// noResource is the error for a word that is not the id of a resource.
+// noResource returns the error for a word that is not the ID of a resource.
 func noResource(root *cib.Element, word string) error {
 	if ids := matchTagOrPattern(root, word); len(ids) > 0 {
 		return exit.Errorf(exit.Usage, "%s matches %s, but this command takes a single resource; name one", word, strings.Join(ids, ", "))
@@ -38,7 +41,7 @@ func noResource(root *cib.Element, word string) error {
 	return exit.Errorf(exit.NoSuch, "there is no resource %q%s", word, didYouMean(word, resourceIDs(root)))
 }
 
-// resourceForUnit returns the first resource that runs a unit of systemd, or an instance of it; "" if there is none.
+// resourceForUnit returns the first resource that runs a systemd unit or an instance of it, or "".
 func resourceForUnit(root *cib.Element, unit string) string {
 	for _, id := range resourceIDs(root) {
 		e, _ := change.Resource(root, id)
@@ -53,7 +56,6 @@ func resourceForUnit(root *cib.Element, unit string) string {
 	return ""
 }
 
-// matchTagOrPattern returns the resources in a tag, or those that fit a pattern.
 func matchTagOrPattern(root *cib.Element, word string) []string {
 	tag := root.Path("configuration", "tags").Find(word)
 	if tag == nil && !clitext.IsPattern(word) {
@@ -62,7 +64,7 @@ func matchTagOrPattern(root *cib.Element, word string) []string {
 	return slices.DeleteFunc(resourceIDs(root), func(id string) bool { return tag.Find(id) == nil && !clitext.Matches(word, id) })
 }
 
-// expandNames replaces tags and patterns by their resources. Other words stay, also if they name nothing.
+// expandNames replaces tags and patterns by their resources. Other words stay, even if they name nothing.
 func expandNames(root *cib.Element, words []string) (ids []string) {
 	for _, w := range words {
 		more := matchTagOrPattern(root, w)
@@ -74,7 +76,7 @@ func expandNames(root *cib.Element, words []string) (ids []string) {
 	return ids
 }
 
-// resourcesNamed is [expanded] for the CIB as this node has it.
+// resourcesNamed is [expandNames] on this node's copy of the CIB.
 func (c *Call) resourcesNamed(ctx context.Context, words []string) ([]string, error) {
 	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {

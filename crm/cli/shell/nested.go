@@ -14,33 +14,33 @@ import (
 	"systole/crm/exit"
 )
 
-// This file lets a command run other commands, as a person would type them.
+// This file lets a command, such as a template, run other crm commands in a subshell.
 
-// Script is a text of crm commands, for [Shell.RunScript] or [Shell.OnPaper].
+// Script is a text of crm commands, for [Shell.RunScript] or [Shell.OnEmptyCIB].
 type Script struct {
 	Name string // errors begin with it
 	Text string
 }
 
-// subshell runs commands on the same CIB, without this one's options and uncommitted changes.
+// subshell returns a shell on the same CIB, without this shell's options and uncommitted changes.
 func (sh *Shell) subshell() *Shell {
 	return &Shell{IO: sh.IO, Source: sh.Source, Agents: sh.Agents, Now: sh.Now, root: sh.root, level: sh.root}
 }
 
-// RunScript is crm -f on the same CIB. It inherits no option, not even --dry-run.
+// RunScript runs a script as crm -f would, on the same CIB. It inherits no option, not even --dry-run.
 func (sh *Shell) RunScript(ctx context.Context, s Script) error {
 	return sh.subshell().batch(ctx, s.Name, strings.NewReader(s.Text))
 }
 
-// RunAndWait is crm -w with one command, on the same CIB. It inherits no option, not even --dry-run.
+// RunAndWait runs one command as crm -w would, on the same CIB. It inherits no option, not even --dry-run.
 func (sh *Shell) RunAndWait(ctx context.Context, words ...string) error {
 	sub := sh.subshell()
 	sub.opts.wait = true
 	return sub.run(ctx, clitext.FromArgs(words))
 }
 
-// OnPaper returns what scripts make of an empty CIB. It prints nothing and forces every commit, so the caller verifies
-// the result.
+// OnEmptyCIB runs scripts on an empty, temporary CIB, and returns the result. It prints nothing and forces every
+// commit, so the caller must verify the result.
 func (sh *Shell) OnPaper(ctx context.Context, scripts ...Script) (*cib.CIB, error) {
 	dir, err := os.MkdirTemp("", "crm-template-")
 	if err != nil {

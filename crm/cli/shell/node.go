@@ -26,7 +26,8 @@ import (
 	"systole/crm/view/display"
 )
 
-// nodeNames and resourceIDs are what there is, for proposals and completion.
+// This file implements "crm node": standby, maintenance, attributes, fencing and removal.
+
 func nodeNames(root *cib.Element) []string {
 	var names []string
 	for n := range root.Path("configuration", "nodes").Each("node") {
@@ -54,7 +55,7 @@ func didYouMean(word string, known []string) string {
 	return ""
 }
 
-// node finds a node entry.
+// mustBeNode returns the <node> element with this name or ID, or an error that suggests a similar name.
 func mustBeNode(root *cib.Element, name string) (*cib.Element, error) {
 	if n := change.Node(root, name); n != nil {
 		return n, nil
@@ -62,12 +63,12 @@ func mustBeNode(root *cib.Element, name string) (*cib.Element, error) {
 	return nil, NoSuchNode(name, nodeNames(root))
 }
 
-// NoSuchNode is the error for a name that is not among the known ones. It proposes the nearest.
+// NoSuchNode returns the error for an unknown node name, which suggests the most similar known one.
 func NoSuchNode(name string, known []string) error {
 	return exit.Errorf(exit.NoSuch, "there is no node %q%s", name, didYouMean(name, known))
 }
 
-// LocalName is the node a command without one is about.
+// LocalName returns the name of this node. For a CIB file, that is the host name.
 func (sh *Shell) LocalName(ctx context.Context) (string, error) {
 	if !sh.Source.Live() {
 		return os.Hostname()
@@ -76,7 +77,7 @@ func (sh *Shell) LocalName(ctx context.Context) (string, error) {
 	return st.Node, err
 }
 
-// nodesNamed are the arguments, or this node.
+// nodesNamed returns the arguments, or this node if there are none.
 func (c *Call) nodesNamed(ctx context.Context) ([]string, error) {
 	if len(c.Args) > 0 {
 		return c.Args, nil
@@ -85,7 +86,8 @@ func (c *Call) nodesNamed(ctx context.Context) ([]string, error) {
 	return []string{name}, err
 }
 
-// setNodeFlag sets an attribute of nodes. wanted is what that is to bring about on each.
+// setNodeFlag makes a command that sets an attribute, such as standby, on nodes. wanted gives the goals of -w for each
+// node.
 func setNodeFlag(comment, name, value string, wanted ...func(node string) goal) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		lifetime := ""
@@ -132,7 +134,7 @@ func setNodeFlag(comment, name, value string, wanted ...func(node string) goal) 
 	}
 }
 
-// setTransient sets a transient attribute of nodes, or of none if one of them is unknown.
+// setTransient sets an attribute that lasts until a node restarts. It changes nothing if one of the nodes is unknown.
 func (c *Call) setTransient(ctx context.Context, nodes []string, name, value string) error {
 	base, err := c.Source.Read(ctx)
 	if err != nil {
@@ -153,11 +155,11 @@ func (c *Call) setTransient(ctx context.Context, nodes []string, name, value str
 	return nil
 }
 
-// clearNodeFlag ends what [nodeSwitch] began, for a while or for good.
+// clearNodeFlag makes the command that undoes [setNodeFlag]. It clears both the permanent and the transient attribute.
 func clearNodeFlag(comment, name string) func(context.Context, *Call) error {
-	forGood := setNodeFlag(comment, name, "off")
+	clearPermanent := setNodeFlag(comment, name, "off")
 	return func(ctx context.Context, c *Call) error {
-		err := c.withoutWait(func() error { return forGood(ctx, c) })
+		err := c.withoutWait(func() error { return clearPermanent(ctx, c) })
 		if exit.Of(err) == exit.Quorum && c.onlyTemporary(ctx, name) {
 			err = nil
 		}
@@ -185,7 +187,8 @@ func clearNodeFlag(comment, name string) func(context.Context, *Call) error {
 	}
 }
 
-// onlyTemporary says that a pair waits, and that its configuration does not switch an attribute on for any of the nodes named.
+// onlyTemporary reports whether only a transient attribute needs clearing, which works without quorum: this node of a
+// pair is waiting for its peer, and the permanent attribute is not true on any of the named nodes.
 func (c *Call) onlyTemporary(ctx context.Context, name string) bool {
 	nodes, err := c.nodesNamed(ctx)
 	if err != nil || !c.Source.PairWaits(ctx) {
@@ -202,8 +205,7 @@ func (c *Call) onlyTemporary(ctx context.Context, name string) bool {
 	})
 }
 
-// clearTransientFlag takes away what would have lasted until the node restarts, and names what
-// still keeps the node from running resources.
+// clearTransientFlag deletes the transient attribute, and warns if on-fail=standby still keeps the node in standby.
 func (c *Call) clearTransientFlag(ctx context.Context, base *cib.CIB, node, name string) error {
 	if _, set := maps.Collect(record.RecordOf(base, node).Attributes())[name]; set {
 		if err := c.runTool(ctx, "crm_attribute", tools.CrmAttribute, "-N", node, "-l", "reboot", "-n", name, "--delete"); err != nil {
@@ -228,7 +230,7 @@ func setEverywhere(root, node *cib.Element, name, value string, now time.Time) *
 	return change.Put(change.With(root, node, changed), changed, a, value, nil, now)
 }
 
-// nodeAttribute is attribute, status-attr and utilization.
+// nodeAttribute makes the command attribute, status-attr or utilization. kind holds the options for crm_attribute.
 func nodeAttribute(kind ...string) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		node, verb, name := c.Args[0], c.Args[1], c.Args[2]
@@ -247,7 +249,6 @@ func nodeAttribute(kind ...string) func(context.Context, *Call) error {
 	}
 }
 
-// nodeShow prints nodes with their attributes.
 func nodeShow(ctx context.Context, c *Call) error {
 	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
@@ -266,11 +267,7 @@ func nodeShow(ctx context.Context, c *Call) error {
 		if n.ID() != line {
 			line += "(" + n.ID() + ")"
 		}
-		kind := n.Get("type")
-		if kind == "" {
-			kind = "member"
-		}
-		c.IO.Printf("%s: %s\n", line, kind)
+		c.IO.Printf("%s: %s\n", line, cmp.Or(n.Get("type"), "member"))
 		for _, f := range change.Find(n, change.Attr{Tag: "instance_attributes"}) {
 			c.IO.Printf("\t%s\n", display.OneLine(f.Name+"="+redact.Value(f.Name, f.Value)))
 		}
@@ -278,11 +275,11 @@ func nodeShow(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// pacemakersCIB is where Pacemaker keeps the CIB of the running cluster. crmsh's report asks "crm node server" for the
-// nodes that are in that file; here no such file is, and the daemon knows them.
+// pacemakersCIB is the path of Pacemaker's CIB. crmsh's report runs "crm node server" on that file. Systole has no such
+// file, so the daemon is asked instead.
 const pacemakersCIB = "/var/lib/pacemaker/cib/cib.xml"
 
-// nodeServer prints where nodes are reached.
+// nodeServer returns the addresses of nodes.
 func nodeServer(ctx context.Context, c *Call) ([]nodeAddress, error) {
 	base, err := c.Source.ReadLocal(ctx)
 	if c.Source.Place().Path == pacemakersCIB && exit.Of(err) == exit.NoSuch {
@@ -317,7 +314,7 @@ func printAddresses(c *Call, all []nodeAddress) error {
 	return nil
 }
 
-// nodeFence has the cluster fence a node.
+// nodeFence asks the cluster to fence a node, by setting the node's transient attribute "terminate".
 func nodeFence(ctx context.Context, c *Call) error {
 	waits := c.Source.PairWaits(ctx)
 	read := c.Source.Read
@@ -331,7 +328,7 @@ func nodeFence(ctx context.Context, c *Call) error {
 	if _, err := mustBeNode(base.Root(), c.Args[0]); err != nil {
 		return err
 	}
-	// A wish that nobody can fulfil would stand until somebody switches fencing on.
+	// A request that cannot be carried out would stay pending, and take effect when fencing is turned on.
 	switch s := status.Unpack(base.Root(), c.Now()); {
 	case !s.Options.Fencing:
 		return exit.Errorf(exit.Config, "stonith-enabled is false, so no node can be fenced; configure a fence device, then run crm configure property stonith-enabled=true")
@@ -358,7 +355,7 @@ func nodeFence(ctx context.Context, c *Call) error {
 	return err
 }
 
-// fencePeer runs the devices itself, because the scheduler of a pair that waits fences nobody.
+// fencePeer runs the fence devices directly, because the scheduler fences nothing while a pair is split.
 func (c *Call) fencePeer(ctx context.Context, before *cib.Element) error {
 	if err := c.NoDryRun(); err != nil {
 		return err
@@ -374,8 +371,8 @@ func (c *Call) fencePeer(ctx context.Context, before *cib.Element) error {
 	return c.await(ctx, c.Source, before)
 }
 
-// refuseFencing returns an error if a pair is apart and the node is not the peer. Without -F it also returns one if
-// the cluster has a quorum, and has none without the node.
+// refuseFencing returns an error if a pair is split and node is not the peer. Without -F, it also returns one if
+// fencing the node would cost the cluster its quorum.
 func (c *Call) refuseFencing(ctx context.Context, node string) error {
 	st, err := c.DaemonStatus(ctx)
 	switch {
@@ -404,7 +401,7 @@ func (c *Call) refuseFencing(ctx context.Context, node string) error {
 	return exit.Errorf(exit.Unsafe, "without node %s the cluster would lose its quorum and stop all resources; %s, or fence the node anyway with crm -F", node, remedy)
 }
 
-// nodeClearstate states that a node is down, on the word of a human.
+// nodeClearstate records the administrator's confirmation that an offline node is powered off. An online node is reprobed.
 func nodeClearstate(ctx context.Context, c *Call) error {
 	client, err := c.Source.Client()
 	if err != nil {
@@ -427,7 +424,7 @@ func nodeClearstate(ctx context.Context, c *Call) error {
 		if !c.opts.force && c.ask("Is "+n.Name+" really down? If it is still running resources, data will be corrupted. (y/n) ") != "y" {
 			return exit.Errorf(exit.Unsafe, "not confirmed; make sure that %s is powered off, then repeat with crm -F", n.Name)
 		}
-		if st.Pair != nil { // that also names the risk which remains
+		if st.Pair != nil { // stonith_admin also warns of the remaining risk
 			return c.runToolAndAwait(ctx, "stonith_admin", tools.StonithAdmin, "--confirm", n.Name)
 		}
 		return c.runAndAwait(ctx, func() error { return source.Coded(client.ConfirmFence(ctx, n.Name)) })

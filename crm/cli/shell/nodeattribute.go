@@ -8,7 +8,7 @@ import (
 	"systole/crm/cli/tools"
 )
 
-// This file lets a command keep a setting of its own in an attribute of nodes. All of it heeds --dry-run and -w.
+// This file lets commands of other packages store settings in node attributes. All functions honour --dry-run and -w.
 
 // SetOnNodes sets an attribute of the nodes in Args. A last word "reboot" makes it transient, as for crm node standby.
 func (c *Call) SetOnNodes(ctx context.Context, name, value string) error {
@@ -29,7 +29,7 @@ func (c *Call) DeleteOnNodes(ctx context.Context, name string) error {
 	})
 }
 
-// ClearOnNodes is [Call.DeleteOnNodes] for the transient attribute too.
+// ClearOnNodes deletes both the permanent and the transient attribute of the nodes in Args.
 func (c *Call) ClearOnNodes(ctx context.Context, name string) error {
 	err := c.withoutWait(func() error { return c.DeleteOnNodes(ctx, name) })
 	if err != nil || c.opts.dryRun {

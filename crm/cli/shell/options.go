@@ -10,7 +10,9 @@ import (
 	"systole/crm/exit"
 )
 
-// switches are the preferences of a session, by name.
+// This file implements "crm options": preferences that last for one session.
+
+// switches returns the preferences by name.
 func (s *settings) switches() map[string]*bool {
 	return map[string]*bool{"force": &s.force, "sort-elements": &s.sorted, "wait": &s.wait}
 }
@@ -19,12 +21,11 @@ func (s *settings) switches() map[string]*bool {
 var crmshOptions = strings.Fields("editor pager user skill-level check-frequency check-mode add-quotes manage-children ptest dotty dot debug " +
 	"ignore-missing-metadata report-tool-options obscure-pattern output colorscheme")
 
-// optionName is a preference without its section in crmsh's file.
+// optionName normalizes crmsh's spelling of a preference: "core.sort_elements" becomes "sort-elements".
 func optionName(word string) string {
 	return strings.ReplaceAll(strings.TrimPrefix(word, "core."), "_", "-")
 }
 
-// setOption changes a preference for the rest of the session.
 func setOption(ctx context.Context, c *Call) error {
 	name := optionName(c.Args[0])
 	setting := c.opts.switches()[name]

@@ -9,10 +9,10 @@ import (
 	"systole/crm/status"
 )
 
-// This file warns before nodes go away without which services would stop.
+// This file warns before a node is stopped or leaves the cluster, if services would stop without it.
 
-// warnOfOutage says whether it has warned. Without nodes it is about this one. It is silent if the daemon does not
-// answer, because a node must be able to stop then too.
+// warnOfOutage prints the warning, and reports whether there was one. No nodes means this node. It prints nothing if
+// the daemon does not answer, because a node must be able to stop then too.
 func (c *Call) warnOfOutage(ctx context.Context, how forecast.Departure, nodes ...string) bool {
 	ctx, cancel := context.WithTimeout(ctx, precheckTimeout)
 	defer cancel()

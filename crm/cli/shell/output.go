@@ -15,16 +15,16 @@ import (
 	"systole/crm/redact"
 )
 
-// Showing is what a command shows: text for people, and with -o json the same as a value for programs. A command
-// makes one with [Shows] or [ShowsBeside], for [Command.Shows].
+// Output is how a command prints its result: as text, or as JSON with -o json. A command makes one with [Shows] or
+// [ShowsSeparately], for [Command.Shows].
 type Showing struct {
-	resultType reflect.Type // of the answer, from which its documentation is made
-	text       func(context.Context, *Call) error
-	query      func(context.Context, *Call) (any, error)
+	resultType reflect.Type                              // the JSON reference in the manual is generated from it
+	text       func(context.Context, *Call) error        // prints the text form
+	query      func(context.Context, *Call) (any, error) // returns the result for JSON
 }
 
-// Shows is an answer, and how people are told it. An answer may come with a verdict: the
-// exit status of an [ErrJudged].
+// Shows makes an Output from a query and a function that prints its result as text. If the query returns
+// [ErrStatusOnly], the result is still printed, and the command exits with the error's status.
 func Shows[T any](query func(context.Context, *Call) (T, error), print func(*Call, T) error) *Showing {
 	return ShowsBeside(func(ctx context.Context, c *Call) error {
 		answer, err := query(ctx, c)
@@ -35,15 +35,15 @@ func Shows[T any](query func(context.Context, *Call) (T, error), print func(*Cal
 	}, query)
 }
 
-// ErrJudged is the error of a command that has an answer, and ends with a status because of what it is.
+// ErrStatusOnly accompanies a valid result that calls for a non-zero exit status. No error message is printed.
 var ErrJudged = fmt.Errorf("%w", ErrTold)
 
-// ShowsBeside is for texts whose form is that of another program, which prints them.
+// ShowsSeparately makes an Output whose text is not derived from the query's result, as when a tool prints it.
 func ShowsBeside[T any](text func(context.Context, *Call) error, query func(context.Context, *Call) (T, error)) *Showing {
 	return &Showing{resultType: reflect.TypeFor[T](), text: text, query: func(ctx context.Context, c *Call) (any, error) { return query(ctx, c) }}
 }
 
-// ShowsJSONWith is usual, unless a boolean flag asks for another answer, which is printed only as JSON.
+// ShowsJSONWith returns usual, except that the boolean flag selects another query, whose result is always printed as JSON.
 func ShowsJSONWith[T any](flag string, query func(context.Context, *Call) (T, error), usual *Showing) *Showing {
 	flagged := func(c *Call) bool { yes, _ := c.Flags.GetBool(flag); return yes }
 	return &Showing{
@@ -67,13 +67,11 @@ func ShowsJSONWith[T any](flag string, query func(context.Context, *Call) (T, er
 	}
 }
 
-// printValue tells an answer that has its own words.
 func printValue[T any](c *Call, answer T) error {
 	c.IO.Printf("%v", answer)
 	return nil
 }
 
-// printLines tells a list of words.
 func printLines(c *Call, lines []string) error {
 	for _, l := range lines {
 		c.IO.Println(l)
@@ -81,7 +79,7 @@ func printLines(c *Call, lines []string) error {
 	return nil
 }
 
-// leaves are the commands below a level, by their paths; those that are in two places count in the first.
+// leaves returns the runnable commands below a level, by their paths, without the duplicates below "configure".
 func leaves(level *Command) map[string]*Command {
 	all := map[string]*Command{}
 	for _, c := range level.Sub {
@@ -95,7 +93,7 @@ func leaves(level *Command) map[string]*Command {
 	return all
 }
 
-// Answers are the types of what commands print with -o json, by the commands' paths; the reference is made of them.
+// Answers returns the type of each command's JSON result, by the command's path. The manual is generated from them.
 func Answers(root *Command) map[string]reflect.Type {
 	all := map[string]reflect.Type{}
 	for path, c := range leaves(root) {
@@ -125,7 +123,7 @@ func outputFlag(fs *pflag.FlagSet) {
 	fs.StringP("output", "o", "text", "output `FORMAT`, text or json")
 }
 
-// takeOutput finds the format at the end of raw arguments, where -o alone may mean something else.
+// takeOutput removes a final "-o json" or "-o text" from raw arguments. Elsewhere, -o may belong to the command.
 func takeOutput(args []string) (rest []string, format string) {
 	if n := len(args); n >= 2 && (args[n-2] == "-o" || args[n-2] == "--output") && (args[n-1] == "json" || args[n-1] == "text") {
 		return args[:n-2], args[n-1]
@@ -144,8 +142,8 @@ func (c *Call) printJSON(answer any) error {
 	return enc.Encode(normalizeForJSON(reflect.ValueOf(answer)).Interface())
 }
 
-// normalizeForJSON is a copy of an answer as all of them are printed: no list or table is null, times are in
-// UTC, and values whose names say that they are secret are masked.
+// normalizeForJSON returns a deep copy of a result in which slices and maps are not nil, times are in UTC, and values
+// with secret-looking names are masked.
 func normalizeForJSON(v reflect.Value) reflect.Value {
 	out := reflect.New(v.Type()).Elem()
 	out.Set(v)

@@ -8,7 +8,8 @@ import (
 	"systole/crm/status"
 )
 
-// primitiveState is a configured primitive with all its instances. What a bundle makes for itself is one part, with the bundle's id.
+// primitiveState is the state of one configured primitive, across all of its clone instances. The goals of "crm -w" are
+// checked on it. The resources that a bundle creates internally count as one primitive with the bundle's ID.
 type primitiveState struct {
 	id        string
 	s         *status.Status
@@ -17,7 +18,7 @@ type primitiveState struct {
 
 type primitiveStates []primitiveState
 
-// primitivesIn are the primitives in a resource, or all if the id is "".
+// primitivesIn returns the primitives in the resource id, or all primitives if id is "".
 func primitivesIn(s *status.Status, id string) (all primitiveStates) {
 	at := map[string]int{}
 	for i := range s.Resources {
@@ -30,14 +31,15 @@ func primitivesIn(s *status.Status, id string) (all primitiveStates) {
 			name = s.Resources[r.Parent].BaseID
 		}
 		if _, known := at[name]; !known {
-			at[name], all = len(all), append(all, primitiveState{id: name, s: s})
+			at[name] = len(all)
+			all = append(all, primitiveState{id: name, s: s})
 		}
 		all[at[name]].instances = append(all[at[name]].instances, r)
 	}
 	return all
 }
 
-// contains says whether the resource with the id is r, or has r in it.
+// contains reports whether the resource id is r itself, or a group, clone or bundle around r.
 func contains(s *status.Status, id string, r *status.Resource) bool {
 	return r.BaseID == id || r.ID == id || r.Parent != status.NoRes && contains(s, id, &s.Resources[r.Parent])
 }
@@ -50,7 +52,7 @@ func (all primitiveStates) byID() map[string]primitiveState {
 	return index
 }
 
-// nodes are those on which any of the parts is active.
+// nodes returns the sorted names of the nodes on which any of the primitives is active.
 func (all primitiveStates) nodes() (names []string) {
 	for _, p := range all {
 		for _, r := range p.instances {
@@ -69,32 +71,32 @@ func (all primitiveStates) promoted() bool {
 	})
 }
 
-// healthy says whether an instance runs, and has not failed.
+// healthy reports whether an instance runs and has not failed.
 func (p primitiveState) healthy() bool {
 	return slices.ContainsFunc(p.instances, func(r *status.Resource) bool { return r.IsActive() && (!r.Failed || r.FailureIgnored) })
 }
 
-// disabled says whether it is switched off, or no longer configured.
+// disabled reports whether the primitive has target-role=Stopped, or is no longer configured.
 func (p primitiveState) disabled() bool {
 	return !slices.ContainsFunc(p.instances, func(r *status.Resource) bool {
 		return !r.Orphan && effective.TargetRole(r.Meta) != effective.RoleStopped
 	})
 }
 
-// deleted says whether it is no longer configured.
+// deleted reports whether the primitive is no longer configured.
 func (p primitiveState) deleted() bool {
 	return !slices.ContainsFunc(p.instances, func(r *status.Resource) bool { return !r.Orphan })
 }
 
-// failedToStop says whether it runs although the cluster was to stop it.
+// failedToStop reports whether the primitive is active although the cluster should have stopped it.
 func (p primitiveState) failedToStop() bool {
 	return p.disabled() && slices.ContainsFunc(p.instances, func(r *status.Resource) bool { return r.IsActive() && (r.Managed || r.Failed) })
 }
 
-// down says whether it should run, and works nowhere.
+// down reports whether the primitive should run, but has no healthy instance.
 func (p primitiveState) down() bool { return !p.disabled() && !p.healthy() }
 
-// failures is a number that grows with every failure on any node.
+// failures returns a number that grows with every failure on any node.
 func (p primitiveState) failures() (sum int64) {
 	if len(p.instances) == 0 {
 		return 0

@@ -10,7 +10,7 @@ import (
 	"systole/crm/exit"
 )
 
-// runTool runs one of the Pacemaker-named programs on the shell's CIB.
+// runTool runs a Pacemaker-named tool, such as crm_resource, in this process on the shell's CIB.
 func (sh *Shell) runTool(ctx context.Context, name string, t cli.Program, args ...string) error {
 	stdio := *sh.IO
 	stdio.Name = name
@@ -21,15 +21,15 @@ func (sh *Shell) runTool(ctx context.Context, name string, t cli.Program, args .
 	return nil
 }
 
-// runToolAndAwait is [Shell.tool] for one that changes something: its consequences are waited for when asked.
+// runToolAndAwait is [Shell.runTool] for a change: it refuses --dry-run, and honours -w.
 func (sh *Shell) runToolAndAwait(ctx context.Context, name string, t cli.Program, args ...string) error {
 	return sh.runAndAwait(ctx, func() error { return sh.runTool(ctx, name, t, args...) })
 }
 
-// ErrTold is the error of a program that has said itself what went wrong.
+// ErrReported marks an error whose message has already been printed. Only its exit status is used.
 var ErrTold = errors.New("")
 
-// env is the environment with the CIB this shell works on.
+// env is the environment for tools. It overrides the variables that select the CIB, so that they use the shell's.
 func (sh *Shell) env(name string) string {
 	p := sh.Source.Place()
 	switch name {

@@ -13,7 +13,7 @@ import (
 	"systole/crm/exit"
 )
 
-// This file has the ways in which a command asks a person.
+// This file has the prompts with which a command asks the user for confirmation or input.
 
 // Confirm asks before anything is changed, and returns an error unless the answer is yes. The command's own --yes
 // answers in advance; without it, a script is refused.
@@ -31,8 +31,8 @@ func (c *Call) Confirm(ctx context.Context, question string) error {
 	return nil
 }
 
-// Prompt returns a function that puts questions to a person, or nil where there is none. Questions go where
-// errors do, because standard output may be a document.
+// Prompt returns a function that asks the user a question, or nil without a terminal. It writes the question to
+// standard error, because standard output may be a document.
 func (c *Call) Prompt(ctx context.Context) func(question string) (string, error) {
 	if c.prompter != nil || !c.OnTerminal() {
 		return c.prompter
@@ -47,7 +47,7 @@ func (c *Call) Prompt(ctx context.Context) func(question string) (string, error)
 	}
 }
 
-// Declines asks only in an interactive session, and says whether the answer was anything but "y".
+// Declines asks in an interactive session, and reports whether the answer was not "y". Elsewhere it returns false.
 func (sh *Shell) Declines(question string) bool { return sh.isInteractive && sh.ask(question) != "y" }
 
 // AskTerminal asks on the terminal even for a single command. The caller checks [Shell.OnTerminal] first.
@@ -60,7 +60,7 @@ func (sh *Shell) AskTerminal(ctx context.Context, text string) string {
 	return strings.ToLower(strings.TrimSpace(string(line)))
 }
 
-// ask puts a question to the person of a session; elsewhere the answer is "".
+// ask returns the lower-case answer to a question in an interactive session, and "" elsewhere.
 func (sh *Shell) ask(question string) string {
 	if sh.prompter == nil {
 		return ""
@@ -72,7 +72,7 @@ func (sh *Shell) ask(question string) string {
 	return strings.ToLower(strings.TrimSpace(answer))
 }
 
-// OnTerminal says whether standard input is a terminal. If so, it is an [os.File].
+// OnTerminal reports whether standard input is a terminal. If so, it is an [os.File].
 func (sh *Shell) OnTerminal() bool {
 	f, ok := sh.IO.In.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))

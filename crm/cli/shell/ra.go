@@ -13,6 +13,8 @@ import (
 	"systole/resources"
 )
 
+// This file implements "crm ra", which lists and describes resource agents: the programs that start and stop resources.
+
 // agentClass is a resource agent class, such as ocf or systemd.
 type agentClass struct {
 	Class string `json:"class"`
@@ -75,7 +77,8 @@ func printProviders(c *Call, list []string) error {
 	return nil
 }
 
-// daemonsByName are the names under which options are explained like an agent.
+// daemonsByName maps the old and new names of Pacemaker's daemons to their options, which "ra info" describes like an
+// agent.
 var daemonsByName = map[string]options.Daemon{
 	"pengine": options.Scheduler, "crmd": options.Controller, "cib": options.Manager, "stonithd": options.Fencer,
 	string(options.Scheduler): options.Scheduler, string(options.Controller): options.Controller,
@@ -125,7 +128,6 @@ func describe(name string, m *resources.Metadata) agentInfo {
 	return a
 }
 
-// raInfo is an agent's metadata.
 func raInfo(ctx context.Context, c *Call) (agentInfo, error) {
 	if d, ok := daemonsByName[c.Args[0]]; ok && len(c.Args) == 1 {
 		return describe(string(d), options.Metadata(d)), nil

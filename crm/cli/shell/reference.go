@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// reference is the manual of all commands in Markdown.
+// reference renders the help of all commands as a Markdown page of the manual.
 func reference(root *Command) string {
 	var b strings.Builder
 	b.WriteString("# The crm shell\n\n" + root.Long + " Without arguments, `crm` starts an interactive session. `crm help LEVEL COMMAND` prints the same help as this page.\n" +
@@ -46,7 +46,7 @@ func levelReference(b *strings.Builder, level *Command) {
 	}
 }
 
-// described is all that the help says of a command but its usage, on one line.
+// described returns the command's help without the usage line, on one line.
 func (c *Command) described() string {
 	text := c.Short + "."
 	if c.Long != "" {
@@ -65,7 +65,7 @@ func (c *Command) described() string {
 	return text
 }
 
-// cell protects what would end a cell of a table.
+// cell escapes text for a cell of a Markdown table.
 func cell(s string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(s, "\n", " "), "|", `\|`)
 }

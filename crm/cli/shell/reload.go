@@ -14,9 +14,8 @@ import (
 	"systole/resources"
 )
 
-// This file is crm resource reload.
-
-// resourceReload reloads one instance after the other, and ends at the first that fails: a bad configuration must not reach all of a clone.
+// resourceReload implements "crm resource reload". It reloads one instance at a time and stops at the first failure, so
+// that a bad configuration does not reach all instances of a clone.
 func resourceReload(ctx context.Context, c *Call) error {
 	name, node := c.Args[0], ""
 	if len(c.Args) > 1 {
@@ -51,7 +50,7 @@ func resourceReload(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// reloadTargets are the active primitives of a resource or tag, on one node or on all.
+// reloadTargets returns the active primitives of a resource or tag, on node or, if node is "", on all nodes.
 func (c *Call) reloadTargets(ctx context.Context, name, node string) ([]api.ResourceOnNode, error) {
 	ids, err := c.resourcesNamed(ctx, []string{name})
 	if err != nil {
@@ -79,7 +78,7 @@ func (c *Call) reloadTargets(ctx context.Context, name, node string) ([]api.Reso
 	return targets, nil
 }
 
-// substitutesOf returns the resources that run the same servers on other nodes.
+// substitutesOf returns the resources that run the same servers as originals on other nodes; see [resources.InPlaceOf].
 func substitutesOf(view *effective.View, originals ...string) (ids []string) {
 	for _, r := range view.Resources() {
 		if slices.Contains(originals, view.Params(r, nil)[resources.InPlaceOf]) {
@@ -89,7 +88,7 @@ func substitutesOf(view *effective.View, originals ...string) (ids []string) {
 	return ids
 }
 
-// activePrimitives lists where the primitives are active that have one of the ids or belong to such a resource, under the names that their nodes use.
+// activePrimitives lists the nodes on which the primitives in the resources ids are active, under the names used there.
 func activePrimitives(s *status.Status, ids []string) (found []api.ResourceOnNode) {
 	named := map[status.ResID]bool{}
 	for i := range s.Resources { // parents come first

@@ -11,7 +11,8 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// resourceMove and resourceBan make the constraints of crm_resource.
+// This file implements "crm resource move", "ban" and "clear", which create and remove location constraints.
+
 func resourceMove(ctx context.Context, c *Call) error { return relocate(ctx, c, false) }
 
 func resourceBan(ctx context.Context, c *Call) error { return relocate(ctx, c, true) }
@@ -38,7 +39,7 @@ func relocate(ctx context.Context, c *Call, ban bool) error {
 		}
 	}
 	var done change.Relocated
-	stored := false // aims are checked only after the constraint has been committed
+	stored := false // goals are checked only after the constraint has been committed
 	edit := func(root *cib.Element) (*cib.Element, error) {
 		if _, err := mustExist(root, r.Resource); err != nil {
 			return nil, err
@@ -48,7 +49,7 @@ func relocate(ctx context.Context, c *Call, ban bool) error {
 		}
 		next, d, err := move(root, r, c.Now())
 		if done = d; exit.Of(err) == exit.Exists && r.Lifetime == "" && change.Moved(root, r.Resource, r.Node) {
-			return root, nil // the same command once more
+			return root, nil // the same move is already in place
 		}
 		return next, err
 	}
@@ -90,7 +91,7 @@ func relocate(ctx context.Context, c *Call, ban bool) error {
 	return nil
 }
 
-// refuseEmptyNode refuses an empty word after the resource: without a node the command would mean other nodes.
+// refuseEmptyNode rejects an empty node argument, as from an unset variable. Omitting the node means something else.
 func (c *Call) refuseEmptyNode() error {
 	if len(c.Args) > 1 && c.Args[1] == "" {
 		return exit.Errorf(exit.Usage, "the node name is empty; usage: %s", c.Usage)
@@ -98,9 +99,11 @@ func (c *Call) refuseEmptyNode() error {
 	return nil
 }
 
-// isLifetime tells a duration (PT5M, P1D) or date from the name of a node.
+// isLifetime reports whether s looks like a duration (PT5M, P1D) or a date, and not like a node name.
 func isLifetime(s string) bool {
-	return len(s) > 1 && s[0] == 'P' && (s[1] == 'T' || s[1] >= '0' && s[1] <= '9') || len(s) >= 10 && s[4] == '-' && s[7] == '-'
+	isDuration := len(s) > 1 && s[0] == 'P' && (s[1] == 'T' || s[1] >= '0' && s[1] <= '9')
+	isDate := len(s) >= 10 && s[4] == '-' && s[7] == '-'
+	return isDuration || isDate
 }
 
 func resourceClear(ctx context.Context, c *Call) error {

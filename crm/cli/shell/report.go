@@ -23,10 +23,11 @@ import (
 	"systole/crm/service/report"
 )
 
-// reportSpan is how far a report goes back when nobody says.
+// This file implements "crm report" and crm_report, which collect diagnostic data from all nodes into one archive.
+
+// reportSpan is how far back a report goes by default.
 const reportSpan = 24 * time.Hour
 
-// reportFlags are the options of crm report.
 func reportFlags(fs *pflag.FlagSet) {
 	fs.String("from", "", fromUsage)
 	fs.StringP("to", "t", "", toUsage)
@@ -36,10 +37,10 @@ func reportFlags(fs *pflag.FlagSet) {
 	fs.BoolP("single-node", "S", false, "collect only from this node")
 }
 
-// meantAsTime matches what is no file name, even if it cannot be read as a time: 25:00, 1 hour ago, 12H, 27.12.2026.
+// meantAsTime matches arguments that are meant as times, even if invalid: 25:00, 1 hour ago, 12H, 27.12.2026.
 var meantAsTime = regexp.MustCompile(`(^|\s)(\d+:\d+(:\d+)?|ago|\d+[YmdhHM]|\d+[./]\d+[./]\d+)$`)
 
-// resolveReportArgs gives -f and DEST their meaning, as --from and --file. In crmsh -f is the time.
+// resolveReportArgs translates DEST into --file, and -f into --from or --file. In crmsh, -f is always the time.
 func (c *Call) resolveReportArgs() error {
 	set := func(name, value string) error {
 		if c.Flags.Changed(name) {
@@ -63,7 +64,7 @@ func (c *Call) resolveReportArgs() error {
 	return set("file", word)
 }
 
-// reportNodes are the nodes to ask.
+// reportNodes returns the nodes that --nodes and --single-node select, or all nodes.
 func (c *Call) reportNodes(st api.Status) (nodes []string, _ error) {
 	for _, n := range st.Nodes {
 		nodes = append(nodes, n.Name)
@@ -79,7 +80,7 @@ func (c *Call) reportNodes(st api.Status) (nodes []string, _ error) {
 	return slices.DeleteFunc(nodes, func(n string) bool { return len(named) > 0 && !slices.Contains(named, n) }), nil
 }
 
-// makeReport writes an archive of what all nodes have about a stretch of time.
+// makeReport writes the archive. It fails, and removes the file, only if no node delivers data or writing fails.
 func makeReport(ctx context.Context, c *Call) error {
 	if err := c.resolveReportArgs(); err != nil {
 		return err
@@ -119,7 +120,7 @@ func makeReport(ctx context.Context, c *Call) error {
 	}
 	span := report.Span{From: from, To: to}
 	name := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(file), ".gz"), ".tar")
-	var refused error // of the last that gave nothing
+	var refused error // the error of the last node that failed
 	parts, err := report.Write(out, name, nodes, func(node string) (io.ReadCloser, error) {
 		body, err := report.Ask(ctx, client, report.Question{Span: span, Node: node})
 		refused = cmp.Or(err, refused)
@@ -149,7 +150,7 @@ func nodesWithData(parts []report.Part) (n int) {
 	return n
 }
 
-// CrmReport is crm_report, as pcs calls it: -f TIME [-t TIME] DEST.
+// CrmReport is the program crm_report, as pcs calls it: -f TIME [-t TIME] DEST. It runs "crm report".
 func CrmReport(ctx context.Context, root *Command, stdio *cli.IO, args []string) int {
 	fs := pflag.NewFlagSet("crm_report", pflag.ContinueOnError)
 	fs.Usage = func() {}

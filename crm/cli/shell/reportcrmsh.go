@@ -11,11 +11,12 @@ import (
 	"systole/crm/service/report"
 )
 
-// crmshMark begins the line in which a collector of crmsh's report answers: after it comes a tar archive with a
-// directory named like the node, as a literal of Python.
+// crmshMark begins the output line that crmsh's report command parses. The rest of the line is a Python bytes literal
+// of a tar archive, which holds one directory named after the node.
 const crmshMark = "COMPRESS HB_REPORT DATA:::"
 
-// reportForCrmsh is what crmsh's report calls on every node, over ssh, as "crm report __slave NAME=value…".
+// reportForCrmsh implements "crm report __slave NAME=VALUE…", which crmsh runs over ssh to collect a node's diagnostic
+// data.
 func reportForCrmsh(ctx context.Context, c *Call) error {
 	span := report.Span{To: c.Now()}
 	for _, a := range c.Args { // most are about logs and files of Pacemaker
@@ -55,7 +56,6 @@ func reportForCrmsh(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// pythonBytes writes bytes as a literal of Python.
 func pythonBytes(data []byte) string {
 	const hex = "0123456789abcdef"
 	var b strings.Builder

@@ -20,6 +20,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file implements the "crm resource" commands that check their arguments and then run a tool such as crm_resource.
+
 // resourceTool runs crm_resource for the resources and the node that the arguments name.
 func resourceTool(option string) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
@@ -31,7 +33,7 @@ func resourceTool(option string) func(context.Context, *Call) error {
 	}
 }
 
-// resourceCleanup is cleanup and refresh.
+// resourceCleanup makes the command cleanup or refresh. option is the matching option of crm_resource.
 func resourceCleanup(option string) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		options := []string{option}
@@ -50,7 +52,7 @@ func resourceCleanup(option string) func(context.Context, *Call) error {
 	}
 }
 
-// forEach checks the words [RESOURCE [NODE]]. do runs crm_resource for each of the ids; the id "" stands for all resources.
+// forEach checks the arguments [RESOURCE [NODE]]. The returned do runs crm_resource for each of the ids; "" means all.
 func (c *Call) forEach(ctx context.Context, words []string, options ...string) (ids []string, do func() error, err error) {
 	words = append(slices.Clone(words), "", "")
 	if ids, err = c.resourcesNamed(ctx, words[:1]); err != nil {
@@ -76,7 +78,7 @@ func (c *Call) forEach(ctx context.Context, words []string, options ...string) (
 	}, nil
 }
 
-// resourceStatus lists resources, or says where some are.
+// resourceStatus lists all resources, or prints where the named ones run.
 func resourceStatus(ctx context.Context, c *Call) error {
 	if len(c.Args) == 0 {
 		defer c.warnIfStale(ctx)
@@ -107,7 +109,7 @@ func resourceLocate(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// resourceAttribute is param, meta and utilization.
+// resourceAttribute makes the command param, meta or utilization. kind holds the option for crm_resource.
 func resourceAttribute(kind ...string) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		rsc, verb, name := c.Args[0], c.Args[1], c.Args[2]
@@ -137,8 +139,7 @@ func resourceAttribute(kind ...string) func(context.Context, *Call) error {
 	}
 }
 
-// verifyNewValue checks a new value of a resource as commit does: what makes no sense is a warning, what
-// the agent cannot take an error.
+// verifyNewValue runs the checks of a commit on one new attribute value of a resource, unless -F is given.
 func (sh *Shell) verifyNewValue(ctx context.Context, rsc, tag, name, value string) error {
 	base, err := sh.Source.Read(ctx)
 	if err != nil {
@@ -146,7 +147,7 @@ func (sh *Shell) verifyNewValue(ctx context.Context, rsc, tag, name, value strin
 	}
 	e, _ := change.Resource(base.Root(), rsc)
 	if e == nil || sh.opts.force {
-		return nil // crm_resource says so
+		return nil // crm_resource reports an unknown resource
 	}
 	after := change.SetResource(base.Root(), e, tag, name, value, sh.Now())
 	before := verify.Check(ctx, base.Root(), sh.Agents)
@@ -158,8 +159,7 @@ func (sh *Shell) verifyNewValue(ctx context.Context, rsc, tag, name, value strin
 	return nil
 }
 
-// checkNames refuses the names of a resource and a node that the cluster has nothing of, neither
-// configured nor left over.
+// checkNames returns an error if rsc or node is neither configured nor in the status. It skips an empty name.
 func (c *Call) checkNames(ctx context.Context, rsc, node string) error {
 	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
@@ -177,7 +177,7 @@ func (c *Call) checkNames(ctx context.Context, rsc, node string) error {
 
 var secretVerbs = []string{"set", "get", "check", "stash", "unstash", "delete", "sync"}
 
-// resourceSecret is secret. The verb may stand before or after the resource, and crmsh says show for get.
+// resourceSecret runs cibsecret. As in crmsh, the verb may come before or after the resource, and "show" means "get".
 func resourceSecret(ctx context.Context, c *Call) error {
 	args := slices.Clone(c.Args)
 	if at := slices.Index(args, "show"); len(args) == 3 && (at == 0 || at == 1) && !slices.Contains(secretVerbs, args[1-at]) {
@@ -187,7 +187,6 @@ func resourceSecret(ctx context.Context, c *Call) error {
 	return c.runAndAwait(ctx, func() error { return c.runTool(ctx, "cibsecret", tools.Cibsecret, args...) })
 }
 
-// resourceFailcount is failcount show, set and delete.
 func resourceFailcount(ctx context.Context, c *Call) error {
 	rsc, verb, node := c.Args[0], c.Args[1], c.Args[2]
 	if err := c.checkNames(ctx, rsc, node); err != nil {
@@ -204,7 +203,7 @@ func resourceFailcount(ctx context.Context, c *Call) error {
 	return exit.Errorf(exit.Usage, "expected RESOURCE show NODE, RESOURCE delete NODE, or RESOURCE set NODE VALUE [OPERATION [INTERVAL]]")
 }
 
-// setFailcount writes the fail count of the operation that has one, or of the one named.
+// setFailcount sets the fail count of the operation op (name and interval), or else of the only operation that has one.
 func (c *Call) setFailcount(ctx context.Context, rsc, node, value string, op []string) error {
 	if count, err := score.Parse(value); err != nil || count < 0 {
 		return exit.Errorf(exit.Usage, "%q is not a fail count; expected a non-negative number or INFINITY", value)
@@ -246,7 +245,6 @@ func (c *Call) setFailcount(ctx context.Context, rsc, node, value string, op []s
 	return source.Coded(client.UpdateAttr(ctx, api.AttrUpdate{Node: node, Name: name, Value: &value}))
 }
 
-// resourceRestart stops resources and starts them again.
 func resourceRestart(ctx context.Context, c *Call) error {
 	ids, err := c.resourcesNamed(ctx, c.Args)
 	if err != nil {

@@ -14,7 +14,9 @@ import (
 	"systole/crm/exit"
 )
 
-// selected are the objects a rewriting command is about, and their text.
+// This file implements "crm configure edit" and "filter", which rewrite the draft as text, and "simulate".
+
+// selected returns the edit session, the IDs of the selected objects, and their text.
 func (c *Call) selected(ctx context.Context, selection []string) (e *editSession, ids []string, text string, err error) {
 	if e, err = c.openEdit(ctx); err != nil {
 		return nil, nil, "", err
@@ -30,7 +32,7 @@ func (c *Call) selected(ctx context.Context, selection []string) (e *editSession
 	return e, ids, text, err
 }
 
-// configureEdit opens the text of objects in an editor and takes what comes back.
+// configureEdit opens the selected objects in an editor, and applies the result to the draft.
 func configureEdit(ctx context.Context, c *Call) error {
 	e, ids, text, err := c.selected(ctx, c.Args)
 	if err != nil {
@@ -43,9 +45,7 @@ func configureEdit(ctx context.Context, c *Call) error {
 		}
 		notes, err := e.draft.Edit(ids, edited)
 		if err == nil {
-			for _, n := range notes {
-				c.Info("%s", n)
-			}
+			c.infoEach(notes)
 			return nil
 		}
 		c.Complain(err)
@@ -104,9 +104,7 @@ func configureFilter(ctx context.Context, c *Call) error {
 	if err != nil {
 		return exit.With(exit.Usage, err)
 	}
-	for _, n := range notes {
-		c.Info("%s", n)
-	}
+	c.infoEach(notes)
 	return nil
 }
 

@@ -10,8 +10,9 @@ import (
 	"systole/crm/exit"
 )
 
-// run carries out one line in the present level. A line may pass through levels
-// (configure primitive …): those are left again when it is done, which commits.
+// This file dispatches a command line, and moves between levels, which work like directories (cd, up, ls).
+
+// run runs one line at the current level. If the line only passes through "configure", its change is committed at once.
 func (sh *Shell) run(ctx context.Context, s clitext.Statement) error {
 	words := append([]string{s.Keyword()}, s.Args()...)
 	if done, err := sh.navigate(ctx, words); done {
@@ -54,7 +55,7 @@ func (sh *Shell) run(ctx context.Context, s clitext.Statement) error {
 	return sh.leave(ctx, sh.level)
 }
 
-// find follows words down from a level to a command. skip is how many words it took.
+// find follows words down from a level to a command. skip is the number of words that it consumed.
 func (sh *Shell) find(from *Command, words []string) (target *Command, skip int, err error) {
 	target = from
 	for target.isLevel() && skip < len(words) {
@@ -82,7 +83,6 @@ func (sh *Shell) find(from *Command, words []string) (target *Command, skip int,
 	return target, skip, nil
 }
 
-// helpCommand is `help` in a level.
 func (sh *Shell) helpCommand(level *Command) *Command {
 	return &Command{Name: "help", parent: level, Max: -1, Raw: true, Harmless: true, Run: func(ctx context.Context, c *Call) error {
 		if len(c.Args) == 0 {
@@ -96,7 +96,7 @@ func (sh *Shell) helpCommand(level *Command) *Command {
 	}}
 }
 
-// inside tells whether a command is in the level, or is it.
+// inside reports whether c is the named level, or below it.
 func (c *Command) inside(level string) bool {
 	for ; c != nil; c = c.parent {
 		if c.Name == level {
@@ -106,10 +106,10 @@ func (c *Command) inside(level string) bool {
 	return false
 }
 
-// navigationArgs says how many arguments the words of [Shell.moves] take.
+// navigationArgs maps each command of [Shell.navigate] to its maximum number of arguments.
 var navigationArgs = map[string]int{"quit": 0, "exit": 0, "bye": 0, "up": 0, "end": 0, "..": 0, "cd": 1, "ls": 1}
 
-// navigate handles the words that walk through levels.
+// navigate runs quit, up, cd, ls and their aliases. done is false if words is another command.
 func (sh *Shell) navigate(ctx context.Context, words []string) (done bool, err error) {
 	var to *Command
 	if most, is := navigationArgs[words[0]]; is && len(words) > most+1 {
@@ -182,7 +182,7 @@ func (sh *Shell) walk(path string) (*Command, error) {
 	return to, nil
 }
 
-// leave commits the open configuration when the level moved to is not inside configure.
+// leave commits the pending changes if the level to is outside "configure". An interactive session asks first.
 func (sh *Shell) leave(ctx context.Context, to *Command) error {
 	if to.inside("configure") || sh.edit == nil {
 		return nil
@@ -208,7 +208,7 @@ func (sh *Shell) leave(ctx context.Context, to *Command) error {
 	return err
 }
 
-// levelOf tells whether the words lead to a level and no further.
+// levelOf returns the level that words name. It returns false if they name a command or nothing.
 func (sh *Shell) levelOf(words []string) (*Command, bool) {
 	at := sh.level
 	for _, w := range words {
@@ -221,7 +221,7 @@ func (sh *Shell) levelOf(words []string) (*Command, bool) {
 	return at, at != sh.level
 }
 
-// visible are the names of the commands in a level.
+// visible returns the sorted names that "ls" and completion list for a level.
 func (c *Command) visible() []string {
 	var out []string
 	for _, s := range c.public() {

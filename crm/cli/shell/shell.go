@@ -30,18 +30,18 @@ type Shell struct {
 
 	opts settings
 
-	// level is the level of the session; past are the levels before it, for `cd -`.
+	// level is the session's current level, and previousLevel is the one that "cd -" returns to.
 	level, previousLevel *Command
 	root                 *Command
 	edit                 *editSession // the configuration being edited, nil when none is open
-	isInteractive        bool         // a person types the commands
-	quit                 bool         // quit was said
-	keepsOptions         bool         // the script that runs brings options for a new cluster only
-	// prompter asks the person of a session; nil elsewhere.
+	isInteractive        bool         // a user types the commands
+	quit                 bool         // the session has ended
+	keepsOptions         bool         // the running script has the line [keepOptions]
+	// prompter asks the user in an interactive session, and is nil elsewhere.
 	prompter func(question string) (string, error)
 }
 
-// settings are the global options, and what `options` changes for a session.
+// settings holds the global options of crm (see [globalFlags]). "crm options" changes force, wait and sorted for a session.
 type settings struct {
 	force, wait, dryRun  bool
 	file, shadow, socket string
@@ -74,7 +74,7 @@ func Run(ctx context.Context, root *Command, stdio *cli.IO, args []string) int {
 	return sh.exitStatus(err)
 }
 
-// globals reads the options before the first command.
+// globals parses the options before the first command, and returns the remaining arguments.
 func (sh *Shell) globals(args []string) ([]string, error) {
 	fs := globalFlags(&sh.opts)
 	if err := fs.Parse(args); err != nil {
@@ -94,7 +94,6 @@ func (sh *Shell) globals(args []string) ([]string, error) {
 	return fs.Args(), nil
 }
 
-// globalFlags are the options of crm itself.
 func globalFlags(s *settings) *pflag.FlagSet {
 	fs := pflag.NewFlagSet("crm", pflag.ContinueOnError)
 	fs.SetInterspersed(false)
@@ -115,7 +114,7 @@ func globalFlags(s *settings) *pflag.FlagSet {
 	return fs
 }
 
-// open finds the CIB the options and the environment name.
+// open selects the CIB that the options and the environment name.
 func (sh *Shell) open() {
 	env := sh.IO.Getenv
 	switch {
@@ -130,14 +129,14 @@ func (sh *Shell) open() {
 	}
 }
 
-// use changes to another CIB.
+// use switches to another CIB, and discards uncommitted changes.
 func (sh *Shell) use(p source.Place) {
 	sh.Source = source.At(p, sh.IO.Getenv)
 	sh.Agents = ra.New(sh.Source)
 	sh.edit = nil
 }
 
-// exitStatus prints what went wrong and gives the exit status.
+// exitStatus prints err, unless it has been printed already, and returns the exit status.
 func (sh *Shell) exitStatus(err error) int {
 	if err == nil {
 		return 0
@@ -148,7 +147,7 @@ func (sh *Shell) exitStatus(err error) int {
 	return int(exit.Of(err))
 }
 
-// Complain prints each line of an error on its own.
+// PrintError prints each line of err on standard error, with the prefix "ERROR: ".
 func (sh *Shell) Complain(err error) {
 	for line := range strings.Lines(err.Error()) {
 		fmt.Fprintf(sh.IO.Err, "ERROR: %s\n", display.Lines(plaintext.Clipped(strings.TrimRight(line, "\n"))))
@@ -165,7 +164,13 @@ func (sh *Shell) Info(format string, args ...any) {
 	fmt.Fprintf(sh.IO.Err, "INFO: %s\n", display.Lines(fmt.Sprintf(format, args...)))
 }
 
-// single runs one command of the system's shell; a level alone opens a session in it.
+func (sh *Shell) infoEach(notes []string) {
+	for _, n := range notes {
+		sh.Info("%s", n)
+	}
+}
+
+// single runs the command on crm's command line. The name of a level alone starts a session at that level.
 func (sh *Shell) single(ctx context.Context, args []string) error {
 	if level, ok := sh.levelOf(args); ok {
 		sh.level = level
@@ -177,7 +182,7 @@ func (sh *Shell) single(ctx context.Context, args []string) error {
 	return sh.run(ctx, clitext.FromArgs(args))
 }
 
-// session reads commands from standard input, a person's or a file's.
+// session reads commands from the file of -f, from the terminal, or from redirected standard input.
 func (sh *Shell) session(ctx context.Context) error {
 	if sh.opts.file != "" {
 		return sh.batchFile(ctx, sh.opts.file)
@@ -188,7 +193,6 @@ func (sh *Shell) session(ctx context.Context) error {
 	return sh.batch(ctx, "", sh.IO.In)
 }
 
-// batchFile runs the commands of a file.
 func (sh *Shell) batchFile(ctx context.Context, name string) error {
 	if name == "-" {
 		return sh.batch(ctx, "", sh.IO.In)
@@ -203,8 +207,7 @@ func (sh *Shell) batchFile(ctx context.Context, name string) error {
 	return sh.batch(ctx, name, strings.NewReader(string(doc)))
 }
 
-// batch runs all commands of a text. The first error ends it: what was edited
-// but not committed by then is dropped.
+// batch runs a script. It stops at the first error, and then discards the uncommitted changes.
 func (sh *Shell) batch(ctx context.Context, name string, r io.Reader) error {
 	text, err := source.ReadAll(r)
 	if err != nil {
@@ -228,7 +231,7 @@ func (sh *Shell) batch(ctx context.Context, name string, r io.Reader) error {
 	return errors.Join(sh.leave(ctx, sh.root), ctx.Err())
 }
 
-// withPosition puts the file and line of a batch before an error that does not name them.
+// withPosition prefixes err with the script's name and line number. A syntax error already has the line number.
 func withPosition(err error, name string, line int) error {
 	where := ""
 	if _, has := errors.AsType[*clitext.SyntaxError](err); !has {

@@ -13,14 +13,14 @@ import (
 	"systole/crm/problem"
 )
 
-// statusWords are crmsh's words for options of crm_mon.
+// statusWords maps the arguments of "crm status" to options of crm_mon.
 var statusWords = map[string][]string{
 	"bynode": {"-n"}, "inactive": {"-r"}, "ops": {"-o"}, "timing": {"-t"}, "failcounts": {"-f"}, "verbose": {"-V"}, "quiet": {"-Q"},
 	"xml": {"-X"}, "simple": {"-s"}, "tickets": {"-c"}, "noheaders": {"-D"}, "detail": {"-R"}, "brief": {"-b"},
 	"full": {"-n", "-c", "-r", "-f", "-t"},
 }
 
-// showStatus is `crm status`: crm_mon once.
+// showStatus implements "crm status": it runs crm_mon once, and appends the daemon's problems to a text output.
 func showStatus(ctx context.Context, c *Call) error {
 	args := []string{"-1"}
 	if len(c.Args) == 0 {
@@ -53,7 +53,7 @@ func showStatus(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// statusWarnings are the daemon's faults, and then its other warnings. Without quorum those would only repeat that problem, or distract from it.
+// statusWarnings returns the daemon's faults, and then its other warnings. Without quorum it omits those as a distraction.
 func statusWarnings(st api.Status) []string {
 	all := slices.Clone(st.Faults)
 	for _, w := range st.Warnings {
@@ -64,7 +64,7 @@ func statusWarnings(st api.Status) []string {
 	return all
 }
 
-// DaemonStatus asks the daemon how the cluster is.
+// DaemonStatus fetches the cluster status from the local daemon.
 func (sh *Shell) DaemonStatus(ctx context.Context) (api.Status, error) {
 	client, err := sh.Source.Client()
 	if err != nil {
@@ -74,12 +74,12 @@ func (sh *Shell) DaemonStatus(ctx context.Context) (api.Status, error) {
 	return st, source.Coded(err)
 }
 
-// isMachineFormat are the formats of the status to which no sentence may be added.
+// isMachineFormat reports whether arg selects an output for programs, to which no text may be appended.
 func isMachineFormat(arg string) bool {
 	return slices.Contains([]string{"xml", "simple", "-X", "-s", "--as-xml", "--simple-status"}, arg) || strings.HasPrefix(arg, "--output-")
 }
 
-// verifyCluster checks the configuration the cluster has.
+// verifyCluster implements "crm verify", which checks the committed configuration.
 func verifyCluster(ctx context.Context, c *Call) error {
 	if len(c.Args) > 0 && c.Args[0] != "scores" {
 		c.warnIgnored(c.Args[0])

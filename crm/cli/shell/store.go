@@ -8,16 +8,17 @@ import (
 	"systole/crm/cli/source"
 )
 
-// proposal is a change of the configuration on its way to a CIB.
+// proposal is a configuration change for [Shell.store].
 type proposal struct {
 	source.Change
-	edit func(root *cib.Element) (*cib.Element, error)
+	edit func(root *cib.Element) (*cib.Element, error) // computes the new CIB; it is called again after a conflict
 	overrides
-	goals []goal
+	goals []goal // checked with -w
 }
 
-// store writes every configuration that the shell has edited, whatever the command. It guards what runs, and it carries out --dry-run and
-// -w. after is nil unless the change was made or foreseen; an error beside it is about the consequences.
+// store commits a proposal. Every configuration that the shell edits is written here, so this is the one place that
+// applies [Shell.guard], --dry-run and -w. after is nil unless the change was committed or previewed. An error with a
+// non-nil after is a missed goal or failed wait of -w, or the refusal that a dry run would have met.
 func (sh *Shell) store(ctx context.Context, to *source.Source, p proposal) (after *cib.CIB, err error) {
 	p.DryRun = sh.opts.dryRun
 	p.Notice = func(text string) { sh.Warn("%s", text) }
@@ -44,7 +45,7 @@ func (sh *Shell) store(ctx context.Context, to *source.Source, p proposal) (afte
 	return after, refused
 }
 
-// update changes the CIB past the editor: for the commands of other levels.
+// update commits edit at once, bypassing the draft. The commands outside "crm configure" use it.
 func (sh *Shell) update(ctx context.Context, comment string, edit func(root *cib.Element) (*cib.Element, error), goals ...goal) error {
 	_, err := sh.store(ctx, sh.Source, proposal{Change: source.Change{Client: "crm " + comment}, edit: edit, goals: goals})
 	return err

@@ -8,9 +8,9 @@ import (
 	"systole/crm/clitext"
 )
 
-// This file guesses what somebody meant by a word that is no command. A guess is only printed, never run.
+// This file suggests commands for an unknown word ("did you mean …?"). A suggestion is only printed, never run.
 
-// synonyms are words that people try, and that no level has.
+// synonyms maps words that users try, but that are not commands, to the commands they probably want.
 var synonyms = map[string][]string{
 	"failover":   {"crm cluster drill", "crm resource move"},
 	"switchover": {"crm resource move", "crm node standby"},
@@ -20,7 +20,8 @@ var synonyms = map[string][]string{
 	"wordpress":  {"crm template lamp-pair"},
 }
 
-// suggestion prefers the same word in another level to a similar word in this one, and that to a similar word elsewhere.
+// suggestion returns the hint for an unknown word at level c. It prefers the same word at another level, then a similar
+// word at this level, then a similar word anywhere.
 func (c *Command) suggestion(word string) string {
 	root := c
 	for root.parent != nil {

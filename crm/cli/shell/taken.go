@@ -17,14 +17,16 @@ import (
 	"systole/resources"
 )
 
-// WarnIfUnfenced warns of data that two nodes may write at once.
+// This file has the checks before a commit that go beyond package verify, such as the agents' own validation.
+
+// WarnIfUnfenced warns if the configuration has data that two nodes could write at once, because it lacks fencing.
 func (sh *Shell) WarnIfUnfenced(conf *cib.Element) {
 	if danger := display.Danger(conf, sh.Now()); danger != "" {
 		sh.Warn("%s", danger)
 	}
 }
 
-// warnOfUnmonitored warns of the servers that a change leaves without a monitor in a running cluster.
+// warnOfUnmonitored warns of each service that a change to the running cluster leaves without a monitor operation.
 func (sh *Shell) warnOfUnmonitored(before, after *cib.Element) {
 	if !sh.Source.Live() {
 		return
@@ -37,8 +39,8 @@ func (sh *Shell) warnOfUnmonitored(before, after *cib.Element) {
 	}
 }
 
-// validateWithAgents has the agents of a running cluster look at the parameters of new and changed
-// resources. Its error names those that cannot run; what is in doubt is a warning.
+// validateWithAgents asks the agents on the running cluster to validate the parameters of new and changed resources. It
+// returns an error for those that are rejected, and only warns if the result is uncertain.
 func (sh *Shell) validateWithAgents(ctx context.Context, before, after *cib.Element) error {
 	sh.warnOfUnmonitored(before, after)
 	known := map[string]verify.Primitive{}
@@ -50,7 +52,8 @@ func (sh *Shell) validateWithAgents(ctx context.Context, before, after *cib.Elem
 	for _, p := range verify.Primitives(after) {
 		old, there := known[p.ID]
 		same := there && old.Agent == p.Agent && maps.Equal(old.Params, p.Params) && maps.Equal(old.Meta, p.Meta)
-		if same || p.Varies || p.Agent.Class != resources.ClassOCF && p.Agent.Class != resources.ClassSystemd { // the other classes have no such question
+		canValidate := p.Agent.Class == resources.ClassOCF || p.Agent.Class == resources.ClassSystemd
+		if same || p.Varies || !canValidate {
 			continue
 		}
 		agents[p.ID] = p.Agent

@@ -5,12 +5,12 @@ import (
 	"strings"
 )
 
-// This file arranges the commands of a level by what a user wants to do.
+// This file groups the commands in the help of a level under headings.
 
-// helpGroup is a heading in the help, with the names of its commands in the order in which one needs them.
+// helpGroup is a heading in the help, with the comma-separated names of its commands in the order of typical use.
 type helpGroup struct{ title, names string }
 
-// helpGroups has the levels that are too long to read as one list, by their path.
+// helpGroups holds the groups of the levels that are too long for one list, by the level's path.
 var helpGroups = map[string][]helpGroup{
 	"": {
 		{"Set up", "cluster, template, configure, alert, console"},
@@ -43,13 +43,13 @@ var helpGroups = map[string][]helpGroup{
 	},
 }
 
-// helpSection is a task with its commands.
+// helpSection is a helpGroup whose names have been resolved to commands.
 type helpSection struct {
 	title    string
 	commands []*Command
 }
 
-// helpSections has each public command of a level once. Those that no task names come last.
+// helpSections returns each public command of a level once. Commands that are in no group come last.
 func (c *Command) helpSections() []helpSection {
 	var all []helpSection
 	rest, restTitle := c.public(), "Commands"
@@ -69,7 +69,7 @@ func (c *Command) helpSections() []helpSection {
 	return all
 }
 
-// public returns the commands of a level that are meant for people.
+// public returns the subcommands that are not Internal.
 func (c *Command) public() []*Command {
 	return slices.DeleteFunc(slices.Clone(c.Sub), func(s *Command) bool { return s.Internal })
 }

@@ -7,7 +7,7 @@ import (
 	"systole/crm/exit"
 )
 
-// siteTicket is crmsh's `site ticket`.
+// siteTicket implements "crm site ticket" by running crm_ticket. A ticket allows one of several sites to run resources.
 func siteTicket(ctx context.Context, c *Call) error {
 	verb, ticket := c.Args[0], c.Args[1]
 	args, ok := map[string][]string{

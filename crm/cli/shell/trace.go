@@ -12,10 +12,13 @@ import (
 	"systole/crm/exit"
 )
 
-// traceSpec is what trace and untrace are about. What is not named is "".
+// This file implements "crm resource trace" and "untrace". They set the parameters trace_ra and trace_dir on the
+// operations of a primitive, which makes a shell agent log every command that it runs.
+
+// traceSpec holds the arguments of trace and untrace. An omitted argument is "".
 type traceSpec struct{ op, interval, dir string }
 
-// parseTraceSpec reads [OP [INTERVAL] [DIR]].
+// parseTraceSpec parses [OP [INTERVAL] [DIR]].
 func parseTraceSpec(words []string) (t traceSpec, _ error) {
 	if n := len(words); n == 3 || n == 2 && strings.HasPrefix(words[1], "/") {
 		t.dir, words = words[n-1], words[:n-1]
@@ -33,12 +36,12 @@ func parseTraceSpec(words []string) (t traceSpec, _ error) {
 	return t, nil
 }
 
-// matches says whether an operation is meant.
+// matches reports whether the spec selects an <op> element.
 func (t traceSpec) matches(op *cib.Element) bool {
 	return op.Name() == "op" && op.Get("id-ref") == "" && (t.op == "" || op.Get("name") == t.op) && (t.interval == "" || sameInterval(op.Get("interval"), t.interval))
 }
 
-// recurs says whether only recurring operations are meant. Those run only if they are configured.
+// recurs reports whether the spec selects only recurring operations. Those run only if they are configured.
 func (t traceSpec) recurs() bool {
 	return t.interval == "" && t.op == "monitor" || t.interval != "" && !sameInterval(t.interval, "0")
 }
@@ -50,7 +53,6 @@ func sameInterval(a, b string) bool {
 	return ok1 && ok2 && x == y
 }
 
-// resourceTrace has an agent's operations write traces.
 func resourceTrace(ctx context.Context, c *Call) error {
 	t, err := parseTraceSpec(c.Args[1:])
 	if err != nil {
@@ -80,7 +82,7 @@ func resourceTrace(ctx context.Context, c *Call) error {
 	return err
 }
 
-// warnOfUntraceable names the primitives in resources whose agents write no traces.
+// warnOfUntraceable warns of the primitives whose agents write no traces: built-in agents and non-OCF agents.
 func (c *Call) warnOfUntraceable(root *cib.Element, ids []string) {
 	var untraceable []string
 	v := effective.Read(root, c.Now())
@@ -97,8 +99,8 @@ func (c *Call) warnOfUntraceable(root *cib.Element, ids []string) {
 	}
 }
 
-// operations returns the operations of the primitive p, with an entry of its own for each that is to be traced. One that it shares
-// with others, by a template or an id-ref, is copied, so that it keeps its settings and the others are not traced.
+// operations returns the <operations> of the primitive p, with an entry for each operation to trace. An operation that
+// p shares through a template or an id-ref is copied, so that other resources are not traced.
 func (t traceSpec) operations(v *effective.View, r effective.Resource, p, root *cib.Element) *cib.Element {
 	ops := cmp.Or(p.Child("operations"), cib.New("operations"))
 	borrowed := ops.Get("id-ref") != ""
@@ -130,7 +132,7 @@ func (t traceSpec) operations(v *effective.View, r effective.Resource, p, root *
 	return ops
 }
 
-// traced gives the operations that are meant the parameters for tracing.
+// traced adds the trace parameters to the selected operations.
 func (t traceSpec) traced(v *effective.View, ops *cib.Element) *cib.Element {
 	for i, op := range ops.Children() {
 		for _, p := range []namedValue{{"trace_ra", "1"}, {"trace_dir", t.dir}} {
@@ -144,7 +146,6 @@ func (t traceSpec) traced(v *effective.View, ops *cib.Element) *cib.Element {
 	return ops
 }
 
-// resourceUntrace ends tracing.
 func resourceUntrace(ctx context.Context, c *Call) error {
 	t, err := parseTraceSpec(c.Args[1:])
 	if err != nil {
@@ -168,7 +169,7 @@ func resourceUntrace(ctx context.Context, c *Call) error {
 	return err
 }
 
-// untraced takes the parameters for tracing away, and with them the sets and operations that were there only for them.
+// untraced removes the trace parameters, and the sets and operations that existed only to hold them.
 func (t traceSpec) untraced(ops *cib.Element) *cib.Element {
 	for i, op := range slices.Backward(ops.Children()) {
 		bare := op
@@ -190,7 +191,8 @@ func (t traceSpec) untraced(ops *cib.Element) *cib.Element {
 	return ops
 }
 
-// withOperations returns a primitive with other operations; without the element if that has lost all that it had.
+// withOperations returns the primitive p with ops as its <operations>. It removes that element if the change has
+// emptied it.
 func withOperations(p, ops *cib.Element) *cib.Element {
 	switch at := slices.Index(p.Children(), p.Child("operations")); {
 	case at < 0:
@@ -202,7 +204,6 @@ func withOperations(p, ops *cib.Element) *cib.Element {
 	}
 }
 
-// withIDPrefix is an element with a prefix before all of its ids.
 func withIDPrefix(e *cib.Element, prefix string) *cib.Element {
 	if e.ID() != "" {
 		e = e.With("id", prefix+e.ID())

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Levels are the commands that other packages declare, for [Tree]. Site stands before crmsh's "site ticket".
+// Levels holds the subcommands that other packages declare, for [Tree]. Tree appends "ticket" to Site.
 type Levels struct {
 	Cluster, Template, Site, LVS []*Command
 }
@@ -75,7 +75,7 @@ func Tree(levels Levels) *Command {
 }
 
 func configureCommands() []*Command {
-	list := []*Command{
+	return []*Command{
 		objectCommand("node", "[ID:] NAME[:TYPE] [attributes…] [utilization…]", "Define a node and its attributes", "configure node a attributes site=north"),
 		objectCommand("primitive", "ID AGENT|@TEMPLATE [params…] [meta…] [utilization…] [operations…] [op NAME…]", "Define a resource",
 			"configure primitive vip ocf:systole:IPaddr2 params ip=192.0.2.10 op monitor interval=10s"),
@@ -132,7 +132,6 @@ func configureCommands() []*Command {
 		{Name: "cib", Short: "Work on shadow copies of the CIB", Sub: cibCommands()},
 		{Name: "ra", Short: "Inspect resource agents", Sub: raCommands()},
 	}
-	return list
 }
 
 func resourceCommands() []*Command {

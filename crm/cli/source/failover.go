@@ -12,7 +12,8 @@ import (
 	"systole/crm/status"
 )
 
-// Failover returns the forecast, given the open problems. It is empty for a daemon of an earlier release, which goes by other rules.
+// Failover returns what would happen to each service if its node failed, given the open problems. For a file it is
+// computed here. It is empty for a daemon of an earlier release, whose failover rules differ.
 func (s *Source) Failover(ctx context.Context, open []problem.Problem) (forecast.Forecast, error) {
 	if s.client != nil {
 		f, err := s.client.Failover(ctx, false)

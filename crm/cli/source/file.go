@@ -15,9 +15,8 @@ import (
 	"systole/resources/plaintext"
 )
 
-// ReadFile reads a document from a file, a pipe such as /dev/fd/5, or "-" for
-// standard input; bzip2 and gzip are unpacked, known by their first bytes. What
-// is larger than a CIB may be is refused.
+// ReadFile reads a document from a file, a pipe, or standard input ("-"). It decompresses bzip2 and gzip, and refuses a
+// document above the size limit of a CIB.
 func ReadFile(path string) ([]byte, error) {
 	f := os.Stdin
 	if path != "-" {
@@ -34,8 +33,8 @@ func ReadFile(path string) ([]byte, error) {
 	return doc, nil
 }
 
-// ParsePlain reads a document as a program has written it, without ever having it in memory as a whole. It returns nil for any
-// other file; then [ReadFile] and [cib.Parse] tell what there is.
+// ParsePlain parses a file of simple, machine-written XML as a stream, to save memory. It returns nil for any other
+// file; the caller then falls back to [ReadFile] and [cib.Parse], which also report errors.
 func ParsePlain(path string) *cib.Element {
 	f, err := os.Open(path)
 	if err != nil {
@@ -49,7 +48,7 @@ func ParsePlain(path string) *cib.Element {
 	return cib.ParsePlain(f)
 }
 
-// ReadAll reads and unpacks a document. However it was saved, it is UTF-8 with \n after each line now.
+// ReadAll reads and decompresses a document, and converts it to UTF-8 with Unix line endings.
 func ReadAll(r io.Reader) ([]byte, error) {
 	packed, err := readAll(r)
 	if err != nil {
@@ -73,8 +72,7 @@ func ReadAll(r io.Reader) ([]byte, error) {
 	return limited(doc)
 }
 
-// readAll reads what there is, at most one byte beyond the limit, of a file into a buffer of its size: large documents would
-// else be copied again and again. The buffer is made here, as one that grows clears what it takes.
+// readAll reads at most one byte more than the size limit. For a regular file it preallocates the buffer, to avoid copying.
 func readAll(r io.Reader) ([]byte, error) {
 	b := new(bytes.Buffer)
 	if f, ok := r.(*os.File); ok {
@@ -96,10 +94,8 @@ func limited(doc []byte) ([]byte, error) {
 	return plaintext.Read(doc), nil
 }
 
-// WriteFile writes a document to a file. One that is there is written in place
-// and keeps its mode: pcs holds its temporary file open while tools work on it,
-// and reads what they have written from that. A new one appears at once, whole,
-// readable by its owner only. What is not a regular file is not written.
+// WriteFile writes a regular file. An existing file is rewritten in place, because pcs keeps its temporary file open
+// and reads the result through that descriptor. A new file is created atomically, with mode 0600.
 func WriteFile(path string, doc []byte) error {
 	st, err := os.Stat(path)
 	switch {
@@ -116,8 +112,7 @@ func WriteFile(path string, doc []byte) error {
 	return nil
 }
 
-// overwrite writes over a file. What is there is only cut off once the new text
-// is on disk.
+// overwrite rewrites a file in place. It truncates the file only after the new content is on disk.
 func overwrite(path string, doc []byte) (err error) {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {

@@ -9,11 +9,11 @@ import (
 	"systole/crm/exit"
 )
 
-// memoryPerByte is what a tool takes for each byte of a document, measured with crm_verify.
+// memoryPerByte is how many bytes of memory a tool needs for each byte of XML, as measured with crm_verify.
 const memoryPerByte = 20
 
-// checkMemory refuses a document that does not fit into the memory this process may have
-// (ulimit -v): Go ends a program that has run out without saying for what.
+// checkMemory returns an error if parsing size bytes would exceed this process's limit (ulimit -v). Otherwise the Go
+// runtime would abort without naming the cause.
 func checkMemory(size int) error {
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_AS, &limit) != nil || limit.Cur == unix.RLIM_INFINITY {
@@ -22,7 +22,7 @@ func checkMemory(size int) error {
 	var pages uint64
 	statm, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
-		return nil // nothing is known, so it is tried
+		return nil // the usage is unknown, so try anyway
 	}
 	if _, err := fmt.Sscan(string(statm), &pages); err != nil {
 		return nil

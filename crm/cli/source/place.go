@@ -1,9 +1,7 @@
-// Package source is where a tool's CIB comes from and goes to: a file
-// (CIB_file), a shadow copy (CIB_shadow) or the live cluster through the
-// daemon's API. A tool written to [Source] works on all three.
+// Package source reads and writes the CIB (the cluster's XML configuration and status) for the shell and the tools. A
+// [Source] works the same on a file (CIB_file), a shadow copy (CIB_shadow) and the live cluster.
 //
-// Writes to a file follow the same operations, version rules and refusals as
-// the live cluster's log.
+// Writes to a file follow the same operations, version rules and refusals as those to the live cluster.
 package source
 
 import (
@@ -42,13 +40,12 @@ func Locate(env func(string) string) Place {
 	return Place{Kind: Live, Path: env("SYSTOLE_SOCKET")}
 }
 
-// ShadowPath is the file of a shadow CIB: CIB_shadow_dir, else
-// /var/lib/pacemaker/cib for root, else ~/.cib; "shadow." before the name.
+// ShadowPath returns the file of the shadow CIB name.
 func ShadowPath(env func(string) string, name string) string {
 	return filepath.Join(ShadowDir(env), "shadow."+name)
 }
 
-// ShadowDir is the directory of shadow CIBs.
+// ShadowDir returns CIB_shadow_dir, or else /var/lib/pacemaker/cib for root and ~/.cib for other users.
 func ShadowDir(env func(string) string) string {
 	if dir := env("CIB_shadow_dir"); dir != "" {
 		return dir

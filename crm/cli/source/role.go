@@ -10,10 +10,11 @@ import (
 	"systole/crm/exit"
 )
 
-// This file holds the user that CIB_user names to the access lists of a file or shadow, as the daemon does for the cluster. That
-// protects nothing, since whoever runs the tool can read the file. It is how roles are tried out.
+// This file applies the CIB's access control lists (ACLs) to a file or shadow, for the user in CIB_user, as the daemon
+// does for the cluster. It is for trying out roles, and protects nothing: whoever runs the tool can read the file.
 
-// As is the same CIB as another user has it; "" changes nothing. For the live cluster the user goes with each request instead.
+// As returns a Source that applies the ACLs of the user name; "" changes nothing. It has no effect on the live cluster,
+// where the user is sent with each request.
 func (s *Source) As(name string) *Source {
 	c := *s
 	if name != "" {
@@ -22,11 +23,11 @@ func (s *Source) As(name string) *Source {
 	return &c
 }
 
-// Account is a user with the groups that this machine has for them.
+// Account returns a user together with the user's groups on this machine.
 func Account(name string) acl.User {
 	who := acl.User{Name: name}
 	if u, err := user.Lookup(name); err == nil {
-		ids, _ := u.GroupIds() // a system that cannot say gives no rights
+		ids, _ := u.GroupIds() // unknown groups grant no rights
 		for _, id := range ids {
 			if g, err := user.LookupGroupId(id); err == nil {
 				who.Groups = append(who.Groups, g.Name)
@@ -36,7 +37,7 @@ func Account(name string) acl.User {
 	return who
 }
 
-// aclView is what the user has of a file; nil is everything.
+// aclView returns the user's view of a file, or nil if the user has full access.
 func (s *Source) aclView(c *cib.CIB) (*acl.Sight, error) {
 	if !s.enforceACL || s.user == "root" || s.user == "hacluster" {
 		return nil, nil
@@ -44,7 +45,7 @@ func (s *Source) aclView(c *cib.CIB) (*acl.Sight, error) {
 	return acl.Look(c, Account(s.user), time.Now(), nil)
 }
 
-// readable is as much of a file as the user may read.
+// readable returns the part of a file that the user may read.
 func (s *Source) readable(c *cib.CIB) (*cib.CIB, error) {
 	view, err := s.aclView(c)
 	if err != nil || view == nil {
@@ -53,7 +54,7 @@ func (s *Source) readable(c *cib.CIB) (*cib.CIB, error) {
 	return cib.FromRoot(view.Shown())
 }
 
-// permitted are the operations that do to the whole file what ops do to the part that the user sees.
+// permitted applies ops to the user's view, checks that the ACLs allow the result, and returns it as a patch for whole.
 func (s *Source) permitted(whole *cib.CIB, ops []cib.Op) ([]cib.Op, error) {
 	view, err := s.aclView(whole)
 	if err != nil || view == nil || view.Writes() && view.Reads() {

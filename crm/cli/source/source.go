@@ -24,7 +24,7 @@ type Source struct {
 	place      Place
 	client     *api.Client // nil unless live
 	user       string
-	enforceACL bool // the user was named, and so is held to the access lists of a file
+	enforceACL bool // the user was named explicitly, so the ACLs of a file apply
 	configOnly bool // see Configuration
 }
 
@@ -42,7 +42,7 @@ func Open(env func(string) string) *Source {
 	return s
 }
 
-// At is the source of another place, for tools that name one on the command line.
+// At returns the Source for an explicit place, ignoring the place that the environment names.
 func At(p Place, env func(string) string) *Source {
 	s := Open(func(name string) string {
 		switch name {
@@ -61,11 +61,10 @@ func At(p Place, env func(string) string) *Source {
 // Place is where the CIB is.
 func (s *Source) Place() Place { return s.place }
 
-// Live tells whether this is the running cluster.
+// Live reports whether this is the running cluster.
 func (s *Source) Live() bool { return s.client != nil }
 
-// Client is the daemon, for what only a running cluster can do. The error says
-// what stands in the way.
+// Client returns the client for the daemon's API, or an error if the CIB is a file or a shadow.
 func (s *Source) Client() (*api.Client, error) {
 	if s.client == nil {
 		return nil, exit.Errorf(exit.Disconnect, "this command needs the running cluster, but %s is set to %s; unset that variable", s.variable(), s.place.Path)
@@ -73,7 +72,8 @@ func (s *Source) Client() (*api.Client, error) {
 	return s.client, nil
 }
 
-// PairWaits says whether the daemon is one of a pair, and waits for its peer or for proof. It is false if the daemon does not answer.
+// PairWaits reports whether this node belongs to a two-node cluster, and is waiting for its peer or for proof that the
+// peer is off. It is false if the daemon does not answer.
 func (s *Source) PairWaits(ctx context.Context) bool {
 	_, waits := s.WaitingPair(ctx)
 	return waits
@@ -95,19 +95,18 @@ func (s *Source) variable() string {
 	return "CIB_file"
 }
 
-// Configuration is the same CIB for tools that have no use for its status: of the live cluster, which
-// may have a hundred times as much status as configuration, they read and change only the latter.
+// Configuration returns a Source that skips the live cluster's status section, which may be a hundred times larger than
+// the configuration.
 func (s *Source) Configuration() *Source {
 	c := *s
 	c.configOnly = true
 	return &c
 }
 
-// Read is the newest CIB: of the live cluster everything committed so far.
+// Read returns the current CIB. For the live cluster, it includes every change committed so far.
 func (s *Source) Read(ctx context.Context) (*cib.CIB, error) { return s.read(ctx, false) }
 
-// ReadLocal is the CIB as this node has it, perhaps old; for display, and when
-// there is no quorum.
+// ReadLocal returns this node's copy of the CIB, which may be stale. It works without quorum.
 func (s *Source) ReadLocal(ctx context.Context) (*cib.CIB, error) { return s.read(ctx, true) }
 
 func (s *Source) read(ctx context.Context, local bool) (*cib.CIB, error) {
@@ -136,7 +135,8 @@ func (s *Source) fetch(ctx context.Context, local bool) (api.CIBReply, error) {
 	return s.client.CIB(ctx, local)
 }
 
-// readUpgraded is the file in words that this program understands. A change of it writes all of it.
+// readUpgraded reads the file, and upgrades it in memory if it is in the syntax of Heartbeat or Pacemaker 3. The next
+// write stores the upgrade.
 func (s *Source) readUpgraded() (*cib.CIB, error) {
 	c, err := s.readFile()
 	if err != nil {
@@ -149,7 +149,6 @@ func (s *Source) readUpgraded() (*cib.CIB, error) {
 	return cib.FromRoot(root)
 }
 
-// readFile is the file as it is.
 func (s *Source) readFile() (*cib.CIB, error) {
 	doc, err := ReadFile(s.place.Path)
 	if errors.Is(err, fs.ErrNotExist) && s.place.Kind == File {
@@ -165,7 +164,7 @@ func (s *Source) readFile() (*cib.CIB, error) {
 	return c, nil
 }
 
-// Upgrade brings the document to the present vocabulary and says what was done.
+// Upgrade upgrades the CIB to the current schema, and returns notes on what has changed.
 func (s *Source) Upgrade(ctx context.Context, c Change) (before, after *cib.CIB, notes cib.Notes, err error) {
 	upgrade := func(root *cib.Element) (_ *cib.Element, err error) {
 		root, notes, err = cib.Upgrade(root)
@@ -199,14 +198,13 @@ type Change struct {
 	Expect *cib.Version
 	// Client names the program, Comment says why; both go to the history.
 	Client, Comment string
-	// DryRun checks only.
+	// DryRun validates the change without committing it.
 	DryRun bool
-	// Notice, if not nil, gets what the daemon has to say about a change that it has made.
+	// Notice, if not nil, receives the daemon's warning about a change that it has committed.
 	Notice func(string)
 }
 
-// Write makes the change and returns the version after it, and what the
-// operations answered with.
+// Write commits the change, and returns the new version and the output of the operations.
 func (s *Source) Write(ctx context.Context, c Change) (version, output string, err error) {
 	if s.client == nil {
 		return s.writeFile(c)
@@ -241,7 +239,7 @@ func (s *Source) writeFile(c Change) (version, output string, err error) {
 	return s.writeOver(before, c)
 }
 
-// writeOver applies the change to the document that the file has, and writes what comes out.
+// writeOver applies the change to before, which is the file's content, and writes the result to the file.
 func (s *Source) writeOver(before *cib.CIB, c Change) (version, output string, err error) {
 	ops, err := s.permitted(before, c.Ops)
 	if err != nil {
@@ -261,14 +259,11 @@ func (s *Source) writeOver(before *cib.CIB, c Change) (version, output string, e
 	return after.Version().String(), "", nil
 }
 
-// updateTries bounds how often Update starts again when others change the CIB
-// at the same time: with this many writers at once, each still gets its turn.
+// updateTries limits the attempts of [Source.Update]. With up to this many concurrent writers, each of them succeeds.
 const updateTries = 20
 
-// Update reads the CIB, lets edit make another of it and commits the
-// difference; when somebody else was faster it starts again with what is there
-// then, so that no change of either is lost. edit must not keep state between
-// calls. A dry run commits nothing, and fails where the change would be refused.
+// Update reads the CIB, calls edit, and commits the difference. After a conflict with another writer it starts again,
+// so edit must not keep state between calls. A dry run commits nothing, but fails if the change would be refused.
 func (s *Source) Update(ctx context.Context, c Change, edit func(root *cib.Element) (*cib.Element, error)) (before, after *cib.CIB, err error) {
 	for range updateTries {
 		if before, err = s.Read(ctx); err != nil {
@@ -296,7 +291,7 @@ func (s *Source) Update(ctx context.Context, c Change, edit func(root *cib.Eleme
 	return before, before, exit.Errorf(exit.Old, "the update failed %d times in a row because of conflicting configuration changes; try again", updateTries)
 }
 
-// Coded gives an error of the API, or of the file system, its exit status.
+// WithExitCode attaches the matching exit status to an error of the API or the file system. It returns nil for nil.
 func Coded(err error) error {
 	if e, ok := errors.AsType[*api.Error](err); ok {
 		return exit.With(exit.Code(e.Code), err)
@@ -314,5 +309,5 @@ func Coded(err error) error {
 	return err
 }
 
-// Message is the error as a tool prints it: one sentence, first letter as it is.
+// Message returns the text of err without surrounding white space.
 func Message(err error) string { return strings.TrimSpace(err.Error()) }

@@ -14,7 +14,7 @@ import (
 	"systole/crm/exit"
 )
 
-// AttrdUpdater is attrd_updater: transient attributes of nodes.
+// AttrdUpdater is the program attrd_updater, with which agents set node attributes that last until the node restarts.
 var AttrdUpdater = call.Tool{
 	Name:  "attrd_updater",
 	About: "query and update transient node attributes",
@@ -71,7 +71,7 @@ type attrdCall struct {
 func (a *attrdCall) run(p *program) (err error) {
 	switch {
 	case p.Command == "refresh":
-		_, err := p.client()
+		_, err := p.src.Client()
 		return err
 	case a.Name == "" && a.pattern == "":
 		return exit.Errorf(exit.Usage, "specify an attribute with -n, or several with -P PATTERN")
@@ -108,17 +108,17 @@ func (a *attrdCall) run(p *program) (err error) {
 	return err
 }
 
-// updateAttrd needs the daemon: a file has no attribute manager.
+// updateAttrd sets a transient attribute through the daemon. It fails for a CIB file.
 func (p *program) updateAttrd(u api.AttrUpdate) error {
-	if _, err := p.client(); err != nil {
+	if _, err := p.src.Client(); err != nil {
 		return err
 	}
 	return p.setTransient(u)
 }
 
-// chosenAttributes returns the attributes with the name or pattern of a command as the daemon has them, written or not.
+// chosenAttributes returns the daemon's attributes that match u or pattern, including those not yet in the CIB.
 func (p *program) chosenAttributes(u api.AttrUpdate, pattern string) ([]api.Attr, error) {
-	if _, err := p.client(); err != nil {
+	if _, err := p.src.Client(); err != nil {
 		return nil, err
 	}
 	list, err := p.transient(u.Node, u.Name)

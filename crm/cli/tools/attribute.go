@@ -21,17 +21,17 @@ import (
 
 // attribute is a parsed call of crm_attribute.
 type attribute struct {
-	name, id, set, pattern string
-	value, fallback        string
+	name, id, set, pattern string // --name, --id, --set-name and --pattern
+	value, fallback        string // --update and --default
 	hasValue, hasFallback  bool
-	del                    bool
-	typ, node              string
+	del                    bool   // --delete
+	typ, node              string // the section (--type) and --node
 	utilization, quiet     bool
-	promotion              string
+	promotion              string // the resource whose promotion score is meant
 	isPromotion            bool
 }
 
-// CrmAttribute is crm_attribute: options of the cluster, attributes of nodes.
+// CrmAttribute is the program crm_attribute, which reads and writes cluster options and node attributes.
 var CrmAttribute = crmAttribute.Run
 
 // whichAttribute are the options that select an attribute.
@@ -92,7 +92,7 @@ func (a *attribute) command(p *program) {
 	}
 }
 
-// lifetime defines -l, another word for a type: of -l and -t the last one counts.
+// lifetime defines -l, which sets the same field as -t. The last one on the command line wins.
 func (a *attribute) lifetime(fs *pflag.FlagSet) {
 	fs.FuncP("lifetime", "l", "how long the value lasts: `reboot` (until the node restarts, like -t status) or forever (like -t nodes)", func(v string) error {
 		a.typ = cmp.Or(map[string]string{"reboot": "status", "forever": "nodes"}[v], v)
@@ -100,7 +100,7 @@ func (a *attribute) lifetime(fs *pflag.FlagSet) {
 	})
 }
 
-// longAliases lets old long options stand for new ones.
+// longAliases returns a pflag normalizer that maps old long options to their present names.
 func longAliases(names map[string]string) func(*pflag.FlagSet, string) pflag.NormalizedName {
 	return func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if n, ok := names[name]; ok {
@@ -112,10 +112,7 @@ func longAliases(names map[string]string) func(*pflag.FlagSet, string) pflag.Nor
 
 func (a *attribute) run(p *program) error {
 	if a.isPromotion {
-		rsc := strings.TrimSpace(a.promotion)
-		if rsc == "" {
-			rsc = p.Getenv("OCF_RESOURCE_INSTANCE")
-		}
+		rsc := cmp.Or(strings.TrimSpace(a.promotion), p.Getenv("OCF_RESOURCE_INSTANCE"))
 		if rsc == "" {
 			return exit.Errorf(exit.Usage, "specify the resource after -p; only a resource agent may omit the resource name")
 		}
@@ -134,7 +131,7 @@ func (a *attribute) run(p *program) error {
 	return a.query(p)
 }
 
-// resolveSection decides which section the attribute is in, and of which node.
+// resolveSection fills in the default section and node, and rejects options that contradict the section.
 func (a *attribute) resolveSection(p *program) error {
 	if a.typ == "" {
 		a.typ = "crm_config"
@@ -179,7 +176,7 @@ func (a *attribute) resolveSection(p *program) error {
 	return nil
 }
 
-// source leaves out the status where the attribute is in the configuration.
+// source returns the CIB to use. It skips the large status section, except for tickets, which are stored there.
 func (a *attribute) source(p *program) *source.Source {
 	if a.typ == "tickets" {
 		return p.src
@@ -187,7 +184,7 @@ func (a *attribute) source(p *program) *source.Source {
 	return p.src.Configuration()
 }
 
-// owner finds the element the attribute belongs to, and how to look for it.
+// owner returns the element that holds the attribute, and its selector. grown is root with that element added.
 func (a *attribute) owner(root *cib.Element) (grown, owner *cib.Element, at change.Attr, err error) {
 	switch a.typ {
 	case "nodes":
@@ -210,7 +207,7 @@ func (a *attribute) owner(root *cib.Element) (grown, owner *cib.Element, at chan
 	return grown, owner, at, nil
 }
 
-// ruleAttributes is the node that the rules of the owner's sets may ask about.
+// ruleAttributes returns the node attributes for evaluating rules, or nil if the owner is not a node.
 func (a *attribute) ruleAttributes(v *effective.View, owner *cib.Element) effective.Attributes {
 	if a.typ != "nodes" {
 		return nil
@@ -277,7 +274,6 @@ func (a *attribute) query(p *program) (err error) {
 	return nil
 }
 
-// print writes one attribute.
 func (a *attribute) print(p *program, name, value string) {
 	switch {
 	case p.XML != nil:
@@ -314,18 +310,13 @@ func (a *attribute) update(p *program) error {
 		if a.name == "" && len(change.Find(owner, at)) == 0 {
 			return nil, exit.Errorf(exit.NoSuch, "there is no attribute with the id %s; to create one, specify its name with -n", a.id)
 		}
-		changed, _, _ := change.Set(owner, at, applyIncrement(a.name, a.value, func() string {
-			if f := change.Find(owner, at); len(f) > 0 {
-				return f[0].Value
-			}
-			return ""
-		}))
+		changed, _, _ := change.Set(owner, at, applyIncrement(a.name, a.value, change.Find(owner, at)))
 		return change.With(grown, owner, changed), nil
 	})
 	return err
 }
 
-// resolveID finds the set of the transient attribute that --id names. A new one cannot get an id of the caller's choice.
+// resolveID finds the set of the transient attribute that --id names. The ID of a new one cannot be chosen.
 func (a *attribute) resolveID(p *program) error {
 	if a.id == "" {
 		return nil
@@ -406,7 +397,7 @@ func deletable(found []change.Found, owner string) error {
 		found[0].Name, owner, strings.Join(values, ", "))
 }
 
-// deleteTransient reports only what it deletes from a file; the daemon's attributes are deleted without a word.
+// deleteTransient deletes a transient attribute. It prints a confirmation only for a CIB file.
 func (a *attribute) deleteTransient(p *program) (err error) {
 	var had []change.Found
 	if a.id != "" || !p.src.Live() {
@@ -425,7 +416,8 @@ func (a *attribute) deleteTransient(p *program) (err error) {
 	return err
 }
 
-// findTransient finds the node's state and the transient attributes that are meant in the CIB, because only there do they have sets and ids.
+// findTransient returns the node's <node_state> and the selected attributes. It reads the CIB, because the daemon's
+// attribute API has no sets and IDs.
 func (a *attribute) findTransient(p *program) (state *cib.Element, pairs []change.Found, err error) {
 	c, err := p.src.Read(p.Ctx)
 	if err != nil {
@@ -435,11 +427,10 @@ func (a *attribute) findTransient(p *program) (state *cib.Element, pairs []chang
 	return state, change.Find(state.Child("transient_attributes"), change.Attr{Tag: "instance_attributes", Name: a.name, Set: a.set, ID: a.id}), nil
 }
 
-// applyIncrement carries out value++ and value+=N (also written with the attribute's
-// own name) on an attribute that is there; any other value is taken as it is.
-func applyIncrement(name, value string, old func() string) string {
-	before := old()
-	if before == "" {
+// applyIncrement evaluates "value++" and "value+=N", also written with the attribute's name, against the first existing
+// value. Any other text is returned unchanged, and so is an increment of an attribute that is not set.
+func applyIncrement(name, value string, existing []change.Found) string {
+	if len(existing) == 0 || existing[0].Value == "" {
 		return value
 	}
 	for _, prefix := range []string{name, "value"} {
@@ -456,7 +447,7 @@ func applyIncrement(name, value string, old func() string) string {
 		} else if rest != "++" {
 			continue
 		}
-		was, err := score.Parse(before)
+		was, err := score.Parse(existing[0].Value)
 		if err != nil {
 			was = 0
 		}

@@ -14,7 +14,7 @@ import (
 	"systole/crm/exit"
 )
 
-// CrmMaster is crm_master: crm_attribute for the calling agent's promotion score.
+// CrmMaster is the program crm_master. It runs crm_attribute on the promotion score of a resource.
 func CrmMaster(ctx context.Context, stdio *cli.IO, args []string) int {
 	if i := slices.IndexFunc(args, func(a string) bool { return slices.Contains([]string{"--help", "--help-all", "-?"}, a) }); i >= 0 {
 		c := crmAttribute
@@ -38,7 +38,7 @@ func CrmMaster(ctx context.Context, stdio *cli.IO, args []string) int {
 	return CrmAttribute(ctx, stdio, append([]string{promotion}, out...))
 }
 
-// CrmStandby is crm_standby: whether a node may run resources.
+// CrmStandby is the program crm_standby. It reads and writes the node attribute standby, which keeps resources off a node.
 var CrmStandby = call.Tool{
 	Name:  "crm_standby",
 	About: "query and change a node's standby mode",
@@ -75,7 +75,7 @@ var CrmStandby = call.Tool{
 	},
 }.Run
 
-// endStandby takes away a standby until the next restart too, when the node is to run resources again.
+// endStandby also deletes the transient standby attribute, unless the command has turned standby on.
 func (a *attribute) endStandby(p *program) error {
 	if on, _ := cib.ParseBool(a.value); on {
 		return nil
@@ -87,7 +87,7 @@ func (a *attribute) endStandby(p *program) error {
 	return now.run(p)
 }
 
-// queryStandby looks at the permanent attribute first, then at the transient one.
+// queryStandby prints the permanent attribute, or else the transient one, or else "off".
 func (a *attribute) queryStandby(p *program) error {
 	if a.node != "" && a.node != "localhost" {
 		if _, err := p.stateWith(a.node); err != nil {

@@ -22,7 +22,8 @@ import (
 	"systole/crm/status"
 )
 
-// Cibsecret is cibsecret: parameters whose values are not in the CIB.
+// Cibsecret is the program cibsecret. It stores a resource parameter in the daemon's secret store, and only a reference
+// in the CIB.
 var Cibsecret = call.Tool{
 	Name:      "cibsecret",
 	About:     "keep sensitive resource parameters out of the CIB",
@@ -64,7 +65,7 @@ Example: give a database its password without leaving it in the shell's history
 type secretCall struct {
 	*program
 	key   secret.Key
-	noCIB bool // from the CIB
+	noCIB bool // -C: neither read nor write the CIB
 	admin secret.Admin
 }
 
@@ -72,7 +73,7 @@ func runSecret(p *program, args []string, noCIB bool) error {
 	if len(args) == 0 {
 		return exit.Errorf(exit.Usage, "specify a command: set, get, check, stash, unstash, delete or sync")
 	}
-	client, err := p.client()
+	client, err := p.src.Client()
 	if err != nil {
 		return err
 	}
@@ -101,7 +102,7 @@ func runSecret(p *program, args []string, noCIB bool) error {
 	return run(args[2:])
 }
 
-// warnIfLate tells which nodes are late.
+// warnIfLate warns of the nodes that have not received a change yet, or returns err.
 func (c *secretCall) warnIfLate(s secret.Spread, err error) error {
 	if err != nil {
 		return source.Coded(err)
@@ -112,7 +113,7 @@ func (c *secretCall) warnIfLate(s secret.Spread, err error) error {
 	return nil
 }
 
-// inCIB are the values that the configuration can give the parameter: several if rules choose among them.
+// inCIB returns the configured values of the parameter. There are several if rules choose among them.
 func (c *secretCall) inCIB() ([]string, error) {
 	doc, err := c.src.Read(c.Ctx)
 	if err != nil {
@@ -130,7 +131,7 @@ func (c *secretCall) values(root *cib.Element) ([]string, error) {
 	return v.PossibleParams(r)[c.key.Parameter], nil
 }
 
-// ownPairs are the pairs of the parameter that belong to the resource itself, and not to a template, a group or a shared set.
+// ownPairs returns the parameter's nvpairs in the resource itself, and not in a template, group or shared set.
 func (c *secretCall) ownPairs(e *cib.Element) []change.Found {
 	return slices.DeleteFunc(change.Find(e, c.attr()), func(f change.Found) bool { return f.Pair.Get("id-ref") != "" })
 }
@@ -143,8 +144,8 @@ func (c *secretCall) noResource() error {
 	return exit.Errorf(exit.NoSuch, "Resource '%s' not found", c.key.Resource)
 }
 
-// replace changes the parameter from one value to another wherever the resource itself has it; to "" takes it away. If that is
-// not enough for the new value to count, the resource gets a pair that overrides the others.
+// replace changes each of the resource's own values of the parameter that equals from into to; "" deletes it. If an
+// inherited value would still win, it adds one that overrides it. It fails if from would remain in effect.
 func (c *secretCall) replace(from, to string) error {
 	_, _, err := c.src.Update(c.Ctx, source.Change{Client: "cibsecret"}, func(root *cib.Element) (*cib.Element, error) {
 		e, _ := change.Resource(root, c.key.Resource)
@@ -176,8 +177,7 @@ func (c *secretCall) replace(from, to string) error {
 	return err
 }
 
-// store stores a value, then has the CIB refer to it in the place of old: a reference is never
-// there before what it refers to.
+// store saves the secret, and then replaces old in the CIB with the reference, so that the reference never dangles.
 func (c *secretCall) store(old string, value []byte) error {
 	if err := c.warnIfLate(c.admin.Set(c.Ctx, secret.Change{Key: c.key, Value: value})); err != nil || c.noCIB {
 		return err
@@ -185,7 +185,8 @@ func (c *secretCall) store(old string, value []byte) error {
 	return c.replace(old, secret.Reference)
 }
 
-// renewsAlone says that a pair waits, and that the CIB refers to the secret already. After a boot alone, only this node's copy can be read.
+// renewsAlone reports whether the CIB already refers to the secret, while this node of a pair waits for its peer. The
+// secret can then be replaced without the CIB, of which only the local copy may be readable.
 func (c *secretCall) renewsAlone() bool {
 	if !c.src.PairWaits(c.Ctx) {
 		return false
@@ -223,7 +224,7 @@ func (c *secretCall) set(args []string) error {
 // maxTyped bounds a value read from a stream.
 const maxTyped = 64 << 10
 
-// value is the argument, what is typed unseen, or what standard input holds.
+// value returns the secret from the argument, from a prompt without echo, or from standard input.
 func (c *secretCall) value(args []string) (cluster.Secret, error) {
 	if len(args) == 1 && args[0] != "-" {
 		return []byte(args[0]), nil
@@ -305,7 +306,7 @@ func (c *secretCall) unstash([]string) error {
 	return c.warnIfLate(c.admin.Set(c.Ctx, secret.Change{Key: c.key, Delete: true}))
 }
 
-// delete takes the reference away first: what refers to a secret finds it.
+// delete removes the reference before the secret, so that the reference never dangles.
 func (c *secretCall) delete([]string) error {
 	if !c.noCIB {
 		values, err := c.inCIB()
@@ -319,8 +320,7 @@ func (c *secretCall) delete([]string) error {
 	return c.warnIfLate(c.admin.Set(c.Ctx, secret.Change{Key: c.key, Delete: true}))
 }
 
-// SecretArgs are the arguments of cibsecret for "crm resource secret", which takes
-// the verb first, or after the resource as crmsh does.
+// SecretArgs moves the verb to the front, because "crm resource secret" also accepts it after the resource.
 func SecretArgs(args []string) []string {
 	const verbs = " set get check stash unstash delete "
 	if len(args) > 1 && strings.Contains(verbs, " "+args[1]+" ") && !strings.Contains(verbs, " "+args[0]+" ") {

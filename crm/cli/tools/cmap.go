@@ -12,8 +12,8 @@ import (
 	"systole/crm/exit"
 )
 
-// CorosyncCmapctl is corosync-cmapctl with the keys that pcs and fence_scsi use. "pcs quorum unblock" asks whether this node waits
-// and which nodes have joined, confirms with stonith_admin that the others are off, and then cancels the wait.
+// CorosyncCmapctl emulates corosync-cmapctl for the keys that pcs and fence_scsi use. For example, "pcs quorum unblock"
+// asks whether this node waits and which nodes have joined, confirms that the others are off, and cancels the wait.
 func CorosyncCmapctl(ctx context.Context, stdio *cli.IO, args []string) int {
 	return runCorosyncTool(ctx, stdio, "corosync-cmapctl", args, func(st api.Status) error {
 		option, names := "", args
@@ -47,7 +47,7 @@ func CorosyncCmapctl(ctx context.Context, stdio *cli.IO, args []string) int {
 	})
 }
 
-// pairWaits says whether this is a machine of a pair that has no proof that its peer is off.
+// pairWaits reports whether this node of a pair is waiting for proof that its peer is off.
 func pairWaits(st api.Status) bool { return st.Pair != nil && pair.Waits(st.Pair.State) }
 
 type cmapKey struct {
@@ -63,7 +63,7 @@ func cmapKeys(st api.Status) []cmapKey {
 	var nodes, members []cmapKey
 	for _, n := range st.Nodes {
 		id, status := nodeID(st, n.Name), "left"
-		if n.Name == st.Node || n.Online && !pairWaits(st) { // a machine that waits shows its peer as it last heard it
+		if n.Name == st.Node || n.Online && !pairWaits(st) { // while a node waits, its record of the peer is stale
 			status = "joined"
 		}
 		nodes = append(nodes, cmapKey{fmt.Sprintf("nodelist.node.%d.name", id-1), "str", n.Name}, cmapKey{fmt.Sprintf("nodelist.node.%d.nodeid", id-1), "u32", id})

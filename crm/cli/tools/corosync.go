@@ -16,8 +16,9 @@ import (
 	"systole/crm/quorum"
 )
 
-// CorosyncQuorumtool is corosync-quorumtool, told from raft's membership: one
-// vote for each voter, quorum is the majority.
+// This file emulates corosync-quorumtool and corosync-cfgtool for pcs and scripts. They only print the daemon's status.
+
+// CorosyncQuorumtool is the program corosync-quorumtool. Each Raft voter has one vote, and quorum is the majority.
 func CorosyncQuorumtool(ctx context.Context, stdio *cli.IO, args []string) int {
 	return runCorosyncTool(ctx, stdio, "corosync-quorumtool", args, func(st api.Status) error {
 		switch {
@@ -37,7 +38,7 @@ func CorosyncQuorumtool(ctx context.Context, stdio *cli.IO, args []string) int {
 	})
 }
 
-// hasOption tells whether one of these letters is given as an option.
+// hasOption reports whether one of these letters is given as an option.
 func hasOption(args []string, letters string) bool {
 	return slices.ContainsFunc(args, func(a string) bool {
 		short := strings.HasPrefix(a, "-") && !strings.HasPrefix(a, "--")
@@ -57,7 +58,7 @@ func ignoreOthers(stdio *cli.IO, tool string, args []string, letters string) {
 	c.Ignore(ignored...)
 }
 
-// refuseVotes answers -e and -v, which people type to let the last machine go on.
+// refuseVotes returns the error for -e and -v, which users try when they want the last node to continue alone.
 func refuseVotes(st api.Status) error {
 	remedy := `if a majority of the nodes is permanently lost, "crm cluster status" shows how to recover. To remove a node's vote, run "crm cluster remove"`
 	switch p := st.Pair; {
@@ -93,7 +94,7 @@ func CorosyncCfgtool(ctx context.Context, stdio *cli.IO, args []string) int {
 	})
 }
 
-// linksOf are the links to a node. A daemon of an older release says only the one address.
+// linksOf returns the links to a node. A daemon of an older release reports only one address.
 func linksOf(n api.NodeStatus) []api.LinkStatus {
 	if len(n.Links) == 0 {
 		return []api.LinkStatus{{Address: n.Address, State: "unknown"}}
@@ -101,7 +102,7 @@ func linksOf(n api.NodeStatus) []api.LinkStatus {
 	return n.Links
 }
 
-// printLink shows the links to the addresses that have the given place in each node's list.
+// printLink prints the state of link number id to each node. own is this node's address on it.
 func printLink(stdio *cli.IO, st api.Status, id int, own string) {
 	host, _, _ := net.SplitHostPort(own)
 	stdio.Printf("LINK ID %d systole\n\taddr\t= %s\n\tstatus:\n", id, host)
@@ -117,14 +118,13 @@ func printLink(stdio *cli.IO, st api.Status, id int, own string) {
 	}
 }
 
-// corosyncHelp is what these tools say of themselves.
 var corosyncHelp = map[string]string{
 	"corosync-quorumtool": "corosync-quorumtool - show the voting nodes and the quorum state\n\nOptions:\n  -s   print quorum and members (the default)\n  -l   print only the members\n",
 	"corosync-cmapctl":    "corosync-cmapctl - show the cluster's name and members as Corosync keys, for pcs and fence_scsi\n\nUsage: corosync-cmapctl [PREFIX...]\n\nOptions:\n  -g KEY   print one key\n",
 	"corosync-cfgtool":    "corosync-cfgtool - show the links between this node and the others\n\nOptions:\n  -s   print the state of each link (the default)\n",
 }
 
-// runCorosyncTool runs one of them on the live cluster.
+// runCorosyncTool handles --help, fetches the daemon's status, and passes it to print.
 func runCorosyncTool(ctx context.Context, stdio *cli.IO, name string, args []string, print func(api.Status) error) int {
 	if slices.Contains(args, "-h") || slices.Contains(args, "--help") {
 		stdio.Printf("%s", corosyncHelp[name])
@@ -140,8 +140,7 @@ func runCorosyncTool(ctx context.Context, stdio *cli.IO, name string, args []str
 	})(c, nil))
 }
 
-// nodeID is a node's id, as crm_node prints it. Members have numbers for ids; a node that was only configured may have
-// a word, and then gets a number above the others. An unknown node has 0.
+// nodeID returns a node's numeric ID, or 0 if it is unknown. A node with a non-numeric ID gets a number above all others.
 func nodeID(st api.Status, name string) int {
 	highest, place := 0, 0
 	for i, n := range st.Nodes {

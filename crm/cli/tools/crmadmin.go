@@ -13,7 +13,7 @@ import (
 	"systole/crm/status"
 )
 
-// Crmadmin is crmadmin: the state of the controller.
+// Crmadmin is the program crmadmin, which prints the DC (the node that coordinates the cluster) and the state of nodes.
 var Crmadmin = call.Tool{
 	Name:          "crmadmin",
 	About:         "show the state of the cluster controller",
@@ -73,7 +73,7 @@ func (p *program) printDC(quiet bool) error {
 	return nil
 }
 
-// controllerState speaks of the DC's work in the words of Pacemaker's controller.
+// controllerState prints the state of a node under the names that Pacemaker's controller uses, such as S_IDLE.
 func (p *program) controllerState(node string, quiet bool) error {
 	st, err := p.status()
 	if err != nil {
@@ -89,10 +89,7 @@ func (p *program) controllerState(node string, quiet bool) error {
 	if st.DC == "" || word == "" {
 		word = "S_PENDING"
 	}
-	known := false
-	for _, n := range st.Nodes {
-		known = known || n.Name == node
-	}
+	known := slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == node })
 	switch {
 	case !known:
 		return exit.Errorf(exit.NoSuch, "there is no node %s", node)

@@ -14,7 +14,7 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// CrmNode is crm_node: who is in the cluster.
+// CrmNode is the program crm_node, which prints the cluster's membership and removes nodes.
 var CrmNode = call.Tool{
 	Name:  "crm_node",
 	About: "show cluster membership",
@@ -47,8 +47,8 @@ var CrmNode = call.Tool{
 	},
 }.Run
 
-// aboutNodes answers from the daemon; on a file, the name is the host's and the
-// list the CIB's, so that agents can be tried out without a cluster.
+// aboutNodes answers a query from the daemon's status. For a CIB file, it uses the host name and the file's nodes, so
+// that agents can be tried without a cluster.
 func (p *program) aboutNodes(question string) error {
 	if !p.src.Live() {
 		switch question {
@@ -129,7 +129,7 @@ func nameFor(p *program, id string) error {
 }
 
 func removeNode(p *program, name string, force bool) error {
-	client, err := p.client()
+	client, err := p.src.Client()
 	if err != nil {
 		return err
 	}

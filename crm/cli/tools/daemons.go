@@ -11,8 +11,7 @@ import (
 	"systole/crm/options"
 )
 
-// Pacemakerd is pacemakerd as agents and shells ask it: for its version and
-// features. Starting the cluster is systoled's business.
+// Pacemakerd emulates pacemakerd for agents and shells that ask for its version and features. It starts nothing.
 func Pacemakerd(ctx context.Context, stdio *cli.IO, args []string) int {
 	for _, a := range args {
 		switch a {
@@ -31,7 +30,7 @@ func Pacemakerd(ctx context.Context, stdio *cli.IO, args []string) int {
 	return 64
 }
 
-// daemon answers for one of Pacemaker's daemons: "metadata" and "version".
+// daemon returns a program that emulates the commands "metadata" and "version" of one of Pacemaker's daemons.
 func daemon(d options.Daemon) cli.Program {
 	return func(ctx context.Context, stdio *cli.IO, args []string) int {
 		if len(args) == 1 {

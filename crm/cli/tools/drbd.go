@@ -24,19 +24,19 @@ import (
 	"systole/crm/status"
 )
 
-// DRBD calls these two when a mirror has lost one side, and when it is whole again; the agent calls the second too, where
-// the side is that was promoted (agents/drbd). A side that writes
-// alone has what the other does not know, so the other must not be promoted before it has caught up.
-// The hold says so: a location constraint that keeps the promoted role from all nodes but one. It is a
-// lock. A side that does not see the other is promoted, or writes on, only after the hold with its
-// name is committed, and who finds another name in it gets no further.
+// This file implements the two handlers that keep DRBD from promoting outdated data. DRBD runs drbd-fence-peer when a
+// node loses its peer, and drbd-unfence-peer when both are in sync again. The agent (agents/drbd) also runs the second.
 //
-// Names and form of the constraint are those of DRBD's own handlers: both kinds may be used in one cluster.
+// The handlers use a lock in the CIB, called the hold: a location constraint that bans the promoted role from all nodes
+// but one. A disconnected node may be promoted, or go on writing, only after a hold with its name is committed. It must
+// never take a hold that names another node, which has newer data.
+//
+// The constraint has the IDs and the form that DRBD's own handlers use, so both kinds can be mixed in one cluster.
 
-// DRBDFencePeer is drbd-fence-peer: it takes the hold.
+// DRBDFencePeer is the program drbd-fence-peer, which takes the hold.
 var DRBDFencePeer = drbdHandler("drbd-fence-peer", "prevent an unreachable DRBD peer from being promoted (DRBD's fence-peer handler)", mirror.fence, drbd.Tools{}).Run
 
-// DRBDUnfencePeer is drbd-unfence-peer: it gives the hold back.
+// DRBDUnfencePeer is the program drbd-unfence-peer, which releases the hold.
 var DRBDUnfencePeer = drbdHandler("drbd-unfence-peer", "allow a DRBD peer to be promoted again once it is in sync (DRBD's after-resync-target handler, or unfence-peer in DRBD 9)", detached(mirror.unfence, spawnSelf), drbd.Tools{}).Run
 
 func drbdHandler(name, about string, do func(mirror, *program) error, kernel drbd.Tools) call.Tool {
@@ -66,17 +66,17 @@ func drbdHandler(name, about string, do func(mirror, *program) error, kernel drb
 	}
 }
 
-// calledByDRBD is false if the agent has started the handler. DRBD 9 gives only the address of the peer.
+// calledByDRBD reports whether DRBD, and not the agent, has started the handler. DRBD 9 passes only the peer's address.
 func (m mirror) calledByDRBD(p *program) bool {
 	return len(m.peers) > 0 || p.Getenv("DRBD_PEER_ADDRESS") != ""
 }
 
-// detachedEnv marks the process that does a handler's work after DRBD had its answer.
+// detachedEnv is set in the background process that [detached] starts.
 const detachedEnv = "SYSTOLE_APART"
 
-// detached answers DRBD at once and has the work done by a process of its own. While this handler runs, the side that has
-// caught up does nothing else: the other side does not learn that it has, and a stop waits. The agent, which names no peers,
-// wants to know when the work is done.
+// detached wraps a handler so that it returns to DRBD at once, and runs in a background process. While DRBD waits for
+// the handler, the peer does not learn that the resync has ended, and a stop blocks. A call from the agent runs in the
+// foreground, because the agent needs the result.
 func detached(do func(mirror, *program) error, spawn func(env string) error) func(mirror, *program) error {
 	return func(m mirror, p *program) error {
 		if !m.calledByDRBD(p) || p.Getenv(detachedEnv) != "" {
@@ -94,31 +94,31 @@ func spawnSelf(env string) error {
 	return cmd.Start()
 }
 
-// What the handler fence-peer answers: the other side's data counts as old, or it has no power.
+// These exit statuses of the fence-peer handler mean that the peer's data is outdated, or that the peer is powered off.
 const (
 	peerOutdated exit.Code = 4
 	peerFenced   exit.Code = 7
 )
 
 const (
-	// The pause between two looks at the cluster grows with the wait, which may last for days.
+	// The pause between two polls of the cluster grows with the wait, which may last for days.
 	handlerPause        = 100 * time.Millisecond
 	longestHandlerPause = time.Second
-	// requestTimeout bounds a request to the cluster, so that a handler soon looks at DRBD again.
+	// requestTimeout bounds a request to the cluster, so that a handler soon checks DRBD again.
 	requestTimeout = 5 * time.Second
 )
 
-// mirror is a resource of DRBD, seen from one of its sides.
+// mirror is a DRBD resource, as seen from this node.
 type mirror struct {
 	kernel        drbd.Tools
-	resource, own string
+	resource, own string // the DRBD resource, and this node's name
 	peers         []string
 }
 
-// fence takes the hold, as soon as nobody else may be promoted. It gives up when DRBD no longer has a reason to ask.
+// fence takes the hold as soon as no other node can be in the promoted role. It gives up if DRBD no longer needs it.
 //
-// DRBD is read after the CIB, and the write requires that version of the CIB. So the hold is never taken on a state of DRBD
-// that is older than a demotion which the cluster has recorded.
+// DRBD is read after the CIB, and the write requires that version of the CIB. So the hold is never taken on a state of
+// DRBD that is older than a demotion which the cluster has recorded.
 func (m mirror) fence(p *program) error {
 	wasPromoted := false // DRBD also asks on a secondary, before it promotes it
 	for {
@@ -133,7 +133,7 @@ func (m mirror) fence(p *program) error {
 			}
 			wasPromoted = disk.Promoted()
 		}
-		blocker = cmp.Or(blocker, err) // a primary's writes may be waiting, so one failed look is no reason to give up
+		blocker = cmp.Or(blocker, err) // a primary's writes may be waiting, so one failed read is no reason to give up
 		if blocker == nil {
 			change, answer, err := m.takeHold(c, time.Now())
 			if err == nil {
@@ -152,7 +152,7 @@ func (m mirror) fence(p *program) error {
 	}
 }
 
-// reasonToSkip says why a side must not take the hold; "" if it may.
+// reasonToSkip returns why this node must not take the hold, or "" if it may.
 func reasonToSkip(disk drbd.State, wasPromoted bool) string {
 	switch {
 	case !disk.Up:
@@ -188,8 +188,8 @@ func (p *program) writeWithTimeout(change source.Change) error {
 	return err
 }
 
-// takeHold is the change that takes the hold, and what DRBD is told when it is committed. It raises the
-// version also where the hold is there already: whoever is about to give it back has read it before, and is refused.
+// takeHold returns the change that takes the hold, and the exit status for DRBD once it is committed. If this node
+// already has the hold, the change still raises the CIB's version, so that a concurrent release is refused.
 func (m mirror) takeHold(c *cib.CIB, now time.Time) (change source.Change, answer exit.Code, err error) {
 	s := status.Unpack(c.Root(), now)
 	top, err := m.clone(s)
@@ -202,7 +202,7 @@ func (m mirror) takeHold(c *cib.CIB, now time.Time) (change source.Change, answe
 		}
 	}
 	answer = peerFenced
-	if len(m.peers) == 0 { // nobody is named of whom that could be known
+	if len(m.peers) == 0 { // without a name, the peer cannot be known to be off
 		answer = peerOutdated
 	}
 	for _, peer := range m.peers {
@@ -223,7 +223,7 @@ func (m mirror) takeHold(c *cib.CIB, now time.Time) (change source.Change, answe
 	return change, answer, nil
 }
 
-// clone finds what runs the resource.
+// clone returns the top-level cluster resource that manages the DRBD resource.
 func (m mirror) clone(s *status.Status) (*status.Resource, error) {
 	ev := s.Evaluator()
 	for i := range s.Resources {
@@ -235,7 +235,7 @@ func (m mirror) clone(s *status.Status) (*status.Resource, error) {
 	return nil, exit.Errorf(exit.NoSuch, "no cluster resource manages the DRBD resource %s", m.resource)
 }
 
-// id names the constraint ("") and its parts.
+// id returns the ID of the hold if part is "", or else of one of its child elements.
 func (m mirror) id(part, clone string) string {
 	return pair.HoldPrefix + "-" + m.resource + "-" + part + clone
 }
@@ -245,7 +245,7 @@ func (m mirror) constraint(clone string) *cib.Element {
 	return hold.Element()
 }
 
-// holder is the node the hold names, "" without one. A hold that nobody understands names nobody here.
+// holder returns the node that has the hold, or "". An unrecognized hold counts as another node's.
 func (m mirror) holder(c *cib.CIB, clone string) string {
 	for l := range c.Configuration().Child("constraints").Each("rsc_location") {
 		if l.ID() != m.id("", clone) {
@@ -259,9 +259,9 @@ func (m mirror) holder(c *cib.CIB, clone string) string {
 	return ""
 }
 
-// unfence gives the hold back when the mirror is whole. The side that has it knows that by itself: before it writes alone it
-// takes the hold again, so the hold is then not as it was read. The other side may have been lost again without knowing
-// yet. So there time passes in which DRBD would notice, and then the mirror must still be whole.
+// unfence releases the hold if the mirror is in sync. On the holder that is safe at once: before it writes alone again,
+// it retakes the hold, which makes this write fail its version check. The other node may have been disconnected without
+// knowing it yet, so there the mirror must stay in sync for as long as DRBD needs to notice.
 func (m mirror) unfence(p *program) error {
 	for {
 		c, err := p.src.Read(p.Ctx)
@@ -294,7 +294,7 @@ func (m mirror) unfence(p *program) error {
 	}
 }
 
-// staysInSync watches the mirror for some time, and returns an error as soon as it is not whole.
+// staysInSync polls DRBD for the duration left, and returns an error as soon as the mirror is not in sync.
 func (m mirror) staysInSync(p *program, left time.Duration) error {
 	for {
 		step := min(left, longestHandlerPause)

@@ -12,7 +12,7 @@ import (
 	"systole/crm/score"
 )
 
-// CrmFailcount is crm_failcount: how often a resource has failed on a node.
+// CrmFailcount is the program crm_failcount, which prints and clears how often a resource has failed on a node.
 var CrmFailcount = call.Tool{
 	Name:  "crm_failcount",
 	About: "query and clear a resource's fail count on a node",
@@ -50,7 +50,7 @@ var CrmFailcount = call.Tool{
 	},
 }.Run
 
-// failcount prints the sum over the operations that are meant, of the resource and of all that is in it.
+// failcount prints the sum of the fail counts of the selected operations, for the resource and all its members.
 func (a *resourceCall) failcount(p *program) error {
 	if a.operation == "" && a.interval != "" {
 		p.Ignore("--interval, which applies only with --operation")

@@ -12,9 +12,9 @@ import (
 	"systole/resources"
 )
 
-// This file is --list-options, from which pcs 0.12 and crmsh 5 learn the names and types of options. Their earlier versions ask the daemons.
+// This file implements --list-options, from which pcs 0.12 and crmsh 5 learn the names and types of options.
 
-// optionList is one answer of --list-options.
+// optionList is one table of options. In XML it has the form of an agent's metadata.
 type optionList struct {
 	name, title string
 	parameters  []resources.Parameter

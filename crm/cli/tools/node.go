@@ -15,8 +15,9 @@ import (
 	"systole/crm/status"
 )
 
-// localNode is the name of this node: what the executor told the agent that
-// calls us, the daemon's, or on a file the host's.
+// This file resolves node names, and reads and writes transient attributes, which last until a node restarts.
+
+// localNode returns this node's name: from the calling agent's environment, from the daemon, or the host name for a file.
 func (p *program) localNode() (string, error) {
 	for _, name := range []string{"OCF_RESKEY_CRM_meta_on_node", "CRM_meta_on_node"} {
 		if n := p.Getenv(name); n != "" {
@@ -30,8 +31,8 @@ func (p *program) localNode() (string, error) {
 	return st.Node, err
 }
 
-// node is the node that the option --node means, as the cluster spells it; by default the local one. If the nodes cannot be
-// read, the name is taken as typed: the request that follows either works or reports the error.
+// node returns the name given with --node as the cluster spells it, or by default the local node. If the nodes cannot
+// be read, it returns the name as typed, and leaves the error to the request that follows.
 func (p *program) node(typed string) (string, error) {
 	switch {
 	case typed == "" || typed == "localhost":
@@ -58,7 +59,6 @@ func knownSpelling(st api.Status, typed string) string {
 	return status.Spelling(typed, names)
 }
 
-// status asks the daemon.
 func (p *program) status() (api.Status, error) {
 	client, err := p.src.Client()
 	if err != nil {
@@ -76,7 +76,7 @@ func nodeElement(root *cib.Element, name string) (*cib.Element, error) {
 	return nil, exit.Errorf(exit.NoSuch, "there is no node %s", name)
 }
 
-// stateWith is the state of a cluster that must have a certain node.
+// stateWith returns the cluster state, or an error if the cluster has no such node.
 func (p *program) stateWith(node string) (*status.Status, error) {
 	_, s, err := p.state()
 	if err != nil {
@@ -88,17 +88,9 @@ func (p *program) stateWith(node string) (*status.Status, error) {
 	return s, nil
 }
 
-// client is the live cluster, or the status that says that there is none.
-func (p *program) client() (*api.Client, error) { return p.src.Client() }
-
-// transient reads attributes of the status section: from the daemon, which
-// knows those not written yet, or from the file.
+// transient reads transient attributes from the daemon, which also knows the unwritten ones, or from the CIB file.
 func (p *program) transient(node, name string) ([]api.Attr, error) {
-	if p.src.Live() {
-		client, err := p.client()
-		if err != nil {
-			return nil, err
-		}
+	if client, err := p.src.Client(); err == nil {
 		list, err := client.Attrs(p.Ctx, node, name)
 		return list, source.Coded(err)
 	}
@@ -117,7 +109,7 @@ func (p *program) transient(node, name string) ([]api.Attr, error) {
 	return out, nil
 }
 
-// matching are the attributes with a name of which some part matches a pattern.
+// matching returns the attributes whose names match an unanchored regular expression.
 func matching(list []api.Attr, pattern string) ([]api.Attr, error) {
 	re, err := regexp.Compile(pattern)
 	if err != nil {
@@ -128,11 +120,7 @@ func matching(list []api.Attr, pattern string) ([]api.Attr, error) {
 
 // setTransient changes a transient attribute; a nil value deletes it.
 func (p *program) setTransient(u api.AttrUpdate) error {
-	if p.src.Live() {
-		client, err := p.client()
-		if err != nil {
-			return err
-		}
+	if client, err := p.src.Client(); err == nil {
 		return source.Coded(client.UpdateAttr(p.Ctx, u))
 	}
 	_, _, err := p.src.Update(p.Ctx, source.Change{Client: p.Name}, func(root *cib.Element) (*cib.Element, error) {
@@ -162,12 +150,7 @@ func setNodeState(root, ns *cib.Element, u api.AttrUpdate) *cib.Element {
 	if u.Value == nil {
 		changed, _, _ = change.Delete(ta, a)
 	} else {
-		changed, _, _ = change.Set(ta, a, applyIncrement(u.Name, *u.Value, func() string {
-			if f := change.Find(ta, a); len(f) > 0 {
-				return f[0].Value
-			}
-			return ""
-		}))
+		changed, _, _ = change.Set(ta, a, applyIncrement(u.Name, *u.Value, change.Find(ta, a)))
 	}
 	return change.With(root, ns, change.With(grown, ta, changed))
 }

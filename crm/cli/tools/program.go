@@ -1,10 +1,8 @@
-// Package tools are the Pacemaker-named programs that agents, scripts and other
-// shells call: crm_resource, crm_attribute, crm_node and the like. Package call
-// has what they have in common. [Programs] has them all by name.
+// Package tools implements the Pacemaker-named programs that agents, scripts and other shells call: crm_resource,
+// crm_attribute, crm_node and the like. [Programs] lists them, and package call parses their options.
 //
-// This package must never import the shell crm or what only that needs: agents
-// start these tools by the dozen, and what a program links it pays for at each
-// start.
+// This package must never import the shell or its dependencies: agents start these tools very often, and every linked
+// package slows the start.
 package tools
 
 import (
@@ -18,14 +16,14 @@ import (
 	"systole/crm/exit"
 )
 
-// program is one call of a tool that works on the cluster, or on the CIB that stands for it.
+// program is one run of a tool, with the CIB that it works on: the live cluster's, a file or a shadow.
 type program struct {
 	*call.Call
 	src *source.Source
 	now time.Time
 }
 
-// onCluster is the work of such a tool.
+// onCluster adapts a function that needs a [program] to a [call.Work].
 func onCluster(work func(p *program, args []string) error) call.Work {
 	return func(c *call.Call, args []string) error {
 		p := &program{Call: c, src: source.Open(c.Getenv), now: time.Now()}
@@ -37,7 +35,7 @@ func onCluster(work func(p *program, args []string) error) call.Work {
 	}
 }
 
-// setTimeout bounds how long the rest of the call may take; 0 is no bound. The caller defers what it returns.
+// setTimeout limits the rest of the call; 0 means no limit. The caller must defer cancel.
 func (p *program) setTimeout(limit time.Duration) (cancel func()) {
 	if limit == 0 {
 		return func() {}

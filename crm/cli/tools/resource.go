@@ -11,7 +11,8 @@ import (
 	"systole/crm/exit"
 )
 
-// resourceCall is a parsed call of crm_resource.
+// resourceCall holds the options of crm_resource, which [CrmResource] describes. Its commands are in the files
+// resource_*.go.
 type resourceCall struct {
 	resource, node         string
 	meta, utilization      bool
@@ -27,14 +28,14 @@ type resourceCall struct {
 	overrides              map[string]string // parameters that take the place of configured ones
 }
 
-// What several commands of crm_resource read.
+// These lists of options are accepted by several commands.
 const (
 	ofAttribute = "resource node meta utilization set-name nvpair"
 	ofMove      = "resource node lifetime promoted"
 	ofAgent     = "resource timeout"
 )
 
-// What several commands refuse: options that select some of the resources, or a part of one.
+// These lists of options are refused by several commands, because they ask for a narrower change.
 const (
 	byAgent = "class provider agent"
 	inPart  = "node meta utilization set-name nvpair operation interval lifetime promoted expired"
@@ -101,7 +102,7 @@ var resourceCommands = []call.Command{
 	},
 }
 
-// CrmResource is crm_resource: everything about resources.
+// CrmResource is the program crm_resource, which queries and manages resources.
 var CrmResource = call.Tool{
 	Name:  "crm_resource",
 	About: "query and manage cluster resources",
@@ -160,7 +161,7 @@ var CrmResource = call.Tool{
 	},
 }.Run
 
-// needsResource are the commands that are nothing without one.
+// needsResource is the set of commands that require --resource.
 var needsResource = map[string]bool{
 	"query-xml": true, "query-xml-raw": true, "get-parameter": true, "locate": true, "constraints": true, "stack": true,
 	"get-property": true, "set-property": true, "set-parameter": true, "delete-parameter": true, "move": true, "ban": true, "clear": true, "delete": true, "fail": true,

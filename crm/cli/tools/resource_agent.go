@@ -17,7 +17,9 @@ import (
 	"systole/resources"
 )
 
-// request is what the agent is asked, except for the resource and its agent. level is the value of --validate or --force-check.
+// This file implements the commands of crm_resource that list agents, or run one directly (--validate, --force-start).
+
+// request builds the request to run an agent's action. level is the value of --validate or --force-check.
 func (a *resourceCall) request(action, level string) (api.ForceRequest, error) {
 	n, err := strconv.Atoi(cmp.Or(strings.TrimSpace(level), "0"))
 	if err != nil || n < 0 {
@@ -37,7 +39,7 @@ func (a *resourceCall) forceAction(p *program, action, level string) error {
 
 // throughDaemon has the daemon run the agent of a configured resource: only the daemon has its secrets.
 func (a *resourceCall) throughDaemon(p *program, what string, req api.ForceRequest) error {
-	client, err := p.client()
+	client, err := p.src.Client()
 	if err != nil {
 		return err
 	}
@@ -52,7 +54,7 @@ func (a *resourceCall) throughDaemon(p *program, what string, req api.ForceReque
 	return a.printAgentResult(p, what, agentOf(r), reply)
 }
 
-// validate asks an agent whether parameters are good: of a resource, or given. It needs no cluster.
+// validate asks an agent to validate the parameters of a resource, or those on the command line. It needs no cluster.
 func (a *resourceCall) validate(p *program, level string) error {
 	req, err := a.request(string(resources.ActionValidateAll), level)
 	switch {
@@ -88,7 +90,7 @@ func (a *resourceCall) validate(p *program, level string) error {
 	return a.printAgentResult(p, "validate", op.Agent, api.ForceReply{Code: int(res.Code), Status: int(res.Status), Reason: res.Reason, Output: res.Output})
 }
 
-// printAgentResult prints what an agent said and ends with its code.
+// printAgentResult prints an agent's result, and returns its exit code as the tool's.
 func (a *resourceCall) printAgentResult(p *program, what string, agent resources.AgentID, reply api.ForceReply) error {
 	if p.XML != nil {
 		p.XML.Add(a.actionElement(what, agent, reply))
@@ -103,7 +105,7 @@ func (a *resourceCall) printAgentResult(p *program, what string, agent resources
 	return call.ExitSilently(exit.Code(reply.Code))
 }
 
-// actionElement is what an agent said, as pcs reads it.
+// actionElement returns an agent's result in the XML form that pcs parses.
 func (a *resourceCall) actionElement(what string, agent resources.AgentID, reply api.ForceReply) *cib.Element {
 	with := func(e *cib.Element, name, value string) *cib.Element {
 		if value == "" {
@@ -125,7 +127,7 @@ func (a *resourceCall) actionElement(what string, agent resources.AgentID, reply
 	return e
 }
 
-// codeText is the field's word for an agent's return code.
+// codeText returns Pacemaker's text for an OCF exit code.
 func codeText(code int) string {
 	words := []string{"ok", "error", "invalid parameter", "unimplemented feature", "insufficient privileges", "not installed", "not configured", "not running", "promoted", "promoted (failed)"}
 	if code >= 0 && code < len(words) {
@@ -134,7 +136,6 @@ func codeText(code int) string {
 	return "unknown exit status"
 }
 
-// agentOf is the agent of a primitive.
 func agentOf(r *status.Resource) resources.AgentID {
 	if r.Config == nil {
 		return resources.AgentID{}
@@ -145,7 +146,7 @@ func agentOf(r *status.Resource) resources.AgentID {
 // ownProvider is the provider of the agents that are part of Systole.
 const ownProvider = "systole"
 
-// agents answers questions about what is installed.
+// agents runs the commands that list the installed agents, or print the metadata of one.
 func (a *resourceCall) agents(p *program, command, param string) error {
 	agents := p.Agents(p.src.Live())
 	switch command {
@@ -170,7 +171,7 @@ func (a *resourceCall) agents(p *program, command, param string) error {
 		class, provider, _ := strings.Cut(param, ":")
 		list, err := agents.List(p.Ctx, class, provider)
 		if err != nil || len(list) == 0 {
-			return exit.Errorf(exit.NoSuch, "there are no agents of class %s, provider %s", class, orStar(provider))
+			return exit.Errorf(exit.NoSuch, "there are no agents of class %s, provider %s", class, cmp.Or(provider, "*"))
 		}
 		if provider == ownProvider { // pcs refuses the short name of an agent that it finds under two providers
 			list = slices.DeleteFunc(list, func(name string) bool { return len(agents.Providers(p.Ctx, name)) > 1 })
@@ -195,7 +196,6 @@ func (a *resourceCall) agents(p *program, command, param string) error {
 	return nil
 }
 
-// metadata prints an agent's description of itself.
 func (p *program) metadata(doc string) {
 	if p.XML != nil {
 		p.XML.Add(cib.New("metadata").WithText(cib.Clean(doc)))
@@ -203,14 +203,7 @@ func (p *program) metadata(doc string) {
 	p.Println(strings.TrimRight(doc, "\n"))
 }
 
-func orStar(s string) string {
-	if s == "" {
-		return "*"
-	}
-	return s
-}
-
-// inOrder sorts words as given; words not named come last.
+// inOrder returns list sorted as in order. Other words come last.
 func inOrder(list []string, order ...string) []string {
 	rank := func(s string) int {
 		if i := slices.Index(order, s); i >= 0 {

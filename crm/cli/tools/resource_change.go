@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -12,6 +13,8 @@ import (
 	"systole/crm/rules"
 	"systole/crm/status"
 )
+
+// This file implements crm_resource --set-property, --move, --ban, --clear, --delete, --cleanup, --refresh and --fail.
 
 // edit commits a change of the CIB for crm_resource.
 func (a *resourceCall) edit(p *program, f func(root *cib.Element) (*cib.Element, error)) error {
@@ -37,7 +40,6 @@ func (a *resourceCall) setProperty(p *program, name string) error {
 	})
 }
 
-// relocate is move and ban.
 func (a *resourceCall) relocate(p *program, command string) error {
 	var done change.Relocated
 	err := a.edit(p, func(root *cib.Element) (*cib.Element, error) {
@@ -67,7 +69,7 @@ func (a *resourceCall) relocate(p *program, command string) error {
 		if done.Promoted {
 			what = "will not be promoted"
 		}
-		// crmsh knows this line by its first word, and keeps it to itself.
+		// crmsh recognizes this line by its first word, and hides it.
 		p.Printf("WARNING: %s %s on %s, even if no other node is available, until the constraint %s is deleted; to delete it, run: crm_resource --clear --resource %[1]s\n",
 			done.Resource, what, done.Banned, done.BanID)
 	}
@@ -92,7 +94,7 @@ func (a *resourceCall) clear(p *program) error {
 		ids = nil // the edit may be tried again
 		if !everything {
 			root, ids = change.Clear(root, c)
-			c.Promoted = false
+			c.Promoted = false // find the constraints that only --promoted has spared, for a warning
 			_, left = change.Clear(root, c)
 			return root, nil
 		}
@@ -129,28 +131,27 @@ func (a *resourceCall) remove(p *program) error {
 	return err
 }
 
-// cleanup forgets failures, refresh all history.
+// cleanup clears the failures of resources or, with refresh, their whole operation history.
 func (a *resourceCall) cleanup(p *program, refresh bool) error {
 	interval, err := parseFailureInterval(a.operation, a.interval)
 	if err != nil {
 		return err
 	}
+	what, where := cmp.Or(a.resource, "all resources"), cmp.Or(a.node, "all nodes")
 	if !p.src.Live() {
 		_, s, err := p.state()
 		if err != nil {
 			return err
 		}
-		what := "all resources"
 		if a.resource != "" {
 			if _, err := lookupResource(s, a.resource); err != nil {
 				return err
 			}
-			what = a.resource
 		}
-		fmt.Fprintf(p.Err, "%s on %s was not cleaned up: CIB_file is set, so there is no daemon to probe the resource\n", what, orAll(a.node))
+		fmt.Fprintf(p.Err, "%s on %s was not cleaned up: CIB_file is set, so there is no daemon to probe the resource\n", what, where)
 		return nil
 	}
-	client, err := p.client()
+	client, err := p.src.Client()
 	if err != nil {
 		return err
 	}
@@ -162,34 +163,21 @@ func (a *resourceCall) cleanup(p *program, refresh bool) error {
 	if err != nil {
 		return source.Coded(err)
 	}
+	if a.resource == "" || len(reply.Done) == 0 {
+		p.Printf(textCleaned, what, where)
+		return nil
+	}
 	for _, d := range reply.Done {
-		if a.resource == "" {
-			break
-		}
 		p.Printf(textCleaned, d.Resource, d.Node)
 	}
-	if a.resource == "" || len(reply.Done) == 0 {
-		what := "all resources"
-		if a.resource != "" {
-			what = a.resource
-		}
-		p.Printf(textCleaned, what, orAll(a.node))
-	}
 	return nil
-}
-
-func orAll(node string) string {
-	if node == "" {
-		return "all nodes"
-	}
-	return node
 }
 
 func (a *resourceCall) fail(p *program) error {
 	if a.node == "" {
 		return exit.Errorf(exit.Usage, "specify the node with -N")
 	}
-	client, err := p.client()
+	client, err := p.src.Client()
 	if err != nil {
 		return err
 	}

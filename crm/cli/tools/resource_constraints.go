@@ -13,15 +13,15 @@ import (
 	"systole/crm/status"
 )
 
-// constraints prints the location and colocation constraints of a resource: with
-// those of what it is placed with, one step far or as far as it goes.
+// constraints implements crm_resource --constraints and --stack. It prints the location and colocation constraints of a
+// resource, and those of the resources colocated with it: directly or, if recursive, transitively.
 func (a *resourceCall) constraints(p *program, recursive bool) error {
 	c, _, r, err := a.target(p)
 	if err != nil {
 		return err
 	}
 	id := r.BaseID
-	if !a.force { // of a member, those of the whole
+	if !a.force { // for a member, use its outermost group or clone
 		if e, in := change.Resource(c.Root(), id); e != nil && in != nil {
 			id = in.ID()
 			if _, outer := change.Resource(c.Root(), id); outer != nil {
@@ -60,7 +60,7 @@ func pairwise(root *cib.Element, now time.Time) (list model.Constraints) {
 	return list
 }
 
-// constraintTree walks through colocations and prints as it goes.
+// constraintTree prints constraints as an indented tree. seen breaks loops, and deep follows colocations transitively.
 type constraintTree struct {
 	p    *program
 	list model.Constraints
@@ -68,7 +68,7 @@ type constraintTree struct {
 	deep bool
 }
 
-// locations prints under an indent; heads below the first level have a bullet.
+// locations prints the location constraints of id. bullet precedes the heading.
 func (t *constraintTree) locations(id, indent, bullet string) {
 	first := true
 	for _, c := range t.list {
@@ -95,7 +95,7 @@ func (t *constraintTree) locations(id, indent, bullet string) {
 	}
 }
 
-// ruleNode is the node of a rule about #uname.
+// ruleNode returns the node and the score of a rule of the form "#uname eq NODE", or empty strings.
 func ruleNode(rule *cib.Element) (node, score string) {
 	for x := range rule.Each("expression") {
 		if x.Get("attribute") == "#uname" && x.Get("operation") == "eq" {
@@ -105,7 +105,7 @@ func ruleNode(rule *cib.Element) (node, score string) {
 	return "", ""
 }
 
-// colocated prints who is placed with the resource (dependents), or whom it is placed with.
+// colocated prints the resources that are placed with id if dependents is true, or else those that id is placed with.
 func (t *constraintTree) colocated(id, indent, bullet string, dependents bool) {
 	first := true
 	for _, c := range t.list {

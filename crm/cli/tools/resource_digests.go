@@ -14,8 +14,8 @@ import (
 	"systole/crm/transition"
 )
 
-// digests prints the fingerprints by which changes of parameters are noticed, for the operation that the node's history has of
-// the resource. The history also says which parameters are private, and which need a restart.
+// digests implements crm_resource --digests. It prints the hashes by which the scheduler detects changed parameters: of
+// all, of the non-private ones, and of those that need a restart. The node's history says which are which.
 func (a *resourceCall) digests(p *program) error {
 	_, s, r, err := a.target(p)
 	if err != nil {
@@ -75,7 +75,7 @@ func (a *resourceCall) digests(p *program) error {
 	return nil
 }
 
-// digestedOp is the entry of a history that says most about parameters; without a history it is a start.
+// digestedOp picks the history entry to use: the first with a restart digest, or else the first, or else a made-up start.
 func digestedOp(history *cib.Element) *cib.Element {
 	var ops []*cib.Element
 	if history != nil {

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -12,7 +13,7 @@ import (
 	"systole/resources"
 )
 
-// operations lists the history.
+// operations implements crm_resource --list-operations and, with all, --list-all-operations.
 func (a *resourceCall) operations(p *program, all bool) error {
 	c, s, err := p.state()
 	if err != nil {
@@ -39,7 +40,7 @@ func (a *resourceCall) operations(p *program, all bool) error {
 	return nil
 }
 
-// currentOps are the operations from the last start on, or those after the last stop.
+// currentOps returns the operations from the last start on, or those after the last successful stop.
 func currentOps(ops []*cib.Element) []*cib.Element {
 	for i, op := range slices.Backward(ops) {
 		switch resources.Action(op.Get("operation")) {
@@ -54,7 +55,7 @@ func currentOps(ops []*cib.Element) []*cib.Element {
 	return ops
 }
 
-// operation prints one entry of the history.
+// operation prints the entry op of the history h. r is nil if the resource is unknown.
 func (p *program) operation(s *status.Status, r *status.Resource, h, op *cib.Element, node string) {
 	agent := resources.AgentID{Class: resources.Class(h.Get("class")), Provider: h.Get("provider"), Type: h.Get("type")}
 	state := "Stopped"
@@ -67,10 +68,7 @@ func (p *program) operation(s *status.Status, r *status.Resource, h, op *cib.Ele
 			state = "ORPHANED " + state
 		}
 	}
-	key := op.Get("operation_key")
-	if key == "" {
-		key = op.ID()
-	}
+	key := cmp.Or(op.Get("operation_key"), op.ID())
 	line := fmt.Sprintf("%s\t(%s):\t %s: %s (node=%s, call=%s, rc=%s", h.ID(), agent, state, key, node, op.Get("call-id"), op.Get("rc-code"))
 	if t, ok := parseEpoch(op.Get("last-rc-change")); ok {
 		line += fmt.Sprintf(", last-rc-change='%s'", t.Format(time.ANSIC))
@@ -90,7 +88,7 @@ func (p *program) operation(s *status.Status, r *status.Resource, h, op *cib.Ele
 	p.Println(line)
 }
 
-// statusText is the field's word for an op-status.
+// statusText returns Pacemaker's text for an op-status.
 func statusText(code string) string {
 	return map[string]string{
 		"-1": "pending", "0": "complete", "1": "Cancelled", "2": "Timed Out", "3": "NOT SUPPORTED", "4": "Error",

@@ -16,7 +16,9 @@ import (
 	"systole/crm/view/display"
 )
 
-// state reads the CIB as it is now.
+// This file implements crm_resource --list, --list-raw, --query-xml and --locate, in Pacemaker's output formats.
+
+// state reads this node's copy of the CIB, and computes the cluster state from it.
 func (p *program) state() (*cib.CIB, *status.Status, error) {
 	c, err := p.src.ReadLocal(p.Ctx)
 	if err != nil {
@@ -25,7 +27,6 @@ func (p *program) state() (*cib.CIB, *status.Status, error) {
 	return c, status.Unpack(c.Root(), p.now), nil
 }
 
-// lookupResource looks a resource up; the error is crm_resource's.
 func lookupResource(s *status.Status, id string) (*status.Resource, error) {
 	if r := change.FindResource(s, id); r != nil {
 		return r, nil
@@ -33,12 +34,12 @@ func lookupResource(s *status.Status, id string) (*status.Resource, error) {
 	return nil, exit.Errorf(exit.NoSuch, textNoResource, id)
 }
 
-// partOf tells whether a resource is the one with the id, an instance of it, or inside of it.
+// partOf reports whether a resource is the one with the id, an instance of it, or inside of it.
 func partOf(s *status.Status, r *status.Resource, id string) bool {
 	return r.ID == id || r.BaseID == id || r.Parent != status.NoRes && partOf(s, &s.Resources[r.Parent], id)
 }
 
-// target is the resource that the call names, in the state of the cluster.
+// target returns the CIB, the cluster state, and the resource that --resource names.
 func (a *resourceCall) target(p *program) (*cib.CIB, *status.Status, *status.Resource, error) {
 	c, s, err := p.state()
 	if err != nil {
@@ -140,7 +141,7 @@ func (a *resourceCall) queryXML(p *program, expanded bool) error {
 	return nil
 }
 
-// stateElements is the state of a resource as crm_mon writes it in XML; of a clone's member, that of the first instance.
+// stateElements returns a resource's state in crm_mon's XML. For a cloned resource, it is the first instance's.
 func stateElements(s *status.Status, r *status.Resource) []*cib.Element {
 	for _, section := range resourceView(s, r.BaseID).Elements() {
 		if e := cmp.Or(cib.FindID(section, r.ID), cib.FindID(section, r.BaseID)); e != nil {
@@ -150,8 +151,7 @@ func stateElements(s *status.Status, r *status.Resource) []*cib.Element {
 	return nil
 }
 
-// stateLines is the resource's state as crm_resource writes it: without bullets,
-// and of a clone's member only the first instance.
+// stateLines returns a resource's state as text, without bullets. For a cloned resource, it is the first instance's.
 func stateLines(s *status.Status, r *status.Resource, asked string) string {
 	if r.Instance != "" {
 		line := fmt.Sprintf("%s\t(%s):\t %s", asked, agentOf(r), r.Role)
@@ -174,7 +174,7 @@ func stateLines(s *status.Status, r *status.Resource, asked string) string {
 	return out.String()
 }
 
-// locate says where a resource is active.
+// locate prints the nodes on which a resource is active.
 func (a *resourceCall) locate(p *program) error {
 	_, s, r, err := a.target(p)
 	if err != nil {
@@ -215,8 +215,8 @@ type place struct {
 	promoted bool
 }
 
-// places yields where the parts of a resource are active: of a clone the last
-// instance first, of a group the nodes its first active member is on.
+// places yields the nodes on which a resource is active. A clone's instances come in reverse order, and a group is
+// represented by its first active member.
 func places(s *status.Status, r *status.Resource) func(yield func(place) bool) {
 	return func(yield func(place) bool) {
 		if r.Kind == model.Group {
@@ -246,7 +246,7 @@ func places(s *status.Status, r *status.Resource) func(yield func(place) bool) {
 	}
 }
 
-// printList prints a list, one to a line.
+// printList prints one entry on each line or, in XML, adds e with a child named inner for each entry.
 func (p *program) printList(e *cib.Element, inner string, list []string) {
 	for _, x := range list {
 		if p.XML == nil {

@@ -18,7 +18,7 @@ import (
 
 // wait waits until the cluster has nothing to do.
 func (a *resourceCall) wait(p *program) error {
-	client, err := p.client()
+	client, err := p.src.Client()
 	if err != nil {
 		return err
 	}
@@ -36,12 +36,12 @@ func (a *resourceCall) wait(p *program) error {
 	return nil
 }
 
-// temporaryStop is a change of the configuration that stops what is to be restarted, and the change that takes it back.
+// temporaryStop is the configuration change that stops a resource for a restart, and the change that undoes it.
 type temporaryStop struct {
 	apply, revert func(root *cib.Element) (*cib.Element, error)
 }
 
-// restart stops a resource, waits, and starts it again.
+// restart implements crm_resource --restart. It stops the resource through the configuration, waits, and undoes that.
 func (a *resourceCall) restart(p *program) error {
 	_, s, r, err := a.target(p)
 	if err != nil {
@@ -54,11 +54,11 @@ func (a *resourceCall) restart(p *program) error {
 	case here == 0:
 		return exit.Errorf(exit.NoSuch, "%s is not running and so cannot be restarted", a.resource)
 	}
-	if _, err := p.client(); err != nil {
+	if _, err := p.src.Client(); err != nil {
 		return err
 	}
 	h, top := stopByTargetRole(p, r.BaseID), &s.Resources[s.Top(r.Index)]
-	if st, ok := p.src.WaitingPair(p.Ctx); ok { // a stop reaches only this node then, and a ban is refused
+	if st, ok := p.src.WaitingPair(p.Ctx); ok { // in a split pair, a stop affects only this node, and a ban is refused
 		a.node = cmp.Or(a.node, st.Node)
 		if a.node != st.Node {
 			return exit.Errorf(exit.Quorum, "%s cannot be restarted on %s. %s", a.resource, a.node, st.Pair.Sentence)
@@ -76,7 +76,7 @@ func (a *resourceCall) restart(p *program) error {
 		}
 		return ""
 	})
-	// Whatever came of that, and even after the user gave up waiting, the resource must not be left stopped.
+	// The resource must never be left stopped, even if the wait has failed or was interrupted.
 	_, _, endErr := p.src.Update(context.WithoutCancel(p.Ctx), source.Change{Client: "crm_resource"}, h.revert)
 	if err != nil || endErr != nil {
 		return errors.Join(endErr, err)
@@ -130,7 +130,7 @@ func working(s *status.Status, id string) (n int) {
 	return n
 }
 
-// await waits for the cluster, and then looks whether it has done what was wanted: behind names a resource that has not.
+// await waits until the cluster is idle, and fails if lagging then returns the ID of a resource.
 func (a *resourceCall) await(p *program, what string, lagging func(*status.Status) string) error {
 	if err := a.wait(p); err != nil {
 		return err
@@ -145,7 +145,7 @@ func (a *resourceCall) await(p *program, what string, lagging func(*status.Statu
 	return nil
 }
 
-// stopByTargetRole holds a resource by its target-role, and by that of each member that has one of its own.
+// stopByTargetRole sets target-role=Stopped on a resource, and on each member that has its own target-role.
 func stopByTargetRole(p *program, id string) temporaryStop {
 	type former struct {
 		owner string
@@ -186,8 +186,8 @@ func stopByTargetRole(p *program, id string) temporaryStop {
 	}
 }
 
-// stopByBan holds the instances of a clone that are on one node. The ban has an id of its own, so that one which a person made stays;
-// if the tool is killed, --clear removes it.
+// stopByBan bans a clone from one node. The ban has its own ID, so a user's ban stays. If the tool is killed, --clear
+// removes it.
 func stopByBan(clone, node string) temporaryStop {
 	ban := cib.New("rsc_location", "id", change.SanitizeID(change.BanID(clone, node)+"-restart"), "rsc", clone, "node", node, "score", "-INFINITY")
 	with := func(bans ...*cib.Element) func(*cib.Element) (*cib.Element, error) {

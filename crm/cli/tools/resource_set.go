@@ -16,7 +16,7 @@ import (
 
 // This file sets and deletes parameters, meta attributes and utilization of resources.
 
-// overriding are the resources in a group, clone or bundle, at any depth, that have a value of their own for an attribute.
+// overriding returns the members of a group, clone or bundle, at any depth, that have their own value for an attribute.
 func overriding(v *effective.View, e *cib.Element, tag, name string) (ids []string) {
 	for inner := range cib.All(e) {
 		if inner == e || !cib.IsResource(inner.Name()) {
@@ -29,10 +29,9 @@ func overriding(v *effective.View, e *cib.Element, tag, name string) (ids []stri
 	return ids
 }
 
-// owners are the resources whose attribute has to change so that the change takes effect for the resource id; the last is the
-// resource itself, or the one that stands for it. A clone stands for what it copies, unless that has a value of its own. The
-// values of members would outweigh that of their group or clone, so they change too, unless a set or a pair is named. With
-// --force, and for attributes other than meta attributes, only the resource itself is meant.
+// owners returns the resources whose attribute must change for the change to take effect on id. First come the members
+// whose own values would override it, unless --set-name or --nvpair is given. Last comes id itself, or its clone if id
+// has no value of its own. With --force, or without --meta, the result is only id.
 func (a *resourceCall) owners(p *program, root *cib.Element, id, name string) ([]string, error) {
 	e, in := change.Resource(root, id)
 	if e == nil {
@@ -47,7 +46,8 @@ func (a *resourceCall) owners(p *program, root *cib.Element, id, name string) ([
 		}
 		members = nil
 	}
-	if _, own := v.Origin(e, a.tag(), name, nil); !alone && own == nil && in != nil && (in.Name() == "clone" || in.Name() == "master") {
+	inClone := in != nil && (in.Name() == "clone" || in.Name() == "master")
+	if _, own := v.Origin(e, a.tag(), name, nil); !alone && own == nil && inClone {
 		if !a.quiet {
 			p.Printf("%s applies to the whole clone %s; use --force to apply the setting only to %s\n", name, in.ID(), id)
 		}
@@ -56,8 +56,8 @@ func (a *resourceCall) owners(p *program, root *cib.Element, id, name string) ([
 	return append(a.withoutUnmanaged(p, v, members, name), e.ID()), nil
 }
 
-// withoutUnmanaged leaves out the members of a cloned group that the change would return to the cluster's control. Other members are
-// released, as in Pacemaker. Somebody may be working on such a member, so both outcomes are reported even with --quiet.
+// withoutUnmanaged omits the unmanaged members of a cloned group that the change would make managed again. Members of
+// other groups stay in the list, as in Pacemaker. Someone may be working on them, so both cases warn even with --quiet.
 func (a *resourceCall) withoutUnmanaged(p *program, v *effective.View, members []string, name string) []string {
 	return slices.DeleteFunc(members, func(id string) bool {
 		r, ok := v.Resource(id)
@@ -78,12 +78,12 @@ func (a *resourceCall) withoutUnmanaged(p *program, v *effective.View, members [
 	})
 }
 
-// unmanages says whether a meta attribute with this value keeps the cluster from managing a resource.
+// unmanages reports whether a meta attribute with this value stops the cluster from managing a resource.
 func unmanages(name, value string) bool {
 	return !effective.Managed(map[string]string{name: value}, nil)
 }
 
-// attr is the attribute of one of the owners. The ids of a set and a pair are those of the first resource alone.
+// attr returns the selector for an attribute of id. --set-name and --nvpair apply only if first is true.
 func (a *resourceCall) attr(id, name string, first bool) change.Attr {
 	at := change.ResourceAttr(a.tag(), id, name)
 	if first {
@@ -92,7 +92,7 @@ func (a *resourceCall) attr(id, name string, first bool) change.Attr {
 	return at
 }
 
-// editAttribute changes an attribute wherever that is needed for the resources. one changes it for one owner, and says what it did.
+// editAttribute calls one for each owner of the attribute, in one commit. one returns the new owner and a message.
 func (a *resourceCall) editAttribute(p *program, name string, one func(*effective.View, *cib.Element, change.Attr, effective.Attributes) (*cib.Element, string, error)) error {
 	var lines []string
 	err := a.edit(p, func(root *cib.Element) (*cib.Element, error) {
@@ -157,17 +157,18 @@ func (a *resourceCall) deleteParameter(p *program, name string) error {
 	})
 }
 
-// dependents are a resource and all that is placed with it, directly or not.
+// dependents returns id and all resources that are colocated with it, directly or indirectly.
 func dependents(root *cib.Element, id string, now time.Time) []string {
 	out, constraints := []string{id}, pairwise(root, now)
 	for i := 0; i < len(out); i++ {
 		_, in := change.Resource(root, out[i])
-		if in != nil && in.Name() == "group" { // a clone stands for what it copies, and a group does not
+		if in != nil && in.Name() == "group" { // a colocation with a clone counts for its child, but one with a group does not
 			in = nil
 		}
 		for _, c := range constraints {
 			l, ok := c.(*model.Colocation)
-			if !ok || l.Primary != out[i] && (in == nil || l.Primary != in.ID()) || slices.Contains(out, l.Dependent) || strings.HasPrefix(l.Score, "-") {
+			follows := ok && (l.Primary == out[i] || in != nil && l.Primary == in.ID())
+			if !follows || slices.Contains(out, l.Dependent) || strings.HasPrefix(l.Score, "-") {
 				continue
 			}
 			if e, _ := change.Resource(root, l.Dependent); e != nil {

@@ -10,7 +10,7 @@ import (
 	"systole/crm/status"
 )
 
-// getParameter prints a parameter or meta attribute as it is in force for the resource.
+// getParameter implements crm_resource --get-parameter: it prints the effective value of a parameter or attribute.
 func (a *resourceCall) getParameter(p *program, name string) error {
 	c, s, err := p.state()
 	if err != nil {
@@ -39,9 +39,9 @@ func (a *resourceCall) getParameter(p *program, name string) error {
 	return a.printAttribute(p, "attributes", name, value, ok)
 }
 
-// ruleAttributes are the attributes of the node whose parameters are meant: the node given by --node, else one that runs the resource.
+// ruleAttributes returns the node attributes for evaluating rules: those of --node, or of a node that runs the resource.
 func (a *resourceCall) ruleAttributes(s *status.Status) effective.Attributes {
-	if a.meta || a.utilization { // their rules know no node
+	if a.meta || a.utilization { // their rules cannot refer to a node
 		return nil
 	}
 	if n, ok := s.Node(a.node); ok {

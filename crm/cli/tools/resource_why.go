@@ -10,7 +10,7 @@ import (
 	"systole/crm/view/display"
 )
 
-// why says whether resources run, and what holds them.
+// why implements crm_resource --why: it prints whether resources run, and which settings keep them from running.
 func (a *resourceCall) why(p *program) error {
 	_, s, err := p.state()
 	if err != nil {
@@ -65,7 +65,7 @@ func (a *resourceCall) whyOne(p *program, s *status.Status, r *status.Resource, 
 	}
 }
 
-// blocker is one thing that holds a resource, for programs and for people.
+// blocker is one such setting: attr and value for the XML output, and words for the text output.
 type blocker struct{ attr, value, words string }
 
 func (a *resourceCall) blockers(s *status.Status, r *status.Resource) (found []blocker) {

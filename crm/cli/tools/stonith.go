@@ -26,7 +26,7 @@ type stonithCall struct {
 	cleanup, quiet            bool
 }
 
-// StonithAdmin is stonith_admin: fencing by hand, devices and history.
+// StonithAdmin is the program stonith_admin, which fences nodes manually, and lists fence devices and the fencing history.
 var StonithAdmin = call.Tool{
 	Name:          "stonith_admin",
 	About:         "fence nodes manually, and show fence devices and fencing history",
@@ -114,7 +114,7 @@ func (a *stonithCall) run(p *program, command, param string) error {
 	case "validate":
 		return a.validate(p)
 	}
-	client, err := p.client()
+	client, err := p.src.Client()
 	if err != nil {
 		return exit.Errorf(exit.Of(err), textNoFencer, err)
 	}
@@ -235,7 +235,7 @@ func fenceLine(e api.FenceEvent) string {
 	return fmt.Sprintf("%s of %s failed: delegate=%s, client=%s, origin=%s, completed='%s'", e.Action, e.Target, e.Delegate, e.Client, e.Origin, e.Completed.Format("2006-01-02 15:04:05Z07:00"))
 }
 
-// validate has an agent look at options.
+// validate checks the options against the metadata of a fence agent.
 func (a *stonithCall) validate(p *program) error {
 	id := resources.AgentID{Class: resources.ClassStonith, Type: a.agent}
 	m, err := p.Agents(p.src.Live()).Metadata(p.Ctx, id)

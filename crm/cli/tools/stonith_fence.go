@@ -16,7 +16,7 @@ import (
 	"systole/crm/redact"
 )
 
-// This file has the commands of stonith_admin that prove a node to be off.
+// This file implements the commands of stonith_admin that fence a node, or confirm that it is off.
 
 // fence runs the fence devices for a node.
 func (a *stonithCall) fence(p *program, client *api.Client, action, target string) error {
@@ -34,7 +34,8 @@ func (a *stonithCall) fence(p *program, client *api.Client, action, target strin
 	return source.Coded(err)
 }
 
-// correction gathers the parameters for this one fencing; nil if there are none.
+// correction collects the parameters that override a fence device's configuration for this one fencing, or returns nil.
+// A pair that has lost a node cannot change its configuration, so this is how to fix a wrong password then.
 func (a *stonithCall) correction(p *program) (*api.FenceCorrection, error) {
 	if len(a.params) == 0 && a.secret == "" {
 		if a.device != "" {
@@ -70,7 +71,7 @@ func (a *stonithCall) correction(p *program) (*api.FenceCorrection, error) {
 	return c, nil
 }
 
-// confirm passes on an administrator's word that a node is off.
+// confirm sends the administrator's confirmation that a node is powered off.
 func (a *stonithCall) confirm(p *program, client *api.Client, target string) error {
 	switch err := client.ConfirmFence(p.Ctx, target); {
 	case api.ExitCode(err) == api.CodeNoDC:
@@ -87,7 +88,8 @@ func (a *stonithCall) confirm(p *program, client *api.Client, target string) err
 	return nil
 }
 
-// whereToConfirm completes the refusal on an auxiliary, which cannot pass a confirmation on while its pair is apart.
+// whereToConfirm adds the node to use instead to refusal. A non-voting node cannot forward a confirmation while its
+// pair is split.
 func whereToConfirm(p *program, client *api.Client, target string, refusal error) error {
 	st, err := client.Status(p.Ctx)
 	others := quorum.Voters(st.Voters()).Without(target)

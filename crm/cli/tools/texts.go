@@ -1,7 +1,6 @@
 package tools
 
-// What crmsh, pcs, agents and people's scripts look for in the output of these programs. The form
-// is fixed; all other sentences are our own and may change.
+// crmsh, pcs, agents and users' scripts parse these messages, so they must not change. All other messages may.
 const (
 	textNoObject   = "Error performing operation: No such object"
 	textNoResource = "Resource '%s' not found\n" + textNoObject

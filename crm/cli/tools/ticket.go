@@ -24,7 +24,7 @@ type ticketCall struct {
 	names, values      repeated // of the attributes to set
 }
 
-// CrmTicket is crm_ticket: tickets that allow a site to run resources.
+// CrmTicket is the program crm_ticket. A ticket allows one of several sites to run the resources that depend on it.
 var CrmTicket = call.Tool{
 	Name:  "crm_ticket",
 	About: "manage the tickets that allow a site to run resources",
@@ -110,7 +110,7 @@ func (a *ticketCall) run(p *program, command, param string) error {
 	return a.set(p)
 }
 
-// refuse says what would come of it if a ticket were granted or revoked just so.
+// refuse returns the error for a grant or revoke without --force, which explains the risk.
 func (a *ticketCall) refuse(command string) error {
 	if command == "grant" {
 		return exit.Errorf(exit.InsufficientPriv, "%s was not granted: if another site holds the ticket, both sites would run the same resources; check the other sites, then repeat the command with --force", a.ticket)
@@ -146,9 +146,9 @@ func (a *ticketCall) list(p *program, how string) error {
 }
 
 func (p *program) ticketLine(t status.Ticket, details bool) {
-	state := "revoked  "
+	state := "revoked "
 	if t.Granted {
-		state = "granted  "
+		state = "granted "
 	}
 	standby := "          "
 	if t.Standby {
@@ -168,10 +168,10 @@ func (p *program) ticketLine(t status.Ticket, details bool) {
 				parts = append(parts, name+"="+t.Attributes[name])
 			}
 		}
-		p.Printf("%s\t%s%s(%s)\n", t.ID, strings.TrimRight(state, " ")+" ", strings.TrimLeft(standby, " "), strings.Join(parts, ", "))
+		p.Printf("%s\t%s%s(%s)\n", t.ID, state, strings.TrimLeft(standby, " "), strings.Join(parts, ", "))
 		return
 	}
-	p.Printf("%s\t%s%s%s\n", t.ID, strings.TrimRight(state, " ")+" ", standby, granted)
+	p.Printf("%s\t%s%s%s\n", t.ID, state, standby, granted)
 }
 
 // stateOf finds the ticket's entry in the status section.
@@ -248,7 +248,7 @@ func (a *ticketCall) get(p *program, name string) error {
 	return nil
 }
 
-// set changes attributes of the ticket; a grant is dated.
+// set sets attributes of the ticket. A new grant also sets last-granted.
 func (a *ticketCall) set(p *program) error {
 	for i, name := range a.names {
 		switch {

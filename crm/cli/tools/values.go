@@ -8,7 +8,7 @@ import (
 	"systole/crm/exit"
 )
 
-// parseDuration reads the value of an option that is a length of time; "" is 0.
+// parseDuration parses an option such as 30s, or a number of seconds. "" is 0.
 func parseDuration(text string) (time.Duration, error) {
 	ms, ok := effective.Millis(text)
 	if !ok && text != "" {
@@ -17,7 +17,7 @@ func parseDuration(text string) (time.Duration, error) {
 	return time.Duration(max(ms, 0)) * time.Millisecond, nil
 }
 
-// parseAssignments reads parameters from the command line.
+// parseAssignments parses NAME=VALUE arguments.
 func parseAssignments(words []string) (map[string]string, error) {
 	params := map[string]string{}
 	for _, word := range words {
@@ -30,7 +30,7 @@ func parseAssignments(words []string) (map[string]string, error) {
 	return params, nil
 }
 
-// parseFailureInterval reads --operation and --interval, which choose among the failures of a resource.
+// parseFailureInterval parses --interval, which is valid only together with --operation.
 func parseFailureInterval(operation, interval string) (time.Duration, error) {
 	if operation == "" && interval != "" {
 		return 0, exit.Errorf(exit.Usage, "--interval applies to one operation: specify that operation with --operation")

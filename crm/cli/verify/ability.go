@@ -7,8 +7,7 @@ import (
 	"systole/resources"
 )
 
-// abilities holds what the configuration asks of a resource against what the class of its agent can do. Only OCF agents have
-// other actions than start, stop and monitor.
+// abilities reports settings that an agent's class cannot support: only OCF agents can promote, notify or migrate.
 func (c *checker) abilities() {
 	for _, r := range c.view.Resources() {
 		meta := c.view.Meta(r)
@@ -20,7 +19,8 @@ func (c *checker) abilities() {
 		}
 		clone, cloned := c.view.Cloned(r)
 		bundle := r.Outermost().Bundle
-		if (clone.Promotable || bundle != nil && effective.Number(bundle.PromotedMax) > 0) && effective.TruthOr(meta["promotable"], true) {
+		inPromotable := clone.Promotable || bundle != nil && effective.Number(bundle.PromotedMax) > 0
+		if inPromotable && effective.TruthOr(meta["promotable"], true) {
 			c.add(cib.Error, r.ID, "%s is promotable, but its agent (%s) is not an OCF agent and cannot be promoted; choose an OCF agent (crm ra list ocf), or use a plain clone", r.Outermost().ID, r.Agent())
 		}
 		if cloned && cib.True(meta["notify"]) && !effective.Any([]*model.Resource{r.Outermost()}, isOCF) {

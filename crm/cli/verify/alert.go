@@ -14,7 +14,7 @@ import (
 // alertMeta are the meta attributes that alerts and recipients have.
 var alertMeta = []string{"enabled", "timeout", "timestamp-format"}
 
-// alerts checks who is told of events, and that the programs are there.
+// alerts checks the alerts and their recipients, and that each alert's program exists on this node.
 func (c *checker) alerts(ctx context.Context, agents Agents) {
 	for a := range c.conf.Child("alerts").Each("alert") {
 		c.attributes(a.ID(), "meta attribute", model.Sets(a, "meta_attributes"), alertMeta)

@@ -5,10 +5,11 @@ import (
 	"systole/crm/score"
 )
 
-// contradictoryColocations finds resources that have to be together, by colocations or a group, and must not be. One of them never runs, or they change
-// places for ever. What goes with a clone or a bundle may be with another of its instances, so that says nothing.
+// contradictoryColocations warns of two resources that must be apart, but that other colocations or a group keep
+// together. It merges the resources that must be together into sets (union-find), and then checks each -INFINITY
+// colocation. A colocation with a clone or bundle joins nothing, because any of its instances would satisfy it.
 func (c *checker) contradictoryColocations() {
-	parent := map[string]string{} // one of those that a resource has to be with; the last has none
+	parent := map[string]string{} // the union-find forest; a root has no entry
 	find := func(id string) string {
 		for parent[id] != "" {
 			id = parent[id]
@@ -32,7 +33,8 @@ func (c *checker) contradictoryColocations() {
 	var antiColocations []*cib.Element
 	for e := range c.conf.Child("constraints").Each("rsc_colocation") {
 		primary := c.rsc[e.Get("with-rsc")]
-		if c.rsc[e.Get("rsc")] == nil || primary == nil || e.Get("node-attribute") != "" || e.Get("rsc-role") != "" || e.Get("with-rsc-role") != "" {
+		isQualified := e.Get("node-attribute") != "" || e.Get("rsc-role") != "" || e.Get("with-rsc-role") != ""
+		if c.rsc[e.Get("rsc")] == nil || primary == nil || isQualified {
 			continue
 		}
 		switch points := score.ParseOr(e.Get("score"), 0); {

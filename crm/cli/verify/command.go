@@ -10,7 +10,7 @@ import (
 
 // This file finds shell syntax in the commands that built-in agents run without a shell.
 
-// commandParameters are those of an agent that hold such a command.
+// commandParameters returns the parameters of a built-in agent that hold a command.
 func commandParameters(agent string) []string {
 	switch agent {
 	case "IPaddr2":
@@ -23,8 +23,8 @@ func commandParameters(agent string) []string {
 	return nil
 }
 
-// commands refuses a new one that cannot work without a shell. The agents accept it, because earlier releases have stored such.
-// Other shell syntax is only a warning, since the program may ignore or expect that text.
+// commands reports shell syntax in a resource's commands. A command that cannot work blocks a commit that adds it; the
+// agents still accept it, because earlier releases stored such commands. Other shell syntax is only a warning.
 func (c *checker) commands(r effective.Resource) {
 	if r.Agent().Provider != "systole" {
 		return
@@ -39,11 +39,11 @@ func (c *checker) commands(r effective.Resource) {
 	}
 }
 
-// errNoShell never quotes the command, which may have a token.
+// errNoShell explains the mistake. It never quotes the command, which may contain a token.
 var errNoShell = errors.New("the command is not run by a shell, so &&, ;, |, > and $NAME would be passed on as text; " +
 	"write /bin/sh -c '...', or put it into a script")
 
-// Command returns an error if a second command in it would never run, or if a variable of the agents would not be expanded.
+// Command returns an error if a command needs a shell: it chains a second command, or uses a $SYSTOLE_ or $OCF_ variable.
 func Command(command string) error {
 	const (
 		secondCommand = `&&|\|\||[|;]\s+\S`
@@ -58,7 +58,7 @@ func Command(command string) error {
 	return nil
 }
 
-// hasShellSyntax says whether a command has an operator or an expansion outside quotes.
+// hasShellSyntax reports whether a command has an operator or an expansion outside quotes.
 func hasShellSyntax(command string) bool {
 	const (
 		operator  = `(^|\s)(\d?[<>]|[|&;])|[|&;](\s|$)`

@@ -1,6 +1,8 @@
 package verify
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +12,8 @@ import (
 	"systole/crm/model"
 	"systole/crm/options"
 )
+
+// This file checks constraints, cluster properties, and that fencing has a device.
 
 // constraints checks that everything a constraint or tag names is there.
 func (c *checker) constraints() {
@@ -60,25 +64,18 @@ func (c *checker) constraints() {
 	}
 }
 
-// lacksRoles says whether a name is that of a resource that can never be promoted.
+// lacksRoles reports whether a name is that of a resource that can never be promoted.
 func (c *checker) lacksRoles(id string) bool {
 	r, ok := c.view.Resource(id)
 	return ok && r.Outermost().Bundle == nil && !c.view.Promotable(r)
 }
 
-// reference checks one reference of a constraint.
+// reference checks one resource ID in the constraint e.
 func (c *checker) reference(e *cib.Element, id string) {
 	kind := strings.TrimPrefix(e.Name(), "rsc_")
 	switch {
 	case c.rsc[id] == nil && c.tags[id] == nil && c.view.Config.Templates[id] == nil:
-		known := map[string]bool{}
-		for r := range c.rsc {
-			known[r] = true
-		}
-		hint := didYouMean(id, known)
-		if hint == "" {
-			hint = "; define it, or delete the constraint"
-		}
+		hint := cmp.Or(didYouMean(id, c.rsc), "; define it, or delete the constraint")
 		c.add(cib.Error, e.ID(), "the %s constraint names the resource %q, which does not exist%s", kind, id, hint)
 	case c.parent[id] != nil && c.parent[id].Name() == "group" && e.Name() != "rsc_order":
 		c.add(cib.Warning, e.ID(), "the constraint refers to %s, which is a member of the group %s; put the constraint on the group instead", id, c.parent[id].ID())
@@ -87,19 +84,14 @@ func (c *checker) reference(e *cib.Element, id string) {
 	}
 }
 
-func didYouMean(name string, known map[string]bool) string {
-	var list []string
-	for k := range known {
-		list = append(list, k)
-	}
-	if n := clitext.Nearest(name, list); n != "" {
+func didYouMean[V any](name string, known map[string]V) string {
+	if n := clitext.Nearest(name, slices.Collect(maps.Keys(known))); n != "" {
 		return "; did you mean " + n + "?"
 	}
 	return ""
 }
 
-// properties checks the names and values of cluster properties. Sets other than
-// the first one belong to agents, which keep there what they like.
+// properties checks the cluster properties in cib-bootstrap-options. Other sets hold arbitrary data of agents.
 func (c *checker) properties() {
 	for set := range c.conf.Child("crm_config").Each("cluster_property_set") {
 		if set.ID() != "cib-bootstrap-options" {
@@ -111,7 +103,7 @@ func (c *checker) properties() {
 	}
 }
 
-// internalProperties are properties the cluster or its tools write, which no table lists.
+// internalProperties lists the properties that the cluster or its tools write, and that are in no table of options.
 var internalProperties = []string{"last-lrm-refresh", "expected-quorum-votes"}
 
 func (c *checker) property(nv *cib.Element) {

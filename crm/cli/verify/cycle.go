@@ -8,14 +8,16 @@ import (
 	"systole/crm/cib"
 )
 
-// step is an action of a resource as order constraints see it: where it begins
-// or ends, because a container's does both at different times.
+// This file builds a graph of the order constraints, and finds cycles in it by depth-first search.
+
+// step is a vertex: the beginning or the end of a resource's action. A container begins before its members, and ends
+// after them.
 type step struct {
 	rsc, action string
 	end         bool
 }
 
-// edge says that to comes after from, because of a constraint or container.
+// edge leads to a step that must come later. why is the ID of the constraint, or a text such as "group web".
 type edge struct {
 	to  step
 	why string
@@ -26,7 +28,7 @@ type orders map[step][]edge
 
 func (o orders) add(from, to step, why string) { o[from] = append(o[from], edge{to, why}) }
 
-// cycles finds order constraints that chase each other. An optional order counts only while both of its resources have to start.
+// cycles reports cycles. One that includes an optional order is only a warning: it matters only if all have to start.
 func (c *checker) cycles() {
 	before := len(c.found)
 	c.orders("Mandatory").report(c, cib.Error, "the mandatory order constraints form a cycle through %s (%s), so none of these resources can start; delete one of the constraints")
@@ -52,7 +54,7 @@ func (c *checker) orders(kinds ...string) orders {
 	return g
 }
 
-// reach notes a step, and all that come after it.
+// reach adds s, and all steps that must come after it, to after.
 func (g orders) reach(s step, after map[step]bool) {
 	if !after[s] {
 		after[s] = true
@@ -62,7 +64,7 @@ func (g orders) reach(s step, after map[step]bool) {
 	}
 }
 
-// addContainerEdges adds what containers imply: members run inside, a group's one after another.
+// addContainerEdges orders the members of e between its beginning and its end, and a group's members in sequence.
 func (c *checker) addContainerEdges(g orders, e *cib.Element) {
 	for _, action := range []string{"start", "promote"} {
 		begin, end := step{e.ID(), action, false}, step{e.ID(), action, true}
@@ -83,7 +85,6 @@ func (c *checker) addContainerEdges(g orders, e *cib.Element) {
 	g.add(step{e.ID(), "start", true}, step{e.ID(), "promote", false}, "")
 }
 
-// addConstraintEdges adds one constraint.
 func (c *checker) addConstraintEdges(g orders, e *cib.Element) {
 	link := func(first, firstAction, then, thenAction string) {
 		if first != then || first == e.Get("first") && then == e.Get("then") { // a tag may include the other side, which then waits only for the rest
@@ -141,7 +142,7 @@ func (c *checker) expand(name string) (ids []string) {
 	return ids
 }
 
-// report finds one cycle for each place one can begin at, and says what it is made of.
+// report searches the graph, and adds a finding for each edge that closes a cycle.
 func (g orders) report(c *checker, severity cib.Severity, format string) {
 	const (
 		open = iota + 1

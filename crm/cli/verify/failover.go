@@ -12,16 +12,16 @@ import (
 	"systole/crm/model"
 )
 
-// This file says what would not fail over with a configuration.
+// This file warns of services that would not fail over with this configuration.
 
-// Failover is the part of [Check] that asks crm/control/forecast.
+// Failover runs only the failover checks of [Check].
 func Failover(root *cib.Element) []Finding {
 	c := newChecker(root)
 	c.failover()
 	return c.found
 }
 
-// addFailoverWarning adds a warning about the cluster options. foreign says that Pacemaker would fail over.
+// addFailoverWarning adds a warning about the cluster options. foreign is true if Pacemaker would fail over.
 func (c *checker) addFailoverWarning(foreign bool, format string, args ...any) {
 	c.addFinding(Finding{Severity: cib.Warning, Object: "property", Foreign: foreign, Rank: AboutFailover}, format, args...)
 }
@@ -62,7 +62,7 @@ func (c *checker) takesOnlyAddresses() bool {
 	return c.pairNodes() != nil && s.Takeover == pair.Addresses && !s.Fencing
 }
 
-// warnOfUnmoved names what two-node-takeover=addresses does not move.
+// warnOfUnmoved warns of the services that two-node-takeover=addresses does not move without a confirmation.
 func (c *checker) warnOfUnmoved() {
 	for _, g := range forecast.ByCause(forecast.Configured(c.view, fencing.Ways).Services) {
 		if g.Cause.Reason != forecast.UnknownService && g.Cause.Reason != forecast.Unconfirmed {

@@ -10,8 +10,8 @@ import (
 // namesInFold is how many objects with the same warning are named.
 const namesInFold = 3
 
-// Fold returns the warnings among findings as lines for people, the worst first. A warning that many objects share is one line.
-// Lesser warnings beyond the limit are only counted; one that says that something will not work is always returned.
+// Fold formats the warnings among found, the worst first, and merges a warning that many objects share into one line.
+// Beyond limit lines, minor warnings are only counted in omitted; serious ones are always returned.
 func Fold(found []Finding, limit int) (lines []string, omitted int) {
 	var serious, ordinary, advice []Finding
 	objects := map[string][]string{}

@@ -15,7 +15,7 @@ import (
 	"systole/resources"
 )
 
-// This file names what works with Pacemaker and Corosync and not here. docs/limits.md has the same list.
+// This file warns of features of Pacemaker and Corosync that Systole does not support. docs/limits.md has the same list.
 
 const (
 	noRemote = "Pacemaker Remote is not supported: install Systole on that machine and make it a node (crm cluster join)"
@@ -25,7 +25,7 @@ const (
 // lockServices are the agents and units that cannot do without Corosync's lock manager.
 var lockServices = []string{"o2cb", "clvm", "clvmd", "lvmlockd", "cmirrord"}
 
-// notifyOptions finds the options with which Pacemaker's crm_mon sends mail or traps, or tells an external agent of fencing.
+// notifyOptions matches the options with which Pacemaker's crm_mon sends mail or SNMP traps, or reports fencing.
 var notifyOptions = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?:^|\s)(-[STW]|--snmp-traps|--mail-to|--watch-fencing)`)
 })
@@ -34,7 +34,7 @@ func (c *checker) unsupported(object, format string, args ...any) {
 	c.addFinding(Finding{Severity: cib.Warning, Object: object, Foreign: true}, format, args...)
 }
 
-// Foreign is the part of [Check] that this file has, and [MigrationFindings].
+// Foreign runs only the checks for unsupported features, and adds [MigrationFindings].
 func Foreign(root *cib.Element) []Finding {
 	c := newChecker(root)
 	c.foreign()
@@ -108,7 +108,8 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 	}
 }
 
-// MigrationFindings is what has to be done if the configuration comes from Pacemaker, and cannot be told from one of our own.
+// MigrationFindings returns the manual steps that a configuration from Pacemaker needs. [Check] omits them, because the
+// same settings are correct in a configuration that was written for Systole.
 func MigrationFindings(root *cib.Element) (found []Finding) {
 	conf := root.Child("configuration")
 	if conf == nil {

@@ -11,7 +11,8 @@ import (
 	"systole/crm/service/lockspace"
 )
 
-// This file names what GFS2 needs of the rest of the configuration. docs/operating/gfs2.md has the reasons.
+// This file checks what the cluster file system GFS2 needs: fencing, and its lock manager controld. See
+// docs/operating/gfs2.md.
 
 func isControld(r effective.Resource) bool { return r.Class == "ocf" && r.Type == "controld" }
 

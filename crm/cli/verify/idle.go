@@ -8,9 +8,9 @@ import (
 	"systole/crm/effective"
 )
 
-// This file names attributes that are valid and have no effect.
+// This file warns of attributes that are valid, but have no effect.
 
-// ineffectiveAttributes looks at all sets of attributes, and at all lists of references.
+// ineffectiveAttributes checks every set of attributes, and every list of references.
 func (c *checker) ineffectiveAttributes() {
 	for owner := range cib.All(c.conf) {
 		for _, e := range owner.Children() {
@@ -67,7 +67,8 @@ func (c *checker) overriddenOptions() {
 			}
 			for nv := range set.Each("nvpair") {
 				winner, pair := c.view.Origin(section, set.Name(), nv.Get("name"), nil)
-				if winner != nil && winner != set && winner.Child("rule") == nil && nv.Get("value") != "" && pair.Get("value") != nv.Get("value") {
+				alwaysOverridden := winner != nil && winner != set && winner.Child("rule") == nil
+				if alwaysOverridden && nv.Get("value") != "" && pair.Get("value") != nv.Get("value") {
 					c.add(cib.Warning, set.ID(), "%s has no effect here, because the set %s takes precedence and gives it a different value; define %[1]s in only one of the two sets", nv.Get("name"), winner.ID())
 				}
 			}

@@ -16,7 +16,9 @@ import (
 	"systole/crm/options"
 )
 
-// pair says what the failure of one of two nodes will cost with these options.
+// This file checks the options of a two-node cluster (a pair), where neither node has a majority when the other fails.
+
+// pair warns of what happens, with these options, when one of the two nodes fails.
 func (c *checker) pair() {
 	o := options.Read(c.conf, time.Now())
 	s := pair.Read(o)
@@ -88,19 +90,20 @@ func (c *checker) members() []string {
 	return command.NodeNames(doc)
 }
 
-// pairNodes is nil unless two of the members are a pair.
+// pairNodes returns the two nodes of the pair, or nil if the cluster is not a pair.
 func (c *checker) pairNodes() []string { return pair.MachinesIn(c.root, time.Now()) }
 
-// lacksPowerDevice says whether a node of a pair is meant to be fenced in a way that is no proof.
+// lacksPowerDevice reports whether a node of a pair has fencing configured, but no device that cuts its power.
 func (c *checker) lacksPowerDevice(node string) bool {
 	o := c.view.Options()
 	nodes := c.pairNodes()
 	all := fencing.Read(c.view, node, nodes)
-	meant := len(all.Devices) > 0 || o.Truth("have-watchdog") && o.ReliesOnWatchdog() // of no way at all, fencing has warned
+	meant := len(all.Devices) > 0 || o.Truth("have-watchdog") && o.ReliesOnWatchdog() // checker.fencing reports a total lack
 	return slices.Contains(nodes, node) && meant && !all.CutsPower()
 }
 
-// tieBreaker refuses a host that can never answer, because the pair would then never fence, and warns of one whose answer says nothing.
+// tieBreaker checks a host that the nodes ping to test their network. An invalid address is an error, because the pair
+// would never fence. A loopback or virtual IP is a warning, because its answer proves nothing.
 func (c *checker) tieBreaker(host string) {
 	addr, err := netip.ParseAddr(host)
 	ours := func(r effective.Resource) bool {

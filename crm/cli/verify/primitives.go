@@ -14,17 +14,16 @@ import (
 	"systole/resources"
 )
 
-// Primitive is one as its agent sees it.
+// Primitive is a resource with the values that its agent would receive.
 type Primitive struct {
 	ID     string
 	Agent  resources.AgentID
-	Params map[string]string // those in force on a node that no rule knows
-	Meta   map[string]string // what a clone's instance is told of it
-	// Varies: rules choose the parameters, so that they are not the same on all nodes.
-	Varies bool
+	Params map[string]string // evaluated without node attributes
+	Meta   map[string]string // the meta attributes that a clone instance receives; nil outside a clone
+	Varies bool              // rules choose the parameters, so they may differ between nodes
 }
 
-// Primitives are those of a CIB, in its order. One whose template is missing is left out.
+// Primitives returns the primitives of a CIB in document order, except those whose template is missing.
 func Primitives(root *cib.Element) (out []Primitive) {
 	v := effective.Read(root, time.Now())
 	for _, r := range v.Resources() {
@@ -35,7 +34,7 @@ func Primitives(root *cib.Element) (out []Primitive) {
 	return out
 }
 
-// InUse says whether a cluster has services, and whether it has fence devices.
+// InUse reports whether a cluster has services, and whether it has fence devices.
 func InUse(root *cib.Element) (runs, fences bool) {
 	for _, p := range Primitives(root) {
 		device := p.Agent.Class == resources.ClassStonith
@@ -48,7 +47,7 @@ func lacksTemplate(v *effective.View, r effective.Resource) bool {
 	return r.Template != "" && v.Config.Templates[r.Template] == nil
 }
 
-// cloneMeta is what an instance is told when the primitive is in a clone.
+// cloneMeta returns the meta attributes for the first instance of a cloned primitive, or nil if it is not cloned.
 func cloneMeta(v *effective.View, r effective.Resource) map[string]string {
 	clone, ok := v.Cloned(r)
 	if !ok {
@@ -70,7 +69,7 @@ func cloneMeta(v *effective.View, r effective.Resource) map[string]string {
 	return meta
 }
 
-// unfenced names what two nodes may run at once.
+// unfenced warns of resources that two nodes could run at once, because there is no fencing.
 func (c *checker) unfenced() {
 	u := risk.Look(c.conf, time.Now())
 	for _, id := range u.Data {
@@ -96,7 +95,7 @@ func (c *checker) unfenced() {
 	}
 }
 
-// sizes refuses what would not fit.
+// sizes reports each size limit of package bounds that the configuration exceeds.
 func (c *checker) sizes() {
 	err := bounds.Check(cib.New("cib"), c.root)
 	if all, ok := err.(interface{ Unwrap() []error }); ok {

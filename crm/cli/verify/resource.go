@@ -39,7 +39,7 @@ func (c *checker) resources(ctx context.Context, agents Agents) {
 	}
 }
 
-// sameFiles warns of paths that cannot be compared.
+// sameFiles warns of invalid patterns in the meta attribute same-files.
 func (c *checker) sameFiles(r effective.Resource) {
 	for _, list := range c.view.Possible(r.Meta)[readiness.SameFiles] {
 		setting := readiness.ReadSetting(list)
@@ -59,7 +59,7 @@ func (c *checker) clientPorts(r effective.Resource) {
 	}
 }
 
-// attributes warns of names in sets of meta attributes that nobody reads.
+// attributes warns of each attribute in sets whose name is not in known.
 func (c *checker) attributes(object, kind string, sets []*cib.Element, known []string) {
 	for _, name := range slices.Sorted(maps.Keys(c.view.Possible(sets))) {
 		if slices.Contains(known, name) {
@@ -73,7 +73,7 @@ func (c *checker) attributes(object, kind string, sets []*cib.Element, known []s
 	}
 }
 
-// primitive checks one primitive; what its template says counts as its own.
+// primitive checks one primitive, including what it inherits from its template.
 func (c *checker) primitive(ctx context.Context, r effective.Resource, agents Agents) {
 	if lacksTemplate(c.view, r) {
 		c.add(cib.Error, r.ID, "there is no rsc_template %q; define it, or use a different template", r.Template)
@@ -108,7 +108,7 @@ func (c *checker) primitive(ctx context.Context, r effective.Resource, agents Ag
 	c.builtinReplacement(r, m)
 }
 
-// builtinReplacement warns where a built-in agent treats the resource differently from the missing script.
+// builtinReplacement warns where a built-in agent that replaces a missing script would behave differently.
 func (c *checker) builtinReplacement(r effective.Resource, m *resources.Metadata) {
 	for _, d := range m.DifferencesFrom(r.Agent()) {
 		given := c.view.PossibleParams(r)
@@ -118,7 +118,7 @@ func (c *checker) builtinReplacement(r effective.Resource, m *resources.Metadata
 	}
 }
 
-// unknownNamed is how many unknown parameters of one resource are named: more of them are one mistake, not many.
+// unknownNamed limits how many unknown parameters of one resource are listed. More than that usually have one cause.
 const unknownNamed = 10
 
 // parameters checks names, presence and values of parameters.
@@ -157,7 +157,7 @@ func (c *checker) parameters(r effective.Resource, m *resources.Metadata) {
 			continue
 		}
 		for _, value := range given[name] {
-			if err := p.Check(value); err != nil && p.Check(p.Default) == nil { // else the type that the agent declares is not the one it reads
+			if err := p.Check(value); err != nil && p.Check(p.Default) == nil { // an invalid default means that the declared type is wrong
 				c.add(cib.Warning, r.ID, "parameter %s: %v", name, err)
 			}
 		}
@@ -165,7 +165,7 @@ func (c *checker) parameters(r effective.Resource, m *resources.Metadata) {
 	if more := unknown - unknownNamed; more > 0 {
 		c.add(cib.Error, r.ID, "%d more parameters are not recognised by %s; crm ra info %s lists the valid ones", more, id, id)
 	}
-	for _, p := range m.Parameters { // a value under a former name serves the present one, and the other way round
+	for _, p := range m.Parameters { // a renamed parameter counts as given under either name
 		_, now := given[p.Name]
 		_, before := given[p.Replaces]
 		if p.Replaces != "" && (now || before) {
@@ -179,12 +179,12 @@ func (c *checker) parameters(r effective.Resource, m *resources.Metadata) {
 	}
 }
 
-// suppliedByCluster tells parameters that the cluster gives a fence agent itself.
+// suppliedByCluster reports whether the cluster itself passes this parameter to a fence agent.
 func suppliedByCluster(id resources.AgentID, name string) bool {
 	return id.Class == resources.ClassStonith && (name == "action" || name == "port" || name == "plug" || name == "nodename")
 }
 
-// operations checks what can be told without the agent.
+// operations runs the checks on operations that need no agent metadata.
 func (c *checker) operations(r effective.Resource) {
 	if clitext.OwnsOperations(r.Source) != nil && r.Source.Child("operations").Child("op") != nil {
 		c.add(cib.Warning, r.ID, "the operations listed here are ignored, because the resource uses the operations of another resource ($id-ref); remove either the operations or the $id-ref")

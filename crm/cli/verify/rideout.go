@@ -4,7 +4,7 @@ import (
 	"time"
 )
 
-// rideOut warns of a value that was probably meant in another unit.
+// rideOut warns if the option ride-out, which delays a failover, is so long that its unit is probably wrong.
 func (c *checker) rideOut() {
 	span := c.view.Options().RideOut()
 	if span > 5*time.Minute {

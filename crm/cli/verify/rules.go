@@ -12,7 +12,7 @@ import (
 
 // This file warns of rules that cannot be read, or can never match. Stored configurations have such rules, so none is refused.
 
-// rules looks at all rules below an element. owner is the object to name.
+// rules checks all rules below e. owner is the object to name in a finding.
 func (c *checker) rules(e, owner *cib.Element) {
 	if e.ID() != "" && (owner == nil || cib.IsResource(e.Name())) {
 		owner = e
@@ -44,7 +44,8 @@ func (c *checker) rule(rule, owner *cib.Element) {
 	}
 }
 
-// namesUnknownNode is silent for fewer than two nodes: such a cluster is still being set up.
+// namesUnknownNode reports whether e compares #uname with a name that no node has. It is false with fewer than two
+// nodes, because such a cluster is still being set up.
 func (c *checker) namesUnknownNode(e *cib.Element) bool {
 	names := e.Get("attribute") == "#uname" && e.Get("operation") == "eq" && e.Get("value-source") == ""
 	if !names || len(c.nodes) < 2 {

@@ -7,9 +7,9 @@ import (
 	"systole/resources"
 )
 
-// This file checks what a configuration says about sbd.
+// This file checks the configuration of sbd, which fences a node through a shared disk and a watchdog.
 
-// byOwnWatchdog is what replaces sbd without a disk.
+// byOwnWatchdog is the advice for users of sbd without a disk, which is not supported.
 const byOwnWatchdog = "set watchdog in systole.conf on every node (a pair also needs a witness), or fence through a shared disk (crm cluster fencing setup sbd)"
 
 func (c *checker) sharedDisks(r effective.Resource) {
@@ -24,7 +24,7 @@ func (c *checker) sharedDisks(r effective.Resource) {
 	}
 }
 
-// hasSharedDisks says whether sbd will hold the watchdogs.
+// hasSharedDisks reports whether the configuration has a fence_sbd device.
 func hasSharedDisks(conf *cib.Element) bool {
 	for e := range cib.All(conf) {
 		if e.Get("type") == resources.FenceSBD {

@@ -56,7 +56,7 @@ func Timeouts(ctx context.Context, root *cib.Element, metadata MetadataOf) (foun
 	return found
 }
 
-// actionTimeout is the time that one action has.
+// actionTimeout is the configured and the recommended timeout of one action.
 type actionTimeout struct {
 	action  string
 	actual  time.Duration
@@ -88,7 +88,8 @@ func ShortOfTime(conf *cib.Element, id string, m *resources.Metadata, now time.T
 	return actions
 }
 
-// operationLimits are those of the operations that the cluster runs for a primitive, and of all others that are configured.
+// operationLimits returns the timeouts of the operations that the cluster always runs for a primitive, and of the
+// configured ones.
 func operationLimits(ev *status.Evaluator, r *status.Resource, m *resources.Metadata) (limits []actionTimeout) {
 	type key struct {
 		action string
@@ -135,7 +136,7 @@ func operationLimits(ev *status.Evaluator, r *status.Resource, m *resources.Meta
 	return limits
 }
 
-// fenceLimits are those of the actions by which a device fences. They are not operations: parameters set their times.
+// fenceLimits returns the timeouts of a fence device's actions. They are set by parameters, not by operations.
 func fenceLimits(params map[string]string, whole time.Duration, m *resources.Metadata) (limits []actionTimeout) {
 	d := fencing.Device{Params: params}
 	for _, action := range []string{"reboot", "off", "on", "list", "status"} {
@@ -145,9 +146,9 @@ func fenceLimits(params map[string]string, whole time.Duration, m *resources.Met
 	return limits
 }
 
-// Advised is the timeout that an agent advises for an action in a role and at an OCF_CHECK_LEVEL; "" if there is none. An agent
-// may list an action several times. The entry that counts is the one for the deepest check within the level, and of those the
-// one for the role.
+// Advised returns the timeout that an agent recommends for an action, role and OCF_CHECK_LEVEL, or "". If the agent
+// lists the action several times, the entry with the deepest check within level wins, and then the best match of the
+// role.
 func Advised(m *resources.Metadata, action, role, level string) string {
 	depth := func(text string) int { n, _ := strconv.Atoi(text); return n }
 	promoted := func(text string) bool { return effective.ParseRole(text) == status.RolePromoted }

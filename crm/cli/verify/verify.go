@@ -1,7 +1,6 @@
-// Package verify finds what is wrong with a configuration before it is
-// committed, and says for each thing which object it is and what to do: what
-// the document's own validation finds, and what only knowledge of agents,
-// options and the meaning of constraints can.
+// Package verify checks a configuration for "crm verify", crm_verify and every commit of the shell. Beyond schema
+// validation, it checks agents' parameters, options, constraints and failover. Each [Finding] names an object and a
+// fix.
 package verify
 
 import (
@@ -18,28 +17,26 @@ import (
 	"systole/resources"
 )
 
-// Agents answers for resource agents ([systole/crm/cli/ra.Agents]).
+// Agents supplies the metadata of resource agents. [systole/crm/cli/ra.Agents] implements it.
 type Agents interface {
 	// Metadata of an agent that is not installed is an error with status 5.
 	Metadata(ctx context.Context, id resources.AgentID) (*resources.Metadata, error)
-	// Elsewhere tells that an agent missing here may well be installed where the
-	// configuration will be used.
+	// Elsewhere reports whether an agent that is missing here may be installed where the configuration will be used.
 	Elsewhere(ctx context.Context, id resources.AgentID) bool
 }
 
-// Finding is one thing wrong.
+// Finding is one error or warning.
 type Finding struct {
 	Severity cib.Severity
 	Object   string // id of the object; "" for the whole
 	Msg      string // what is wrong and what to do
-	// Refused is a warning about what is there, and an error in what a commit brings.
+	// Refused marks a warning that becomes an error when a commit to the running cluster introduces it.
 	Refused bool
-	// Fails is a warning that does not hold a commit back, and makes crm_verify fail: the cluster does not do what the configuration says.
+	// Fails marks a warning that does not block a commit, but fails crm_verify: the cluster will not do what is configured.
 	Fails bool
 	// Foreign is a warning about something that works with Pacemaker and Corosync, and not here.
 	Foreign bool
-	// Agent: it is about what an agent installed here takes. In a configuration that ran on
-	// other machines it is not a slip of the pen.
+	// Agent marks a finding that depends on the agents installed here. For imported XML, the shell makes it a warning.
 	Agent bool
 	Rank  Rank
 }
@@ -54,7 +51,7 @@ const (
 	AboutFailover
 )
 
-// String is "error: vip: …".
+// String formats the finding as "error: vip: …".
 func (f Finding) String() string {
 	if f.Object == "" {
 		return fmt.Sprintf("%s: %s", f.Severity, f.Msg)
@@ -76,7 +73,7 @@ func Error(fs []Finding) error {
 	return exit.With(exit.Config, errors.Join(errs...))
 }
 
-// Check verifies a whole CIB. A nil agents leaves out what needs metadata. What changes failover comes first.
+// Check verifies a whole CIB, and sorts the findings by rank. If agents is nil, it skips the checks that need metadata.
 func Check(ctx context.Context, root *cib.Element, agents Agents) []Finding {
 	c := newChecker(root)
 	if c.conf == nil {
@@ -114,9 +111,8 @@ type checker struct {
 	root, conf *cib.Element
 	view       *effective.View
 	found      []Finding
-	seen       map[Finding]bool // the same may be noticed twice
-	// reported are elements of which enough has been said here: the document's own
-	// validation need not say it again in other words.
+	seen       map[Finding]bool // removes duplicate findings
+	// reported holds the IDs of elements that already have an error, so that schema validation does not repeat it.
 	reported map[string]bool
 
 	rsc    map[string]*cib.Element // resources, also members
@@ -135,7 +131,6 @@ func (c *checker) add(s cib.Severity, object, format string, args ...any) {
 	c.addFinding(Finding{Severity: s, Object: object}, format, args...)
 }
 
-// addFinding adds a finding with its message.
 func (c *checker) addFinding(f Finding, format string, args ...any) {
 	f.Msg = fmt.Sprintf(format, args...)
 	if !c.seen[f] {
@@ -145,8 +140,7 @@ func (c *checker) addFinding(f Finding, format string, args ...any) {
 	}
 }
 
-// document takes over what the document's own validation says of objects that
-// the checks before found no error in.
+// document adds the findings of schema validation, for the objects in which the other checks found no error.
 func (c *checker) document() {
 	for _, p := range cib.Validate(c.root) {
 		where := p.Path

@@ -14,12 +14,14 @@ import (
 	"systole/crm/view/display"
 )
 
-// directorState are the directors of the cluster, as they spoke last.
+// This file polls the LVS directors (the load balancers), and renders the section "load balancing".
+
+// directorState is the latest known state of the directors on all nodes.
 type directorState struct {
 	nodes    []api.NodeDirectors
-	missing  string    // what stood in the way of more
-	polledAt time.Time // last
-	waiting  bool      // for an answer
+	missing  string    // why nodes is incomplete, or ""
+	polledAt time.Time // when the last poll began
+	waiting  bool      // a poll is in flight
 }
 
 func (b *directorState) update(h DirectorsPolled) {
@@ -29,10 +31,10 @@ func (b *directorState) update(h DirectorsPolled) {
 	}
 }
 
-// directorsInterval is how often directors are asked: all nodes are, each time.
+// directorsInterval is the minimum time between polls, each of which reaches all nodes.
 const directorsInterval = 2 * time.Second
 
-// pollDirectors asks for them beside everything else, where there are any: a lost node holds up their answer.
+// pollDirectors requests a poll if one is due. It is separate from the main poll, because a lost node delays it.
 func (m Model) pollDirectors() (Model, []Effect) {
 	b := &m.directors
 	balanced := slices.ContainsFunc(m.snapshot.Board.Resources, func(r display.ResourceState) bool {
@@ -45,7 +47,7 @@ func (m Model) pollDirectors() (Model, []Effect) {
 	return m, []Effect{{Directors: true}}
 }
 
-// balancing are the services of the directors with their servers, and what the cluster says of weights.
+// balancing renders the virtual services with their real servers, and the reasons for adjusted weights.
 func (m Model) balancing() []Line {
 	if m.snapshot == nil {
 		return nil
@@ -96,7 +98,7 @@ func (m Model) balancing() []Line {
 	return out
 }
 
-// service is one of an active director, with its servers.
+// service renders one virtual service of an active director, with its real servers.
 func service(v director.Virtual, where string) []Line {
 	style, text := Plain, fmt.Sprintf(" %s (%s, on %s): total weight %d, required %d", v.Service, v.Scheduler, where, v.Alive, v.Needed)
 	if !v.Quorum {
@@ -126,7 +128,7 @@ func service(v director.Virtual, where string) []Line {
 	return out
 }
 
-// standby is a director that waits, in one line: its servers are those of the active one.
+// standby describes a standby director in one line. Its servers are the same as the active director's.
 func standby(d control.Status, where string) string {
 	down := 0
 	for _, v := range d.Services {

@@ -18,7 +18,7 @@ type filter struct {
 	details  bool   // also the members of services
 }
 
-// typed is the filter after a key in the search line.
+// typed returns the filter after a key press in the search line.
 func (f filter) typed(k Key) filter {
 	switch {
 	case k == "enter", k == "up", k == "down":
@@ -34,7 +34,7 @@ func (f filter) typed(k Key) filter {
 	return f
 }
 
-// String says what is selected; "" if everything is.
+// String describes the filter for the screen. It returns "" if nothing is filtered out.
 func (f filter) String() string {
 	switch {
 	case f.problems && f.text != "":
@@ -47,7 +47,7 @@ func (f filter) String() string {
 	return ""
 }
 
-// shown are the resources that match, with the groups and clones that they are in. A member also matches by the names of those.
+// shown returns the matching resources, with the groups and clones around them. A member also matches by their names.
 func (f filter) shown(snapshot *Snapshot) []display.ResourceState {
 	if snapshot == nil {
 		return nil
@@ -68,8 +68,8 @@ func (f filter) shown(snapshot *Snapshot) []display.ResourceState {
 			about = append(about, i.Node)
 		}
 		text := strings.ToLower(strings.Join(about, " "))
-		missing := slices.ContainsFunc(strings.Fields(strings.ToLower(f.text)), func(word string) bool { return !strings.Contains(text, word) })
-		if _, hasProblem := problem.Of(snapshot.Problems, r.ID); !missing && (hasProblem || !f.problems) {
+		lacksWord := slices.ContainsFunc(strings.Fields(strings.ToLower(f.text)), func(word string) bool { return !strings.Contains(text, word) })
+		if _, hasProblem := problem.Of(snapshot.Problems, r.ID); !lacksWord && (hasProblem || !f.problems) {
 			for _, id := range paths[r.ID] {
 				keep[id] = true
 			}
@@ -78,7 +78,7 @@ func (f filter) shown(snapshot *Snapshot) []display.ResourceState {
 	return slices.DeleteFunc(slices.Clone(all), func(r display.ResourceState) bool { return !keep[r.ID] })
 }
 
-// devicesLast leaves the first rows of a small screen to the services. A device in a group or clone stays with it.
+// devicesLast moves top-level fence devices to the end, so that a small screen shows the services first.
 func devicesLast(all []display.ResourceState) []display.ResourceState {
 	var services, devices []display.ResourceState
 	for _, r := range all {

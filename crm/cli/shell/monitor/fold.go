@@ -6,7 +6,7 @@ import (
 	"systole/crm/view/display"
 )
 
-// This file gives a service one row for as long as its members have nothing to add.
+// This file collapses a group or clone into one table row while all of its members are in the same state.
 
 // primitivesByTop returns the primitives in each top-level resource. A container comes before its members.
 func primitivesByTop(all []display.ResourceState) map[string][]display.ResourceState {
@@ -22,8 +22,8 @@ func primitivesByTop(all []display.ResourceState) map[string][]display.ResourceS
 	return found
 }
 
-// folded leaves out the members of a group or clone that is known by other words than their IDs, if they are all in
-// the same state. Its own row then has their instances.
+// folded omits the members of each group or clone that has a title or labels, if they are all in the same state. The
+// container's row then shows the instances of its first member.
 func folded(all []display.ResourceState) (rows []display.ResourceState) {
 	primitives := primitivesByTop(all)
 	folds := false
@@ -57,7 +57,7 @@ func alike(members []display.ResourceState) bool {
 	return len(members) > 0 && !slices.ContainsFunc(members, differs)
 }
 
-// topOf returns the row into which a resource is folded; "" if there is no such resource.
+// topOf returns the top-level resource that contains id, or "" if there is no such resource.
 func (m Model) topOf(id string) (top string) {
 	if m.snapshot == nil {
 		return ""

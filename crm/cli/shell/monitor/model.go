@@ -1,11 +1,10 @@
-// Package monitor is the live screen of a cluster, `crm monitor`.
+// Package monitor is "crm monitor", the live full-screen view of a cluster.
 //
-// Its core is pure: [Model.Update] makes of the state and something that happened the next
-// state and what is to be done, and [Model.View] makes the lines of the screen. Run owns the
-// terminal and carries out what the core asks for.
+// It follows the Elm architecture. [Model.Update] takes an [Event] and returns the next state and the [Effect]s to run,
+// and [Model.View] renders the state; neither does I/O. [Run] owns the terminal and runs the effects.
 //
-// Nothing is changed without a question that was answered with yes, and the question says
-// first what the change will do. No control character of a name or message reaches the terminal.
+// The screen never changes the cluster without first showing the effect and getting a "y". No control character of a
+// name or message reaches the terminal.
 package monitor
 
 import (
@@ -20,83 +19,79 @@ import (
 	"systole/crm/view/display"
 )
 
-// Snapshot are what the cluster said at one moment.
+// Snapshot is the result of one poll of the cluster.
 type Snapshot struct {
-	// Calm is the headline while there are no problems.
-	Calm     string
+	Calm     string // the headline while there are no problems
 	Failover string // the forecast in one line
-	Farm     string // who does what in a web farm
+	Farm     string // the roles of the nodes in a web farm
 	Board    display.Board
 	Status   api.Status
-	// Problems are all that is wrong, the worst first. The screen finds none itself.
-	Problems []problem.Problem
-	// Weights are what every node is to take of the load.
-	Weights []lvs.Weight
-	// Events are the newest, in their order.
-	Events []api.HistoryEvent
+	Problems []problem.Problem  // the worst first; the screen detects none itself
+	Weights  []lvs.Weight       // each node's share of the balanced load
+	Events   []api.HistoryEvent // the latest events, oldest first
 }
 
-// Model is the state of the screen. The zero value has not heard of the cluster yet.
+// Model is the state of the screen. The zero value is the state before the first poll.
 type Model struct {
 	now      time.Time
 	snapshot *Snapshot
-	polledAt time.Time // when facts came
-	// unreachableSince is since when the cluster does not answer, zero while it does; why is what stands in its way.
+	polledAt time.Time // when snapshot arrived
+	// unreachableSince is when the daemon stopped answering, or zero while it answers.
 	unreachableSince  time.Time
 	unreachableReason string
 
 	directors      directorState
 	filter         filter
-	resource, node string // what is chosen, by name, so that it stays chosen while others come and go
-	page           *page  // stands in place of the board
+	resource, node string // the selection, by name, so that it survives changes of the list
+	page           *page  // if not nil, replaces the main screen
 	confirmation   *confirmation
-	message        string // what came of the last action
-	lastRequest    int    // numbers the requests, so that late answers are known as such
-	lastAction     int    // number of the last action: what comes of it is said, whatever was pressed since
+	message        string // the result of the last action
+	lastRequest    int    // the number of the last request, by which outdated answers are recognized
+	lastAction     int    // the request number of the last change; its result is shown whatever was pressed since
 }
 
-// page is a text over the whole screen.
+// page is a scrollable text that fills the screen.
 type page struct {
 	title   string
 	lines   []string
-	top     int
+	top     int // the first visible line
 	waiting int // number of the request that will bring the text, 0 when it is there
 }
 
-// confirmation is an action that waits for a yes.
+// confirmation is a change that waits for the user's "y".
 type confirmation struct {
 	text    string   // what is asked
-	command []string // of crm
-	lines   []string // what it will do
-	waiting int
-	refused bool // it cannot be done, and lines say why
+	command []string // the arguments for crm
+	lines   []string // the preview of the change
+	waiting int      // the number of the request that will bring the preview, 0 when it is there
+	refused bool     // the dry run failed, and lines says why
 }
 
-// Event is what the screen reacts to.
+// Event is an input to [Model.Update].
 type Event interface{ event() }
 
-// The happenings.
+// These are the events.
 type (
 	// Key is a key that was pressed: a character, or up, down, left, right, pgup, pgdn, home, end, enter, tab, esc, backspace.
 	Key string
-	// Polled is an answer of the cluster.
+	// Polled is a successful poll of the cluster.
 	Polled struct {
 		Snapshot *Snapshot
 		At       time.Time
 	}
-	// PollFailed says that the cluster does not answer.
+	// PollFailed is a poll that the daemon did not answer.
 	PollFailed struct {
 		Why string
 		At  time.Time
 	}
-	// DirectorsPolled is what the directors said. Why says what is missing in it; without Nodes nothing came.
+	// DirectorsPolled is a poll of the LVS directors. Why explains an incomplete result; Nodes is nil if the poll failed.
 	DirectorsPolled struct {
 		Nodes []api.NodeDirectors
 		Why   string
 	}
-	// Tick is time that passed.
+	// Tick advances the clock.
 	Tick time.Time
-	// Answer is what came of an [Effect] with the same number.
+	// Answer is the result of the [Effect] with the same number.
 	Answer struct {
 		Number int
 		Text   string
@@ -111,26 +106,23 @@ func (DirectorsPolled) event() {}
 func (Tick) event()            {}
 func (Answer) event()          {}
 
-// Effect is something for the loop to do. It answers with [Answer] and the number.
+// Effect is I/O that the model requests from [Run]. Only one kind is set. The result comes back as an [Answer].
 type Effect struct {
-	Number int
-	// Command is one of crm.
-	Command []string
-	// Events asks for what happened in the cluster instead, Log for the daemon's log on this node.
-	Events, Log bool
-	// Directors asks for the directors, which is answered with [Balanced].
-	Directors bool
-	Quit      bool
+	Number      int
+	Command     []string // runs crm with these arguments
+	Events, Log bool     // fetch the cluster's events, or this node's daemon log
+	Directors   bool     // polls the directors; the result is a [DirectorsPolled]
+	Quit        bool
 }
 
-// staleAfter is how old facts may be before the screen says so. A daemon that hangs gives no error.
+// staleAfter is the age at which a snapshot is marked as stale. A daemon that hangs returns no error.
 const staleAfter = 5 * time.Second
 
-// Update is the next state, and what is to be done for it.
-func (m Model) Update(h Event) (Model, []Effect) {
-	switch h := h.(type) {
+// Update returns the state after an event, and the effects to run.
+func (m Model) Update(e Event) (Model, []Effect) {
+	switch e := e.(type) {
 	case Tick:
-		m.now = time.Time(h)
+		m.now = time.Time(e)
 		if m.snapshot != nil && m.unreachableSince.IsZero() && m.now.Sub(m.polledAt) > staleAfter {
 			m.unreachableSince, m.unreachableReason = m.polledAt, "systoled accepts requests, but does not answer them"
 		}
@@ -138,33 +130,33 @@ func (m Model) Update(h Event) (Model, []Effect) {
 		if !m.unreachableSince.IsZero() {
 			m.message = ""
 		}
-		m.now, m.snapshot, m.polledAt, m.unreachableSince, m.unreachableReason = h.At, h.Snapshot, h.At, time.Time{}, ""
+		m.now, m.snapshot, m.polledAt, m.unreachableSince, m.unreachableReason = e.At, e.Snapshot, e.At, time.Time{}, ""
 		m.fixSelection()
 		return m.pollDirectors()
 	case DirectorsPolled:
-		m.directors.update(h)
+		m.directors.update(e)
 	case PollFailed:
-		m.now, m.unreachableReason = h.At, h.Why
+		m.now, m.unreachableReason = e.At, e.Why
 		if m.unreachableSince.IsZero() {
-			m.unreachableSince = h.At
+			m.unreachableSince = e.At
 		}
 	case Answer:
-		return m.onAnswer(h), nil
+		return m.onAnswer(e), nil
 	case Key:
 		switch {
 		case m.confirmation != nil:
-			return m.onConfirmKey(h)
+			return m.onConfirmKey(e)
 		case m.page != nil:
-			return m.onPageKey(h)
-		case m.filter.typing && h != "ctrl-c":
-			return m.onSearchKey(h), nil
+			return m.onPageKey(e)
+		case m.filter.typing && e != "ctrl-c":
+			return m.onSearchKey(e), nil
 		}
-		return m.onBoardKey(h)
+		return m.onBoardKey(e)
 	}
 	return m, nil
 }
 
-// onSearchKey is a key in the search line. The choice goes to the first resource with the text in its own name, not to its group.
+// onSearchKey handles a key in the search line, and selects the first resource whose own ID contains the text.
 func (m Model) onSearchKey(k Key) Model {
 	m.filter = m.filter.typed(k)
 	m.fixSelection()
@@ -175,7 +167,7 @@ func (m Model) onSearchKey(k Key) Model {
 	return m
 }
 
-// fixSelection keeps the choice among what there is.
+// fixSelection moves the selection to a visible resource and node, if the selected ones have disappeared.
 func (m *Model) fixSelection() {
 	if rows := m.rows(); !slices.Contains(rows, m.resource) {
 		if m.resource = m.topOf(m.resource); !slices.Contains(rows, m.resource) {
@@ -210,7 +202,7 @@ func (m Model) nodes() (names []string) {
 	return names
 }
 
-// moved is the name so many places further, at most the first or last.
+// moved returns the name that is by places after from, clamped to the ends of the list.
 func moved(names []string, from string, by int) string {
 	if len(names) == 0 {
 		return ""
@@ -221,7 +213,7 @@ func moved(names []string, from string, by int) string {
 // pageKeys is how far page up and page down go.
 const pageKeys = 10
 
-// onBoardKey is a key on the board.
+// onBoardKey handles a key on the main screen.
 func (m Model) onBoardKey(k Key) (Model, []Effect) {
 	m.message = ""
 	before := m.node
@@ -282,7 +274,6 @@ func (m Model) onBoardKey(k Key) (Model, []Effect) {
 	return m, nil
 }
 
-// orPlaceholder are some lines, or one in their place where there are none.
 func orPlaceholder(lines []string, none string) []string {
 	if len(lines) == 0 {
 		return []string{none}
@@ -313,7 +304,7 @@ o          online: let the node run resources again
 q          quit, or back to the main screen
 `
 
-// openPage opens a page that an effect fills.
+// openPage opens an empty page, and requests its text with e.
 func (m Model) openPage(title string, e Effect) (Model, []Effect) {
 	m.lastRequest++
 	e.Number = m.lastRequest
@@ -321,7 +312,7 @@ func (m Model) openPage(title string, e Effect) (Model, []Effect) {
 	return m, []Effect{e}
 }
 
-// proposeAction is a key that changes something: it only makes the question.
+// proposeAction handles a key that changes the cluster. It only opens a confirmation, and requests the preview.
 func (m Model) proposeAction(k Key) (Model, []Effect) {
 	q := confirmation{}
 	switch {
@@ -355,7 +346,7 @@ func (m Model) proposeAction(k Key) (Model, []Effect) {
 	return m, []Effect{{Number: m.lastRequest, Command: append(slices.Clone(q.command), "--dry-run")}}
 }
 
-// cleanupPreview says what a cleanup of the chosen resource does.
+// cleanupPreview describes what a cleanup of the selected resource would do.
 func (m Model) cleanupPreview() []string {
 	var lines []string
 	names := m.snapshot.descendants(m.resource)
@@ -375,7 +366,7 @@ func (m Model) cleanupPreview() []string {
 	return append([]string{"The cluster would:"}, append(lines, "  * probe the resource again, and possibly start it on a node where it failed")...)
 }
 
-// descendants are a resource and all that is in it, as instances are called too.
+// descendants returns the IDs of a resource, its members and their instances.
 func (f *Snapshot) descendants(id string) []string {
 	names := []string{id}
 	for _, r := range f.Board.Resources {
@@ -390,7 +381,7 @@ func (f *Snapshot) descendants(id string) []string {
 	return names
 }
 
-// onConfirmKey is a key on a question. Only y does it, and only once it stands there what it will do.
+// onConfirmKey runs the command on "y", but only once the preview is shown. Any other key cancels.
 func (m Model) onConfirmKey(k Key) (Model, []Effect) {
 	q := m.confirmation
 	if k == "ctrl-c" {
@@ -407,7 +398,6 @@ func (m Model) onConfirmKey(k Key) (Model, []Effect) {
 	return m, nil
 }
 
-// onPageKey is a key on a page.
 func (m Model) onPageKey(k Key) (Model, []Effect) {
 	p := *m.page
 	switch k {
@@ -434,7 +424,7 @@ func (m Model) onPageKey(k Key) (Model, []Effect) {
 	return m, nil
 }
 
-// onAnswer takes the text of a request that is still wanted.
+// onAnswer applies the result of a request, and drops it if nothing waits for it any more.
 func (m Model) onAnswer(a Answer) Model {
 	lines := strings.Split(strings.TrimRight(a.Text, "\n"), "\n")
 	switch {

@@ -14,7 +14,7 @@ import (
 // othersShown is how many problems after the worst get a line above the table.
 const othersShown = 2
 
-// problems are the worst problem with its cause and remedy, and the headlines of the next ones, in at most so many lines.
+// problems renders the worst problem with its cause and remedy, and the next headlines, in at most height lines.
 func (m Model) problems(width, height int) []Line {
 	all := incident.Group(m.snapshot.Problems)
 	if len(all) == 0 {
@@ -44,7 +44,8 @@ func (m Model) problems(width, height int) []Line {
 	return out
 }
 
-// causeAndRemedy are those of the root cause. The command is shown only with the whole remedy, which says when it is safe.
+// causeAndRemedy returns the texts for the root cause of an incident. The remedy includes its command only if all of it
+// fits in height, because the rest of the remedy says when the command is safe.
 func causeAndRemedy(in incident.Incident, width, height int) (cause string, remedy []string) {
 	root := in.Causes[0]
 	advice := incident.AdviceOn(root)
@@ -79,7 +80,6 @@ func styleOf(p problem.Problem) Style {
 	return Warning
 }
 
-// problemsInFull are the lines of the page of problems.
 func (m Model) problemsInFull() (lines []string) {
 	if m.snapshot == nil {
 		return nil
@@ -93,7 +93,7 @@ func (m Model) problemsInFull() (lines []string) {
 	return lines
 }
 
-// staleReason is the problem because of which all that is known of a node is old.
+// staleReason returns the problem, if any, because of which the known state of a node is out of date.
 func (m Model) staleReason(node string) (problem.Problem, bool) {
 	return problem.Obscuring(m.snapshot.Problems, m.snapshot.Status.Node, node)
 }

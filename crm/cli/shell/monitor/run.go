@@ -9,28 +9,27 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// Cluster is what the screen is about: ways to ask it, and to have something done.
+// Cluster is the I/O that the screen needs. The shell implements it with the daemon's API.
 type Cluster struct {
 	Poll func(context.Context) (*Snapshot, error)
 	// Watch calls back after every change, until the connection breaks.
 	Watch func(ctx context.Context, changed func()) error
-	// Directors asks all nodes for their directors, and says what is missing. It may take long when a node is lost.
+	// Directors polls the LVS directors of all nodes; missing explains an incomplete result. A lost node makes it slow.
 	Directors func(context.Context) (nodes []api.NodeDirectors, missing string)
-	// Command runs crm and gives what it prints.
+	// Command runs crm, and returns its output.
 	Command func(ctx context.Context, args []string) (string, error)
-	// Events is what happened lately, newest first.
+	// Events returns the latest events as text, newest first.
 	Events func(context.Context) (string, error)
-	// Log is the end of the daemon's log on this node.
+	// Log returns the end of the daemon's log on this node.
 	Log func(context.Context) (string, error)
 }
 
-// How often the cluster is looked at.
 const (
-	maxPollInterval = time.Second            // at the latest: problems and what is awaited change without a commit
-	minPollInterval = 200 * time.Millisecond // at the soonest: a busy cluster commits more often
+	maxPollInterval = time.Second            // problems and pending actions change without a commit
+	minPollInterval = 200 * time.Millisecond // a busy cluster commits more often
 )
 
-// terminal shows lines and yields keys. A nil key is a change of the size.
+// terminal draws the model and delivers key presses. The empty key means that the window was resized.
 type terminal interface {
 	show(m Model)
 	keys() <-chan Key
@@ -53,7 +52,7 @@ func Run(ctx context.Context, c Cluster, term string) error {
 	return nil
 }
 
-// loop carries out what the model asks for. The model belongs to run alone.
+// loop is the event loop. Only its method run touches the model; effects run in other goroutines and send events.
 type loop struct {
 	Cluster
 	events  chan Event
@@ -75,8 +74,8 @@ func (l *loop) run(ctx context.Context, t terminal) {
 				return
 			}
 			m, effects = m.Update(k)
-		case h := <-l.events:
-			m, effects = m.Update(h)
+		case event := <-l.events:
+			m, effects = m.Update(event)
 		case now := <-tick.C:
 			m, effects = m.Update(Tick(now))
 		}
@@ -89,9 +88,9 @@ func (l *loop) run(ctx context.Context, t terminal) {
 	}
 }
 
-func (l *loop) send(ctx context.Context, h Event) {
+func (l *loop) send(ctx context.Context, event Event) {
 	select {
-	case l.events <- h:
+	case l.events <- event:
 	case <-ctx.Done():
 	}
 }
@@ -102,21 +101,21 @@ func (l *loop) do(ctx context.Context, e Effect) {
 		l.send(ctx, DirectorsPolled{Nodes: nodes, Why: missing})
 		return
 	}
-	ask := func(ctx context.Context) (string, error) { return l.Command(ctx, e.Command) }
+	fetch := func(ctx context.Context) (string, error) { return l.Command(ctx, e.Command) }
 	switch {
 	case e.Events:
-		ask = l.Events
+		fetch = l.Events
 	case e.Log:
-		ask = l.Log
+		fetch = l.Log
 	}
-	text, err := ask(ctx)
+	text, err := fetch(ctx)
 	if err != nil && text == "" {
 		text = err.Error()
 	}
 	l.send(ctx, Answer{Number: e.Number, Text: text, Failed: err != nil})
 }
 
-// poll looks at the cluster whenever it has changed.
+// poll polls the cluster after each change, and at least once in maxPollInterval.
 func (l *loop) poll(ctx context.Context) {
 	changes := make(chan struct{}, 1)
 	l.workers.Go(func() {

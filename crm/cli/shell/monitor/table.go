@@ -12,6 +12,8 @@ import (
 	"systole/crm/view/display"
 )
 
+// This file renders the main table, which has a row for each resource and a column for each node.
+
 // Widths of the table's columns.
 const (
 	minCellWidth   = 11 // "unpromoted" and a blank
@@ -19,7 +21,7 @@ const (
 	maxCellWidth   = 18
 )
 
-// table is nodes x resources, with as many of both as there is room for around the chosen ones.
+// table renders as many rows and columns as fit, around the selected resource and node.
 func (m Model) table(width, height int) []Line {
 	b, shown := m.snapshot.Board, m.filter.shown(m.snapshot)
 	names := m.nameColumn(width)
@@ -57,10 +59,10 @@ func (m Model) table(width, height int) []Line {
 	return out
 }
 
-// span is a stretch of a list.
+// span is a half-open range of indexes.
 type span struct{ from, to int }
 
-// window is the stretch of so many places that has the chosen one in its middle, as far as possible.
+// window returns the range of room entries, out of all, that is centred on chosen as far as possible.
 func window(all, chosen, room int) span {
 	if all <= room {
 		return span{0, all}
@@ -69,7 +71,7 @@ func window(all, chosen, room int) span {
 	return span{from, from + room}
 }
 
-// rangeLabel says which part is shown, when it is not everything.
+// rangeLabel returns a label such as "nodes 1-5 of 12", or "" if everything is visible.
 func rangeLabel(s span, all int, what string) string {
 	if s.to-s.from == all {
 		return ""
@@ -77,7 +79,7 @@ func rangeLabel(s span, all int, what string) string {
 	return what + strconv.Itoa(s.from+1) + "-" + strconv.Itoa(s.to) + " of " + strconv.Itoa(all)
 }
 
-// nameColumn is wide enough for every resource, within two fifths of the screen or what the nodes leave.
+// nameColumn returns the width of the first column: at most two fifths of the screen, or what the nodes leave free.
 func (m Model) nameColumn(width int) int {
 	widest := 16 // "nodes 1-5 of 12"
 	for _, r := range m.snapshot.Board.Resources {
@@ -86,7 +88,7 @@ func (m Model) nameColumn(width int) int {
 	return min(widest, max(width*2/5, width-len(m.snapshot.Board.Nodes)*maxCellWidth))
 }
 
-// label is a resource's name with its address or unit, further right the deeper it is in groups and clones.
+// label returns a resource's name with its address or unit, indented by its depth in groups and clones.
 func (m Model) label(r display.ResourceState) string {
 	depth := 0
 	for in := r.In; in != "" && depth < 4; depth++ {
@@ -104,7 +106,7 @@ func (m Model) label(r display.ResourceState) string {
 	return text
 }
 
-// row is a resource. If a problem names it, it has the mark "!", and the problem's label where there is room.
+// row renders one resource. names and cell are column widths. A resource with a problem is marked with "!".
 func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, cell, width int) Line {
 	l := Line{{" ", Plain}, {" ", Plain}, {fit(m.label(r), names-3), Plain}, {" ", Plain}}
 	if r.ID == m.resource {
@@ -163,10 +165,9 @@ func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, ce
 	return append(l, remark)
 }
 
-// unknown is the state of what a lost node was running.
+// unknown is the word for a resource on a lost node, which may or may not still run it.
 const unknown = "unknown"
 
-// progressWords are the words for operations in progress.
 var progressWords = map[string]string{
 	"start": "starting", "stop": "stopping", "promote": "promoting", "demote": "demoting",
 	"migrate_to": "moving", "migrate_from": "moving",
@@ -190,7 +191,7 @@ func instanceWord(r display.ResourceState, i display.InstanceState, n display.No
 	return strings.ToLower(i.Role), Good
 }
 
-// staleNodeWord is the state of a node of which a problem leaves only old knowledge.
+// staleNodeWord returns the state to show for a node whose known state is out of date because of p.
 func staleNodeWord(p problem.Problem, n display.NodeState) (string, Style) {
 	switch {
 	case slices.Contains(p.Nodes, n.Name):

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/term"
 )
 
-// open takes over the terminal. One that cannot place its cursor is written to line by line.
+// open takes over the terminal; kind is $TERM. A terminal without cursor movement gets line-by-line output.
 func open(kind string) (terminal, error) {
 	if kind == "" || kind == "dumb" {
 		return openDumb()
@@ -24,7 +24,7 @@ func open(kind string) (terminal, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := tcell.NewTerminfoScreenFromTty(std, tcell.OptNegotiation(false)) // questions to an old terminal would stand on it as text
+	s, err := tcell.NewTerminfoScreenFromTty(std, tcell.OptNegotiation(false)) // an old terminal would print the queries as text
 	if err != nil {
 		return nil, err
 	}
@@ -36,14 +36,14 @@ func open(kind string) (terminal, error) {
 	return t, nil
 }
 
-// fullScreen is a terminal with a cursor.
+// fullScreen is a terminal with cursor movement, driven by tcell.
 type fullScreen struct {
 	screen  tcell.Screen
 	pressed chan Key
 	ended   chan struct{}
 }
 
-// styles are those of a screen with colours, and of one without: a colour there would be taken for reverse.
+// styles maps the styles to tcell's. Without colour support it sets no colours, which would be drawn as reverse video.
 func styles(colours bool) map[Style]tcell.Style {
 	d := tcell.StyleDefault
 	s := map[Style]tcell.Style{Plain: d, Quiet: d.Dim(true), Good: d, Warning: d.Bold(true), Alert: d.Bold(true), Selected: d.Reverse(true)}
@@ -70,14 +70,13 @@ func (t *fullScreen) show(m Model) {
 	t.screen.Show()
 }
 
-// keyNames are keys without a character.
 var keyNames = map[tcell.Key]Key{
 	tcell.KeyUp: "up", tcell.KeyDown: "down", tcell.KeyLeft: "left", tcell.KeyRight: "right", tcell.KeyPgUp: "pgup", tcell.KeyPgDn: "pgdn",
 	tcell.KeyHome: "home", tcell.KeyEnd: "end", tcell.KeyEnter: "enter", tcell.KeyEscape: "esc", tcell.KeyTab: "tab", tcell.KeyCtrlC: "ctrl-c",
 	tcell.KeyBackspace: "backspace",
 }
 
-// read passes keys on. After a change of the size comes the empty key, which only has the screen drawn again.
+// read forwards key presses. After a resize it sends the empty key, which only causes a redraw.
 func (t *fullScreen) read() {
 	defer close(t.pressed)
 	for e := range t.screen.EventQ() {
@@ -107,7 +106,7 @@ func (t *fullScreen) close() {
 	t.screen.Fini()
 }
 
-// dumb is a terminal that only writes on: the board stands there again when something has changed.
+// dumb is a terminal without cursor movement. The whole screen is printed again whenever it has changed.
 type dumb struct {
 	before  *term.State
 	last    []string
@@ -125,8 +124,8 @@ func openDumb() (terminal, error) {
 	return t, nil
 }
 
-// keyPollInterval is how long it may take to notice that nobody wants keys any more. A read cannot be
-// interrupted, and would take the next key from the shell: so there is none before a key was pressed.
+// keyPollInterval is how soon the reader notices that the terminal is closed. It uses poll(2), because a blocking read
+// could not be interrupted, and would steal the next key from the shell.
 const keyPollInterval = 50 * time.Millisecond
 
 func (t *dumb) read() {
@@ -173,7 +172,7 @@ func (t *dumb) show(m Model) {
 	if err != nil || width == 0 || height == 0 {
 		width, height = 80, 24
 	}
-	lines := plain(m.frozen().View(width-1, height-1)) // the cursor stands below
+	lines := plain(m.frozen().View(width-1, height-1)) // the last line is for the cursor
 	if slices.Equal(lines, t.last) {
 		return
 	}

@@ -7,7 +7,7 @@ import (
 	"systole/crm/view/display"
 )
 
-// Style is how a text stands out. What it says is always in the words too.
+// Style is the emphasis of a text. It never carries meaning alone, because a terminal may have no colours.
 type Style uint8
 
 // The styles.
@@ -17,7 +17,7 @@ const (
 	Good           // runs
 	Warning        // the services run, but something is wrong
 	Alert          // a service is down, or may be
-	Selected       // the keys are about it
+	Selected       // the resource or node that keys act on
 )
 
 // Span is a text of one style.
@@ -31,7 +31,7 @@ type Line []Span
 
 func line(style Style, text string) Line { return Line{{clean(text), style}} }
 
-// String is the text alone.
+// String returns the text without styles.
 func (l Line) String() string {
 	var b strings.Builder
 	for _, s := range l {
@@ -48,10 +48,10 @@ func plain(lines []Line) []string {
 	return texts
 }
 
-// clean makes a text harmless for a terminal.
+// clean neutralizes control characters.
 func clean(text string) string { return display.OneLine(text) }
 
-// cut shortens a text that is too wide. Its end stays, in which long names differ.
+// cut shortens a text to width by replacing its middle with "..", because long names often differ only at the end.
 func cut(text string, width int) string {
 	if displaywidth.String(text) <= width {
 		return text
@@ -69,7 +69,7 @@ func cut(text string, width int) string {
 	return head + mark + tail
 }
 
-// fit is a text of exactly a width.
+// fit cuts or pads a text to exactly width.
 func fit(text string, width int) string {
 	text = cut(clean(text), width)
 	return text + strings.Repeat(" ", max(width-displaywidth.String(text), 0))

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,13 +14,13 @@ import (
 	"systole/crm/view/display"
 )
 
-// The smallest screen that makes sense.
+// These are the dimensions of the smallest usable screen.
 const (
 	minWidth  = 40
 	minHeight = 12
 )
 
-// View are the lines of a screen, at most as many and as wide as it is.
+// View renders the screen: a header, the problems, the table, the sections that fit, and a footer.
 func (m Model) View(width, height int) []Line {
 	if width < minWidth || height < minHeight {
 		return []Line{line(Plain, cut(fmt.Sprintf("needs %d x %d", minWidth, minHeight), width))}
@@ -64,7 +65,7 @@ func (m Model) View(width, height int) []Line {
 	return append(out, bottom...)
 }
 
-// header says which cluster this is, and whether it answers.
+// header renders the title bar, and the notices on the cluster as a whole.
 func (m Model) header(width int) []Line {
 	clock := m.now.Format(time.TimeOnly)
 	if width >= 2*minWidth {
@@ -84,10 +85,7 @@ func (m Model) header(width int) []Line {
 			online++
 		}
 	}
-	name := st.Cluster
-	if name == "" {
-		name = "cluster"
-	}
+	name := cmp.Or(st.Cluster, "cluster")
 	dc := "no DC"
 	if b.DC != "" {
 		dc = "DC " + b.DC
@@ -113,7 +111,6 @@ func (m Model) header(width int) []Line {
 	return out
 }
 
-// unreachableNotice says since when the cluster does not answer.
 func (m Model) unreachableNotice() string {
 	text := fmt.Sprintf("No answer since %s (%s)", m.unreachableSince.Format(time.TimeOnly), problem.Length(m.now.Sub(m.unreachableSince)))
 	if m.snapshot != nil {
@@ -122,10 +119,10 @@ func (m Model) unreachableNotice() string {
 	return text + ": " + m.unreachableReason
 }
 
-// noticeLines bounds one notice; the board matters more.
+// noticeLines limits the height of one notice, to leave room for the table.
 const noticeLines = 2
 
-// clipped is a text in at most so many lines.
+// clipped wraps a text, and truncates it to height lines.
 func clipped(text string, width, height int) []string {
 	lines := wrap(text, width)
 	if len(lines) > height && height > 0 {
@@ -141,14 +138,14 @@ func styled(style Style, texts []string) (lines []Line) {
 	return lines
 }
 
-// section is a part of the board below the table.
+// section is a titled list below the table. more says how to see all of it.
 type section struct {
 	title string
-	more  string // the key that shows all of it
+	more  string
 	lines []Line
 }
 
-// view is the section in at most so many lines; nothing where it has nothing to say.
+// view renders the section in at most height lines. An empty section has no heading either.
 func (s section) view(width, height int) []Line {
 	if len(s.lines) == 0 || height < 2 {
 		return nil
@@ -195,7 +192,7 @@ func wrapped(lines []Line, width int) []Line {
 	return out
 }
 
-// pendingActions are what the cluster does now, and until when it waits for it.
+// pendingActions renders the actions in progress, with their deadlines.
 func (m Model) pendingActions() []Line {
 	var out []Line
 	add := func(style Style, format string, args ...any) {
@@ -230,7 +227,7 @@ func (m Model) pendingActions() []Line {
 	return out
 }
 
-// failures are the failures that are remembered, and fencing.
+// failures renders the recorded resource failures and the fencing history.
 func (m Model) failures() []Line {
 	if m.snapshot == nil {
 		return nil
@@ -265,7 +262,7 @@ func (m Model) failures() []Line {
 	return out
 }
 
-// timestamp is a time of today, or a day, with a blank behind it.
+// timestamp formats t as a time if it is today, and otherwise as a date, with a trailing space.
 func (m Model) timestamp(t time.Time) string {
 	switch {
 	case t.IsZero():
@@ -276,7 +273,6 @@ func (m Model) timestamp(t time.Time) string {
 	return t.Local().Format(time.DateOnly) + " "
 }
 
-// recentEvents are the newest events, newest first.
 func (m Model) recentEvents() []Line {
 	var out []Line
 	for _, e := range slices.Backward(m.snapshot.Events) {
@@ -289,7 +285,7 @@ func (m Model) recentEvents() []Line {
 	return out
 }
 
-// footer is the question, or what the keys are about and which there are.
+// footer renders the confirmation, the search line, or the selection with the key help.
 func (m Model) footer(width, height int) []Line {
 	if q := m.confirmation; q != nil {
 		out := []Line{line(Selected, fit(" "+q.text, width))}
@@ -322,7 +318,7 @@ func (m Model) footer(width, height int) []Line {
 	return []Line{status, line(Quiet, displaywidth.TruncateString(keys, width, ""))}
 }
 
-// selectionLine says in full what the keys are about, and why that row is marked.
+// selectionLine names the selected resource and node, and the resource's problem if it has one.
 func (m Model) selectionLine() string {
 	for _, r := range m.snapshot.Board.Resources {
 		if r.ID == m.resource {
@@ -339,7 +335,6 @@ func (m Model) selectionLine() string {
 	return "node " + m.node
 }
 
-// view is the page in so many lines.
 func (p *page) view(width, height int) []Line {
 	var texts []string
 	if p.waiting != 0 {
@@ -366,13 +361,12 @@ func (p *page) view(width, height int) []Line {
 	return append(out, line(Quiet, keys))
 }
 
-// frozen is the model with its clock at the last answer, so that time alone changes nothing.
+// frozen sets the clock back to the last poll, so that a dumb terminal is not redrawn just because time passes.
 func (m Model) frozen() Model {
-	if !m.polledAt.IsZero() || !m.unreachableSince.IsZero() {
+	if !m.unreachableSince.IsZero() {
+		m.now = m.unreachableSince
+	} else if !m.polledAt.IsZero() {
 		m.now = m.polledAt
-		if !m.unreachableSince.IsZero() {
-			m.now = m.unreachableSince
-		}
 	}
 	return m
 }

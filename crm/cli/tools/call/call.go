@@ -1,7 +1,7 @@
-// Package call is how a Pacemaker-named tool is called: it reads options, answers --help and
-// --version, prints text or XML, and returns an exit status. A [Tool] holds what is specific to one tool.
+// Package call is the command-line framework of the Pacemaker-named tools. It parses options, answers --help and
+// --version, prints text or XML, and returns the exit status. Each tool declares itself as a [Tool].
 //
-// Options, output and exit statuses are those of Pacemaker 2.1.5; the words of the help are ours.
+// Options, output and exit statuses are those of Pacemaker 2.1.5; the help texts are our own.
 package call
 
 import (
@@ -19,42 +19,42 @@ import (
 	"systole/crm/options"
 )
 
-// Tool describes a tool.
+// Tool declares a tool. A list of options in a string holds their long names, separated by spaces.
 type Tool struct {
 	Name  string
 	About string // first line of the help
 	Notes string // after the options
 	// TextOnly tools have no --output-as.
 	TextOnly bool
-	// OnCIB are the tools that need no more than a CIB. A few of their answers have always been a little different.
+	// OnCIB marks the tools that need only a CIB. They report just the unknown letter of a group of short options.
 	OnCIB bool
-	// OptionalValue are options whose value may be missing, or stand after a blank.
+	// OptionalValue lists the options, with their dashes, whose value may be omitted or be the next argument.
 	OptionalValue []string
-	// Commands are what the tool can do; Default names the one that is meant if none is given.
+	// Commands are the tool's actions. Default names the one to use if none is given.
 	Commands []Command
 	Default  string
-	// Precedence are the commands that win over others, the strongest first. Among the rest, the last one given wins.
+	// Precedence lists the commands that win over others, the strongest first. Among the rest, the last one given wins.
 	Precedence string
 	// OneCommand refuses a second command, even if it is only a query.
 	OneCommand bool
-	// NoExtraArgs refuses a word that no option has taken, even in a query.
+	// NoExtraArgs refuses a positional argument, even in a query.
 	NoExtraArgs bool
-	// GlobalOptions are the options that go with every command, separated by blanks: those that cannot make one do more than was meant.
+	// GlobalOptions lists the options that every command accepts. None of them may widen what a command changes.
 	GlobalOptions string
-	// Exclusive are lists of options that exclude each other. A change refuses two of them; in a query, the first of the list wins.
+	// Exclusive holds lists of mutually exclusive options. A change refuses two of one list; in a query, the first wins.
 	Exclusive []string
-	// Narrowing are the options without which a command does more, or acts on something else. An empty value, as from an unset
-	// variable of a script, is refused for them in a change.
+	// Narrowing lists the options that limit what a command acts on. A change refuses an empty value for them, which
+	// usually comes from an unset variable in a script.
 	Narrowing string
-	// TakesArgs says that a tool without commands reads the words that are no options.
+	// TakesArgs is true if a tool without commands takes positional arguments.
 	TakesArgs bool
-	// ReadOnly says that a tool without commands changes nothing.
+	// ReadOnly is true if a tool without commands changes nothing.
 	ReadOnly bool
-	// Flags defines the tool's other options; what it returns does the work.
+	// Flags defines the tool's other options, and returns the function that does the work.
 	Flags func(*pflag.FlagSet) Work
 }
 
-// Work does what a tool was called for. args are the words that are no options.
+// Work runs a tool once its options are parsed. args are the positional arguments.
 type Work func(c *Call, args []string) error
 
 // Call is one call of a tool.
@@ -65,7 +65,7 @@ type Call struct {
 	Verbose int    // how often there was -V
 	// Command is the name of the [Command] that was chosen, "" if there is none; Value is the value of its option.
 	Command, Value string
-	// XML is not nil with --output-as=xml. What is printed for people goes nowhere then.
+	// XML is set with --output-as=xml. Text written to Out is then discarded.
 	XML *Report
 }
 
@@ -167,7 +167,7 @@ func (t Tool) common(fs *pflag.FlagSet, c *Call) *commonOptions {
 	return o
 }
 
-// Usages lists options for the help, with all also those that are hidden.
+// Usages returns the help for the options, including the hidden ones if all is true.
 func Usages(fs *pflag.FlagSet, all bool) string {
 	fs.VisitAll(func(f *pflag.Flag) { f.Hidden = f.Hidden && !all })
 	return fs.FlagUsages()
@@ -178,10 +178,10 @@ func Version(stdio *cli.IO) {
 	stdio.Printf("Pacemaker %s\nSystole %s\n", options.Version, release.Full())
 }
 
-// Build is what stands for the build in version lines.
+// Build is the build name in version lines.
 const Build = "systole"
 
-// unknown words a complaint about an unknown option as scripts look for it.
+// unknown rewords pflag's error for an unknown option into the text that scripts expect.
 func (t Tool) unknown(err error) error {
 	e, ok := errors.AsType[*pflag.NotExistError](err)
 	switch {

@@ -8,8 +8,9 @@ import (
 	"systole/crm/exit"
 )
 
-// This file decides what a command line means. What the command does not read is ignored with a warning, because scripts pass such
-// things. It is refused only if the command would otherwise change something else than was asked for.
+// This file picks the command from a command line, and filters the options. An option that does not apply is ignored
+// with a warning, because existing scripts pass such options. It is refused only if ignoring it would cause a wrong
+// change.
 
 // setting is one option of a command line, under its main name.
 type setting struct {
@@ -17,11 +18,11 @@ type setting struct {
 	single      bool // a second value would replace the first
 }
 
-// commandLine is a command line from which the unread parts are taken out.
+// commandLine is a parsed command line. Each drop method removes what does not apply, or returns a usage error.
 type commandLine struct {
 	command  Command
 	settings []setting
-	words    []string
+	words    []string // the positional arguments
 	ignored  []string // for the warning
 }
 
@@ -35,7 +36,7 @@ func (t Tool) choose(settings []setting, words []string) (*commandLine, error) {
 	return c, nil
 }
 
-// position is where an option is given last; -1 if it is not.
+// position returns the index of the last use of an option, or -1.
 func (c *commandLine) position(name string) int {
 	for i, s := range slices.Backward(c.settings) {
 		if s.name == name {
@@ -58,7 +59,7 @@ func (c *commandLine) changes(command Command) bool {
 	return !command.ReadOnly || c.has(command.WritesWith)
 }
 
-// findCommand chooses among the commands that are given. A query may give way to another command; a change never does.
+// findCommand chooses among the given commands. A query may be dropped in favour of another command, but a change never is.
 func (c *commandLine) findCommand(t Tool) error {
 	given := t.commands(func(command Command) bool { return c.has(command.Name) })
 	if len(given) == 0 {
@@ -77,7 +78,7 @@ func (c *commandLine) findCommand(t Tool) error {
 	return nil
 }
 
-// winner is the command that takes all others, else the highest ranked, else the last.
+// winner returns the command that takes all others as options, or else the first in Precedence, or else the last given.
 func (c *commandLine) winner(t Tool, given []Command) Command {
 	for _, command := range given {
 		if !slices.ContainsFunc(given, func(other Command) bool { return !command.takes(other.Name) }) {
@@ -111,7 +112,7 @@ func (c *commandLine) dropInapplicable(t Tool) error {
 	return nil
 }
 
-// dropRepeated keeps the last value of an option. Agents do override those that go with every command.
+// dropRepeated keeps the last value of a repeated option. Global options may be repeated freely, because agents do so.
 func (c *commandLine) dropRepeated(t Tool) error {
 	var kept []setting
 	for _, s := range c.settings {
@@ -175,12 +176,12 @@ func (c *commandLine) dropExtraArgs(t Tool) error {
 	return nil
 }
 
-// ExtraArgError refuses a word that no option has taken.
+// ExtraArgError returns the usage error for an unexpected positional argument.
 func ExtraArgError(tool, word string) error {
 	return exit.Errorf(exit.Usage, "%s, so nothing was done; put it after the option it belongs to (%s --help lists the options)", Unexpected(word), tool)
 }
 
-// Unexpected names such a word in a message.
+// Unexpected describes an unexpected argument, for a warning or an error.
 func Unexpected(word string) string { return fmt.Sprintf("unexpected argument %q", word) }
 
 // Ignore warns, in one line, of the parts of the command line that have no effect.

@@ -7,23 +7,24 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Command is an option that says what a tool is to do.
+// Command is an option that selects a tool's action, such as --query. Lists of options are separated by spaces.
 type Command struct {
 	Name, Short string
 	// Help is its line in the help. A word in back quotes means that the option has a value.
 	Help string
 	// NoOptValue is the value of the option if none is given; "" if it must have one.
 	NoOptValue string
-	// Takes are the other options that it reads, separated by blanks. They may be commands too.
+	// Takes lists the other options that the command uses. They may be commands too.
 	Takes string
-	// TakesArgs says that it reads the words that are no options.
+	// TakesArgs is true if the command takes positional arguments.
 	TakesArgs bool
-	// Assignments says that it reads only those of the form NAME=VALUE.
+	// Assignments is true if it takes only positional arguments of the form NAME=VALUE.
 	Assignments bool
 	// ReadOnly says that it changes nothing, unless the option WritesWith is given.
 	ReadOnly   bool
 	WritesWith string
-	// Refuses are the options that ask for a smaller or another change than the command makes. Others that it does not take are ignored.
+	// Refuses lists the options that are an error, because they ask for a different change. Other unused options are
+	// ignored.
 	Refuses string
 }
 
@@ -57,12 +58,11 @@ func Hide(fs *pflag.FlagSet, names ...string) {
 	}
 }
 
-// commands returns those of the tool's commands that are wanted.
 func (t Tool) commands(wanted func(Command) bool) []Command {
 	return slices.DeleteFunc(slices.Clone(t.Commands), func(c Command) bool { return !wanted(c) })
 }
 
-// among says whether a name is in a list that is separated by blanks.
+// among reports whether name is in a space-separated list.
 func among(list, name string) bool { return slices.Contains(strings.Fields(list), name) }
 
 func listed(commands []Command) string {

@@ -9,12 +9,12 @@ import (
 	"systole/crm/view/display"
 )
 
-// silentError is an error that needs no words: what there is to say has been said.
+// silentError is an error that prints no message.
 type silentError struct{}
 
 func (silentError) Error() string { return "" }
 
-// ExitSilently ends the tool with a status and without a word.
+// ExitSilently returns an error that only sets the exit status, or nil for status 0.
 func ExitSilently(code exit.Code) error {
 	if code == exit.OK {
 		return nil
@@ -27,12 +27,12 @@ type plainError string
 
 func (p plainError) Error() string { return string(p) }
 
-// PlainError is such an error.
+// PlainError returns an error that is printed without the tool's name in front.
 func PlainError(code exit.Code, format string, args ...any) error {
 	return exit.With(code, plainError(fmt.Sprintf(format, args...)))
 }
 
-// End prints the error, or the XML report, and gives the exit status.
+// End prints the error, or the XML report, and returns the exit status.
 func (c *Call) End(err error) int {
 	code := exit.Of(err)
 	_, silent := errors.AsType[silentError](err)

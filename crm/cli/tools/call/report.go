@@ -24,7 +24,7 @@ func (c *Call) AnswerInXML(request string) {
 // Add adds an element.
 func (r *Report) Add(e *cib.Element) { r.Content = append(r.Content, e) }
 
-// Within adds to the last element if it has the tag, else to a new one.
+// Within appends e to the report's last element if that has the tag, or else to a new element with the tag.
 func (r *Report) Within(tag string, e *cib.Element) {
 	if n := len(r.Content); n > 0 && r.Content[n-1].Name() == tag {
 		r.Content[n-1] = r.Content[n-1].Append(e)
@@ -33,7 +33,7 @@ func (r *Report) Within(tag string, e *cib.Element) {
 	r.Add(cib.New(tag).Append(e))
 }
 
-// List adds named items with how many there are.
+// List adds a <list> element with an <item> for each name and value.
 func (r *Report) List(name string, items ...cib.Attr) {
 	l := cib.New("list", "name", name, "count", strconv.Itoa(len(items)))
 	for _, i := range items {

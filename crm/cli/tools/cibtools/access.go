@@ -13,14 +13,15 @@ import (
 	"systole/crm/view/display"
 )
 
-// accessMarks are the line that is printed where a right begins, as scripts look for it, and its colour.
+// accessMarks holds, for each permission, the marker line that scripts parse, and the colour that replaces it on a
+// terminal.
 var accessMarks = map[string]struct{ line, colour string }{
 	"write": {"vvv---[ WRITABLE ]---vvv", "\x1b[32m"},
 	"read":  {"vvv---[ READABLE ]---vvv", "\x1b[34m"},
 	"deny":  {"vvv---[ ~DENIED~ ]---vvv", "\x1b[31m"},
 }
 
-// showAccess prints the CIB or a section as the caller sees it, with marks for the rights of another user.
+// showAccess implements cibadmin --show-access: it prints the CIB or a section, marked with one user's permissions.
 func (a *admin) showAccess(r *call.Call) error {
 	coloured := a.access == "color" || a.access == "auto" && r.Terminal
 	name := cmp.Or(a.user, r.Getenv("CIB_user"))

@@ -19,7 +19,7 @@ import (
 	"systole/crm/options"
 )
 
-// admin is a parsed call.
+// admin holds the options of cibadmin, which [Cibadmin] describes.
 type admin struct {
 	scope, xpath      string
 	scopeLast         bool // --scope was given after --xpath
@@ -31,7 +31,7 @@ type admin struct {
 	user, access      string
 }
 
-// What several commands of cibadmin read.
+// These lists of options are accepted by several commands.
 const (
 	withData = "xml-text xml-pipe xml-file"
 	withAll  = withData + " scope xpath"
@@ -57,7 +57,7 @@ var adminCommands = []call.Command{
 	{Name: "features", Short: "!", Help: "print the features of this build", ReadOnly: true},
 }
 
-// Cibadmin is cibadmin: questions to and changes of the CIB as XML.
+// Cibadmin is the program cibadmin, which queries and changes the CIB as XML.
 var Cibadmin = call.Tool{
 	Name:  "cibadmin",
 	About: "query and change the CIB as XML",
@@ -246,7 +246,7 @@ func (a *admin) change(ctx context.Context, r *call.Call, kind cib.OpKind) error
 		}
 		if data.Name() == "cib" {
 			upgrade := cib.Present
-			if a.scope != "" && cib.Outdated(data) { // a part of it comes under another schema
+			if a.scope != "" && cib.Outdated(data) { // one section will go into a CIB with another schema
 				upgrade = cib.Upgrade
 			}
 			var notes cib.Notes
@@ -257,7 +257,9 @@ func (a *admin) change(ctx context.Context, r *call.Call, kind cib.OpKind) error
 		}
 		op.Data = data
 	}
-	if op.Data == nil && (kind == cib.OpCreate || kind == cib.OpModify || kind == cib.OpReplace || kind == cib.OpPatch || (kind == cib.OpDelete || kind == cib.OpDeleteAll) && op.XPath == "") {
+	needsData := slices.Contains([]cib.OpKind{cib.OpCreate, cib.OpModify, cib.OpReplace, cib.OpPatch}, kind) ||
+		(kind == cib.OpDelete || kind == cib.OpDeleteAll) && op.XPath == ""
+	if op.Data == nil && needsData {
 		return a.callError(src, string(kind), exit.Errorf(exit.Software, "no XML given: use -X, -x or -p"))
 	}
 	output, err := write(ctx, src, op)
@@ -272,8 +274,8 @@ func (a *admin) change(ctx context.Context, r *call.Call, kind cib.OpKind) error
 	return nil
 }
 
-// checkXPathInScope refuses an XPath that leaves a section named after it. Here the XPath always decides; with Pacemaker the later
-// option does, so such a call would change more here than there.
+// checkXPathInScope refuses an XPath that matches outside a --scope that follows it. Here the XPath always wins; in
+// Pacemaker the later option does, so such a call would change more here than there.
 func (a *admin) checkXPathInScope(ctx context.Context, src *source.Source) error {
 	if a.xpath == "" || !a.scopeLast || !slices.Contains(cib.Sections(), a.scope) {
 		return nil
@@ -295,8 +297,8 @@ func (a *admin) checkXPathInScope(ctx context.Context, src *source.Source) error
 	return nil
 }
 
-// write commits an operation. The logs of running clusters hold operations, so what each does must stay as it is: a
-// finer point is settled here, before the operation is sent.
+// write commits an operation. Operations are stored in the Raft log, so their meaning must never change between
+// releases. Special cases are therefore handled here, before the operation is sent.
 func write(ctx context.Context, src *source.Source, op cib.Op) (output string, err error) {
 	if op.Kind == cib.OpModify && op.XPath == "" && slices.Contains(cib.Sections(), op.Data.Name()) {
 		op.AllowCreate = true // a section that is left out is an empty one
@@ -318,7 +320,7 @@ func write(ctx context.Context, src *source.Source, op cib.Op) (output string, e
 	return output, err
 }
 
-// printUpgradeNotes names what an upgrade could not keep; with -V also what it changed.
+// printUpgradeNotes prints what an upgrade dropped and, with -V, what it changed.
 func printUpgradeNotes(r *call.Call, notes cib.Notes) {
 	for _, n := range notes.Lost {
 		fmt.Fprintf(r.Err, "%s: not kept: %s\n", r.Tool, n)
@@ -330,7 +332,7 @@ func printUpgradeNotes(r *call.Call, notes cib.Notes) {
 	}
 }
 
-// callError words a refusal: first as clients know it, then why.
+// callError formats err with Pacemaker's fixed text, which clients parse, on the first line, and the reason below.
 func (a *admin) callError(src *source.Source, request string, err error) error {
 	code := exit.Of(err)
 	text, known := callTexts[code]
@@ -362,13 +364,11 @@ func (a *admin) digest(r *call.Call, versioned bool) error {
 	return nil
 }
 
-// writerAttrs are the attributes of <cib> that the versioned digest leaves out: they say who
-// wrote it, not what it says.
+// writerAttrs lists the attributes of <cib> that record who wrote it. The versioned digest omits them.
 var writerAttrs = []string{"origin", "cib-last-written", "update-origin", "update-client", "update-user"}
 
-// Digest is the MD5 sum that Pacemaker's tools compare documents by: of the
-// compact XML; on disk with a blank before and a line end after, as it was when the
-// format was new, and so too over the wire for a document without crm_feature_set.
+// Digest returns the MD5 sum of the compact XML, by which Pacemaker's tools compare documents. The on-disk form adds a
+// leading space and a trailing newline. It is used unless versioned is true and the document has a crm_feature_set.
 func Digest(e *cib.Element, versioned bool) string {
 	if versioned && e.Get("crm_feature_set") != "" {
 		for _, name := range writerAttrs {

@@ -8,14 +8,14 @@ import (
 	"systole/crm/exit"
 )
 
-// differ is a parsed call.
+// differ holds the options of crm_diff.
 type differ struct {
 	original, changed, patch document
 	asCIB, noVersion         bool
 }
 
-// CrmDiff is crm_diff: the difference of two documents as a patch, and patches
-// applied. It ends with 1 when the documents differ.
+// CrmDiff is the program crm_diff. It prints the difference of two documents as a patch (exit status 1), or applies a
+// patch.
 var CrmDiff = call.Tool{
 	Name:      "crm_diff",
 	About:     "compare two configurations, or apply a patch",
@@ -75,7 +75,7 @@ func (d *differ) run(r *call.Call) error {
 	return call.ExitSilently(exit.Error)
 }
 
-// versioned is a document with the version of the original, if versions are to take no part. Who wrote a version, and when, belongs to it.
+// versioned returns e. With --no-version, it first copies the version and writer attributes of original into e.
 func (d *differ) versioned(e, original *cib.Element) *cib.Element {
 	if !d.noVersion {
 		return e

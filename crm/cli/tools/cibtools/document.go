@@ -1,10 +1,7 @@
-// Package cibtools are the Pacemaker-named programs that work on a CIB alone:
-// cibadmin, crm_diff, crm_verify, crm_shadow, crm_rule, and iso8601 and
-// crm_error, which need not even that. Options, output and exit statuses are
-// those of Pacemaker 2.1.5; the words of the help are ours.
+// Package cibtools implements the Pacemaker-named programs that need at most a CIB: cibadmin, crm_diff, crm_verify,
+// crm_shadow, crm_rule, iso8601 and crm_error. Options, output and exit statuses are those of Pacemaker 2.1.5.
 //
-// Each works on what the environment names: a file (CIB_file), a shadow
-// (CIB_shadow) or the running cluster.
+// Each works on what the environment names: a file (CIB_file), a shadow (CIB_shadow) or the running cluster.
 package cibtools
 
 import (
@@ -15,7 +12,7 @@ import (
 	"systole/crm/cli/tools/call"
 )
 
-// document reads and parses one document: text given, a file, or standard input.
+// document is an XML input of a tool: a text from the command line, a file, or standard input.
 type document struct {
 	text, file string
 	pipe       bool
@@ -42,7 +39,6 @@ func (d document) read(r *call.Call) ([]byte, error) {
 	return source.ReadFile(d.file)
 }
 
-// name of the document in messages.
 func (d document) name() string {
 	switch {
 	case d.hasText:

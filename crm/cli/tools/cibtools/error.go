@@ -13,7 +13,7 @@ import (
 	"systole/crm/exit"
 )
 
-// CrmError is crm_error: names and texts of statuses.
+// CrmError is the program crm_error, which prints the names and texts of exit statuses and errno values.
 var CrmError = call.Tool{
 	Name:      "crm_error",
 	About:     "explain an exit status or error code",
@@ -80,8 +80,7 @@ func printCode(r *call.Call, n int, name, text string, names, listed bool) {
 	}
 }
 
-// exitStatus is the name and text of an exit status, "" for one not in the
-// table. Above 128 a program was ended by a signal.
+// exitStatus returns the name and text of an exit status. An unknown status has no name; above 128 it means a signal.
 func exitStatus(n int) (name, text string) {
 	c := exit.Code(n)
 	if c.Name() == exit.Code(-1).Name() {
@@ -93,7 +92,7 @@ func exitStatus(n int) (name, text string) {
 	return c.Name(), c.String()
 }
 
-// errno is the name and text of an error of the system.
+// errno returns the name and text of a system error.
 func errno(n int) (name, text string) {
 	if n == 0 {
 		return "pcmk_rc_ok", "OK"

@@ -41,7 +41,7 @@ func (f timeForm) format(t time.Time) string {
 	return strings.Replace(text, "+00:00", "Z", 1)
 }
 
-// ISO8601 is iso8601: dates, periods and durations read and written.
+// ISO8601 is the program iso8601, which parses and prints dates, periods and durations.
 var ISO8601 = call.Tool{
 	Name:      "iso8601",
 	About:     "parse and print ISO 8601 dates",
@@ -104,8 +104,7 @@ var ISO8601 = call.Tool{
 	},
 }.Run
 
-// inWords is a duration as the tool says it: years, months and days in columns,
-// then the seconds, whole and, from a minute on, by their parts.
+// inWords formats a duration: years, months and days, then the total seconds and, from a minute on, their breakdown.
 func inWords(d isotime.Duration) string {
 	var b strings.Builder
 	part := func(width, n int, unit string) {

@@ -16,7 +16,7 @@ import (
 	"systole/crm/rules"
 )
 
-// CrmRule is crm_rule: whether a rule is in effect at a time.
+// CrmRule is the program crm_rule, which checks whether a date-based rule is in effect at a given time.
 var CrmRule = call.Tool{
 	Name:     "crm_rule",
 	About:    "check whether a rule is in effect",
@@ -91,8 +91,8 @@ func checkRules(r *call.Call, root *cib.Element, ids []string, now time.Time) er
 	return call.ExitSilently(last)
 }
 
-// checkRule looks at the one date expression of a rule, as the tool does: other
-// expressions need a node or a resource, and a date_spec without years neither begins nor ends.
+// checkRule evaluates the single date expression of a rule. Other expressions would need a node or a resource, and a
+// date_spec without years never begins or expires, so both are unsupported.
 func checkRule(root *cib.Element, id string, now time.Time) (text string, code exit.Code, err error) {
 	var rule *cib.Element
 	for e := range cib.All(root.Child("configuration")) {
@@ -126,12 +126,13 @@ func checkRule(root *cib.Element, id string, now time.Time) (text string, code e
 	return inState(id, state, "is still in effect")
 }
 
-// specState tells a date_spec that is over from one that is to come: by its years.
+// specState returns the result for a date_spec. If it does not match now, it has expired, is still to come, or is
+// between matches.
 func specState(id string, date, spec *cib.Element, state rules.State, now time.Time) (string, exit.Code, error) {
 	if state != rules.Unsatisfied {
 		return inState(id, state, "satisfies conditions")
 	}
-	// With only its years, and a hundred of them to come, it is satisfied at some time or never again.
+	// Without a future change, it will never match again.
 	if rules.Eval(date, rules.Facts{Now: now}).Next.IsZero() {
 		return inState(id, rules.Expired, "")
 	}

@@ -16,7 +16,7 @@ import (
 	"systole/crm/exit"
 )
 
-// shadow is a parsed call.
+// shadow holds the options of crm_shadow.
 type shadow struct {
 	command     string
 	name        string // of the shadow the command is about
@@ -26,7 +26,7 @@ type shadow struct {
 	environment func(string) string
 }
 
-// CrmShadow is crm_shadow: copies of the CIB to try changes on.
+// CrmShadow is the program crm_shadow, which manages shadow CIBs: copies in files, on which changes can be tried.
 var CrmShadow = call.Tool{
 	Name:     "crm_shadow",
 	About:    "try changes on a copy of the configuration",
@@ -79,7 +79,7 @@ func (s *shadow) run(r *call.Call) error {
 
 func (s *shadow) path() string { return source.ShadowPath(s.environment, s.name) }
 
-// cluster is the CIB the shadow is a copy of: what the environment names but for the shadow.
+// cluster returns the CIB that the shadow is a copy of: the one that the environment names, ignoring CIB_shadow.
 func (s *shadow) cluster() *source.Source {
 	return source.Open(func(name string) string {
 		if name == "CIB_shadow" {
@@ -132,7 +132,7 @@ func (s *shadow) edit(r *call.Call) error {
 	return err
 }
 
-// child is a program that sees what we see, and the shadow.
+// child prepares a child process with this tool's streams, and with CIB_shadow set.
 func (s *shadow) child(r *call.Call, argv ...string) *exec.Cmd {
 	c := exec.CommandContext(r.Ctx, argv[0], argv[1:]...)
 	c.Stdin, c.Stdout, c.Stderr = r.In, r.Out, r.Err
@@ -266,7 +266,7 @@ func (s *shadow) put(r *call.Call, root *cib.Element) error {
 	return s.use(r, "Shadow created. To work on it:")
 }
 
-// use tells how to use the shadow, or starts a shell that does.
+// use starts a shell that uses the shadow or, in batch mode, prints the command that selects it.
 func (s *shadow) use(r *call.Call, how string) error {
 	shell := s.environment("SHELL")
 	if s.batch || !r.Terminal || shell == "" {

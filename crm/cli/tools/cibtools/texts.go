@@ -2,14 +2,13 @@ package cibtools
 
 import "systole/crm/exit"
 
-// What crmsh, pcs, agents and people's scripts look for in the output of these programs. The form
-// is fixed; all other sentences are our own and may change.
+// crmsh, pcs, agents and users' scripts parse these messages, so they must not change. All other messages may.
 const (
 	textNoCluster = "Could not connect to the CIB: Transport endpoint is not connected"
 	textMore      = "\n-V may provide more details"
 )
 
-// callTexts are the words clients look for, by exit status.
+// callTexts maps each exit status of cibadmin to the text that clients parse.
 var callTexts = map[exit.Code]string{
 	exit.NoSuch: "No such device or address", exit.Exists: "File exists", exit.Old: "Update was older than existing configuration",
 	exit.Config: "Update does not conform to the configured schema", exit.Software: "Invalid argument", exit.Disconnect: "Transport endpoint is not connected",

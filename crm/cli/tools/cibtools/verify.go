@@ -14,8 +14,8 @@ import (
 	"systole/crm/exit"
 )
 
-// CrmVerify is crm_verify: everything wrong with a configuration. Errors end it
-// with 78; what they are -V says, and -VV adds warnings.
+// CrmVerify is the program crm_verify, which checks a configuration, and exits with status 78 on errors. -V prints the
+// errors, and -VV adds the warnings.
 var CrmVerify = call.Tool{
 	Name:      "crm_verify",
 	About:     "check a configuration",
@@ -73,7 +73,7 @@ func toVerify(r *call.Call, live bool, d document) (root *cib.Element, name stri
 	}
 	if d.given() && root.Name() == "cib" && cib.Outdated(root) {
 		if _, notes, err := cib.Upgrade(root); err == nil {
-			printUpgradeNotes(r, cib.Notes{Lost: notes.Lost}) // that it is old is no fault
+			printUpgradeNotes(r, cib.Notes{Lost: notes.Lost}) // an old schema is not worth a message
 		}
 	}
 	if root, _, err = cib.Present(root); err != nil {
@@ -85,8 +85,8 @@ func toVerify(r *call.Call, live bool, d document) (root *cib.Element, name stri
 	return root, name, nil
 }
 
-// check prints what is wrong. What the document's own vocabulary forbids is
-// always shown; the rest as -V asks for it. Of a document that may come from another cluster (brought), what would not work here is always shown too.
+// check prints the findings. Schema errors are always printed, and the rest according to -V. If imported is true, the
+// document may come from Pacemaker, so unsupported features are always printed too.
 func check(r *call.Call, root *cib.Element, name string, agents cli.Agents, imported bool) error {
 	bad := false
 	printed := make(map[string]bool)

@@ -13,7 +13,7 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// naming makes the text of an address and port; it prints names where people want them.
+// naming formats an address and port, either as numbers or as host and service names.
 type naming func(protocol string, end netip.AddrPort) string
 
 // numbers is the naming of -n.
@@ -28,7 +28,7 @@ type printer struct {
 
 func (p printer) printf(format string, args ...any) { fmt.Fprintf(p.w, format, args...) } // a closed pipe is no concern of a listing
 
-// table prints services; info is nil when only one was asked for.
+// table prints virtual services with their real servers. info is nil if only one service was requested.
 func (p printer) table(info *table.Info, entries []table.Entry) {
 	if info != nil {
 		p.printf("IP Virtual Server version %s (size=%d)\n", versionText(*info), info.ConnSize)
@@ -55,8 +55,7 @@ var headings = map[string]string{
 	"tun-info":        "Prot LocalAddress:Port Scheduler Flags\n  -> RemoteAddress:Port           Forward TunnelInfo    Weight ActiveConn InActConn",
 }
 
-// sorted is the order of listings: marks last, IPv4 first, then by protocol,
-// address and port.
+// sorted orders services for a listing: firewall marks last, IPv4 first, then by protocol, address and port.
 func (p printer) sorted(entries []table.Entry) []table.Entry {
 	if p.view.nosort {
 		return entries
@@ -78,7 +77,7 @@ func protocolOf(k table.Key) string {
 	return k.Protocol.String()
 }
 
-// serviceName is the name of a service without its protocol.
+// serviceName formats the address or firewall mark of a service, without its protocol.
 func (p printer) serviceName(k table.Key) string {
 	switch {
 	case k.IsMark() && k.Family == table.IPv6:
@@ -153,7 +152,7 @@ func tunnelInfo(s table.Server) string {
 	return s.Tunnel.Type.String()
 }
 
-// counters are five columns of nine characters.
+// counters formats the totals or the rates as five columns of nine characters.
 func (p printer) counters(c table.Counters) string {
 	ns := []uint64{c.Conns, c.InPackets, c.OutPackets, c.InBytes, c.OutBytes}
 	if p.view.what == "rate" {

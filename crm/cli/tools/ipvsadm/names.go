@@ -12,15 +12,14 @@ import (
 	"time"
 )
 
-// resolver makes names of numbers and back, with this machine's name service and
-// /etc/services. It remembers what it asked for; it belongs to one run.
+// resolver converts between names and numbers with DNS and /etc/services. It caches reverse lookups for one run.
 type resolver struct {
 	ctx   context.Context
 	names map[netip.Addr]string
 	ports map[string]string // "80/tcp": "http"
 }
 
-// resolveTimeout bounds one question to the name service.
+// resolveTimeout limits one DNS lookup.
 const resolveTimeout = 3 * time.Second
 
 func (r *resolver) host(name string) (netip.Addr, error) {
@@ -66,14 +65,11 @@ func (r *resolver) hostName(a netip.Addr) string {
 	ctx, cancel := context.WithTimeout(r.ctx, resolveTimeout)
 	defer cancel()
 	name := a.String()
-	if a.Is6() {
-		name = "[" + name + "]"
-	}
 	if found, err := net.DefaultResolver.LookupAddr(ctx, a.String()); err == nil && len(found) > 0 {
 		name = strings.TrimSuffix(found[0], ".")
-		if a.Is6() {
-			name = "[" + name + "]"
-		}
+	}
+	if a.Is6() {
+		name = "[" + name + "]"
 	}
 	if r.names == nil {
 		r.names = map[netip.Addr]string{}

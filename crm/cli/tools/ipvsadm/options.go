@@ -25,7 +25,7 @@ const (
 	version       verb = "version"
 )
 
-// argument says whether an option takes a value.
+// argument reports whether an option takes a value.
 type argument uint8
 
 const (
@@ -34,13 +34,13 @@ const (
 	optionalValue // the next word, unless it begins with a dash
 )
 
-// option is one way to write something; short is 0 where there is only the long form.
+// option is a command-line option. short is 0 if it has only a long form.
 type option struct {
 	long  string
 	short byte
 	takes argument
 	verb  verb // "" for what is no command
-	// with lists the commands an option may stand with.
+	// with lists the commands that accept the option.
 	with []verb
 	help string
 }
@@ -52,7 +52,7 @@ var (
 	keyed    = []verb{addService, editService, deleteService, addServer, editServer, deleteServer, list, zero}
 )
 
-// options are all of ipvsadm's (1.31). The order is that of the help.
+// options lists all options of ipvsadm 1.31, in the order of the help.
 var options = []option{
 	{long: "add-service", short: 'A', verb: addService, help: "add a virtual service"},
 	{long: "edit-service", short: 'E', verb: editService, help: "change a virtual service"},

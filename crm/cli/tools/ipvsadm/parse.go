@@ -14,7 +14,7 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// command is a command line that has been understood.
+// command is a parsed command line of ipvsadm. Which fields are set depends on do.
 type command struct {
 	do      verb
 	keyed   bool // a service was named
@@ -25,14 +25,14 @@ type command struct {
 	show    view
 }
 
-// view is how to list.
+// view holds the options of a listing.
 type view struct {
 	numeric, exact, nosort bool
 	what                   string // long option of what to list; "" is the table
 	engine                 bool   // with connections: their persistence engine
 }
 
-// Names resolve what people write instead of numbers. nil resolves nothing.
+// Names resolves host and port names in arguments. A nil function accepts only numbers.
 type Names struct {
 	Host func(name string) (netip.Addr, error)
 	Port func(protocol, name string) (uint16, error)
@@ -44,7 +44,7 @@ const (
 	defaultInterface  = "eth0" // the sync daemon's, with id 0
 )
 
-// maxWeight is the kernel's. A director is content with less (table.MaxWeight).
+// maxWeight is the kernel's limit. Systole's own director has the lower limit table.MaxWeight.
 const maxWeight = math.MaxInt32
 
 // parse reads a command line without the program's name.
@@ -179,7 +179,7 @@ func parseTimeouts(words []string) (t table.Timeouts, err error) {
 	return t, nil
 }
 
-// fill makes values of the options.
+// fill converts and validates the option values, which are keyed by long name.
 func (c *command) fill(values map[string]string, names Names) error {
 	has := func(name string) bool { _, ok := values[name]; return ok }
 	if err := c.key(values, names); err != nil {
@@ -323,8 +323,8 @@ func (c *command) fillServer(values map[string]string, names Names) error {
 	if n > 1 {
 		return errors.New("-g, -i and -m are mutually exclusive: use only one")
 	}
-	// A server is reached at the port of the service but behind masquerading.
-	if _, named := values["real-server"]; named && (port == 0 || s.Forward != table.Masquerade && c.do != deleteServer) {
+	// Only masquerading can change the port. With other methods, the server uses the port of the service.
+	if port == 0 || s.Forward != table.Masquerade && c.do != deleteServer {
 		port = c.service.Addr.Port()
 	}
 	s.Addr = netip.AddrPortFrom(addr.Unmap(), port)

@@ -1,8 +1,5 @@
-// Package ipvsadm is the program ipvsadm: the same options, the same listings,
-// for machines that do not have it, and the listings of crm lvs.
-//
-// Options and listings are pure (parse.go, format.go); the kernel is behind an
-// interface that agents/ipvs/kernel fulfils.
+// Package ipvsadm is a drop-in replacement for ipvsadm, which manages the kernel's IPVS load balancer. "crm lvs" uses
+// its listings too. Parsing and formatting do no I/O; the [Kernel] interface is implemented by agents/ipvs/kernel.
 package ipvsadm
 
 import (
@@ -22,7 +19,7 @@ import (
 	"systole/resources/plaintext"
 )
 
-// Exit statuses of ipvsadm: what it does not understand, and what the kernel refuses.
+// These are the exit statuses of ipvsadm. exitRefused means that the kernel returned an error.
 const (
 	exitUsage     = 2
 	exitRefused   = 255
@@ -59,7 +56,7 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	return OnThisNode(ctx).Run(stdio, args)
 }
 
-// OnThisNode is the program on this machine's kernel.
+// OnThisNode returns a Program that uses this machine's kernel and name service.
 func OnThisNode(ctx context.Context) Program {
 	r := &resolver{ctx: ctx}
 	return Program{
@@ -76,10 +73,9 @@ func OnThisNode(ctx context.Context) Program {
 	}
 }
 
-// errNoService: the service to list is not in the table.
 var errNoService = errors.New("there is no such virtual service")
 
-// CRMExit is the exit status of crm for one of ipvsadm.
+// CRMExit converts an exit status of ipvsadm to the one that crm uses.
 func CRMExit(code int) exit.Code {
 	switch code {
 	case 0:

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"systole/crm/cli"
@@ -14,16 +15,16 @@ import (
 	"systole/crm/view/display"
 )
 
-// history is what is known of every operation: its transition-magic by node, resource and
-// entry.
+// This file implements crm_mon --external-agent, which runs a program for each operation result, and --daemonize.
+
+// history maps node, resource and operation ID to the operation's last result (its transition-magic).
 type history map[[3]string]string
 
 // agentTimeout bounds one run of the external agent, so that a hanging program cannot
 // stop the monitor.
 const agentTimeout = 30 * time.Second
 
-// notifyAgent runs the external agent for every result that is new since the last view. The
-// first view only sets the mark.
+// notifyAgent runs the external agent for each result that is new since the last view. The first view is the baseline.
 func (m *monitor) notifyAgent(ctx context.Context, v *display.View) {
 	if m.agent == "" {
 		return
@@ -43,7 +44,7 @@ func (m *monitor) notifyAgent(ctx context.Context, v *display.View) {
 	m.seen = now
 }
 
-// runAgent runs the agent with the variables of the field's crm_mon -E.
+// runAgent runs the external agent with the environment variables that Pacemaker's crm_mon -E sets.
 func (m *monitor) runAgent(ctx context.Context, node, rsc string, op command.Operation) {
 	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
@@ -65,7 +66,7 @@ func (m *monitor) runAgent(ctx context.Context, node, rsc string, op command.Ope
 	}
 }
 
-// background starts the same program again without a terminal, and writes its number down.
+// background starts this program again in the background, without --daemonize, and writes the PID file.
 func (r *request) background(stdio *cli.IO, args []string) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -78,7 +79,7 @@ func (r *request) background(stdio *cli.IO, args []string) error {
 			cmd.Args = append(cmd.Args, withoutDetach(a))
 		}
 	}
-	detach(cmd)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // so that it outlives the terminal
 	if err := cmd.Start(); err != nil {
 		return exit.With(exit.OSErr, err)
 	}

@@ -13,7 +13,7 @@ import (
 	"systole/crm/view/display"
 )
 
-// request is a parsed command line.
+// request is the parsed command line of crm_mon. The help texts in [parse] describe the fields.
 type request struct {
 	ignored  []string // parts of the command line
 	format   string   // text, console, html, xml
@@ -132,8 +132,7 @@ func parse(args []string) (request, error) {
 	return r, r.complete(&s)
 }
 
-// splitAttachedValues writes the value of an option with optional value, -m3 or -m 3 style options of the
-// field, the way the parser wants it: -m=3.
+// splitAttachedValues rewrites -m3 as -m=3, and likewise for -L, because pflag needs "=" before an optional value.
 func splitAttachedValues(args []string) []string {
 	args = slices.Clone(args)
 	for i, a := range args {
@@ -146,7 +145,7 @@ func splitAttachedValues(args []string) []string {
 	return args
 }
 
-// complete derives what options imply and refuses what cannot be.
+// complete sets the options that others imply, and rejects invalid combinations.
 func (r *request) complete(s *sections) error {
 	defaults := display.DefaultText
 	switch r.format {

@@ -1,5 +1,5 @@
-// Package mon is the tool crm_mon: the state of the cluster, once or as it changes, as
-// text, HTML or XML. It fetches a CIB and lets package display say what it means.
+// Package mon is the program crm_mon. It prints the state of the cluster, once or on every change, as text, HTML or
+// XML. It only fetches the CIB; package display renders it.
 package mon
 
 import (
@@ -28,8 +28,8 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	return execute(ctx, stdio, args, nil)
 }
 
-// AsSystole returns [Run] for crm status: the text begins with the result and Systole's version instead of the line about pacemakerd.
-// The caller provides the daemon's status and problems, because it needs them too.
+// AsSystole returns the variant of [Run] for "crm status", whose text begins with the overall verdict and Systole's
+// version.
 func AsSystole(daemon *Daemon) cli.Program {
 	return func(ctx context.Context, stdio *cli.IO, args []string) int { return execute(ctx, stdio, args, daemon) }
 }
@@ -59,7 +59,7 @@ func execute(ctx context.Context, stdio *cli.IO, args []string, daemon *Daemon) 
 		return 0
 	}
 	c := &call.Call{IO: stdio, Tool: "crm_mon"}
-	if r.format == "xml" { // who reads XML gets it as XML
+	if r.format == "xml" { // the caller expects the error in XML too
 		c.AnswerInXML(command)
 	}
 	return c.End(err)
@@ -71,7 +71,7 @@ type monitor struct {
 	stdio   *cli.IO
 	source  *source.Source
 	command string
-	seen    history // what the external agent was told
+	seen    history // the results that the external agent has been notified of
 
 	daemon *Daemon // only for [AsSystole]
 }
@@ -87,8 +87,7 @@ func (m *monitor) run(ctx context.Context) error {
 	return m.follow(ctx)
 }
 
-// follow shows the state again whenever it changes, and at the latest after the interval.
-// A connection that was lost is told and tried again.
+// follow prints the state on every change, and at least once in each interval. It reports a lost connection and retries.
 func (m *monitor) follow(ctx context.Context) error {
 	changes := make(chan struct{}, 1)
 	watcher, stop := context.WithCancel(ctx)
@@ -120,7 +119,7 @@ func (m *monitor) follow(ctx context.Context) error {
 	return nil
 }
 
-// watch tells of changes until ctx is done.
+// watch signals each change of the CIB on changes, until ctx is done.
 func (m *monitor) watch(ctx context.Context, changes chan<- struct{}) {
 	client, err := m.source.Client()
 	if err != nil {
@@ -160,8 +159,10 @@ func (m *monitor) fetch(ctx context.Context) (*display.View, error) {
 	if m.daemon != nil {
 		m.daemon.addHeading(v, st)
 		v.Lags = display.Lags(v.Status)
+		if client, err := m.source.Client(); err == nil {
+			v.Failover = display.Folded(client.FailoverSummary(ctx, st))
+		}
 	}
-	v.Failover = m.failover(ctx, st)
 	return v, nil
 }
 
@@ -176,7 +177,7 @@ func (m *monitor) daemonStatus(ctx context.Context) (api.Status, error) {
 	return client.Status(ctx)
 }
 
-// Fetch reads everything a view needs.
+// Fetch reads this node's copy of the CIB and, from a running cluster, the fencing history.
 func Fetch(ctx context.Context, src *source.Source, o display.Options) (*display.View, error) {
 	c, err := src.ReadLocal(ctx)
 	if err != nil {
@@ -263,7 +264,7 @@ func (m *monitor) render(b *bytes.Buffer, v *display.View) error {
 	return v.Text(b)
 }
 
-// clear empties the screen of somebody who watches.
+// clear clears the terminal before a refresh.
 func (m *monitor) clear() {
 	if !m.once && m.stdio.Terminal && m.format == "console" && m.source.Live() {
 		fmt.Fprint(m.stdio.Out, "\x1b[H\x1b[2J")

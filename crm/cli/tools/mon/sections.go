@@ -7,12 +7,13 @@ import (
 	"systole/crm/view/display"
 )
 
-// sections collects which sections were asked for or away, in the order of the command
-// line. Its methods give flag values that share it.
+// sections records the options that show or hide sections of crm_mon's output. They are applied in command-line order
+// once the output format, and thus the default, is known. The methods named …Flag return pflag values that append to
+// it.
 type sections struct {
 	steps []func(now, defaults display.Show) display.Show
-	bans  string
-	full  bool
+	bans  string // the ID prefix of the bans to show
+	full  bool   // show every fencing event
 	err   error
 }
 
@@ -85,7 +86,7 @@ func (s *sections) excludeFlag() value {
 	return value{func(list string) error { return s.each(list, false) }, "sections"}
 }
 
-// includeFlag is an option that shows sections more.
+// includeFlag returns a boolean option that adds sections.
 func (s *sections) includeFlag(show display.Show) value {
 	return value{func(string) error { s.steps = append(s.steps, add(show)); return nil }, "bool"}
 }
@@ -102,7 +103,7 @@ func (s *sections) bansFlag() value {
 	}, "prefix"}
 }
 
-// fencingFlag is -m with its levels.
+// fencingFlag returns the option -m, whose level selects how much fencing history is shown.
 func (s *sections) fencingFlag() value {
 	return value{func(level string) error {
 		s.steps = append(s.steps, remove(display.ShowFencing))

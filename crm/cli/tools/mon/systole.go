@@ -14,7 +14,7 @@ import (
 
 // This file has what crm status shows and crm_mon does not.
 
-// Daemon provides the answers that are not in the CIB.
+// Daemon supplies "crm status" with the daemon's answers, which are not in the CIB, and returns the verdict to it.
 type Daemon struct {
 	Status   func() (api.Status, error)
 	Problems func() ([]problem.Problem, error)
@@ -24,7 +24,7 @@ type Daemon struct {
 	Verdict string
 }
 
-// addHeading puts the result at the top of a view.
+// addHeading puts the overall verdict and Systole's version at the top of a view, and adds the list of services.
 func (d *Daemon) addHeading(v *display.View, st api.Status) {
 	// The daemon's version, which differs from this program's between an upgrade and the reload.
 	v.Heading = strings.TrimSpace("Systole "+st.Version) + " is running"

@@ -12,7 +12,7 @@ import (
 	"systole/crm/simulate"
 )
 
-// request is a parsed command line.
+// request is the parsed command line of crm_simulate. The help texts in [parse] describe the fields.
 type request struct {
 	ignored   []string // parts of the command line
 	live      bool
@@ -43,7 +43,7 @@ type request struct {
 	help      string // the text of help, when it was asked for
 }
 
-// kinds are the options that pretend an event, with its kind.
+// kinds lists the options that inject an event.
 var kinds = []struct {
 	kind        simulate.ChangeKind
 	long, short string
@@ -138,7 +138,7 @@ func parse(args []string) (request, error) {
 	return r, r.complete()
 }
 
-// complete derives what options imply and refuses what cannot be.
+// complete sets the options that others imply, and rejects invalid combinations.
 func (r *request) complete() error {
 	if r.format != "text" && r.format != "xml" {
 		return exit.Errorf(exit.Usage, "unknown output format %q: use text or xml", r.format)
@@ -164,7 +164,7 @@ func (r *request) complete() error {
 	return nil
 }
 
-// inPlaceFile is the file that --in-place stores into: the one that was named, or that of CIB_file or CIB_shadow.
+// inPlaceFile returns the file that --in-place writes: --xml-file, CIB_file or CIB_shadow. Without --in-place it is "".
 func (r *request) inPlaceFile(env func(string) string) (string, error) {
 	place := source.Locate(env)
 	switch {
@@ -178,7 +178,7 @@ func (r *request) inPlaceFile(env func(string) string) (string, error) {
 	return r.file, nil
 }
 
-// notice tells of the time planned for, when it is not the present.
+// notice returns the line that announces the simulated time, unless that is the present.
 func (r *request) notice(effective time.Time, original bool) []string {
 	switch {
 	case r.at != "":

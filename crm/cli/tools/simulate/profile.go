@@ -15,8 +15,7 @@ import (
 	"systole/crm/scheduler"
 )
 
-// measure plans for every XML file of a directory and prints how long reading and
-// planning took.
+// measure implements --profile: it runs the scheduler on every XML file in a directory, and prints the times.
 func (r *request) measure(ctx context.Context, stdio *cli.IO) error {
 	entries, err := os.ReadDir(r.profile)
 	if err != nil {
@@ -43,7 +42,7 @@ func isInput(name string) bool {
 	return strings.HasSuffix(name, ".xml") || strings.HasSuffix(name, ".xml.bz2") || strings.HasSuffix(name, ".xml.gz")
 }
 
-// timed plans for one file as often as asked for.
+// timed reads one file, schedules it --repeat times, and returns the total time.
 func (r *request) timed(path string) (time.Duration, error) {
 	start := time.Now()
 	doc, err := source.ReadFile(path)

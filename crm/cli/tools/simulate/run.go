@@ -1,5 +1,5 @@
-// Package simulate is the tool crm_simulate: it reads a CIB, lets package crm/simulate
-// pretend, plan and execute, and prints the report of package display.
+// Package simulate is the program crm_simulate. It reads a CIB, injects events such as a node failure, runs the
+// scheduler, and prints what the cluster would do. It never changes the running cluster.
 package simulate
 
 import (
@@ -28,8 +28,8 @@ import (
 	"systole/crm/view/display"
 )
 
-// A run is short, so the garbage collector waits until there is more memory in use than a document of that size should need: 143 MB of
-// XML take 236 MiB when a node is lost.
+// A run is short, so garbage collection is off until memory use exceeds a limit that grows with the document. For
+// comparison, simulating a node loss on 143 MB of XML takes 236 MiB.
 const (
 	minMemoryLimit = 256 << 20 // bytes
 	memoryPercent  = 450       // of the size of the document
@@ -53,7 +53,7 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	default:
 		err = r.perform(ctx, stdio, args)
 	}
-	if err != nil && r.format == "xml" && !r.printed { // who reads XML gets it as XML
+	if err != nil && r.format == "xml" && !r.printed { // the caller expects the error in XML too
 		c.AnswerInXML("crm_simulate " + strings.Join(args, " "))
 	}
 	return c.End(err)
@@ -136,13 +136,13 @@ func (r *request) withNewNodes(root *cib.Element, s *status.Status) *cib.Element
 	return root
 }
 
-// textStuck is the line by which scripts know such a plan.
+// textStuck is the line by which scripts recognize a plan that cannot be completed.
 const textStuck = "Transition failed: terminated"
 
 // waitingShown bounds how many actions of a stuck plan are named.
 const waitingShown = 10
 
-// stuckError is the error of a plan that cannot be carried out although nothing failed.
+// stuckError returns an error if the simulated execution could not complete the plan, and otherwise nil.
 func stuckError(plan *scheduler.Result, done *simulate.Execution) error {
 	if done == nil {
 		return nil
@@ -171,11 +171,11 @@ func stuckError(plan *scheduler.Result, done *simulate.Execution) error {
 	return exit.Errorf(exit.Error, "the plan is stuck, because these actions are waiting for each other: %s%s; look for conflicting order constraints", strings.Join(names, ", "), more)
 }
 
-// read is the CIB to plan for.
+// read returns the input CIB.
 func (r *request) read(ctx context.Context, stdio *cli.IO) (*cib.Element, error) {
 	if r.file == "" {
 		src := source.Open(stdio.Getenv)
-		if r.inPlace { // what a user does not see would be lost
+		if r.inPlace { // the parts that ACLs hide would be lost in the write
 			src = src.As("root")
 		}
 		c, err := src.ReadLocal(ctx)
@@ -217,11 +217,10 @@ func (r *request) parse(stdio *cli.IO) (*cib.Element, error) {
 	return cib.Parse(doc)
 }
 
-// setMemoryLimit takes the memory that a document of this size should need.
+// setMemoryLimit sets the garbage collector's limit for a document of size bytes.
 func setMemoryLimit(size int64) { debug.SetMemoryLimit(max(minMemoryLimit, size*memoryPercent/100)) }
 
-// check refuses a configuration that no cluster would take, after telling everything that
-// is wrong with it. The status is not looked at.
+// check prints all schema errors of the configuration, and returns an error if there are any. It ignores the status.
 func check(root *cib.Element, messages io.Writer) error {
 	if root.Get("validate-with") == "none" {
 		fmt.Fprintln(messages, `the configuration was not validated, because validate-with is set to "none"`)
@@ -318,10 +317,9 @@ func write(stdio *cli.IO, path string, doc []byte) error {
 	return exit.With(exit.IOErr, source.WriteFile(path, doc)) // in place: pcs keeps its temporary files open
 }
 
-// print writes the report where it is wanted.
+// print writes the report to --output-to, or to standard output.
 func (r *request) print(stdio *cli.IO, report *display.Simulation, request string) error {
 	r.printed = true
-	out := stdio.Out
 	if r.output != "-" && r.output != "" {
 		var b bytes.Buffer
 		if err := r.render(&b, report, request); err != nil {
@@ -329,7 +327,7 @@ func (r *request) print(stdio *cli.IO, report *display.Simulation, request strin
 		}
 		return write(stdio, r.output, b.Bytes())
 	}
-	return r.render(out, report, request)
+	return r.render(stdio.Out, report, request)
 }
 
 func (r *request) render(w io.Writer, report *display.Simulation, request string) error {
