@@ -22,12 +22,12 @@ import (
 	"systole/crm/service/secret"
 )
 
-// alerting is a cluster that keeps its configuration and secrets, and tells nobody.
+// alerting is a cluster that keeps its configuration and secrets, and sends no alerts.
 type alerting struct {
 	api.Backend
 	now *cib.CIB
 
-	told []string // of servers
+	notified []string // of servers
 }
 
 func (a *alerting) CIB(context.Context, bool) (api.CIBReply, error) {
@@ -65,7 +65,7 @@ func (a *alerting) serve(t *testing.T) func(input string, args ...string) (statu
 	mux := http.NewServeMux()
 	mux.Handle(secret.AdminPrefix, secrets.AdminHandler())
 	mux.Handle(alerts.AdminPrefix, alerts.Trial{Node: "a", Cluster: "c", CIB: func() *cib.CIB { return a.now }, Deliver: a.deliver}.Handler())
-	mux.Handle(alerts.ServersPath, alerts.Servers{Node: "a", Tell: func(e alerts.Event) { a.told = append(a.told, e.Resource+": "+e.Text()) }}.Handler())
+	mux.Handle(alerts.ServersPath, alerts.Servers{Node: "a", Tell: func(e alerts.Event) { a.notified = append(a.notified, e.Resource+": "+e.Text()) }}.Handler())
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)
 	if err != nil {
@@ -100,8 +100,8 @@ func TestLvsTell(t *testing.T) {
 		t.Errorf("status %d: %s", status, out)
 	}
 	want := []string{"director: Real server 10.0.0.11:80 of tcp 192.0.2.10:80 has failed: connection refused", "director: Service tcp 192.0.2.10:80 has regained quorum"}
-	if !slices.Equal(a.told, want) {
-		t.Errorf("told %q, want %q", a.told, want)
+	if !slices.Equal(a.notified, want) {
+		t.Errorf("told %q, want %q", a.notified, want)
 	}
 	for _, wrong := range []string{"web-1 is down", "{}", down + "{"} {
 		if status, out := crm(wrong, "lvs", "tell", "director"); status != 65 || !strings.Contains(out, "crm help lvs tell") {

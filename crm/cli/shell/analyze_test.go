@@ -20,8 +20,8 @@ func TestAnalyzeCountsOnlyNeededDevices(t *testing.T) {
 <resources><primitive id="web" class="ocf" provider="systole" type="Dummy"/>`+device("fence-a", hosts)+device("fence-b", "b")+`</resources>
 <constraints><rsc_location id="la" rsc="fence-a" node="a" score="-INFINITY"/><rsc_location id="lb" rsc="fence-b" node="b" score="-INFINITY"/></constraints>
 </configuration><status>`+node("a")+node("b")+`</status></cib>`)
-		if code, said, _ := onFile(t, file, "analyze failures"); code != want || strings.Contains(said, "No service stops") != (hosts != "b") {
-			t.Errorf("a device for %q: exit %d, want %d\n%s", hosts, code, want, said)
+		if code, output, _ := onFile(t, file, "analyze failures"); code != want || strings.Contains(output, "No service stops") != (hosts != "b") {
+			t.Errorf("a device for %q: exit %d, want %d\n%s", hosts, code, want, output)
 		}
 	}
 }

@@ -16,15 +16,15 @@ import (
 	"systole/crm/cli/commands"
 )
 
-// told is a cluster to which something happened.
-type told struct {
+// eventDaemon is a cluster to which something happened.
+type eventDaemon struct {
 	api.Backend
 	asked api.EventQuery
 }
 
 var three = time.Date(2026, 3, 9, 3, 0, 0, 0, time.Local)
 
-func (c *told) Events(_ context.Context, q api.EventQuery) ([]api.HistoryEvent, error) {
+func (c *eventDaemon) Events(_ context.Context, q api.EventQuery) ([]api.HistoryEvent, error) {
 	c.asked = q
 	if q.Node != "" || q.Resource != "" && q.Resource != "vip" && (q.Resource != "deleted" || !q.Since.IsZero()) {
 		return nil, nil
@@ -32,17 +32,17 @@ func (c *told) Events(_ context.Context, q api.EventQuery) ([]api.HistoryEvent, 
 	return []api.HistoryEvent{{ID: "4.0", Time: three.Add(time.Second), Text: "vip started on b"}, {ID: "5.0", Time: three, Text: "Node a is lost", Warning: true}}, nil
 }
 
-func (c *told) CIB(context.Context, bool) (api.CIBReply, error) {
+func (c *eventDaemon) CIB(context.Context, bool) (api.CIBReply, error) {
 	return api.CIBReply{Version: "0.1.0", XML: `<cib epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config/><nodes><node id="1" uname="quiet"/></nodes>
 <resources><primitive id="idle" class="lsb" type="idle"/></resources><constraints/></configuration><status/></cib>`}, nil
 }
 
-func (c *told) History(context.Context) ([]api.Change, error) {
+func (c *eventDaemon) History(context.Context) ([]api.Change, error) {
 	return []api.Change{{Version: "0.7.0", User: "root", Origin: "crm on a"}}, nil
 }
 
 func TestHistoryEvents(t *testing.T) {
-	cluster := &told{}
+	cluster := &eventDaemon{}
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)
 	if err != nil {

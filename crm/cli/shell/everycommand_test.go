@@ -23,7 +23,7 @@ const sparse = `<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" adm
 </resources><constraints/></configuration></cib>`
 
 // onFile runs a command on a file. It returns the status, what was printed, and the file.
-func onFile(t *testing.T, file, command string) (code int, said, doc string) {
+func onFile(t *testing.T, file, command string) (code int, output, doc string) {
 	t.Helper()
 	var out bytes.Buffer
 	env := map[string]string{"CIB_file": file, "CIB_shadow_dir": filepath.Dir(file), "HOME": filepath.Dir(file)}
@@ -73,9 +73,9 @@ var readings = []string{
 func TestSecondRunChangesNothing(t *testing.T) {
 	for _, use := range uses {
 		command, file := strings.ReplaceAll(use, "@", "g"), fileOf(t, sparse)
-		first, said, once := onFile(t, file, command)
-		if second, saidAgain, twice := onFile(t, file, command); first != 0 || second != 0 || once != twice {
-			t.Errorf("crm %s: status %d, then %d; the same CIB: %t\n%s%s", command, first, second, once == twice, said, saidAgain)
+		first, output, once := onFile(t, file, command)
+		if second, outputAgain, twice := onFile(t, file, command); first != 0 || second != 0 || once != twice {
+			t.Errorf("crm %s: status %d, then %d; the same CIB: %t\n%s%s", command, first, second, once == twice, output, outputAgain)
 		}
 	}
 }
@@ -87,11 +87,11 @@ func TestStrayWordsAreNoticed(t *testing.T) {
 			continue // another program judges the words, or any word is a name
 		}
 		command := strings.ReplaceAll(use, "@", "g") + " stray"
-		code, said, doc := onFile(t, fileOf(t, sparse), command)
-		warned := slices.Contains(readings, use) && strings.Contains(said, `ignoring unexpected argument "stray"`)
+		code, output, doc := onFile(t, fileOf(t, sparse), command)
+		warned := slices.Contains(readings, use) && strings.Contains(output, `ignoring unexpected argument "stray"`)
 		noticed := code == 64 || code == 105 || warned
 		if !noticed || doc != sparse {
-			t.Errorf("crm %s: status %d; the same CIB: %t\n%s", command, code, doc == sparse, said)
+			t.Errorf("crm %s: status %d; the same CIB: %t\n%s", command, code, doc == sparse, output)
 		}
 	}
 }
@@ -116,8 +116,8 @@ func TestSubstitutes(t *testing.T) {
 	file := fileOf(t, sparse)
 	for _, s := range crmshOnly {
 		for word := range strings.FieldsSeq(s.words) {
-			if code, said, _ := onFile(t, file, s.after+" "+word+" x"); code != 64 || !strings.Contains(said, stripBackticks(s.advice)) {
-				t.Errorf("crm %s %s: status %d\n%s", s.after, word, code, said)
+			if code, output, _ := onFile(t, file, s.after+" "+word+" x"); code != 64 || !strings.Contains(output, stripBackticks(s.advice)) {
+				t.Errorf("crm %s %s: status %d\n%s", s.after, word, code, output)
 			}
 		}
 	}

@@ -104,7 +104,7 @@ func TestWaitingIgnoresOldFailures(t *testing.T) {
 }
 
 // With -w the status is 0 only if the cluster has done what was asked for.
-func TestWaitingTellsTheOutcome(t *testing.T) {
+func TestWaitingReportsTheOutcome(t *testing.T) {
 	const fresh = `<primitive id="new" class="ocf" provider="systole" type="Dummy"/>`
 	for _, c := range []struct {
 		command   string

@@ -12,23 +12,23 @@ func TestAbbreviationsKeepTheirMeaning(t *testing.T) {
 		"cluster sta": "cluster status",
 		"re":          "resource", "con": "configure", "al": "alert", "resource rel": "resource reload", "template s": "template show",
 	} {
-		_, said, _ := onFile(t, file, "help "+short)
-		if !strings.Contains(said, "Usage: crm "+full) {
-			t.Errorf("crm %s is not crm %s: %s", short, full, said)
+		_, output, _ := onFile(t, file, "help "+short)
+		if !strings.Contains(output, "Usage: crm "+full) {
+			t.Errorf("crm %s is not crm %s: %s", short, full, output)
 		}
 	}
-	code, said, _ := onFile(t, file, "resource st p")
-	if code != 64 || !strings.Contains(said, "ambiguous") {
-		t.Errorf("crm resource st: status %d: %s", code, said)
+	code, output, _ := onFile(t, file, "resource st p")
+	if code != 64 || !strings.Contains(output, "ambiguous") {
+		t.Errorf("crm resource st: status %d: %s", code, output)
 	}
 }
 
 func TestHarmlessOptionsAreIgnored(t *testing.T) {
 	for _, options := range []string{"--display=uppercase", "--socket=none"} {
 		file := fileOf(t, sparse)
-		code, said, doc := onFile(t, file, options+" --cib-file "+file+" resource stop p")
-		if code != 0 || strings.Count(said, "WARNING: ignoring") != 1 || !strings.Contains(doc, "Stopped") {
-			t.Errorf("crm %s: status %d: %s", options, code, said)
+		code, output, doc := onFile(t, file, options+" --cib-file "+file+" resource stop p")
+		if code != 0 || strings.Count(output, "WARNING: ignoring") != 1 || !strings.Contains(doc, "Stopped") {
+			t.Errorf("crm %s: status %d: %s", options, code, output)
 		}
 	}
 }

@@ -13,18 +13,18 @@ import (
 	"systole/crm/api"
 )
 
-// attributeKeeper is a daemon that has only attributes.
-type attributeKeeper struct {
+// attributeDaemon is a daemon that has only attributes.
+type attributeDaemon struct {
 	api.Backend
 	updates chan api.AttrUpdate
 }
 
-func (attributeKeeper) Attrs(_ context.Context, node, name string) ([]api.Attr, error) {
+func (attributeDaemon) Attrs(_ context.Context, node, name string) ([]api.Attr, error) {
 	all := []api.Attr{{Node: "a", Name: "gw-1", Value: "1"}, {Node: "a", Name: "load", Value: "2"}, {Node: "b", Name: "load", Value: "3"}, {Node: "b", Name: "lsn", Value: "4"}}
 	return slices.DeleteFunc(all, func(a api.Attr) bool { return node != "" && a.Node != node || name != "" && a.Name != name }), nil
 }
 
-func (k attributeKeeper) UpdateAttr(_ context.Context, u api.AttrUpdate) error {
+func (k attributeDaemon) UpdateAttr(_ context.Context, u api.AttrUpdate) error {
 	k.updates <- u
 	return nil
 }
@@ -34,7 +34,7 @@ func TestAttrdUpdater(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := attributeKeeper{updates: make(chan api.AttrUpdate, 10)}
+	k := attributeDaemon{updates: make(chan api.AttrUpdate, 10)}
 	server := &http.Server{Handler: api.Handler{Backend: k, Access: api.Access{UID: os.Getuid()}}.Routes(), ConnContext: api.ConnContext}
 	go server.Serve(l)
 	defer server.Close()

@@ -19,19 +19,19 @@ import (
 	"systole/crm/service/secret"
 )
 
-// keeper is as much of a node as secrets need: a CIB and a vault.
-type keeper struct {
+// secretDaemon is as much of a node as secrets need: a CIB and a vault.
+type secretDaemon struct {
 	api.Backend
 	now *cib.CIB
 }
 
-func (*keeper) Status(context.Context) (api.Status, error) { return api.Status{}, nil }
+func (*secretDaemon) Status(context.Context) (api.Status, error) { return api.Status{}, nil }
 
-func (d *keeper) CIB(context.Context, bool) (api.CIBReply, error) {
+func (d *secretDaemon) CIB(context.Context, bool) (api.CIBReply, error) {
 	return api.CIBReply{XML: d.now.String(), Version: d.now.Version().String(), Linearizable: true}, nil
 }
 
-func (d *keeper) Propose(_ context.Context, p api.Proposal) (api.ProposeReply, error) {
+func (d *secretDaemon) Propose(_ context.Context, p api.Proposal) (api.ProposeReply, error) {
 	var ops []cib.Op
 	for _, o := range p.Operations {
 		data, err := cib.Parse([]byte(o.XML))
@@ -48,8 +48,8 @@ func (d *keeper) Propose(_ context.Context, p api.Proposal) (api.ProposeReply, e
 	return api.ProposeReply{Version: next.Version().String()}, nil
 }
 
-// newKeeper serves one on a socket, with the CIB of stories.
-func newKeeper(t *testing.T) (*keeper, *story) {
+// newSecretDaemon serves one on a socket, with the CIB of stories.
+func newSecretDaemon(t *testing.T) (*secretDaemon, *story) {
 	t.Helper()
 	first, err := cib.ParseCIB([]byte(twoNodes))
 	if err != nil {
@@ -61,7 +61,7 @@ func newKeeper(t *testing.T) (*keeper, *story) {
 	}
 	secrets := secret.NewServer(secret.ServerOptions{Vault: vault, Node: "a", Log: slog.New(slog.DiscardHandler),
 		Members: func() []cluster.Member { return []cluster.Member{{Name: "a"}} }})
-	d := &keeper{now: first}
+	d := &secretDaemon{now: first}
 	dir, err := os.MkdirTemp("", "api") // a short name: socket paths are bounded
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +79,7 @@ func newKeeper(t *testing.T) (*keeper, *story) {
 	return d, &story{t: t, env: map[string]string{"SYSTOLE_SOCKET": l.Addr().String(), "CRM_meta_on_node": "a"}}
 }
 
-func (d *keeper) parameter(t *testing.T, rsc, name string) string {
+func (d *secretDaemon) parameter(t *testing.T, rsc, name string) string {
 	t.Helper()
 	for nv := range cib.Pairs(d.now.FindID(rsc), "instance_attributes") {
 		if nv.Get("name") == name {
@@ -90,7 +90,7 @@ func (d *keeper) parameter(t *testing.T, rsc, name string) string {
 }
 
 func TestSecretStory(t *testing.T) {
-	d, s := newKeeper(t)
+	d, s := newSecretDaemon(t)
 	s.play(Cibsecret,
 		step{"", 64, "specify a command"},
 		step{"tell web p", 64, "not a command"},
@@ -119,7 +119,7 @@ func TestSecretStory(t *testing.T) {
 
 func TestWhiteSpaceAroundASecretIsReported(t *testing.T) {
 	set := func(input string) string {
-		_, s := newKeeper(t)
+		_, s := newSecretDaemon(t)
 		var errs strings.Builder
 		streams := &cli.IO{In: strings.NewReader(input), Out: io.Discard, Err: &errs, Env: func(name string) string { return s.env[name] }}
 		if code := Cibsecret(t.Context(), streams, []string{"set", "web", "passwd"}); code != 0 {
@@ -133,7 +133,7 @@ func TestWhiteSpaceAroundASecretIsReported(t *testing.T) {
 }
 
 func TestStash(t *testing.T) {
-	d, s := newKeeper(t)
+	d, s := newSecretDaemon(t)
 	s.play(Cibsecret,
 		step{"set web state x", 108, "cibsecret stash"},
 		step{"-C stash web state", 64, "cannot be used with -C"},
@@ -154,7 +154,7 @@ func TestStash(t *testing.T) {
 }
 
 func TestSecretsInAllSpellings(t *testing.T) {
-	d, s := newKeeper(t)
+	d, s := newSecretDaemon(t)
 	draft := clitext.NewDraft(d.now.Configuration())
 	err := draft.Load(`rsc_template t ocf:heartbeat:Dummy params state="lrm://" fake=plain
 primitive made @t

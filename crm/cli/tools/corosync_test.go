@@ -14,13 +14,13 @@ import (
 	"systole/crm/cli/tools"
 )
 
-// telling is a daemon that only has a status.
-type telling struct {
+// statusDaemon is a daemon that only has a status.
+type statusDaemon struct {
 	api.Backend
 	status api.Status
 }
 
-func (d telling) Status(context.Context) (api.Status, error) { return d.status, nil }
+func (d statusDaemon) Status(context.Context) (api.Status, error) { return d.status, nil }
 
 func TestQuorumtoolOnTheLastMachine(t *testing.T) {
 	for _, c := range []struct {
@@ -49,7 +49,7 @@ func askDaemon(t *testing.T, st api.Status, tool cli.Program, args string) (code
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := api.Handler{Backend: telling{status: st}, Access: api.Access{UID: os.Getuid()}}
+	h := api.Handler{Backend: statusDaemon{status: st}, Access: api.Access{UID: os.Getuid()}}
 	server := &http.Server{Handler: h.Routes(), ConnContext: api.ConnContext}
 	go server.Serve(l)
 	defer server.Close()

@@ -31,7 +31,7 @@ const (
 	aSilent = `uname="a" in_ccm="false" crmd="offline" join="down" expected="down"`
 )
 
-// Disks as drbdsetup tells them.
+// Disks as drbdsetup prints them.
 const (
 	diskWhole = "exists resource name:r0 role:Secondary\nexists device name:r0 minor:0 disk:UpToDate\nexists peer-device replication:Established peer-disk:UpToDate\nexists -\n"
 	diskAlone = "exists resource name:r0 role:Secondary\nexists device name:r0 minor:0 disk:UpToDate\nexists peer-device replication:Off peer-disk:DUnknown\nexists -\n"
@@ -159,7 +159,7 @@ func TestHolderGivesBack(t *testing.T) {
 
 // The side that has the hold loses this one again, and takes it again, while this one still believes that
 // the mirror is whole: the hold stays.
-func TestHoldTakenAnewIsNotGivenBack(t *testing.T) {
+func TestRetakenHoldIsNotReleased(t *testing.T) {
 	s := newSide(t, "a", twoSides, diskAlone)
 	s.fence(4, "")
 	s = newSide(t, "b", s.cib(), diskWhole)
@@ -173,7 +173,7 @@ func TestHoldTakenAnewIsNotGivenBack(t *testing.T) {
 	s.held("a")
 }
 
-// DRBD waits for its handler, and tells the other side nothing meanwhile. The agent wants to know when the hold is gone.
+// DRBD waits for its handler, and sends the peer nothing meanwhile. The agent wants to know when the hold is gone.
 func TestHandlerDoesNotKeepDRBD(t *testing.T) {
 	s := newSide(t, "a", twoSides, diskAlone)
 	s.fence(4, "")

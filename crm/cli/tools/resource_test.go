@@ -15,7 +15,7 @@ func TestResourceQueries(t *testing.T) {
 		step{"-A -r idle", 0, "Resources idle is colocated with:\n  * web (score=10, id=near)\n"},
 		step{"-W -r nothing", 105, "Resource 'nothing' not found"},
 		step{"-W", 64, "specify the resource with -r"},
-		step{"-r web -g colour", 0, ""}, // as Pacemaker 2.1.5: said on standard error only
+		step{"-r web -g colour", 0, ""}, // as Pacemaker 2.1.5: printed on standard error only
 	)
 }
 

@@ -11,10 +11,10 @@ import (
 	"systole/crm/cli/tools"
 )
 
-func (telling) ConfirmFence(context.Context, string) error { return nil }
+func (statusDaemon) ConfirmFence(context.Context, string) error { return nil }
 
 // Fence has a device whose password is sesame.
-func (telling) Fence(_ context.Context, r api.FenceRequest) (api.FenceEvent, error) {
+func (statusDaemon) Fence(_ context.Context, r api.FenceRequest) (api.FenceEvent, error) {
 	if r.Correction != nil && r.Correction.Secrets["password"] != "sesame" {
 		return api.FenceEvent{}, fmt.Errorf("%s: no login at %s", r.Correction.Device, r.Correction.Params["ip"])
 	}

@@ -22,7 +22,7 @@ func TestConfirmAnswersOnlyPeople(t *testing.T) {
 	var out bytes.Buffer
 	code := StonithAdmin(t.Context(), &cli.IO{Out: &out, Err: terminal, Env: func(name string) string { return s.env[name] }}, []string{"--confirm", "a"})
 	fmt.Fprintln(terminal) // so that there is a line to read in any case
-	if said, _ := bufio.NewReader(screen).ReadString('\n'); code != 0 || out.Len() > 0 || !strings.Contains(said, "Node a is now recorded as powered off.") {
-		t.Errorf("on a terminal: exit %d, %q, %q", code, &out, said)
+	if output, _ := bufio.NewReader(screen).ReadString('\n'); code != 0 || out.Len() > 0 || !strings.Contains(output, "Node a is now recorded as powered off.") {
+		t.Errorf("on a terminal: exit %d, %q, %q", code, &out, output)
 	}
 }

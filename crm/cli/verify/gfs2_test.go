@@ -19,7 +19,7 @@ func TestNeedsOfGFS2(t *testing.T) {
 		apart + "order o Mandatory: dlms fss\n":                         "no-quorum-policy=freeze",
 		both + "group g dlm fs\nclone c g\nproperty stonith-enabled=no": "GFS2 needs fencing",
 	} {
-		got := said(t, text, func(f Finding) bool { return strings.Contains(f.Msg, "GFS2") })
+		got := matchingFindings(t, text, func(f Finding) bool { return strings.Contains(f.Msg, "GFS2") })
 		if want == "" && got != nil || want != "" && (len(got) != 1 || !strings.Contains(got[0], want)) {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}

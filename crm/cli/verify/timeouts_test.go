@@ -19,7 +19,7 @@ func slowAgent(context.Context, resources.AgentID) (*resources.Metadata, error) 
 	}}, nil
 }
 
-// Each case says what the warning tells people to write; "" means that there is no warning.
+// Each case says what the warning recommends; "" means that there is no warning.
 func TestTimeouts(t *testing.T) {
 	const (
 		ops  = " op start timeout=60s op stop timeout=120s op monitor interval=10s timeout=30s"

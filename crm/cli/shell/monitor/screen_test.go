@@ -79,8 +79,8 @@ var play = map[string]func(*Snapshot){
 	},
 }
 
-// said is what directors say; any text may be somebody's.
-var said = map[string]DirectorsPolled{
+// directorReplies holds the replies of directors; any text may be somebody's.
+var directorReplies = map[string]DirectorsPolled{
 	"two": {Nodes: []api.NodeDirectors{
 		{Node: "beta", Directors: []control.Status{{Resource: "lvs", Role: control.Standby, Services: []director.Virtual{{Servers: []director.Server{{State: director.StateDown}}}}}}},
 		{Node: "alpha", Directors: []control.Status{{Resource: "lvs", Role: control.Active, Services: []director.Virtual{{
@@ -97,7 +97,7 @@ var said = map[string]DirectorsPolled{
 // TestScreens plays what happens, and compares the screens. The commands are:
 //
 //	cluster CIB [play=(NAME,…)]   the cluster answers
-//	directors NAME                they answer, as in said
+//	directors NAME                they answer, as in directorReplies
 //	away MESSAGE                  it does not
 //	wait DURATION                 time passes
 //	key KEY…                      keys are pressed; what is asked for is printed
@@ -122,7 +122,7 @@ func TestScreens(t *testing.T) {
 				}
 				m, effects = m.Update(Polled{f, now})
 			case "directors":
-				m, effects = m.Update(said[d.CmdArgs[0].Key])
+				m, effects = m.Update(directorReplies[d.CmdArgs[0].Key])
 			case "away":
 				m, effects = m.Update(PollFailed{strings.TrimSpace(d.Input), now})
 			case "wait":

@@ -375,7 +375,7 @@ func TestShadow(t *testing.T) {
 	}
 }
 
-// What is wrong is said where crmsh looks for it, and in proportion to -V.
+// What is wrong is printed where crmsh looks for it, and in proportion to -V.
 func TestVerifySays(t *testing.T) {
 	for argv, want := range map[string]string{
 		"crm_verify -x broken.xml":      "broken.xml:18: element primitive: validity error : the id \"p\" is used both here",

@@ -52,7 +52,7 @@ func (p *play) run(want int, stdin, line string) (out, errs string) {
 }
 
 // setup is a table with one of everything; the listings in testdata are what
-// Debian's ipvsadm 1.31 prints of it (integration/lab/lvstools compares anew).
+// Debian's ipvsadm 1.31 prints of it (integration/lab/lvstools repeats the comparison).
 const setup = `
 -A -t 192.0.2.10:80 -s wrr -p 50
 -a -t 192.0.2.10:80 -r 10.0.0.11:80 -g -w 3 -x 100 -y 50

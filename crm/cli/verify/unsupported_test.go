@@ -9,8 +9,8 @@ import (
 	"systole/crm/clitext"
 )
 
-// said are the findings about a configuration of three nodes that are such, without asking agents.
-func said(t *testing.T, text string, such func(Finding) bool) (found []string) {
+// matchingFindings are the findings about a configuration of three nodes that are such, without asking agents.
+func matchingFindings(t *testing.T, text string, such func(Finding) bool) (found []string) {
 	t.Helper()
 	d := clitext.NewDraft(nil)
 	if err := d.Load("node a\nnode b\nnode third\nprimitive pdu stonith:fence_pdu\nprimitive d Dummy\n"+text+"\n", clitext.LoadUpdate); err != nil {
@@ -40,7 +40,7 @@ func TestAbilities(t *testing.T) {
 		{"notified unit", "primitive x systemd:nginx\nclone c x meta notify=true", []string{"warning: x: notify=true has no effect"}},
 		{"migrating unit", "primitive x systemd:nginx meta allow-migrate=true", []string{"warning: x: allow-migrate=true is set, but systemd:nginx is not an OCF agent"}},
 	} {
-		if got := said(t, tt.text, func(Finding) bool { return true }); !slices.EqualFunc(got, tt.want, strings.HasPrefix) {
+		if got := matchingFindings(t, tt.text, func(Finding) bool { return true }); !slices.EqualFunc(got, tt.want, strings.HasPrefix) {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}
@@ -81,7 +81,7 @@ func TestForeign(t *testing.T) {
 		"primitive x systemd:corosync-qdevice":                                                       "delete",
 		"primitive x Filesystem params fstype=xfs\nprimitive y systemd:remote":                       "",
 	} {
-		got := said(t, text, func(f Finding) bool { return f.Foreign })
+		got := matchingFindings(t, text, func(f Finding) bool { return f.Foreign })
 		if remedy == "" && got != nil || remedy != "" && (len(got) != 1 || !strings.Contains(got[0], remedy)) {
 			t.Errorf("%s: %q, want %q", text, got, remedy)
 		}

@@ -16,7 +16,7 @@ func TestRepeatedNamesAndUtilization(t *testing.T) {
 		"tag t d pdu d":                                            {"warning: t: d is listed twice"},
 		"location l { d pdu d } 5: a":                              {"warning: l: d is listed twice"},
 	} {
-		if got := said(t, text, func(Finding) bool { return true }); !slices.EqualFunc(got, want, strings.HasPrefix) {
+		if got := matchingFindings(t, text, func(Finding) bool { return true }); !slices.EqualFunc(got, want, strings.HasPrefix) {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
 	}

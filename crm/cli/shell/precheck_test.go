@@ -11,7 +11,7 @@ import (
 	"systole/crm/view/readiness"
 )
 
-func TestObstaclesAskWarnOrRefuse(t *testing.T) {
+func TestBlockersAskWarnOrRefuse(t *testing.T) {
 	const script = ""
 	for _, want := range []struct {
 		weight  readiness.Weight
@@ -24,18 +24,18 @@ func TestObstaclesAskWarnOrRefuse(t *testing.T) {
 		{readiness.Fatal, "y", false},
 		{readiness.Fatal, script, true},
 	} {
-		var said strings.Builder
+		var output strings.Builder
 		c := Call{Shell: &Shell{}, Flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
-		c.IO = &cli.IO{Err: &said}
+		c.IO = &cli.IO{Err: &output}
 		if want.answer != script {
 			c.prompter = func(string) (string, error) { return want.answer, nil }
 		}
 		err := c.confirmOrRefuse(t.Context(), []readiness.Obstacle{{Weight: want.weight, Text: "the reason"}})
 		if err != nil {
-			said.WriteString(err.Error())
+			output.WriteString(err.Error())
 		}
-		if (exit.Of(err) == exit.Unsafe) != want.refused || strings.Count(said.String(), "the reason") != 1 {
-			t.Errorf("%+v: %v; it said %q", want, err, &said)
+		if (exit.Of(err) == exit.Unsafe) != want.refused || strings.Count(output.String(), "the reason") != 1 {
+			t.Errorf("%+v: %v; it said %q", want, err, &output)
 		}
 	}
 }
