@@ -107,9 +107,9 @@ func ResourceAttr(tag, rsc, name string) Attr {
 	return Attr{Tag: tag, Name: name, Default: rsc + "-" + tag}
 }
 
-// Put sets an attribute of an owner in root so that it takes effect on the node on, which may be nil.
-func Put(root, owner *cib.Element, a Attr, value string, on effective.Attributes, now time.Time) *cib.Element {
-	changed, _, _ := Set(owner, a.Target(effective.Read(root, now), owner, on), value)
+// Put sets an attribute of an owner in root so that it takes effect on node, which may be nil.
+func Put(root, owner *cib.Element, a Attr, value string, node effective.Attributes, now time.Time) *cib.Element {
+	changed, _, _ := Set(owner, a.Target(effective.Read(root, now), owner, node), value)
 	return With(root, owner, changed)
 }
 

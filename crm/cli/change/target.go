@@ -9,13 +9,15 @@ import (
 )
 
 // This file decides where to write an attribute. An object can have several sets of attributes (<nvpair> elements),
-// with rules and scores, so a value written to the wrong set would have no effect.
+// with rules and scores, so a value written to the wrong set would have no effect. For example, if a set with score 10
+// already has target-role=Stopped, "crm resource start" must change that nvpair, and not add one to the default set.
 
-// InForce returns a with Set and ID naming the owner's nvpair that is in effect on the node on. It returns a unchanged,
-// and false, if that value is unset or inherited, or if a already names a set or an nvpair.
-func (a Attr) InForce(v *effective.View, owner *cib.Element, on effective.Attributes) (Attr, bool) {
-	set, pair := v.Origin(owner, a.Tag, a.Name, on)
-	if a.Set != "" || a.ID != "" || pair == nil || pair.Get("id-ref") != "" || !slices.Contains(owner.Children(), set) || a.mustAvoid(v, set) {
+// InForce narrows the selector to the owner's own nvpair that is in effect on a node, which may be nil. It returns the
+// selector unchanged, and false, if the value is unset or inherited, or if the selector already names a location.
+func (a Attr) InForce(v *effective.View, owner *cib.Element, node effective.Attributes) (Attr, bool) {
+	set, pair := v.Origin(owner, a.Tag, a.Name, node)
+	isOwn := pair != nil && pair.Get("id-ref") == "" && slices.Contains(owner.Children(), set)
+	if a.Set != "" || a.ID != "" || !isOwn || a.mustAvoid(v, set) {
 		return a, false
 	}
 	a.Set, a.ID = set.ID(), pair.ID()
@@ -35,17 +37,18 @@ func (a Attr) mustAvoid(v *effective.View, set *cib.Element) bool {
 	return false
 }
 
-// Target returns a with the location at which [Set] takes effect on a node: the nvpair that is in effect, or else a set
-// without a rule that overrides all others. A value from a template or an id-ref is overridden, never edited, because
-// other objects share it. If a already names a set or an nvpair, that location stays.
-func (a Attr) Target(v *effective.View, owner *cib.Element, on effective.Attributes) Attr {
+// Target narrows the selector to the location at which [Set] takes effect on a node: the nvpair that is in effect, or
+// else a set without a rule that overrides all others. A value from a template or an id-ref is overridden, never
+// edited, because other objects share it. A set or nvpair that the caller has named is kept.
+func (a Attr) Target(v *effective.View, owner *cib.Element, node effective.Attributes) Attr {
 	a.config = v.Config.Source
-	if at, own := a.InForce(v, owner, on); own || a.Set != "" || a.ID != "" {
+	if at, own := a.InForce(v, owner, node); own || a.Set != "" || a.ID != "" {
 		return at
 	}
 	at := a
-	if overriding, _ := v.Origin(owner, a.Tag, a.Name, on); overriding != nil && score.ParseOr(overriding.Get("score"), 0) > 0 {
-		at.score = overriding.Get("score") // of equal scores the later set wins
+	current, _ := v.Origin(owner, a.Tag, a.Name, node)
+	if current != nil && score.ParseOr(current.Get("score"), 0) > 0 {
+		at.score = current.Get("score") // of equal scores the later set wins
 	}
 	// Try the default ID, then with "-1" appended, until it is unused or names a set in which the value would win.
 	for at.Set = a.Default; ; at.Set += "-1" {
@@ -55,7 +58,7 @@ func (a Attr) Target(v *effective.View, owner *cib.Element, on effective.Attribu
 		}
 		if set != nil && set.Name() == a.Tag && set.Child("rule") == nil {
 			trial, _, _ := Set(owner, at, "any value")
-			if winner, own := a.InForce(v, trial, on); own && winner.Set == at.Set {
+			if winner, own := a.InForce(v, trial, node); own && winner.Set == at.Set {
 				return at
 			}
 		}

@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// This file prints "crm help", from the fields of each [Command].
+
 const firstSteps = `Something is wrong?  Run "crm health".
 New here?            Run "crm cluster init --start", join the other machine as
                      it says, and choose a service from "crm template list".

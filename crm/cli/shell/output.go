@@ -180,7 +180,8 @@ func normalizeForJSON(v reflect.Value) reflect.Value {
 				out.Field(i).Set(normalizeForJSON(v.Field(i)))
 			}
 		}
-		if name, value := out.FieldByName("Name"), out.FieldByName("Value"); name.IsValid() && value.IsValid() && name.Kind() == reflect.String && value.Kind() == reflect.String {
+		name, value := out.FieldByName("Name"), out.FieldByName("Value")
+		if name.Kind() == reflect.String && value.Kind() == reflect.String {
 			value.Set(masked(name.String(), value))
 		}
 	}

@@ -44,9 +44,9 @@ type Shell struct {
 // settings holds the global options of crm (see [globalFlags]). "crm options" changes force, wait and sorted for a session.
 type settings struct {
 	force, wait, dryRun  bool
-	file, shadow, socket string
+	file, shadow, socket string // -f, -c and --socket
 	cibFile              string
-	sorted               bool
+	sorted               bool // "configure show" sorts the objects
 	version              bool
 }
 

@@ -6,6 +6,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// This file declares the shell's own commands, with their help texts. Each entry names the function that implements it.
+
 // Levels holds the subcommands that other packages declare, for [Tree]. Tree appends "ticket" to Site.
 type Levels struct {
 	Cluster, Template, Site, LVS []*Command

@@ -16,6 +16,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file implements crm_resource --wait and --restart.
+
 // wait waits until the cluster has nothing to do.
 func (a *resourceCall) wait(p *program) error {
 	client, err := p.src.Client()
@@ -41,32 +43,32 @@ type temporaryStop struct {
 	apply, revert func(root *cib.Element) (*cib.Element, error)
 }
 
-// restart implements crm_resource --restart. It stops the resource through the configuration, waits, and undoes that.
+// restart stops the resource through a configuration change, waits, and then undoes the change.
 func (a *resourceCall) restart(p *program) error {
 	_, s, r, err := a.target(p)
 	if err != nil {
 		return err
 	}
-	here := a.running(s)
+	active := a.running(s)
 	switch {
-	case here == 0 && a.node != "":
+	case active == 0 && a.node != "":
 		return exit.Errorf(exit.NoSuch, "%s is not running on %s and so cannot be restarted there", a.resource, a.node)
-	case here == 0:
+	case active == 0:
 		return exit.Errorf(exit.NoSuch, "%s is not running and so cannot be restarted", a.resource)
 	}
 	if _, err := p.src.Client(); err != nil {
 		return err
 	}
-	h, top := stopByTargetRole(p, r.BaseID), &s.Resources[s.Top(r.Index)]
+	stop, top := stopByTargetRole(p, r.BaseID), &s.Resources[s.Top(r.Index)]
 	if st, ok := p.src.WaitingPair(p.Ctx); ok { // in a split pair, a stop affects only this node, and a ban is refused
 		a.node = cmp.Or(a.node, st.Node)
 		if a.node != st.Node {
 			return exit.Errorf(exit.Quorum, "%s cannot be restarted on %s. %s", a.resource, a.node, st.Pair.Sentence)
 		}
 	} else if a.node != "" && (top.Kind == model.Clone || top.Kind == model.Bundle) {
-		h = stopByBan(top.ID, a.node)
+		stop = stopByBan(top.ID, a.node)
 	}
-	if _, _, err := p.src.Update(p.Ctx, source.Change{Client: "crm_resource"}, h.apply); err != nil {
+	if _, _, err := p.src.Update(p.Ctx, source.Change{Client: "crm_resource"}, stop.apply); err != nil {
 		return err
 	}
 	p.Printf("Waiting for %s to stop\n", a.resource)
@@ -77,16 +79,16 @@ func (a *resourceCall) restart(p *program) error {
 		return ""
 	})
 	// The resource must never be left stopped, even if the wait has failed or was interrupted.
-	_, _, endErr := p.src.Update(context.WithoutCancel(p.Ctx), source.Change{Client: "crm_resource"}, h.revert)
-	if err != nil || endErr != nil {
-		return errors.Join(endErr, err)
+	_, _, revertErr := p.src.Update(context.WithoutCancel(p.Ctx), source.Change{Client: "crm_resource"}, stop.revert)
+	if err != nil || revertErr != nil {
+		return errors.Join(revertErr, err)
 	}
 	p.Printf("Waiting for %s to start again\n", a.resource)
 	return a.await(p, "start again", func(now *status.Status) string { return a.notRestarted(s, now, top.ID) })
 }
 
 // running counts the active primitives of the resource: those on the node, if one is named.
-func (a *resourceCall) running(s *status.Status) (here int) {
+func (a *resourceCall) running(s *status.Status) (active int) {
 	for i := range s.Resources {
 		r := &s.Resources[i]
 		if r.Kind != model.Primitive || !partOf(s, r, a.resource) {
@@ -94,15 +96,15 @@ func (a *resourceCall) running(s *status.Status) (here int) {
 		}
 		for _, n := range r.Active {
 			if a.node == "" || s.Nodes[n].Name == a.node {
-				here++
+				active++
 			}
 		}
 	}
-	return here
+	return active
 }
 
-// notRestarted names a primitive of which fewer instances work than before the restart; "" if there is none. The other members of the
-// group count too, because the restart has stopped those that come later.
+// notRestarted returns a primitive that has fewer healthy instances than before the restart, or "". It covers the whole
+// top-level resource, because a restart also stops the later members of a group.
 func (a *resourceCall) notRestarted(before, after *status.Status, top string) (id string) {
 	for i := range before.Resources {
 		r := &before.Resources[i]
@@ -147,12 +149,12 @@ func (a *resourceCall) await(p *program, what string, lagging func(*status.Statu
 
 // stopByTargetRole sets target-role=Stopped on a resource, and on each member that has its own target-role.
 func stopByTargetRole(p *program, id string) temporaryStop {
-	type former struct {
+	type savedRole struct {
 		owner string
 		at    change.Attr
 		had   []change.Found
 	}
-	var changed []former
+	var changed []savedRole
 	return temporaryStop{
 		apply: func(root *cib.Element) (*cib.Element, error) {
 			changed = nil // the edit may be tried again
@@ -163,7 +165,7 @@ func stopByTargetRole(p *program, id string) temporaryStop {
 			for _, id := range append(overriding(effective.Read(root, p.now), e, "meta_attributes", "target-role"), id) {
 				owner, _ := change.Resource(root, id)
 				at := change.ResourceAttr("meta_attributes", id, "target-role").Target(effective.Read(root, p.now), owner, nil)
-				changed = append(changed, former{id, at, change.Find(owner, at)})
+				changed = append(changed, savedRole{id, at, change.Find(owner, at)})
 				next, _, _ := change.Set(owner, at, "Stopped")
 				root = change.With(root, owner, next)
 			}

@@ -10,7 +10,9 @@ import (
 	"systole/crm/status"
 )
 
-// getParameter implements crm_resource --get-parameter: it prints the effective value of a parameter or attribute.
+// This file prints the values of a resource for crm_resource --get-parameter and --get-property.
+
+// getParameter prints the effective value of a parameter, meta attribute or utilization attribute.
 func (a *resourceCall) getParameter(p *program, name string) error {
 	c, s, err := p.state()
 	if err != nil {

@@ -37,6 +37,7 @@ func (c *checker) cycles() {
 	}
 }
 
+// orders builds the graph from the containers and from the order constraints of the given kinds.
 func (c *checker) orders(kinds ...string) orders {
 	g := orders{}
 	for _, e := range c.order {
@@ -87,7 +88,8 @@ func (c *checker) addContainerEdges(g orders, e *cib.Element) {
 
 func (c *checker) addConstraintEdges(g orders, e *cib.Element) {
 	link := func(first, firstAction, then, thenAction string) {
-		if first != then || first == e.Get("first") && then == e.Get("then") { // a tag may include the other side, which then waits only for the rest
+		// A tag may include the other side. A resource is ordered after itself only if it is named on both sides.
+		if first != then || first == e.Get("first") && then == e.Get("then") {
 			g.add(step{first, firstAction, true}, step{then, thenAction, false}, e.ID())
 		}
 	}
@@ -100,7 +102,7 @@ func (c *checker) addConstraintEdges(g orders, e *cib.Element) {
 		}
 		return
 	}
-	var before []string
+	var before []string // the members of the previous set that the next set waits for
 	beforeAction := ""
 	for set := range e.Each("resource_set") {
 		var members []string

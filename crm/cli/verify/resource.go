@@ -15,7 +15,9 @@ import (
 	"systole/resources"
 )
 
-// resources checks every primitive against its agent, and meta attributes.
+// This file checks each primitive against its agent's metadata: parameters, operations and meta attributes.
+
+// resources runs the checks of this file on all resources. agents may be nil.
 func (c *checker) resources(ctx context.Context, agents Agents) {
 	c.attributes("rsc_defaults", "meta attribute", c.view.Config.ResourceDefaults, options.MetaAttributes())
 	c.attributes("op_defaults", "operation attribute", c.view.Config.OpDefaults, options.OperationAttributes())

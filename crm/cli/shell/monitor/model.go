@@ -130,7 +130,8 @@ func (m Model) Update(e Event) (Model, []Effect) {
 		if !m.unreachableSince.IsZero() {
 			m.message = ""
 		}
-		m.now, m.snapshot, m.polledAt, m.unreachableSince, m.unreachableReason = e.At, e.Snapshot, e.At, time.Time{}, ""
+		m.now, m.snapshot, m.polledAt = e.At, e.Snapshot, e.At
+		m.unreachableSince, m.unreachableReason = time.Time{}, ""
 		m.fixSelection()
 		return m.pollDirectors()
 	case DirectorsPolled:

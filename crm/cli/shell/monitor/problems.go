@@ -29,6 +29,7 @@ func (m Model) problems(width, height int) []Line {
 	// The remedy comes before the cause and the other incidents when lines are scarce.
 	cause, remedy := causeAndRemedy(all[0], width, height-len(out)-min(len(others), 1))
 	room := height - len(out) - len(remedy)
+	// The other incidents leave noticeLines for the cause, but get one line if there is any room.
 	listed := min(len(others), othersShown, max(room-noticeLines, min(room, 1)))
 	if cause != "" {
 		out = append(out, styled(Plain, clipped("  "+cause, width, room-listed))...)
@@ -49,15 +50,15 @@ func (m Model) problems(width, height int) []Line {
 func causeAndRemedy(in incident.Incident, width, height int) (cause string, remedy []string) {
 	root := in.Causes[0]
 	advice := incident.AdviceOn(root)
-	first := 0
+	remedyAt := 0 // the sentences before it describe the cause
 	if root.Remedy != "" {
-		first = len(advice.Sentences) - 1
+		remedyAt = len(advice.Sentences) - 1
 	}
 	if root.ID() != in.ID() {
 		cause = root.Summary + ". "
 	}
-	cause = strings.TrimSpace(cause + strings.Join(advice.Sentences[:first], " "))
-	text := "  " + strings.Join(advice.Sentences[first:], " ")
+	cause = strings.TrimSpace(cause + strings.Join(advice.Sentences[:remedyAt], " "))
+	text := "  " + strings.Join(advice.Sentences[remedyAt:], " ")
 	whole := slices.Concat(wrap(text, width), wrap("  "+advice.Place, width), wrap("      "+advice.Command, width))
 	if advice.Command == "" || len(whole) > height {
 		return cause, clipped(text, width, height)

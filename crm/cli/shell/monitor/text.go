@@ -14,7 +14,7 @@ type Style uint8
 const (
 	Plain    Style = iota
 	Quiet          // headings, and what is as it should be
-	Good           // runs
+	Good           // a resource runs, or a node is online
 	Warning        // the services run, but something is wrong
 	Alert          // a service is down, or may be
 	Selected       // the resource or node that keys act on

@@ -14,6 +14,8 @@ import (
 	"systole/agents/ipvs/table"
 )
 
+// This file parses and validates a command line of ipvsadm. It never touches the kernel.
+
 // command is a parsed command line of ipvsadm. Which fields are set depends on do.
 type command struct {
 	do      verb
@@ -150,7 +152,7 @@ func split(args []string) (given []givenOption, rest []string, err error) {
 				} else {
 					attached = ""
 				}
-				if o.takes == optionalValue && rest != "" { // more letters follow: no value
+				if o.takes == optionalValue && rest != "" { // more option letters follow, so there is no value
 					given = append(given, givenOption{o, ""})
 					continue
 				}

@@ -171,5 +171,5 @@ func (r *request) complete(s *sections) error {
 	}
 	r.options.Show = s.apply(defaults)
 	r.options.BansPrefix, r.options.FencingFull = s.bans, s.full
-	return s.err
+	return nil
 }

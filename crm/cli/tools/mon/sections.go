@@ -8,29 +8,27 @@ import (
 )
 
 // sections records the options that show or hide sections of crm_mon's output. They are applied in command-line order
-// once the output format, and thus the default, is known. The methods named …Flag return pflag values that append to
-// it.
+// once the output format, and thus the default, is known. The methods named …Flag return pflag values for them.
 type sections struct {
-	steps []func(now, defaults display.Show) display.Show
+	steps []func(shown, defaults display.Show) display.Show
 	bans  string // the ID prefix of the bans to show
 	full  bool   // show every fencing event
-	err   error
 }
 
-func add(show display.Show) func(now, _ display.Show) display.Show {
-	return func(now, _ display.Show) display.Show { return now | show }
+func add(show display.Show) func(shown, _ display.Show) display.Show {
+	return func(shown, _ display.Show) display.Show { return shown | show }
 }
 
-func remove(show display.Show) func(now, _ display.Show) display.Show {
-	return func(now, _ display.Show) display.Show { return now &^ show }
+func remove(show display.Show) func(shown, _ display.Show) display.Show {
+	return func(shown, _ display.Show) display.Show { return shown &^ show }
 }
 
 func (s *sections) apply(defaults display.Show) display.Show {
-	now := defaults
+	shown := defaults
 	for _, step := range s.steps {
-		now = step(now, defaults)
+		shown = step(shown, defaults)
 	}
-	return now
+	return shown
 }
 
 // Set, String and Type make the collection the value of --include.
@@ -55,7 +53,7 @@ func (s *sections) each(list string, include bool) error {
 		case name == "none", name == "all":
 			s.steps = append(s.steps, remove(display.ShowAll))
 		case (name == "default" || name == "defaults") && include:
-			s.steps = append(s.steps, func(now, defaults display.Show) display.Show { return now | defaults })
+			s.steps = append(s.steps, func(shown, defaults display.Show) display.Show { return shown | defaults })
 		case known && include:
 			s.steps = append(s.steps, add(show))
 		case known:

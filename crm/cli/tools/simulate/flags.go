@@ -14,12 +14,12 @@ import (
 
 // request is the parsed command line of crm_simulate. The help texts in [parse] describe the fields.
 type request struct {
-	ignored   []string // parts of the command line
+	ignored   []string // arguments without effect, for a warning
 	live      bool
 	file      string // -x; "-" is standard input
 	pipe      bool
-	run       bool // schedule
-	execute   bool // and carry the transition out
+	run       bool // run the scheduler
+	execute   bool // also simulate the execution of its plan
 	inPlace   bool
 	at        string // -t as given; "" for none
 	changes   []simulate.Change
