@@ -22,29 +22,32 @@ import (
 	"systole/crm/problem"
 )
 
-// Wish is something that a person wants done. What a deed needs not is left out.
+// This file implements the console's buttons. Each action is a crm command that runs in the signed-in user's name, so
+// the daemon's access lists decide whether it is allowed. The browser can choose only from a fixed table of commands.
+
+// Request is an action that a console user has asked for. Fields that the action does not use are empty.
 type Wish struct {
-	Do       string `json:"do"`
+	Do       string `json:"do"` // a key of actions, or "confirm"
 	Resource string `json:"resource,omitempty"`
 	Node     string `json:"node,omitempty"`
 	Version  string `json:"version,omitempty"` // of the configuration
 }
 
-// Places for the parts of a wish in the commands below.
+// These placeholders in actions are replaced with the fields of a [Request].
 const (
 	theResource = "RESOURCE"
 	theNode     = "NODE"
 	theVersion  = "VERSION"
 )
 
-// confirm is the deed that tells the cluster that a node is off. It goes to the daemon directly, because "crm node clearstate"
-// does something else to a node that answers.
+// confirm is the action that confirms that a node is off. It goes to the daemon directly, because "crm node clearstate"
+// does something else to a node that responds.
 const (
 	confirm        = "confirm"
 	confirmCommand = "stonith_admin --confirm "
 )
 
-// deeds are all else that the page can change, each as the command of crm that does it.
+// actions maps every other action of the page to the arguments of crm.
 var deeds = map[string][]string{
 	"move":        {"resource", "move", theResource, theNode},
 	"clear":       {"resource", "clear", theResource},
@@ -61,7 +64,7 @@ var deeds = map[string][]string{
 	"rollback":    {"configure", "rollback", theVersion},
 }
 
-// wishFor is the command that a problem recommends, as a wish; nil if the console cannot run it.
+// requestFor returns the action that a problem recommends, or nil if the console cannot run it.
 func wishFor(p problem.Problem) *Wish {
 	switch p.Fix.Action {
 	case problem.Confirm:
@@ -76,8 +79,8 @@ func wishFor(p problem.Problem) *Wish {
 
 var versionShape = regexp.MustCompile(`^[0-9]+\.[0-9]+(\.[0-9]+)?$`)
 
-// args are the command of a wish. Only what the person sees in the cluster can be named, so
-// that nothing becomes an option or another command.
+// args returns the crm arguments for a request. It accepts only resources and nodes that the user can see in the CIB,
+// so that no value can become an option or another command.
 func (w Wish) args(root *cib.Element) ([]string, error) {
 	deed, known := deeds[w.Do]
 	if !known {
@@ -106,20 +109,20 @@ func (w Wish) args(root *cib.Element) ([]string, error) {
 	return args, nil
 }
 
-// Answer is what crm says of a wish, before or after it is done.
+// Answer is a crm command with its output, for a preview or a completed action.
 type Answer struct {
 	Command string   `json:"command"`
 	Lines   []string `json:"lines"`
 }
 
-// asking is a wish that fits the cluster as the person sees it.
+// checkedRequest is a request that is valid for the cluster as the user sees it.
 type asking struct {
 	Wish
 	seen sight
 	args []string // of crm; none for a confirmation
 }
 
-// wish reads and checks the wish of a request.
+// readRequest decodes and validates the body of an HTTP request.
 func (s *Server) wish(r *http.Request) (a asking, err error) {
 	if err := json.NewDecoder(r.Body).Decode(&a.Wish); err != nil {
 		return a, errors.New("the request is not valid; reload the page")
@@ -146,8 +149,8 @@ func (a asking) command() string {
 	return "crm " + strings.Join(a.args, " ")
 }
 
-// permitted says whether the person's roles allow a wish, so that the page offers nothing that they do not. The daemon
-// judges a dry run of it. A refusal for another reason does not count, because the person should be able to read that reason.
+// permitted reports whether the user's roles allow an action, so that the page can hide its button. It asks the daemon
+// for a dry run. A refusal for any other reason counts as permitted, so that the user gets to read that reason.
 func (s *Server) permitted(r *http.Request, _ *session) (any, error) {
 	a, err := s.wish(r)
 	switch {
@@ -164,7 +167,7 @@ func (s *Server) permitted(r *http.Request, _ *session) (any, error) {
 	}
 	_, err = s.crm(r.Context(), append([]string{"--dry-run"}, a.args...)...)
 	if code := int(exit.Of(err)); slices.Contains([]int{api.CodeQuorum, api.CodeNoDC, api.CodeNotConnected, api.CodeTimeout}, code) {
-		return nil, err // nobody has judged it
+		return nil, err // the permission was not checked
 	}
 	return exit.Of(err) != exit.InsufficientPriv, nil
 }
@@ -194,11 +197,11 @@ func (s *Server) foresee(ctx context.Context, a asking) (string, error) {
 		return plan, err
 	}
 	now := fmt.Sprintf("%s.%s", root.Get("admin_epoch"), root.Get("epoch"))
-	changes, err := s.crm(ctx, "configure", "diff", now, a.Version) // people go back for what is written there
+	changes, err := s.crm(ctx, "configure", "diff", now, a.Version) // a rollback's preview also shows the differences
 	return changes + plan, err
 }
 
-// act does it, in the person's name.
+// act carries out an action in the user's name.
 func (s *Server) act(r *http.Request, x *session) (any, error) {
 	a, err := s.wish(r)
 	if err != nil {
@@ -214,7 +217,7 @@ func (s *Server) act(r *http.Request, x *session) (any, error) {
 	return Answer{a.command(), lines(out)}, err
 }
 
-// forgotten is the CIB without the failures of a resource.
+// withoutFailures returns the CIB as it would be after a cleanup of a resource.
 func forgotten(root *cib.Element, resource string) *cib.Element {
 	c, err := cib.FromRoot(root)
 	if err != nil {
@@ -227,13 +230,13 @@ func forgotten(root *cib.Element, resource string) *cib.Element {
 	return c.Root()
 }
 
-// crm runs a command of crm as the person whom the context names. Its error is what crm complained of.
+// crm runs a crm command as the user in ctx, and returns its standard output. An error contains crm's messages.
 func (s *Server) crm(ctx context.Context, args ...string) (string, error) {
 	output, _, err := s.run(ctx, args)
 	return output, err
 }
 
-// deed is [Server.crm] for a change: the person is also told crm's warnings.
+// crmWithWarnings is like [Server.crm], but appends crm's warnings to the output.
 func (s *Server) deed(ctx context.Context, args ...string) (string, error) {
 	output, warnings, err := s.run(ctx, args)
 	return output + warnings, err
@@ -248,7 +251,7 @@ func (s *Server) run(ctx context.Context, args []string) (output, warnings strin
 	}
 	var out, complaints bytes.Buffer
 	code := s.Crm(ctx, &cli.IO{In: strings.NewReader(""), Out: &out, Err: &complaints, Env: s.Env, Name: "crm"}, args)
-	if code != 0 && (out.Len() == 0 || complaints.Len() > 0) { // alone it says that two things differ, say
+	if code != 0 && (out.Len() == 0 || complaints.Len() > 0) { // a status with only stdout is a result, as from diff
 		return "", "", exit.Errorf(exit.Code(code), "%s", strings.Join(lines(out.String()+complaints.String()), " "))
 	}
 	for line := range strings.Lines(complaints.String()) {
@@ -259,7 +262,7 @@ func (s *Server) run(ctx context.Context, args []string) (output, warnings strin
 	return out.String(), warnings, nil
 }
 
-// lines are what crm printed, without the marks that are for terminals.
+// lines splits crm's output into non-empty lines, without prefixes such as "ERROR: ".
 func lines(text string) []string {
 	out := []string{}
 	for line := range strings.Lines(text) {

@@ -11,7 +11,7 @@ import (
 	"systole/crm/service/lvs"
 )
 
-// explain says why a resource is where it is and, of a node, why not there.
+// explain serves GET /explain: why a resource is where it is, and optionally why it is not on a given node.
 func (s *Server) explain(r *http.Request, _ *session) (any, error) {
 	c, err := s.localCIB(r.Context())
 	if err != nil {
@@ -31,18 +31,18 @@ func (s *Server) explain(r *http.Request, _ *session) (any, error) {
 	return s.asked(r, args...)
 }
 
-// failures say what every loss of a node and every failure of a resource would do.
+// failures serves GET /failures: the effect of every node loss and resource failure.
 func (s *Server) failures(r *http.Request, _ *session) (any, error) {
 	return s.asked(r, "analyze", "failures", "-o", "json")
 }
 
-// asked is the JSON that a command of crm answers with.
+// crmJSON runs a crm command that prints JSON, and passes that on.
 func (s *Server) asked(r *http.Request, args ...string) (any, error) {
 	out, err := s.crm(r.Context(), args...)
 	return json.RawMessage(out), err
 }
 
-// load is what each node is to take of the load.
+// load serves GET /load: each node's weight in the load balancers.
 func (s *Server) load(r *http.Request, _ *session) (any, error) {
 	c, err := s.localCIB(r.Context())
 	if err != nil {
@@ -51,7 +51,7 @@ func (s *Server) load(r *http.Request, _ *session) (any, error) {
 	return lvs.Weights(c.Root(), time.Now()), nil
 }
 
-// diff is what differs between two versions of the configuration, in the language of crm configure.
+// diff serves GET /diff: the differences between two versions of the configuration, in crm syntax.
 func (s *Server) diff(r *http.Request, _ *session) (any, error) {
 	args := []string{"configure", "diff"}
 	for _, name := range []string{"from", "to"} {

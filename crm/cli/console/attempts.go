@@ -10,25 +10,24 @@ import (
 	"time"
 )
 
-// Bounds of signing in. Anyone who has mistyped a password ten times needs another one; a botnet gets a
-// hundred guesses at one account in ten minutes.
+// These limits on failed sign-ins give one address ten guesses, and a botnet a hundred for each account, in ten minutes.
 const (
 	attemptsWithin   = 10 * time.Minute
-	attemptsFrom     = 10  // failures from one address
-	attemptsAt       = 100 // failures at one account
-	attemptsRecorded = 10_000
-	accountsRecorded = 4096
+	attemptsFrom     = 10     // failures from one address
+	attemptsAt       = 100    // failures at one account
+	attemptsRecorded = 10_000 // addresses that are remembered
+	accountsRecorded = 4096   // buckets into which account names are hashed
 )
 
-// attempts counts failures to sign in, by address and by account. Safe for concurrent use.
+// attempts counts failed sign-ins by address and by account, to slow down password guessing. It is safe for concurrent use.
 type attempts struct {
 	mu   sync.Mutex
 	seed maphash.Seed
-	all  map[string][]time.Time
+	all  map[string][]time.Time // the times of failures, by address or by "@" and a bucket number
 }
 
-// at is where an account is counted. Names that nobody has are counted like others, so that nobody learns from it which
-// there are; as names have no end, some share a place, and nobody outside knows which.
+// bucket returns the key under which an account's failures are counted. Unknown names are counted too, so that the
+// limit does not reveal which accounts exist. To bound memory, names are hashed into buckets with a secret seed.
 func (a *attempts) at(account string) string {
 	if a.seed == (maphash.Seed{}) {
 		a.seed = maphash.MakeSeed()
@@ -36,7 +35,7 @@ func (a *attempts) at(account string) string {
 	return "@" + strconv.FormatUint(maphash.String(a.seed, account)%accountsRecorded, 10)
 }
 
-// wait is how long somebody must wait before they may try again, 0 for not at all.
+// wait returns how long a client must wait before it may try again, or 0.
 func (a *attempts) wait(from, account string, now time.Time) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -74,7 +73,7 @@ func (a *attempts) failed(from, account string, now time.Time) {
 	}
 }
 
-// origin is an address as attempts count it: of IPv6 the network, since a host has all of one.
+// origin returns the key under which a client's failures are counted: its IPv4 address, or the /64 of its IPv6 address.
 func origin(remote string) string {
 	host, _, err := net.SplitHostPort(remote)
 	if err != nil {

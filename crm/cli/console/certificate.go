@@ -22,20 +22,20 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// The files in the console's directory. An administrator puts others in their place, or links to them.
+// These files in the console's directory hold its TLS certificate. An administrator may replace them, also with links.
 const (
 	certificateName = "certificate.pem"
 	keyName         = "key.pem"
 )
 
-// A certificate made here is good for as long as browsers take one that an administrator trusts (825 days at most).
+// A self-signed certificate is valid for a little less than the 825 days that browsers accept.
 const (
 	ownLife   = 800 * 24 * time.Hour
 	ownRenew  = 30 * 24 * time.Hour
 	ownIssuer = "Systole console (made by this machine)"
 )
 
-// certificates are read again when the files have changed.
+// certificates loads the console's certificate, reloads it when its files change, and creates one if there is none.
 type certificates struct {
 	dir string
 
@@ -43,8 +43,8 @@ type certificates struct {
 
 	mu      sync.Mutex
 	now     *tls.Certificate
-	stamps  [2]time.Time
-	refused [2]time.Time // those of a pair that was no good
+	stamps  [2]time.Time // the modification times of the files in use
+	refused [2]time.Time // those of the last invalid pair, which is logged only once
 }
 
 // CheckCertificate loads the certificate in dir as the console does when it starts.
@@ -53,7 +53,7 @@ func CheckCertificate(dir string) error {
 	return err
 }
 
-// get is what tls.Config.GetCertificate wants. A new pair of files that is no good leaves the one before in use.
+// get implements tls.Config.GetCertificate. If new files are invalid, it keeps the previous certificate.
 func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -88,12 +88,12 @@ func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return c.now, nil
 }
 
-// outlived tells a certificate that was made here and ends soon.
+// needsRenewal reports whether a certificate was created by the console and expires soon.
 func outlived(c *tls.Certificate) bool {
 	return c.Leaf != nil && c.Leaf.Issuer.CommonName == ownIssuer && time.Until(c.Leaf.NotAfter) < ownRenew
 }
 
-// make509 writes a key and a certificate that the key itself has signed.
+// writeSelfSigned creates a key and a self-signed certificate in dir.
 func make509(dir string) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -124,9 +124,9 @@ func make509(dir string) error {
 		renameio.WriteFile(filepath.Join(dir, certificateName), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), 0o644))
 }
 
-// addresses are this machine's own.
+// addresses returns this machine's IP addresses, except for link-local ones.
 func addresses() (all []net.IP) {
-	found, _ := net.InterfaceAddrs() // without them the names are left
+	found, _ := net.InterfaceAddrs() // after an error, the certificate has only host names
 	for _, a := range found {
 		if n, ok := a.(*net.IPNet); ok && !n.IP.IsLinkLocalUnicast() {
 			all = append(all, n.IP)
@@ -135,7 +135,7 @@ func addresses() (all []net.IP) {
 	return all
 }
 
-// fingerprint is what browsers show of a certificate, to be compared.
+// fingerprint returns a certificate's SHA-256 fingerprint, which users can compare with their browser's.
 func fingerprint(c *tls.Certificate) string {
 	sum := sha256.Sum256(c.Certificate[0])
 	return fmt.Sprintf("%X", sum[:])

@@ -1,13 +1,10 @@
-// Package console is the web console: a page that shows the whole cluster live, explains it, and does
-// what the signed-in person may do.
+// Package console is the web console: a page that shows the cluster live, explains it, and lets users change it.
 //
-// It is a process of its own, started by systoled at ordinary priority ([Run]), so that nothing a browser
-// asks for holds up the daemon. It knows the cluster only by the daemon's socket, on which it names
-// the account it asks for: what somebody sees and changes is decided there, by the access lists, and
-// never here. What people change they change by commands of crm, which write the history.
+// systoled starts it as a separate process at normal priority ([Run]), so that no browser can hold up the daemon. It reaches
+// the cluster only through the daemon's socket, and names the signed-in account in each request. The daemon's access lists,
+// never this package, decide what a user may see and change. Changes run as crm commands, so they appear in the history.
 //
-// Nothing that a user or an agent wrote is ever part of the page's markup: it travels as JSON, and the
-// page's script puts it in as text.
+// Text from users or agents never becomes markup: it is sent as JSON, and the page's script inserts it as text.
 package console
 
 import (
@@ -34,21 +31,20 @@ import (
 	"systole/crm/service/secret"
 )
 
-// Server answers browsers.
+// Server is the console's HTTP server.
 type Server struct {
-	// Daemon is asked for everything.
+	// Daemon is the client for the local systoled.
 	Daemon *api.Client
-	// Crm is the program crm; it changes the cluster.
+	// Crm runs the crm shell in this process, with the environment Env.
 	Crm cli.Program
-	// Env is its environment.
 	Env func(string) string
 	Log *slog.Logger
 
 	agents   *ra.Agents // their metadata says which parameters are secret
 	sessions sessions
 	attempts attempts
-	checking chan struct{} // held while a password is checked: one at a time
-	thinking chan struct{} // held while the scheduler is asked
+	checking chan struct{} // a semaphore: one password is checked at a time
+	thinking chan struct{} // a semaphore: one crm command runs at a time
 }
 
 //go:embed assets
@@ -57,7 +53,7 @@ var assets embed.FS
 // maxBody bounds a request of the page.
 const maxBody = 16 << 10
 
-// Handler is everything, to be served by TLS only.
+// Handler returns all routes of the console. It must be served only over TLS.
 func (s *Server) Handler() http.Handler {
 	s.checking, s.thinking = make(chan struct{}, 1), make(chan struct{}, 1)
 	s.agents = ra.New(source.Open(s.Env))
@@ -89,7 +85,7 @@ func (s *Server) Handler() http.Handler {
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; form-action 'none'; " +
 	"base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// guard sets what holds for every answer, and refuses requests that another site had a browser make.
+// guard sets the security headers of every response, and refuses cross-origin requests.
 func (s *Server) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -118,7 +114,7 @@ func (s *Server) asset(w http.ResponseWriter, name string) {
 	_, _ = w.Write(text) // a browser that has gone needs no answer
 }
 
-// identity is what the page knows of who uses it.
+// identity is the signed-in user's name and CSRF token, for the page.
 type identity struct {
 	Name  string `json:"name"`
 	Token string `json:"token"`
@@ -154,8 +150,8 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 	reply(w, identity{x.name, x.token})
 }
 
-// verify checks a password, one at a time, so that whoever sends many at once has no more attempts. It gives the hash
-// that matches, nil for none, or how long to wait. An account that does not exist takes as long.
+// verify checks a password, and returns the matching hash, nil for a mismatch, or how long the client must wait. Checks
+// run one at a time, so that parallel requests gain no attempts. An unknown account takes as long as a known one.
 func (s *Server) verify(ctx context.Context, from, name string, password []byte) (hash cluster.Secret, wait time.Duration, err error) {
 	select {
 	case s.checking <- struct{}{}:
@@ -177,7 +173,7 @@ func (s *Server) verify(ctx context.Context, from, name string, password []byte)
 	return hash, 0, nil
 }
 
-// hash is that of an account's password, nil without such an account.
+// hash returns an account's password hash, or nil if there is no such account.
 func (s *Server) hash(ctx context.Context, name string) (cluster.Secret, error) {
 	if account.Check(name) != nil {
 		return nil, nil
@@ -189,7 +185,7 @@ func (s *Server) hash(ctx context.Context, name string) (cluster.Secret, error) 
 	return v.Value, err
 }
 
-// session is that of a request, nil without one. It ends with the password that it began with.
+// session returns a request's session, or nil. It ends a session whose account has a new password or was deleted.
 func (s *Server) session(r *http.Request) *session {
 	x := s.sessions.of(r, time.Now())
 	if x == nil {
@@ -199,7 +195,7 @@ func (s *Server) session(r *http.Request) *session {
 		s.sessions.end(x.id)
 		return nil
 	}
-	return x // a daemon that does not answer shows nothing either
+	return x // if the daemon is down, it reveals nothing to this session either
 }
 
 func (s *Server) signOut(w http.ResponseWriter, r *http.Request) {
@@ -210,10 +206,10 @@ func (s *Server) signOut(w http.ResponseWriter, r *http.Request) {
 	reply(w, struct{}{})
 }
 
-// tokenHeader carries the session's token with every request that changes something.
+// tokenHeader carries the session's CSRF token in every request that changes something.
 const tokenHeader = "X-Systole-Token"
 
-// signedIn answers people who have signed in; their context says to the daemon who asks.
+// signedIn wraps a JSON handler so that it requires a session, and so that its calls to the daemon name the user.
 func (s *Server) signedIn(f func(*http.Request, *session) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		x := s.session(r)
@@ -234,7 +230,7 @@ func (s *Server) signedIn(f func(*http.Request, *session) (any, error)) http.Han
 	})
 }
 
-// as is a context in which the daemon is asked on behalf of an account.
+// asUser returns a context in which requests to the daemon are made on behalf of an account.
 func as(ctx context.Context, name string) context.Context {
 	return api.WithPeer(ctx, api.Peer{User: name, UID: -1, GID: -1, Account: true})
 }

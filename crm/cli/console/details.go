@@ -19,8 +19,8 @@ import (
 	"systole/resources"
 )
 
-// This file answers what there is to know about one resource or node, and the configuration. It reads this node's copy of
-// the CIB, because people need these answers also without quorum, when "crm configure show" refuses.
+// This file serves the details of one resource or node, and the configuration. It reads this node's copy of the CIB,
+// because users need these pages also without quorum, when "crm configure show" refuses.
 
 // masked is the local CIB with secret values masked as "crm configure show" masks them.
 func (s *Server) masked(ctx context.Context) (*cib.Element, error) {
@@ -38,7 +38,7 @@ func (s *Server) masked(ctx context.Context) (*cib.Element, error) {
 	return redact.Find(c.Root(), marks).Mask(c.Root()), nil
 }
 
-// statements are the selected objects of the configuration, all without a selection, in the language of crm configure.
+// statements returns the selected objects of the configuration in crm syntax, or all objects without a selection.
 func statements(root *cib.Element, selection ...string) ([]string, error) {
 	d := clitext.NewDraft(root.Child("configuration"))
 	ids, err := d.Select(selection, nil)
@@ -64,7 +64,7 @@ func (s *Server) configuration(r *http.Request, _ *session) (any, error) {
 	return statements(root)
 }
 
-// ResourceDetails are about a resource and everything in it.
+// ResourceDetails is the response of GET /resource. It covers a resource and all its members.
 type ResourceDetails struct {
 	Description string `json:"description,omitempty"`
 	// Started is the time of the last start on each node where it runs.
@@ -107,10 +107,10 @@ func (s *Server) resource(r *http.Request, _ *session) (any, error) {
 	return out, err
 }
 
-// beginnings are the operations with which a resource begins its present role on a node.
+// roleChanges are the operations with which a resource enters a role on a node.
 var beginnings = []resources.Action{resources.ActionStart, resources.ActionPromote, resources.ActionDemote, resources.ActionMigrateFrom}
 
-// NodeDetails are about a node. Member is nil for a node without a daemon.
+// NodeDetails is the response of GET /node. Member is nil for a node without a daemon.
 type NodeDetails struct {
 	Kind       string            `json:"kind"`
 	Member     *api.NodeStatus   `json:"member,omitempty"`

@@ -11,9 +11,9 @@ import (
 	"systole/crm/api"
 )
 
-// This file answers what has happened: events, and changes of the configuration.
+// This file serves the cluster's events and the history of its configuration.
 
-// eventsShown is how many events the page has at most: some screens.
+// eventsShown is the most events that one response has.
 const eventsShown = 300
 
 // Events are the newest of those that a filter selects, newest first. More says that there are older ones.
@@ -22,7 +22,7 @@ type Events struct {
 	More   bool               `json:"more"`
 }
 
-// events takes the filters since, until, node, resource and important; last asks for fewer events.
+// events serves GET /events, with the filters since, until, node, resource and important; last lowers the limit.
 func (s *Server) events(r *http.Request, _ *session) (any, error) {
 	most, important := eventsShown, r.FormValue("important") != ""
 	if n, err := strconv.Atoi(r.FormValue("last")); err == nil && n > 0 {
@@ -44,7 +44,7 @@ func (s *Server) events(r *http.Request, _ *session) (any, error) {
 	return Events{all[:min(most, len(all))], len(all) > most}, err
 }
 
-// Change is a version of the configuration. What is the sentence of its event; empty if that is no longer kept.
+// Change is one version of the configuration. Its field What has the text of the change's event, if that is still kept.
 type Change struct {
 	api.Change
 	What string `json:"what,omitempty"`
@@ -59,7 +59,7 @@ func (s *Server) history(r *http.Request, _ *session) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	told := map[string]string{} // by the place in the log
+	told := map[string]string{} // event texts by index in the Raft log
 	for _, e := range events {
 		if index, _, _ := strings.Cut(e.ID, "."); e.Kind == api.EventChange && told[index] == "" {
 			told[index] = e.Text
@@ -68,7 +68,7 @@ func (s *Server) history(r *http.Request, _ *session) (any, error) {
 	all := []Change{}
 	for _, c := range changes {
 		sentence := told[strconv.FormatUint(c.Index, 10)]
-		all = append(all, Change{c, strings.TrimPrefix(sentence, c.User+" ("+c.Origin+") ")}) // the page has those beside it
+		all = append(all, Change{c, strings.TrimPrefix(sentence, c.User+" ("+c.Origin+") ")}) // the page shows user and origin separately
 	}
 	return all, nil
 }

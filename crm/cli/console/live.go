@@ -18,14 +18,14 @@ import (
 	"systole/crm/view/health"
 )
 
-// Times of the live stream. A commit is shown at once. Problems and the DC's work can change without one, so they are asked for
-// with every beat. The page (contact.js) takes a few missing beats for the loss of this node.
+// These intervals pace the live stream. A commit is shown at once. Problems and transitions can change without one, so
+// they are polled at every heartbeat. After a few missed heartbeats, the page (contact.js) reports this node as lost.
 const (
 	leastApart = 200 * time.Millisecond
 	beatEvery  = time.Second
 )
 
-// sight is the cluster as somebody has last seen it.
+// snapshot is the cluster's state as one user may see it.
 type sight struct {
 	of       api.Status
 	cib      *cib.CIB
@@ -33,7 +33,7 @@ type sight struct {
 	failover string
 }
 
-// look reads what the signed-in person sees of the cluster. The CIB is only fetched when something has changed.
+// readSnapshot fetches the state for the user in ctx. It reuses the CIB of last if nothing has been committed since.
 func (s *Server) look(ctx context.Context, last sight) (sight, error) {
 	st, err := s.Daemon.Status(ctx)
 	if err != nil {
@@ -52,7 +52,7 @@ func (s *Server) look(ctx context.Context, last sight) (sight, error) {
 	return sight{st, c, problems, s.Daemon.FailoverSummary(ctx, st)}, nil
 }
 
-// localCIB is what the signed-in person sees of this node's copy. It needs no quorum.
+// localCIB returns this node's copy of the CIB, as the user in ctx may see it. It needs no quorum.
 func (s *Server) localCIB(ctx context.Context) (*cib.CIB, error) {
 	r, err := s.Daemon.CIB(ctx, true)
 	if err != nil {
@@ -81,8 +81,8 @@ func paint(seen sight, now time.Time) Picture {
 	return p
 }
 
-// live sends the picture now and after every change, as server-sent events, until the browser goes or
-// the session ends. A picture that is as the last one is not sent; a beat is sent each time the daemon has answered.
+// live streams the [Overview] as server-sent events until the browser disconnects or the session ends. Every poll sends
+// a heartbeat, and the overview only if it has changed.
 func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 	x := s.session(r)
 	if x == nil {
@@ -91,7 +91,7 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	changes := s.changes(ctx) // in the console's own name: nothing of it is shown, and no list need be read for it
+	changes := s.changes(ctx) // not as the user: only wake-ups are used, so no access list has to be read
 	ctx = as(ctx, x.name)
 	w.Header().Set("Content-Type", "text/event-stream")
 	out := http.NewResponseController(w)
@@ -121,13 +121,13 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// beat is the sign of life. With Now a browser corrects its clock; by Index it sees that there may be new events.
+// heartbeat shows that the stream is alive. The page corrects its clock by Now, and fetches events when Index changes.
 type beat struct {
 	Now   time.Time `json:"now"`
 	Index uint64    `json:"index"`
 }
 
-// failure is the event for a daemon that shows nothing: it has refused the account, or it does not answer.
+// errorEvent returns the event for a failed poll: the daemon has refused the account, or does not respond.
 func failure(err error) string {
 	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodePrivilege {
 		return event("refused", e.Message)
@@ -140,7 +140,7 @@ func event(name string, data any) string {
 	return "event: " + name + "\ndata: " + string(text) + "\n\n"
 }
 
-// changes reports commits on this node. It ends with ctx; without it the pictures still come, by the clock.
+// changes signals each commit on this node until ctx ends. If the watch fails, the stream still polls at every heartbeat.
 func (s *Server) changes(ctx context.Context) <-chan struct{} {
 	c := make(chan struct{}, 1)
 	go func() {

@@ -15,14 +15,16 @@ import (
 	"systole/resources"
 )
 
-// Level is how much something needs a person.
+// This file builds the JSON model of the console's first page: the problems, and a table of resources by nodes.
+
+// Level is the severity of a node, resource or problem, which the page shows as a colour and a sign.
 type Level string
 
-// The levels, from not at all to now.
+// These are the levels, from harmless to urgent.
 const (
 	Fine Level = "fine"
 	Off  Level = "off"  // does not run
-	Old  Level = "old"  // this is how it was; nobody here knows how it is
+	Old  Level = "old"  // the last known state; this node cannot see the current one
 	Busy Level = "busy" // the cluster is working on it
 	Warn Level = "warn" // degraded, or held by a person
 	Bad  Level = "bad"  // a service is down, or may be
@@ -39,7 +41,7 @@ func levelOf(p problem.Problem) Level {
 	return Warn
 }
 
-// Picture is all that the first page shows.
+// Overview is everything that the first page shows.
 type Picture struct {
 	Cluster  string    `json:"cluster"`
 	Node     string    `json:"node"` // the one that answers
@@ -56,7 +58,7 @@ type Picture struct {
 	Work  Work     `json:"work"`
 	Nodes []Node   `json:"nodes"`
 	Rows  []Row    `json:"rows"`
-	// Pair says how the two machines of a pair stand.
+	// Pair describes the state of a two-node cluster.
 	Pair     string `json:"pair,omitempty"`
 	Failover string `json:"failover,omitempty"` // the forecast in one line
 	Farm     string `json:"farm,omitempty"`     // who does what in a web farm
@@ -68,7 +70,7 @@ type Problem struct {
 	Key    string          `json:"id"`
 	Level  Level           `json:"level"`
 	Advice incident.Advice `json:"advice"`
-	// Wish is what its button does; nil if the console cannot help.
+	// Request is the action of its button; nil if the console cannot help.
 	Wish *Wish `json:"wish,omitempty"`
 }
 
@@ -94,7 +96,7 @@ func incidentsOf(problems []problem.Problem) []Incident {
 	return all
 }
 
-// Work is what the cluster does now.
+// Work describes the running transition.
 type Work struct {
 	Why     string   `json:"why,omitempty"` // the cause of the running transition, empty at rest
 	Waiting []string `json:"waiting,omitempty"`
@@ -113,14 +115,14 @@ type Node struct {
 	Name  string `json:"name"`
 	Level Level  `json:"level"`
 	State string `json:"state"`
-	// AsOf is the age of the whole column if its level is [Old].
+	// AsOf is the time of the column's data if its level is [Old].
 	AsOf time.Time `json:"as_of,omitzero"`
 	// Host is where its console would be; empty for a node without a daemon.
 	Host        string `json:"host,omitempty"`
 	Online      bool   `json:"online,omitempty"`
 	Standby     bool   `json:"standby,omitempty"`
 	Maintenance bool   `json:"maintenance,omitempty"`
-	// Unready are the keys of the problems that speak against a move to this node. One about another resource counts, because that may have to follow.
+	// Unready has the keys of the problems that make this node a bad target for a move, whichever resource they concern.
 	Unready []string `json:"unready,omitempty"`
 
 	unknown bool // nobody knows what it runs
@@ -139,7 +141,7 @@ type Row struct {
 	// Level is that of its worst problem, if it has one.
 	Level Level  `json:"level"`
 	State string `json:"state,omitempty"` // what the cells do not say
-	// Stopped, Unmanaged, Moved (or banned from a node) and Failed are what a person may take back.
+	// Stopped, Unmanaged, Moved (or banned from a node) and Failed are states for which the page offers an undo button.
 	Stopped   bool   `json:"stopped,omitempty"`
 	Unmanaged bool   `json:"unmanaged,omitempty"`
 	Moved     bool   `json:"moved,omitempty"`
@@ -154,8 +156,7 @@ type Cell struct {
 	Lag   *int   `json:"lag,omitempty"` // of a database replica, in seconds
 }
 
-// draw makes the picture of a cluster from its state and what the daemon says of it. It finds no problems itself;
-// calm is the headline if there are none.
+// buildOverview combines the cluster's state with the daemon's status and problems. calm is the headline without problems.
 func draw(b display.Board, calm string, st api.Status, problems []problem.Problem) Picture {
 	p := Picture{
 		Cluster: st.Cluster, Node: st.Node, DC: st.DC, Version: b.Version[:strings.LastIndex(b.Version, ".")], ReadOnly: st.ReadOnly,
@@ -234,7 +235,7 @@ func nodeOf(n display.NodeState, st api.Status, problems []problem.Problem) Node
 	return out
 }
 
-// tasks are what agents do, as people say it of a resource on a node.
+// tasks maps each agent action to its phrase in a sentence such as "web is starting on a".
 var tasks = map[string]string{
 	string(resources.ActionStart): "is starting", string(resources.ActionStop): "is stopping", string(resources.ActionMonitor): "is being checked",
 	string(resources.ActionPromote): "is being promoted", string(resources.ActionDemote): "is being demoted", string(resources.ActionNotify): "is being notified",

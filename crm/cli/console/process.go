@@ -24,7 +24,7 @@ import (
 // Program is the name by which `crm tool` runs the console's process. People switch it on in systole.conf.
 const Program = "console"
 
-// What systoled gives the process: a pipe that ends when the daemon does, and its log.
+// These are the file descriptors that systoled passes: a pipe that closes when the daemon exits, and its log.
 const (
 	lifeline = 3
 	logFile  = 4
@@ -35,12 +35,12 @@ const (
 	maxConnections = 256
 	headerWithin   = 5 * time.Second
 	readWithin     = 15 * time.Second
-	writeWithin    = time.Minute // answers that the scheduler thinks about included
+	writeWithin    = time.Minute // includes the time for scheduler runs
 	idleFor        = 2 * time.Minute
-	bindWithin     = 10 * time.Second // the console of the daemon before may still be ending
+	bindWithin     = 10 * time.Second // the previous console may still hold the port
 )
 
-// Run is the console's process, which changes the cluster by the program crm. It ends with the daemon that started it.
+// Run returns the main function of the console's process, which exits with its daemon. Changes are made by running crm.
 func Run(crm cli.Program) cli.Program {
 	return func(ctx context.Context, stdio *cli.IO, args []string) int {
 		fs := pflag.NewFlagSet(Program, pflag.ContinueOnError)
@@ -80,7 +80,7 @@ func (s *Server) serve(ctx context.Context, address, dir string) error {
 	srv := &http.Server{
 		Handler: s.Handler(), TLSConfig: &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: keys.get},
 		ReadHeaderTimeout: headerWithin, ReadTimeout: readWithin, WriteTimeout: writeWithin, IdleTimeout: idleFor, MaxHeaderBytes: 16 << 10,
-		ErrorLog:    slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug), // strangers' broken handshakes
+		ErrorLog:    slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug), // failed handshakes of port scanners
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
 	defer context.AfterFunc(ctx, func() { srv.Close() })()
@@ -91,6 +91,7 @@ func (s *Server) serve(ctx context.Context, address, dir string) error {
 	return nil
 }
 
+// bind listens on an address, and retries until bindTimeout.
 func bind(ctx context.Context, address string) (net.Listener, error) {
 	for end := time.Now().Add(bindWithin); ; {
 		l, err := net.Listen("tcp", address)

@@ -8,7 +8,7 @@ import (
 	"systole/crm/view/display"
 )
 
-// rowsOf are the rows of the board, fence devices last.
+// rowsOf builds the rows of the overview's table, one for each resource, with a cell for each node. Fence devices come last.
 func rowsOf(b display.Board, nodes []Node, problems []problem.Problem) []Row {
 	t := table{below: map[string][]*display.ResourceState{}, failed: map[string]bool{}, nodes: nodes, problems: problems}
 	for i := range b.Resources {
@@ -32,24 +32,24 @@ func rowsOf(b display.Board, nodes []Node, problems []problem.Problem) []Row {
 	return append(rows, devices...)
 }
 
-// primitiveOf is the id of an instance without its number.
+// primitiveOf strips the instance number from an ID such as web:1.
 func primitiveOf(instance string) string {
 	id, _, _ := strings.Cut(instance, ":")
 	return id
 }
 
-// table is the resources by what they are in.
+// table holds what the rows are built from.
 type table struct {
-	below    map[string][]*display.ResourceState
-	failed   map[string]bool // primitives with a failure on record
+	below    map[string][]*display.ResourceState // the members of each resource; the top level is under ""
+	failed   map[string]bool                     // primitives with a failure on record
 	nodes    []Node
 	problems []problem.Problem
 }
 
-// rows are that of a resource and those of its members. A clone of one primitive is one row.
+// rows returns the rows of a resource and its members. A clone of one primitive is one row.
 func (t *table) rows(r *display.ResourceState, in string) []Row {
 	row, members := t.row(r, in), t.below[r.ID]
-	if r.Kind == "clone" && len(members) == 1 { // the primitive or group in it would say the same
+	if r.Kind == "clone" && len(members) == 1 { // a row for the cloned resource would repeat the clone's
 		row.Agent = members[0].Agent
 		members = t.below[members[0].ID]
 	}
@@ -60,7 +60,7 @@ func (t *table) rows(r *display.ResourceState, in string) []Row {
 	return rows
 }
 
-// primitives are those in a resource.
+// primitives returns the primitives in a resource, at any depth.
 func (t *table) primitives(r *display.ResourceState) []*display.ResourceState {
 	if r.Kind == "primitive" {
 		return []*display.ResourceState{r}
@@ -110,7 +110,7 @@ func (t *table) row(r *display.ResourceState, in string) Row {
 
 func active(i display.InstanceState) bool { return i.Node != "" && i.Role != "Stopped" }
 
-// cell joins what is of some primitives on a node: the state that needs a person most.
+// cell returns the most severe state that any of the primitives has on a node.
 func cell(parts []*display.ResourceState, n Node) Cell {
 	var out Cell
 	for _, x := range parts {
@@ -129,7 +129,7 @@ func cell(parts []*display.ResourceState, n Node) Cell {
 	return out
 }
 
-// doing are operations in progress, as states.
+// pendingStates maps an operation in progress to the state that a cell shows.
 var doing = map[string]string{"start": "starting", "stop": "stopping", "promote": "promoting", "demote": "demoting", "migrate_to": "leaving", "migrate_from": "coming", "monitor": "checking"}
 
 func cellOf(i display.InstanceState, lost bool) Cell {
@@ -139,7 +139,7 @@ func cellOf(i display.InstanceState, lost bool) Cell {
 		return Cell{Level: Bad, State: "unknown"}
 	case i.Blocked:
 		return Cell{Level: Bad, State: "blocked"}
-	case i.Doing != "" && doing[i.Doing] != "":
+	case doing[i.Doing] != "":
 		return Cell{Level: Busy, State: doing[i.Doing]}
 	case i.Failed:
 		return Cell{Level: Bad, State: "failed"}

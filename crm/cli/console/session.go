@@ -9,7 +9,7 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// Bounds of sessions.
+// These constants limit how long sessions last, and how many there are.
 const (
 	sessionIdle = time.Hour // without a request; an open page makes some
 	sessionLife = 12 * time.Hour
@@ -19,7 +19,7 @@ const (
 // cookieName has the prefix that makes browsers insist on Secure, on the whole site as path, and on this very host.
 const cookieName = "__Host-systole"
 
-// session is somebody who has signed in. It is not changed once made.
+// session is one sign-in of a user. It is immutable.
 type session struct {
 	id, name string
 	hash     cluster.Secret // of the password
@@ -27,14 +27,14 @@ type session struct {
 	since    time.Time
 }
 
-// sessions are those of this process; a restart ends them. Safe for concurrent use.
+// sessions stores the sessions in memory, so a restart ends them. It is safe for concurrent use.
 type sessions struct {
 	mu   sync.Mutex
-	all  map[string]*session
-	seen map[string]time.Time
+	all  map[string]*session  // by ID
+	seen map[string]time.Time // the time of each session's last request
 }
 
-// begin makes a session. Of too many, the one longest unused ends.
+// begin creates a session. At the limit, it ends the least recently used one.
 func (s *sessions) begin(name string, hash cluster.Secret, now time.Time) *session {
 	x := &session{id: rand.Text(), name: name, hash: hash, token: rand.Text(), since: now}
 	s.mu.Lock()
@@ -66,7 +66,7 @@ func (s *sessions) drop(id string) {
 	delete(s.seen, id)
 }
 
-// of is the session of a request, nil without one.
+// lookup returns the unexpired session that a request's cookie names, or nil, and records its use.
 func (s *sessions) of(r *http.Request, now time.Time) *session {
 	c, err := r.Cookie(cookieName)
 	if err != nil {

@@ -12,13 +12,12 @@ import (
 	"systole/crm/status"
 )
 
-// Parts are alike when the document says the same of them except for names, parameters of agents, timeouts, and when something went well: then the
-// same becomes of them. That is told by comparing what describes them.
-//
-// What it says of each node is described apart, as the node's standing with the part. So parts of one kind that have other nodes in the same
-// standings share a course, and the loss of one of sixteen nodes is planned for once where they are all alike.
+// This file finds the parts that behave alike, so that the scheduler runs only once for all of them. Each part is
+// serialised into a signature without its names, agent parameters, timeouts and times of success; equal signatures mean
+// the same kind. What the CIB records about each node is serialised separately, as the node's class. Example: with 100
+// virtual IPs on 16 equal nodes, the loss of a node is planned for two cases: it ran the IP, or not.
 
-// group finds for each part its kind, the standings of the nodes, and the first part that has both in common with it.
+// classify sets the kind, nodeClasses and alike fields of every part.
 func (p *parts) group() {
 	kinds, standings, alike := firsts{}, firsts{}, firsts{}
 	own := make([]string, len(p.nodes))
@@ -42,7 +41,7 @@ func (p *parts) group() {
 	}
 }
 
-// firsts have for each text the number with which it came first.
+// interner maps each distinct text to the number that was passed with its first occurrence.
 type firsts map[string]int
 
 func (f firsts) of(text string, n int) int {
@@ -53,7 +52,7 @@ func (f firsts) of(text string, n int) int {
 	return n
 }
 
-// describeNode is what a node is to any part. If a rule asks about nodes, that includes its name.
+// nodeSignature serialises the state of a node that matters to every part. It has the name only if rules can test nodes.
 func (p *parts) describeNode(n *status.Node) string {
 	d := fmt.Sprint(stateOf(n), n.Kind, n.Unseen, n.Expected, n.Unproven, n.ProofBy, n.DiscoveryOff, n.Score, n.ConfigScore, n.Attributes["terminate"])
 	for _, name := range slices.Sorted(maps.Keys(n.Attributes)) {
@@ -67,26 +66,27 @@ func (p *parts) describeNode(n *status.Node) string {
 	return d
 }
 
-// description writes down what matters of a part.
+// signature is a buffer into which the CIB elements of a part are serialised for comparison.
 type description struct {
 	b     []byte
-	names map[string]int // its resources, numbered
-	// known are the nodes that a location may name, which is part of what describes them.
+	names map[string]int // the part's resource IDs, which are written as these numbers
+	// known has the cluster's nodes by name. A location's node is left out here, because it counts for the node's class.
 	known map[string]status.NodeID
-	// devices are the fence devices, whose parameters matter.
+	// devices has the IDs of the fence devices, the only primitives whose parameters matter.
 	devices map[string]bool
-	// asksNodes tells that more than that may tell nodes apart: a rule, or the instances of a clone.
+	// asksNodes is true if a rule or a clone can distinguish between nodes, so that each node is a class of its own.
 	asksNodes bool
 }
 
-// describe writes down what the document says of a part, and by node what it says of both.
+// signatures returns the signature of a part, and for each node that of the part's locations and history there.
 func (p *parts) describe(x *part) (kind string, nodes [][]byte) {
 	d := description{names: map[string]int{}, known: p.known, devices: p.devices, b: slices.Clone(x.notes)}
-	d.asksNodes = p.packing && len(x.tops) > 1 // the order of the nodes decides that of its turns
+	d.asksNodes = p.packing && len(x.tops) > 1 // then the node order decides the order of its turns
 	for _, r := range x.resources {
 		d.number(r)
 	}
-	if slices.ContainsFunc(x.constraints, func(c *cib.Element) bool { return !apart(c) }) { // their names say which of several bears first
+	// The order of the resource names decides which of several colocations or orders applies first.
+	if slices.ContainsFunc(x.constraints, func(c *cib.Element) bool { return !apart(c) }) {
 		for _, name := range slices.Sorted(maps.Keys(d.names)) {
 			d.name(name)
 		}
@@ -116,7 +116,7 @@ func (p *parts) describe(x *part) (kind string, nodes [][]byte) {
 	return kind, nodes
 }
 
-// seating says which node a part has in which slot.
+// slotMap translates between one part's real nodes and the slots (anonymous node numbers) of a shared decision tree.
 type seating struct {
 	nodes []status.NodeID // by slot
 	slots []int           // by node
@@ -136,8 +136,8 @@ func (s *seating) node(slot int) status.NodeID {
 	return s.nodes[slot]
 }
 
-// arrange puts the nodes into slots, which are the same for all parts to which the same happens: by standing, and by whether they are lost or the
-// failure is there.
+// assignSlots sorts the nodes by class, and then by their role in the scenario: unaffected, lost, or the node of the
+// failure. It also returns the sort key of each slot. Parts of one kind with equal keys share a decision tree.
 func (p *parts) arrange(x *part, sc Scenario) (s *seating, standings []int) {
 	standing := func(n status.NodeID) int {
 		s, name := 3*x.standings[n], p.nodes[n].Name
@@ -174,7 +174,7 @@ func (d *description) number(e *cib.Element) {
 
 func (d *description) text(s string) { d.b = append(append(d.b, s...), 0) }
 
-// name writes a text, or the number of the resource it names, with that of the instance.
+// name writes s, but replaces the ID of one of the part's own resources with its number. An instance suffix stays.
 func (d *description) name(s string) {
 	base := status.BaseName(s)
 	if n, own := d.names[base]; own {
@@ -223,12 +223,12 @@ func (d *description) element(e *cib.Element) {
 	d.b = append(d.b, ')')
 }
 
-// parameters tells whether a set has values only, and no rules.
+// hasOnlyValues reports whether an attribute set has only plain name/value pairs, and no rules.
 func parameters(set *cib.Element) bool {
 	return !slices.ContainsFunc(set.Children(), func(c *cib.Element) bool { return c.Name() != "nvpair" || c.Get("name") == "" })
 }
 
-// history writes what a node remembers of a resource.
+// history writes a resource's operation history on one node. Times and call IDs are written only for failed operations.
 func (d *description) history(h *cib.Element) {
 	d.name(h.ID())
 	for _, a := range h.Attrs() {

@@ -1,12 +1,8 @@
-// Package analyze asks of a cluster what would happen if: for every loss of a
-// node, of two nodes, and for every failure of a resource, the scheduler is run
-// on the cluster that would be left. It tells what stops, what moves, and what
-// is left with no node to go to.
+// Package analyze implements "crm analyze failures". For every loss of one or two nodes, and every failure of a resource, it
+// runs the scheduler on the cluster that would be left, and reports what stops, moves, or has no spare node.
 //
-// It is pure, and a [Study] may be read from any number of goroutines: the
-// caller decides how many have a [Planner] at the same time.
-//
-// DESIGN.md says how that is done without planning for everything each time.
+// It is pure. A [Study] may be shared by many goroutines, each with its own [Planner]. To save time, a Planner schedules only
+// the independent parts of the cluster that a scenario affects; DESIGN.md defines the terms and the method.
 package analyze
 
 import (
@@ -32,7 +28,7 @@ import (
 	"systole/resources"
 )
 
-// settleRounds is how many plans the present state may take to come to rest before it is studied.
+// settleRounds is how many simulated transitions the cluster may take to become idle before it is studied.
 const settleRounds = 10
 
 // Options choose what is studied.
@@ -43,7 +39,7 @@ type Options struct {
 	KeepQuorum bool
 	// Targets has, for each fence device that can fence only one node, that node.
 	Targets map[string]string
-	// Means is what the nodes can fence each other with, if they are a pair.
+	// Means describes how the nodes can fence each other, if they are a pair.
 	Means pair.Means
 	// Devices, Voters and Auxiliaries are those of [forecast.Facts].
 	Devices     forecast.Devices
@@ -51,7 +47,7 @@ type Options struct {
 	Auxiliaries []string
 }
 
-// Study is a cluster at rest, and what it runs.
+// Study holds an idle cluster and its current placement, against which each [Scenario] is compared.
 type Study struct {
 	root    *cib.Element
 	now     time.Time
@@ -59,16 +55,16 @@ type Study struct {
 	nodes   []string // members that are online, in order of name
 	unused  []string // remote nodes and guests without a status, whose loss cannot be written into it
 	present layout
-	number  map[string]int // by name of what runs, its place in the present names
-	parts   *parts         // nil where everything is one
+	number  map[string]int // the index in present.names, by resource name
+	parts   *parts         // nil if the cluster is not divided
 	waits   []Wait
 	rideOut *RideOut
-	leftOut []string
+	leftOut []string       // failures that are not analyzed, as phrases for the report
 	pair    *pair.Settings // nil unless two members are a pair
 	devices []string       // the fence devices
 
 	cluster       *forecast.Cluster
-	obstacles     map[string]forecast.Cause // by node
+	obstacles     map[string]forecast.Cause // by node, why its loss could not be proven
 	ignoresQuorum bool
 }
 
@@ -81,7 +77,7 @@ type Wait struct {
 	Resources []string `json:"resources"`
 }
 
-// waits reads what the nodes have promised.
+// readWaits computes the failover delays from the stop times that the nodes have recorded in the CIB.
 func waits(root *cib.Element, now time.Time) (out []Wait) {
 	if options.Read(root.Child("configuration"), now).Fencing() {
 		return nil
@@ -95,7 +91,7 @@ func waits(root *cib.Element, now time.Time) (out []Wait) {
 	return out
 }
 
-// New prepares a study of a document: it is brought to rest first, on paper.
+// New prepares a study of a CIB. It first simulates any pending transitions, so that the cluster is idle.
 func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	if o.Depth < 1 || o.Depth > 2 {
 		return nil, fmt.Errorf("invalid depth %d: expected 1 or 2 (the number of nodes that fail at the same time)", o.Depth)
@@ -152,14 +148,15 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	return s, nil
 }
 
-// divide finds the parts, if they explain the present placement.
+// divide sets s.parts, but only if planning part by part reproduces the current placement.
 func (s *Study) divide(plan *scheduler.Result) {
 	if s.parts = divide(s.root, plan, s.present, s.now); s.parts == nil {
 		return
 	}
 	p := s.Planner()
 	fates, err := p.partly(Scenario{})
-	if err != nil || slices.ContainsFunc(p.seats(fates), func(a seat) bool { return !a.same(s.present.at[s.present.names[a.name]]) }) {
+	moved := func(a seat) bool { return !a.same(s.present.at[s.present.names[a.name]]) }
+	if err != nil || slices.ContainsFunc(p.seats(fates), moved) {
 		s.parts = nil
 	}
 }
@@ -187,8 +184,8 @@ func (s Scenario) String() string {
 	return strings.Join(parts, ", then ")
 }
 
-// Scenarios are all that have to be run, in the order of the report. Those of two losses are run for depth 1 too: what
-// they stop is what one loss leaves unprotected.
+// Scenarios lists all scenarios to run, in the order of the report. Losses of two nodes are included at depth 1 too,
+// because what they stop is what the loss of one node leaves unprotected.
 func (s *Study) Scenarios() []Scenario {
 	var out []Scenario
 	for _, n := range s.nodes {
@@ -231,9 +228,9 @@ type Move struct {
 	To       []string `json:"to"`
 }
 
-// seat is where something is in a scenario, by its number in the present placement.
+// assignment says where one resource runs after a scenario.
 type seat struct {
-	name int
+	name int // the index in [Study.present].names
 	places
 }
 
@@ -241,7 +238,7 @@ func (p places) same(o places) bool {
 	return slices.Equal(p.nodes, o.nodes) && slices.Equal(p.promoted, o.promoted)
 }
 
-// Run plans for one of the [Study.Scenarios]. Of a failed resource it also finds out whether it has yet another node to go to.
+// Run predicts the outcome of one of the [Study.Scenarios]. For a failed resource, it also checks for a further spare node.
 func (p *Planner) Run(sc Scenario) (Outcome, error) {
 	o := Outcome{Scenario: sc, Quorum: p.quorum(sc)}
 	fates, seats, err := p.after(sc)
@@ -266,7 +263,7 @@ func (p *Planner) Run(sc Scenario) (Outcome, error) {
 	return o, nil
 }
 
-// find is where something is after a scenario that changed it.
+// locate returns where the failed resource runs, given the results of [Planner.plan].
 func (p *Planner) find(fates []fate, seats []seat, name string) places {
 	n := p.number[name]
 	if seats != nil {
@@ -275,8 +272,8 @@ func (p *Planner) find(fates []fate, seats []seat, name string) places {
 	return p.places(fates[0], p.parts.all[fates[0].part].place(n))
 }
 
-// after is what a scenario does: the fates of the parts that it changes, or the seats of everything where all
-// are one. The first fate is that of the part with the resource that failed.
+// plan schedules a scenario. It returns either the results of the affected parts, beginning with the part of the failed
+// resource, or, if the whole cluster had to be scheduled, the assignments of all resources.
 func (p *Planner) after(sc Scenario) ([]fate, []seat, error) {
 	if p.parts != nil && !p.lacksProof(sc) {
 		if fates, err := p.partly(sc); !errors.Is(err, errTied) {
@@ -287,7 +284,7 @@ func (p *Planner) after(sc Scenario) ([]fate, []seat, error) {
 	return nil, seats, err
 }
 
-// wholly plans for the whole cluster.
+// planWhole runs the scheduler on the whole cluster.
 func (s *Study) wholly(sc Scenario) ([]seat, error) {
 	if s.lacksProof(sc) {
 		return s.withoutProof(sc)
@@ -308,7 +305,7 @@ func (s *Study) quorum(sc Scenario) bool {
 	return s.options.KeepQuorum || s.cluster.Quorate(sc.Lost...)
 }
 
-// happen is a document after a scenario has begun.
+// inject returns a copy of a CIB in which the scenario's failures have just happened.
 func (s *Study) happen(root *cib.Element, sc Scenario) (*cib.Element, error) {
 	if sc.Failed != "" {
 		root = failed(root, s.present.at[sc.Failed].as[sc.On], sc.On, s.now)
@@ -324,7 +321,7 @@ func (s *Study) happen(root *cib.Element, sc Scenario) (*cib.Element, error) {
 	return root, err
 }
 
-// failed is the document after a resource's monitor has reported an error, and to start it again there has failed too.
+// withFailure returns a copy of a CIB in which a resource has failed on a node, and cannot be restarted there.
 func failed(root *cib.Element, name, node string, now time.Time) *cib.Element {
 	doc, err := cib.FromRoot(root)
 	if err != nil {
@@ -338,7 +335,7 @@ func failed(root *cib.Element, name, node string, now time.Time) *cib.Element {
 	return next.Root()
 }
 
-// monitorInterval is that of the monitor a node runs for a resource, in milliseconds; 10 seconds, as agents advise, without one.
+// monitorInterval returns the interval in milliseconds of a resource's monitor on a node, or the usual 10 s without one.
 func monitorInterval(root *cib.Element, name, node string) int64 {
 	for r := range command.RecordsIn(root) {
 		if r.Name != node {
@@ -353,10 +350,10 @@ func monitorInterval(root *cib.Element, name, node string) int64 {
 	return 10_000
 }
 
-// afterAll is a call later than any.
+// latestCall is a call ID that is higher than any real one.
 const afterAll = 1 << 30
 
-// tell finds what a scenario did to the present placement.
+// fillOutcome records in o how the results of [Planner.plan] differ from the current placement.
 func (p *Planner) tell(fates []fate, seats []seat, o *Outcome) {
 	if len(o.Lost) > p.options.Depth { // only what stops is reported
 		fates = slices.DeleteFunc(slices.Clone(fates), func(f fate) bool {
@@ -376,7 +373,8 @@ func (p *Planner) tell(fates []fate, seats []seat, o *Outcome) {
 	}
 }
 
-// told is what became of one part last. A group that goes as a whole does the same whichever member fails, so that is told once for all of them.
+// cachedOutcome is the last outcome that involved only one part. A group that moves as a whole has the same outcome
+// whichever member fails, so it is computed only once.
 type told struct {
 	fate
 	Outcome
@@ -387,7 +385,7 @@ func (t *told) is(f fate) bool {
 		!slices.ContainsFunc(f.spots, func(s spot) bool { return !slices.Equal(s.nodes, f.spots[0].nodes) })
 }
 
-// compare finds what is not where it was.
+// compare adds to o the stops, demotions, moves and promotions that lead from the current placement to after.
 func (s *Study) compare(after []seat, o *Outcome) {
 	for _, is := range after {
 		name := s.present.names[is.name]
@@ -418,9 +416,10 @@ type layout struct {
 	at    map[string]places
 }
 
+// places lists the nodes on which one resource runs, and those on which it is promoted.
 type places struct {
 	nodes, promoted []string          // in order of name
-	as              map[string]string // by node, the name in its history
+	as              map[string]string // by node, the resource's name in that node's history
 }
 
 func placed(r *scheduler.Result) layout {
@@ -449,7 +448,8 @@ func placed(r *scheduler.Result) layout {
 	return p
 }
 
-// put adds a place of what people call name. The role is that of another resource where a container is what has the place.
+// put records that the resource called name runs on node n. role is the resource whose role counts: rsc itself, or the
+// primitive inside a bundle's container.
 func (p *layout) put(r *scheduler.Result, name string, rsc *status.Resource, n status.NodeID, role status.ResID) {
 	if n == status.NoNode {
 		return
@@ -467,7 +467,7 @@ func (p *layout) put(r *scheduler.Result, name string, rsc *status.Resource, n s
 	p.at[name] = x
 }
 
-// runs tells whether all of what a container holds, if anything, will run.
+// runs reports whether a resource and all its children get a node. It is true for NoRes, which is an empty container.
 func runs(s *status.Status, goes []status.NodeID, id status.ResID) bool {
 	if id == status.NoRes {
 		return true

@@ -8,50 +8,51 @@ import (
 	"systole/crm/status"
 )
 
-// course is what becomes of parts of one kind in a scenario. It is found out once for all of them, as far as it is asked for, with the CIB
-// of one. Nodes have numbers in it, their slots: each part has its own nodes there.
+// decisionTree caches the scheduler's decisions for one kind of part in one scenario. It branches wherever the choice
+// of a node depends on the load that other parts cause, and grows on demand by running the scheduler on one sample
+// part. Nodes appear in it as slots, so that every part of the kind can walk the tree with its own [slotMap].
 type course struct {
 	parts   *parts
-	part    *part // the one that the scheduler is asked about
-	seating *seating
-	names   []string    // what runs of that part, as far as it is planned for
-	states  []nodeState // by node of that part, once its CIB is read
-	turns   []turn      // once the first moment is known
-	first   *moment
-	unsure  bool // it needs to know more of the others than their load
-	// read tells what the part's CIB says.
+	part    *part       // the sample part
+	seating *seating    // of the sample part
+	names   []string    // the sample's resources; of a long group, only those that are scheduled
+	states  []nodeState // by node; set by read
+	turns   []turn      // set by the first run of the scheduler
+	first   *moment     // the root
+	unsure  bool        // the scheduler needs more of the other parts than their load, so the tree is useless
+	// read unpacks the sample part's CIB.
 	read func() (*status.Status, error)
 }
 
-// turn is that of one top-level resource of a part.
+// turn is the step in which the scheduler places one top-level resource of a part.
 type turn struct {
 	placement.Turn
-	top int // which of them
+	top int // the index in part.tops
 }
 
-// moment is a point in a course, up to which the answers of others are known.
+// vertex is a point in a [decisionTree]: either a choice between nodes, the end of a turn, or a leaf.
 type moment struct {
 	of     *course
-	from   *moment
-	answer int // the slot that led here; nowhere also after the end of a turn
-	known  bool
-	choice *choice   // what comes next; nil at the end of a turn
-	gained load      // what the turn has brought to each slot so far
-	next   []*moment // by answer
+	from   *moment   // the parent
+	answer int       // the slot that was chosen at the parent; nowhere if the parent ended a turn
+	known  bool      // the scheduler has been here, so the fields below are set
+	choice *choice   // the choice to make here; nil at the end of a turn
+	gained load      // the load that this turn has added to each slot so far
+	next   []*moment // the children, by answer+1
 	*ending
 }
 
-// ending is where resources are when no turn is left.
+// leaf is the final placement of a part, after its last turn.
 type ending struct {
-	spots []spot // by name
-	meant []int  // by name the slot that a member of a long group was given
+	spots []spot // by index in decisionTree.names
+	meant []int  // likewise, the slot assigned to each member of a long group, even if it cannot start
 	base  []bool // for each resource of the base whether it has a node, and whether it will run
 }
 
-// spot is where a resource is, by slot.
+// slotPlaces is [places] with slots instead of node names.
 type spot struct{ nodes, promoted []int }
 
-// after is the moment after an answer.
+// child returns the vertex that follows an answer, and creates it if necessary.
 func (m *moment) after(answer int) *moment {
 	if m.next == nil {
 		m.next = make([]*moment, len(m.of.parts.nodes)+1)
@@ -63,13 +64,14 @@ func (m *moment) after(answer int) *moment {
 	return *next
 }
 
-// state is a moment in the course of one part, with its nodes in the slots.
+// cursor is one part's position in a shared [decisionTree].
 type state struct {
 	*moment
 	*seating
 }
 
-// turn goes on to the end of a turn that begins with the sum of two loads. What the turn has gained is recorded in the moment before.
+// takeTurn walks to the end of the current turn, and makes each choice as if the nodes had the load before+shift. The
+// load that the turn has added is in the parent of the vertex that it returns.
 func (s state) turn(before, shift load) (end state, depends dependence, err error) {
 	v := view{room: s.of.parts.room, seating: s.seating, before: before, shift: shift}
 	for {
@@ -86,7 +88,7 @@ func (s state) turn(before, shift load) (end state, depends dependence, err erro
 	}
 }
 
-// explore runs the scheduler, if it is not known yet what comes after a moment. What it meets later is kept, too.
+// explore runs the scheduler if the cursor's vertex is still unknown, and adds the whole path of that run to the tree.
 func (s state) explore(before, shift load) error {
 	c := s.of
 	if !s.known && !c.unsure {
@@ -109,15 +111,15 @@ func (s state) explore(before, shift load) error {
 	return nil
 }
 
-// explorer is the [placement.Others] of a course. It answers as they did on the way to a moment, and then guesses.
-// The base is no part of the course of another part: it chooses as if it were alone.
+// explorer implements [placement.Others] to record one scheduler run in a tree. It replays the answers that lead to the
+// unknown vertex, and then chooses by the current load. The base's resources are not recorded, and see empty nodes.
 type explorer struct {
 	*course
 	cib       *status.Status
-	at        *moment
-	answers   []int // the last one first
-	own, base view
-	whose     *view // turn it is
+	at        *moment // the current position
+	answers   []int   // those still to replay, in reverse order
+	own, base view    // the loads that the part and the base see
+	whose     *view   // own or base, whichever has the current turn
 }
 
 func (x *explorer) Turn(t placement.Turn) {
@@ -140,7 +142,7 @@ func (x *explorer) Choose(asked placement.Choice) status.NodeID {
 		slot, _ := x.base.decide(c)
 		return x.seating.node(slot)
 	}
-	if x.part.long != nil && slices.Max(x.own.gained) > 0 { // in the middle of a long group, the few do not tell the load
+	if x.part.long != nil && slices.Max(x.own.gained) > 0 { // within a long group, the abridged members understate the load
 		x.Unsure()
 	}
 	x.step(c)
@@ -153,7 +155,7 @@ func (x *explorer) Count(r status.ResID, n status.NodeID, more int) {
 
 func (x *explorer) Unsure() { x.unsure = true }
 
-// step goes past a choice, or the end of a turn.
+// step records a choice, or with nil the end of a turn, and advances to the next vertex.
 func (x *explorer) step(c *choice) {
 	if !x.at.known {
 		x.at.known, x.at.choice, x.at.gained = true, c, slices.Clone(x.own.gained)
@@ -167,7 +169,7 @@ func (x *explorer) step(c *choice) {
 	x.at = x.at.after(answer)
 }
 
-// end notes where everything is.
+// finish records the scheduler's final placement as a leaf.
 func (x *explorer) end(r *scheduler.Result) {
 	x.endTurn()
 	in := func(names []string) (out []int) {

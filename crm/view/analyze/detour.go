@@ -2,22 +2,26 @@ package analyze
 
 import "slices"
 
-// detour is how the cluster is placed otherwise than on a line, because a resource has failed. It looks only at steps that may differ.
+// This file computes the effect of one resource failure without placing the whole cluster again. Example: web fails on
+// node a and moves to b. Now b has one resource more than in the [baseline], so the later steps that depend on the load
+// are replayed. If one of them chooses another node, its part is followed from there too.
+
+// replay is the state of that computation.
 type detour struct {
 	*Planner
 	line    *line
-	at      int    // the next step
-	changed []fate // the parts that have left the line, the one with the failure first
-	due     []due  // their steps that are still to come, in order
-	shift   load   // how much more there is on each node than on the line
-	// reach is how much a step must depend on the load to be changed by the shift; onNothing if none is.
+	at      int    // the index of the next step
+	changed []fate // the parts that differ from the baseline, beginning with the failed one
+	due     []due  // their remaining steps, in order
+	shift   load   // the current load minus that of the baseline
+	// reach is the least dependence at which shift can change a step's choice. It is onNothing if the shift is zero.
 	reach dependence
 }
 
-// due is a step of a part that has left the line.
+// pendingStep is an index in baseline.steps, with the index of its part in replay.changed, or -1.
 type due struct{ step, changed int }
 
-// fail returns the fates of the parts that a failure changes, that of the resource's own first. They are valid until the next call.
+// planFailure returns the results of the parts that a failure changes, the failed one first. The next call overwrites them.
 func (p *Planner) fail(l *line, sc Scenario) ([]fate, error) {
 	n := p.number[sc.Failed]
 	x := p.parts.of[n]
@@ -54,7 +58,7 @@ func (p *Planner) fail(l *line, sc Scenario) ([]fate, error) {
 	return d.changed, err
 }
 
-// leave takes a part off the line.
+// diverge adds a part to those that differ from the baseline, and queues its remaining steps.
 func (d *detour) leave(f fate) {
 	for _, t := range d.line.of[f.part] {
 		if t >= d.at {
@@ -65,7 +69,7 @@ func (d *detour) leave(f fate) {
 	d.changed = append(d.changed, f)
 }
 
-// goTo takes the steps before one.
+// advanceTo replays the steps before end that are pending, or that the shift can affect.
 func (d *detour) goTo(end int) error {
 	for {
 		next := due{end, -1}
@@ -84,9 +88,9 @@ func (d *detour) goTo(end int) error {
 	}
 }
 
-// take takes a step again, for one of the changed parts or (-1) for one on the line.
+// replayStep repeats a step with the shifted load, and updates the shift. changed is as in [pendingStep].
 func (d *detour) take(s *step, changed int) (err error) {
-	if changed != 0 { // the part with the failure has turns of its own
+	if changed != 0 { // planFailure takes the turns of the failed part
 		f := fate{s.part, -1, s.start}
 		if changed > 0 {
 			f = d.changed[changed]
@@ -105,7 +109,7 @@ func (d *detour) take(s *step, changed int) (err error) {
 	return nil
 }
 
-// measure finds the reach of the shift.
+// updateReach derives reach from shift.
 func (d *detour) measure() {
 	switch {
 	case d.parts.fuller(d.shift):

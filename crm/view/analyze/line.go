@@ -9,24 +9,28 @@ import (
 	"systole/crm/status"
 )
 
-// line is how the whole cluster is placed when nodes are lost, turn by turn.
+// This file places the whole cluster after a loss of nodes, or of none, without running the scheduler on all of it. It
+// sorts the turns of all parts into the scheduler's order, and lets each part walk its [decisionTree] with the load
+// that the earlier turns have left. replay.go derives the effect of a resource failure from the result.
+
+// baseline is the placement of all parts, turn by turn, when no resource has failed.
 type line struct {
-	steps    []step          // the last one is the end, and nobody's turn
-	of       [][]int         // by part its steps
-	last     []fate          // by part
+	steps    []step          // ends with a sentinel that has no turn
+	of       [][]int         // by part, the indexes of its steps
+	last     []fate          // by part, its final result
 	compared []status.NodeID // see [placement.Turn.Compare]
 }
 
-// step is one turn on a line.
+// step is one turn in a baseline.
 type step struct {
 	rank
-	before     load
-	start, end state
-	// next is, by dependence, the first step from this one on that depends so much or more.
+	before     load  // the load of all nodes when the turn begins
+	start, end state // the part's position in its tree before and after the turn
+	// next[d] is the index of the first step, from this one on, whose dependence is at least d. A replay skips to it.
 	next [onLoad + 1]int
 }
 
-// rank is where a turn stands among those of all parts.
+// rank is the key by which turns are sorted: the scheduler's own order, and then the order in the configuration.
 type rank struct {
 	*placement.Turn
 	part   int
@@ -40,7 +44,7 @@ func (l *line) compare(a, b rank) int {
 	return cmp.Or(a.Compare(b.Turn, l.compared), cmp.Compare(a.listed, b.listed))
 }
 
-// line places everything after a loss of nodes.
+// baseline computes the placement after a loss of nodes, or returns it from the cache.
 func (p *Planner) line(lost []string) (*line, error) {
 	key := strings.Join(lost, " ")
 	if l := p.lines[key]; l != nil {
@@ -50,9 +54,9 @@ func (p *Planner) line(lost []string) (*line, error) {
 	if err != nil {
 		return nil, err
 	}
-	keep := len(lost) < 2 // failures are asked about after these only
+	keep := len(lost) < 2 // only these baselines are needed again, for resource failures
 	sum, none := p.parts.empty(), p.parts.empty()
-	var open [onLoad + 1]int // the first step that has no next one yet
+	var open [onLoad + 1]int // by dependence, the first step whose next field is not set yet
 	for t := range l.steps {
 		s, depends := &l.steps[t], onLoad
 		if keep {
@@ -81,7 +85,7 @@ func (p *Planner) line(lost []string) (*line, error) {
 	return l, nil
 }
 
-// lineUp makes a line with all turns in order, and none taken.
+// orderSteps returns a baseline whose steps are sorted, but not taken yet.
 func (p *Planner) lineUp(sc Scenario) (*line, error) {
 	l := &line{of: make([][]int, len(p.parts.all)), last: make([]fate, len(p.parts.all))}
 	if p.parts.packing {
@@ -107,7 +111,7 @@ func (p *Planner) lineUp(sc Scenario) (*line, error) {
 	return l, nil
 }
 
-// ranks appends those of a part's turns.
+// appendRanks appends the ranks of the turns of part x.
 func (p *Planner) ranks(to []rank, x int, b beginning) []rank {
 	for i, t := range b.turns {
 		to = append(to, rank{&b.turns[i].Turn, x, p.parts.all[x].tops[t.top]})
@@ -115,12 +119,12 @@ func (p *Planner) ranks(to []rank, x int, b beginning) []rank {
 	return to
 }
 
-// agree tells whether some parts have seen the same become of the base as the others on the line.
+// agreeOnBase reports whether the same resources of the base run in these results as in the baseline.
 func (l *line) agree(fates []fate) bool {
 	return !slices.ContainsFunc(fates, func(f fate) bool { return !slices.Equal(f.base, l.last[0].base) })
 }
 
-// gain adds what the turn that has just ended has brought to each node, or takes it away.
+// addLoad adds to a load (sign 1), or subtracts from it (sign -1), what a part's last turn has put on each node.
 func (p *Planner) gain(f fate, to load, sign int) {
 	own, width := &p.parts.all[f.part], p.parts.width
 	if own.long == nil {

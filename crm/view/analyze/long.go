@@ -10,19 +10,19 @@ import (
 	"systole/crm/status"
 )
 
-// The members of a group go together, and one that stops takes those after it along. So a group with many members is planned for with three
-// of them: the one that fails, the first and the last. These stand for those before and after it.
+// This file abridges long groups to save scheduler time. A group's members run together, and one that stops takes the
+// later ones along. So if m5 of m1…m9 fails, only m1 (for m1 to m4), m5 and m9 (for m6 to m9) are scheduled.
 
-// long is a group for which few members can stand.
+// longGroup describes a group that can be abridged.
 type long struct {
 	stickiness int64 // of each member
-	typical    []int // by member, the first one that fails in the same way
+	typical    []int // by member, the first member whose failure has the same effect
 }
 
-// fewMembers is how many there are at least before it is worth it.
+// minLongGroup is the least number of members for which abridging pays.
 const fewMembers = 4
 
-// findLong tells whether a part is a group that runs well, with nothing that is about one member only; nil if it is not.
+// findLongGroup returns nil unless the part is a single healthy group whose members are all configured and placed alike.
 func (x *part) findLong(s *status.Status) *long {
 	group := &s.Resources[x.tops[0]]
 	if group.Kind != model.Group || len(x.names) < fewMembers || len(group.Children) != len(x.names) || len(x.tops) != 1 || len(x.tags) > 0 ||
@@ -43,7 +43,7 @@ func (x *part) findLong(s *status.Status) *long {
 	return &long{int64(max(first.Stickiness, 0)), x.typical()}
 }
 
-// traits are what must be the same for all members.
+// traits are the scheduling properties that all members of a long group must share.
 type traits struct {
 	critical, migrates, needsQuorum, needsFencing, needsUnfencing, isDevice bool
 	stickiness                                                              int32
@@ -53,7 +53,7 @@ func traitsOf(r *status.Resource) traits {
 	return traits{r.Critical, r.AllowMigrate, r.NeedsQuorum, r.NeedsFencing, r.NeedsUnfencing, r.FenceDevice, r.Stickiness}
 }
 
-// isAbout tells whether a constraint names this resource only.
+// refersOnlyTo reports whether a constraint names no other resource than id.
 func isAbout(c *cib.Element, id string) bool {
 	if name, said := c.Lookup("rsc"); said && name != id || c.Name() == "resource_ref" && c.ID() != id {
 		return false
@@ -61,7 +61,7 @@ func isAbout(c *cib.Element, id string) bool {
 	return !slices.ContainsFunc(c.Children(), func(e *cib.Element) bool { return !isAbout(e, id) })
 }
 
-// typical are by member of a group the first one of which the document says the same. The first and the last are not like others.
+// typical returns, for each member, the first member with the same signature. The first and last match only themselves.
 func (x *part) typical() []int {
 	all, at := make([]description, 0, len(x.names)), map[string]int{}
 	for _, m := range x.resources[0].Children() {
@@ -88,7 +88,8 @@ func (x *part) typical() []int {
 	return out
 }
 
-// few is a part with few members in place of a long group. The last of them has the stickiness of all that are left out.
+// abridged returns a copy of a long group with only its first, failed (-1 for none) and last members. The last gets the
+// stickiness of all that are left out. Any other part is returned as it is.
 func (x *part) few(failed int) *part {
 	if x.long == nil {
 		return x
@@ -128,7 +129,7 @@ func sticky(r *cib.Element, stickiness int64) *cib.Element {
 	return r.WithChildren(append([]*cib.Element{set}, r.Children()...)...)
 }
 
-// ends are by each of the few, when one fails, the member after those for which it stands.
+// rangeEnds returns, for each member of the abridged group, the exclusive end of the range of members that it represents.
 func (x *part) ends(failed int) []int {
 	switch last := len(x.names) - 1; {
 	case failed <= 0:

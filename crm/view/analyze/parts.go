@@ -13,46 +13,46 @@ import (
 	"systole/crm/status"
 )
 
-// parts are the resources of a cluster, divided so that none has to do with those of another part: only their load on each node matters
-// to the others.
+// This file divides the CIB into independent parts, and builds a small CIB for each of them for the scheduler.
+
+// partition is a cluster's resources, divided into parts that affect each other only by the load that they put on nodes.
 type parts struct {
 	all []part
-	of  []int // by number of a name in the present placement
+	of  []int // the index of each resource's part, by index in layout.names
 	*room
-	// base is the part on which it depends whether nodes can be used, nil without one. It is in the CIB of every other part.
-	base   *part
-	inBase map[string]bool // by id of a resource
-	// devices are the ids of the fence devices.
-	devices map[string]bool
-	// frame is the document without resources, states its entries of nodes.
+	// base is the part that makes nodes usable (remote connections, unfencing), or nil. It is in the CIB of every part.
+	base    *part
+	inBase  map[string]bool // by id of a resource
+	devices map[string]bool // the IDs of the fence devices
+	// frame is the CIB without resources and node states; states are the node_state elements without their resources.
 	frame  *cib.Element
 	states []*cib.Element
-	// constraints are all as they are written, origin tells from which of them a part has one.
+	// constraints are the original ones; origin maps a part's share of a constraint to its index among them.
 	constraints []*cib.Element
 	origin      map[*cib.Element]int
-	// entries are by entry of a node the node, known the nodes by name.
+	// entries has the node of each element in states; known has the nodes by name.
 	entries []status.NodeID
 	known   map[string]status.NodeID
-	// asksNodes tells that a rule for all resources may ask about nodes.
+	// asksNodes is true if a rule outside the parts, such as in rsc_defaults, can distinguish between nodes.
 	asksNodes bool
 }
 
-// part are resources that are tied to each other, with all that the document says of them.
+// part is a set of resources that are tied to each other, with their elements of the CIB.
 type part struct {
-	names                        []int // what runs, by its number in the present placement
-	tops                         []status.ResID
-	ids                          []string // of the tops
-	notes                        []byte   // what its names decide: which patterns match, and what has been removed
-	kind                         int      // the same for parts that the document says the same of, nodes aside
-	standings                    []int    // by node what it is to the part
-	alike                        int      // the first part with the same kind and standings
-	long                         *long    // nil if it is none
+	names                        []int          // its running resources, as indexes in layout.names
+	tops                         []status.ResID // its top-level resources
+	ids                          []string       // of the tops
+	notes                        []byte         // what its signature needs of the names: pattern matches, and orphans
+	kind                         int            // equal for parts with the same signature
+	standings                    []int          // by node; equal for nodes that are interchangeable for the part
+	alike                        int            // the first part with the same kind and nodeClasses
+	long                         *long          // nil unless the part is a long group
 	resources, constraints, tags []*cib.Element
 	borrowed                     []*cib.Element   // what they refer to by id-ref
-	attributes, histories        [][]*cib.Element // by entry of a node
+	attributes, histories        [][]*cib.Element // by index in partition.states
 }
 
-// divisible tells whether there are parts: the cluster has come to rest, no resource decides about a cluster node, and utilization adds up.
+// divisible reports whether a cluster can be divided: it is idle, no node is to be fenced or locked, and utilization is sane.
 func divisible(plan *scheduler.Result, room *room) bool {
 	s := plan.Status
 	for _, n := range s.Nodes {
@@ -133,14 +133,14 @@ func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.
 	return p
 }
 
-// lopsided tells that one large part is most of the cluster. A part is planned for about three times in a scenario, as
-// the load of the others becomes known; the whole cluster only once.
+// lopsided reports whether one large part is most of the cluster. Dividing does not pay then, because a part is
+// scheduled about three times for each scenario, and the whole cluster only once.
 func (p *parts) lopsided() bool {
 	const large = 20 // top-level resources
 	return slices.ContainsFunc(p.all, func(x part) bool { return len(x.tops) > large && 4*len(x.names) > 3*len(p.of) })
 }
 
-// read deals out what the document says, each entry to the part it is about.
+// distribute gives each CIB element to its part, and the rest to the frame. It returns false if that is impossible.
 func (p *parts) read(root *cib.Element, d *divider, of []int, now time.Time) bool {
 	configuration := root.Child("configuration")
 	var templates []*cib.Element
@@ -205,7 +205,7 @@ func (p *parts) read(root *cib.Element, d *divider, of []int, now time.Time) boo
 	return true
 }
 
-// deal divides a constraint or a tag: by part it has the resources of that part only.
+// split returns, by part, a copy of a constraint or tag that lists only that part's resources.
 func (d *divider) deal(e *cib.Element, of []int) map[int]*cib.Element {
 	own := map[int][]*cib.Element{}
 	var common []*cib.Element
@@ -235,12 +235,12 @@ func (d *divider) deal(e *cib.Element, of []int) map[int]*cib.Element {
 	return out
 }
 
-// readNode deals out a node's history, and its attributes that are about a resource.
+// distributeNode does the same as distribute for one node's histories and resource-specific attributes.
 func (p *parts) readNode(state *cib.Element, d *divider, of []int) bool {
 	n := len(p.states)
 	at := slices.IndexFunc(p.nodes, func(n status.Node) bool { return n.State != nil && n.State.ID() == state.ID() })
 	if at < 0 {
-		return false // nobody knows the node
+		return false // an unknown node
 	}
 	p.entries = append(p.entries, status.NodeID(at))
 	for i := range p.all {
@@ -303,7 +303,7 @@ func (p *parts) document(x *part) *cib.Element {
 	return p.frame.WithChildren(configuration.WithChildren(sections...), states.WithChildren(append(nodes, states.Children()...)...))
 }
 
-// merge puts the constraints of two parts into their order. One that is about both must count once, so it is taken whole.
+// merge restores the original order of two parts' constraints. One that was split between both is made whole again.
 func (p *parts) merge(dealt []*cib.Element) (out []*cib.Element) {
 	slices.SortStableFunc(dealt, func(a, b *cib.Element) int { return p.origin[a] - p.origin[b] })
 	for i, c := range dealt {
@@ -316,7 +316,7 @@ func (p *parts) merge(dealt []*cib.Element) (out []*cib.Element) {
 	return out
 }
 
-// shelf holds what is there only to be found by id-ref.
+// referenceHolder wraps elements that a part's CIB needs only as targets of id-ref.
 func shelf(borrowed []*cib.Element) []*cib.Element {
 	if len(borrowed) == 0 {
 		return nil
@@ -328,7 +328,7 @@ func hasRule(e *cib.Element) bool {
 	return e.Name() == "rule" || slices.ContainsFunc(e.Children(), hasRule)
 }
 
-// children are those of an element that may be missing.
+// children is Children for an element that may be nil.
 func children(e *cib.Element) []*cib.Element {
 	if e == nil {
 		return nil

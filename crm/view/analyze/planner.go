@@ -9,41 +9,40 @@ import (
 	"systole/crm/status"
 )
 
-// Planner plans for scenarios. It remembers what it finds out, so one goroutine at a time may use it.
+// Planner predicts the outcomes of scenarios, part by part where it can. It has caches, so it is not safe for concurrent use.
 type Planner struct {
 	*Study
-	courses map[string]*course  // by what tells them apart
-	begins  map[event]beginning // of parts that are alike
-	lines   map[string]*line
-	// last is the CIB that was read last, for the course lastRead: to keep all would take too much memory.
+	courses map[string]*course  // by kind, failed resource and node classes
+	begins  map[event]beginning // shared by parts that are alike
+	lines   map[string]*line    // by the names of the lost nodes
+	// last is the unpacked CIB of the tree lastRead. Only one is cached, because all would take too much memory.
 	last     *status.Status
 	lastRead *course
 	told     told
-	fates    []fate // memory for a detour
+	fates    []fate // a buffer that planFailure reuses
 }
 
-// Planner makes a planner.
 func (s *Study) Planner() *Planner {
 	return &Planner{Study: s, courses: map[string]*course{}, begins: map[event]beginning{}, lines: map[string]*line{}}
 }
 
-// event is what happens to parts that are alike: nodes are lost, and one of their resources may fail.
+// startKey identifies a scenario as it affects all parts that are alike.
 type event struct {
-	part     int
+	part     int // part.alike
 	lost, on string
-	failed   int // the place of what fails among the names of the part, -1 for none
+	failed   int // the failed resource's index in part.names, or -1
 }
 
-// beginning is the first moment of a part, with the turns that it will take.
+// start is a cursor at the root of a part's decision tree, with the turns that the part will take.
 type beginning struct {
 	state
 	turns []turn
 }
 
-// errTied tells that the parts affect each other by more than their load, so the scenario needs a plan for the whole cluster.
+// errTied means that the parts affect each other by more than their load, so the whole cluster must be scheduled.
 var errTied = errors.New("the parts are tied together")
 
-// begin is how a scenario begins for a part. A good guess of the load saves a plan.
+// startOf finds or creates the decision tree of part x in a scenario. A good guess of the load saves a scheduler run.
 func (p *Planner) begin(x int, sc Scenario, guess load) (beginning, error) {
 	own := &p.parts.all[x]
 	e := event{part: own.alike, lost: strings.Join(sc.Lost, " "), on: sc.On, failed: -1}
@@ -85,7 +84,7 @@ func (p *Planner) begin(x int, sc Scenario, guess load) (beginning, error) {
 	return b, nil
 }
 
-// course is that of a part; it says nothing yet.
+// newTree returns an empty decision tree with x as its sample. It returns errTied if the failure changes a node's state.
 func (p *Planner) course(x *part, failed int, sc Scenario) (*course, error) {
 	c := &course{parts: p.parts, part: x}
 	c.first = &moment{of: c}
@@ -109,25 +108,26 @@ func (p *Planner) course(x *part, failed int, sc Scenario) (*course, error) {
 	if failed < 0 {
 		return c, nil
 	}
-	// A failure must not change a node. The line has already read what they are without it.
+	// Compare the node states with those of the same scenario without the failure, which the baseline has already read.
 	before, err := p.begin(x.alike, Scenario{Lost: sc.Lost}, p.parts.empty())
 	if err == nil {
 		_, err = c.read()
 	}
-	if err == nil && !slices.EqualFunc(before.nodes, before.of.seating.nodes, func(own, like status.NodeID) bool { return c.states[own] == before.of.states[like] }) {
+	sameState := func(own, like status.NodeID) bool { return c.states[own] == before.of.states[like] }
+	if err == nil && !slices.EqualFunc(before.nodes, before.of.seating.nodes, sameState) {
 		err = errTied
 	}
 	return c, err
 }
 
-// unpack reads the CIB of a part after a scenario has begun.
+// unpack builds and unpacks the CIB of a part, with the scenario's failures injected.
 func (p *Planner) unpack(x *part, sc Scenario) (*status.Status, error) {
 	root, err := p.happen(p.parts.document(x), sc)
 	if err != nil {
 		return nil, err
 	}
 	s := status.Unpack(root, p.now)
-	if len(s.Nodes) != len(p.parts.nodes) { // only the history of a lost node has told of one
+	if len(s.Nodes) != len(p.parts.nodes) { // a node was known only from the history of a lost node
 		return nil, errTied
 	}
 	return s, nil
@@ -142,19 +142,19 @@ func stateOf(n *status.Node) nodeState {
 	return nodeState{n.Online, n.Unclean, n.Pending, n.Standby, n.StandbyOnFail, n.Maintenance, n.Shutdown, n.RemoteReset}
 }
 
-// fate is what has become of a part. Where everything is in the end is known when it has no turn left.
+// partResult is how far a part has got in a scenario. After its last turn, the cursor's leaf has its placement.
 type fate struct {
-	part, failed int
+	part, failed int // indexes in partition.all and in part.names; failed is -1 if nothing has failed
 	state
 }
 
-// place is that of something that runs among the names of its part.
+// indexOf converts an index in layout.names to one in x.names.
 func (x *part) place(name int) int {
 	i, _ := slices.BinarySearch(x.names, name)
 	return i
 }
 
-// partly plans for the parts that a scenario changes.
+// planParts plans a scenario part by part, and returns the results of the parts that it can affect.
 func (p *Planner) partly(sc Scenario) ([]fate, error) {
 	l, err := p.line(sc.Lost)
 	if err != nil {
@@ -166,7 +166,7 @@ func (p *Planner) partly(sc Scenario) ([]fate, error) {
 	return l.last, nil
 }
 
-// seats are where the resources of some parts are, in the order of the present placement.
+// assignments lists where the resources of these parts run, in the order of the configuration.
 func (p *Planner) seats(fates []fate) []seat {
 	var all []seat
 	for _, f := range fates {
@@ -178,7 +178,7 @@ func (p *Planner) seats(fates []fate) []seat {
 	return all
 }
 
-// places are those of one thing that runs.
+// places returns where the part's resource with the index i runs.
 func (p *Planner) places(f fate, i int) places {
 	if x := &p.parts.all[f.part]; x.long != nil {
 		i = slices.IndexFunc(x.ends(f.failed), func(end int) bool { return i < end })
@@ -187,7 +187,7 @@ func (p *Planner) places(f fate, i int) places {
 	return places{nodes: p.parts.named(spot.nodes, f.nodes), promoted: p.parts.named(spot.promoted, f.nodes)}
 }
 
-// named are the names of the nodes in some slots, in order.
+// nodeNames returns the sorted names of the nodes in some slots.
 func (p *parts) named(slots []int, nodes []status.NodeID) (names []string) {
 	for _, s := range slots {
 		names = append(names, p.nodes[nodes[s]].Name)

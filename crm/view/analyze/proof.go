@@ -8,14 +8,15 @@ import (
 	"systole/crm/status"
 )
 
-// This file leaves to crm/control/forecast the losses that the cluster cannot prove. The scheduler alone would take a lost node for stopped.
+// This file handles losses after which the cluster has no proof that the node is off, for example because no fence
+// device can reach it. The scheduler alone would assume a successful fencing, so crm/control/forecast predicts these.
 
 func (s *Study) read(st *status.Status) (*forecast.Cluster, error) {
 	o := s.options
 	return forecast.Read(forecast.Facts{Status: st, Devices: o.Devices, Voters: o.Voters, Auxiliaries: o.Auxiliaries})
 }
 
-// findObstacles asks once for each node.
+// findBlockers records, for each node, what would block a failover after its loss.
 func (s *Study) findObstacles(st *status.Status) {
 	otherRules := s.cluster.Pair() != nil && s.options.KeepQuorum
 	if otherRules || len(s.nodes) < 2 {
@@ -33,20 +34,20 @@ func (s *Study) findObstacles(st *status.Status) {
 
 func (s *Study) obstructed(node string) bool { return s.obstacles[node].Reason != "" }
 
-// lacksProof says whether the survivors of a scenario get no proof that the lost nodes are off. That takes a plan for the whole cluster,
-// so in a cluster with a majority it is not asked of the many scenarios that only serve to find what is unprotected.
+// lacksProof reports whether the survivors of a scenario get no proof that the lost nodes are off. Such a scenario is
+// slow to plan, so, except in a pair, the many scenarios that only serve to find unprotected resources return false.
 func (s *Study) lacksProof(sc Scenario) bool {
 	reported := sc.Failed == "" && len(sc.Lost) <= s.options.Depth
 	switch {
 	case len(sc.Lost) == 0, s.pair == nil && !reported:
 		return false
-	case !s.quorum(sc): // there is no DC that could ignore that
+	case !s.quorum(sc): // without quorum nothing runs, even if no-quorum-policy is ignore, because there is no DC
 		return s.ignoresQuorum
 	}
 	return slices.ContainsFunc(sc.Lost, s.obstructed)
 }
 
-// withoutProof returns the seats after such a scenario.
+// planWithoutProof returns where the resources run after a scenario for which lacksProof is true.
 func (s *Study) withoutProof(sc Scenario) ([]seat, error) {
 	at := s.present.at
 	if s.quorum(sc) {
@@ -95,7 +96,7 @@ func active(s *status.Status) map[string]places {
 	return at
 }
 
-// faults are the obstacles that an owner would not expect, each once.
+// faults returns the distinct blockers that an owner would not expect.
 func (s *Study) faults() (causes []forecast.Cause) {
 	for _, node := range s.nodes {
 		cause := s.obstacles[node]

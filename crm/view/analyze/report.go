@@ -87,8 +87,7 @@ func (s *Study) onlyTargetLeft(device string, sc Scenario) bool {
 	return slices.Equal(left, []string{target})
 }
 
-// unprotected are the resources that survive the loss of one node, and not that of any further one. That quorum may end
-// is another matter, and not counted.
+// unprotected returns the resources that survive the loss of one node, but stop after some second loss that keeps quorum.
 func (s *Study) unprotected(one Outcome, outcomes []Outcome) []string {
 	doomed := map[string]bool{}
 	for _, two := range outcomes {
@@ -105,7 +104,7 @@ func (s *Study) unprotected(one Outcome, outcomes []Outcome) []string {
 	return slices.DeleteFunc(slices.Clone(s.present.names), func(name string) bool { return !doomed[name] })
 }
 
-// kinds are the rows of the table, the most important first. Other failures are only counted.
+// rowKinds are the classes of outcomes that the table lists, the most important first. Other outcomes are only counted.
 var kinds = []struct {
 	name string
 	has  func(Outcome) bool
@@ -122,7 +121,7 @@ var kinds = []struct {
 
 func (o Outcome) stopping() bool { return len(o.Stops)+len(o.Demotes) > 0 }
 
-// rows is how many of a kind the table has; JSON has all.
+// maxRows is how many rows of each kind the table has; JSON has all.
 const rows = 32
 
 // String is a table of what matters, and what was counted.
@@ -213,7 +212,7 @@ func (o Outcome) promoted() string {
 	return some(all)
 }
 
-// shown is how many names a cell of the table has; JSON has all.
+// maxNames is how many names a cell of the table has; JSON has all.
 const shown = 4
 
 func some(names []string) string {

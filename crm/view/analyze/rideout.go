@@ -48,7 +48,7 @@ func (r RideOut) sentence() string {
 	return text + " These resources fail over without waiting: " + some(r.Quick) + "."
 }
 
-// pairWait is a sentence to follow the outlook of a pair; "" where the nodes' own promises say more.
+// pairWait returns a sentence on how long a pair waits before a takeover, or "" if s.waits is more precise.
 func (s *Study) pairWait() string {
 	wait := pair.DescribeWait(effective.Read(s.root, s.now))
 	if wait == "" || s.waits != nil || s.pair.Takeover != pair.Everything {

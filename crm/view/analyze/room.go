@@ -9,17 +9,20 @@ import (
 	"systole/crm/status"
 )
 
-// room is what the nodes can take. It makes the choices that depend on how full they are, and must make them as the scheduler does.
+// This file repeats the scheduler's choice between nodes by load and utilization, so that a cached [decisionTree] can
+// be walked without the scheduler. It must choose exactly as crm/scheduler/placement does.
+
+// capacities holds the utilization capacity of all nodes, and the placement strategy.
 type room struct {
 	nodes []status.Node
-	// measures number the names of utilization from 1 on. Measure 0 is the number of primitives.
+	// measures numbers the utilization attributes, such as cpu, from 1. Measure 0 counts primitives.
 	measures                   map[string]int
 	width                      int // how many measures there are
 	capacity                   load
-	packing, balanced, minimal bool // by placement-strategy
+	packing, balanced, minimal bool // packing is any placement-strategy except default
 }
 
-// load has for each node, or each slot, one number for each measure.
+// load is a matrix of nodes (or slots) by measures: measure m of node n is at n*width+m.
 type load []int
 
 func newRoom(s *status.Status) *room {
@@ -60,7 +63,7 @@ func (r *room) amounts(utilization map[string]int) (out []amount) {
 	return out
 }
 
-// add counts a primitive on a node or slot, so many times.
+// add adds a primitive's count and utilization, multiplied by times, to the node or slot at.
 func (r *room) add(l load, at int, utilization map[string]int, times int) {
 	l[at*r.width] += times
 	for _, a := range r.amounts(utilization) {
@@ -68,7 +71,7 @@ func (r *room) add(l load, at int, utilization map[string]int, times int) {
 	}
 }
 
-// fuller tells whether a difference of loads leaves less capacity anywhere.
+// usesMore reports whether a difference of two loads takes more capacity on any node.
 func (r *room) fuller(shift load) bool {
 	for at := 0; at < len(shift); at += r.width {
 		if slices.ContainsFunc(shift[at+1:at+r.width], func(more int) bool { return more > 0 }) {
@@ -80,11 +83,11 @@ func (r *room) fuller(shift load) bool {
 
 // choice is a [placement.Choice] between slots.
 type choice struct {
-	scores          []int32 // by slot
-	current         int
-	stays           bool
-	favourite       int // the slot that wins if only it has room; nowhere if there is a tie
-	alone, together []amount
+	scores          []int32  // by slot
+	current         int      // the slot in which the resource runs now
+	stays           bool     // the current slot wins a tie of scores
+	favourite       int      // the slot that wins whenever it has room; nowhere if there is a tie
+	alone, together []amount // the utilization of the resource, and that with everything colocated
 }
 
 const (
@@ -114,7 +117,8 @@ func (r *room) choice(c placement.Choice, s *seating) *choice {
 	return out
 }
 
-// view is how full the nodes are for one part: as on a line, plus the difference from that, plus what its turn has brought to each slot.
+// loadView is the load that a part sees during its turn: the sum of the baseline's load (before, by node), a replay's
+// difference from it (shift, by node), and what the turn has added so far (gained, by slot).
 type view struct {
 	*room
 	*seating
@@ -139,16 +143,16 @@ func (v *view) fits(slot int, need []amount) bool {
 	return true
 }
 
-// dependence says which other load may lead to another choice.
+// dependence says which changes of the load could alter a choice.
 type dependence uint8
 
 const (
 	onNothing dependence = iota
 	onRoom               // only one that leaves less capacity
-	onLoad               // any
+	onLoad               // any change
 )
 
-// decide finds the best slot with room for a primitive and all that has to be with it, or else for it alone.
+// decide returns the best slot with room for a primitive and everything colocated with it, or else for the primitive alone.
 func (v *view) decide(c *choice) (int, dependence) {
 	if c.favourite != nowhere && v.fits(c.favourite, c.together) {
 		return c.favourite, onRoom
@@ -159,7 +163,7 @@ func (v *view) decide(c *choice) (int, dependence) {
 	return v.best(c, c.alone, true), onLoad
 }
 
-// best goes through the nodes in their order, because "more free capacity" may go round in a circle.
+// best returns the best slot that fits need. It goes in node order, because "more free capacity" is not transitive.
 func (v *view) best(c *choice, need []amount, freest bool) int {
 	best := nowhere
 	for _, slot := range v.slots {
@@ -170,7 +174,7 @@ func (v *view) best(c *choice, need []amount, freest bool) int {
 	return best
 }
 
-// better compares two slots: by score, by free capacity, by the number of primitives there, by where the resource is, by name.
+// better reports whether slot a beats b: by score, free capacity (if freest), resource count, current node, and name.
 func (v *view) better(c *choice, a, b int, freest bool) bool {
 	if c.scores[a] != c.scores[b] {
 		return c.scores[a] > c.scores[b]

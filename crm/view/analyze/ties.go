@@ -11,19 +11,20 @@ import (
 	"systole/crm/status"
 )
 
-// divider finds which resources are tied to each other. It may tie too much, but never too little.
+// divider groups top-level resources into parts with a union-find structure, by the constraints and rules that tie them. A
+// top-level resource is an index in Status.Listing. It may tie too much, which costs time, but never too little.
 type divider struct {
 	s    *status.Status
 	sets *rules.Sets
-	// roots are by name the top-level resources it stands for: of resources, of what histories call them, templates and tags.
+	// roots maps the name of a resource, history entry, template or tag to the top-level resources that it refers to.
 	roots map[string][]int
-	with  []int // by top-level resource: another one of its part, or itself
-	base  []int // the top-level resources that make nodes, or switch them on
-	// unclear tells that a constraint does not itself say which resources it is about.
+	with  []int // the union-find parent of each top-level resource
+	base  []int // the top-level resources that connect remote nodes or unfence
+	// unclear is true if the resources of some constraint cannot be determined, so the cluster must not be divided.
 	unclear bool
 }
 
-// index finds the names of all resources, and by resource the top-level one it is in. It joins containers with their contents, and the base.
+// index fills roots and base, joins the base and each container with its contents, and returns each resource's top level.
 func (d *divider) index() []int {
 	top := make([]int, len(d.s.Resources))
 	for i, r := range d.s.Listing {
@@ -73,7 +74,7 @@ func (d *divider) leader(i int) int {
 	return i
 }
 
-// join makes one part of all these.
+// join merges the parts of these top-level resources.
 func (d *divider) join(roots []int) {
 	for i := 1; i < len(roots); i++ {
 		a, b := d.leader(roots[0]), d.leader(roots[i])
@@ -107,18 +108,18 @@ func (d *divider) tie(configuration *cib.Element) {
 	}
 }
 
-// manages tells whether everything in a resource is managed.
+// manages reports whether a resource and everything in it is managed.
 func (d *divider) manages(r status.ResID) bool {
 	return d.s.Resources[r].Managed && !slices.ContainsFunc(d.s.Resources[r].Children, func(c status.ResID) bool { return !d.manages(c) })
 }
 
-// apart reports whether a constraint applies to each of its resources separately.
+// isPerResource reports whether a constraint applies to each of its resources separately, and so ties none together.
 func apart(c *cib.Element) bool { return c.Name() == "rsc_location" || c.Name() == "rsc_ticket" }
 
 // references are the attributes that name resources.
 var references = map[string]bool{"rsc": true, "with-rsc": true, "first": true, "then": true}
 
-// named are the resources that a constraint names.
+// named returns the top-level resources that a constraint names, including in its resource sets.
 func (d *divider) named(constraint *cib.Element) (out []int) {
 	for e := range cib.All(constraint) {
 		if out = append(out, d.referred(e)...); e.Name() == "resource_ref" {
@@ -128,7 +129,7 @@ func (d *divider) named(constraint *cib.Element) (out []int) {
 	return out
 }
 
-// referred are those that its own attributes name.
+// referred returns the top-level resources that an element's own attributes name.
 func (d *divider) referred(e *cib.Element) []int {
 	out := d.matched(e)
 	for _, a := range e.Attrs() {
@@ -139,7 +140,7 @@ func (d *divider) referred(e *cib.Element) []int {
 	return out
 }
 
-// matched are those that its pattern means.
+// matched returns the top-level resources that an element's rsc-pattern matches.
 func (d *divider) matched(e *cib.Element) (out []int) {
 	if e.Get("rsc-pattern") == "" {
 		return nil
@@ -153,7 +154,7 @@ func (d *divider) matched(e *cib.Element) (out []int) {
 	return out
 }
 
-// mentioned are the resources that rules ask about.
+// testedByRules returns the resources whose node attributes, such as a fail count, the rules in an element test.
 func (d *divider) mentioned(in *cib.Element) (out []int) {
 	for _, root := range append(d.borrowed(nil, in), in) {
 		for e := range cib.All(root) {
@@ -165,7 +166,7 @@ func (d *divider) mentioned(in *cib.Element) (out []int) {
 	return out
 }
 
-// borrowed appends what elements refer to by id-ref, and what that refers to.
+// appendReferenced appends the elements that by refers to with id-ref, directly or indirectly.
 func (d *divider) borrowed(to []*cib.Element, by ...*cib.Element) []*cib.Element {
 	for _, e := range by {
 		if target := d.sets.Resolve(e); target != e && !slices.Contains(to, target) {
@@ -176,7 +177,7 @@ func (d *divider) borrowed(to []*cib.Element, by ...*cib.Element) []*cib.Element
 	return to
 }
 
-// subject is the resource that a node attribute is about, "" for others.
+// attributeOwner returns the resource that a node attribute is about, such as web for fail-count-web; otherwise "".
 func subject(attribute string) string {
 	return status.BaseName(model.AttrResource(attribute))
 }

@@ -15,22 +15,22 @@ import (
 	"systole/crm/status"
 )
 
-// teller puts what one scheduling run noted into words.
+// reporter turns the notes of one scheduler run into the sentences of an [Answer]. This file has the per-node details.
 type teller struct {
 	result    *scheduler.Result
 	explainer scheduler.Explainer
 	ev        *status.Evaluator
-	// goes is by resource where it will really be.
+	// goes has, by resource, the node on which it will really run.
 	goes []status.NodeID
-	// notes are the explanations asked for so far.
+	// notes caches the scheduler's explanations.
 	notes map[status.ResID]scheduler.Explanation
-	// asked are the resources on the way to a first cause, which may lead in a circle.
+	// visiting has the resources on the current path to a root cause, so that a cycle of constraints ends.
 	asked map[status.ResID]bool
-	// subject are the primitives asked about.
+	// subject has the primitives that the user has asked about.
 	subject []status.ResID
-	// rivals are the instances that hold up promotions.
+	// promotionWaits has the instances that hold up promotions.
 	rivals []promotion.Wait
-	// index is nil until [teller.services] is called.
+	// index is nil until [reporter.services] is called.
 	index *catalog.Index
 }
 
@@ -39,7 +39,7 @@ func newTeller(result *scheduler.Result, subject []status.ResID) *teller {
 		notes: map[status.ResID]scheduler.Explanation{}, asked: map[status.ResID]bool{}, subject: primitives(result.Status, subject)}
 }
 
-// explained is what the scheduler says about a resource.
+// explained returns the scheduler's explanation of a resource's placement.
 func (t *teller) explained(id status.ResID) scheduler.Explanation {
 	e, known := t.notes[id]
 	if !known {
@@ -49,6 +49,7 @@ func (t *teller) explained(id status.ResID) scheduler.Explanation {
 	return e
 }
 
+// account describes a primitive's state, its planned changes, and every node, or just the node only.
 func (t *teller) account(e scheduler.Explanation, only string) Account {
 	s := t.result.Status
 	rsc, _ := s.Resource(e.Resource)
@@ -76,6 +77,7 @@ func (t *teller) account(e scheduler.Explanation, only string) Account {
 	return a
 }
 
+// nodeAccount explains why a node was chosen or not. best is the score of the chosen node.
 func (t *teller) node(e scheduler.Explanation, n scheduler.NodeExplanation, best int32) NodeAccount {
 	a := NodeAccount{Node: n.Node, Chosen: n.Node == e.Node, Reasons: t.reasons(e, n)}
 	if n.Considered {
@@ -103,7 +105,7 @@ func (t *teller) node(e scheduler.Explanation, n scheduler.NodeExplanation, best
 	return a
 }
 
-// reasons are the contributions, those of one source together, and what else is said against the node.
+// reasons lists a node's score contributions, summed by source, and then anything else that rules the node out.
 func (t *teller) reasons(e scheduler.Explanation, n scheduler.NodeExplanation) []Reason {
 	var out []Reason
 	sums := map[placement.Reason]score.Score{}
@@ -128,7 +130,7 @@ func (t *teller) reasons(e scheduler.Explanation, n scheduler.NodeExplanation) [
 	return out
 }
 
-// source says what a contribution is, constraints by their kind and id.
+// describeContribution describes one contribution to a score, such as "location web-on-a 100".
 func (t *teller) source(e scheduler.Explanation, why placement.Reason, points string) string {
 	switch why.Kind {
 	case placement.ByLocation:
@@ -160,7 +162,7 @@ func (t *teller) colocation(resource string, c *model.Colocation, points string)
 	return "colocation " + c.ID + " " + points + " (" + verb + c.Primary + t.place(c.Primary) + ")"
 }
 
-// place says where a resource is to be.
+// placementClause returns a clause such as ", which is placed on a".
 func (t *teller) place(name string) string {
 	s := t.result.Status
 	var at []string
@@ -179,7 +181,7 @@ func (t *teller) place(name string) string {
 	return ", which is placed on " + strings.Join(at, ", ")
 }
 
-// primitives are the primitives among resources and all that is in them.
+// primitives returns the primitives in these resources, at any depth.
 func primitives(s *status.Status, ids []status.ResID) []status.ResID {
 	var out []status.ResID
 	for _, id := range ids {
@@ -235,7 +237,7 @@ func changeText(c scheduler.Change) string {
 	return text
 }
 
-// blocking are the reasons for which the cluster does not let a resource run, the widest first.
+// blocking returns the reasons why the cluster does not let these resources run, the cluster-wide ones first.
 func (t *teller) blocking(subject []status.ResID) []string {
 	var out []string
 	for _, id := range primitives(t.result.Status, subject) {
@@ -248,7 +250,7 @@ func (t *teller) blocking(subject []status.ResID) []string {
 	return append(out, t.blockedActions(subject)...)
 }
 
-// restraints are what keeps a resource from running, or from being touched, wherever it is.
+// restraints returns what keeps a resource from running, or from being managed, on every node.
 func (t *teller) restraints(id status.ResID) []string {
 	s, r := t.result.Status, &t.result.Status.Resources[id]
 	var out []string
@@ -265,7 +267,7 @@ func (t *teller) restraints(id status.ResID) []string {
 		say("This part of the cluster has no quorum.")
 	}
 	if s.IsDisabled(id) {
-		owner := id // who says so: what is inside another inherits from it
+		owner := id // the outermost resource with the setting, which the others inherit
 		for p := id; p != status.NoRes; p = s.Resources[p].Parent {
 			if strings.EqualFold(s.Resources[p].Meta["target-role"], "Stopped") {
 				owner = p
@@ -274,7 +276,7 @@ func (t *teller) restraints(id status.ResID) []string {
 		say("The target-role meta attribute of %s is %s.", s.Resources[owner].BaseID, s.Resources[owner].Meta["target-role"])
 	}
 	switch {
-	case s.Options.Maintenance: // said already
+	case s.Options.Maintenance: // reported above
 	case r.Blocked:
 		say("%s is blocked until its failure is cleaned up%s.", r.ID, t.lastFailure(id, s.CurrentNode(id)))
 	case r.Maintenance:

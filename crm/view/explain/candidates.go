@@ -13,24 +13,24 @@ import (
 	"systole/crm/status"
 )
 
-// maxRelated bounds how far the search follows what a resource depends on: a chain of more is rare, and no single
-// change far away would be what a person looks for.
+// This file lists single changes that might start or move a resource. search.go simulates them, so a guess may be wrong.
+
+// maxRelated bounds how many dependencies are followed. Longer chains are rare, and a change that far away is of no use.
 const maxRelated = 12
 
-// maker makes the candidates of a search.
+// collector gathers the candidate edits for one question.
 type maker struct {
 	q       Question
 	result  *scheduler.Result
 	s       *status.Status
-	subject []status.ResID
-	goes    []status.NodeID
-	// names are the configured ids the resource is known by: its own, of what contains it, and of what is in it;
-	// related those of what it depends on.
+	subject []status.ResID  // the resources that were asked about
+	goes    []status.NodeID // by resource, the node on which it will run
+	// names has the configured IDs of the subject, its parents and its members; related has those of its dependencies.
 	names, related []string
 	edits          []edit
 }
 
-// candidates are the single edits that may bring a resource to a node (to any for ""), cheapest first.
+// candidates returns the edits that may bring a resource to a node (to any for ""), cheapest first.
 func candidates(q Question, result *scheduler.Result, subject []status.ResID, node string) []edit {
 	m := &maker{q: q, result: result, s: result.Status, subject: subject, goes: result.Goes()}
 	m.names = m.family(subject)
@@ -46,7 +46,7 @@ func candidates(q Question, result *scheduler.Result, subject []status.ResID, no
 	slices.SortStableFunc(m.edits, func(a, b edit) int { return a.cost - b.cost })
 	seen := map[string]bool{}
 	return slices.DeleteFunc(m.edits, func(e edit) bool {
-		again := seen[e.command] || e.node != "" && node != "" && e.node != node
+		again := seen[e.command]
 		seen[e.command] = true
 		return again
 	})
@@ -56,7 +56,7 @@ func (m *maker) add(cost int, make func(*cib.Element) *cib.Element, text, comman
 	m.edits = append(m.edits, edit{cost: cost, command: command, text: text, make: make})
 }
 
-// family are the configured ids of resources, their containers and their members.
+// family returns the configured IDs of these resources, of their parents and members, and of their groups' other members.
 func (m *maker) family(ids []status.ResID) []string {
 	var names []string
 	put := func(id status.ResID) {
@@ -68,7 +68,7 @@ func (m *maker) family(ids []status.ResID) []string {
 		put(id)
 		for p := m.s.Resources[id].Parent; p != status.NoRes; p = m.s.Resources[p].Parent {
 			put(p)
-			if m.s.Resources[p].Kind == model.Group { // members before it decide for it
+			if m.s.Resources[p].Kind == model.Group { // earlier members can keep it from running
 				for _, c := range m.s.Resources[p].Children {
 					put(c)
 				}
@@ -86,8 +86,8 @@ func (m *maker) family(ids []status.ResID) []string {
 	return names
 }
 
-// dependencies are the names of what the resource must be with or must start after, and so on from there; and of what is to run
-// nowhere, and makes a guest node.
+// dependencies returns the IDs of the resources that the subject must run with or start after, transitively, and those
+// of the containers of guest nodes that will not run.
 func (m *maker) dependencies() []string {
 	known := slices.Clone(m.names)
 	for i := range m.s.Nodes {
@@ -156,7 +156,7 @@ func (m *maker) ofNodes(only string) {
 	}
 }
 
-// capacity is what a node lacks for the resource, and how much.
+// missingCapacity returns a utilization attribute of which a node has too little for the subject, and the shortfall.
 func (m *maker) capacity(n status.NodeID) (name string, more int) {
 	t := teller{result: m.result}
 	if m.s.Options.Placement == "" || m.s.Options.Placement == "default" {
@@ -180,7 +180,7 @@ func (m *maker) transient(n *status.Node, name string) bool {
 	return false
 }
 
-// ofResource are the meta attributes that keep a resource from running or moving.
+// addMetaEdits proposes to change the meta attributes that keep a resource from running or moving.
 func (m *maker) ofResource(name string) {
 	ids := find(m.s, name)
 	if len(ids) == 0 {
@@ -208,7 +208,7 @@ func (m *maker) ofResource(name string) {
 	}
 }
 
-// owner is the configured id that commands about a resource's state act on: a clone for what it clones.
+// owner returns the configured ID that commands on a resource's state need: its clone's if it is cloned, else its own.
 func (m *maker) owner(id status.ResID) string {
 	r := &m.s.Resources[id]
 	if r.Parent != status.NoRes && m.s.Resources[r.Parent].Kind == model.Clone {
@@ -217,7 +217,7 @@ func (m *maker) owner(id status.ResID) string {
 	return r.BaseID
 }
 
-// failures are the fail counts that keep resources from nodes.
+// addCleanups proposes to clean up the failures that keep resources off nodes.
 func (m *maker) failures(only string) {
 	ev := m.s.Evaluator()
 	for _, name := range append(slices.Clone(m.names), m.related...) {
@@ -236,12 +236,11 @@ func (m *maker) failures(only string) {
 	}
 }
 
-// ofConstraints are constraints that could go, or count more.
+// addConstraintEdits proposes to delete constraints, clear moves and bans, raise scores, and grant tickets.
 func (m *maker) ofConstraints(node string) {
 	all := append(slices.Clone(m.names), m.related...)
 	for _, c := range m.s.Config.Constraints {
 		id := c.ConstraintID()
-		cost := drop
 		switch c := c.(type) {
 		case *model.Location:
 			if !m.about(all, append(setMembers(c.Sets), c.Resource), c.Pattern) {
@@ -254,7 +253,7 @@ func (m *maker) ofConstraints(node string) {
 			}
 			m.raise(c, node)
 			if points := score.ParseOr(c.Score, 0); len(c.Rules) == 0 && points > 0 && (node == "" || c.Node == node) && c.Discovery != "exclusive" {
-				continue // it speaks for the node
+				continue // it favours the node
 			}
 		case *model.Colocation:
 			if !m.about(all, append(setMembers(c.Sets), c.Dependent), "") && !m.about(m.names, []string{c.Primary}, "") {
@@ -270,11 +269,11 @@ func (m *maker) ofConstraints(node string) {
 			}
 			m.add(undo, withTicket(c.Ticket), "grant ticket "+c.Ticket, "crm -F site ticket grant "+c.Ticket)
 		}
-		m.add(cost, withoutConstraint(id), "delete constraint "+id, "crm configure delete "+id)
+		m.add(drop, withoutConstraint(id), "delete constraint "+id, "crm configure delete "+id)
 	}
 }
 
-// about tells whether a constraint's resources, tags or pattern concern any of the names.
+// concerns reports whether a constraint's members (resources, tags or templates) or its pattern may refer to any of names.
 func (m *maker) about(names, members []string, pattern string) bool {
 	for _, member := range members {
 		if slices.Contains(names, member) {
@@ -289,7 +288,7 @@ func (m *maker) about(names, members []string, pattern string) bool {
 			return true
 		}
 	}
-	return pattern != "" // the scheduler will tell whether it matters
+	return pattern != "" // the simulation will show whether it matters
 }
 
 func setMembers(sets []model.Set) []string {
@@ -300,8 +299,7 @@ func setMembers(sets []model.Set) []string {
 	return out
 }
 
-// raise lets a preference for the node count just enough more than what speaks for the place the resource has. A ban
-// becomes a preference.
+// addHigherScore proposes to raise a location's score until its node just beats the chosen one. This also lifts a ban.
 func (m *maker) raise(c *model.Location, node string) {
 	points := score.ParseOr(c.Score, 0)
 	if node == "" || c.Node != node || len(c.Rules) > 0 || c.Resource == "" || points >= score.Infinity {
@@ -332,7 +330,7 @@ func (m *maker) raise(c *model.Location, node string) {
 	}
 }
 
-// finalScore is the last score the assignment considered for the node.
+// finalScore returns the last score that the scheduler has considered for a resource on a node.
 func finalScore(r *scheduler.Result, id status.ResID, n status.NodeID) (score.Score, bool) {
 	for _, rec := range slices.Backward(r.Placement.Scores()) {
 		if rec.Resource == id && rec.Node == n && rec.Stage != scheduler.PromotionScore {
@@ -342,8 +340,8 @@ func finalScore(r *scheduler.Result, id status.ResID, n status.NodeID) (score.Sc
 	return 0, false
 }
 
-// moves send the resource, or what it is part of, or what it must be with, to the node; where nothing may run unless
-// allowed, they allow a node.
+// addMoves proposes "crm resource move" for the subject and its dependencies. In an opt-in cluster, it also proposes a
+// location that allows the node.
 func (m *maker) moves(node string) {
 	var targets []string
 	for _, n := range append(slices.Clone(m.names), m.related...) {
@@ -368,13 +366,13 @@ func (m *maker) moves(node string) {
 		for _, name := range targets {
 			id := model.MovePrefix + name
 			clear, add := cleared(name, n.Name), withConstraint(cib.New("rsc_location", "id", id, "rsc", name, "role", "Started", "node", n.Name, "score", "INFINITY"))
-			m.add(prefer, func(root *cib.Element) *cib.Element { return add(clear(root)) }, // as the command takes back a ban from there
+			m.add(prefer, func(root *cib.Element) *cib.Element { return add(clear(root)) }, // like the command, it first lifts a ban
 				"move "+name+" there (to undo this, run crm resource clear "+name+")", "crm resource move "+name+" "+n.Name)
 		}
 	}
 }
 
-// tops are the outermost resources that the subject is part of.
+// tops returns the IDs of the top-level resources that contain the subject.
 func (m *maker) tops() []string {
 	var out []string
 	for _, id := range m.subject {

@@ -10,7 +10,9 @@ import (
 	"systole/crm/status"
 )
 
-// whyNow tells what a change of a resource goes back to, if that is not the resource itself, and the way it took.
+// This file traces a planned change back to its root cause: "because of db, which is affected by fs: fs has failed".
+
+// rootCause describes the path from a change to its root cause. It returns "" if the cause is in the resource itself.
 func (t *teller) whyNow(c scheduler.Change) string {
 	chain := t.chain(c)
 	if len(chain) == 0 || chain[len(chain)-1].Resource == c.Resource {
@@ -31,7 +33,7 @@ func (t *teller) whyNow(c scheduler.Change) string {
 	}
 }
 
-// chain is the longest way from a change back to a first cause.
+// chain returns the longest chain of actions from a change back to a root cause.
 func (t *teller) chain(c scheduler.Change) (chain []*scheduler.Action) {
 	for i := range t.result.Plan.Actions {
 		a := &t.result.Plan.Actions[i]
@@ -45,10 +47,11 @@ func (t *teller) chain(c scheduler.Change) (chain []*scheduler.Action) {
 	return chain
 }
 
-// waiting links what does not start to what it needs.
+// waiting is the phrase that links a blocked resource to the one that it needs.
 const waiting = "waiting for"
 
-// way leads from a change through the resources between to the one that has the first cause; "" if that is its own.
+// causePath returns link followed by the resources in a change's chain, and the last of them, which has the root cause.
+// The text is "" if the chain has no other resource. A long chain is shortened in the middle.
 func (t *teller) way(c scheduler.Change, link string) (text string, first status.ResID) {
 	way := []status.ResID{c.Resource}
 	for _, a := range t.chain(c) {
@@ -75,7 +78,7 @@ func (t *teller) way(c scheduler.Change, link string) (text string, first status
 	return link + " " + strings.Join(steps, next), way[len(way)-1]
 }
 
-// event says what happens to a resource, or a node, of its own accord.
+// describeEvent describes the action at the end of a chain, such as "fs has failed".
 func (t *teller) event(a *scheduler.Action) string {
 	s := t.result.Status
 	if a.Resource == status.NoRes {

@@ -9,28 +9,26 @@ import (
 	"systole/crm/model"
 )
 
-// edit is one change of a document, as one command makes it.
+// edit is a change to a copy of the CIB that has the same effect as one crm command. The functions in this file build
+// the apply functions; none of them touches the cluster.
 type edit struct {
-	// cost orders edits: what a person did in passing first, what the configuration was designed with last.
+	// cost orders the edits, from undoing a temporary measure to changing the design.
 	cost    int
-	command string
-	text    string
+	command string // what the user would type
+	text    string // what it does, in words
 	make    func(root *cib.Element) *cib.Element
-	// node is set for an edit that is about one node only.
-	node string
 }
 
-// The costs.
+// These are the costs of edits, the lowest first.
 const (
 	undo      = iota // take back a stop, a standby, a ban, a failure
-	prefer           // give or take points
-	resize           // more instances
-	drop             // a constraint fewer
-	drastic          // a property of the whole cluster
-	dangerous        // gives up a protection
+	prefer           // change a score
+	resize           // allow more instances
+	drop             // delete a constraint
+	dangerous        // give up a protection
 )
 
-// change replaces every element that f answers with another; f returns nil to remove one.
+// rewrite applies f to a tree from the top down. f returns its argument to descend, a replacement, or nil to delete it.
 func change(root *cib.Element, f func(*cib.Element) *cib.Element) *cib.Element {
 	out := f(root)
 	if out == nil || out != root {
@@ -52,7 +50,7 @@ func change(root *cib.Element, f func(*cib.Element) *cib.Element) *cib.Element {
 	return root.WithChildren(children...)
 }
 
-// in changes one section of a document, made if it is missing.
+// editAt applies f to the element at a path, and creates that element if it is missing.
 func in(root *cib.Element, path []string, f func(*cib.Element) *cib.Element) *cib.Element {
 	if len(path) == 0 {
 		return f(root)
@@ -93,7 +91,7 @@ func withConstraint(c *cib.Element) func(*cib.Element) *cib.Element {
 	}
 }
 
-// cleared takes away what move and ban made for a resource; an empty node is all of it.
+// cleared deletes the constraints that move and ban have made for a resource on a node, or on all nodes for "".
 func cleared(resource, node string) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
 		return in(root, constraints, func(e *cib.Element) *cib.Element {
@@ -104,7 +102,7 @@ func cleared(resource, node string) func(*cib.Element) *cib.Element {
 	}
 }
 
-// withMeta sets a meta attribute of a resource; what is inside it loses its own, which would outweigh it.
+// withMeta sets a resource's meta attribute. It first removes name and conflicting from the resource and its members.
 func withMeta(id, name, value string, rivals ...string) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
 		return in(root, resources, func(section *cib.Element) *cib.Element {
@@ -119,7 +117,7 @@ func withMeta(id, name, value string, rivals ...string) func(*cib.Element) *cib.
 	}
 }
 
-// unusedID is an id, with more at its end if something has it already.
+// unusedID returns id, with a suffix if root already has that ID.
 func unusedID(root *cib.Element, id string) string {
 	for cib.FindID(root, id) != nil {
 		id += "-1"
@@ -138,8 +136,8 @@ func withoutMeta(e *cib.Element, names []string) *cib.Element {
 	})
 }
 
-// withPair gives a name its value in the attribute sets of an element, whichever of them is in force. The pairs that have the name
-// are changed, and a last set with the highest score overrides what comes from an id-ref or a template.
+// withPair sets a name in all attribute sets of an element that have it. It also appends a set with the highest score,
+// which overrides any value from an id-ref or a template.
 func withPair(e *cib.Element, tag, id, name, value string) *cib.Element {
 	for i, set := range e.Children() {
 		if j := set.IndexFunc(func(p *cib.Element) bool { return p.Get("name") == name }); set.Name() == tag && j >= 0 {
@@ -212,7 +210,7 @@ func withTicket(id string) func(*cib.Element) *cib.Element {
 	}
 }
 
-// cleanedUp forgets the failures of a resource on a node, as the cluster does it.
+// cleanedUp removes the failures of a resource on a node, as "crm resource cleanup" does.
 func cleanedUp(resource, node string, now time.Time) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
 		doc, err := cib.FromRoot(root)

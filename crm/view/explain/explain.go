@@ -1,11 +1,8 @@
-// Package explain answers, in sentences, why a resource is where it is and why
-// it is not elsewhere, what keeps it from running, and which single change of
-// the cluster would start or move it.
+// Package explain implements "crm explain". It says in sentences why a resource is where it is, what keeps it from
+// running, and which single change would start or move it.
 //
-// It is pure. Everything it says comes from the scheduler: the numbers from the
-// notes that [scheduler.Explainer] takes, the suggestions from running the
-// scheduler on the changed CIB and carrying its plans out on paper. A change that
-// does not lead to the promised placement is not suggested.
+// It is pure, and every answer comes from the scheduler: the scores from the notes of [scheduler.Explainer], and the
+// suggestions from simulating the changed CIB. A change that does not lead to the promised placement is not suggested.
 package explain
 
 import (
@@ -20,11 +17,10 @@ import (
 	"systole/crm/status"
 )
 
-// DefaultTries bounds the search for suggestions: so many changed CIBs are given to the scheduler at most. It is
-// chosen so that an answer takes seconds where one scheduling run takes a tenth of one.
+// DefaultTries is the most changed CIBs that a search simulates. If a scheduler run takes 0.1 s, an answer takes seconds.
 const DefaultTries = 64
 
-// Question is what is asked.
+// Question asks about one resource in the CIB Root, at the time Now.
 type Question struct {
 	Root *cib.Element
 	Now  time.Time

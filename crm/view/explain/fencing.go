@@ -16,7 +16,7 @@ type Fencing struct {
 	Command string `json:"command"`
 }
 
-// fencings are the nodes that any of the resources that were asked about waits for.
+// fencings returns the nodes whose fencing the subject is waiting for.
 func (t *teller) fencings() (out []Fencing) {
 	for _, n := range t.awaited(t.subject...) {
 		out = append(out, Fencing{Node: n.Name, Command: "stonith_admin --confirm " + n.Name})
@@ -24,7 +24,7 @@ func (t *teller) fencings() (out []Fencing) {
 	return out
 }
 
-// awaiting says for each node that a resource waits for what has to happen to it.
+// fencingCauses returns one sentence for each node whose fencing a resource is waiting for.
 func (t *teller) awaiting(id status.ResID) (causes []string) {
 	s := t.result.Status
 	for _, n := range t.awaited(id) {
@@ -37,8 +37,8 @@ func (t *teller) awaiting(id status.ResID) (causes []string) {
 	return causes
 }
 
-// awaited are the unclean nodes on which the resources may still run, and those whose fencing comes before any of their actions.
-// A guest is left out: the stop of its container is its fencing.
+// awaitedNodes returns the unclean nodes on which the resources may still run, and those whose fencing is ordered
+// before any of their actions. A guest is left out, because stopping its container is its fencing.
 func (t *teller) awaited(ids ...status.ResID) (nodes []*status.Node) {
 	s, actions := t.result.Status, t.result.Plan.Actions
 	unclean := func(n *status.Node) bool { return (n.Unclean || n.Unproven) && n.Kind != status.Guest }

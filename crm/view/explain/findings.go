@@ -23,11 +23,11 @@ type Finding struct {
 	Causes []string `json:"causes"`
 }
 
-// unknownCause is said when nothing better is known. No case that needs it is known.
+// unknownCause is the fallback text for a cause. No case that needs it is known.
 const unknownCause = "a prerequisite is not met"
 
-// findings are what a person should know first; of one node, why the resource is not there. Resources that run as they should
-// have none.
+// findings returns the conclusions that head an answer; healthy resources have none. If only names a node, they say why
+// the subject is not there.
 func (t *teller) findings(only string) []Finding {
 	var out []Finding
 	add := func(id status.ResID, state string, causes []string) {
@@ -79,7 +79,7 @@ func (t *teller) findings(only string) []Finding {
 	return out
 }
 
-// fate is what a resource does next, and why.
+// outcome returns a resource's state, such as "cannot start" or "is scheduled to stop", and its causes.
 func (t *teller) fate(id status.ResID) (state string, causes []string) {
 	s, r := t.result.Status, &t.result.Status.Resources[id]
 	from, to := s.CurrentNode(id), t.result.Placement.Node[id]
@@ -131,7 +131,7 @@ func (t *teller) change(id status.ResID) (scheduler.Change, bool) {
 	return scheduler.Change{}, false
 }
 
-// trigger is why a resource that runs does not simply stay as it is.
+// changeCauses returns why a running resource is moved, restarted, promoted or demoted.
 func (t *teller) trigger(c scheduler.Change, from, to status.NodeID) []string {
 	s, r := t.result.Status, &t.result.Status.Resources[c.Resource]
 	if from != to {
@@ -152,7 +152,7 @@ func (t *teller) trigger(c scheduler.Change, from, to status.NodeID) []string {
 	return nil
 }
 
-// preference is a node's score for a resource, and what made it.
+// describeScore returns a node's score for a resource, with its contributions.
 func (t *teller) preference(id status.ResID, n status.NodeID) string {
 	name := t.result.Status.Nodes[n].Name
 	e := t.explained(id)
@@ -168,7 +168,7 @@ func (t *teller) preference(id status.ResID, n status.NodeID) string {
 	return name
 }
 
-// waits is why a change is blocked, or why a resource that has a place stops: most often because of another resource.
+// waitCauses returns why a change is blocked, or why a resource that has a node stops. It is usually another resource.
 func (t *teller) waits(c scheduler.Change) []string {
 	text, first := t.way(c, waiting)
 	t.asked[c.Resource] = true
@@ -181,12 +181,12 @@ func (t *teller) waits(c scheduler.Change) []string {
 	}
 	state, causes := t.fate(first)
 	if slices.Contains(t.subject, first) {
-		causes = nil // said of that one
+		causes = nil // that resource has its own finding
 	}
 	return append([]string{text + ", which " + state}, causes...)
 }
 
-// behind is a resource that does not run, and with which or after which this one has to start.
+// stoppedDependency finds a resource that will not run, and with or after which this one must start. text is "" if none.
 func (t *teller) behind(c scheduler.Change) (text string, first status.ResID) {
 	idle := func(name string) status.ResID {
 		for _, p := range primitives(t.result.Status, find(t.result.Status, name)) {
@@ -207,7 +207,7 @@ func (t *teller) behind(c scheduler.Change) (text string, first status.ResID) {
 	return "", status.NoRes
 }
 
-// order names the constraint that puts one resource before another, if one does so directly.
+// orderClause returns " (order ID)" if a constraint directly orders first before then, and otherwise "".
 func (t *teller) order(first, then status.ResID) string {
 	for _, c := range t.result.Status.Config.Constraints {
 		if o, is := c.(*model.Order); is && t.named(o.First, first) && t.named(o.Then, then) {
@@ -217,18 +217,18 @@ func (t *teller) order(first, then status.ResID) string {
 	return ""
 }
 
-// named tells whether a resource is, or is in, what a constraint names.
+// isPartOf reports whether the primitive id is, or is inside, the resource called name.
 func (t *teller) named(name string, id status.ResID) bool {
 	return slices.Contains(primitives(t.result.Status, find(t.result.Status, name)), id)
 }
 
-// spare detects an instance of a clone that has no place and had none.
+// isUnplacedInstance reports whether id is an enabled clone instance that is not running and gets no node.
 func (t *teller) spare(id status.ResID) bool {
 	s := t.result.Status
 	return s.Resources[s.Top(id)].Kind == model.Clone && !s.Resources[id].IsActive() && t.result.Placement.Node[id] == status.NoNode && !s.IsDisabled(id)
 }
 
-// count says how many instances of a clone there are.
+// instanceCount returns a phrase such as "has 1 of 2 instances".
 func (t *teller) count(id status.ResID) string {
 	s, n := t.result.Status, 0
 	clone := &s.Resources[s.Top(id)]
@@ -240,7 +240,7 @@ func (t *teller) count(id status.ResID) string {
 	return fmt.Sprintf("has %d of %d instances", n, clone.Clone.Max)
 }
 
-// unpromoted says of each instance why it is not promoted, if none is.
+// unpromoted returns why each instance of a clone is not promoted, or nil if one is.
 func (t *teller) unpromoted(clone status.ResID) []string {
 	s := t.result.Status
 	var all remarks

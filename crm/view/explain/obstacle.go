@@ -15,19 +15,19 @@ import (
 	"systole/resources/plaintext"
 )
 
-// obstacle is what keeps a resource from a node: the first cause, in words in which "here" is the node, and the ties by which it
-// bears on the resource, the nearest first.
+// This file finds out why a resource cannot run on a node, and follows colocations to the resource with the root cause.
+
+// blocker is the root cause that keeps a resource off a node.
 type obstacle struct {
-	text string
+	text string // the cause, in which "here" means the node
 	kind obstacleKind
-	// of is the resource that has the first cause.
-	of   status.ResID
-	ties []string
-	// promoted says that the tie is to the promoted instance of that resource.
+	of   status.ResID // the resource that has the root cause
+	ties []string     // the colocations and groups that lead to that resource, the nearest first
+	// promoted is true if the tie is to the promoted instance of that resource.
 	promoted bool
 }
 
-// obstacleKind tells apart the causes that a caller treats in a way of their own. The text cannot: it has names that people chose.
+// blockerKind marks the causes that callers treat specially. They must not match the text, which contains users' names.
 type obstacleKind uint8
 
 const (
@@ -36,17 +36,17 @@ const (
 	missingTicket
 )
 
-// A source of the scheduler's notes says more or less about the first cause. The order is that of the better answer.
+// These ranks order the reasons against a node. The lowest makes the best explanation.
 const (
-	nodeState = iota // whatever else is the matter, nothing runs on such a node
-	own
-	tied // another resource is the cause
-	nothing
+	nodeState = iota // nothing can run on the node
+	own              // the cause is in the resource itself
+	tied             // another resource is the cause
+	nothing          // the reason explains nothing
 )
 
-// obstacle finds the best answer among all that speaks against the node; ok is false if nothing does.
+// findBlocker returns the best explanation of why a resource cannot run on a node; ok is false if there is none.
 func (t *teller) obstacle(id status.ResID, n status.NodeID) (o obstacle, ok bool) {
-	if t.asked[id] { // the circle closes here
+	if t.asked[id] { // a cycle of colocations
 		return o, false
 	}
 	t.asked[id] = true
@@ -77,13 +77,13 @@ func (t *teller) obstacle(id status.ResID, n status.NodeID) (o obstacle, ok bool
 	return o, best < nothing
 }
 
-// contained tells whether a resource lives in a bundle's containers.
+// insideBundle reports whether a resource runs inside a bundle's containers.
 func (t *teller) contained(id status.ResID) bool {
 	s := t.result.Status
 	return s.Bundled(id) && s.Resources[s.Resources[id].Parent].Kind != model.Bundle
 }
 
-// hostOf is the resource that makes a guest node, NoRes for other nodes.
+// hostOf returns the container resource of a guest node, or NoRes for any other node.
 func hostOf(s *status.Status, n *status.Node) status.ResID {
 	if n.Kind != status.Guest || n.Connection == status.NoRes {
 		return status.NoRes
@@ -100,6 +100,7 @@ func (t *teller) refusals(id status.ResID, n status.NodeID) []placement.Reason {
 	return nil
 }
 
+// rankRefusal converts one of the scheduler's reasons against a node into a blocker and its rank.
 func (t *teller) refusal(id status.ResID, n status.NodeID, why placement.Reason) (obstacle, int) {
 	name := t.name(id)
 	switch why.Kind {
@@ -117,7 +118,7 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, why placement.Reason)
 	case placement.NodeOffline, placement.NodeUnavailable:
 		return obstacle{text: why.Text}, nodeState
 	case placement.ByTargetRole, placement.NoRoomForInstance, placement.NoInstanceLeft:
-		return obstacle{}, nothing // no cause of its own, or said of the resource as a whole
+		return obstacle{}, nothing // a consequence, or reported for the resource as a whole
 	case placement.NotOptedIn:
 		return obstacle{text: "no location constraint allows " + name + " here (symmetric-cluster is false)"}, own
 	case placement.ExclusiveElsewhere:
@@ -136,7 +137,7 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, why placement.Reason)
 	return obstacle{text: name + ": " + why.Text}, own
 }
 
-// restricted says that a resource is confined to other nodes. The owner of a site has not written that constraint.
+// restricted describes an exclusive location. If a template has written it, the text names the service instead.
 func (t *teller) restricted(id status.ResID, n status.NodeID) string {
 	s := t.result.Status
 	switch v, _ := t.services().Of(s.Resources[id].BaseID); {
@@ -163,7 +164,7 @@ func (t *teller) services() catalog.Index {
 	return *t.index
 }
 
-// exhausted says that a resource's fail count keeps it from a node.
+// describeFailCount describes how a resource's failures keep it off a node.
 func (t *teller) exhausted(id status.ResID, n status.NodeID, why placement.Reason) string {
 	last := t.lastFailure(id, n)
 	if why.Kind == placement.FailedOnce && last == "" { // another member of a cloned group
@@ -175,7 +176,7 @@ func (t *teller) exhausted(id status.ResID, n status.NodeID, why placement.Reaso
 	return t.name(id) + " has failed permanently" + last
 }
 
-// forbidden says that a location constraint keeps a resource from a node.
+// describeBan describes how a location constraint keeps a resource off a node.
 func (t *teller) forbidden(name, location string) string {
 	for _, c := range t.result.Status.Config.Constraints {
 		l, ok := c.(*model.Location)
@@ -190,8 +191,8 @@ func (t *teller) forbidden(name, location string) string {
 	return "location " + location + " forbids " + name
 }
 
-// bond finds the colocation that a note about a node names, and the resource at its other end. A constraint for sets makes many:
-// of those that keep apart, it is the one with what is on the node.
+// findColocation finds the colocation with the ID source, and the resource at its other end. A constraint with sets
+// expands to many; of negative ones, it prefers the one whose other resource is on node n.
 func (t *teller) bond(id status.ResID, n status.NodeID, source string) (found *placement.Bond, other status.ResID) {
 	s := t.result.Status
 	up := []status.ResID{id}
@@ -219,9 +220,9 @@ func (t *teller) bond(id status.ResID, n status.NodeID, source string) (found *p
 	return found, other
 }
 
-// follow asks the resource at the other end why it cannot be there.
+// followColocation returns the blocker of the resource at the other end of a colocation, and its rank.
 func (t *teller) follow(id status.ResID, n status.NodeID, b *placement.Bond, other status.ResID) (obstacle, int) {
-	if t.result.Status.IsDisabled(id) || t.name(id) == t.name(other) { // the cause is said already, or another instance's
+	if t.result.Status.IsDisabled(id) || t.name(id) == t.name(other) { // reported elsewhere, or another instance's cause
 		return obstacle{}, nothing
 	}
 	tie := "colocation " + b.ID
@@ -252,7 +253,7 @@ func (t *teller) follow(id status.ResID, n status.NodeID, b *placement.Bond, oth
 	return obstacle{text: text, of: other, ties: []string{tie}, promoted: b.PrimaryRole == status.RolePromoted}, tied
 }
 
-// elsewhere says of a resource that could be on a node what it does instead; known is false if it is nowhere, and nobody knows why.
+// describeElsewhere says where a resource goes instead of node n. known is false if it runs nowhere for no known reason.
 func (t *teller) elsewhere(id status.ResID, n status.NodeID, role status.Role) (text string, known bool) {
 	s := t.result.Status
 	var at []string
@@ -276,7 +277,7 @@ func (t *teller) elsewhere(id status.ResID, n status.NodeID, role status.Role) (
 	return t.name(id) + " will be " + placed + " on " + plaintext.Some(at, namesShown), true
 }
 
-// parts are the primitives to ask about a resource; about a member of a group, all of them.
+// relevantPrimitives returns the primitives of a resource, or with inGroup those of its whole group.
 func (t *teller) parts(id status.ResID, inGroup bool) []status.ResID {
 	s := t.result.Status
 	if up := s.Resources[id].Parent; inGroup && up != status.NoRes {
@@ -285,7 +286,7 @@ func (t *teller) parts(id status.ResID, inGroup bool) []status.ResID {
 	return primitives(s, []status.ResID{id})
 }
 
-// everywhere is what keeps a resource from each node; if kinds are given, only what is of these kinds.
+// blockersByNode returns sentences on what keeps a resource off each node, optionally only for some kinds of blockers.
 func (t *teller) everywhere(id status.ResID, only ...obstacleKind) []string {
 	s := t.result.Status
 	var all remarks
@@ -301,7 +302,7 @@ func (t *teller) everywhere(id status.ResID, only ...obstacleKind) []string {
 	return all.sentences()
 }
 
-// told is an obstacle in words, with what ties the resource to its cause. A caller that asks about all of them at once knows the ties.
+// describeBlocker returns a blocker's text, and adds the ties unless the resource with the cause is part of the subject.
 func (t *teller) told(id status.ResID, o obstacle) string {
 	if len(o.ties) == 0 || slices.Contains(t.subject, o.of) {
 		return o.text
@@ -315,7 +316,7 @@ func (t *teller) told(id status.ResID, o obstacle) string {
 	return fmt.Sprintf("%s, and %s must run with %s (%s)", o.text, name, partner, strings.Join(ties, ", "))
 }
 
-// unit is the group that a resource is in, if all of it was asked about, else the resource.
+// displayUnit returns a resource's group if the whole group is part of the subject, and otherwise the resource.
 func (t *teller) unit(id status.ResID) status.ResID {
 	s := t.result.Status
 	up := s.Resources[id].Parent
@@ -330,23 +331,21 @@ func (t *teller) unit(id status.ResID) status.ResID {
 	return up
 }
 
-// remarks are what there is to say of nodes; those of which the same is true are named together.
-type remarks []struct {
+// remark is a text that applies to some nodes.
+type remark struct {
 	text  string
 	nodes []string
 }
 
+// remarks collects texts about nodes, and merges the nodes that have the same text.
+type remarks []remark
+
 func (r *remarks) add(node, text string) {
-	for i := range *r {
-		if (*r)[i].text == text {
-			(*r)[i].nodes = append((*r)[i].nodes, node)
-			return
-		}
+	if i := slices.IndexFunc(*r, func(x remark) bool { return x.text == text }); i >= 0 {
+		(*r)[i].nodes = append((*r)[i].nodes, node)
+		return
 	}
-	*r = append(*r, struct {
-		text  string
-		nodes []string
-	}{text, []string{node}})
+	*r = append(*r, remark{text, []string{node}})
 }
 
 func (r remarks) sentences() (out []string) {
@@ -356,7 +355,7 @@ func (r remarks) sentences() (out []string) {
 	return out
 }
 
-// name is what people call a resource: instances that are alike by the name they have in common.
+// name returns a resource's name for display. The instances of an anonymous clone have no number in it.
 func (t *teller) name(id status.ResID) string {
 	r := &t.result.Status.Resources[id]
 	if r.Instance != "" && !r.Unique {
@@ -365,7 +364,7 @@ func (t *teller) name(id status.ResID) string {
 	return r.ID
 }
 
-// lastFailure says what failed last on a node, after a colon; "" if nobody knows.
+// lastFailure describes a resource's last failure on a node, such as ": monitor timed out", or returns "".
 func (t *teller) lastFailure(id status.ResID, n status.NodeID) string {
 	s := t.result.Status
 	r := &s.Resources[id]
@@ -388,8 +387,8 @@ func (t *teller) lastFailure(id status.ResID, n status.NodeID) string {
 	return ""
 }
 
-// lacking says what a resource needs that a node has not: how much it needs, and how much is free. name is "" if it is not for
-// the resource alone that there is no room.
+// lacking returns a utilization attribute of which a resource needs more than a node has free. name is "" if the
+// resource alone would fit.
 func (t *teller) lacking(id status.ResID, n status.NodeID) (name string, need, free int) {
 	left := map[string]int{}
 	for _, c := range t.result.Placement.Capacities {

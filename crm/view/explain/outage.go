@@ -8,7 +8,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file follows a resource that does not run back to the resource that has the first cause, for crm/view/health.
+// This file traces a resource that does not run back to the resource with the root cause, for crm/view/health.
 
 // Outages answers questions about the resources that one scheduling run leaves without a node or without a promotion.
 type Outages struct{ t *teller }
@@ -28,7 +28,7 @@ func (o Outages) First(id status.ResID) status.ResID {
 	return id
 }
 
-// needs is a resource that is missing too, and without which this one cannot run; NoRes if it has a cause of its own.
+// missingDependency returns a resource that this one needs and that will not run, or NoRes if the cause is its own.
 func (t *teller) needs(id status.ResID) status.ResID {
 	s := t.result.Status
 	if len(s.Resources[id].Children) > 0 || t.restraints(id) != nil {
@@ -65,7 +65,7 @@ func (o Outages) Causes(id status.ResID) (all, failures []string) {
 	return all, o.t.everywhere(id, pastFailure)
 }
 
-// Awaits returns the offline nodes against which nothing else speaks, so that a primitive could run there if they were back.
+// Awaits returns the nodes that could run a primitive if only they were online.
 func (o Outages) Awaits(id status.ResID) (nodes []string) {
 	s := o.t.result.Status
 	for _, n := range s.NodesByName {
@@ -77,7 +77,7 @@ func (o Outages) Awaits(id status.ResID) (nodes []string) {
 	return nodes
 }
 
-// InStandby returns the online nodes in standby against which nothing else speaks, except earlier failures of a primitive.
+// InStandby returns the online nodes that only standby, and perhaps earlier failures, keep from running a primitive.
 func (o Outages) InStandby(id status.ResID) (nodes []string) {
 	isOther := func(r placement.Reason) bool {
 		hasFailed := r.Kind == placement.FailedOnce || r.Kind == placement.FailedTooOften

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"slices"
 
 	"systole/crm/cib"
@@ -11,18 +12,19 @@ import (
 	"systole/crm/status"
 )
 
-// settleRounds is how many plans a changed cluster may take to come to rest: probes, then starts, then moves.
+// This file finds the suggestions of an answer: it simulates each candidate edit, and keeps the first that reaches a goal.
+
+// settleRounds is how many transitions a simulation may take to become idle: probes, then starts, then moves.
 const settleRounds = 6
 
-// aim is a placement to reach: every part of the resource on the node, or anywhere for "".
+// goal is a placement to reach: all parts of the resource on node, or anywhere if node is "".
 type aim struct {
-	parts []part
-	node  string
-	// promoted tells that one instance has to be promoted.
-	promoted bool
+	parts    []part
+	node     string
+	promoted bool // one instance must be promoted
 }
 
-// part are the names of primitives of which one has to be there: a configured one, or all containers of a bundle.
+// part lists primitives of which one must run: a single configured one, or all containers of a bundle.
 type part []string
 
 func partOf(s *status.Status, id status.ResID) part {
@@ -42,10 +44,7 @@ func partOf(s *status.Status, id status.ResID) part {
 
 // search fills in the suggestions of an answer.
 func search(q Question, result *scheduler.Result, subject []status.ResID, a *Answer) {
-	tries := q.Tries
-	if tries == 0 {
-		tries = DefaultTries
-	}
+	tries := cmp.Or(q.Tries, DefaultTries)
 	for _, goal := range aims(q, result, subject) {
 		found := false
 		for _, e := range candidates(q, result, subject, goal.node) {
@@ -65,8 +64,8 @@ func search(q Question, result *scheduler.Result, subject []status.ResID, a *Ans
 	}
 }
 
-// aims are what to look for: that a resource runs at all if it is not going to; else, that it is on each node it is not
-// going to be on, or on the one asked about.
+// goals returns what to search for. A resource that will not run should start anywhere, and a clone without a promoted
+// instance should get one. Otherwise, there is one goal for each other node, or for the node in the question.
 func aims(q Question, result *scheduler.Result, subject []status.ResID) []aim {
 	s := result.Status
 	g := aim{}
@@ -102,8 +101,7 @@ func aims(q Question, result *scheduler.Result, subject []status.ResID) []aim {
 	return out
 }
 
-// placed is the node on which the plan has every part (of those where there are several, the first by name); "" if there
-// is none.
+// placed returns the first node, by name, on which a plan meets the goal, or "".
 func (g aim) placed(r *scheduler.Result) string {
 	goes := r.Goes()
 	return g.onNode(r.Status, func(rsc *status.Resource, n status.NodeID) bool {
@@ -111,15 +109,15 @@ func (g aim) placed(r *scheduler.Result) string {
 	})
 }
 
-// active is the same for where the parts are active.
+// active is like placed, but checks where the parts are running now.
 func (g aim) active(s *status.Status) string {
 	return g.onNode(s, func(rsc *status.Resource, n status.NodeID) bool {
 		return rsc.ActiveOn(n) && rsc.Role > status.RoleStopped && !rsc.Failed && (!g.promoted || rsc.Role == status.RolePromoted)
 	})
 }
 
-// onNode looks for a node for which every part has an instance that is there. An aim without a node takes the node of the
-// first part, wherever the others are.
+// onNode returns g.node if every part has an instance there for which is returns true, and otherwise "". Without
+// g.node, every part may be on any node, and the result is the node of the first part.
 func (g aim) onNode(s *status.Status, is func(*status.Resource, status.NodeID) bool) string {
 	here := func(p part, n status.NodeID) bool {
 		for i := range s.Resources {
@@ -149,8 +147,7 @@ func (g aim) onNode(s *status.Status, is func(*status.Resource, status.NodeID) b
 	return first
 }
 
-// reachedBy tells whether a changed document leads there, by the plan made for it and by carrying plans out until
-// nothing is left to do; node is where the resource is then.
+// reachedBy reports whether an edited CIB meets the goal, both in its first plan and once idle, and on which node.
 func (g aim) reachedBy(root *cib.Element, q Question) (node string, ok bool) {
 	if root == q.Root {
 		return "", false

@@ -9,10 +9,10 @@ import (
 	"systole/resources/plaintext"
 )
 
-// width is that of a terminal. Commands are not broken: people copy them.
+// width is the column at which text is wrapped. Commands are not wrapped, because people copy them.
 const width = 80
 
-// String is the answer for people. What is the matter comes first, with its remedy; then how each node was judged.
+// String formats the answer for a terminal: first what is wrong and its remedy, then how each node was judged.
 func (a Answer) String() string {
 	var b strings.Builder
 	for _, wait := range a.Waits {
@@ -127,7 +127,7 @@ func (a Account) String() string {
 	return b.String()
 }
 
-// write writes a text within the width, the lines after the first further in.
+// writeWrapped writes a text wrapped at width, with a hanging indent.
 func write(b *strings.Builder, indent, text string) {
 	line := indent
 	text = display.OneLine(text)

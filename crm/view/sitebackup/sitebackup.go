@@ -44,7 +44,7 @@ func (s Schedule) Exists() bool { return s.Directory != "" }
 // HasFailed says whether the last attempt has failed.
 func (s Schedule) HasFailed() bool { return !s.Failed.Time.IsZero() }
 
-// Due says whether a backup should be made now. One that was missed is made up for.
+// Due reports whether a backup should be made now. A missed one is made up for, and a failed one is retried hourly.
 func (s Schedule) Due(now time.Time) bool {
 	if s.HasFailed() {
 		return now.Sub(s.Failed.Time).Abs() >= retryAfter

@@ -18,8 +18,7 @@ import (
 	"systole/crm/service/secret"
 )
 
-// shape is that of names: as access lists have them, and as nothing else reads them wrongly. Every tool would pay for one that is
-// compiled at the start.
+// namePattern matches the account names that are safe in access lists. It is compiled on use, to keep every tool's start fast.
 const shape = `^[A-Za-z0-9_][A-Za-z0-9._@-]{0,63}$`
 
 // Check refuses a name that cannot be an account's.
@@ -33,7 +32,8 @@ func Check(name string) error {
 // Key is where the hash of an account is kept.
 func Key(name string) secret.Key { return secret.Key{Resource: secret.Accounts, Parameter: name} }
 
-// Length of passwords: the shortest in characters, the longest in bytes. Guesses over the network are few (crm/cli/console), so twelve characters are enough.
+// These are the limits of a password: the minimum in characters, the maximum in bytes. Twelve characters are enough,
+// because the console limits the rate of guesses.
 const (
 	shortest = 12
 	longest  = 1024
@@ -49,12 +49,12 @@ const (
 	hashLen = 32
 )
 
-// form is the PHC string of a hash, without the salt and hash.
+// hashPrefix is the start of a hash in PHC format, before the salt.
 var form = fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=%d$", argon2.Version, kibi, passes, threads)
 
 var encoding = base64.RawStdEncoding
 
-// Hash is what is kept of a password.
+// Hash checks a password's length, and returns its salted Argon2id hash.
 func Hash(password []byte) (cluster.Secret, error) {
 	if utf8.RuneCount(password) < shortest || len(password) > longest {
 		return nil, exit.Errorf(exit.Usage, "a password must have at least %d characters, and at most %d bytes; a passphrase of several random words is easy to remember", shortest, longest)
@@ -68,8 +68,8 @@ func sum(password, salt []byte) []byte {
 	return argon2.IDKey(password, salt, passes, kibi, threads, hashLen)
 }
 
-// Matches says whether a password is the one of a hash. It takes as long for a hash that is
-// none, so that nobody learns from the time which accounts there are.
+// Matches reports whether a password matches a hash. It takes as long for a missing or invalid hash, so that the time
+// does not reveal which accounts exist.
 func Matches(hash cluster.Secret, password []byte) bool {
 	salt, want := make([]byte, saltLen), make([]byte, hashLen)
 	known := len(hash) == len(form)+encoding.EncodedLen(saltLen)+1+encoding.EncodedLen(hashLen) && string(hash[:len(form)]) == form
