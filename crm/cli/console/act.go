@@ -26,7 +26,7 @@ import (
 // the daemon's access lists decide whether it is allowed. The browser can choose only from a fixed table of commands.
 
 // Request is an action that a console user has asked for. Fields that the action does not use are empty.
-type Wish struct {
+type Request struct {
 	Do       string `json:"do"` // a key of actions, or "confirm"
 	Resource string `json:"resource,omitempty"`
 	Node     string `json:"node,omitempty"`
@@ -48,7 +48,7 @@ const (
 )
 
 // actions maps every other action of the page to the arguments of crm.
-var deeds = map[string][]string{
+var actions = map[string][]string{
 	"move":        {"resource", "move", theResource, theNode},
 	"clear":       {"resource", "clear", theResource},
 	"cleanup":     {"resource", "cleanup", theResource},
@@ -65,28 +65,28 @@ var deeds = map[string][]string{
 }
 
 // requestFor returns the action that a problem recommends, or nil if the console cannot run it.
-func wishFor(p problem.Problem) *Wish {
+func requestFor(p problem.Problem) *Request {
 	switch p.Fix.Action {
 	case problem.Confirm:
-		return &Wish{Do: confirm, Node: p.Fix.Target}
+		return &Request{Do: confirm, Node: p.Fix.Target}
 	case problem.EndMaintenance:
-		return &Wish{Do: "hands-on"}
+		return &Request{Do: "hands-on"}
 	case problem.Cleanup, problem.Clear, problem.Start:
-		return &Wish{Do: string(p.Fix.Action), Resource: p.Fix.Target}
+		return &Request{Do: string(p.Fix.Action), Resource: p.Fix.Target}
 	}
 	return nil
 }
 
-var versionShape = regexp.MustCompile(`^[0-9]+\.[0-9]+(\.[0-9]+)?$`)
+var versionPattern = regexp.MustCompile(`^[0-9]+\.[0-9]+(\.[0-9]+)?$`)
 
 // args returns the crm arguments for a request. It accepts only resources and nodes that the user can see in the CIB,
 // so that no value can become an option or another command.
-func (w Wish) args(root *cib.Element) ([]string, error) {
-	deed, known := deeds[w.Do]
+func (w Request) args(root *cib.Element) ([]string, error) {
+	template, known := actions[w.Do]
 	if !known {
 		return nil, errors.New("this console does not support that action; reload the page")
 	}
-	args := slices.Clone(deed)
+	args := slices.Clone(template)
 	for i, a := range args {
 		switch a {
 		case theResource:
@@ -100,7 +100,7 @@ func (w Wish) args(root *cib.Element) ([]string, error) {
 			}
 			args[i] = w.Node
 		case theVersion:
-			if !versionShape.MatchString(w.Version) {
+			if !versionPattern.MatchString(w.Version) {
 				return nil, errors.New("invalid configuration version")
 			}
 			args[i] = w.Version
@@ -116,33 +116,33 @@ type Answer struct {
 }
 
 // checkedRequest is a request that is valid for the cluster as the user sees it.
-type asking struct {
-	Wish
-	seen sight
-	args []string // of crm; none for a confirmation
+type checkedRequest struct {
+	Request
+	snapshot snapshot
+	args     []string // of crm; none for a confirmation
 }
 
 // readRequest decodes and validates the body of an HTTP request.
-func (s *Server) wish(r *http.Request) (a asking, err error) {
-	if err := json.NewDecoder(r.Body).Decode(&a.Wish); err != nil {
+func (s *Server) readRequest(r *http.Request) (a checkedRequest, err error) {
+	if err := json.NewDecoder(r.Body).Decode(&a.Request); err != nil {
 		return a, errors.New("the request is not valid; reload the page")
 	}
-	if a.seen, err = s.look(r.Context(), sight{}); err != nil {
+	if a.snapshot, err = s.readSnapshot(r.Context(), snapshot{}); err != nil {
 		return a, err
 	}
 	if a.Do != confirm {
-		a.args, err = a.Wish.args(a.seen.cib.Root())
+		a.args, err = a.Request.args(a.snapshot.cib.Root())
 		return a, err
 	}
 	// The question may have been open for a long time, and the node may be back.
-	if !slices.ContainsFunc(a.seen.problems, func(p problem.Problem) bool { w := wishFor(p); return w != nil && *w == a.Wish }) {
+	if !slices.ContainsFunc(a.snapshot.problems, func(p problem.Problem) bool { w := requestFor(p); return w != nil && *w == a.Request }) {
 		return a, fmt.Errorf("your confirmation was ignored, because the cluster is not waiting for confirmation that %s is off", a.Node)
 	}
 	return a, nil
 }
 
 // command is what a person would type for it.
-func (a asking) command() string {
+func (a checkedRequest) command() string {
 	if a.Do == confirm {
 		return confirmCommand + a.Node
 	}
@@ -152,16 +152,16 @@ func (a asking) command() string {
 // permitted reports whether the user's roles allow an action, so that the page can hide its button. It asks the daemon
 // for a dry run. A refusal for any other reason counts as permitted, so that the user gets to read that reason.
 func (s *Server) permitted(r *http.Request, _ *session) (any, error) {
-	a, err := s.wish(r)
+	a, err := s.readRequest(r)
 	switch {
 	case err != nil:
 		return nil, err
-	case !a.seen.of.Restricted:
+	case !a.snapshot.status.Restricted:
 		return true, nil
-	case a.seen.of.ReadOnly || a.Do == confirm:
+	case a.snapshot.status.ReadOnly || a.Do == confirm:
 		return false, nil
 	case a.Do == "cleanup": // it has no dry run, and needs the right to change the resource's history
-		after := api.CIBOperation{Op: api.OpReplace, Section: "status", XML: forgotten(a.seen.cib.Root(), a.Resource).Child("status").String()}
+		after := api.CIBOperation{Op: api.OpReplace, Section: "status", XML: withoutFailures(a.snapshot.cib.Root(), a.Resource).Child("status").String()}
 		reply, err := s.Daemon.Propose(r.Context(), api.Proposal{DryRun: true, Operations: []api.CIBOperation{after}})
 		return reply.Code != api.CodePrivilege, err
 	}
@@ -174,25 +174,25 @@ func (s *Server) permitted(r *http.Request, _ *session) (any, error) {
 
 // preview says what the cluster would do. Nothing is changed.
 func (s *Server) preview(r *http.Request, _ *session) (any, error) {
-	a, err := s.wish(r)
+	a, err := s.readRequest(r)
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.foresee(r.Context(), a)
+	out, err := s.dryRun(r.Context(), a)
 	return Answer{a.command(), lines(out)}, err
 }
 
-func (s *Server) foresee(ctx context.Context, a asking) (string, error) {
-	root := a.seen.cib.Root()
+func (s *Server) dryRun(ctx context.Context, a checkedRequest) (string, error) {
+	root := a.snapshot.cib.Root()
 	switch a.Do {
 	case confirm:
 		return "", nil
 	case "cleanup":
 		var out strings.Builder
-		err := preview.Write(&out, root, forgotten(root, a.Resource), time.Now())
+		err := preview.Write(&out, root, withoutFailures(root, a.Resource), time.Now())
 		return out.String(), err
 	}
-	plan, err := s.deed(ctx, append([]string{"--dry-run"}, a.args...)...)
+	plan, err := s.crmWithWarnings(ctx, append([]string{"--dry-run"}, a.args...)...)
 	if a.Version == "" || err != nil {
 		return plan, err
 	}
@@ -203,7 +203,7 @@ func (s *Server) foresee(ctx context.Context, a asking) (string, error) {
 
 // act carries out an action in the user's name.
 func (s *Server) act(r *http.Request, x *session) (any, error) {
-	a, err := s.wish(r)
+	a, err := s.readRequest(r)
 	if err != nil {
 		return nil, err
 	}
@@ -211,14 +211,14 @@ func (s *Server) act(r *http.Request, x *session) (any, error) {
 	if a.Do == confirm {
 		err = s.Daemon.ConfirmFence(r.Context(), a.Node)
 	} else {
-		out, err = s.deed(r.Context(), a.args...)
+		out, err = s.crmWithWarnings(r.Context(), a.args...)
 	}
 	s.Log.Info("requested from the console", "user", x.name, "command", a.command(), "err", err)
 	return Answer{a.command(), lines(out)}, err
 }
 
 // withoutFailures returns the CIB as it would be after a cleanup of a resource.
-func forgotten(root *cib.Element, resource string) *cib.Element {
+func withoutFailures(root *cib.Element, resource string) *cib.Element {
 	c, err := cib.FromRoot(root)
 	if err != nil {
 		return root
@@ -237,24 +237,24 @@ func (s *Server) crm(ctx context.Context, args ...string) (string, error) {
 }
 
 // crmWithWarnings is like [Server.crm], but appends crm's warnings to the output.
-func (s *Server) deed(ctx context.Context, args ...string) (string, error) {
+func (s *Server) crmWithWarnings(ctx context.Context, args ...string) (string, error) {
 	output, warnings, err := s.run(ctx, args)
 	return output + warnings, err
 }
 
 func (s *Server) run(ctx context.Context, args []string) (output, warnings string, _ error) {
 	select {
-	case s.thinking <- struct{}{}:
-		defer func() { <-s.thinking }()
+	case s.runningCrm <- struct{}{}:
+		defer func() { <-s.runningCrm }()
 	case <-ctx.Done():
 		return "", "", context.Cause(ctx)
 	}
-	var out, complaints bytes.Buffer
-	code := s.Crm(ctx, &cli.IO{In: strings.NewReader(""), Out: &out, Err: &complaints, Env: s.Env, Name: "crm"}, args)
-	if code != 0 && (out.Len() == 0 || complaints.Len() > 0) { // a status with only stdout is a result, as from diff
-		return "", "", exit.Errorf(exit.Code(code), "%s", strings.Join(lines(out.String()+complaints.String()), " "))
+	var out, stderr bytes.Buffer
+	code := s.Crm(ctx, &cli.IO{In: strings.NewReader(""), Out: &out, Err: &stderr, Env: s.Env, Name: "crm"}, args)
+	if code != 0 && (out.Len() == 0 || stderr.Len() > 0) { // a status with only stdout is a result, as from diff
+		return "", "", exit.Errorf(exit.Code(code), "%s", strings.Join(lines(out.String()+stderr.String()), " "))
 	}
-	for line := range strings.Lines(complaints.String()) {
+	for line := range strings.Lines(stderr.String()) {
 		if strings.HasPrefix(line, "WARNING: ") {
 			warnings += line
 		}

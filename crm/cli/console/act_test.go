@@ -23,7 +23,7 @@ var operator = []string{
 func TestActing(t *testing.T) {
 	p := open(t, operator...)
 	p.signIn()
-	move := Wish{Do: "move", Resource: "store", Node: "store-b"}
+	move := Request{Do: "move", Resource: "store", Node: "store-b"}
 	before := p.daemon.now()
 	var would Answer
 	if status, text := p.ask(http.MethodPost, "/preview", move, &would); status != http.StatusOK || would.Command != "crm resource move store store-b" ||
@@ -40,12 +40,12 @@ func TestActing(t *testing.T) {
 		t.Errorf("history: %v", all)
 	}
 	for _, path := range []string{"/preview", "/act"} { // the role is about constraints
-		if status, text := p.ask(http.MethodPost, path, Wish{Do: "standby", Node: "web-1"}, nil); status == http.StatusOK || !strings.Contains(text, "alice may not change") {
+		if status, text := p.ask(http.MethodPost, path, Request{Do: "standby", Node: "web-1"}, nil); status == http.StatusOK || !strings.Contains(text, "alice may not change") {
 			t.Errorf("%s of a standby: %d %s", path, status, text)
 		}
 	}
 	p.token = "x"
-	if status, _ := p.ask(http.MethodPost, "/act", Wish{Do: "clear", Resource: "store"}, nil); status != http.StatusForbidden {
+	if status, _ := p.ask(http.MethodPost, "/act", Request{Do: "clear", Resource: "store"}, nil); status != http.StatusForbidden {
 		t.Errorf("without the session's token: %d", status)
 	}
 }
@@ -55,7 +55,7 @@ var administrator = []string{operator[0], operator[1], operator[2], strings.Repl
 
 // A role is offered exactly what it may do.
 func TestPermitted(t *testing.T) {
-	wishes := []Wish{{Do: "move", Resource: "vip", Node: "director-b"}, {Do: "cleanup", Resource: "vip"}, {Do: "unmanage", Resource: "vip"},
+	wishes := []Request{{Do: "move", Resource: "vip", Node: "director-b"}, {Do: "cleanup", Resource: "vip"}, {Do: "unmanage", Resource: "vip"},
 		{Do: "standby", Node: "web-1"}, {Do: confirm, Node: "store-a"}}
 	for name, tt := range map[string]struct {
 		role []string
@@ -100,8 +100,8 @@ func TestConfirming(t *testing.T) {
 	} {
 		p := open(t, tt.changes...)
 		p.signIn()
-		p.ask(http.MethodPost, "/preview", Wish{Do: confirm, Node: tt.node}, nil)
-		status, text := p.ask(http.MethodPost, "/act", Wish{Do: confirm, Node: tt.node}, nil)
+		p.ask(http.MethodPost, "/preview", Request{Do: confirm, Node: tt.node}, nil)
+		status, text := p.ask(http.MethodPost, "/act", Request{Do: confirm, Node: tt.node}, nil)
 		if !slices.Equal(p.daemon.off, tt.want) || (status == http.StatusOK) != (tt.want != nil) {
 			t.Errorf("%s: %d %s; confirmed %v, want %v", tt.node, status, text, p.daemon.off, tt.want)
 		}
@@ -111,7 +111,7 @@ func TestConfirming(t *testing.T) {
 func TestStopGivesNoFalseReason(t *testing.T) {
 	p := open(t, administrator...)
 	p.signIn()
-	if _, text := p.ask(http.MethodPost, "/preview", Wish{Do: "stop", Resource: "vip"}, nil); !strings.Contains(text, `"Stop vip ( director-a )"`) {
+	if _, text := p.ask(http.MethodPost, "/preview", Request{Do: "stop", Resource: "vip"}, nil); !strings.Contains(text, `"Stop vip ( director-a )"`) {
 		t.Error(text)
 	}
 }
@@ -121,7 +121,7 @@ func TestWarningsAreShown(t *testing.T) {
 	p := open(t, operator[0], operator[1], operator[2], strings.Replace(operator[3], "//constraints", "//resources", 1), `</resources>`,
 		`<primitive id="apart" class="ocf" provider="systole" type="Dummy"><meta_attributes id="am"><nvpair id="an" name="is-managed" value="false"/></meta_attributes></primitive></resources>`)
 	p.signIn()
-	if status, text := p.ask(http.MethodPost, "/preview", Wish{Do: "manage", Resource: "apart"}, nil); status != http.StatusOK || !strings.Contains(text, "crm resource manage apart") {
+	if status, text := p.ask(http.MethodPost, "/preview", Request{Do: "manage", Resource: "apart"}, nil); status != http.StatusOK || !strings.Contains(text, "crm resource manage apart") {
 		t.Errorf("%d %s", status, text)
 	}
 }
@@ -131,7 +131,7 @@ func TestCleaningUpIsShownFirst(t *testing.T) {
 	p.signIn()
 	p.daemon.become(pretend(t, p.daemon.now(), simulate.Change{Kind: simulate.Operation, Value: "vip_start_0@director-a=5"}))
 	before := p.daemon.now()
-	status, text := p.ask(http.MethodPost, "/preview", Wish{Do: "cleanup", Resource: "vip"}, nil)
+	status, text := p.ask(http.MethodPost, "/preview", Request{Do: "cleanup", Resource: "vip"}, nil)
 	if status != http.StatusOK || p.daemon.now() != before {
 		t.Errorf("%d %s, changed: %t", status, text, p.daemon.now() != before)
 	}
@@ -142,7 +142,7 @@ func TestWishesThatAreRefused(t *testing.T) {
 	p := open(t)
 	p.signIn()
 	before := p.daemon.now()
-	for _, w := range []Wish{
+	for _, w := range []Request{
 		{Do: "stop", Resource: "vip"}, {Do: "cleanup", Resource: "vip"}, {Do: "standby", Node: "web-1"}, {Do: "hands-on"},
 		{Do: "stop", Resource: "--force"}, {Do: "stop", Resource: ""}, {Do: "move", Resource: "vip", Node: "PT5M"}, {Do: "rollback", Version: "0.1 force"}, {Do: "erase"}, {},
 	} {
@@ -180,7 +180,7 @@ func FuzzWish(f *testing.F) {
 	f.Add("move", "vip", "web-1", "")
 	f.Add("rollback", "", "", "0.1")
 	f.Fuzz(func(t *testing.T, do, resource, node, version string) {
-		args, err := Wish{do, resource, node, version}.args(site(t).Root())
+		args, err := Request{do, resource, node, version}.args(site(t).Root())
 		for _, a := range args {
 			if err == nil && (strings.HasPrefix(a, "-") || strings.ContainsAny(a, " \n/")) {
 				t.Errorf("%q", args)
@@ -192,7 +192,7 @@ func FuzzWish(f *testing.F) {
 // A command that fails half-way has not gone well, whatever it printed first.
 func TestHalfDone(t *testing.T) {
 	for complaint, fails := range map[string]bool{"ERROR: no quorum\n": true, "": false} {
-		s := &Server{thinking: make(chan struct{}, 1), Crm: func(_ context.Context, stdio *cli.IO, _ []string) int {
+		s := &Server{runningCrm: make(chan struct{}, 1), Crm: func(_ context.Context, stdio *cli.IO, _ []string) int {
 			stdio.Println("cleaned up on a")
 			fmt.Fprint(stdio.Err, complaint)
 			return 1

@@ -28,16 +28,16 @@ func (s *Server) explain(r *http.Request, _ *session) (any, error) {
 		}
 		args = append(args, node)
 	}
-	return s.asked(r, args...)
+	return s.crmJSON(r, args...)
 }
 
 // failures serves GET /failures: the effect of every node loss and resource failure.
 func (s *Server) failures(r *http.Request, _ *session) (any, error) {
-	return s.asked(r, "analyze", "failures", "-o", "json")
+	return s.crmJSON(r, "analyze", "failures", "-o", "json")
 }
 
 // crmJSON runs a crm command that prints JSON, and passes that on.
-func (s *Server) asked(r *http.Request, args ...string) (any, error) {
+func (s *Server) crmJSON(r *http.Request, args ...string) (any, error) {
 	out, err := s.crm(r.Context(), args...)
 	return json.RawMessage(out), err
 }
@@ -56,7 +56,7 @@ func (s *Server) diff(r *http.Request, _ *session) (any, error) {
 	args := []string{"configure", "diff"}
 	for _, name := range []string{"from", "to"} {
 		v := r.FormValue(name)
-		if !versionShape.MatchString(v) {
+		if !versionPattern.MatchString(v) {
 			return nil, errors.New("invalid configuration version")
 		}
 		args = append(args, v)

@@ -12,11 +12,11 @@ import (
 
 // These limits on failed sign-ins give one address ten guesses, and a botnet a hundred for each account, in ten minutes.
 const (
-	attemptsWithin   = 10 * time.Minute
-	attemptsFrom     = 10     // failures from one address
-	attemptsAt       = 100    // failures at one account
-	attemptsRecorded = 10_000 // addresses that are remembered
-	accountsRecorded = 4096   // buckets into which account names are hashed
+	attemptWindow  = 10 * time.Minute
+	maxPerAddress  = 10     // failures from one address
+	maxPerAccount  = 100    // failures at one account
+	maxAddresses   = 10_000 // addresses that are remembered
+	accountBuckets = 4096   // buckets into which account names are hashed
 )
 
 // attempts counts failed sign-ins by address and by account, to slow down password guessing. It is safe for concurrent use.
@@ -28,18 +28,18 @@ type attempts struct {
 
 // bucket returns the key under which an account's failures are counted. Unknown names are counted too, so that the
 // limit does not reveal which accounts exist. To bound memory, names are hashed into buckets with a secret seed.
-func (a *attempts) at(account string) string {
+func (a *attempts) bucket(account string) string {
 	if a.seed == (maphash.Seed{}) {
 		a.seed = maphash.MakeSeed()
 	}
-	return "@" + strconv.FormatUint(maphash.String(a.seed, account)%accountsRecorded, 10)
+	return "@" + strconv.FormatUint(maphash.String(a.seed, account)%accountBuckets, 10)
 }
 
 // wait returns how long a client must wait before it may try again, or 0.
 func (a *attempts) wait(from, account string, now time.Time) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return max(a.until(from, attemptsFrom, now), a.until(a.at(account), attemptsAt, now))
+	return max(a.until(from, maxPerAddress, now), a.until(a.bucket(account), maxPerAccount, now))
 }
 
 func (a *attempts) until(key string, most int, now time.Time) time.Duration {
@@ -47,12 +47,12 @@ func (a *attempts) until(key string, most int, now time.Time) time.Duration {
 	if len(recent) < most {
 		return 0
 	}
-	return recent[len(recent)-most].Add(attemptsWithin).Sub(now)
+	return recent[len(recent)-most].Add(attemptWindow).Sub(now)
 }
 
 func (a *attempts) recent(key string, now time.Time) []time.Time {
 	all := a.all[key]
-	for len(all) > 0 && now.Sub(all[0]) >= attemptsWithin {
+	for len(all) > 0 && now.Sub(all[0]) >= attemptWindow {
 		all = all[1:]
 	}
 	return all
@@ -65,10 +65,10 @@ func (a *attempts) failed(from, account string, now time.Time) {
 	if a.all == nil {
 		a.all = map[string][]time.Time{}
 	}
-	if len(a.all) >= attemptsRecorded+accountsRecorded {
+	if len(a.all) >= maxAddresses+accountBuckets {
 		maps.DeleteFunc(a.all, func(key string, _ []time.Time) bool { return key[0] != '@' })
 	}
-	for _, key := range []string{from, a.at(account)} {
+	for _, key := range []string{from, a.bucket(account)} {
 		a.all[key] = append(a.recent(key, now), now)
 	}
 }

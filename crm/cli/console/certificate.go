@@ -30,9 +30,9 @@ const (
 
 // A self-signed certificate is valid for a little less than the 825 days that browsers accept.
 const (
-	ownLife   = 800 * 24 * time.Hour
-	ownRenew  = 30 * 24 * time.Hour
-	ownIssuer = "Systole console (made by this machine)"
+	selfSignedLifetime = 800 * 24 * time.Hour
+	renewBefore        = 30 * 24 * time.Hour
+	selfSignedIssuer   = "Systole console (made by this machine)"
 )
 
 // certificates loads the console's certificate, reloads it when its files change, and creates one if there is none.
@@ -42,7 +42,7 @@ type certificates struct {
 	log *slog.Logger
 
 	mu      sync.Mutex
-	now     *tls.Certificate
+	current *tls.Certificate
 	stamps  [2]time.Time // the modification times of the files in use
 	refused [2]time.Time // those of the last invalid pair, which is logged only once
 }
@@ -64,37 +64,37 @@ func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			stamps[i] = st.ModTime()
 		}
 	}
-	if c.now != nil && stamps == c.stamps && !outlived(c.now) {
-		return c.now, nil
+	if c.current != nil && stamps == c.stamps && !needsRenewal(c.current) {
+		return c.current, nil
 	}
 	pair, err := tls.LoadX509KeyPair(cert, key)
-	if stamps == [2]time.Time{} || err == nil && outlived(&pair) {
-		if err = make509(c.dir); err == nil {
+	if stamps == [2]time.Time{} || err == nil && needsRenewal(&pair) {
+		if err = writeSelfSigned(c.dir); err == nil {
 			pair, err = tls.LoadX509KeyPair(cert, key)
 		}
 	}
 	if err != nil {
 		err = fmt.Errorf("cannot load the console certificate: %w; fix %s and %s, or remove both to have them regenerated", err, cert, key)
-		if c.now == nil {
+		if c.current == nil {
 			return nil, err
 		}
 		if c.refused != stamps {
 			c.refused = stamps
 			c.log.Error("the console continues to use its previous certificate", "err", err)
 		}
-		return c.now, nil
+		return c.current, nil
 	}
-	c.now, c.stamps = &pair, stamps
-	return c.now, nil
+	c.current, c.stamps = &pair, stamps
+	return c.current, nil
 }
 
 // needsRenewal reports whether a certificate was created by the console and expires soon.
-func outlived(c *tls.Certificate) bool {
-	return c.Leaf != nil && c.Leaf.Issuer.CommonName == ownIssuer && time.Until(c.Leaf.NotAfter) < ownRenew
+func needsRenewal(c *tls.Certificate) bool {
+	return c.Leaf != nil && c.Leaf.Issuer.CommonName == selfSignedIssuer && time.Until(c.Leaf.NotAfter) < renewBefore
 }
 
 // writeSelfSigned creates a key and a self-signed certificate in dir.
-func make509(dir string) error {
+func writeSelfSigned(dir string) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
@@ -107,8 +107,8 @@ func make509(dir string) error {
 	rand.Read(serial) // never fails
 	now := time.Now()
 	t := &x509.Certificate{
-		SerialNumber: new(big.Int).SetBytes(serial), Subject: pkix.Name{CommonName: ownIssuer},
-		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(ownLife), DNSNames: []string{host, "localhost"}, IPAddresses: addresses(),
+		SerialNumber: new(big.Int).SetBytes(serial), Subject: pkix.Name{CommonName: selfSignedIssuer},
+		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(selfSignedLifetime), DNSNames: []string{host, "localhost"}, IPAddresses: addresses(),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, BasicConstraintsValid: true,
 	}
 	cert, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)

@@ -40,11 +40,11 @@ type Server struct {
 	Env func(string) string
 	Log *slog.Logger
 
-	agents   *ra.Agents // their metadata says which parameters are secret
-	sessions sessions
-	attempts attempts
-	checking chan struct{} // a semaphore: one password is checked at a time
-	thinking chan struct{} // a semaphore: one crm command runs at a time
+	agents     *ra.Agents // their metadata says which parameters are secret
+	sessions   sessions
+	attempts   attempts
+	checking   chan struct{} // a semaphore: one password is checked at a time
+	runningCrm chan struct{} // a semaphore: one crm command runs at a time
 }
 
 //go:embed assets
@@ -55,7 +55,7 @@ const maxBody = 16 << 10
 
 // Handler returns all routes of the console. It must be served only over TLS.
 func (s *Server) Handler() http.Handler {
-	s.checking, s.thinking = make(chan struct{}, 1), make(chan struct{}, 1)
+	s.checking, s.runningCrm = make(chan struct{}, 1), make(chan struct{}, 1)
 	s.agents = ra.New(source.Open(s.Env))
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { s.asset(w, "index.html") })
@@ -63,7 +63,7 @@ func (s *Server) Handler() http.Handler {
 	mux.HandleFunc("POST /session", s.signIn)
 	mux.HandleFunc("DELETE /session", s.signOut)
 	mux.Handle("GET /session", s.signedIn(func(_ *http.Request, x *session) (any, error) { return identity{x.name, x.token}, nil }))
-	mux.Handle("GET /picture", s.signedIn(func(r *http.Request, _ *session) (any, error) { return s.picture(r.Context()) }))
+	mux.Handle("GET /picture", s.signedIn(func(r *http.Request, _ *session) (any, error) { return s.overview(r.Context()) }))
 	mux.HandleFunc("GET /live", s.live)
 	mux.Handle("GET /explain", s.signedIn(s.explain))
 	mux.Handle("GET /resource", s.signedIn(s.resource))
@@ -187,7 +187,7 @@ func (s *Server) hash(ctx context.Context, name string) (cluster.Secret, error) 
 
 // session returns a request's session, or nil. It ends a session whose account has a new password or was deleted.
 func (s *Server) session(r *http.Request) *session {
-	x := s.sessions.of(r, time.Now())
+	x := s.sessions.lookup(r, time.Now())
 	if x == nil {
 		return nil
 	}
@@ -199,7 +199,7 @@ func (s *Server) session(r *http.Request) *session {
 }
 
 func (s *Server) signOut(w http.ResponseWriter, r *http.Request) {
-	if x := s.sessions.of(r, time.Now()); x != nil {
+	if x := s.sessions.lookup(r, time.Now()); x != nil {
 		s.sessions.end(x.id)
 	}
 	http.SetCookie(w, cookie("", -1))
@@ -221,7 +221,7 @@ func (s *Server) signedIn(f func(*http.Request, *session) (any, error)) http.Han
 			refuse(w, http.StatusForbidden, "this request did not come from the console's own page; reload the page")
 			return
 		}
-		out, err := f(r.WithContext(as(r.Context(), x.name)), x)
+		out, err := f(r.WithContext(asUser(r.Context(), x.name)), x)
 		if err != nil {
 			refuse(w, http.StatusConflict, err.Error())
 			return
@@ -231,7 +231,7 @@ func (s *Server) signedIn(f func(*http.Request, *session) (any, error)) http.Han
 }
 
 // asUser returns a context in which requests to the daemon are made on behalf of an account.
-func as(ctx context.Context, name string) context.Context {
+func asUser(ctx context.Context, name string) context.Context {
 	return api.WithPeer(ctx, api.Peer{User: name, UID: -1, GID: -1, Account: true})
 }
 

@@ -37,7 +37,7 @@ func TestSigningInAndOut(t *testing.T) {
 	if c := answer.Cookies(); len(c) != 1 || !c[0].Secure || !c[0].HttpOnly || c[0].SameSite != http.SameSiteStrictMode || c[0].Path != "/" || !strings.HasPrefix(c[0].Name, "__Host-") {
 		t.Errorf("cookies: %v", c)
 	}
-	var got Picture
+	var got Overview
 	if status, text := p.ask(http.MethodGet, "/picture", nil, &got); status != http.StatusOK || got.Cluster != "shop" || !got.ReadOnly {
 		t.Errorf("alice sees %d %.300s", status, text)
 	}
@@ -53,7 +53,7 @@ func TestSigningInAndOut(t *testing.T) {
 func TestGuessesAtOnce(t *testing.T) {
 	p := open(t)
 	answers := make(chan int)
-	const guesses = 2 * attemptsFrom
+	const guesses = 2 * maxPerAddress
 	for range guesses {
 		go func() {
 			status, _ := p.ask(http.MethodPost, "/session", map[string]string{"name": "alice", "password": "guess"}, nil)
@@ -66,8 +66,8 @@ func TestGuessesAtOnce(t *testing.T) {
 			checked++
 		}
 	}
-	if checked != attemptsFrom {
-		t.Errorf("%d guesses were checked, want %d", checked, attemptsFrom)
+	if checked != maxPerAddress {
+		t.Errorf("%d guesses were checked, want %d", checked, maxPerAddress)
 	}
 }
 
@@ -191,38 +191,38 @@ func TestAttemptsAreBounded(t *testing.T) {
 	var a attempts
 	now := at
 	bob, nobody := "bob", "nobody"
-	for a.at(bob) == a.at("alice") || a.at(nobody) == a.at("alice") { // some share a place
+	for a.bucket(bob) == a.bucket("alice") || a.bucket(nobody) == a.bucket("alice") { // some share a place
 		bob, nobody = bob+"b", nobody+"y"
 	}
-	for i := range attemptsFrom {
+	for i := range maxPerAddress {
 		if w := a.wait("192.0.2.1", "alice", now); w != 0 {
 			t.Fatalf("attempt %d waits %v", i, w)
 		}
 		a.failed("192.0.2.1", "alice", now)
 		now = now.Add(time.Second)
 	}
-	if w := a.wait("192.0.2.1", bob, now); w != attemptsWithin-attemptsFrom*time.Second {
-		t.Errorf("after %d failures one waits %v", attemptsFrom, w)
+	if w := a.wait("192.0.2.1", bob, now); w != attemptWindow-maxPerAddress*time.Second {
+		t.Errorf("after %d failures one waits %v", maxPerAddress, w)
 	}
 	if w := a.wait("192.0.2.2", "alice", now); w != 0 {
 		t.Errorf("another address waits %v", w)
 	}
-	for range attemptsAt {
+	for range maxPerAccount {
 		a.failed("192.0.2.3", "alice", now)
 	}
 	if a.wait("192.0.2.4", "alice", now) == 0 || a.wait("192.0.2.4", bob, now) != 0 {
 		t.Error("one account is guessed at from everywhere, or another suffers")
 	}
-	for i := range 2 * attemptsRecorded {
+	for i := range 2 * maxAddresses {
 		a.failed(strings.Repeat("x", i%200)+string(rune(i)), nobody, now)
 	}
 	if a.wait("192.0.2.4", nobody, now) == 0 {
 		t.Error("one learns from the bound that an account does not exist")
 	}
-	if a.wait("192.0.2.4", "alice", now) == 0 || len(a.all) > attemptsRecorded+accountsRecorded+1 {
+	if a.wait("192.0.2.4", "alice", now) == 0 || len(a.all) > maxAddresses+accountBuckets+1 {
 		t.Errorf("a flood makes the account's bound forgotten, or keeps %d records", len(a.all))
 	}
-	if a.wait("192.0.2.1", "alice", now.Add(attemptsWithin)) != 0 {
+	if a.wait("192.0.2.1", "alice", now.Add(attemptWindow)) != 0 {
 		t.Error("one waits for ever")
 	}
 	for remote, want := range map[string]string{"192.0.2.1:5": "192.0.2.1", "[::ffff:192.0.2.1]:5": "192.0.2.1", "[2001:db8::1]:5": "2001:db8::/64", "[2001:db8::2]:6": "2001:db8::/64"} {
@@ -240,10 +240,10 @@ func TestSessionsEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.AddCookie(cookie(first.id, 1))
-	if s.of(r, at.Add(sessionIdle)) != first || s.of(r, at.Add(2*sessionIdle)) != first {
+	if s.lookup(r, at.Add(sessionIdle)) != first || s.lookup(r, at.Add(2*sessionIdle)) != first {
 		t.Error("a session that is used ends")
 	}
-	if s.of(r, at.Add(3*sessionIdle+time.Second)) != nil || s.of(r, at) != nil {
+	if s.lookup(r, at.Add(3*sessionIdle+time.Second)) != nil || s.lookup(r, at) != nil {
 		t.Error("an idle session goes on")
 	}
 	old := s.begin("alice", nil, at)

@@ -99,7 +99,7 @@ func (s *Server) resource(r *http.Request, _ *session) (any, error) {
 		Failures:   slices.DeleteFunc(b.Failures, func(f display.Operation) bool { return !parts[primitiveOf(f.Resource)] }),
 	}
 	for _, op := range v.Operations() {
-		if parts[primitiveOf(op.Resource)] && slices.Contains(beginnings, resources.Action(op.Operation)) && op.Time.After(out.Started[op.Node]) {
+		if parts[primitiveOf(op.Resource)] && slices.Contains(roleChanges, resources.Action(op.Operation)) && op.Time.After(out.Started[op.Node]) {
 			out.Started[op.Node] = op.Time
 		}
 	}
@@ -108,7 +108,7 @@ func (s *Server) resource(r *http.Request, _ *session) (any, error) {
 }
 
 // roleChanges are the operations with which a resource enters a role on a node.
-var beginnings = []resources.Action{resources.ActionStart, resources.ActionPromote, resources.ActionDemote, resources.ActionMigrateFrom}
+var roleChanges = []resources.Action{resources.ActionStart, resources.ActionPromote, resources.ActionDemote, resources.ActionMigrateFrom}
 
 // NodeDetails is the response of GET /node. Member is nil for a node without a daemon.
 type NodeDetails struct {

@@ -59,15 +59,15 @@ func (s *Server) history(r *http.Request, _ *session) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	told := map[string]string{} // event texts by index in the Raft log
+	texts := map[string]string{} // event texts by index in the Raft log
 	for _, e := range events {
-		if index, _, _ := strings.Cut(e.ID, "."); e.Kind == api.EventChange && told[index] == "" {
-			told[index] = e.Text
+		if index, _, _ := strings.Cut(e.ID, "."); e.Kind == api.EventChange && texts[index] == "" {
+			texts[index] = e.Text
 		}
 	}
 	all := []Change{}
 	for _, c := range changes {
-		sentence := told[strconv.FormatUint(c.Index, 10)]
+		sentence := texts[strconv.FormatUint(c.Index, 10)]
 		all = append(all, Change{c, strings.TrimPrefix(sentence, c.User+" ("+c.Origin+") ")}) // the page shows user and origin separately
 	}
 	return all, nil

@@ -21,20 +21,20 @@ import (
 // These intervals pace the live stream. A commit is shown at once. Problems and transitions can change without one, so
 // they are polled at every heartbeat. After a few missed heartbeats, the page (contact.js) reports this node as lost.
 const (
-	leastApart = 200 * time.Millisecond
-	beatEvery  = time.Second
+	minUpdateInterval = 200 * time.Millisecond
+	heartbeatInterval = time.Second
 )
 
 // snapshot is the cluster's state as one user may see it.
-type sight struct {
-	of       api.Status
+type snapshot struct {
+	status   api.Status
 	cib      *cib.CIB
 	problems []problem.Problem
 	failover string
 }
 
 // readSnapshot fetches the state for the user in ctx. It reuses the CIB of last if nothing has been committed since.
-func (s *Server) look(ctx context.Context, last sight) (sight, error) {
+func (s *Server) readSnapshot(ctx context.Context, last snapshot) (snapshot, error) {
 	st, err := s.Daemon.Status(ctx)
 	if err != nil {
 		return last, err
@@ -44,12 +44,12 @@ func (s *Server) look(ctx context.Context, last sight) (sight, error) {
 		return last, err
 	}
 	c := last.cib
-	if c == nil || !st.Quorum || !last.of.Quorum || st.Index != last.of.Index {
+	if c == nil || !st.Quorum || !last.status.Quorum || st.Index != last.status.Index {
 		if c, err = s.localCIB(ctx); err != nil {
 			return last, err
 		}
 	}
-	return sight{st, c, problems, s.Daemon.FailoverSummary(ctx, st)}, nil
+	return snapshot{st, c, problems, s.Daemon.FailoverSummary(ctx, st)}, nil
 }
 
 // localCIB returns this node's copy of the CIB, as the user in ctx may see it. It needs no quorum.
@@ -61,18 +61,18 @@ func (s *Server) localCIB(ctx context.Context) (*cib.CIB, error) {
 	return cib.ParseCIB([]byte(r.XML))
 }
 
-func (s *Server) picture(ctx context.Context) (Picture, error) {
-	seen, err := s.look(ctx, sight{})
+func (s *Server) overview(ctx context.Context) (Overview, error) {
+	seen, err := s.readSnapshot(ctx, snapshot{})
 	if err != nil {
-		return Picture{}, err
+		return Overview{}, err
 	}
-	return paint(seen, time.Now()), nil
+	return overviewOf(seen, time.Now()), nil
 }
 
-func paint(seen sight, now time.Time) Picture {
+func overviewOf(seen snapshot, now time.Time) Overview {
 	c := seen.cib
 	v := display.View{Status: status.Unpack(c.Root(), now), Updated: now, Danger: display.Danger(c.Configuration(), now)}
-	p := draw(v.Board(), health.Calm(v.Status), seen.of, seen.problems)
+	p := buildOverview(v.Board(), health.Calm(v.Status), seen.status, seen.problems)
 	p.Failover = seen.failover
 	p.Farm = lvs.FarmText(v.Status)
 	for i := range p.Rows {
@@ -92,43 +92,43 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	changes := s.changes(ctx) // not as the user: only wake-ups are used, so no access list has to be read
-	ctx = as(ctx, x.name)
+	ctx = asUser(ctx, x.name)
 	w.Header().Set("Content-Type", "text/event-stream")
 	out := http.NewResponseController(w)
-	var seen sight
+	var seen snapshot
 	var last string
 	for s.session(r) == x {
 		var next string
 		var err error
-		if seen, err = s.look(ctx, seen); err != nil {
-			next = failure(err)
+		if seen, err = s.readSnapshot(ctx, seen); err != nil {
+			next = errorEvent(err)
 		} else {
-			next = event("picture", paint(seen, time.Now()))
+			next = event("picture", overviewOf(seen, time.Now()))
 		}
 		now := time.Now()
-		text := event("beat", beat{now, seen.of.Index})
+		text := event("beat", heartbeat{now, seen.status.Index})
 		if next != last {
 			text += next
 		}
 		last = next
-		_ = out.SetWriteDeadline(now.Add(writeWithin)) // a test's recorder has none
+		_ = out.SetWriteDeadline(now.Add(writeTimeout)) // a test's recorder has none
 		if _, err := w.Write([]byte(text)); err != nil || out.Flush() != nil {
 			return
 		}
-		if !wake.Sleep(ctx, leastApart) || !wake.Doze(ctx, beatEvery-leastApart, changes) {
+		if !wake.Sleep(ctx, minUpdateInterval) || !wake.Doze(ctx, heartbeatInterval-minUpdateInterval, changes) {
 			return
 		}
 	}
 }
 
 // heartbeat shows that the stream is alive. The page corrects its clock by Now, and fetches events when Index changes.
-type beat struct {
+type heartbeat struct {
 	Now   time.Time `json:"now"`
 	Index uint64    `json:"index"`
 }
 
 // errorEvent returns the event for a failed poll: the daemon has refused the account, or does not respond.
-func failure(err error) string {
+func errorEvent(err error) string {
 	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodePrivilege {
 		return event("refused", e.Message)
 	}
@@ -154,7 +154,7 @@ func (s *Server) changes(ctx context.Context) <-chan struct{} {
 				default: // one is waiting already
 				}
 			}
-			wake.Sleep(ctx, beatEvery)
+			wake.Sleep(ctx, heartbeatInterval)
 		}
 	}()
 	return c

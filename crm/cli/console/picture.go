@@ -42,7 +42,7 @@ func levelOf(p problem.Problem) Level {
 }
 
 // Overview is everything that the first page shows.
-type Picture struct {
+type Overview struct {
 	Cluster  string    `json:"cluster"`
 	Node     string    `json:"node"` // the one that answers
 	DC       string    `json:"dc"`
@@ -71,7 +71,7 @@ type Problem struct {
 	Level  Level           `json:"level"`
 	Advice incident.Advice `json:"advice"`
 	// Request is the action of its button; nil if the console cannot help.
-	Wish *Wish `json:"wish,omitempty"`
+	Request *Request `json:"wish,omitempty"`
 }
 
 // Incident is all that is wrong with a service or a node.
@@ -157,8 +157,8 @@ type Cell struct {
 }
 
 // buildOverview combines the cluster's state with the daemon's status and problems. calm is the headline without problems.
-func draw(b display.Board, calm string, st api.Status, problems []problem.Problem) Picture {
-	p := Picture{
+func buildOverview(b display.Board, calm string, st api.Status, problems []problem.Problem) Overview {
+	p := Overview{
 		Cluster: st.Cluster, Node: st.Node, DC: st.DC, Version: b.Version[:strings.LastIndex(b.Version, ".")], ReadOnly: st.ReadOnly,
 		Problems: []Problem{}, Notes: problem.Unquoted(problems, st.Warnings), Nodes: []Node{}, Work: workOf(st.Transition),
 	}
@@ -169,7 +169,7 @@ func draw(b display.Board, calm string, st api.Status, problems []problem.Proble
 		p.Pair = "Pair: " + pair.Describe(st.Pair.State, st.Pair.Peer) + "."
 	}
 	for _, x := range problems {
-		p.Problems = append(p.Problems, Problem{x, x.ID(), levelOf(x), incident.AdviceOn(x), wishFor(x)})
+		p.Problems = append(p.Problems, Problem{x, x.ID(), levelOf(x), incident.AdviceOn(x), requestFor(x)})
 	}
 	for _, n := range b.Nodes {
 		if n.Kind != "ping" {

@@ -77,7 +77,7 @@ func TestPictures(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tt.st.Node = "web-1"
-			got := text(paint(sight{tt.st, tt.cib, problemsOf(tt.cib), ""}, at))
+			got := text(overviewOf(snapshot{tt.st, tt.cib, problemsOf(tt.cib), ""}, at))
 			golden := filepath.Join("testdata", name+".txt")
 			if goldentest.Rewrite() {
 				if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
@@ -99,11 +99,11 @@ func TestPictures(t *testing.T) {
 func TestNoConclusionsOfItsOwn(t *testing.T) {
 	lost := pretend(t, site(t), simulate.Change{Kind: simulate.NodeFail, Value: "store-a"})
 	st := api.Status{Warnings: []string{"Node web-2 was fenced yesterday."}}
-	if p := paint(sight{st, lost, nil, ""}, at); p.Level != Fine || len(p.Problems) > 0 || !slices.Equal(p.Notes, st.Warnings) {
+	if p := overviewOf(snapshot{st, lost, nil, ""}, at); p.Level != Fine || len(p.Problems) > 0 || !slices.Equal(p.Notes, st.Warnings) {
 		t.Errorf("without problems:\n%s", text(p))
 	}
 	mail := problem.Problem{Kind: problem.Undelivered, Severity: problem.Warning, Summary: "The alert mail cannot be delivered"}
-	if p := paint(sight{st, site(t), []problem.Problem{mail}, ""}, at); p.Level != Warn || p.Headline != mail.Summary {
+	if p := overviewOf(snapshot{st, site(t), []problem.Problem{mail}, ""}, at); p.Level != Warn || p.Headline != mail.Summary {
 		t.Errorf("with %v:\n%s", mail, text(p))
 	}
 }
@@ -114,7 +114,7 @@ func TestOldState(t *testing.T) {
 		problem.NoQuorum:  {"director-a", "director-b", "store-a", "store-b", "web-2"},
 		problem.PairWaits: {"web-2"},
 	} {
-		p := paint(sight{api.Status{Node: "web-1"}, site(t), []problem.Problem{{Kind: kind, Subject: "web-2", Since: at}}, ""}, at)
+		p := overviewOf(snapshot{api.Status{Node: "web-1"}, site(t), []problem.Problem{{Kind: kind, Subject: "web-2", Since: at}}, ""}, at)
 		for i, n := range p.Nodes {
 			old := slices.Contains(want, n.Name)
 			if old != (n.Level == Old) || old != n.AsOf.Equal(at) || slices.ContainsFunc(p.Rows, func(r Row) bool { return r.Cells[i].State != "" && old != (r.Cells[i].Level == Old) }) {
@@ -124,13 +124,13 @@ func TestOldState(t *testing.T) {
 	}
 }
 
-func text(p Picture) string {
+func text(p Overview) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s\n", p.Level, p.Headline)
 	for _, x := range p.Problems {
 		fmt.Fprintf(&b, "  %s: %s\n", x.Level, x.Key)
-		if x.Wish != nil {
-			fmt.Fprintf(&b, "    button: %s %s%s\n", x.Wish.Do, x.Wish.Resource, x.Wish.Node)
+		if x.Request != nil {
+			fmt.Fprintf(&b, "    button: %s %s%s\n", x.Request.Do, x.Request.Resource, x.Request.Node)
 		}
 	}
 	if p.Work.Why != "" {

@@ -33,11 +33,11 @@ const (
 // Bounds of connections.
 const (
 	maxConnections = 256
-	headerWithin   = 5 * time.Second
-	readWithin     = 15 * time.Second
-	writeWithin    = time.Minute // includes the time for scheduler runs
-	idleFor        = 2 * time.Minute
-	bindWithin     = 10 * time.Second // the previous console may still hold the port
+	headerTimeout  = 5 * time.Second
+	readTimeout    = 15 * time.Second
+	writeTimeout   = time.Minute // includes the time for scheduler runs
+	idleTimeout    = 2 * time.Minute
+	bindTimeout    = 10 * time.Second // the previous console may still hold the port
 )
 
 // Run returns the main function of the console's process, which exits with its daemon. Changes are made by running crm.
@@ -79,7 +79,7 @@ func (s *Server) serve(ctx context.Context, address, dir string) error {
 	}
 	srv := &http.Server{
 		Handler: s.Handler(), TLSConfig: &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: keys.get},
-		ReadHeaderTimeout: headerWithin, ReadTimeout: readWithin, WriteTimeout: writeWithin, IdleTimeout: idleFor, MaxHeaderBytes: 16 << 10,
+		ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: 16 << 10,
 		ErrorLog:    slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug), // failed handshakes of port scanners
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
@@ -93,7 +93,7 @@ func (s *Server) serve(ctx context.Context, address, dir string) error {
 
 // bind listens on an address, and retries until bindTimeout.
 func bind(ctx context.Context, address string) (net.Listener, error) {
-	for end := time.Now().Add(bindWithin); ; {
+	for end := time.Now().Add(bindTimeout); ; {
 		l, err := net.Listen("tcp", address)
 		if err == nil || time.Now().After(end) || !wake.Sleep(ctx, 100*time.Millisecond) {
 			if err != nil {

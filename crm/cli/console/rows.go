@@ -83,8 +83,8 @@ func (t *table) row(r *display.ResourceState, in string) Row {
 		out.Cells = append(out.Cells, cell(parts, n))
 	}
 	idle := !slices.ContainsFunc(out.Cells, func(c Cell) bool { return c.State != "" })
-	switch p, troubled := problem.Of(t.problems, out.Parts...); {
-	case troubled:
+	switch p, hasProblem := problem.Of(t.problems, out.Parts...); {
+	case hasProblem:
 		out.State, out.Level = p.Kind.Label(), levelOf(p)
 		for i, c := range out.Cells {
 			if p.Kind == problem.Down && c.Level == Fine { // only other parts run there
@@ -130,7 +130,7 @@ func cell(parts []*display.ResourceState, n Node) Cell {
 }
 
 // pendingStates maps an operation in progress to the state that a cell shows.
-var doing = map[string]string{"start": "starting", "stop": "stopping", "promote": "promoting", "demote": "demoting", "migrate_to": "leaving", "migrate_from": "coming", "monitor": "checking"}
+var pendingStates = map[string]string{"start": "starting", "stop": "stopping", "promote": "promoting", "demote": "demoting", "migrate_to": "leaving", "migrate_from": "coming", "monitor": "checking"}
 
 func cellOf(i display.InstanceState, lost bool) Cell {
 	role := strings.ToLower(i.Role)
@@ -139,8 +139,8 @@ func cellOf(i display.InstanceState, lost bool) Cell {
 		return Cell{Level: Bad, State: "unknown"}
 	case i.Blocked:
 		return Cell{Level: Bad, State: "blocked"}
-	case doing[i.Doing] != "":
-		return Cell{Level: Busy, State: doing[i.Doing]}
+	case pendingStates[i.Doing] != "":
+		return Cell{Level: Busy, State: pendingStates[i.Doing]}
 	case i.Failed:
 		return Cell{Level: Bad, State: "failed"}
 	case !active(i):

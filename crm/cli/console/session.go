@@ -44,7 +44,7 @@ func (s *sessions) begin(name string, hash cluster.Secret, now time.Time) *sessi
 	}
 	oldest := ""
 	for id := range s.all {
-		if s.over(id, now) {
+		if s.expired(id, now) {
 			s.drop(id)
 		} else if oldest == "" || s.seen[id].Before(s.seen[oldest]) {
 			oldest = id
@@ -57,7 +57,7 @@ func (s *sessions) begin(name string, hash cluster.Secret, now time.Time) *sessi
 	return x
 }
 
-func (s *sessions) over(id string, now time.Time) bool {
+func (s *sessions) expired(id string, now time.Time) bool {
 	return now.Sub(s.seen[id]) > sessionIdle || now.Sub(s.all[id].since) > sessionLife
 }
 
@@ -67,7 +67,7 @@ func (s *sessions) drop(id string) {
 }
 
 // lookup returns the unexpired session that a request's cookie names, or nil, and records its use.
-func (s *sessions) of(r *http.Request, now time.Time) *session {
+func (s *sessions) lookup(r *http.Request, now time.Time) *session {
 	c, err := r.Cookie(cookieName)
 	if err != nil {
 		return nil
@@ -78,7 +78,7 @@ func (s *sessions) of(r *http.Request, now time.Time) *session {
 	if x == nil {
 		return nil
 	}
-	if s.over(x.id, now) {
+	if s.expired(x.id, now) {
 		s.drop(x.id)
 		return nil
 	}

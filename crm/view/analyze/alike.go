@@ -18,33 +18,33 @@ import (
 // virtual IPs on 16 equal nodes, the loss of a node is planned for two cases: it ran the IP, or not.
 
 // classify sets the kind, nodeClasses and alike fields of every part.
-func (p *parts) group() {
-	kinds, standings, alike := firsts{}, firsts{}, firsts{}
+func (p *partition) classify() {
+	kinds, classes, alike := interner{}, interner{}, interner{}
 	own := make([]string, len(p.nodes))
 	for n := range p.nodes {
-		own[n] = p.describeNode(&p.nodes[n])
+		own[n] = p.nodeSignature(&p.nodes[n])
 	}
 	if p.base != nil {
-		_, nodes := p.describe(p.base)
+		_, nodes := p.signatures(p.base)
 		for n := range own {
 			own[n] += string(nodes[n]) + "|"
 		}
 	}
 	for i := range p.all {
 		x := &p.all[i]
-		kind, nodes := p.describe(x)
-		x.kind, x.standings = kinds.of(kind, i), make([]int, len(own))
+		kind, nodes := p.signatures(x)
+		x.kind, x.nodeClasses = kinds.of(kind, i), make([]int, len(own))
 		for n := range own {
-			x.standings[n] = standings.of(own[n]+string(nodes[n]), len(standings))
+			x.nodeClasses[n] = classes.of(own[n]+string(nodes[n]), len(classes))
 		}
-		x.alike = alike.of(fmt.Sprint(x.kind, x.standings), i)
+		x.alike = alike.of(fmt.Sprint(x.kind, x.nodeClasses), i)
 	}
 }
 
 // interner maps each distinct text to the number that was passed with its first occurrence.
-type firsts map[string]int
+type interner map[string]int
 
-func (f firsts) of(text string, n int) int {
+func (f interner) of(text string, n int) int {
 	if first, known := f[text]; known {
 		return first
 	}
@@ -53,7 +53,7 @@ func (f firsts) of(text string, n int) int {
 }
 
 // nodeSignature serialises the state of a node that matters to every part. It has the name only if rules can test nodes.
-func (p *parts) describeNode(n *status.Node) string {
+func (p *partition) nodeSignature(n *status.Node) string {
 	d := fmt.Sprint(stateOf(n), n.Kind, n.Unseen, n.Expected, n.Unproven, n.ProofBy, n.DiscoveryOff, n.Score, n.ConfigScore, n.Attributes["terminate"])
 	for _, name := range slices.Sorted(maps.Keys(n.Attributes)) {
 		if strings.HasPrefix(name, "#health") {
@@ -67,8 +67,8 @@ func (p *parts) describeNode(n *status.Node) string {
 }
 
 // signature is a buffer into which the CIB elements of a part are serialised for comparison.
-type description struct {
-	b     []byte
+type signature struct {
+	buf   []byte
 	names map[string]int // the part's resource IDs, which are written as these numbers
 	// known has the cluster's nodes by name. A location's node is left out here, because it counts for the node's class.
 	known map[string]status.NodeID
@@ -79,34 +79,34 @@ type description struct {
 }
 
 // signatures returns the signature of a part, and for each node that of the part's locations and history there.
-func (p *parts) describe(x *part) (kind string, nodes [][]byte) {
-	d := description{names: map[string]int{}, known: p.known, devices: p.devices, b: slices.Clone(x.notes)}
+func (p *partition) signatures(x *part) (kind string, nodes [][]byte) {
+	d := signature{names: map[string]int{}, known: p.known, devices: p.devices, buf: slices.Clone(x.notes)}
 	d.asksNodes = p.packing && len(x.tops) > 1 // then the node order decides the order of its turns
 	for _, r := range x.resources {
 		d.number(r)
 	}
 	// The order of the resource names decides which of several colocations or orders applies first.
-	if slices.ContainsFunc(x.constraints, func(c *cib.Element) bool { return !apart(c) }) {
+	if slices.ContainsFunc(x.constraints, func(c *cib.Element) bool { return !isPerResource(c) }) {
 		for _, name := range slices.Sorted(maps.Keys(d.names)) {
 			d.name(name)
 		}
 	}
-	for _, list := range [][]*cib.Element{x.resources, x.constraints, x.tags, x.borrowed} {
+	for _, list := range [][]*cib.Element{x.resources, x.constraints, x.tags, x.referenced} {
 		d.list(list)
 	}
-	kind, nodes = string(d.b), make([][]byte, len(p.nodes))
+	kind, nodes = string(d.buf), make([][]byte, len(p.nodes))
 	for i, c := range x.constraints {
 		if n, known := p.known[c.Get("node")]; known {
 			nodes[n] = strconv.AppendInt(append(nodes[n], '@'), int64(i), 10)
 		}
 	}
 	for i, n := range p.entries {
-		d.b = append(nodes[n], '/')
+		d.buf = append(nodes[n], '/')
 		d.list(x.attributes[i])
 		for _, h := range x.histories[i] {
 			d.history(h)
 		}
-		nodes[n] = d.b
+		nodes[n] = d.buf
 	}
 	for n := range nodes {
 		if d.asksNodes {
@@ -117,19 +117,19 @@ func (p *parts) describe(x *part) (kind string, nodes [][]byte) {
 }
 
 // slotMap translates between one part's real nodes and the slots (anonymous node numbers) of a shared decision tree.
-type seating struct {
+type slotMap struct {
 	nodes []status.NodeID // by slot
 	slots []int           // by node
 }
 
-func (s *seating) slot(n status.NodeID) int {
+func (s *slotMap) slot(n status.NodeID) int {
 	if n == status.NoNode {
 		return nowhere
 	}
 	return s.slots[n]
 }
 
-func (s *seating) node(slot int) status.NodeID {
+func (s *slotMap) node(slot int) status.NodeID {
 	if slot == nowhere {
 		return status.NoNode
 	}
@@ -138,9 +138,9 @@ func (s *seating) node(slot int) status.NodeID {
 
 // assignSlots sorts the nodes by class, and then by their role in the scenario: unaffected, lost, or the node of the
 // failure. It also returns the sort key of each slot. Parts of one kind with equal keys share a decision tree.
-func (p *parts) arrange(x *part, sc Scenario) (s *seating, standings []int) {
-	standing := func(n status.NodeID) int {
-		s, name := 3*x.standings[n], p.nodes[n].Name
+func (p *partition) assignSlots(x *part, sc Scenario) (s *slotMap, classes []int) {
+	sortKey := func(n status.NodeID) int {
+		s, name := 3*x.nodeClasses[n], p.nodes[n].Name
 		switch {
 		case slices.Contains(sc.Lost, name):
 			return s + 1
@@ -149,18 +149,18 @@ func (p *parts) arrange(x *part, sc Scenario) (s *seating, standings []int) {
 		}
 		return s
 	}
-	s = &seating{slots: make([]int, len(p.nodes))}
+	s = &slotMap{slots: make([]int, len(p.nodes))}
 	for n := range p.nodes {
 		s.nodes = append(s.nodes, status.NodeID(n))
 	}
-	slices.SortStableFunc(s.nodes, func(a, b status.NodeID) int { return cmp.Compare(standing(a), standing(b)) })
+	slices.SortStableFunc(s.nodes, func(a, b status.NodeID) int { return cmp.Compare(sortKey(a), sortKey(b)) })
 	for slot, n := range s.nodes {
-		s.slots[n], standings = slot, append(standings, standing(n))
+		s.slots[n], classes = slot, append(classes, sortKey(n))
 	}
-	return s, standings
+	return s, classes
 }
 
-func (d *description) number(e *cib.Element) {
+func (d *signature) number(e *cib.Element) {
 	if e.ID() != "" {
 		d.names[e.ID()] = len(d.names)
 	}
@@ -172,26 +172,26 @@ func (d *description) number(e *cib.Element) {
 	}
 }
 
-func (d *description) text(s string) { d.b = append(append(d.b, s...), 0) }
+func (d *signature) text(s string) { d.buf = append(append(d.buf, s...), 0) }
 
 // name writes s, but replaces the ID of one of the part's own resources with its number. An instance suffix stays.
-func (d *description) name(s string) {
+func (d *signature) name(s string) {
 	base := status.BaseName(s)
 	if n, own := d.names[base]; own {
-		d.b = strconv.AppendInt(append(d.b, 1), int64(n), 10)
+		d.buf = strconv.AppendInt(append(d.buf, 1), int64(n), 10)
 		s = s[len(base):]
 	}
 	d.text(s)
 }
 
-func (d *description) list(all []*cib.Element) {
+func (d *signature) list(all []*cib.Element) {
 	for _, e := range all {
 		d.element(e)
 	}
-	d.b = append(d.b, ';')
+	d.buf = append(d.buf, ';')
 }
 
-func (d *description) element(e *cib.Element) {
+func (d *signature) element(e *cib.Element) {
 	d.text(e.Name())
 	switch e.Name() {
 	case "rule", "clone", "master", "bundle":
@@ -202,8 +202,8 @@ func (d *description) element(e *cib.Element) {
 		d.asksNodes = d.asksNodes || isNode && a.Name != "node" || a.Name == "node-attribute" || d.devices[a.Value]
 		switch _, own := d.names[a.Value]; {
 		case a.Name == "description", a.Name == "id" && !own, a.Name == "node" && isNode, a.Name == "timeout" && e.Name() == "op":
-		case a.Name == "name" && subject(a.Value) != "": // a node attribute about a resource
-			about := subject(a.Value)
+		case a.Name == "name" && attributeOwner(a.Value) != "": // a node attribute about a resource
+			about := attributeOwner(a.Value)
 			before, after, _ := strings.Cut(a.Value, about)
 			d.text(before)
 			d.name(about)
@@ -214,22 +214,22 @@ func (d *description) element(e *cib.Element) {
 		}
 	}
 	plain := e.Name() == "primitive" && !d.devices[e.ID()]
-	d.b = append(d.b, '(')
+	d.buf = append(d.buf, '(')
 	for _, c := range e.Children() {
-		if !(plain && c.Name() == "instance_attributes" && parameters(c)) {
+		if !(plain && c.Name() == "instance_attributes" && hasOnlyValues(c)) {
 			d.element(c)
 		}
 	}
-	d.b = append(d.b, ')')
+	d.buf = append(d.buf, ')')
 }
 
 // hasOnlyValues reports whether an attribute set has only plain name/value pairs, and no rules.
-func parameters(set *cib.Element) bool {
+func hasOnlyValues(set *cib.Element) bool {
 	return !slices.ContainsFunc(set.Children(), func(c *cib.Element) bool { return c.Name() != "nvpair" || c.Get("name") == "" })
 }
 
 // history writes a resource's operation history on one node. Times and call IDs are written only for failed operations.
-func (d *description) history(h *cib.Element) {
+func (d *signature) history(h *cib.Element) {
 	d.name(h.ID())
 	for _, a := range h.Attrs() {
 		if a.Name != "id" {
@@ -238,12 +238,12 @@ func (d *description) history(h *cib.Element) {
 		}
 	}
 	ops := slices.Clone(h.Children())
-	slices.SortStableFunc(ops, func(a, b *cib.Element) int { return cmp.Compare(call(a), call(b)) })
+	slices.SortStableFunc(ops, func(a, b *cib.Element) int { return cmp.Compare(callID(a), callID(b)) })
 	for _, op := range ops {
 		_, rest, _ := strings.Cut(op.Get("transition-key"), ":")
 		_, rest, _ = strings.Cut(rest, ":")
 		expected, _, _ := strings.Cut(rest, ":")
-		well := op.Get("op-status") == "0" && op.Get("rc-code") == expected && !strings.HasSuffix(op.ID(), "_last_failure_0")
+		succeeded := op.Get("op-status") == "0" && op.Get("rc-code") == expected && !strings.HasSuffix(op.ID(), "_last_failure_0")
 		for _, a := range op.Attrs() {
 			switch a.Name {
 			case "migrate_source", "migrate_target":
@@ -252,17 +252,17 @@ func (d *description) history(h *cib.Element) {
 			case "operation", "interval", "rc-code", "op-status":
 				d.text(a.Value)
 			default:
-				if !well {
+				if !succeeded {
 					d.text(a.Value)
 				}
 			}
 		}
 		d.text(expected)
 	}
-	d.b = append(d.b, ')')
+	d.buf = append(d.buf, ')')
 }
 
-func call(op *cib.Element) int {
+func callID(op *cib.Element) int {
 	n, _ := strconv.Atoi(op.Get("call-id"))
 	return n
 }

@@ -56,7 +56,7 @@ type Study struct {
 	unused  []string // remote nodes and guests without a status, whose loss cannot be written into it
 	present layout
 	number  map[string]int // the index in present.names, by resource name
-	parts   *parts         // nil if the cluster is not divided
+	parts   *partition     // nil if the cluster is not divided
 	waits   []Wait
 	rideOut *RideOut
 	leftOut []string       // failures that are not analyzed, as phrases for the report
@@ -64,7 +64,7 @@ type Study struct {
 	devices []string       // the fence devices
 
 	cluster       *forecast.Cluster
-	obstacles     map[string]forecast.Cause // by node, why its loss could not be proven
+	blockers      map[string]forecast.Cause // by node, why its loss could not be proven
 	ignoresQuorum bool
 }
 
@@ -78,7 +78,7 @@ type Wait struct {
 }
 
 // readWaits computes the failover delays from the stop times that the nodes have recorded in the CIB.
-func waits(root *cib.Element, now time.Time) (out []Wait) {
+func readWaits(root *cib.Element, now time.Time) (out []Wait) {
 	if options.Read(root.Child("configuration"), now).Fencing() {
 		return nil
 	}
@@ -96,14 +96,14 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	if o.Depth < 1 || o.Depth > 2 {
 		return nil, fmt.Errorf("invalid depth %d: expected 1 or 2 (the number of nodes that fail at the same time)", o.Depth)
 	}
-	waiting := waits(root, now)
+	waiting := readWaits(root, now)
 	rounds := simulate.Settle(root, now, settleRounds)
 	last := rounds[len(rounds)-1]
 	root, plan := last.CIB, last.Plan
 	if !last.Idle() {
 		plan = scheduler.Schedule(root, now, scheduler.Options{PlanOnly: true})
 	}
-	s := &Study{root: root, now: now, options: o, present: placed(plan), number: map[string]int{}, waits: waiting}
+	s := &Study{root: root, now: now, options: o, present: layoutOf(plan), number: map[string]int{}, waits: waiting}
 	for i, name := range s.present.names {
 		s.number[name] = i
 	}
@@ -133,7 +133,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 		}
 	}
 	var err error
-	if s.cluster, err = s.read(plan.Status); err != nil {
+	if s.cluster, err = s.readForecast(plan.Status); err != nil {
 		return nil, err
 	}
 	if s.cluster.Pair() != nil && !o.KeepQuorum {
@@ -142,7 +142,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 			s.waits = nil
 		}
 	}
-	s.findObstacles(plan.Status)
+	s.findBlockers(plan.Status)
 	s.rideOut = s.readRideOut()
 	s.divide(plan)
 	return s, nil
@@ -154,9 +154,9 @@ func (s *Study) divide(plan *scheduler.Result) {
 		return
 	}
 	p := s.Planner()
-	fates, err := p.partly(Scenario{})
-	moved := func(a seat) bool { return !a.same(s.present.at[s.present.names[a.name]]) }
-	if err != nil || slices.ContainsFunc(p.seats(fates), moved) {
+	results, err := p.planParts(Scenario{})
+	moved := func(a assignment) bool { return !a.same(s.present.at[s.present.names[a.name]]) }
+	if err != nil || slices.ContainsFunc(p.assignments(results), moved) {
 		s.parts = nil
 	}
 }
@@ -229,7 +229,7 @@ type Move struct {
 }
 
 // assignment says where one resource runs after a scenario.
-type seat struct {
+type assignment struct {
 	name int // the index in [Study.present].names
 	places
 }
@@ -241,62 +241,62 @@ func (p places) same(o places) bool {
 // Run predicts the outcome of one of the [Study.Scenarios]. For a failed resource, it also checks for a further spare node.
 func (p *Planner) Run(sc Scenario) (Outcome, error) {
 	o := Outcome{Scenario: sc, Quorum: p.quorum(sc)}
-	fates, seats, err := p.after(sc)
+	results, assignments, err := p.plan(sc)
 	if err != nil {
 		return Outcome{}, err
 	}
-	p.tell(fates, seats, &o)
+	p.fillOutcome(results, assignments, &o)
 	if sc.Failed == "" {
 		return o, nil
 	}
-	left := p.find(fates, seats, sc.Failed).nodes
+	left := p.locate(results, assignments, sc.Failed).nodes
 	next := Scenario{Failed: sc.Failed, On: sc.On, Lost: left}
 	if len(left) != 1 || !p.quorum(next) || slices.Contains(p.unused, left[0]) {
 		return o, nil
 	}
-	if fates, seats, err = p.after(next); err != nil {
+	if results, assignments, err = p.plan(next); err != nil {
 		return Outcome{}, err
 	}
-	if len(p.find(fates, seats, sc.Failed).nodes) == 0 {
+	if len(p.locate(results, assignments, sc.Failed).nodes) == 0 {
 		o.Unprotected = []string{sc.Failed}
 	}
 	return o, nil
 }
 
 // locate returns where the failed resource runs, given the results of [Planner.plan].
-func (p *Planner) find(fates []fate, seats []seat, name string) places {
+func (p *Planner) locate(results []partResult, assignments []assignment, name string) places {
 	n := p.number[name]
-	if seats != nil {
-		return seats[n].places
+	if assignments != nil {
+		return assignments[n].places
 	}
-	return p.places(fates[0], p.parts.all[fates[0].part].place(n))
+	return p.places(results[0], p.parts.all[results[0].part].indexOf(n))
 }
 
 // plan schedules a scenario. It returns either the results of the affected parts, beginning with the part of the failed
 // resource, or, if the whole cluster had to be scheduled, the assignments of all resources.
-func (p *Planner) after(sc Scenario) ([]fate, []seat, error) {
+func (p *Planner) plan(sc Scenario) ([]partResult, []assignment, error) {
 	if p.parts != nil && !p.lacksProof(sc) {
-		if fates, err := p.partly(sc); !errors.Is(err, errTied) {
-			return fates, nil, err
+		if results, err := p.planParts(sc); !errors.Is(err, errTied) {
+			return results, nil, err
 		}
 	}
-	seats, err := p.wholly(sc)
-	return nil, seats, err
+	assignments, err := p.planWhole(sc)
+	return nil, assignments, err
 }
 
 // planWhole runs the scheduler on the whole cluster.
-func (s *Study) wholly(sc Scenario) ([]seat, error) {
+func (s *Study) planWhole(sc Scenario) ([]assignment, error) {
 	if s.lacksProof(sc) {
-		return s.withoutProof(sc)
+		return s.planWithoutProof(sc)
 	}
-	root, err := s.happen(s.root, sc)
+	root, err := s.inject(s.root, sc)
 	if err != nil {
 		return nil, err
 	}
-	after := placed(scheduler.Schedule(root, s.now, scheduler.Options{PlanOnly: true}))
-	out := make([]seat, len(s.present.names))
+	after := layoutOf(scheduler.Schedule(root, s.now, scheduler.Options{PlanOnly: true}))
+	out := make([]assignment, len(s.present.names))
 	for i, name := range s.present.names {
-		out[i] = seat{i, after.at[name]}
+		out[i] = assignment{i, after.at[name]}
 	}
 	return out, nil
 }
@@ -306,9 +306,9 @@ func (s *Study) quorum(sc Scenario) bool {
 }
 
 // inject returns a copy of a CIB in which the scenario's failures have just happened.
-func (s *Study) happen(root *cib.Element, sc Scenario) (*cib.Element, error) {
+func (s *Study) inject(root *cib.Element, sc Scenario) (*cib.Element, error) {
 	if sc.Failed != "" {
-		root = failed(root, s.present.at[sc.Failed].as[sc.On], sc.On, s.now)
+		root = withFailure(root, s.present.at[sc.Failed].as[sc.On], sc.On, s.now)
 	}
 	var changes []simulate.Change
 	for _, n := range sc.Lost {
@@ -322,7 +322,7 @@ func (s *Study) happen(root *cib.Element, sc Scenario) (*cib.Element, error) {
 }
 
 // withFailure returns a copy of a CIB in which a resource has failed on a node, and cannot be restarted there.
-func failed(root *cib.Element, name, node string, now time.Time) *cib.Element {
+func withFailure(root *cib.Element, name, node string, now time.Time) *cib.Element {
 	doc, err := cib.FromRoot(root)
 	if err != nil {
 		return root
@@ -330,7 +330,7 @@ func failed(root *cib.Element, name, node string, now time.Time) *cib.Element {
 	key := transition.Key{Action: 1, TargetRC: resources.OK, UUID: controller.NoTransition}
 	next, _ := command.Apply(doc, command.Entry{Kind: command.KindResult, Time: now, Results: []command.Result{{
 		Node: node, Resource: name, Operation: string(resources.ActionMonitor), IntervalMS: monitorInterval(root, name, node), RC: int(resources.ErrGeneric),
-		Call: afterAll, Key: key.String(), LastChange: now, Failure: command.Fatal,
+		Call: latestCall, Key: key.String(), LastChange: now, Failure: command.Fatal,
 	}}})
 	return next.Root()
 }
@@ -351,42 +351,42 @@ func monitorInterval(root *cib.Element, name, node string) int64 {
 }
 
 // latestCall is a call ID that is higher than any real one.
-const afterAll = 1 << 30
+const latestCall = 1 << 30
 
 // fillOutcome records in o how the results of [Planner.plan] differ from the current placement.
-func (p *Planner) tell(fates []fate, seats []seat, o *Outcome) {
+func (p *Planner) fillOutcome(results []partResult, assignments []assignment, o *Outcome) {
 	if len(o.Lost) > p.options.Depth { // only what stops is reported
-		fates = slices.DeleteFunc(slices.Clone(fates), func(f fate) bool {
-			return !slices.ContainsFunc(f.spots, func(s spot) bool { return len(s.nodes) == 0 })
+		results = slices.DeleteFunc(slices.Clone(results), func(f partResult) bool {
+			return !slices.ContainsFunc(f.placements, func(s slotPlaces) bool { return len(s.nodes) == 0 })
 		})
 	}
-	one := len(fates) == 1
-	if one && p.told.is(fates[0]) {
-		o.Stops, o.Demotes, o.Moves, o.Promotes = p.told.Stops, p.told.Demotes, p.told.Moves, p.told.Promotes
+	one := len(results) == 1
+	if one && p.cached.matches(results[0]) {
+		o.Stops, o.Demotes, o.Moves, o.Promotes = p.cached.Stops, p.cached.Demotes, p.cached.Moves, p.cached.Promotes
 		return
 	}
-	if fates != nil {
-		seats = p.seats(fates)
+	if results != nil {
+		assignments = p.assignments(results)
 	}
-	if p.compare(seats, o); one {
-		p.told = told{fates[0], *o}
+	if p.compare(assignments, o); one {
+		p.cached = cachedOutcome{results[0], *o}
 	}
 }
 
 // cachedOutcome is the last outcome that involved only one part. A group that moves as a whole has the same outcome
 // whichever member fails, so it is computed only once.
-type told struct {
-	fate
+type cachedOutcome struct {
+	partResult
 	Outcome
 }
 
-func (t *told) is(f fate) bool {
-	return t.part == f.part && t.moment == f.moment && slices.Equal(t.nodes, f.nodes) &&
-		!slices.ContainsFunc(f.spots, func(s spot) bool { return !slices.Equal(s.nodes, f.spots[0].nodes) })
+func (t *cachedOutcome) matches(f partResult) bool {
+	return t.part == f.part && t.vertex == f.vertex && slices.Equal(t.nodes, f.nodes) &&
+		!slices.ContainsFunc(f.placements, func(s slotPlaces) bool { return !slices.Equal(s.nodes, f.placements[0].nodes) })
 }
 
 // compare adds to o the stops, demotions, moves and promotions that lead from the current placement to after.
-func (s *Study) compare(after []seat, o *Outcome) {
+func (s *Study) compare(after []assignment, o *Outcome) {
 	for _, is := range after {
 		name := s.present.names[is.name]
 		was := s.present.at[name]
@@ -422,7 +422,7 @@ type places struct {
 	as              map[string]string // by node, the resource's name in that node's history
 }
 
-func placed(r *scheduler.Result) layout {
+func layoutOf(r *scheduler.Result) layout {
 	p := layout{at: map[string]places{}}
 	s, goes := r.Status, r.Goes()
 	for i := range s.Resources {

@@ -198,7 +198,7 @@ func TestWaits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := Report{Waits: waits(root, time.Now())}
+	r := Report{Waits: readWaits(root, time.Now())}
 	if want := "Without fencing, some resources cannot start elsewhere until 24.03s after the loss of a. This affects db."; !strings.Contains(r.String(), want) {
 		t.Errorf("the report does not say %q:\n%s", want, r)
 	}

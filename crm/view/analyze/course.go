@@ -11,14 +11,14 @@ import (
 // decisionTree caches the scheduler's decisions for one kind of part in one scenario. It branches wherever the choice
 // of a node depends on the load that other parts cause, and grows on demand by running the scheduler on one sample
 // part. Nodes appear in it as slots, so that every part of the kind can walk the tree with its own [slotMap].
-type course struct {
-	parts   *parts
+type decisionTree struct {
+	parts   *partition
 	part    *part       // the sample part
-	seating *seating    // of the sample part
+	slotMap *slotMap    // of the sample part
 	names   []string    // the sample's resources; of a long group, only those that are scheduled
 	states  []nodeState // by node; set by read
 	turns   []turn      // set by the first run of the scheduler
-	first   *moment     // the root
+	first   *vertex     // the root
 	unsure  bool        // the scheduler needs more of the other parts than their load, so the tree is useless
 	// read unpacks the sample part's CIB.
 	read func() (*status.Status, error)
@@ -31,79 +31,79 @@ type turn struct {
 }
 
 // vertex is a point in a [decisionTree]: either a choice between nodes, the end of a turn, or a leaf.
-type moment struct {
-	of     *course
-	from   *moment   // the parent
+type vertex struct {
+	tree   *decisionTree
+	parent *vertex   // the parent
 	answer int       // the slot that was chosen at the parent; nowhere if the parent ended a turn
 	known  bool      // the scheduler has been here, so the fields below are set
 	choice *choice   // the choice to make here; nil at the end of a turn
 	gained load      // the load that this turn has added to each slot so far
-	next   []*moment // the children, by answer+1
-	*ending
+	next   []*vertex // the children, by answer+1
+	*leaf
 }
 
 // leaf is the final placement of a part, after its last turn.
-type ending struct {
-	spots []spot // by index in decisionTree.names
-	meant []int  // likewise, the slot assigned to each member of a long group, even if it cannot start
-	base  []bool // for each resource of the base whether it has a node, and whether it will run
+type leaf struct {
+	placements []slotPlaces // by index in decisionTree.names
+	assigned   []int        // likewise, the slot assigned to each member of a long group, even if it cannot start
+	base       []bool       // for each resource of the base whether it has a node, and whether it will run
 }
 
 // slotPlaces is [places] with slots instead of node names.
-type spot struct{ nodes, promoted []int }
+type slotPlaces struct{ nodes, promoted []int }
 
 // child returns the vertex that follows an answer, and creates it if necessary.
-func (m *moment) after(answer int) *moment {
+func (m *vertex) child(answer int) *vertex {
 	if m.next == nil {
-		m.next = make([]*moment, len(m.of.parts.nodes)+1)
+		m.next = make([]*vertex, len(m.tree.parts.nodes)+1)
 	}
 	next := &m.next[answer+1]
 	if *next == nil {
-		*next = &moment{of: m.of, from: m, answer: answer}
+		*next = &vertex{tree: m.tree, parent: m, answer: answer}
 	}
 	return *next
 }
 
 // cursor is one part's position in a shared [decisionTree].
-type state struct {
-	*moment
-	*seating
+type cursor struct {
+	*vertex
+	*slotMap
 }
 
 // takeTurn walks to the end of the current turn, and makes each choice as if the nodes had the load before+shift. The
 // load that the turn has added is in the parent of the vertex that it returns.
-func (s state) turn(before, shift load) (end state, depends dependence, err error) {
-	v := view{room: s.of.parts.room, seating: s.seating, before: before, shift: shift}
+func (s cursor) takeTurn(before, shift load) (end cursor, depends dependence, err error) {
+	v := loadView{capacities: s.tree.parts.capacities, slotMap: s.slotMap, before: before, shift: shift}
 	for {
 		if err := s.explore(before, shift); err != nil {
 			return s, depends, err
 		}
 		if s.choice == nil {
-			s.moment = s.after(nowhere)
+			s.vertex = s.child(nowhere)
 			return s, depends, nil
 		}
 		v.gained = s.gained
 		slot, d := v.decide(s.choice)
-		s.moment, depends = s.after(slot), max(depends, d)
+		s.vertex, depends = s.child(slot), max(depends, d)
 	}
 }
 
 // explore runs the scheduler if the cursor's vertex is still unknown, and adds the whole path of that run to the tree.
-func (s state) explore(before, shift load) error {
-	c := s.of
+func (s cursor) explore(before, shift load) error {
+	c := s.tree
 	if !s.known && !c.unsure {
 		cib, err := c.read()
 		if err != nil {
 			return err
 		}
-		room := c.parts.room
-		x := &explorer{course: c, cib: cib, at: c.first, own: view{room, s.seating, before, shift, nil},
-			base: view{room, c.seating, room.empty(), room.empty(), room.empty()}}
-		for m := s.moment; m.from != nil; m = m.from {
+		caps := c.parts.capacities
+		x := &explorer{decisionTree: c, cib: cib, at: c.first, own: loadView{caps, s.slotMap, before, shift, nil},
+			base: loadView{caps, c.slotMap, caps.empty(), caps.empty(), caps.empty()}}
+		for m := s.vertex; m.parent != nil; m = m.parent {
 			x.answers = append(x.answers, m.answer)
 		}
 		c.turns = c.turns[:0]
-		x.end(scheduler.ScheduleStatus(cib, scheduler.Options{PlanOnly: true, Others: x}))
+		x.finish(scheduler.ScheduleStatus(cib, scheduler.Options{PlanOnly: true, Others: x}))
 	}
 	if c.unsure {
 		return errTied
@@ -114,43 +114,43 @@ func (s state) explore(before, shift load) error {
 // explorer implements [placement.Others] to record one scheduler run in a tree. It replays the answers that lead to the
 // unknown vertex, and then chooses by the current load. The base's resources are not recorded, and see empty nodes.
 type explorer struct {
-	*course
+	*decisionTree
 	cib       *status.Status
-	at        *moment // the current position
-	answers   []int   // those still to replay, in reverse order
-	own, base view    // the loads that the part and the base see
-	whose     *view   // own or base, whichever has the current turn
+	at        *vertex   // the current position
+	answers   []int     // those still to replay, in reverse order
+	own, base loadView  // the loads that the part and the base see
+	active    *loadView // own or base, whichever has the current turn
 }
 
 func (x *explorer) Turn(t placement.Turn) {
 	x.endTurn()
 	top := slices.Index(x.part.ids, x.cib.Resources[t.Resource].ID)
-	if x.whose = &x.base; top >= 0 {
-		x.whose, x.own.gained, x.turns = &x.own, x.own.empty(), append(x.turns, turn{t, top})
+	if x.active = &x.base; top >= 0 {
+		x.active, x.own.gained, x.turns = &x.own, x.own.empty(), append(x.turns, turn{t, top})
 	}
 }
 
 func (x *explorer) endTurn() {
-	if x.whose == &x.own {
+	if x.active == &x.own {
 		x.step(nil)
 	}
 }
 
 func (x *explorer) Choose(asked placement.Choice) status.NodeID {
-	c := x.parts.choice(asked, x.seating)
-	if x.whose == &x.base {
+	c := x.parts.choice(asked, x.slotMap)
+	if x.active == &x.base {
 		slot, _ := x.base.decide(c)
-		return x.seating.node(slot)
+		return x.slotMap.node(slot)
 	}
 	if x.part.long != nil && slices.Max(x.own.gained) > 0 { // within a long group, the abridged members understate the load
 		x.Unsure()
 	}
 	x.step(c)
-	return x.seating.node(x.at.answer)
+	return x.slotMap.node(x.at.answer)
 }
 
 func (x *explorer) Count(r status.ResID, n status.NodeID, more int) {
-	x.parts.add(x.whose.gained, x.seating.slots[n], x.cib.Resources[r].Utilization, more)
+	x.parts.add(x.active.gained, x.slotMap.slots[n], x.cib.Resources[r].Utilization, more)
 }
 
 func (x *explorer) Unsure() { x.unsure = true }
@@ -166,30 +166,30 @@ func (x *explorer) step(c *choice) {
 	} else if c != nil {
 		answer, _ = x.own.decide(c)
 	}
-	x.at = x.at.after(answer)
+	x.at = x.at.child(answer)
 }
 
 // finish records the scheduler's final placement as a leaf.
-func (x *explorer) end(r *scheduler.Result) {
+func (x *explorer) finish(r *scheduler.Result) {
 	x.endTurn()
 	in := func(names []string) (out []int) {
 		for _, n := range names {
-			out = append(out, x.seating.slots[x.parts.known[n]])
+			out = append(out, x.slotMap.slots[x.parts.known[n]])
 		}
 		return out
 	}
-	e, after := &ending{}, placed(r)
+	e, after := &leaf{}, layoutOf(r)
 	for _, name := range x.names {
-		e.spots = append(e.spots, spot{nodes: in(after.at[name].nodes), promoted: in(after.at[name].promoted)})
+		e.placements = append(e.placements, slotPlaces{nodes: in(after.at[name].nodes), promoted: in(after.at[name].promoted)})
 	}
 	for i, goes := range r.Goes() {
 		id, meant := x.cib.Resources[i].ID, r.Placement.Node[i]
 		if x.part.long != nil && slices.Contains(x.names, id) {
-			e.meant = append(e.meant, x.seating.slot(meant))
+			e.assigned = append(e.assigned, x.slotMap.slot(meant))
 		}
 		if x.parts.inBase[id] {
 			e.base = append(e.base, meant != status.NoNode, goes != status.NoNode)
 		}
 	}
-	x.at.known, x.at.ending = true, e
+	x.at.known, x.at.leaf = true, e
 }

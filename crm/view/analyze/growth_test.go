@@ -51,10 +51,10 @@ func TestAlikeIsPlannedOnce(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			return len(p.courses)
+			return len(p.trees)
 		}
-		if few, many := asked(30), asked(90); few == 0 || many != few {
-			t.Errorf("%d courses for 30 %s, %d for 90: want as many", few, what, many)
+		if abridged, many := asked(30), asked(90); abridged == 0 || many != abridged {
+			t.Errorf("%d courses for 30 %s, %d for 90: want as many", abridged, what, many)
 		}
 	}
 }
@@ -83,7 +83,7 @@ func TestWhatDoesNotTie(t *testing.T) {
 			t.Fatalf("too few parts with\n%s", text)
 		}
 		for _, sc := range s.Scenarios() {
-			if _, err := s.Planner().partly(sc); err != nil && (sc.Failed == "" || sc.Failed[0] == 'r') {
+			if _, err := s.Planner().planParts(sc); err != nil && (sc.Failed == "" || sc.Failed[0] == 'r') {
 				t.Errorf("%s: %v, with\n%s", sc, err, text)
 			}
 		}

@@ -14,18 +14,18 @@ import (
 // that the earlier turns have left. replay.go derives the effect of a resource failure from the result.
 
 // baseline is the placement of all parts, turn by turn, when no resource has failed.
-type line struct {
+type baseline struct {
 	steps    []step          // ends with a sentinel that has no turn
-	of       [][]int         // by part, the indexes of its steps
-	last     []fate          // by part, its final result
+	stepsOf  [][]int         // by part, the indexes of its steps
+	last     []partResult    // by part, its final result
 	compared []status.NodeID // see [placement.Turn.Compare]
 }
 
 // step is one turn in a baseline.
 type step struct {
 	rank
-	before     load  // the load of all nodes when the turn begins
-	start, end state // the part's position in its tree before and after the turn
+	before     load   // the load of all nodes when the turn begins
+	start, end cursor // the part's position in its tree before and after the turn
 	// next[d] is the index of the first step, from this one on, whose dependence is at least d. A replay skips to it.
 	next [onLoad + 1]int
 }
@@ -37,7 +37,7 @@ type rank struct {
 	listed status.ResID
 }
 
-func (l *line) compare(a, b rank) int {
+func (l *baseline) compare(a, b rank) int {
 	if a.Turn == b.Turn {
 		return cmp.Compare(a.listed, b.listed)
 	}
@@ -45,12 +45,12 @@ func (l *line) compare(a, b rank) int {
 }
 
 // baseline computes the placement after a loss of nodes, or returns it from the cache.
-func (p *Planner) line(lost []string) (*line, error) {
+func (p *Planner) baseline(lost []string) (*baseline, error) {
 	key := strings.Join(lost, " ")
-	if l := p.lines[key]; l != nil {
+	if l := p.baselines[key]; l != nil {
 		return l, nil
 	}
-	l, err := p.lineUp(Scenario{Lost: lost})
+	l, err := p.orderSteps(Scenario{Lost: lost})
 	if err != nil {
 		return nil, err
 	}
@@ -64,11 +64,11 @@ func (p *Planner) line(lost []string) (*line, error) {
 		}
 		if s.Turn != nil {
 			f := &l.last[s.part]
-			if s.end, depends, err = f.turn(sum, none); err != nil {
+			if s.end, depends, err = f.takeTurn(sum, none); err != nil {
 				return nil, err
 			}
-			s.start, f.state, l.of[s.part] = f.state, s.end, append(l.of[s.part], t)
-			p.gain(*f, sum, 1)
+			s.start, f.cursor, l.stepsOf[s.part] = f.cursor, s.end, append(l.stepsOf[s.part], t)
+			p.addLoad(*f, sum, 1)
 		}
 		for d := onRoom; d <= depends; d++ {
 			for ; open[d] <= t; open[d]++ {
@@ -76,18 +76,18 @@ func (p *Planner) line(lost []string) (*line, error) {
 			}
 		}
 	}
-	if !l.agree(l.last) {
+	if !l.agreeOnBase(l.last) {
 		return nil, errTied
 	}
 	if keep {
-		p.lines[key] = l
+		p.baselines[key] = l
 	}
 	return l, nil
 }
 
 // orderSteps returns a baseline whose steps are sorted, but not taken yet.
-func (p *Planner) lineUp(sc Scenario) (*line, error) {
-	l := &line{of: make([][]int, len(p.parts.all)), last: make([]fate, len(p.parts.all))}
+func (p *Planner) orderSteps(sc Scenario) (*baseline, error) {
+	l := &baseline{stepsOf: make([][]int, len(p.parts.all)), last: make([]partResult, len(p.parts.all))}
 	if p.parts.packing {
 		s, err := p.unpack(nil, sc)
 		if err != nil {
@@ -97,11 +97,11 @@ func (p *Planner) lineUp(sc Scenario) (*line, error) {
 	}
 	ranks, none := make([]rank, 0, len(l.last)), p.parts.empty()
 	for x := range l.last {
-		b, err := p.begin(x, sc, none)
+		b, err := p.startOf(x, sc, none)
 		if err != nil {
 			return nil, err
 		}
-		l.last[x], ranks = fate{x, -1, b.state}, p.ranks(ranks, x, b)
+		l.last[x], ranks = partResult{x, -1, b.cursor}, p.appendRanks(ranks, x, b)
 	}
 	slices.SortFunc(ranks, l.compare)
 	l.steps = make([]step, len(ranks)+1)
@@ -112,7 +112,7 @@ func (p *Planner) lineUp(sc Scenario) (*line, error) {
 }
 
 // appendRanks appends the ranks of the turns of part x.
-func (p *Planner) ranks(to []rank, x int, b beginning) []rank {
+func (p *Planner) appendRanks(to []rank, x int, b start) []rank {
 	for i, t := range b.turns {
 		to = append(to, rank{&b.turns[i].Turn, x, p.parts.all[x].tops[t.top]})
 	}
@@ -120,15 +120,15 @@ func (p *Planner) ranks(to []rank, x int, b beginning) []rank {
 }
 
 // agreeOnBase reports whether the same resources of the base run in these results as in the baseline.
-func (l *line) agree(fates []fate) bool {
-	return !slices.ContainsFunc(fates, func(f fate) bool { return !slices.Equal(f.base, l.last[0].base) })
+func (l *baseline) agreeOnBase(results []partResult) bool {
+	return !slices.ContainsFunc(results, func(f partResult) bool { return !slices.Equal(f.base, l.last[0].base) })
 }
 
 // addLoad adds to a load (sign 1), or subtracts from it (sign -1), what a part's last turn has put on each node.
-func (p *Planner) gain(f fate, to load, sign int) {
+func (p *Planner) addLoad(f partResult, to load, sign int) {
 	own, width := &p.parts.all[f.part], p.parts.width
 	if own.long == nil {
-		gained := f.from.gained
+		gained := f.parent.gained
 		for slot, n := range f.nodes {
 			for m := 0; m < width && gained[slot*width] != 0; m++ {
 				to[int(n)*width+m] += sign * gained[slot*width+m]
@@ -137,8 +137,8 @@ func (p *Planner) gain(f fate, to load, sign int) {
 		return
 	}
 	from := 0
-	for i, end := range own.ends(f.failed) {
-		if slot := f.meant[i]; slot != nowhere {
+	for i, end := range own.rangeEnds(f.failed) {
+		if slot := f.assigned[i]; slot != nowhere {
 			to[int(f.nodes[slot])*width] += sign * (end - from)
 		}
 		from = end

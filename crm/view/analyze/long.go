@@ -14,21 +14,21 @@ import (
 // later ones along. So if m5 of m1…m9 fails, only m1 (for m1 to m4), m5 and m9 (for m6 to m9) are scheduled.
 
 // longGroup describes a group that can be abridged.
-type long struct {
+type longGroup struct {
 	stickiness int64 // of each member
 	typical    []int // by member, the first member whose failure has the same effect
 }
 
 // minLongGroup is the least number of members for which abridging pays.
-const fewMembers = 4
+const minLongGroup = 4
 
 // findLongGroup returns nil unless the part is a single healthy group whose members are all configured and placed alike.
-func (x *part) findLong(s *status.Status) *long {
+func (x *part) findLongGroup(s *status.Status) *longGroup {
 	group := &s.Resources[x.tops[0]]
-	if group.Kind != model.Group || len(x.names) < fewMembers || len(group.Children) != len(x.names) || len(x.tops) != 1 || len(x.tags) > 0 ||
+	if group.Kind != model.Group || len(x.names) < minLongGroup || len(group.Children) != len(x.names) || len(x.tops) != 1 || len(x.tags) > 0 ||
 		group.Meta["collocated"] != "" || group.Meta["ordered"] != "" ||
 		slices.ContainsFunc(x.attributes, func(own []*cib.Element) bool { return len(own) > 0 }) || // something has failed
-		slices.ContainsFunc(x.constraints, func(c *cib.Element) bool { return !apart(c) || !isAbout(c, group.ID) }) ||
+		slices.ContainsFunc(x.constraints, func(c *cib.Element) bool { return !isPerResource(c) || !refersOnlyTo(c, group.ID) }) ||
 		slices.ContainsFunc(s.Nodes, func(n status.Node) bool { return n.ConfigScore != 0 }) {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (x *part) findLong(s *status.Status) *long {
 			return nil
 		}
 	}
-	return &long{int64(max(first.Stickiness, 0)), x.typical()}
+	return &longGroup{int64(max(first.Stickiness, 0)), x.typical()}
 }
 
 // traits are the scheduling properties that all members of a long group must share.
@@ -54,20 +54,20 @@ func traitsOf(r *status.Resource) traits {
 }
 
 // refersOnlyTo reports whether a constraint names no other resource than id.
-func isAbout(c *cib.Element, id string) bool {
-	if name, said := c.Lookup("rsc"); said && name != id || c.Name() == "resource_ref" && c.ID() != id {
+func refersOnlyTo(c *cib.Element, id string) bool {
+	if name, found := c.Lookup("rsc"); found && name != id || c.Name() == "resource_ref" && c.ID() != id {
 		return false
 	}
-	return !slices.ContainsFunc(c.Children(), func(e *cib.Element) bool { return !isAbout(e, id) })
+	return !slices.ContainsFunc(c.Children(), func(e *cib.Element) bool { return !refersOnlyTo(e, id) })
 }
 
 // typical returns, for each member, the first member with the same signature. The first and last match only themselves.
 func (x *part) typical() []int {
-	all, at := make([]description, 0, len(x.names)), map[string]int{}
+	all, at := make([]signature, 0, len(x.names)), map[string]int{}
 	for _, m := range x.resources[0].Children() {
 		if cib.IsResource(m.Name()) {
 			at[m.ID()] = len(all)
-			d := description{names: map[string]int{m.ID(): 0}}
+			d := signature{names: map[string]int{m.ID(): 0}}
 			d.element(m)
 			all = append(all, d)
 		}
@@ -75,14 +75,14 @@ func (x *part) typical() []int {
 	for n, histories := range x.histories {
 		for _, h := range histories {
 			d := &all[at[h.ID()]]
-			d.b = strconv.AppendInt(d.b, int64(n), 10)
+			d.buf = strconv.AppendInt(d.buf, int64(n), 10)
 			d.history(h)
 		}
 	}
-	seen, out := firsts{}, make([]int, len(all))
+	seen, out := interner{}, make([]int, len(all))
 	for i, d := range all {
 		if out[i] = i; i > 0 && i < len(all)-1 {
-			out[i] = seen.of(string(d.b), i)
+			out[i] = seen.of(string(d.buf), i)
 		}
 	}
 	return out
@@ -90,12 +90,12 @@ func (x *part) typical() []int {
 
 // abridged returns a copy of a long group with only its first, failed (-1 for none) and last members. The last gets the
 // stickiness of all that are left out. Any other part is returned as it is.
-func (x *part) few(failed int) *part {
+func (x *part) abridged(failed int) *part {
 	if x.long == nil {
 		return x
 	}
-	few, last := *x, len(x.names)-1
-	few.names, few.histories = nil, make([][]*cib.Element, len(x.histories))
+	abridged, last := *x, len(x.names)-1
+	abridged.names, abridged.histories = nil, make([][]*cib.Element, len(x.histories))
 	keep := slices.Compact([]int{0, max(failed, 0), last})
 	kept := map[string]bool{}
 	var children []*cib.Element
@@ -106,31 +106,31 @@ func (x *part) few(failed int) *part {
 				continue
 			}
 			if i-1 == last {
-				c = sticky(c, x.long.stickiness*int64(len(x.names)-len(keep)+1))
+				c = withStickiness(c, x.long.stickiness*int64(len(x.names)-len(keep)+1))
 			}
-			few.names, kept[c.ID()] = append(few.names, x.names[i-1]), true
+			abridged.names, kept[c.ID()] = append(abridged.names, x.names[i-1]), true
 		}
 		children = append(children, c)
 	}
-	few.resources = []*cib.Element{x.resources[0].WithChildren(children...)}
+	abridged.resources = []*cib.Element{x.resources[0].WithChildren(children...)}
 	for n, all := range x.histories {
 		for _, h := range all {
 			if kept[h.ID()] {
-				few.histories[n] = append(few.histories[n], h)
+				abridged.histories[n] = append(abridged.histories[n], h)
 			}
 		}
 	}
-	return &few
+	return &abridged
 }
 
-func sticky(r *cib.Element, stickiness int64) *cib.Element {
+func withStickiness(r *cib.Element, stickiness int64) *cib.Element {
 	set := cib.New("meta_attributes", "id", "of-all", "score", "INFINITY").Append(cib.New("nvpair", "id", "of-all-stickiness",
 		"name", "resource-stickiness", "value", strconv.FormatInt(min(stickiness, int64(score.Infinity)), 10)))
 	return r.WithChildren(append([]*cib.Element{set}, r.Children()...)...)
 }
 
 // rangeEnds returns, for each member of the abridged group, the exclusive end of the range of members that it represents.
-func (x *part) ends(failed int) []int {
+func (x *part) rangeEnds(failed int) []int {
 	switch last := len(x.names) - 1; {
 	case failed <= 0:
 		return []int{1, last + 1}

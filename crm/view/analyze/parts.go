@@ -16,10 +16,10 @@ import (
 // This file divides the CIB into independent parts, and builds a small CIB for each of them for the scheduler.
 
 // partition is a cluster's resources, divided into parts that affect each other only by the load that they put on nodes.
-type parts struct {
-	all []part
-	of  []int // the index of each resource's part, by index in layout.names
-	*room
+type partition struct {
+	all    []part
+	partOf []int // the index of each resource's part, by index in layout.names
+	*capacities
 	// base is the part that makes nodes usable (remote connections, unfencing), or nil. It is in the CIB of every part.
 	base    *part
 	inBase  map[string]bool // by id of a resource
@@ -44,16 +44,16 @@ type part struct {
 	ids                          []string       // of the tops
 	notes                        []byte         // what its signature needs of the names: pattern matches, and orphans
 	kind                         int            // equal for parts with the same signature
-	standings                    []int          // by node; equal for nodes that are interchangeable for the part
+	nodeClasses                  []int          // by node; equal for nodes that are interchangeable for the part
 	alike                        int            // the first part with the same kind and nodeClasses
-	long                         *long          // nil unless the part is a long group
+	long                         *longGroup     // nil unless the part is a long group
 	resources, constraints, tags []*cib.Element
-	borrowed                     []*cib.Element   // what they refer to by id-ref
+	referenced                   []*cib.Element   // what they refer to by id-ref
 	attributes, histories        [][]*cib.Element // by index in partition.states
 }
 
 // divisible reports whether a cluster can be divided: it is idle, no node is to be fenced or locked, and utilization is sane.
-func divisible(plan *scheduler.Result, room *room) bool {
+func divisible(plan *scheduler.Result, caps *capacities) bool {
 	s := plan.Status
 	for _, n := range s.Nodes {
 		if s.Options.ShutdownLock && n.Shutdown && len(n.Active) > 0 {
@@ -66,7 +66,7 @@ func divisible(plan *scheduler.Result, room *room) bool {
 		}
 		for name, v := range s.Resources[i].Utilization {
 			lacks := func(n status.NodeID) bool { return s.Nodes[n].Utilization[name] == 0 }
-			if room.packing && (v < 0 || v > 0 && slices.ContainsFunc(s.Resources[i].Active, lacks)) {
+			if caps.packing && (v < 0 || v > 0 && slices.ContainsFunc(s.Resources[i].Active, lacks)) {
 				return false
 			}
 		}
@@ -75,15 +75,15 @@ func divisible(plan *scheduler.Result, room *room) bool {
 }
 
 // divide finds the parts; nil if there are none, or if they would save nothing.
-func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.Time) *parts {
+func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.Time) *partition {
 	s := plan.Status
-	p := &parts{room: newRoom(s), known: map[string]status.NodeID{}, inBase: map[string]bool{}, devices: map[string]bool{}}
-	d := &divider{s: s, sets: rules.NewSets(root.Child("configuration")), roots: map[string][]int{}, with: make([]int, len(s.Listing))}
-	for i := range d.with {
-		d.with[i] = i
+	p := &partition{capacities: newCapacities(s), known: map[string]status.NodeID{}, inBase: map[string]bool{}, devices: map[string]bool{}}
+	d := &divider{s: s, sets: rules.NewSets(root.Child("configuration")), roots: map[string][]int{}, parent: make([]int, len(s.Listing))}
+	for i := range d.parent {
+		d.parent[i] = i
 	}
 	top := d.index()
-	if d.tie(root.Child("configuration")); d.unclear || !divisible(plan, p.room) {
+	if d.tie(root.Child("configuration")); d.unclear || !divisible(plan, p.capacities) {
 		return nil
 	}
 	for n := range s.Nodes {
@@ -94,59 +94,59 @@ func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.
 			p.devices[r.BaseID] = true
 		}
 	}
-	of := make([]int, len(s.Listing)) // the part of each
-	for i := range of {
+	partOf := make([]int, len(s.Listing)) // the part of each
+	for i := range partOf {
 		if d.leader(i) == i {
-			of[i] = len(p.all)
+			partOf[i] = len(p.all)
 			p.all = append(p.all, part{})
 		}
 	}
-	for i := range of {
-		of[i] = of[d.leader(i)]
-		x := &p.all[of[i]]
+	for i := range partOf {
+		partOf[i] = partOf[d.leader(i)]
+		x := &p.all[partOf[i]]
 		x.tops, x.ids = append(x.tops, s.Listing[i]), append(x.ids, s.Resources[s.Listing[i]].ID)
 		if r := &s.Resources[s.Listing[i]]; r.Orphan {
 			x.notes = fmt.Appendln(x.notes, r.ID)
 		}
 	}
 	if len(d.base) > 0 {
-		p.base = &p.all[of[d.base[0]]]
+		p.base = &p.all[partOf[d.base[0]]]
 		for i := range s.Resources {
-			p.inBase[s.Resources[i].ID] = of[top[i]] == of[d.base[0]]
+			p.inBase[s.Resources[i].ID] = partOf[top[i]] == partOf[d.base[0]]
 		}
 	}
 	for i, name := range present.names {
-		x := of[d.roots[name][0]]
-		p.of, p.all[x].names = append(p.of, x), append(p.all[x].names, i)
+		x := partOf[d.roots[name][0]]
+		p.partOf, p.all[x].names = append(p.partOf, x), append(p.all[x].names, i)
 	}
-	if p.lopsided() || !p.read(root, d, of, now) {
+	if p.lopsided() || !p.distribute(root, d, partOf, now) {
 		return nil
 	}
 	for i := range p.all {
 		x := &p.all[i]
-		x.borrowed = d.borrowed(nil, slices.Concat(x.resources, x.constraints)...)
+		x.referenced = d.appendReferenced(nil, slices.Concat(x.resources, x.constraints)...)
 		if !p.packing && x != p.base {
-			x.long = x.findLong(s)
+			x.long = x.findLongGroup(s)
 		}
 	}
-	p.group()
+	p.classify()
 	return p
 }
 
 // lopsided reports whether one large part is most of the cluster. Dividing does not pay then, because a part is
 // scheduled about three times for each scenario, and the whole cluster only once.
-func (p *parts) lopsided() bool {
+func (p *partition) lopsided() bool {
 	const large = 20 // top-level resources
-	return slices.ContainsFunc(p.all, func(x part) bool { return len(x.tops) > large && 4*len(x.names) > 3*len(p.of) })
+	return slices.ContainsFunc(p.all, func(x part) bool { return len(x.tops) > large && 4*len(x.names) > 3*len(p.partOf) })
 }
 
 // distribute gives each CIB element to its part, and the rest to the frame. It returns false if that is impossible.
-func (p *parts) read(root *cib.Element, d *divider, of []int, now time.Time) bool {
+func (p *partition) distribute(root *cib.Element, d *divider, partOf []int, now time.Time) bool {
 	configuration := root.Child("configuration")
 	var templates []*cib.Element
 	for _, e := range children(configuration.Child("resources")) {
 		if roots := d.roots[e.ID()]; e.Name() != "template" && len(roots) == 1 {
-			x := &p.all[of[roots[0]]]
+			x := &p.all[partOf[roots[0]]]
 			x.resources = append(x.resources, e)
 		} else {
 			templates = append(templates, e)
@@ -155,20 +155,20 @@ func (p *parts) read(root *cib.Element, d *divider, of []int, now time.Time) boo
 	p.constraints, p.origin = children(configuration.Child("constraints")), map[*cib.Element]int{}
 	for origin, c := range p.constraints {
 		matched := d.matched(c)
-		byName := len(matched) > 0 && strings.Contains(fmt.Sprint(c, d.borrowed(nil, c)), "%")
+		byName := len(matched) > 0 && strings.Contains(fmt.Sprint(c, d.appendReferenced(nil, c)), "%")
 		for _, r := range matched {
-			x := &p.all[of[r]]
+			x := &p.all[partOf[r]]
 			i := slices.Index(x.tops, d.s.Listing[r])
 			if x.notes = fmt.Appendln(x.notes, len(x.constraints), i); byName {
 				x.notes = fmt.Appendln(x.notes, x.ids[i])
 			}
 		}
-		for x, own := range d.deal(c, of) {
+		for x, own := range d.split(c, partOf) {
 			p.all[x].constraints, p.origin[own] = append(p.all[x].constraints, own), origin
 		}
 	}
 	for _, t := range children(configuration.Child("tags")) {
-		for x, own := range d.deal(t, of) {
+		for x, own := range d.split(t, partOf) {
 			p.all[x].tags = append(p.all[x].tags, own)
 		}
 	}
@@ -178,7 +178,7 @@ func (p *parts) read(root *cib.Element, d *divider, of []int, now time.Time) boo
 			states = append(states, e)
 			continue
 		}
-		if !p.readNode(e, d, of) {
+		if !p.distributeNode(e, d, partOf) {
 			return false
 		}
 	}
@@ -190,7 +190,7 @@ func (p *parts) read(root *cib.Element, d *divider, of []int, now time.Time) boo
 			whole = append(whole, e)
 		}
 	}
-	whole[0] = whole[0].Append(shelf(d.borrowed(nil, whole...))...)
+	whole[0] = whole[0].Append(referenceHolder(d.appendReferenced(nil, whole...))...)
 	for _, e := range whole {
 		p.asksNodes = p.asksNodes || hasRule(e)
 	}
@@ -206,22 +206,22 @@ func (p *parts) read(root *cib.Element, d *divider, of []int, now time.Time) boo
 }
 
 // split returns, by part, a copy of a constraint or tag that lists only that part's resources.
-func (d *divider) deal(e *cib.Element, of []int) map[int]*cib.Element {
+func (d *divider) split(e *cib.Element, partOf []int) map[int]*cib.Element {
 	own := map[int][]*cib.Element{}
 	var common []*cib.Element
 	for _, r := range d.referred(e) {
-		own[of[r]] = nil
+		own[partOf[r]] = nil
 	}
 	for _, c := range e.Children() {
 		switch c.Name() {
 		case "resource_ref", "obj_ref":
 			for _, r := range d.roots[c.ID()] {
-				if l := own[of[r]]; len(l) == 0 || l[len(l)-1] != c {
-					own[of[r]] = append(l, c)
+				if l := own[partOf[r]]; len(l) == 0 || l[len(l)-1] != c {
+					own[partOf[r]] = append(l, c)
 				}
 			}
 		case "resource_set":
-			for x, set := range d.deal(c, of) {
+			for x, set := range d.split(c, partOf) {
 				own[x] = append(own[x], set)
 			}
 		default:
@@ -236,7 +236,7 @@ func (d *divider) deal(e *cib.Element, of []int) map[int]*cib.Element {
 }
 
 // distributeNode does the same as distribute for one node's histories and resource-specific attributes.
-func (p *parts) readNode(state *cib.Element, d *divider, of []int) bool {
+func (p *partition) distributeNode(state *cib.Element, d *divider, partOf []int) bool {
 	n := len(p.states)
 	at := slices.IndexFunc(p.nodes, func(n status.Node) bool { return n.State != nil && n.State.ID() == state.ID() })
 	if at < 0 {
@@ -252,15 +252,15 @@ func (p *parts) readNode(state *cib.Element, d *divider, of []int) bool {
 		if len(roots) != 1 {
 			return false
 		}
-		x := &p.all[of[roots[0]]]
+		x := &p.all[partOf[roots[0]]]
 		x.histories[n] = append(x.histories[n], h)
 	}
 	var common []*cib.Element
 	for _, set := range children(state.Child("transient_attributes")) {
 		var pairs []*cib.Element
 		for _, pair := range set.Children() {
-			if roots := d.roots[subject(pair.Get("name"))]; len(roots) == 1 {
-				x := &p.all[of[roots[0]]]
+			if roots := d.roots[attributeOwner(pair.Get("name"))]; len(roots) == 1 {
+				x := &p.all[partOf[roots[0]]]
 				x.attributes[n] = append(x.attributes[n], pair)
 			} else {
 				pairs = append(pairs, pair)
@@ -273,13 +273,13 @@ func (p *parts) readNode(state *cib.Element, d *divider, of []int) bool {
 }
 
 // document is a CIB with the resources of the base and of one part; both may be nil.
-func (p *parts) document(x *part) *cib.Element {
+func (p *partition) document(x *part) *cib.Element {
 	all := slices.DeleteFunc(slices.Compact([]*part{p.base, x}), func(x *part) bool { return x == nil })
 	configuration, states := p.frame.Child("configuration"), p.frame.Child("status")
 	sections := slices.Clone(configuration.Children())
 	var constraints []*cib.Element
 	for _, x := range all {
-		sections[0] = sections[0].Append(append(shelf(x.borrowed), x.resources...)...)
+		sections[0] = sections[0].Append(append(referenceHolder(x.referenced), x.resources...)...)
 		constraints, sections[2] = append(constraints, x.constraints...), sections[2].Append(x.tags...)
 	}
 	if len(all) > 1 {
@@ -304,7 +304,7 @@ func (p *parts) document(x *part) *cib.Element {
 }
 
 // merge restores the original order of two parts' constraints. One that was split between both is made whole again.
-func (p *parts) merge(dealt []*cib.Element) (out []*cib.Element) {
+func (p *partition) merge(dealt []*cib.Element) (out []*cib.Element) {
 	slices.SortStableFunc(dealt, func(a, b *cib.Element) int { return p.origin[a] - p.origin[b] })
 	for i, c := range dealt {
 		if i > 0 && p.origin[c] == p.origin[dealt[i-1]] {
@@ -317,7 +317,7 @@ func (p *parts) merge(dealt []*cib.Element) (out []*cib.Element) {
 }
 
 // referenceHolder wraps elements that a part's CIB needs only as targets of id-ref.
-func shelf(borrowed []*cib.Element) []*cib.Element {
+func referenceHolder(borrowed []*cib.Element) []*cib.Element {
 	if len(borrowed) == 0 {
 		return nil
 	}

@@ -11,28 +11,28 @@ import (
 // This file handles losses after which the cluster has no proof that the node is off, for example because no fence
 // device can reach it. The scheduler alone would assume a successful fencing, so crm/control/forecast predicts these.
 
-func (s *Study) read(st *status.Status) (*forecast.Cluster, error) {
+func (s *Study) readForecast(st *status.Status) (*forecast.Cluster, error) {
 	o := s.options
 	return forecast.Read(forecast.Facts{Status: st, Devices: o.Devices, Voters: o.Voters, Auxiliaries: o.Auxiliaries})
 }
 
 // findBlockers records, for each node, what would block a failover after its loss.
-func (s *Study) findObstacles(st *status.Status) {
+func (s *Study) findBlockers(st *status.Status) {
 	otherRules := s.cluster.Pair() != nil && s.options.KeepQuorum
 	if otherRules || len(s.nodes) < 2 {
 		return
 	}
 	s.ignoresQuorum = st.Options.NoQuorum == status.NoQuorumIgnore
-	s.obstacles = map[string]forecast.Cause{}
+	s.blockers = map[string]forecast.Cause{}
 	for _, node := range s.nodes {
 		if cause := s.cluster.Obstacle(node); cause.Reason != "" {
-			s.obstacles[node] = cause
+			s.blockers[node] = cause
 		}
 	}
-	s.waits = slices.DeleteFunc(s.waits, func(w Wait) bool { return s.pair == nil && s.obstructed(w.Node) })
+	s.waits = slices.DeleteFunc(s.waits, func(w Wait) bool { return s.pair == nil && s.isBlocked(w.Node) })
 }
 
-func (s *Study) obstructed(node string) bool { return s.obstacles[node].Reason != "" }
+func (s *Study) isBlocked(node string) bool { return s.blockers[node].Reason != "" }
 
 // lacksProof reports whether the survivors of a scenario get no proof that the lost nodes are off. Such a scenario is
 // slow to plan, so, except in a pair, the many scenarios that only serve to find unprotected resources return false.
@@ -44,35 +44,35 @@ func (s *Study) lacksProof(sc Scenario) bool {
 	case !s.quorum(sc): // without quorum nothing runs, even if no-quorum-policy is ignore, because there is no DC
 		return s.ignoresQuorum
 	}
-	return slices.ContainsFunc(sc.Lost, s.obstructed)
+	return slices.ContainsFunc(sc.Lost, s.isBlocked)
 }
 
 // planWithoutProof returns where the resources run after a scenario for which lacksProof is true.
-func (s *Study) withoutProof(sc Scenario) ([]seat, error) {
+func (s *Study) planWithoutProof(sc Scenario) ([]assignment, error) {
 	at := s.present.at
 	if s.quorum(sc) {
-		root, err := s.happen(s.root, Scenario{Failed: sc.Failed, On: sc.On})
+		root, err := s.inject(s.root, Scenario{Failed: sc.Failed, On: sc.On})
 		if err != nil {
 			return nil, err
 		}
-		c, err := s.read(status.Unpack(root, s.now))
+		c, err := s.readForecast(status.Unpack(root, s.now))
 		if err != nil {
 			return nil, err
 		}
 		at = active(c.Without(sc.Lost...))
 	}
-	seats := make([]seat, len(s.present.names))
+	assignments := make([]assignment, len(s.present.names))
 	for i, name := range s.present.names {
 		p, ok := at[name]
 		if !ok { // a bundle stays as it is, because its containers never start without proof
 			p = s.present.at[name]
 		}
-		seats[i] = seat{i, places{nodes: left(p.nodes, sc.Lost), promoted: left(p.promoted, sc.Lost)}}
+		assignments[i] = assignment{i, places{nodes: survivors(p.nodes, sc.Lost), promoted: survivors(p.promoted, sc.Lost)}}
 	}
-	return seats, nil
+	return assignments, nil
 }
 
-func left(nodes, lost []string) []string {
+func survivors(nodes, lost []string) []string {
 	return slices.Compact(slices.SortedFunc(slices.Values(without(nodes, lost)), status.CompareNames))
 }
 
@@ -99,7 +99,7 @@ func active(s *status.Status) map[string]places {
 // faults returns the distinct blockers that an owner would not expect.
 func (s *Study) faults() (causes []forecast.Cause) {
 	for _, node := range s.nodes {
-		cause := s.obstacles[node]
+		cause := s.blockers[node]
 		if cause.Reason.Verdict() == forecast.Blocked && !slices.Contains(causes, cause) {
 			causes = append(causes, cause)
 		}

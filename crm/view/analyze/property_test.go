@@ -17,8 +17,8 @@ import (
 func drawCluster(t *rapid.T) (nodes []string, text string) {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	pick := func(label string, of ...string) string { return rapid.SampledFrom(of).Draw(t, label) }
-	some := func(label string, of int) bool { return rapid.IntRange(1, of).Draw(t, label) == of }
+	pick := func(label string, partOf ...string) string { return rapid.SampledFrom(partOf).Draw(t, label) }
+	some := func(label string, partOf int) bool { return rapid.IntRange(1, partOf).Draw(t, label) == partOf }
 
 	nodes = []string{"a", "b", "c", "d", "e"}[:rapid.IntRange(2, 5).Draw(t, "nodes")]
 	if some("fencing", 2) {
@@ -112,7 +112,7 @@ func drawNeed(t *rapid.T) string {
 
 // drawResource makes what writes a top-level resource of some kind under a name.
 func drawResource(t *rapid.T) func(name string) string {
-	pick := func(label string, of ...string) string { return rapid.SampledFrom(of).Draw(t, label) }
+	pick := func(label string, partOf ...string) string { return rapid.SampledFrom(partOf).Draw(t, label) }
 	monitor := pick("monitor", "", "op monitor interval=10s", "op monitor interval=10s", "op monitor interval=10s on-fail="+pick("on-fail", "standby", "stop", "block", "ignore", "fence"))
 	monitor = drawNeed(t) + " " + monitor
 	priority := pick("priority", "0", "0", "0", "10")

@@ -105,7 +105,7 @@ func (s *Study) unprotected(one Outcome, outcomes []Outcome) []string {
 }
 
 // rowKinds are the classes of outcomes that the table lists, the most important first. Other outcomes are only counted.
-var kinds = []struct {
+var rowKinds = []struct {
 	name string
 	has  func(Outcome) bool
 }{
@@ -122,7 +122,7 @@ var kinds = []struct {
 func (o Outcome) stopping() bool { return len(o.Stops)+len(o.Demotes) > 0 }
 
 // maxRows is how many rows of each kind the table has; JSON has all.
-const rows = 32
+const maxRows = 32
 
 // String is a table of what matters, and what was counted.
 func (r Report) String() string {
@@ -139,23 +139,23 @@ func (r Report) String() string {
 	row("SCENARIO", "MOVES", "STOPS", "UNPROTECTED", "PROMOTED INSTEAD")
 	harmless := len(r.Outcomes)
 	var more []string
-	for _, kind := range kinds {
+	for _, kind := range rowKinds {
 		n := 0
 		for _, o := range r.Outcomes {
 			if !kind.has(o) {
 				continue
 			}
-			if n++; n > rows {
+			if n++; n > maxRows {
 				continue
 			}
 			what := o.Scenario.String()
 			if !o.Quorum {
 				what += " (no quorum)"
 			}
-			row(what, strconv.Itoa(len(o.Moves)), o.stopped(), some(o.Unprotected), o.promoted())
+			row(what, strconv.Itoa(len(o.Moves)), o.stopped(), abbreviated(o.Unprotected), o.promoted())
 		}
-		if harmless -= n; n > rows {
-			more = append(more, fmt.Sprintf("%d %s", n-rows, kind.name))
+		if harmless -= n; n > maxRows {
+			more = append(more, fmt.Sprintf("%d %s", n-maxRows, kind.name))
 		}
 	}
 	w.Flush()
@@ -175,7 +175,7 @@ func (r Report) String() string {
 		fmt.Fprintf(&b, "\n%s\n", r.RideOut.sentence())
 	}
 	for _, w := range r.Waits {
-		fmt.Fprintf(&b, "\nWithout fencing, some resources cannot start elsewhere until %s after the loss of %s. This affects %s.\n", w.Bound, w.Node, some(w.Resources))
+		fmt.Fprintf(&b, "\nWithout fencing, some resources cannot start elsewhere until %s after the loss of %s. This affects %s.\n", w.Bound, w.Node, abbreviated(w.Resources))
 	}
 	for _, what := range r.LeftOut {
 		fmt.Fprintf(&b, "\nNot analyzed: %s.\n", what)
@@ -201,7 +201,7 @@ func (o Outcome) stopped() string {
 	for _, d := range o.Demotes {
 		names = append(names, d+" (its promoted role)")
 	}
-	return some(names)
+	return abbreviated(names)
 }
 
 func (o Outcome) promoted() string {
@@ -209,15 +209,15 @@ func (o Outcome) promoted() string {
 	for _, m := range o.Promotes {
 		all = append(all, m.Resource+" on "+strings.Join(m.To, " and "))
 	}
-	return some(all)
+	return abbreviated(all)
 }
 
 // maxNames is how many names a cell of the table has; JSON has all.
-const shown = 4
+const maxNames = 4
 
-func some(names []string) string {
+func abbreviated(names []string) string {
 	if len(names) == 0 {
 		return "-"
 	}
-	return plaintext.Some(names, shown)
+	return plaintext.Some(names, maxNames)
 }

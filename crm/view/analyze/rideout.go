@@ -45,7 +45,7 @@ func (r RideOut) sentence() string {
 	if len(r.Quick) == 0 {
 		return text
 	}
-	return text + " These resources fail over without waiting: " + some(r.Quick) + "."
+	return text + " These resources fail over without waiting: " + abbreviated(r.Quick) + "."
 }
 
 // pairWait returns a sentence on how long a pair waits before a takeover, or "" if s.waits is more precise.

@@ -32,7 +32,7 @@ func TestWaitIncludesTheRideOut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := waits(root, time.Now()); len(got) != 1 || got[0].Bound != "27.33s" {
+	if got := readWaits(root, time.Now()); len(got) != 1 || got[0].Bound != "27.33s" {
 		t.Errorf("got %v, want 27.33s", got)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // be walked without the scheduler. It must choose exactly as crm/scheduler/placement does.
 
 // capacities holds the utilization capacity of all nodes, and the placement strategy.
-type room struct {
+type capacities struct {
 	nodes []status.Node
 	// measures numbers the utilization attributes, such as cpu, from 1. Measure 0 counts primitives.
 	measures                   map[string]int
@@ -25,9 +25,9 @@ type room struct {
 // load is a matrix of nodes (or slots) by measures: measure m of node n is at n*width+m.
 type load []int
 
-func newRoom(s *status.Status) *room {
+func newCapacities(s *status.Status) *capacities {
 	strategy := cmp.Or(s.Options.Placement, "default")
-	r := &room{nodes: s.Nodes, measures: map[string]int{}, packing: strategy != "default", balanced: strategy == "balanced", minimal: strategy == "minimal"}
+	r := &capacities{nodes: s.Nodes, measures: map[string]int{}, packing: strategy != "default", balanced: strategy == "balanced", minimal: strategy == "minimal"}
 	learn := func(utilization map[string]int) {
 		for name := range utilization {
 			if r.packing && r.measures[name] == 0 {
@@ -49,12 +49,12 @@ func newRoom(s *status.Status) *room {
 	return r
 }
 
-func (r *room) empty() load { return make(load, len(r.nodes)*r.width) }
+func (r *capacities) empty() load { return make(load, len(r.nodes)*r.width) }
 
 // amount is how much of one measure something needs.
 type amount struct{ measure, value int }
 
-func (r *room) amounts(utilization map[string]int) (out []amount) {
+func (r *capacities) amounts(utilization map[string]int) (out []amount) {
 	for name, v := range utilization {
 		if r.packing {
 			out = append(out, amount{r.measures[name], v})
@@ -64,7 +64,7 @@ func (r *room) amounts(utilization map[string]int) (out []amount) {
 }
 
 // add adds a primitive's count and utilization, multiplied by times, to the node or slot at.
-func (r *room) add(l load, at int, utilization map[string]int, times int) {
+func (r *capacities) add(l load, at int, utilization map[string]int, times int) {
 	l[at*r.width] += times
 	for _, a := range r.amounts(utilization) {
 		l[at*r.width+a.measure] += times * a.value
@@ -72,7 +72,7 @@ func (r *room) add(l load, at int, utilization map[string]int, times int) {
 }
 
 // usesMore reports whether a difference of two loads takes more capacity on any node.
-func (r *room) fuller(shift load) bool {
+func (r *capacities) usesMore(shift load) bool {
 	for at := 0; at < len(shift); at += r.width {
 		if slices.ContainsFunc(shift[at+1:at+r.width], func(more int) bool { return more > 0 }) {
 			return true
@@ -95,7 +95,7 @@ const (
 	noCandidate = math.MinInt32 // as a score
 )
 
-func (r *room) choice(c placement.Choice, s *seating) *choice {
+func (r *capacities) choice(c placement.Choice, s *slotMap) *choice {
 	out := &choice{scores: slices.Repeat([]int32{noCandidate}, len(r.nodes)), current: s.slot(c.Current), stays: c.Stays, favourite: nowhere,
 		alone: r.amounts(c.Alone), together: r.amounts(c.Together)}
 	var best []int
@@ -119,22 +119,22 @@ func (r *room) choice(c placement.Choice, s *seating) *choice {
 
 // loadView is the load that a part sees during its turn: the sum of the baseline's load (before, by node), a replay's
 // difference from it (shift, by node), and what the turn has added so far (gained, by slot).
-type view struct {
-	*room
-	*seating
+type loadView struct {
+	*capacities
+	*slotMap
 	before, shift, gained load
 }
 
-func (v *view) used(slot, measure int) int {
-	i := int(v.seating.nodes[slot])*v.width + measure
+func (v *loadView) used(slot, measure int) int {
+	i := int(v.slotMap.nodes[slot])*v.width + measure
 	return v.before[i] + v.shift[i] + v.gained[slot*v.width+measure]
 }
 
-func (v *view) free(slot, measure int) int {
-	return v.capacity[int(v.seating.nodes[slot])*v.width+measure] - v.used(slot, measure)
+func (v *loadView) free(slot, measure int) int {
+	return v.capacity[int(v.slotMap.nodes[slot])*v.width+measure] - v.used(slot, measure)
 }
 
-func (v *view) fits(slot int, need []amount) bool {
+func (v *loadView) fits(slot int, need []amount) bool {
 	for _, a := range need {
 		if a.value > v.free(slot, a.measure) {
 			return false
@@ -153,7 +153,7 @@ const (
 )
 
 // decide returns the best slot with room for a primitive and everything colocated with it, or else for the primitive alone.
-func (v *view) decide(c *choice) (int, dependence) {
+func (v *loadView) decide(c *choice) (int, dependence) {
 	if c.favourite != nowhere && v.fits(c.favourite, c.together) {
 		return c.favourite, onRoom
 	}
@@ -164,7 +164,7 @@ func (v *view) decide(c *choice) (int, dependence) {
 }
 
 // best returns the best slot that fits need. It goes in node order, because "more free capacity" is not transitive.
-func (v *view) best(c *choice, need []amount, freest bool) int {
+func (v *loadView) best(c *choice, need []amount, freest bool) int {
 	best := nowhere
 	for _, slot := range v.slots {
 		if c.scores[slot] != noCandidate && v.fits(slot, need) && (best == nowhere || v.better(c, slot, best, freest)) {
@@ -175,7 +175,7 @@ func (v *view) best(c *choice, need []amount, freest bool) int {
 }
 
 // better reports whether slot a beats b: by score, free capacity (if freest), resource count, current node, and name.
-func (v *view) better(c *choice, a, b int, freest bool) bool {
+func (v *loadView) better(c *choice, a, b int, freest bool) bool {
 	if c.scores[a] != c.scores[b] {
 		return c.scores[a] > c.scores[b]
 	}
@@ -196,5 +196,5 @@ func (v *view) better(c *choice, a, b int, freest bool) bool {
 	case home && !v.minimal:
 		return a == c.current
 	}
-	return v.room.nodes[v.seating.nodes[a]].Name < v.room.nodes[v.seating.nodes[b]].Name
+	return v.capacities.nodes[v.slotMap.nodes[a]].Name < v.capacities.nodes[v.slotMap.nodes[b]].Name
 }

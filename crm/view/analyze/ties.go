@@ -17,9 +17,9 @@ type divider struct {
 	s    *status.Status
 	sets *rules.Sets
 	// roots maps the name of a resource, history entry, template or tag to the top-level resources that it refers to.
-	roots map[string][]int
-	with  []int // the union-find parent of each top-level resource
-	base  []int // the top-level resources that connect remote nodes or unfence
+	roots  map[string][]int
+	parent []int // the union-find parent of each top-level resource
+	base   []int // the top-level resources that connect remote nodes or unfence
 	// unclear is true if the resources of some constraint cannot be determined, so the cluster must not be divided.
 	unclear bool
 }
@@ -67,9 +67,9 @@ func (d *divider) index() []int {
 }
 
 func (d *divider) leader(i int) int {
-	for d.with[i] != i {
-		d.with[i] = d.with[d.with[i]]
-		i = d.with[i]
+	for d.parent[i] != i {
+		d.parent[i] = d.parent[d.parent[i]]
+		i = d.parent[i]
 	}
 	return i
 }
@@ -78,19 +78,19 @@ func (d *divider) leader(i int) int {
 func (d *divider) join(roots []int) {
 	for i := 1; i < len(roots); i++ {
 		a, b := d.leader(roots[0]), d.leader(roots[i])
-		d.with[max(a, b)] = min(a, b)
+		d.parent[max(a, b)] = min(a, b)
 	}
 }
 
 // tie joins what constraints and rules tie together.
 func (d *divider) tie(configuration *cib.Element) {
 	for _, e := range children(configuration.Child("resources")) {
-		if about := d.mentioned(e); len(about) > 0 {
+		if about := d.testedByRules(e); len(about) > 0 {
 			d.join(append(about, d.roots[e.ID()]...))
 		}
 	}
 	for _, c := range children(configuration.Child("constraints")) {
-		if about := d.mentioned(c); len(about) > 0 || !apart(c) {
+		if about := d.testedByRules(c); len(about) > 0 || !isPerResource(c) {
 			d.join(append(about, d.named(c)...))
 		}
 	}
@@ -114,7 +114,9 @@ func (d *divider) manages(r status.ResID) bool {
 }
 
 // isPerResource reports whether a constraint applies to each of its resources separately, and so ties none together.
-func apart(c *cib.Element) bool { return c.Name() == "rsc_location" || c.Name() == "rsc_ticket" }
+func isPerResource(c *cib.Element) bool {
+	return c.Name() == "rsc_location" || c.Name() == "rsc_ticket"
+}
 
 // references are the attributes that name resources.
 var references = map[string]bool{"rsc": true, "with-rsc": true, "first": true, "then": true}
@@ -155,10 +157,10 @@ func (d *divider) matched(e *cib.Element) (out []int) {
 }
 
 // testedByRules returns the resources whose node attributes, such as a fail count, the rules in an element test.
-func (d *divider) mentioned(in *cib.Element) (out []int) {
-	for _, root := range append(d.borrowed(nil, in), in) {
+func (d *divider) testedByRules(in *cib.Element) (out []int) {
+	for _, root := range append(d.appendReferenced(nil, in), in) {
 		for e := range cib.All(root) {
-			about := subject(cmp.Or(e.Get("attribute"), e.Get("score-attribute")))
+			about := attributeOwner(cmp.Or(e.Get("attribute"), e.Get("score-attribute")))
 			out = append(out, d.roots[about]...)
 			d.unclear = d.unclear || strings.Contains(about, "%") || e.Name() == "resource_set" && e.Get("id-ref") != ""
 		}
@@ -167,17 +169,17 @@ func (d *divider) mentioned(in *cib.Element) (out []int) {
 }
 
 // appendReferenced appends the elements that by refers to with id-ref, directly or indirectly.
-func (d *divider) borrowed(to []*cib.Element, by ...*cib.Element) []*cib.Element {
+func (d *divider) appendReferenced(to []*cib.Element, by ...*cib.Element) []*cib.Element {
 	for _, e := range by {
 		if target := d.sets.Resolve(e); target != e && !slices.Contains(to, target) {
-			to = d.borrowed(append(to, target), target)
+			to = d.appendReferenced(append(to, target), target)
 		}
-		to = d.borrowed(to, e.Children()...)
+		to = d.appendReferenced(to, e.Children()...)
 	}
 	return to
 }
 
 // attributeOwner returns the resource that a node attribute is about, such as web for fail-count-web; otherwise "".
-func subject(attribute string) string {
+func attributeOwner(attribute string) string {
 	return status.BaseName(model.AttrResource(attribute))
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // reporter turns the notes of one scheduler run into the sentences of an [Answer]. This file has the per-node details.
-type teller struct {
+type reporter struct {
 	result    *scheduler.Result
 	explainer scheduler.Explainer
 	ev        *status.Evaluator
@@ -25,22 +25,22 @@ type teller struct {
 	// notes caches the scheduler's explanations.
 	notes map[status.ResID]scheduler.Explanation
 	// visiting has the resources on the current path to a root cause, so that a cycle of constraints ends.
-	asked map[status.ResID]bool
+	visiting map[status.ResID]bool
 	// subject has the primitives that the user has asked about.
 	subject []status.ResID
 	// promotionWaits has the instances that hold up promotions.
-	rivals []promotion.Wait
+	promotionWaits []promotion.Wait
 	// index is nil until [reporter.services] is called.
 	index *catalog.Index
 }
 
-func newTeller(result *scheduler.Result, subject []status.ResID) *teller {
-	return &teller{result: result, explainer: scheduler.NewExplainer(result), ev: result.Status.Evaluator(), goes: result.Goes(),
-		notes: map[status.ResID]scheduler.Explanation{}, asked: map[status.ResID]bool{}, subject: primitives(result.Status, subject)}
+func newReporter(result *scheduler.Result, subject []status.ResID) *reporter {
+	return &reporter{result: result, explainer: scheduler.NewExplainer(result), ev: result.Status.Evaluator(), goes: result.Goes(),
+		notes: map[status.ResID]scheduler.Explanation{}, visiting: map[status.ResID]bool{}, subject: primitives(result.Status, subject)}
 }
 
 // explained returns the scheduler's explanation of a resource's placement.
-func (t *teller) explained(id status.ResID) scheduler.Explanation {
+func (t *reporter) explained(id status.ResID) scheduler.Explanation {
 	e, known := t.notes[id]
 	if !known {
 		e, _ = t.explainer.Explain(t.result.Status.Resources[id].ID)
@@ -50,14 +50,14 @@ func (t *teller) explained(id status.ResID) scheduler.Explanation {
 }
 
 // account describes a primitive's state, its planned changes, and every node, or just the node only.
-func (t *teller) account(e scheduler.Explanation, only string) Account {
+func (t *reporter) account(e scheduler.Explanation, only string) Account {
 	s := t.result.Status
 	rsc, _ := s.Resource(e.Resource)
 	a := Account{Resource: e.Resource, Now: whereNow(s, rsc), Node: e.Node, Why: e.Why, RoleWhy: e.RoleWhy}
 	for _, c := range t.result.Plan.Changes {
 		if c.Resource == rsc.Index {
 			text := changeText(c)
-			if first := t.whyNow(c); first != "" {
+			if first := t.rootCause(c); first != "" {
 				text += "; " + first
 			}
 			a.Planned = append(a.Planned, text)
@@ -70,15 +70,15 @@ func (t *teller) account(e scheduler.Explanation, only string) Account {
 		}
 	}
 	for _, n := range e.Nodes {
-		if node, _ := s.Node(n.Node); only == n.Node || only == "" && node.BundleOnly == t.contained(rsc.Index) {
-			a.Nodes = append(a.Nodes, t.node(e, n, best))
+		if node, _ := s.Node(n.Node); only == n.Node || only == "" && node.BundleOnly == t.insideBundle(rsc.Index) {
+			a.Nodes = append(a.Nodes, t.nodeAccount(e, n, best))
 		}
 	}
 	return a
 }
 
 // nodeAccount explains why a node was chosen or not. best is the score of the chosen node.
-func (t *teller) node(e scheduler.Explanation, n scheduler.NodeExplanation, best int32) NodeAccount {
+func (t *reporter) nodeAccount(e scheduler.Explanation, n scheduler.NodeExplanation, best int32) NodeAccount {
 	a := NodeAccount{Node: n.Node, Chosen: n.Node == e.Node, Reasons: t.reasons(e, n)}
 	if n.Considered {
 		a.Score = score.Score(n.Score).String()
@@ -106,7 +106,7 @@ func (t *teller) node(e scheduler.Explanation, n scheduler.NodeExplanation, best
 }
 
 // reasons lists a node's score contributions, summed by source, and then anything else that rules the node out.
-func (t *teller) reasons(e scheduler.Explanation, n scheduler.NodeExplanation) []Reason {
+func (t *reporter) reasons(e scheduler.Explanation, n scheduler.NodeExplanation) []Reason {
 	var out []Reason
 	sums := map[placement.Reason]score.Score{}
 	var sources []placement.Reason
@@ -119,7 +119,7 @@ func (t *teller) reasons(e scheduler.Explanation, n scheduler.NodeExplanation) [
 	for _, why := range sources {
 		if sums[why] != 0 {
 			points := sums[why].String()
-			out = append(out, Reason{Source: why.Text, Score: points, Text: t.source(e, why, points)})
+			out = append(out, Reason{Source: why.Text, Score: points, Text: t.describeContribution(e, why, points)})
 		}
 	}
 	for _, why := range n.Against {
@@ -131,7 +131,7 @@ func (t *teller) reasons(e scheduler.Explanation, n scheduler.NodeExplanation) [
 }
 
 // describeContribution describes one contribution to a score, such as "location web-on-a 100".
-func (t *teller) source(e scheduler.Explanation, why placement.Reason, points string) string {
+func (t *reporter) describeContribution(e scheduler.Explanation, why placement.Reason, points string) string {
 	switch why.Kind {
 	case placement.ByLocation:
 		return "location " + why.ID + " " + points
@@ -143,7 +143,7 @@ func (t *teller) source(e scheduler.Explanation, why placement.Reason, points st
 		switch {
 		case !ok || c.ID != why.ID:
 		case why.Kind == placement.ByColocation:
-			return t.colocation(e.Resource, c, points)
+			return t.describeColocation(e.Resource, c, points)
 		case why.Kind == placement.ByDependent:
 			return "colocation " + c.ID + " " + points + strings.TrimPrefix(why.Text, c.ID)
 		}
@@ -151,7 +151,7 @@ func (t *teller) source(e scheduler.Explanation, why placement.Reason, points st
 	return why.Text + " (score " + points + ")"
 }
 
-func (t *teller) colocation(resource string, c *model.Colocation, points string) string {
+func (t *reporter) describeColocation(resource string, c *model.Colocation, points string) string {
 	if c.Primary == "" {
 		return "colocation " + c.ID + " " + points
 	}
@@ -159,11 +159,11 @@ func (t *teller) colocation(resource string, c *model.Colocation, points string)
 	if strings.HasPrefix(c.Score, "-") {
 		verb = "apart from "
 	}
-	return "colocation " + c.ID + " " + points + " (" + verb + c.Primary + t.place(c.Primary) + ")"
+	return "colocation " + c.ID + " " + points + " (" + verb + c.Primary + t.placementClause(c.Primary) + ")"
 }
 
 // placementClause returns a clause such as ", which is placed on a".
-func (t *teller) place(name string) string {
+func (t *reporter) placementClause(name string) string {
 	s := t.result.Status
 	var at []string
 	for _, id := range primitives(s, find(s, name)) {
@@ -238,7 +238,7 @@ func changeText(c scheduler.Change) string {
 }
 
 // blocking returns the reasons why the cluster does not let these resources run, the cluster-wide ones first.
-func (t *teller) blocking(subject []status.ResID) []string {
+func (t *reporter) blocking(subject []status.ResID) []string {
 	var out []string
 	for _, id := range primitives(t.result.Status, subject) {
 		for _, text := range t.restraints(id) {
@@ -251,20 +251,20 @@ func (t *teller) blocking(subject []status.ResID) []string {
 }
 
 // restraints returns what keeps a resource from running, or from being managed, on every node.
-func (t *teller) restraints(id status.ResID) []string {
+func (t *reporter) restraints(id status.ResID) []string {
 	s, r := t.result.Status, &t.result.Status.Resources[id]
 	var out []string
-	say := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
+	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	switch {
 	case s.Options.Maintenance:
-		say("The whole cluster is in maintenance, so no resources are started or stopped.")
+		add("The whole cluster is in maintenance, so no resources are started or stopped.")
 	case s.Options.StopAll:
-		say("Property stop-all-resources is true.")
+		add("Property stop-all-resources is true.")
 	case s.LacksFencing():
-		say("The property stonith-enabled is true, but there is no fence device, so no resources are started or stopped.")
+		add("The property stonith-enabled is true, but there is no fence device, so no resources are started or stopped.")
 	}
 	if !s.Quorum && r.NeedsQuorum && s.Options.NoQuorum != status.NoQuorumIgnore {
-		say("This part of the cluster has no quorum.")
+		add("This part of the cluster has no quorum.")
 	}
 	if s.IsDisabled(id) {
 		owner := id // the outermost resource with the setting, which the others inherit
@@ -273,22 +273,22 @@ func (t *teller) restraints(id status.ResID) []string {
 				owner = p
 			}
 		}
-		say("The target-role meta attribute of %s is %s.", s.Resources[owner].BaseID, s.Resources[owner].Meta["target-role"])
+		add("The target-role meta attribute of %s is %s.", s.Resources[owner].BaseID, s.Resources[owner].Meta["target-role"])
 	}
 	switch {
 	case s.Options.Maintenance: // reported above
 	case r.Blocked:
-		say("%s is blocked until its failure is cleaned up%s.", r.ID, t.lastFailure(id, s.CurrentNode(id)))
+		add("%s is blocked until its failure is cleaned up%s.", r.ID, t.lastFailure(id, s.CurrentNode(id)))
 	case r.Maintenance:
-		say("%s is in maintenance.", r.ID)
+		add("%s is in maintenance.", r.ID)
 	case !r.Managed:
-		say("%s is not managed.", r.ID)
+		add("%s is not managed.", r.ID)
 	}
 	return out
 }
 
 // blockedActions reports starts and stops that are needed and cannot run.
-func (t *teller) blockedActions(subject []status.ResID) []string {
+func (t *reporter) blockedActions(subject []status.ResID) []string {
 	s := t.result.Status
 	var out []string
 	for _, id := range primitives(s, subject) {

@@ -19,7 +19,7 @@ import (
 const maxRelated = 12
 
 // collector gathers the candidate edits for one question.
-type maker struct {
+type collector struct {
 	q       Question
 	result  *scheduler.Result
 	s       *status.Status
@@ -32,17 +32,17 @@ type maker struct {
 
 // candidates returns the edits that may bring a resource to a node (to any for ""), cheapest first.
 func candidates(q Question, result *scheduler.Result, subject []status.ResID, node string) []edit {
-	m := &maker{q: q, result: result, s: result.Status, subject: subject, goes: result.Goes()}
+	m := &collector{q: q, result: result, s: result.Status, subject: subject, goes: result.Goes()}
 	m.names = m.family(subject)
 	m.related = m.dependencies()
-	m.cluster()
-	m.ofNodes(node)
+	m.addClusterEdits()
+	m.addNodeEdits(node)
 	for _, name := range append(slices.Clone(m.names), m.related...) {
-		m.ofResource(name)
+		m.addMetaEdits(name)
 	}
-	m.failures(node)
-	m.ofConstraints(node)
-	m.moves(node)
+	m.addCleanups(node)
+	m.addConstraintEdits(node)
+	m.addMoves(node)
 	slices.SortStableFunc(m.edits, func(a, b edit) int { return a.cost - b.cost })
 	seen := map[string]bool{}
 	return slices.DeleteFunc(m.edits, func(e edit) bool {
@@ -52,12 +52,12 @@ func candidates(q Question, result *scheduler.Result, subject []status.ResID, no
 	})
 }
 
-func (m *maker) add(cost int, make func(*cib.Element) *cib.Element, text, command string) {
-	m.edits = append(m.edits, edit{cost: cost, command: command, text: text, make: make})
+func (m *collector) add(cost int, apply func(*cib.Element) *cib.Element, text, command string) {
+	m.edits = append(m.edits, edit{cost: cost, command: command, text: text, apply: apply})
 }
 
 // family returns the configured IDs of these resources, of their parents and members, and of their groups' other members.
-func (m *maker) family(ids []status.ResID) []string {
+func (m *collector) family(ids []status.ResID) []string {
 	var names []string
 	put := func(id status.ResID) {
 		if r := &m.s.Resources[id]; !r.Internal && !slices.Contains(names, r.BaseID) {
@@ -88,7 +88,7 @@ func (m *maker) family(ids []status.ResID) []string {
 
 // dependencies returns the IDs of the resources that the subject must run with or start after, transitively, and those
 // of the containers of guest nodes that will not run.
-func (m *maker) dependencies() []string {
+func (m *collector) dependencies() []string {
 	known := slices.Clone(m.names)
 	for i := range m.s.Nodes {
 		if host := hostOf(m.s, &m.s.Nodes[i]); host != status.NoRes && m.goes[host] == status.NoNode && !slices.Contains(known, m.s.Resources[host].BaseID) {
@@ -121,44 +121,44 @@ func (m *maker) dependencies() []string {
 	return known[len(m.names):]
 }
 
-func (m *maker) cluster() {
+func (m *collector) addClusterEdits() {
 	if m.s.Options.Maintenance {
-		m.add(undo, withProperty("maintenance-mode", "false"), "take the cluster out of maintenance", "crm maintenance off")
+		m.add(costUndo, withProperty("maintenance-mode", "false"), "take the cluster out of maintenance", "crm maintenance off")
 	}
 	if m.s.Options.StopAll {
-		m.add(undo, withProperty("stop-all-resources", "false"), "let resources run again", "crm configure property stop-all-resources=false")
+		m.add(costUndo, withProperty("stop-all-resources", "false"), "let resources run again", "crm configure property stop-all-resources=false")
 	}
 	if m.s.LacksFencing() {
-		m.add(dangerous, withProperty("stonith-enabled", "false"), "disable fencing (this risks data corruption; it is better to configure a fence device)", "crm configure property stonith-enabled=false")
+		m.add(costDangerous, withProperty("stonith-enabled", "false"), "disable fencing (this risks data corruption; it is better to configure a fence device)", "crm configure property stonith-enabled=false")
 	}
 }
 
-func (m *maker) ofNodes(only string) {
+func (m *collector) addNodeEdits(only string) {
 	for _, id := range m.s.NodesByName {
 		n := &m.s.Nodes[id]
 		if only != "" && n.Name != only {
 			continue
 		}
 		if n.Standby && !n.StandbyOnFail {
-			if m.transient(n, "standby") {
-				m.add(undo, withTransient(n.Name, "standby", "off"), "end standby for "+n.Name, "crm node online "+n.Name+" reboot")
+			if m.hasTransient(n, "standby") {
+				m.add(costUndo, withTransient(n.Name, "standby", "off"), "end standby for "+n.Name, "crm node online "+n.Name+" reboot")
 			} else {
-				m.add(undo, withNodeAttribute(n.Name, "standby", "off"), "end standby for "+n.Name, "crm node online "+n.Name)
+				m.add(costUndo, withNodeAttribute(n.Name, "standby", "off"), "end standby for "+n.Name, "crm node online "+n.Name)
 			}
 		}
-		if name, more := m.capacity(id); name != "" {
+		if name, more := m.missingCapacity(id); name != "" {
 			to := fmt.Sprint(n.Utilization[name] + more)
-			m.add(dangerous, withNodePair(n.Name, "utilization", name, to), "add "+name+" capacity to "+n.Name+" (or stop another resource there), then update the node's utilization", "crm node utilization "+n.Name+" set "+name+" "+to)
+			m.add(costDangerous, withNodePair(n.Name, "utilization", name, to), "add "+name+" capacity to "+n.Name+" (or stop another resource there), then update the node's utilization", "crm node utilization "+n.Name+" set "+name+" "+to)
 		}
 		if n.Maintenance {
-			m.add(undo, withNodeAttribute(n.Name, "maintenance", "off"), "end maintenance for "+n.Name, "crm node ready "+n.Name)
+			m.add(costUndo, withNodeAttribute(n.Name, "maintenance", "off"), "end maintenance for "+n.Name, "crm node ready "+n.Name)
 		}
 	}
 }
 
 // missingCapacity returns a utilization attribute of which a node has too little for the subject, and the shortfall.
-func (m *maker) capacity(n status.NodeID) (name string, more int) {
-	t := teller{result: m.result}
+func (m *collector) missingCapacity(n status.NodeID) (name string, more int) {
+	t := reporter{result: m.result}
 	if m.s.Options.Placement == "" || m.s.Options.Placement == "default" {
 		return "", 0
 	}
@@ -171,7 +171,7 @@ func (m *maker) capacity(n status.NodeID) (name string, more int) {
 	return "", 0
 }
 
-func (m *maker) transient(n *status.Node, name string) bool {
+func (m *collector) hasTransient(n *status.Node, name string) bool {
 	for set := range command.ReadRecord(n.State).Attributes() {
 		if set == name {
 			return true
@@ -181,7 +181,7 @@ func (m *maker) transient(n *status.Node, name string) bool {
 }
 
 // addMetaEdits proposes to change the meta attributes that keep a resource from running or moving.
-func (m *maker) ofResource(name string) {
+func (m *collector) addMetaEdits(name string) {
 	ids := find(m.s, name)
 	if len(ids) == 0 {
 		return
@@ -189,27 +189,27 @@ func (m *maker) ofResource(name string) {
 	r := &m.s.Resources[ids[0]]
 	owner := m.owner(ids[0])
 	if m.s.IsDisabled(ids[0]) || strings.EqualFold(r.Meta["target-role"], "Unpromoted") || strings.EqualFold(r.Meta["target-role"], "Slave") {
-		m.add(undo, withMeta(owner, "target-role", "Started"), "let "+owner+" run", "crm resource start "+owner)
+		m.add(costUndo, withMeta(owner, "target-role", "Started"), "let "+owner+" run", "crm resource start "+owner)
 	}
 	if v, set := r.Meta["is-managed"]; set && !cib.True(v) {
-		m.add(undo, withMeta(owner, "is-managed", "true", "maintenance"), "let the cluster manage "+owner, "crm resource manage "+owner)
+		m.add(costUndo, withMeta(owner, "is-managed", "true", "maintenance"), "let the cluster manage "+owner, "crm resource manage "+owner)
 	}
 	if cib.True(r.Meta["maintenance"]) {
-		m.add(undo, withMeta(owner, "maintenance", "false"), "end maintenance for "+owner, "crm resource maintenance "+owner+" off")
+		m.add(costUndo, withMeta(owner, "maintenance", "false"), "end maintenance for "+owner, "crm resource maintenance "+owner+" off")
 	}
 	if r.Stickiness > 0 {
-		m.add(prefer, withMeta(name, "resource-stickiness", "0"), "let "+name+" move freely", "crm resource meta "+name+" set resource-stickiness 0")
+		m.add(costScore, withMeta(name, "resource-stickiness", "0"), "let "+name+" move freely", "crm resource meta "+name+" set resource-stickiness 0")
 	}
 	if c := r.Clone; c != nil && slices.Contains(m.names, name) {
 		if usable := len(m.s.Nodes); c.Max < usable {
 			to := fmt.Sprint(c.Max + 1)
-			m.add(resize, withMeta(name, "clone-max", to), "allow one more instance of "+name, "crm resource meta "+name+" set clone-max "+to)
+			m.add(costResize, withMeta(name, "clone-max", to), "allow one more instance of "+name, "crm resource meta "+name+" set clone-max "+to)
 		}
 	}
 }
 
 // owner returns the configured ID that commands on a resource's state need: its clone's if it is cloned, else its own.
-func (m *maker) owner(id status.ResID) string {
+func (m *collector) owner(id status.ResID) string {
 	r := &m.s.Resources[id]
 	if r.Parent != status.NoRes && m.s.Resources[r.Parent].Kind == model.Clone {
 		return m.s.Resources[r.Parent].BaseID
@@ -218,7 +218,7 @@ func (m *maker) owner(id status.ResID) string {
 }
 
 // addCleanups proposes to clean up the failures that keep resources off nodes.
-func (m *maker) failures(only string) {
+func (m *collector) addCleanups(only string) {
 	ev := m.s.Evaluator()
 	for _, name := range append(slices.Clone(m.names), m.related...) {
 		for _, id := range primitives(m.s, find(m.s, name)) {
@@ -229,7 +229,7 @@ func (m *maker) failures(only string) {
 				if count <= 0 && !(r.Failed && r.ActiveOn(n)) || only != "" && node != only && !r.ActiveOn(n) {
 					continue
 				}
-				m.add(undo, cleanedUp(r.BaseID, node, m.q.Now), "clean up the failures of "+r.BaseID+" on "+node+" (after fixing the cause)",
+				m.add(costUndo, cleanedUp(r.BaseID, node, m.q.Now), "clean up the failures of "+r.BaseID+" on "+node+" (after fixing the cause)",
 					"crm resource cleanup "+r.BaseID+" "+node)
 			}
 		}
@@ -237,44 +237,44 @@ func (m *maker) failures(only string) {
 }
 
 // addConstraintEdits proposes to delete constraints, clear moves and bans, raise scores, and grant tickets.
-func (m *maker) ofConstraints(node string) {
+func (m *collector) addConstraintEdits(node string) {
 	all := append(slices.Clone(m.names), m.related...)
 	for _, c := range m.s.Config.Constraints {
 		id := c.ConstraintID()
 		switch c := c.(type) {
 		case *model.Location:
-			if !m.about(all, append(setMembers(c.Sets), c.Resource), c.Pattern) {
+			if !m.concerns(all, append(setMembers(c.Sets), c.Resource), c.Pattern) {
 				continue
 			}
 			if model.ByHand(c.Source) {
 				at := model.NodeOf(c.Source)
-				m.add(undo, cleared(c.Resource, at), "clear the move or ban of "+c.Resource+" ("+id+")", "crm resource clear "+c.Resource+" "+at)
+				m.add(costUndo, cleared(c.Resource, at), "clear the move or ban of "+c.Resource+" ("+id+")", "crm resource clear "+c.Resource+" "+at)
 				continue
 			}
-			m.raise(c, node)
+			m.addHigherScore(c, node)
 			if points := score.ParseOr(c.Score, 0); len(c.Rules) == 0 && points > 0 && (node == "" || c.Node == node) && c.Discovery != "exclusive" {
 				continue // it favours the node
 			}
 		case *model.Colocation:
-			if !m.about(all, append(setMembers(c.Sets), c.Dependent), "") && !m.about(m.names, []string{c.Primary}, "") {
+			if !m.concerns(all, append(setMembers(c.Sets), c.Dependent), "") && !m.concerns(m.names, []string{c.Primary}, "") {
 				continue
 			}
 		case *model.Order:
-			if !m.about(all, append(setMembers(c.Sets), c.Then), "") || c.Kind == "Optional" {
+			if !m.concerns(all, append(setMembers(c.Sets), c.Then), "") || c.Kind == "Optional" {
 				continue
 			}
 		case *model.Ticket:
-			if !m.about(all, append(setMembers(c.Sets), c.Resource), "") {
+			if !m.concerns(all, append(setMembers(c.Sets), c.Resource), "") {
 				continue
 			}
-			m.add(undo, withTicket(c.Ticket), "grant ticket "+c.Ticket, "crm -F site ticket grant "+c.Ticket)
+			m.add(costUndo, withTicket(c.Ticket), "grant ticket "+c.Ticket, "crm -F site ticket grant "+c.Ticket)
 		}
-		m.add(drop, withoutConstraint(id), "delete constraint "+id, "crm configure delete "+id)
+		m.add(costDelete, withoutConstraint(id), "delete constraint "+id, "crm configure delete "+id)
 	}
 }
 
 // concerns reports whether a constraint's members (resources, tags or templates) or its pattern may refer to any of names.
-func (m *maker) about(names, members []string, pattern string) bool {
+func (m *collector) concerns(names, members []string, pattern string) bool {
 	for _, member := range members {
 		if slices.Contains(names, member) {
 			return true
@@ -300,7 +300,7 @@ func setMembers(sets []model.Set) []string {
 }
 
 // addHigherScore proposes to raise a location's score until its node just beats the chosen one. This also lifts a ban.
-func (m *maker) raise(c *model.Location, node string) {
+func (m *collector) addHigherScore(c *model.Location, node string) {
 	points := score.ParseOr(c.Score, 0)
 	if node == "" || c.Node != node || len(c.Rules) > 0 || c.Resource == "" || points >= score.Infinity {
 		return
@@ -316,10 +316,10 @@ func (m *maker) raise(c *model.Location, node string) {
 		if !ok || !ok2 || want.IsInfinite() || have > want {
 			continue
 		}
-		more, cost := want.Add(have.Neg()).Add(1).Add(points), prefer
+		more, cost := want.Add(have.Neg()).Add(1).Add(points), costScore
 		switch {
 		case points.IsInfinite():
-			more, cost = want.Add(1), drop
+			more, cost = want.Add(1), costDelete
 		case have.IsInfinite():
 			continue // something else forbids the node
 		}
@@ -342,7 +342,7 @@ func finalScore(r *scheduler.Result, id status.ResID, n status.NodeID) (score.Sc
 
 // addMoves proposes "crm resource move" for the subject and its dependencies. In an opt-in cluster, it also proposes a
 // location that allows the node.
-func (m *maker) moves(node string) {
+func (m *collector) addMoves(node string) {
 	var targets []string
 	for _, n := range append(slices.Clone(m.names), m.related...) {
 		for _, id := range find(m.s, n) {
@@ -359,21 +359,21 @@ func (m *maker) moves(node string) {
 		}
 		if !m.s.Options.Symmetric {
 			for _, name := range m.tops() {
-				m.add(prefer, withConstraint(cib.New("rsc_location", "id", name+"-on-"+n.Name, "rsc", name, "node", n.Name, "score", "0")),
+				m.add(costScore, withConstraint(cib.New("rsc_location", "id", name+"-on-"+n.Name, "rsc", name, "node", n.Name, "score", "0")),
 					"allow "+name+" there", fmt.Sprintf("crm configure location %s-on-%s %s 0: %s", name, n.Name, name, n.Name))
 			}
 		}
 		for _, name := range targets {
 			id := model.MovePrefix + name
 			clear, add := cleared(name, n.Name), withConstraint(cib.New("rsc_location", "id", id, "rsc", name, "role", "Started", "node", n.Name, "score", "INFINITY"))
-			m.add(prefer, func(root *cib.Element) *cib.Element { return add(clear(root)) }, // like the command, it first lifts a ban
+			m.add(costScore, func(root *cib.Element) *cib.Element { return add(clear(root)) }, // like the command, it first lifts a ban
 				"move "+name+" there (to undo this, run crm resource clear "+name+")", "crm resource move "+name+" "+n.Name)
 		}
 	}
 }
 
 // tops returns the IDs of the top-level resources that contain the subject.
-func (m *maker) tops() []string {
+func (m *collector) tops() []string {
 	var out []string
 	for _, id := range m.subject {
 		if name := m.s.Resources[m.s.Top(id)].BaseID; !slices.Contains(out, name) {

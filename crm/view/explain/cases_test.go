@@ -68,14 +68,14 @@ func TestEveryStopHasACause(t *testing.T) {
 	for _, f := range files {
 		name := strings.TrimSuffix(filepath.Base(f), ".xml")
 		result := scheduler.Schedule(givenCase(t, dir, name), now, scheduler.Options{})
-		teller := newTeller(result, nil)
+		teller := newReporter(result, nil)
 		for i, node := range teller.goes {
 			r := &result.Status.Resources[i]
-			if r.Kind != model.Primitive || r.Internal || node != status.NoNode || teller.spare(r.Index) {
+			if r.Kind != model.Primitive || r.Internal || node != status.NoNode || teller.isUnplacedInstance(r.Index) {
 				continue
 			}
 			asked++
-			if state, causes := teller.fate(r.Index); len(causes) == 0 || strings.Contains(strings.Join(causes, " "), unknownCause) {
+			if state, causes := teller.outcome(r.Index); len(causes) == 0 || strings.Contains(strings.Join(causes, " "), unknownCause) {
 				t.Errorf("%s: %s %s: %v", name, r.ID, state, causes)
 			}
 		}

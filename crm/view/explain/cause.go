@@ -13,7 +13,7 @@ import (
 // This file traces a planned change back to its root cause: "because of db, which is affected by fs: fs has failed".
 
 // rootCause describes the path from a change to its root cause. It returns "" if the cause is in the resource itself.
-func (t *teller) whyNow(c scheduler.Change) string {
+func (t *reporter) rootCause(c scheduler.Change) string {
 	chain := t.chain(c)
 	if len(chain) == 0 || chain[len(chain)-1].Resource == c.Resource {
 		return ""
@@ -23,18 +23,18 @@ func (t *teller) whyNow(c scheduler.Change) string {
 	if c.Blocked {
 		link = waiting
 	}
-	switch text, first := t.way(c, link); {
+	switch text, first := t.causePath(c, link); {
 	case text == "":
-		return t.event(last)
+		return t.describeEvent(last)
 	case first == last.Resource && t.result.Status.Resources[first].Failed:
 		return text + ", which has failed" + t.lastFailure(first, t.result.Status.CurrentNode(first))
 	default:
-		return text + ": " + t.event(last)
+		return text + ": " + t.describeEvent(last)
 	}
 }
 
 // chain returns the longest chain of actions from a change back to a root cause.
-func (t *teller) chain(c scheduler.Change) (chain []*scheduler.Action) {
+func (t *reporter) chain(c scheduler.Change) (chain []*scheduler.Action) {
 	for i := range t.result.Plan.Actions {
 		a := &t.result.Plan.Actions[i]
 		if a.Resource != c.Resource || a.Optional && a.Runnable {
@@ -52,18 +52,18 @@ const waiting = "waiting for"
 
 // causePath returns link followed by the resources in a change's chain, and the last of them, which has the root cause.
 // The text is "" if the chain has no other resource. A long chain is shortened in the middle.
-func (t *teller) way(c scheduler.Change, link string) (text string, first status.ResID) {
-	way := []status.ResID{c.Resource}
+func (t *reporter) causePath(c scheduler.Change, link string) (text string, first status.ResID) {
+	path := []status.ResID{c.Resource}
 	for _, a := range t.chain(c) {
-		if a.Resource != status.NoRes && t.result.Status.Resources[a.Resource].Kind == model.Primitive && !slices.Contains(way, a.Resource) && !t.asked[a.Resource] {
-			way = append(way, a.Resource)
+		if a.Resource != status.NoRes && t.result.Status.Resources[a.Resource].Kind == model.Primitive && !slices.Contains(path, a.Resource) && !t.visiting[a.Resource] {
+			path = append(path, a.Resource)
 		}
 	}
 	const shown = 3
 	var steps []string
-	for i, id := range way[1:] {
-		if left := len(way) - 1 - shown; i == 0 || i > left {
-			steps = append(steps, t.name(id)+t.order(id, way[i]))
+	for i, id := range path[1:] {
+		if left := len(path) - 1 - shown; i == 0 || i > left {
+			steps = append(steps, t.name(id)+t.orderClause(id, path[i]))
 		} else if i == left {
 			steps = append(steps, fmt.Sprintf("%d more", left))
 		}
@@ -75,11 +75,11 @@ func (t *teller) way(c scheduler.Change, link string) (text string, first status
 	if link == waiting {
 		next = ", which is waiting for "
 	}
-	return link + " " + strings.Join(steps, next), way[len(way)-1]
+	return link + " " + strings.Join(steps, next), path[len(path)-1]
 }
 
 // describeEvent describes the action at the end of a chain, such as "fs has failed".
-func (t *teller) event(a *scheduler.Action) string {
+func (t *reporter) describeEvent(a *scheduler.Action) string {
 	s := t.result.Status
 	if a.Resource == status.NoRes {
 		if a.Node == status.NoNode {

@@ -16,27 +16,27 @@ type edit struct {
 	cost    int
 	command string // what the user would type
 	text    string // what it does, in words
-	make    func(root *cib.Element) *cib.Element
+	apply   func(root *cib.Element) *cib.Element
 }
 
 // These are the costs of edits, the lowest first.
 const (
-	undo      = iota // take back a stop, a standby, a ban, a failure
-	prefer           // change a score
-	resize           // allow more instances
-	drop             // delete a constraint
-	dangerous        // give up a protection
+	costUndo      = iota // take back a stop, a standby, a ban, a failure
+	costScore            // change a score
+	costResize           // allow more instances
+	costDelete           // delete a constraint
+	costDangerous        // give up a protection
 )
 
 // rewrite applies f to a tree from the top down. f returns its argument to descend, a replacement, or nil to delete it.
-func change(root *cib.Element, f func(*cib.Element) *cib.Element) *cib.Element {
+func rewrite(root *cib.Element, f func(*cib.Element) *cib.Element) *cib.Element {
 	out := f(root)
 	if out == nil || out != root {
 		return out
 	}
 	children, changed := []*cib.Element(nil), false
 	for i, c := range root.Children() {
-		d := change(c, f)
+		d := rewrite(c, f)
 		if d != c && !changed {
 			children, changed = append(children, root.Children()[:i]...), true
 		}
@@ -51,16 +51,16 @@ func change(root *cib.Element, f func(*cib.Element) *cib.Element) *cib.Element {
 }
 
 // editAt applies f to the element at a path, and creates that element if it is missing.
-func in(root *cib.Element, path []string, f func(*cib.Element) *cib.Element) *cib.Element {
+func editAt(root *cib.Element, path []string, f func(*cib.Element) *cib.Element) *cib.Element {
 	if len(path) == 0 {
 		return f(root)
 	}
 	for i, c := range root.Children() {
 		if c.Name() == path[0] {
-			return root.ReplaceChild(i, in(c, path[1:], f))
+			return root.ReplaceChild(i, editAt(c, path[1:], f))
 		}
 	}
-	return root.Append(in(cib.New(path[0]), path[1:], f))
+	return root.Append(editAt(cib.New(path[0]), path[1:], f))
 }
 
 var (
@@ -73,7 +73,7 @@ var (
 // withoutConstraint deletes a constraint, and nothing else.
 func withoutConstraint(id string) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
-		return in(root, constraints, func(e *cib.Element) *cib.Element {
+		return editAt(root, constraints, func(e *cib.Element) *cib.Element {
 			return e.WithChildren(slices.DeleteFunc(slices.Clone(e.Children()), func(c *cib.Element) bool { return c.ID() == id })...)
 		})
 	}
@@ -82,7 +82,7 @@ func withoutConstraint(id string) func(*cib.Element) *cib.Element {
 // withConstraint adds a constraint, or puts it in the place of the one with its id.
 func withConstraint(c *cib.Element) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
-		return in(root, constraints, func(e *cib.Element) *cib.Element {
+		return editAt(root, constraints, func(e *cib.Element) *cib.Element {
 			if i := e.IndexFunc(func(old *cib.Element) bool { return old.ID() == c.ID() }); i >= 0 {
 				return e.ReplaceChild(i, c)
 			}
@@ -94,7 +94,7 @@ func withConstraint(c *cib.Element) func(*cib.Element) *cib.Element {
 // cleared deletes the constraints that move and ban have made for a resource on a node, or on all nodes for "".
 func cleared(resource, node string) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
-		return in(root, constraints, func(e *cib.Element) *cib.Element {
+		return editAt(root, constraints, func(e *cib.Element) *cib.Element {
 			return e.WithChildren(slices.DeleteFunc(slices.Clone(e.Children()), func(c *cib.Element) bool {
 				return model.ByHand(c) && c.Get("rsc") == resource && (node == "" || model.NodeOf(c) == node)
 			})...)
@@ -103,14 +103,14 @@ func cleared(resource, node string) func(*cib.Element) *cib.Element {
 }
 
 // withMeta sets a resource's meta attribute. It first removes name and conflicting from the resource and its members.
-func withMeta(id, name, value string, rivals ...string) func(*cib.Element) *cib.Element {
+func withMeta(id, name, value string, conflicting ...string) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
-		return in(root, resources, func(section *cib.Element) *cib.Element {
-			return change(section, func(e *cib.Element) *cib.Element {
+		return editAt(root, resources, func(section *cib.Element) *cib.Element {
+			return rewrite(section, func(e *cib.Element) *cib.Element {
 				if e.ID() != id || !cib.IsResource(e.Name()) {
 					return e
 				}
-				e = withoutMeta(e, append(rivals, name))
+				e = withoutMeta(e, append(conflicting, name))
 				return withPair(e, "meta_attributes", id+"-meta_attributes", name, value)
 			})
 		})
@@ -126,7 +126,7 @@ func unusedID(root *cib.Element, id string) string {
 }
 
 func withoutMeta(e *cib.Element, names []string) *cib.Element {
-	return change(e, func(x *cib.Element) *cib.Element {
+	return rewrite(e, func(x *cib.Element) *cib.Element {
 		if x.Name() != "meta_attributes" {
 			return x
 		}
@@ -151,7 +151,7 @@ func withPair(e *cib.Element, tag, id, name, value string) *cib.Element {
 // withProperty sets a property of the cluster.
 func withProperty(name, value string) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
-		return in(root, crmConfig, func(e *cib.Element) *cib.Element {
+		return editAt(root, crmConfig, func(e *cib.Element) *cib.Element {
 			return withPair(e, "cluster_property_set", "cib-bootstrap-options", name, value)
 		})
 	}
@@ -165,8 +165,8 @@ func withNodeAttribute(node, name, value string) func(*cib.Element) *cib.Element
 // withNodePair sets an attribute of a node, or its capacity.
 func withNodePair(node, tag, name, value string) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
-		return in(root, nodes, func(section *cib.Element) *cib.Element {
-			return change(section, func(e *cib.Element) *cib.Element {
+		return editAt(root, nodes, func(section *cib.Element) *cib.Element {
+			return rewrite(section, func(e *cib.Element) *cib.Element {
 				if e.Name() != "node" || e.Get("uname") != node {
 					return e
 				}
@@ -183,12 +183,12 @@ func withNodePair(node, tag, name, value string) func(*cib.Element) *cib.Element
 // withTransient sets an attribute of a node that lasts until it restarts.
 func withTransient(node, name, value string) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
-		return in(root, []string{"status"}, func(section *cib.Element) *cib.Element {
-			return change(section, func(e *cib.Element) *cib.Element {
+		return editAt(root, []string{"status"}, func(section *cib.Element) *cib.Element {
+			return rewrite(section, func(e *cib.Element) *cib.Element {
 				if e.Name() != "node_state" || e.Get("uname") != node {
 					return e
 				}
-				return in(e, []string{"transient_attributes"}, func(t *cib.Element) *cib.Element {
+				return editAt(e, []string{"transient_attributes"}, func(t *cib.Element) *cib.Element {
 					return withPair(t, "instance_attributes", "status-"+e.ID(), name, value)
 				})
 			})
@@ -199,7 +199,7 @@ func withTransient(node, name, value string) func(*cib.Element) *cib.Element {
 // withTicket grants a ticket and takes it out of standby.
 func withTicket(id string) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
-		return in(root, []string{"status", "tickets"}, func(e *cib.Element) *cib.Element {
+		return editAt(root, []string{"status", "tickets"}, func(e *cib.Element) *cib.Element {
 			for i, t := range e.Children() {
 				if t.ID() == id {
 					return e.ReplaceChild(i, t.With("granted", "true").With("standby", "false"))

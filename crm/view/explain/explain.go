@@ -115,15 +115,15 @@ type Suggestion struct {
 	// Text is a description of what the command changes.
 	Text string `json:"text"`
 
-	apply edit
+	edit edit
 }
 
 // Apply makes the suggested change in a document, as the command would.
-func (s Suggestion) Apply(root *cib.Element) *cib.Element { return s.apply.make(root) }
+func (s Suggestion) Apply(root *cib.Element) *cib.Element { return s.edit.apply(root) }
 
 // Ask answers a question. Its errors carry [exit.NoSuch] for an unknown resource or node.
 func Ask(q Question) (Answer, error) {
-	result, rivals := promotion.Schedule(status.Unpack(q.Root, q.Now), scheduler.Options{})
+	result, waits := promotion.Schedule(status.Unpack(q.Root, q.Now), scheduler.Options{})
 	subject := find(result.Status, q.Resource)
 	if len(subject) == 0 {
 		if e := cib.FindID(q.Root.Path("configuration", "resources"), q.Resource); e != nil && cib.IsResource(e.Name()) {
@@ -135,16 +135,16 @@ func Ask(q Question) (Answer, error) {
 		return Answer{}, exit.Errorf(exit.NoSuch, "there is no node %q", q.Node)
 	}
 	a := Answer{Resource: q.Resource}
-	teller := newTeller(result, subject)
-	teller.rivals = rivals
+	rep := newReporter(result, subject)
+	rep.promotionWaits = waits
 	for _, id := range subject {
-		for _, leaf := range leaves(teller.explained(id)) {
-			a.Accounts = append(a.Accounts, teller.account(leaf, q.Node))
+		for _, leaf := range leaves(rep.explained(id)) {
+			a.Accounts = append(a.Accounts, rep.account(leaf, q.Node))
 		}
 	}
-	a.Findings = teller.findings(q.Node)
-	a.Fencings = teller.fencings()
-	a.Blocking = teller.blocking(subject)
+	a.Findings = rep.findings(q.Node)
+	a.Fencings = rep.fencings()
+	a.Blocking = rep.blocking(subject)
 	if q.Tries >= 0 {
 		search(q, result, subject, &a)
 	}

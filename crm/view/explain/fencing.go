@@ -17,17 +17,17 @@ type Fencing struct {
 }
 
 // fencings returns the nodes whose fencing the subject is waiting for.
-func (t *teller) fencings() (out []Fencing) {
-	for _, n := range t.awaited(t.subject...) {
+func (t *reporter) fencings() (out []Fencing) {
+	for _, n := range t.awaitedNodes(t.subject...) {
 		out = append(out, Fencing{Node: n.Name, Command: "stonith_admin --confirm " + n.Name})
 	}
 	return out
 }
 
 // fencingCauses returns one sentence for each node whose fencing a resource is waiting for.
-func (t *teller) awaiting(id status.ResID) (causes []string) {
+func (t *reporter) fencingCauses(id status.ResID) (causes []string) {
 	s := t.result.Status
-	for _, n := range t.awaited(id) {
+	for _, n := range t.awaitedNodes(id) {
 		if s.Options.Fencing {
 			causes = append(causes, "waiting for the fencing of "+n.Name+" ("+cmp.Or(n.UncleanReason, "it is unclean")+")")
 		} else {
@@ -39,7 +39,7 @@ func (t *teller) awaiting(id status.ResID) (causes []string) {
 
 // awaitedNodes returns the unclean nodes on which the resources may still run, and those whose fencing is ordered
 // before any of their actions. A guest is left out, because stopping its container is its fencing.
-func (t *teller) awaited(ids ...status.ResID) (nodes []*status.Node) {
+func (t *reporter) awaitedNodes(ids ...status.ResID) (nodes []*status.Node) {
 	s, actions := t.result.Status, t.result.Plan.Actions
 	unclean := func(n *status.Node) bool { return (n.Unclean || n.Unproven) && n.Kind != status.Guest }
 	if !slices.ContainsFunc(s.NodesByName, func(n status.NodeID) bool { return unclean(&s.Nodes[n]) }) {

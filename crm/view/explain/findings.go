@@ -28,7 +28,7 @@ const unknownCause = "a prerequisite is not met"
 
 // findings returns the conclusions that head an answer; healthy resources have none. If only names a node, they say why
 // the subject is not there.
-func (t *teller) findings(only string) []Finding {
+func (t *reporter) findings(only string) []Finding {
 	var out []Finding
 	add := func(id status.ResID, state string, causes []string) {
 		if len(causes) == 0 {
@@ -50,25 +50,25 @@ func (t *teller) findings(only string) []Finding {
 		if r.Parent != status.NoRes && t.result.Status.Resources[r.Parent].Kind == model.Bundle && !r.ReplicaContainer {
 			continue // goes with a container
 		}
-		if t.spare(id) {
+		if t.isUnplacedInstance(id) {
 			if !counted[r.BaseID] {
 				counted[r.BaseID] = true
-				add(t.result.Status.Top(id), t.count(id), t.everywhere(id))
+				add(t.result.Status.Top(id), t.instanceCount(id), t.blockersByNode(id))
 			}
 			continue
 		}
 		if n, named := t.result.Status.Node(only); named && r.Instance != "" {
 			continue // another instance may be there
 		} else if named && t.goes[id] != n.Index {
-			if o, ok := t.obstacle(id, n.Index); ok {
-				add(id, "cannot be on "+only, slices.Concat(t.awaiting(id), t.restraints(id), []string{t.told(id, o)}))
+			if o, ok := t.findBlocker(id, n.Index); ok {
+				add(id, "cannot be on "+only, slices.Concat(t.fencingCauses(id), t.restraints(id), []string{t.describeBlocker(id, o)}))
 				continue
 			} else if t.goes[id] != status.NoNode {
 				continue // it could be there, but the scores are for another node
 			}
 		}
-		state, causes := t.fate(id)
-		add(id, state, append(t.awaiting(id), causes...))
+		state, causes := t.outcome(id)
+		add(id, state, append(t.fencingCauses(id), causes...))
 	}
 	for _, id := range t.subject {
 		if clone := t.result.Status.Top(id); t.result.Status.Resources[clone].Promotable && !counted[t.result.Status.Resources[clone].ID] {
@@ -80,7 +80,7 @@ func (t *teller) findings(only string) []Finding {
 }
 
 // outcome returns a resource's state, such as "cannot start" or "is scheduled to stop", and its causes.
-func (t *teller) fate(id status.ResID) (state string, causes []string) {
+func (t *reporter) outcome(id status.ResID) (state string, causes []string) {
 	s, r := t.result.Status, &t.result.Status.Resources[id]
 	from, to := s.CurrentNode(id), t.result.Placement.Node[id]
 	c, planned := t.change(id)
@@ -93,12 +93,12 @@ func (t *teller) fate(id status.ResID) (state string, causes []string) {
 	case planned && c.Blocked:
 		state = "cannot " + strings.ToLower(c.Verb)
 		if causes == nil {
-			causes = t.waits(c)
+			causes = t.waitCauses(c)
 		}
 	case to == status.NoNode && from == status.NoNode:
-		state, causes = "is stopped", append(causes, t.everywhere(id)...)
+		state, causes = "is stopped", append(causes, t.blockersByNode(id)...)
 	case to == status.NoNode:
-		state, causes = "is scheduled to stop", append(causes, t.everywhere(id)...)
+		state, causes = "is scheduled to stop", append(causes, t.blockersByNode(id)...)
 		if clone := &s.Resources[s.Top(id)]; causes == nil && clone.Clone != nil {
 			causes = []string{fmt.Sprintf("%s already has its maximum number of instances (clone-max %d, clone-node-max %d)", clone.ID, clone.Clone.Max, clone.Clone.NodeMax)}
 		}
@@ -111,18 +111,18 @@ func (t *teller) fate(id status.ResID) (state string, causes []string) {
 			state = "has failed on " + s.Nodes[from].Name
 		}
 	case c.Verb == "Stop":
-		state, causes = "is scheduled to stop", append(causes, t.waits(c)...)
+		state, causes = "is scheduled to stop", append(causes, t.waitCauses(c)...)
 	case from == status.NoNode:
 		state = "is scheduled to start on " + s.Nodes[to].Name
 	case from != to:
-		state, causes = "is scheduled to move from "+s.Nodes[from].Name+" to "+s.Nodes[to].Name, append(causes, t.trigger(c, from, to)...)
+		state, causes = "is scheduled to move from "+s.Nodes[from].Name+" to "+s.Nodes[to].Name, append(causes, t.changeCauses(c, from, to)...)
 	default:
-		state, causes = "is scheduled to "+strings.ToLower(c.Verb)+" on "+s.Nodes[to].Name, append(causes, t.trigger(c, from, to)...)
+		state, causes = "is scheduled to "+strings.ToLower(c.Verb)+" on "+s.Nodes[to].Name, append(causes, t.changeCauses(c, from, to)...)
 	}
 	return state, causes
 }
 
-func (t *teller) change(id status.ResID) (scheduler.Change, bool) {
+func (t *reporter) change(id status.ResID) (scheduler.Change, bool) {
 	for _, c := range t.result.Plan.Changes {
 		if c.Resource == id {
 			return c, true
@@ -132,14 +132,14 @@ func (t *teller) change(id status.ResID) (scheduler.Change, bool) {
 }
 
 // changeCauses returns why a running resource is moved, restarted, promoted or demoted.
-func (t *teller) trigger(c scheduler.Change, from, to status.NodeID) []string {
+func (t *reporter) changeCauses(c scheduler.Change, from, to status.NodeID) []string {
 	s, r := t.result.Status, &t.result.Status.Resources[c.Resource]
 	if from != to {
-		if o, ok := t.obstacle(c.Resource, from); ok {
-			return []string{s.Nodes[from].Name + ": " + t.told(c.Resource, o)}
+		if o, ok := t.findBlocker(c.Resource, from); ok {
+			return []string{s.Nodes[from].Name + ": " + t.describeBlocker(c.Resource, o)}
 		}
 	}
-	switch first := t.whyNow(c); {
+	switch first := t.rootCause(c); {
 	case first != "":
 		return []string{first}
 	case r.Failed:
@@ -147,18 +147,18 @@ func (t *teller) trigger(c scheduler.Change, from, to status.NodeID) []string {
 	case c.Reason != "":
 		return []string{c.Reason}
 	case from != to:
-		return []string{t.preference(c.Resource, to), t.preference(c.Resource, from)}
+		return []string{t.describeScore(c.Resource, to), t.describeScore(c.Resource, from)}
 	}
 	return nil
 }
 
 // describeScore returns a node's score for a resource, with its contributions.
-func (t *teller) preference(id status.ResID, n status.NodeID) string {
+func (t *reporter) describeScore(id status.ResID, n status.NodeID) string {
 	name := t.result.Status.Nodes[n].Name
 	e := t.explained(id)
 	for _, x := range e.Nodes {
 		if x.Node == name {
-			a := t.node(e, x, 0)
+			a := t.nodeAccount(e, x, 0)
 			if made := texts(a.Reasons); made != "" {
 				return fmt.Sprintf("%s: score %s (%s)", name, a.Score, made)
 			}
@@ -169,17 +169,17 @@ func (t *teller) preference(id status.ResID, n status.NodeID) string {
 }
 
 // waitCauses returns why a change is blocked, or why a resource that has a node stops. It is usually another resource.
-func (t *teller) waits(c scheduler.Change) []string {
-	text, first := t.way(c, waiting)
-	t.asked[c.Resource] = true
-	defer delete(t.asked, c.Resource)
+func (t *reporter) waitCauses(c scheduler.Change) []string {
+	text, first := t.causePath(c, waiting)
+	t.visiting[c.Resource] = true
+	defer delete(t.visiting, c.Resource)
 	if text == "" {
-		text, first = t.behind(c)
+		text, first = t.stoppedDependency(c)
 	}
 	if text == "" {
 		return []string{cmp.Or(t.result.Obstacle(c), unknownCause)}
 	}
-	state, causes := t.fate(first)
+	state, causes := t.outcome(first)
 	if slices.Contains(t.subject, first) {
 		causes = nil // that resource has its own finding
 	}
@@ -187,10 +187,10 @@ func (t *teller) waits(c scheduler.Change) []string {
 }
 
 // stoppedDependency finds a resource that will not run, and with or after which this one must start. text is "" if none.
-func (t *teller) behind(c scheduler.Change) (text string, first status.ResID) {
+func (t *reporter) stoppedDependency(c scheduler.Change) (text string, first status.ResID) {
 	idle := func(name string) status.ResID {
 		for _, p := range primitives(t.result.Status, find(t.result.Status, name)) {
-			if t.goes[p] == status.NoNode && !t.asked[p] {
+			if t.goes[p] == status.NoNode && !t.visiting[p] {
 				return p
 			}
 		}
@@ -200,7 +200,7 @@ func (t *teller) behind(c scheduler.Change) (text string, first status.ResID) {
 		return "tied to " + c.With, idle(c.With)
 	}
 	for _, k := range t.result.Status.Config.Constraints {
-		if o, is := k.(*model.Order); is && o.Kind != "Optional" && t.named(o.Then, c.Resource) && idle(o.First) != status.NoRes {
+		if o, is := k.(*model.Order); is && o.Kind != "Optional" && t.isPartOf(o.Then, c.Resource) && idle(o.First) != status.NoRes {
 			return waiting + " " + o.First + " (order " + o.ID + ")", idle(o.First)
 		}
 	}
@@ -208,9 +208,9 @@ func (t *teller) behind(c scheduler.Change) (text string, first status.ResID) {
 }
 
 // orderClause returns " (order ID)" if a constraint directly orders first before then, and otherwise "".
-func (t *teller) order(first, then status.ResID) string {
+func (t *reporter) orderClause(first, then status.ResID) string {
 	for _, c := range t.result.Status.Config.Constraints {
-		if o, is := c.(*model.Order); is && t.named(o.First, first) && t.named(o.Then, then) {
+		if o, is := c.(*model.Order); is && t.isPartOf(o.First, first) && t.isPartOf(o.Then, then) {
 			return " (order " + o.ID + ")"
 		}
 	}
@@ -218,18 +218,18 @@ func (t *teller) order(first, then status.ResID) string {
 }
 
 // isPartOf reports whether the primitive id is, or is inside, the resource called name.
-func (t *teller) named(name string, id status.ResID) bool {
+func (t *reporter) isPartOf(name string, id status.ResID) bool {
 	return slices.Contains(primitives(t.result.Status, find(t.result.Status, name)), id)
 }
 
 // isUnplacedInstance reports whether id is an enabled clone instance that is not running and gets no node.
-func (t *teller) spare(id status.ResID) bool {
+func (t *reporter) isUnplacedInstance(id status.ResID) bool {
 	s := t.result.Status
 	return s.Resources[s.Top(id)].Kind == model.Clone && !s.Resources[id].IsActive() && t.result.Placement.Node[id] == status.NoNode && !s.IsDisabled(id)
 }
 
 // instanceCount returns a phrase such as "has 1 of 2 instances".
-func (t *teller) count(id status.ResID) string {
+func (t *reporter) instanceCount(id status.ResID) string {
 	s, n := t.result.Status, 0
 	clone := &s.Resources[s.Top(id)]
 	for i := range s.Resources {
@@ -241,7 +241,7 @@ func (t *teller) count(id status.ResID) string {
 }
 
 // unpromoted returns why each instance of a clone is not promoted, or nil if one is.
-func (t *teller) unpromoted(clone status.ResID) []string {
+func (t *reporter) unpromoted(clone status.ResID) []string {
 	s := t.result.Status
 	var all remarks
 	for _, id := range primitives(s, []status.ResID{clone}) {
@@ -256,7 +256,7 @@ func (t *teller) unpromoted(clone status.ResID) []string {
 	return all.sentences()
 }
 
-func (t *teller) whyNotPromoted(clone, id status.ResID, n status.NodeID) string {
+func (t *reporter) whyNotPromoted(clone, id status.ResID, n status.NodeID) string {
 	s, r := t.result.Status, &t.result.Status.Resources[id]
 	if s.IsDisabled(id) {
 		return "target-role is " + r.Meta["target-role"]
@@ -267,7 +267,7 @@ func (t *teller) whyNotPromoted(clone, id status.ResID, n status.NodeID) string 
 	if !s.Quorum && s.Options.NoQuorum != status.NoQuorumIgnore {
 		return "this part of the cluster has no quorum"
 	}
-	for _, w := range t.rivals {
+	for _, w := range t.promotionWaits {
 		if w.Withheld && w.Resource.BaseID == r.BaseID && w.Node.Index != n {
 			return w.String()
 		}
@@ -277,15 +277,15 @@ func (t *teller) whyNotPromoted(clone, id status.ResID, n status.NodeID) string 
 			return "ticket " + k.Ticket + " is not granted (" + k.ID + ")"
 		}
 	}
-	said, ok := s.Nodes[n].Attributes["master-"+r.HistoryName()]
+	points, ok := s.Nodes[n].Attributes["master-"+r.HistoryName()]
 	if !ok {
-		said, ok = s.Nodes[n].Attributes["master-"+r.BaseID]
+		points, ok = s.Nodes[n].Attributes["master-"+r.BaseID]
 	}
 	switch {
 	case !ok:
 		return "the agent for " + t.name(id) + " has not set a promotion score; the agent sets the score when the instance is ready to be promoted"
-	case strings.HasPrefix(said, "-"):
-		return "the agent of " + t.name(id) + " has set the promotion score to " + said
+	case strings.HasPrefix(points, "-"):
+		return "the agent of " + t.name(id) + " has set the promotion score to " + points
 	}
 	var about []string
 	for _, c := range s.Config.Constraints {
@@ -306,6 +306,6 @@ func (t *teller) whyNotPromoted(clone, id status.ResID, n status.NodeID) string 
 	return strings.Join(about, ", ") + " prevents promotion"
 }
 
-func (t *teller) granted(ticket string) bool {
+func (t *reporter) granted(ticket string) bool {
 	return slices.ContainsFunc(t.result.Status.Tickets, func(k status.Ticket) bool { return k.ID == ticket && k.Granted && !k.Standby })
 }

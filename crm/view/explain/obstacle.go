@@ -18,9 +18,9 @@ import (
 // This file finds out why a resource cannot run on a node, and follows colocations to the resource with the root cause.
 
 // blocker is the root cause that keeps a resource off a node.
-type obstacle struct {
+type blocker struct {
 	text string // the cause, in which "here" means the node
-	kind obstacleKind
+	kind blockerKind
 	of   status.ResID // the resource that has the root cause
 	ties []string     // the colocations and groups that lead to that resource, the nearest first
 	// promoted is true if the tie is to the promoted instance of that resource.
@@ -28,57 +28,57 @@ type obstacle struct {
 }
 
 // blockerKind marks the causes that callers treat specially. They must not match the text, which contains users' names.
-type obstacleKind uint8
+type blockerKind uint8
 
 const (
-	otherCause obstacleKind = iota
+	otherCause blockerKind = iota
 	pastFailure
 	missingTicket
 )
 
 // These ranks order the reasons against a node. The lowest makes the best explanation.
 const (
-	nodeState = iota // nothing can run on the node
-	own              // the cause is in the resource itself
-	tied             // another resource is the cause
-	nothing          // the reason explains nothing
+	rankNode = iota // nothing can run on the node
+	rankOwn         // the cause is in the resource itself
+	rankTied        // another resource is the cause
+	rankNone        // the reason explains nothing
 )
 
 // findBlocker returns the best explanation of why a resource cannot run on a node; ok is false if there is none.
-func (t *teller) obstacle(id status.ResID, n status.NodeID) (o obstacle, ok bool) {
-	if t.asked[id] { // a cycle of colocations
+func (t *reporter) findBlocker(id status.ResID, n status.NodeID) (o blocker, ok bool) {
+	if t.visiting[id] { // a cycle of colocations
 		return o, false
 	}
-	t.asked[id] = true
-	defer delete(t.asked, id)
+	t.visiting[id] = true
+	defer delete(t.visiting, id)
 	node := &t.result.Status.Nodes[n]
-	if node.BundleOnly != t.contained(id) { // parts of a bundle and other resources do not mix
+	if node.BundleOnly != t.insideBundle(id) { // parts of a bundle and other resources do not mix
 		return o, false
 	}
 	if host := hostOf(t.result.Status, node); host != status.NoRes && t.goes[host] == status.NoNode {
-		why := t.everywhere(host)
-		return obstacle{text: node.Name + " is hosted by " + t.name(host) + ", which cannot run (" + strings.Join(why, "; ") + ")", of: host}, len(why) > 0
+		why := t.blockersByNode(host)
+		return blocker{text: node.Name + " is hosted by " + t.name(host) + ", which cannot run (" + strings.Join(why, "; ") + ")", of: host}, len(why) > 0
 	}
-	best := nothing
+	best := rankNone
 	for _, source := range t.refusals(id, n) {
-		found, rank := t.refusal(id, n, source)
+		found, rank := t.rankRefusal(id, n, source)
 		if rank < best {
 			o, best = found, rank
 		}
 	}
 	for _, f := range t.result.Placement.Fence {
-		if f.Node == n && best == nothing {
-			o, best = obstacle{text: "the node is scheduled to be fenced (" + f.Reason + ")"}, nodeState
+		if f.Node == n && best == rankNone {
+			o, best = blocker{text: "the node is scheduled to be fenced (" + f.Reason + ")"}, rankNode
 		}
 	}
-	if best < tied {
+	if best < rankTied {
 		o.of = id
 	}
-	return o, best < nothing
+	return o, best < rankNone
 }
 
 // insideBundle reports whether a resource runs inside a bundle's containers.
-func (t *teller) contained(id status.ResID) bool {
+func (t *reporter) insideBundle(id status.ResID) bool {
 	s := t.result.Status
 	return s.Bundled(id) && s.Resources[s.Resources[id].Parent].Kind != model.Bundle
 }
@@ -91,7 +91,7 @@ func hostOf(s *status.Status, n *status.Node) status.ResID {
 	return s.Resources[n.Connection].Container
 }
 
-func (t *teller) refusals(id status.ResID, n status.NodeID) []placement.Reason {
+func (t *reporter) refusals(id status.ResID, n status.NodeID) []placement.Reason {
 	for _, x := range t.explained(id).Nodes {
 		if x.Node == t.result.Status.Nodes[n].Name {
 			return x.Against
@@ -101,44 +101,44 @@ func (t *teller) refusals(id status.ResID, n status.NodeID) []placement.Reason {
 }
 
 // rankRefusal converts one of the scheduler's reasons against a node into a blocker and its rank.
-func (t *teller) refusal(id status.ResID, n status.NodeID, why placement.Reason) (obstacle, int) {
+func (t *reporter) rankRefusal(id status.ResID, n status.NodeID, why placement.Reason) (blocker, int) {
 	name := t.name(id)
 	switch why.Kind {
 	case placement.ByColocation, placement.ByDependent:
-		if bond, other := t.bond(id, n, why.ID); bond != nil {
-			return t.follow(id, n, bond, other)
+		if bond, other := t.findColocation(id, n, why.ID); bond != nil {
+			return t.followColocation(id, n, bond, other)
 		}
 	case placement.ByLocation:
 		if t.result.Status.Resources[id].FenceDevice && why.ID == name+"-elsewhere" { // as the templates write it
-			return obstacle{text: "a node does not run its own fence device"}, own
+			return blocker{text: "a node does not run its own fence device"}, rankOwn
 		}
-		return obstacle{text: t.forbidden(name, why.ID)}, own
+		return blocker{text: t.describeBan(name, why.ID)}, rankOwn
 	case placement.NodeRemote:
-		return obstacle{}, nothing // nobody expects it there
+		return blocker{}, rankNone // nobody expects it there
 	case placement.NodeOffline, placement.NodeUnavailable:
-		return obstacle{text: why.Text}, nodeState
+		return blocker{text: why.Text}, rankNode
 	case placement.ByTargetRole, placement.NoRoomForInstance, placement.NoInstanceLeft:
-		return obstacle{}, nothing // a consequence, or reported for the resource as a whole
+		return blocker{}, rankNone // a consequence, or reported for the resource as a whole
 	case placement.NotOptedIn:
-		return obstacle{text: "no location constraint allows " + name + " here (symmetric-cluster is false)"}, own
+		return blocker{text: "no location constraint allows " + name + " here (symmetric-cluster is false)"}, rankOwn
 	case placement.ExclusiveElsewhere:
-		return obstacle{text: t.restricted(id, n)}, own
+		return blocker{text: t.restricted(id, n)}, rankOwn
 	case placement.NoCapacity:
-		return obstacle{text: t.room(id, n)}, own
+		return blocker{text: t.describeCapacity(id, n)}, rankOwn
 	case placement.TicketStandby:
-		return obstacle{text: why.Text, kind: missingTicket}, own
+		return blocker{text: why.Text, kind: missingTicket}, rankOwn
 	case placement.TicketMissing:
-		return obstacle{text: "ticket " + why.ID + " is not granted", kind: missingTicket}, own
+		return blocker{text: "ticket " + why.ID + " is not granted", kind: missingTicket}, rankOwn
 	case placement.FailedOnce, placement.FailedTooOften:
-		return obstacle{text: t.exhausted(id, n, why), kind: pastFailure}, own
+		return blocker{text: t.describeFailCount(id, n, why), kind: pastFailure}, rankOwn
 	case placement.FailurePolicy:
-		return obstacle{text: name + ": " + why.Text + t.lastFailure(id, n), kind: pastFailure}, own
+		return blocker{text: name + ": " + why.Text + t.lastFailure(id, n), kind: pastFailure}, rankOwn
 	}
-	return obstacle{text: name + ": " + why.Text}, own
+	return blocker{text: name + ": " + why.Text}, rankOwn
 }
 
 // restricted describes an exclusive location. If a template has written it, the text names the service instead.
-func (t *teller) restricted(id status.ResID, n status.NodeID) string {
+func (t *reporter) restricted(id status.ResID, n status.NodeID) string {
 	s := t.result.Status
 	switch v, _ := t.services().Of(s.Resources[id].BaseID); {
 	case v.Site == catalog.Site{}:
@@ -151,13 +151,13 @@ func (t *teller) restricted(id status.ResID, n status.NodeID) string {
 }
 
 // isSiteGroup says whether a template has made a group.
-func (t *teller) isSiteGroup(id string) bool {
+func (t *reporter) isSiteGroup(id string) bool {
 	v, _ := t.services().Of(id)
 	return v.Site != catalog.Site{} && v.Site.Group() == id
 }
 
 // services reads the services when they are first needed.
-func (t *teller) services() catalog.Index {
+func (t *reporter) services() catalog.Index {
 	if t.index == nil {
 		t.index = new(catalog.NewIndex(t.result.Status))
 	}
@@ -165,7 +165,7 @@ func (t *teller) services() catalog.Index {
 }
 
 // describeFailCount describes how a resource's failures keep it off a node.
-func (t *teller) exhausted(id status.ResID, n status.NodeID, why placement.Reason) string {
+func (t *reporter) describeFailCount(id status.ResID, n status.NodeID, why placement.Reason) string {
 	last := t.lastFailure(id, n)
 	if why.Kind == placement.FailedOnce && last == "" { // another member of a cloned group
 		return why.Text
@@ -177,7 +177,7 @@ func (t *teller) exhausted(id status.ResID, n status.NodeID, why placement.Reaso
 }
 
 // describeBan describes how a location constraint keeps a resource off a node.
-func (t *teller) forbidden(name, location string) string {
+func (t *reporter) describeBan(name, location string) string {
 	for _, c := range t.result.Status.Config.Constraints {
 		l, ok := c.(*model.Location)
 		switch {
@@ -193,7 +193,7 @@ func (t *teller) forbidden(name, location string) string {
 
 // findColocation finds the colocation with the ID source, and the resource at its other end. A constraint with sets
 // expands to many; of negative ones, it prefers the one whose other resource is on node n.
-func (t *teller) bond(id status.ResID, n status.NodeID, source string) (found *placement.Bond, other status.ResID) {
+func (t *reporter) findColocation(id status.ResID, n status.NodeID, source string) (found *placement.Bond, other status.ResID) {
 	s := t.result.Status
 	up := []status.ResID{id}
 	for p := s.Resources[id].Parent; p != status.NoRes; p = s.Resources[p].Parent {
@@ -221,9 +221,9 @@ func (t *teller) bond(id status.ResID, n status.NodeID, source string) (found *p
 }
 
 // followColocation returns the blocker of the resource at the other end of a colocation, and its rank.
-func (t *teller) follow(id status.ResID, n status.NodeID, b *placement.Bond, other status.ResID) (obstacle, int) {
+func (t *reporter) followColocation(id status.ResID, n status.NodeID, b *placement.Bond, other status.ResID) (blocker, int) {
 	if t.result.Status.IsDisabled(id) || t.name(id) == t.name(other) { // reported elsewhere, or another instance's cause
-		return obstacle{}, nothing
+		return blocker{}, rankNone
 	}
 	tie := "colocation " + b.ID
 	if group, isMirror := strings.CutSuffix(b.ID, "-on-disk"); isMirror && t.isSiteGroup(group) {
@@ -236,25 +236,25 @@ func (t *teller) follow(id status.ResID, n status.NodeID, b *placement.Bond, oth
 		}
 	}
 	if b.Score < 0 {
-		return obstacle{text: fmt.Sprintf("%s keeps %s apart from %s", tie, t.name(id), t.name(other))}, own
+		return blocker{text: fmt.Sprintf("%s keeps %s apart from %s", tie, t.name(id), t.name(other))}, rankOwn
 	}
-	for _, part := range t.parts(other, b.Implied) {
-		if o, ok := t.obstacle(part, n); ok {
+	for _, part := range t.relevantPrimitives(other, b.Implied) {
+		if o, ok := t.findBlocker(part, n); ok {
 			if len(o.ties) == 0 || o.ties[0] != tie {
 				o.ties = append([]string{tie}, o.ties...)
 			}
-			return o, tied
+			return o, rankTied
 		}
 	}
-	text, known := t.elsewhere(other, n, b.PrimaryRole)
+	text, known := t.describeElsewhere(other, n, b.PrimaryRole)
 	if b.Implied && !known {
-		return obstacle{}, nothing
+		return blocker{}, rankNone
 	}
-	return obstacle{text: text, of: other, ties: []string{tie}, promoted: b.PrimaryRole == status.RolePromoted}, tied
+	return blocker{text: text, of: other, ties: []string{tie}, promoted: b.PrimaryRole == status.RolePromoted}, rankTied
 }
 
 // describeElsewhere says where a resource goes instead of node n. known is false if it runs nowhere for no known reason.
-func (t *teller) elsewhere(id status.ResID, n status.NodeID, role status.Role) (text string, known bool) {
+func (t *reporter) describeElsewhere(id status.ResID, n status.NodeID, role status.Role) (text string, known bool) {
 	s := t.result.Status
 	var at []string
 	for _, p := range primitives(s, []status.ResID{id}) {
@@ -278,7 +278,7 @@ func (t *teller) elsewhere(id status.ResID, n status.NodeID, role status.Role) (
 }
 
 // relevantPrimitives returns the primitives of a resource, or with inGroup those of its whole group.
-func (t *teller) parts(id status.ResID, inGroup bool) []status.ResID {
+func (t *reporter) relevantPrimitives(id status.ResID, inGroup bool) []status.ResID {
 	s := t.result.Status
 	if up := s.Resources[id].Parent; inGroup && up != status.NoRes {
 		id = up
@@ -287,7 +287,7 @@ func (t *teller) parts(id status.ResID, inGroup bool) []status.ResID {
 }
 
 // blockersByNode returns sentences on what keeps a resource off each node, optionally only for some kinds of blockers.
-func (t *teller) everywhere(id status.ResID, only ...obstacleKind) []string {
+func (t *reporter) blockersByNode(id status.ResID, only ...blockerKind) []string {
 	s := t.result.Status
 	var all remarks
 	for _, n := range s.NodesByName {
@@ -295,29 +295,29 @@ func (t *teller) everywhere(id status.ResID, only ...obstacleKind) []string {
 		if node.Kind == status.Ping {
 			continue
 		}
-		if o, ok := t.obstacle(id, n); ok && (only == nil || slices.Contains(only, o.kind)) {
-			all.add(node.Name, t.told(id, o))
+		if o, ok := t.findBlocker(id, n); ok && (only == nil || slices.Contains(only, o.kind)) {
+			all.add(node.Name, t.describeBlocker(id, o))
 		}
 	}
 	return all.sentences()
 }
 
 // describeBlocker returns a blocker's text, and adds the ties unless the resource with the cause is part of the subject.
-func (t *teller) told(id status.ResID, o obstacle) string {
+func (t *reporter) describeBlocker(id status.ResID, o blocker) string {
 	if len(o.ties) == 0 || slices.Contains(t.subject, o.of) {
 		return o.text
 	}
-	name := t.name(t.unit(id))
+	name := t.name(t.displayUnit(id))
 	ties := slices.DeleteFunc(slices.Clone(o.ties), func(tie string) bool { return tie == "group "+name })
-	partner := t.name(o.of)
+	other := t.name(o.of)
 	if o.promoted {
-		partner = "the promoted instance of " + partner
+		other = "the promoted instance of " + other
 	}
-	return fmt.Sprintf("%s, and %s must run with %s (%s)", o.text, name, partner, strings.Join(ties, ", "))
+	return fmt.Sprintf("%s, and %s must run with %s (%s)", o.text, name, other, strings.Join(ties, ", "))
 }
 
 // displayUnit returns a resource's group if the whole group is part of the subject, and otherwise the resource.
-func (t *teller) unit(id status.ResID) status.ResID {
+func (t *reporter) displayUnit(id status.ResID) status.ResID {
 	s := t.result.Status
 	up := s.Resources[id].Parent
 	if up == status.NoRes || s.Resources[up].Kind != model.Group {
@@ -356,7 +356,7 @@ func (r remarks) sentences() (out []string) {
 }
 
 // name returns a resource's name for display. The instances of an anonymous clone have no number in it.
-func (t *teller) name(id status.ResID) string {
+func (t *reporter) name(id status.ResID) string {
 	r := &t.result.Status.Resources[id]
 	if r.Instance != "" && !r.Unique {
 		return r.BaseID
@@ -365,7 +365,7 @@ func (t *teller) name(id status.ResID) string {
 }
 
 // lastFailure describes a resource's last failure on a node, such as ": monitor timed out", or returns "".
-func (t *teller) lastFailure(id status.ResID, n status.NodeID) string {
+func (t *reporter) lastFailure(id status.ResID, n status.NodeID) string {
 	s := t.result.Status
 	r := &s.Resources[id]
 	for _, f := range slices.Backward(s.Failures) {
@@ -389,7 +389,7 @@ func (t *teller) lastFailure(id status.ResID, n status.NodeID) string {
 
 // lacking returns a utilization attribute of which a resource needs more than a node has free. name is "" if the
 // resource alone would fit.
-func (t *teller) lacking(id status.ResID, n status.NodeID) (name string, need, free int) {
+func (t *reporter) lacking(id status.ResID, n status.NodeID) (name string, need, free int) {
 	left := map[string]int{}
 	for _, c := range t.result.Placement.Capacities {
 		if c.What == "Remaining" && c.Node == n {
@@ -407,7 +407,7 @@ func (t *teller) lacking(id status.ResID, n status.NodeID) (name string, need, f
 	return "", 0, 0
 }
 
-func (t *teller) room(id status.ResID, n status.NodeID) string {
+func (t *reporter) describeCapacity(id status.ResID, n status.NodeID) string {
 	if name, need, free := t.lacking(id, n); name != "" {
 		return fmt.Sprintf("%s needs %s=%d, but the node has only %d free", t.name(id), name, need, free)
 	}

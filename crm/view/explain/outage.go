@@ -11,17 +11,17 @@ import (
 // This file traces a resource that does not run back to the resource with the root cause, for crm/view/health.
 
 // Outages answers questions about the resources that one scheduling run leaves without a node or without a promotion.
-type Outages struct{ t *teller }
+type Outages struct{ t *reporter }
 
 // NewOutages places all resources once more, and takes notes.
-func NewOutages(result *scheduler.Result) Outages { return Outages{newTeller(result, nil)} }
+func NewOutages(result *scheduler.Result) Outages { return Outages{newReporter(result, nil)} }
 
 // First returns the resource because of which a primitive is not going to run: the primitive itself, another one, or a
 // promotable clone.
 func (o Outages) First(id status.ResID) status.ResID {
 	for seen := []status.ResID{}; !slices.Contains(seen, id); {
 		seen = append(seen, id)
-		if next := o.t.needs(id); next != status.NoRes {
+		if next := o.t.missingDependency(id); next != status.NoRes {
 			id = next
 		}
 	}
@@ -29,20 +29,20 @@ func (o Outages) First(id status.ResID) status.ResID {
 }
 
 // missingDependency returns a resource that this one needs and that will not run, or NoRes if the cause is its own.
-func (t *teller) needs(id status.ResID) status.ResID {
+func (t *reporter) missingDependency(id status.ResID) status.ResID {
 	s := t.result.Status
 	if len(s.Resources[id].Children) > 0 || t.restraints(id) != nil {
 		return status.NoRes
 	}
 	if c, planned := t.change(id); planned && c.Blocked {
-		if text, first := t.way(c, waiting); text != "" {
+		if text, first := t.causePath(c, waiting); text != "" {
 			return first
 		}
-		_, first := t.behind(c)
+		_, first := t.stoppedDependency(c)
 		return first
 	}
 	for n := range s.Nodes {
-		o, ok := t.obstacle(id, status.NodeID(n))
+		o, ok := t.findBlocker(id, status.NodeID(n))
 		if ok && o.of != id && !slices.ContainsFunc(primitives(s, []status.ResID{o.of}), t.serves) {
 			return o.of
 		}
@@ -51,7 +51,7 @@ func (t *teller) needs(id status.ResID) status.ResID {
 }
 
 // serves says whether a primitive is going to run, in a promotable clone as the promoted instance.
-func (t *teller) serves(id status.ResID) bool {
+func (t *reporter) serves(id status.ResID) bool {
 	s := t.result.Status
 	r := &s.Resources[id]
 	promoted := t.result.Placement.Role[id] == status.RolePromoted && (!r.Blocked || r.Role == status.RolePromoted)
@@ -61,8 +61,8 @@ func (t *teller) serves(id status.ResID) bool {
 // Causes says why a primitive runs nowhere, and which of these causes are failures. A cause that holds for some nodes begins with their names.
 func (o Outages) Causes(id status.ResID) (all, failures []string) {
 	o.t.subject = []status.ResID{id}
-	_, all = o.t.fate(id)
-	return all, o.t.everywhere(id, pastFailure)
+	_, all = o.t.outcome(id)
+	return all, o.t.blockersByNode(id, pastFailure)
 }
 
 // Awaits returns the nodes that could run a primitive if only they were online.
@@ -96,4 +96,6 @@ func (o Outages) InStandby(id status.ResID) (nodes []string) {
 func (o Outages) Unpromoted(clone status.ResID) []string { return o.t.unpromoted(clone) }
 
 // LacksTicket says whether a primitive is kept from running by a ticket, which means that another site is to run it.
-func (o Outages) LacksTicket(id status.ResID) bool { return o.t.everywhere(id, missingTicket) != nil }
+func (o Outages) LacksTicket(id status.ResID) bool {
+	return o.t.blockersByNode(id, missingTicket) != nil
+}

@@ -18,7 +18,7 @@ import (
 const settleRounds = 6
 
 // goal is a placement to reach: all parts of the resource on node, or anywhere if node is "".
-type aim struct {
+type goal struct {
 	parts    []part
 	node     string
 	promoted bool // one instance must be promoted
@@ -45,30 +45,30 @@ func partOf(s *status.Status, id status.ResID) part {
 // search fills in the suggestions of an answer.
 func search(q Question, result *scheduler.Result, subject []status.ResID, a *Answer) {
 	tries := cmp.Or(q.Tries, DefaultTries)
-	for _, goal := range aims(q, result, subject) {
+	for _, g := range goals(q, result, subject) {
 		found := false
-		for _, e := range candidates(q, result, subject, goal.node) {
+		for _, e := range candidates(q, result, subject, g.node) {
 			if tries--; tries < 0 {
 				a.Incomplete = true
 				break
 			}
-			if node, ok := goal.reachedBy(e.make(q.Root), q); ok {
-				a.Suggestions = append(a.Suggestions, Suggestion{Node: node, Promoted: goal.promoted, Command: e.command, Text: e.text, apply: e})
+			if node, ok := g.reachedBy(e.apply(q.Root), q); ok {
+				a.Suggestions = append(a.Suggestions, Suggestion{Node: node, Promoted: g.promoted, Command: e.command, Text: e.text, edit: e})
 				found = true
 				break
 			}
 		}
-		if !found && !goal.promoted {
-			a.Unsolved = append(a.Unsolved, goal.node)
+		if !found && !g.promoted {
+			a.Unsolved = append(a.Unsolved, g.node)
 		}
 	}
 }
 
 // goals returns what to search for. A resource that will not run should start anywhere, and a clone without a promoted
 // instance should get one. Otherwise, there is one goal for each other node, or for the node in the question.
-func aims(q Question, result *scheduler.Result, subject []status.ResID) []aim {
+func goals(q Question, result *scheduler.Result, subject []status.ResID) []goal {
 	s := result.Status
-	g := aim{}
+	g := goal{}
 	for _, id := range primitives(s, subject) {
 		p := partOf(s, id)
 		if !s.Resources[id].Orphan && !slices.ContainsFunc(g.parts, func(q part) bool { return slices.Equal(p, q) }) {
@@ -79,16 +79,16 @@ func aims(q Question, result *scheduler.Result, subject []status.ResID) []aim {
 		return nil
 	}
 	if q.Node == "" && g.placed(result) == "" {
-		return []aim{g}
+		return []goal{g}
 	}
 	if top := s.Top(subject[0]); s.Resources[top].Promotable {
 		up := g
 		up.promoted = true
 		if up.placed(result) == "" {
-			return []aim{up}
+			return []goal{up}
 		}
 	}
-	var out []aim
+	var out []goal
 	for _, n := range s.NodesByName {
 		node := &s.Nodes[n]
 		if q.Node != "" && node.Name != q.Node || q.Node == "" && node.BundleOnly || node.Kind == status.Ping {
@@ -102,7 +102,7 @@ func aims(q Question, result *scheduler.Result, subject []status.ResID) []aim {
 }
 
 // placed returns the first node, by name, on which a plan meets the goal, or "".
-func (g aim) placed(r *scheduler.Result) string {
+func (g goal) placed(r *scheduler.Result) string {
 	goes := r.Goes()
 	return g.onNode(r.Status, func(rsc *status.Resource, n status.NodeID) bool {
 		return goes[rsc.Index] == n && !rsc.Blocked && (!g.promoted || r.Placement.Role[rsc.Index] == status.RolePromoted)
@@ -110,7 +110,7 @@ func (g aim) placed(r *scheduler.Result) string {
 }
 
 // active is like placed, but checks where the parts are running now.
-func (g aim) active(s *status.Status) string {
+func (g goal) active(s *status.Status) string {
 	return g.onNode(s, func(rsc *status.Resource, n status.NodeID) bool {
 		return rsc.ActiveOn(n) && rsc.Role > status.RoleStopped && !rsc.Failed && (!g.promoted || rsc.Role == status.RolePromoted)
 	})
@@ -118,7 +118,7 @@ func (g aim) active(s *status.Status) string {
 
 // onNode returns g.node if every part has an instance there for which is returns true, and otherwise "". Without
 // g.node, every part may be on any node, and the result is the node of the first part.
-func (g aim) onNode(s *status.Status, is func(*status.Resource, status.NodeID) bool) string {
+func (g goal) onNode(s *status.Status, is func(*status.Resource, status.NodeID) bool) string {
 	here := func(p part, n status.NodeID) bool {
 		for i := range s.Resources {
 			if r := &s.Resources[i]; r.Kind == model.Primitive && slices.Contains(p, r.BaseID) && is(r, n) {
@@ -148,7 +148,7 @@ func (g aim) onNode(s *status.Status, is func(*status.Resource, status.NodeID) b
 }
 
 // reachedBy reports whether an edited CIB meets the goal, both in its first plan and once idle, and on which node.
-func (g aim) reachedBy(root *cib.Element, q Question) (node string, ok bool) {
+func (g goal) reachedBy(root *cib.Element, q Question) (node string, ok bool) {
 	if root == q.Root {
 		return "", false
 	}

@@ -16,7 +16,7 @@ const width = 80
 func (a Answer) String() string {
 	var b strings.Builder
 	for _, wait := range a.Waits {
-		write(&b, "", wait)
+		writeWrapped(&b, "", wait)
 	}
 	for _, p := range a.Problems {
 		if p.Command == "crm explain "+a.Resource { // the reader has just run that
@@ -30,19 +30,19 @@ func (a Answer) String() string {
 	if len(a.Findings) == 0 {
 		a.accounts(&b)
 		for _, s := range a.Blocking {
-			write(&b, "", s)
+			writeWrapped(&b, "", s)
 		}
 		a.remedies(&b)
 		return b.String()
 	}
 	for _, f := range a.Findings {
-		write(&b, "", f.title())
+		writeWrapped(&b, "", f.title())
 		for _, cause := range f.Causes {
-			write(&b, "  ", cause)
+			writeWrapped(&b, "  ", cause)
 		}
 	}
 	a.remedies(&b)
-	write(&b, "", "In detail:")
+	writeWrapped(&b, "", "In detail:")
 	a.accounts(&b)
 	return b.String()
 }
@@ -70,7 +70,7 @@ func (a Answer) remedies(b *strings.Builder) {
 		if f.Command == "" {
 			continue
 		}
-		write(b, "", "If the cluster keeps waiting for "+f.Node+", make sure that the node is powered off, and only then confirm the fencing:")
+		writeWrapped(b, "", "If the cluster keeps waiting for "+f.Node+", make sure that the node is powered off, and only then confirm the fencing:")
 		fmt.Fprintf(b, "    %s\n", display.OneLine(f.Command))
 	}
 	for _, s := range a.Suggestions {
@@ -78,19 +78,19 @@ func (a Answer) remedies(b *strings.Builder) {
 		if s.Promoted {
 			aim = "To promote " + a.Resource
 		}
-		write(b, "", aim+" on "+s.Node+", "+s.Text+":")
+		writeWrapped(b, "", aim+" on "+s.Node+", "+s.Text+":")
 		fmt.Fprintf(b, "    %s\n", display.OneLine(s.Command))
 	}
 	for _, n := range a.Unsolved {
 		switch {
 		case n == "" && a.Incomplete:
-			write(b, "", "None of the simulated changes would start "+a.Resource+", but not every possible change was simulated.")
+			writeWrapped(b, "", "None of the simulated changes would start "+a.Resource+", but not every possible change was simulated.")
 		case n == "":
-			write(b, "", "No single change would start "+a.Resource+".")
+			writeWrapped(b, "", "No single change would start "+a.Resource+".")
 		case a.Incomplete:
-			write(b, "", "None of the simulated changes would move "+a.Resource+" to "+n+", but not every possible change was simulated.")
+			writeWrapped(b, "", "None of the simulated changes would move "+a.Resource+" to "+n+", but not every possible change was simulated.")
 		default:
-			write(b, "", "No single change would move "+a.Resource+" to "+n+".")
+			writeWrapped(b, "", "No single change would move "+a.Resource+" to "+n+".")
 		}
 	}
 }
@@ -98,15 +98,15 @@ func (a Answer) remedies(b *strings.Builder) {
 // String is the account of one primitive, over several lines.
 func (a Account) String() string {
 	var b strings.Builder
-	write(&b, "", a.Resource+": "+strings.Join(a.Now, ", "))
+	writeWrapped(&b, "", a.Resource+": "+strings.Join(a.Now, ", "))
 	for _, p := range a.Planned {
-		write(&b, "  ", "planned: "+p)
+		writeWrapped(&b, "  ", "planned: "+p)
 	}
 	if a.Node != "" || len(a.Nodes) == 0 { // else the nodes say why
-		write(&b, "  ", "why: "+a.Why)
+		writeWrapped(&b, "  ", "why: "+a.Why)
 	}
 	if a.RoleWhy != "" {
-		write(&b, "  ", "role: "+a.RoleWhy)
+		writeWrapped(&b, "  ", "role: "+a.RoleWhy)
 	}
 	for _, n := range a.Nodes {
 		mark := "  "
@@ -117,10 +117,10 @@ func (a Account) String() string {
 		if n.Score != "" && !strings.Contains(strings.TrimPrefix(verdict, a.Resource+" "), n.Score) { // a name may have digits
 			verdict += " (score " + n.Score + ")"
 		}
-		write(&b, "  "+mark, n.Node+": "+verdict)
+		writeWrapped(&b, "  "+mark, n.Node+": "+verdict)
 		for _, r := range n.Reasons {
 			if !strings.Contains(n.Verdict, r.Text) {
-				write(&b, "      ", r.Text)
+				writeWrapped(&b, "      ", r.Text)
 			}
 		}
 	}
@@ -128,7 +128,7 @@ func (a Account) String() string {
 }
 
 // writeWrapped writes a text wrapped at width, with a hanging indent.
-func write(b *strings.Builder, indent, text string) {
+func writeWrapped(b *strings.Builder, indent, text string) {
 	line := indent
 	text = display.OneLine(text)
 	for i, word := range strings.Fields(text) {

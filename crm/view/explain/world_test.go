@@ -38,7 +38,7 @@ func cluster(t *testing.T, nodes []string, text string) *cib.Element {
 	}
 	root := cib.Empty().Root().With("have-quorum", "1")
 	root = configured(t, root, "property stonith-enabled=false\n"+all.String()+text)
-	return in(root, []string{"status"}, func(e *cib.Element) *cib.Element { return e.WithChildren(states...) })
+	return editAt(root, []string{"status"}, func(e *cib.Element) *cib.Element { return e.WithChildren(states...) })
 }
 
 // settled carries plans out until the cluster is at rest.

@@ -19,11 +19,11 @@ import (
 )
 
 // namePattern matches the account names that are safe in access lists. It is compiled on use, to keep every tool's start fast.
-const shape = `^[A-Za-z0-9_][A-Za-z0-9._@-]{0,63}$`
+const namePattern = `^[A-Za-z0-9_][A-Za-z0-9._@-]{0,63}$`
 
 // Check refuses a name that cannot be an account's.
 func Check(name string) error {
-	if ok, err := regexp.MatchString(shape, name); err != nil || !ok {
+	if ok, err := regexp.MatchString(namePattern, name); err != nil || !ok {
 		return exit.Errorf(exit.Usage, "%q is not a valid account name: use up to 64 letters, digits and . _ @ -", name)
 	}
 	return nil
@@ -35,52 +35,52 @@ func Key(name string) secret.Key { return secret.Key{Resource: secret.Accounts, 
 // These are the limits of a password: the minimum in characters, the maximum in bytes. Twelve characters are enough,
 // because the console limits the rate of guesses.
 const (
-	shortest = 12
-	longest  = 1024
+	minPasswordLen = 12
+	maxPasswordLen = 1024
 )
 
 // Cost of a hash with Argon2id: some 50 ms and 24 MiB, which an attacker with the vault pays for
 // each guess, and the console for each sign-in.
 const (
-	passes  = 3
-	kibi    = 24 << 10
-	threads = 1
-	saltLen = 16
-	hashLen = 32
+	passes    = 3
+	memoryKiB = 24 << 10
+	threads   = 1
+	saltLen   = 16
+	hashLen   = 32
 )
 
 // hashPrefix is the start of a hash in PHC format, before the salt.
-var form = fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=%d$", argon2.Version, kibi, passes, threads)
+var hashPrefix = fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=%d$", argon2.Version, memoryKiB, passes, threads)
 
 var encoding = base64.RawStdEncoding
 
 // Hash checks a password's length, and returns its salted Argon2id hash.
 func Hash(password []byte) (cluster.Secret, error) {
-	if utf8.RuneCount(password) < shortest || len(password) > longest {
-		return nil, exit.Errorf(exit.Usage, "a password must have at least %d characters, and at most %d bytes; a passphrase of several random words is easy to remember", shortest, longest)
+	if utf8.RuneCount(password) < minPasswordLen || len(password) > maxPasswordLen {
+		return nil, exit.Errorf(exit.Usage, "a password must have at least %d characters, and at most %d bytes; a passphrase of several random words is easy to remember", minPasswordLen, maxPasswordLen)
 	}
 	salt := make([]byte, saltLen)
 	rand.Read(salt) // never fails
-	return cluster.Secret(form + encoding.EncodeToString(salt) + "$" + encoding.EncodeToString(sum(password, salt))), nil
+	return cluster.Secret(hashPrefix + encoding.EncodeToString(salt) + "$" + encoding.EncodeToString(sum(password, salt))), nil
 }
 
 func sum(password, salt []byte) []byte {
-	return argon2.IDKey(password, salt, passes, kibi, threads, hashLen)
+	return argon2.IDKey(password, salt, passes, memoryKiB, threads, hashLen)
 }
 
 // Matches reports whether a password matches a hash. It takes as long for a missing or invalid hash, so that the time
 // does not reveal which accounts exist.
 func Matches(hash cluster.Secret, password []byte) bool {
 	salt, want := make([]byte, saltLen), make([]byte, hashLen)
-	known := len(hash) == len(form)+encoding.EncodedLen(saltLen)+1+encoding.EncodedLen(hashLen) && string(hash[:len(form)]) == form
+	known := len(hash) == len(hashPrefix)+encoding.EncodedLen(saltLen)+1+encoding.EncodedLen(hashLen) && string(hash[:len(hashPrefix)]) == hashPrefix
 	if known {
-		rest := hash[len(form):]
+		rest := hash[len(hashPrefix):]
 		cut := encoding.EncodedLen(saltLen)
 		_, err1 := encoding.Decode(salt, rest[:cut])
 		_, err2 := encoding.Decode(want, rest[cut+1:])
 		known = err1 == nil && err2 == nil
 	}
-	if len(password) > longest {
+	if len(password) > maxPasswordLen {
 		password, known = nil, false
 	}
 	return subtle.ConstantTimeCompare(sum(password, salt), want) == 1 && known

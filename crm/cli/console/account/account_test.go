@@ -25,7 +25,7 @@ func TestPasswords(t *testing.T) {
 			t.Errorf("%q lets somebody in", broken)
 		}
 	}
-	for _, p := range []string{"", "eleven char", "одиннадцать", strings.Repeat("x", longest+1)} {
+	for _, p := range []string{"", "eleven char", "одиннадцать", strings.Repeat("x", maxPasswordLen+1)} {
 		if _, err := Hash([]byte(p)); err == nil {
 			t.Errorf("a password of %d characters is taken", len(p))
 		}
