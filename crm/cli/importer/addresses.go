@@ -8,8 +8,7 @@ import (
 	"strings"
 )
 
-// ports are the services that director configurations name instead of numbers
-// (/etc/services says the same everywhere).
+// ports maps the service names that director configurations use to their numbers, as /etc/services has them.
 var ports = map[string]uint16{
 	"ftp": 21, "ssh": 22, "telnet": 23, "smtp": 25, "domain": 53, "dns": 53, "tftp": 69, "http": 80, "www": 80, "pop3": 110, "nntp": 119, "ntp": 123,
 	"imap2": 143, "imap": 143, "snmp": 161, "ldap": 389, "https": 443, "submissions": 465, "submission": 587, "ldaps": 636, "ftps": 990,
@@ -29,7 +28,7 @@ func Port(s string) (uint16, error) {
 	return uint16(n), nil
 }
 
-// Names finds the address of a host's name, as the old program did when it started.
+// Resolver looks up a host name, as the old program did when it started.
 type Names func(host string) (netip.Addr, error)
 
 // addr reads an address, in brackets or not, or a name.

@@ -7,9 +7,8 @@ import (
 	"systole/agents/check"
 )
 
-// Check is the line of a health check: its kind, then its options. An option that
-// the checks do not know in this form is left out and reported, the check goes only if
-// nothing less helps.
+// Check validates a health check (its kind, then its options), and returns it as a "check" statement of the director. Invalid
+// options are dropped and reported one by one. If that does not help, it reports the whole check and returns false.
 func (r *Report) Check(words Statement) (Statement, bool) {
 	for {
 		spec, err := check.Parse(words.String())

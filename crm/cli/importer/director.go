@@ -8,41 +8,43 @@ import (
 	"strings"
 )
 
-// Director is the IPVS director of the new configuration, as the text that
-// ocf:systole:ipvs reads from its parameter services.
+// This file models the configuration language of the agent ocf:systole:ipvs, such as "virtual tcp 192.0.2.1:80; real
+// 10.0.0.1:80; check http". Each word carries its source line, so that the report can say what became of that line.
+
+// Director is an imported IPVS director: the contents of the agent's parameter "services", and its connection sync.
 type Director struct {
 	Timeouts Statement // nil: none
 	Services []Service
 	Sync     Sync
 }
 
-// Sync is how directors keep each other's connection tables warm.
+// Sync configures the IPVS connection sync daemons.
 type Sync struct {
 	At        Place
 	Interface string // "": no sync daemons
-	// Elsewhere is the device by node, where directors name it differently.
+	// NodeInterfaces has the interface by node, if the directors name it differently.
 	Elsewhere map[string]string
 	ID        int
 	Group     netip.Addr
 	MaxLen    int
 }
 
-// Service is a virtual service, as statements of the director's text: virtual first.
+// Service is a virtual service. Its first statement is "virtual", and the others are its servers and checks.
 type Service struct {
 	At    Place
 	Addr  netip.Addr // of clients' packets; invalid for a firewall mark
 	Lines []Statement
 }
 
-// Word is a word of the director's text with the line of the source that it is from.
+// Word is one word of a [Statement], with the source line that it comes from.
 type Word struct {
 	At   Place
 	Text string
-	// Silent is a word that counts and is not written: the default, or part of another one.
+	// Silent words are not written, but mark their source line as imported: a default, or a part of another word.
 	Silent bool
 }
 
-// Statement is a line of the director's text.
+// Statement is one line of the director's configuration.
 type Statement []Word
 
 func (s Statement) String() string {
@@ -55,8 +57,7 @@ func (s Statement) String() string {
 	return strings.Join(words, " ")
 }
 
-// With adds an option, or replaces the one of the same name: where a file says a
-// thing twice, the last one counts.
+// With adds an option, or replaces the one of the same name, because the last setting in a file wins.
 func (s Statement) With(w Word) Statement {
 	name, _, _ := strings.Cut(w.Text, "=")
 	if i := s.Option(name); i >= 0 {
@@ -65,12 +66,12 @@ func (s Statement) With(w Word) Statement {
 	return append(s, w)
 }
 
-// Option is where an option stands, -1 if it does not.
+// Option returns the index of the option with this name, or -1.
 func (s Statement) Option(name string) int {
 	return slices.IndexFunc(s, func(w Word) bool { n, _, _ := strings.Cut(w.Text, "="); return n == name })
 }
 
-// Option writes NAME=VALUE for the director's text.
+// Option formats NAME=VALUE for a [Statement], with quotes if necessary.
 func Option(name, value string) string {
 	if value != "" && !strings.ContainsAny(value, " \t\"'\\;#") {
 		return name + "=" + value
@@ -87,10 +88,8 @@ func (s Service) Name() string {
 	return strings.Join(w[1:min(3, len(w))], " ")
 }
 
-// Define adds the director to a configuration, and reports its lines as taken over.
-// Without connection synchronisation it is a primitive, to be a member of a group. With it the
-// standby takes part too: then it is a promotable clone, of which the returned
-// id is that of a clone that others follow ([Config.Follow]).
+// Define adds the director to a configuration, and reports its source lines as imported. Without connection sync, it returns a
+// primitive to put into a group. With sync, the standby must run it too, so it returns a promotable clone, for [Config.Follow].
 func (d Director) Define(c *Config, r *Report, id string) (member string, promotable bool) {
 	var lines []string
 	add := func(s Statement) {
@@ -129,7 +128,7 @@ func (d Director) Define(c *Config, r *Report, id string) (member string, promot
 	return c.Define(Object{Kind: "clone", ID: prim + "s", Words: []string{prim, "meta", "promotable=true", "promoted-max=1", "clone-max=2", "interleave=true"}}), true
 }
 
-// PerNode are the words of a primitive that give a parameter the value of the node it runs on.
+// PerNode returns the "params rule" clauses that give a parameter a different value on each node.
 func PerNode(name string, values map[string]string) []string {
 	var words []string
 	for _, node := range slices.Sorted(maps.Keys(values)) {
@@ -138,14 +137,13 @@ func PerNode(name string, values map[string]string) []string {
 	return words
 }
 
-// Follow puts a resource where a promotable clone is promoted, after that.
+// Follow colocates a resource with the promoted instance of a clone, and starts it after the promotion.
 func (c *Config) Follow(rsc, clone string) {
 	c.Define(Object{Kind: "colocation", ID: rsc + "-with-" + clone, Words: []string{"inf:", rsc, clone + ":Promoted"}})
 	c.Define(Object{Kind: "order", ID: clone + "-before-" + rsc, Words: []string{"Mandatory:", clone + ":promote", rsc + ":start"}})
 }
 
-// longValue is a value of several lines, joined by semicolons; each stands on a
-// line of its own, which crm configure reads as one blank.
+// longValue formats a parameter whose statements are joined by semicolons, each on its own continuation line.
 func longValue(name string, lines []string) string {
 	quoted := make([]string, len(lines))
 	for i, l := range lines {

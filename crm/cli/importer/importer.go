@@ -1,11 +1,8 @@
-// Package importer turns the configuration of other programs into the text of
-// crm configure: keepalived, ldirectord, ipvsadm, Piranha, Heartbeat and Pacemaker, each
-// in a package below.
+// Package importer has what the importers of "crm import" share. Each package below it translates the files of one
+// program (keepalived, ldirectord, ipvsadm, Piranha, Heartbeat, Pacemaker) into crm configure syntax.
 //
-// An importer is a function of texts. It opens nothing and knows no machine: the
-// shell reads the files and tells what they may include. Its result is a
-// configuration and a [Report], which names every line of the source and says
-// what became of it. A file that is broken in its syntax is still reported line by line.
+// An importer is a pure function: the shell reads the files, and supplies included ones through an [Opener]. The result
+// is a [Config], and a [Report] that says for every source line what became of it, even after a syntax error.
 package importer
 
 import (
@@ -20,11 +17,11 @@ type File struct {
 	Text string
 	// Guessed is a file that an [Opener] found only by the end of its path.
 	Guessed bool
-	// NotExecutable is a file of which an [Opener] knows that nobody may run it.
+	// NotExecutable is true if the [Opener] knows that the file has no execute permission.
 	NotExecutable bool
 }
 
-// Opener gives the files that a line of the file from names; the name may be a pattern.
+// Opener returns the files that name, which may be a glob pattern, refers to from within the file called from.
 type Opener func(from, name string) ([]File, error)
 
 // Lines are the file's lines without their ends.
@@ -42,20 +39,19 @@ type Result struct {
 	Report *Report
 	// Nodes are the machines of the old site, as far as the source names them.
 	Nodes []string
-	// Err are places where the source breaks its own syntax; what could be
-	// read is still in Config.
+	// Err reports syntax errors in the source. Whatever could be read is still in Config.
 	Err error
 }
 
-// Config is a configuration: objects in the order in which they are defined.
+// Config is a configuration under construction: objects in the order in which they were defined.
 type Config struct {
 	objects  []Object
 	index    map[string]int // of objects, by id
-	numbers  map[string]int // the last one that an id has got after it
-	verbatim string
+	numbers  map[string]int // the last suffix that was used to make an ID unique
+	verbatim string         // text that precedes the objects
 }
 
-// Verbatim is a configuration that is written already, and has resources.
+// Verbatim returns a configuration that consists of finished crm text, which must define resources.
 func Verbatim(text string) Config { return Config{verbatim: text} }
 
 // Object is one statement of crm configure.
@@ -65,8 +61,7 @@ type Object struct {
 	Words []string
 }
 
-// Define adds an object. Where its id is taken it gets a number after it; the
-// id it has now is returned.
+// Define adds an object, and returns its ID, which gets a numeric suffix if it is already in use.
 func (c *Config) Define(o Object) (id string) {
 	if c.index == nil {
 		c.index, c.numbers = map[string]int{}, map[string]int{}
@@ -92,15 +87,15 @@ func (c *Config) Defined(id string) bool {
 	return ok
 }
 
-// Empty tells whether there is nothing but options.
+// Empty reports whether the configuration has nothing but properties and defaults.
 func (c *Config) Empty() bool {
 	return c.verbatim == "" && !slices.ContainsFunc(c.objects, func(o Object) bool { return !sets[o.Kind] })
 }
 
-// Objects are the objects in order.
+// Objects returns a copy of the objects, in order.
 func (c *Config) Objects() []Object { return slices.Clone(c.objects) }
 
-// sets are the kinds whose id is that of a set, which a colon ends.
+// optionSets are the kinds of objects whose ID is followed by a colon.
 var sets = map[string]bool{"property": true, "rsc_defaults": true, "op_defaults": true}
 
 // Text is the configuration as crm configure reads it (load update FILE).
@@ -129,7 +124,7 @@ func (c *Config) Script(heading string) string {
 	return heading + "\nconfigure\n" + c.Text() + "commit\n"
 }
 
-// Break is a word that ends the physical line; the statement goes on.
+// Break is a word that continues a statement on the next line.
 const Break = "\\\n       "
 
 // Set writes NAME=VALUE.
@@ -143,12 +138,12 @@ func Quote(s string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(s) + `"`
 }
 
-// quoted tells the characters that a bare word may not hold.
+// needsQuotes reports whether a character may not appear in an unquoted word.
 func quoted(r rune) bool {
 	return !(r == '-' || r == '_' || r == '.' || r == '/' || r == ':' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z')
 }
 
-// SanitizeID makes an id of a name: what an XML id may not have becomes a dash.
+// SanitizeID makes a valid XML ID of a name, by replacing other characters with dashes.
 func SanitizeID(s string) string {
 	id := strings.Map(func(r rune) rune {
 		switch {

@@ -10,29 +10,29 @@ import (
 	"systole/crm/service/alerts"
 )
 
-// Mails is what a source says of the mails that its program sends.
+// Mails holds the email settings of one source, which [Config.DefineMails] turns into an alert.
 type Mails struct {
 	To           []Word // each is one address or several
 	From, Server Word
 	Timeout      Word // in whole seconds
-	// Wanted are the switches, yes or no. Without one mails are wanted.
+	// Wanted has the source's switches for email, each "yes" or "no". Without any, email is on.
 	Wanted []Word
-	// Servers says that mails of single real servers are wanted, whatever the switches say.
+	// Servers is true if email about individual real servers is on, whatever Wanted says.
 	Servers bool
 }
 
-// mailed is an address of the alert, how it gets mails (attributes) and whether.
+// recipient is one address of the alert.
 type mailed struct {
 	Word
-	how    Statement
+	how    Statement // the server and the sender
 	wanted bool
 }
 
-// DefineMails makes one alert of the mails of all sources. Each address gets mails once, by the
-// server and from the sender of the first source that has it.
+// DefineMails merges the email settings of all sources into one alert. An address that appears several times gets each
+// email once, with the server and the sender of its first source.
 func (c *Config) DefineMails(r *Report, all []Mails) {
 	var to []mailed
-	known := map[string]int{} // where in to an address is
+	known := map[string]int{} // the index in to, by address
 	usual := int(alerts.DefaultTimeout.Seconds())
 	timeout := usual
 	for _, m := range all {
@@ -77,7 +77,7 @@ func (c *Config) DefineMails(r *Report, all []Mails) {
 	c.Define(Object{Kind: "alert", ID: "mails", Words: words})
 }
 
-// as reports the lines of a recipient by what the first one of the same address has.
+// report marks a recipient's source lines, and notes the settings that differ from the address's first occurrence.
 func (a mailed) as(r *Report, first mailed) {
 	r.Taken(a.At)
 	for _, o := range a.how {
@@ -89,7 +89,7 @@ func (a mailed) as(r *Report, first mailed) {
 	}
 }
 
-// recipients are the addresses that the cluster can mail to.
+// recipients returns the valid addresses, each with the source's settings.
 func (m Mails) recipients(r *Report) (out []mailed) {
 	for _, w := range m.To {
 		for _, address := range r.mailAddresses(w) {
@@ -105,7 +105,7 @@ func (m Mails) recipients(r *Report) (out []mailed) {
 	return out
 }
 
-// wanted tells whether one of the switches is on, or there is none.
+// wanted reports whether email is on, and marks the lines of the switches.
 func (m Mails) wanted(r *Report) bool {
 	on := m.Servers || len(m.Wanted) == 0 || slices.ContainsFunc(m.Wanted, func(w Word) bool { return w.Text == "yes" })
 	for _, w := range m.Wanted {
@@ -121,7 +121,7 @@ func (m Mails) wanted(r *Report) bool {
 	return on
 }
 
-// attributes are the server and the sender, as far as the alert takes them.
+// attributes returns the server and the sender as attributes of the alert, and reports invalid ones.
 func (m Mails) attributes(r *Report) (out Statement) {
 	for _, o := range []struct {
 		name string
@@ -143,7 +143,7 @@ func (m Mails) attributes(r *Report) (out Statement) {
 	return out
 }
 
-// mailAddresses are those of a word, which blanks and commas part. A user's name alone is one of the server's users.
+// mailAddresses splits a word at blanks and commas into valid addresses. A bare user name gets "@localhost".
 func (r *Report) mailAddresses(w Word) (out []string) {
 	all := []string{w.Text}
 	if _, err := mail.ParseAddress(w.Text); err != nil {
@@ -163,8 +163,8 @@ func (r *Report) mailAddresses(w Word) (out []string) {
 	return out
 }
 
-// refusedMail is what the cluster says against an alert with this recipient and attribute. The
-// sender is always given: the default one has the name of the machine.
+// checkAlert validates a mail alert with this recipient and attribute. It always sets a sender, because the default one
+// depends on this machine's name.
 func refusedMail(to, name, value string) error {
 	params := map[string]string{"from": "root@localhost"}
 	params[name] = value

@@ -5,25 +5,24 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/clitext"
 	"systole/crm/redact"
 	"systole/resources/plaintext"
 )
 
-// Fate is what became of a source line.
+// Outcome is what became of a source line.
 type Fate uint8
 
-// The fates, from the least to the most that a reader has to know. Where a line
-// holds several things, the greatest is the line's.
+// The outcomes are ordered by how much they matter to the user. A line that is marked several times keeps the highest.
 const (
-	// Unread is where every line begins. A line that no part of an importer
-	// named stays so, and is printed as not supported: nothing can be dropped silently.
+	// Unread is the initial outcome. It is printed as "not supported", so that no line can be dropped silently.
 	Unread Fate = iota
 	Comment
-	// Needless is a line that was understood and that nothing of the result needs.
+	// Needless is a line that was understood, but that the result does not need.
 	Needless
-	Taken
-	Changed
-	Unsupported
+	Taken       // imported with the same meaning
+	Changed     // imported, but it works differently
+	Unsupported // not imported
 )
 
 func (f Fate) String() string {
@@ -39,7 +38,7 @@ func (f Fate) String() string {
 	case Unread, Unsupported:
 		return "not supported"
 	}
-	return fmt.Sprintf("fate %d", f)
+	return fmt.Sprintf("outcome %d", f)
 }
 
 // Place is a line of a source file, counted from 1; 0 is the whole file.
@@ -63,9 +62,9 @@ type Line struct {
 	Notes []string // how it was changed, or why it has no counterpart
 }
 
-// Report tells for every line of the source what became of it.
+// Report records the outcome of every source line. Importers mark the lines as they go, and call [Report.Finish].
 type Report struct {
-	Names Names // nil knows none
+	Names Names // nil resolves no names
 	// Unfinished are the fence devices that lack a parameter.
 	Unfinished []string
 
@@ -74,10 +73,8 @@ type Report struct {
 	secrets []string
 }
 
-// Add puts all lines of a file into the report, as yet unread. Blank lines are
-// comments. A file that is there already is not added again. It returns the file
-// as it is to be read: comments, which begin with one of the marks, in any encoding, and
-// without lines that nobody can have meant (see [plaintext]).
+// Add adds the lines of a file to the report as unread, unless the file is already there. marks are the characters that
+// begin a comment. It returns the text to parse: decoded, and with garbled lines blanked (see [plaintext]).
 func (r *Report) Add(f File, marks string) File {
 	if r.index == nil {
 		r.index = map[Place]int{}
@@ -108,8 +105,7 @@ func (r *Report) Add(f File, marks string) File {
 	return File{Name: f.Name, Text: strings.Join(lines, "\n")}
 }
 
-// Uncommented is a line up to a character that begins a comment. One between
-// quotation marks does not; one without an end, or after a letter, is an apostrophe.
+// Uncommented returns a line up to the first of marks that is not quoted. A ' after a letter, or an unclosed quote, is text.
 func Uncommented(s, marks string) string {
 	for i := 0; i < len(s); i++ {
 		switch {
@@ -128,7 +124,7 @@ func Uncommented(s, marks string) string {
 
 func letter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }
 
-// quotedLen is how long a text between quotation marks is, with them; 0 without an end.
+// quotedLen returns the length of the quoted string at the start of s, including its quotes, or 0 if it is not closed.
 func quotedLen(s string) int {
 	for i := 1; i < len(s); i++ {
 		switch s[i] {
@@ -144,17 +140,16 @@ func quotedLen(s string) int {
 // Lines are the lines of all files, in the order in which files were added.
 func (r *Report) Lines() []Line { return slices.Clone(r.lines) }
 
-// Comment marks a line that says nothing to the program.
+// Comment marks a line that has no meaning to the old program, such as a comment or a brace.
 func (r *Report) Comment(at Place) { r.mark(at, Comment, "") }
 
-// Needless marks a line that says nothing to the cluster; the note says why. An
-// importer marks each line that it understands so, without a note, and then as
-// taken over what its result is made of.
+// Needless marks a line that the cluster does not need; the note says why. Importers first mark every line that they
+// understand this way, without a note, and later raise those that the result uses to [Taken].
 func (r *Report) Needless(at Place, format string, args ...any) {
 	r.mark(at, Needless, fmt.Sprintf(format, args...))
 }
 
-// Taken marks a line whose meaning is kept: the result has something that is made of it.
+// Taken marks a line that is imported with the same meaning.
 func (r *Report) Taken(at Place) { r.mark(at, Taken, "") }
 
 // Changed marks a line whose purpose is kept by other means; the note says how.
@@ -162,7 +157,7 @@ func (r *Report) Changed(at Place, format string, args ...any) {
 	r.mark(at, Changed, fmt.Sprintf(format, args...))
 }
 
-// Opened tells at the line that names a file if it is only a guess that this is the file.
+// Opened adds a warning to the line that names a file, if the [Opener] has only guessed which file is meant.
 func (r *Report) Opened(at Place, f File) {
 	if f.Guessed {
 		r.Changed(at, "no file was found at that path, so %s was read instead: check that it is the right file", f.Name)
@@ -175,7 +170,7 @@ func (r *Report) Unsupported(at Place, format string, args ...any) {
 }
 
 func (r *Report) mark(at Place, f Fate, note string) {
-	if at == (Place{}) { // a default, which no line says
+	if at == (Place{}) { // a default, which has no line
 		return
 	}
 	i, ok := r.index[at]
@@ -190,14 +185,14 @@ func (r *Report) mark(at Place, f Fate, note string) {
 	}
 }
 
-// Forget takes back what was said of a line, unless it is lost. It must be marked again.
+// Forget resets a line to unread, unless it is unsupported. The caller must mark it again.
 func (r *Report) Forget(at Place) {
 	if i, ok := r.index[at]; ok && r.lines[i].Fate != Unsupported {
 		r.lines[i].Fate, r.lines[i].Notes = Unread, nil
 	}
 }
 
-// Like marks a line that says the same as another one: what became of that became of it.
+// Like gives a line the outcome and the notes of another line with the same meaning.
 func (r *Report) Like(at, other Place) {
 	if i, ok := r.index[other]; ok && at != other {
 		l := r.lines[i]
@@ -208,17 +203,17 @@ func (r *Report) Like(at, other Place) {
 	}
 }
 
-// Remark adds what became of something in a file that is not reported line by line.
+// Remark adds a note on a file that is not reported line by line.
 func (r *Report) Remark(file string, f Fate, text string) {
 	r.lines = append(r.lines, Line{Place: Place{File: file}, Fate: f, Notes: []string{text}})
 }
 
-// Lost are the lines without a counterpart.
+// Lost returns the lines that were not imported.
 func (r *Report) Lost() []Line {
 	return slices.DeleteFunc(r.Lines(), func(l Line) bool { return l.Fate != Unread && l.Fate != Unsupported })
 }
 
-// Settle gives lines that nobody named their reason, and masks the comments.
+// Finish marks the unread lines as unsupported, adds missing notes, and masks secrets in comments.
 func (r *Report) Settle() {
 	r.maskComments()
 	for i := range r.lines {
@@ -232,8 +227,7 @@ func (r *Report) Settle() {
 	}
 }
 
-// String is the report as people read it: each line with its number, its fate
-// and the notes below it; then the counts.
+// String formats the report: each line with its number, its outcome and its notes, and then the totals.
 func (r *Report) String() string {
 	var b strings.Builder
 	file := ""
@@ -262,4 +256,12 @@ func (r *Report) String() string {
 	}
 	fmt.Fprintf(&b, "%d taken over, %d changed, %d not needed, %d not supported\n", count[Taken], count[Changed], count[Needless], count[Unsupported]+count[Unread])
 	return b.String()
+}
+
+// Hint returns "; did you mean X?" if an unknown keyword resembles one of the known ones, and otherwise "".
+func Hint(keyword string, known []string) string {
+	if near := clitext.Nearest(keyword, known); near != "" {
+		return "; did you mean " + near + "?"
+	}
+	return ""
 }

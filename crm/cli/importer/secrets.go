@@ -15,11 +15,11 @@ var (
 	secretSetting = pattern(`(?i)(\bauth_pass\s+|^\s*password\s+|(?:\b|_)(?:pass|passwd|password|secret)\s*=\s*)("[^"]*"|'[^']*'|[^\s"';$][^\s"';]*)`)
 	// deviceLine is a fence device of ha.cf, also in a comment. Any of its parameters may be the password.
 	deviceLine = pattern(`(?i)((?:^[#\s]*stonith\S*|\bstonith_host)\s+\S+\s+\S+\s+)\S.*`)
-	// secretRemark is the rest of a comment that speaks of a password.
+	// secretRemark matches the rest of a comment after a word such as "password".
 	secretRemark = pattern(`(?i)((?:\b|_)(?:pass|passw\w*|passphrase|pwd?|secret|community|credentials?|login)[\s:=]+)\S.*`)
 )
 
-// masked is a line as it may be shown.
+// masked joins the two parts of a line, with all recognisable secrets masked.
 func masked(code, comment string) string {
 	const keyword = "${1}" + redact.Masked
 	line := code + secretRemark().ReplaceAllString(comment, keyword)
@@ -46,7 +46,7 @@ func (r *Report) maskComments() {
 	}
 }
 
-// pattern is compiled at its first use, because every tool links this package.
+// pattern compiles a regular expression on first use, because every tool links this package.
 func pattern(text string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
 }

@@ -9,9 +9,9 @@ import (
 	"systole/agents/ipvs/config"
 )
 
-// Sound leaves out what the director would refuse and reports it at the line of
-// the source that says it: an option, a check or a server. A service goes only where
-// nothing less helps: one odd word must not take a service down.
+// DropInvalid checks the director with the agent's own parser, and removes and reports whatever that would refuse. It
+// drops as little as possible, so that one odd word does not take a service down: an option, else a check or a server,
+// and only then the service.
 func (d *Director) Sound(r *Report) {
 	first := map[string]Place{}
 	d.Services = slices.DeleteFunc(slices.Clone(d.Services), func(s Service) bool {
@@ -40,7 +40,7 @@ func (d *Director) Sound(r *Report) {
 	}
 }
 
-// onceEach leaves the first of servers that are there twice.
+// dropDuplicateServers keeps only the first definition of each real server.
 func (s *Service) onceEach(r *Report) {
 	first := map[string]Place{}
 	for i := 0; i < len(s.Lines); i++ {
@@ -58,7 +58,7 @@ func (s *Service) onceEach(r *Report) {
 	}
 }
 
-// meaningful drops options that say nothing to this service.
+// dropUnusedOptions drops the options that have no effect on this service.
 func (s *Service) meaningful(r *Report) {
 	idle := func(option, why string) {
 		if i := s.Lines[0].Option(option); i >= 0 {
@@ -74,7 +74,7 @@ func (s *Service) meaningful(r *Report) {
 	}
 }
 
-// end is where what belongs to a line is over: the checks of a server go with it.
+// end returns the index after statement i and, if that is a real server, after its checks.
 func (s *Service) end(i int) int {
 	next := i + 1
 	for s.Lines[i][0].Text == "real" && next < len(s.Lines) && s.Lines[next][0].Text == "check" {
@@ -83,7 +83,7 @@ func (s *Service) end(i int) int {
 	return next
 }
 
-// settle takes away what is refused, the least first, until nothing is. It ends, since each step leaves fewer words.
+// repair drops options and lines until the service is valid. It returns false if the whole service must be left out.
 func (s *Service) settle(r *Report) bool {
 	for {
 		found := refused(s.Lines)
@@ -98,11 +98,11 @@ func (s *Service) settle(r *Report) bool {
 	}
 }
 
-// essential options say what a service is: without them it would be another one.
+// essential lists the options that are never dropped, because the service would be a different one without them.
 var essential = []string{"forward", "family"}
 
-// dropOption drops the option that helps most: of the line that is refused, or of the
-// service, whose options its servers inherit. Of two that help alike the later one is the detail.
+// dropOption drops the option whose removal fixes the most errors, from the first faulty line or from the "virtual"
+// line, whose options the servers inherit. Among equals it drops the later one. It returns false if none helps.
 func (s *Service) dropOption(r *Report, found []problem) bool {
 	best, left := Word{}, len(found)
 	var lines []Statement
@@ -127,7 +127,7 @@ func (s *Service) dropOption(r *Report, found []problem) bool {
 	return true
 }
 
-// dropLine drops the line of a problem, or the sorry server, whose problems are told at the service.
+// dropLine drops the first faulty line, or else the sorry server, whose errors the parser reports at the "virtual" line.
 func (s *Service) dropLine(r *Report, found []problem) bool {
 	sorry := slices.IndexFunc(s.Lines, func(l Statement) bool { return l[0].Text == "sorry" })
 	for _, i := range []int{found[0].line, sorry} {
@@ -144,12 +144,12 @@ func (s *Service) dropLine(r *Report, found []problem) bool {
 	return false
 }
 
-// reason is a problem without the service's name: a line may be of many services.
+// reason returns an error's text without the service's name, because one source line may belong to many services.
 func (s Service) reason(p problem) string {
 	return strings.ReplaceAll(p.text, "virtual "+s.Name()+": ", "")
 }
 
-// goes reports the lines that are lost with a service.
+// reportDropped marks the other lines of a service that is left out.
 func (s Service) goes(r *Report) {
 	for _, l := range s.Lines {
 		for _, w := range l {
@@ -160,13 +160,13 @@ func (s Service) goes(r *Report) {
 	}
 }
 
-// problem is what the director's own reader says against a line, counted from 0.
+// parseError is an error of the agent's parser, with the index of its statement.
 type problem struct {
 	line int
 	text string
 }
 
-// numbered is a problem of a line of the text that is being made.
+// numbered matches a parser error that has a line number.
 var numbered = regexp.MustCompile(`^line (\d+): (.*)$`)
 
 func refused(lines []Statement) []problem {

@@ -20,23 +20,23 @@ func Words(settings []Setting) (words []string) {
 	return words
 }
 
-// TakeAddresses are the options of load balancers.
+// TakeAddresses returns the options for load balancers, which take over only addresses.
 func TakeAddresses() []Setting { return []Setting{{"two-node-takeover", "addresses"}} }
 
-// TakeEverything are the options of a pair that asked for no proof once its peer had been silent for deadtime.
+// TakeEverything returns the options for a pair that took over without fencing once its peer had been silent for deadtime.
 func TakeEverything(deadtime time.Duration) []Setting {
 	b := pair.FromDeadtime(deadtime)
 	return []Setting{{"two-node-takeover", "everything"}, {"ride-out", Span(b.RideOut)}, {"takeover-deadline", Span(b.Wait)}}
 }
 
-// Deadtime reports the line from which [TakeEverything] has its time.
+// Deadtime marks the source line of the deadtime that was passed to [TakeEverything].
 func (r *Report) Deadtime(at Place, deadtime time.Duration) {
 	b := pair.FromDeadtime(deadtime)
 	r.Changed(at, "this becomes ride-out=%s and takeover-deadline=%s; between the two, an isolated node stops its services or kills them",
 		Span(b.RideOut), Span(b.Wait))
 }
 
-// Span writes a time as an option has it.
+// Span formats a duration for the cluster, such as "5s" or "1500ms".
 func Span(d time.Duration) string {
 	if d%time.Second == 0 {
 		return fmt.Sprintf("%ds", d/time.Second)

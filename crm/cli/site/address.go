@@ -13,7 +13,8 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file keeps the address in a wp-config.php that the template has written. The rest of that file is its owner's.
+// This file maintains the site's URL (WP_HOME and WP_SITEURL) in a wp-config.php that the template has written. Only
+// the lines that end with addressMark are changed; the rest of the file belongs to the owner.
 
 const addressMark = "// crm keeps this address current, unless you remove this comment"
 
@@ -27,7 +28,7 @@ func withAddress(php, url string) string {
 	return php
 }
 
-// templateConfig returns the wp-config.php in a directory that is laid out like the site's, or "" unless the template has written it.
+// templateConfig returns the text of wp-config.php in a directory laid out like the site's, or "" unless it has addressMark.
 func (s Site) templateConfig(dir string) string {
 	php, _ := nofollow.ReadFile(filepath.Join(s.wordpressIn(dir), configFile)) // other applications have none
 	if !strings.Contains(string(php), addressMark) {
@@ -36,7 +37,7 @@ func (s Site) templateConfig(dir string) string {
 	return string(php)
 }
 
-// SetAddress tells WordPress its URL. It leaves a site from elsewhere alone.
+// SetAddress writes the site's URL into wp-config.php. It leaves an imported site alone.
 func (s Site) SetAddress(url string) error { return s.setAddressIn(s.Dir, url) }
 
 func (s Site) setAddressIn(dir, url string) error {
@@ -53,7 +54,7 @@ func (s Site) setAddressIn(dir, url string) error {
 	return rewriteConfig(root, after)
 }
 
-// rewriteConfig keeps the owner and the mode. PHP can read a whole file at every moment.
+// rewriteConfig replaces wp-config.php atomically, and keeps its owner and mode.
 func rewriteConfig(dir *os.Root, text string) error {
 	info, err := dir.Stat(configFile)
 	if err != nil {
@@ -73,7 +74,7 @@ func rewriteConfig(dir *os.Root, text string) error {
 	return dir.Rename(next, configFile)
 }
 
-// addressAfterRestore is today's address, whatever the site was called when the backup was made.
+// addressAfterRestore returns the URL for a restored site: the current one, whatever the backup has.
 func (s Site) addressAfterRestore() string {
 	if s.HasCertificate() || exists(s.path(incomingDir, tlsDir)) {
 		return s.secureURL()

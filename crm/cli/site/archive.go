@@ -23,7 +23,7 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file reads an archive of WordPress. It reads to the end, so that a truncated one is noticed.
+// This file downloads and unpacks a release of WordPress. Archives are read to the end, so that truncation is noticed.
 
 const (
 	// Both are several times what WordPress needs.
@@ -107,7 +107,7 @@ func checkRedirect(next *http.Request, earlier []*http.Request) error {
 // extractor writes only directories and regular files, and only below its root.
 type extractor struct {
 	root *os.Root
-	room int64
+	room int64 // the bytes that may still be written
 }
 
 func extract(ctx context.Context, packed []byte, dir string) error {

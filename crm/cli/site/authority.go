@@ -13,7 +13,7 @@ import (
 	"systole/agents/website"
 )
 
-// This file says whether clients will trust a certificate, and whether certbot's is from the authority that the owner asks for.
+// This file checks whether clients will trust a certificate, and whether certbot's is from the CA that the owner asks for.
 
 func distrust(c tls.Certificate) error {
 	chain, err := x509.ParseCertificates(slices.Concat(c.Certificate...))
@@ -41,7 +41,8 @@ func isMisordered(chain, key []byte) bool {
 	return false
 }
 
-// checkTrust refuses what is almost surely a mistake. Any other unknown authority may be one that the site's visitors know.
+// checkTrust refuses an untrusted certificate only if that is almost surely a mistake: its intermediate is missing, or
+// it would replace a trusted one. Otherwise, it may be from a private CA that the site's visitors know.
 func (s Site) checkTrust(c tls.Certificate) error {
 	why := distrust(c)
 	if why == nil || s.Force {
@@ -62,7 +63,8 @@ const (
 	certbotDefaults = "/etc/letsencrypt/cli.ini"
 )
 
-// renewalOption has certbot replace a certificate from another authority, which it would keep, and renew there.
+// renewalOption returns the certbot option that forces a new certificate if the requested CA differs from the current
+// one. Without it, certbot would keep the old certificate, and go on renewing it at the old CA.
 func (s Site) renewalOption(options []string) string {
 	renewal, err := os.ReadFile(s.path(certbotDir, "renewal", lineage+".conf"))
 	defaults, _ := os.ReadFile(certbotDefaults) // it is optional
@@ -72,7 +74,7 @@ func (s Site) renewalOption(options []string) string {
 	return "--keep-until-expiring"
 }
 
-// asOptions turns one of certbot's files into a command line.
+// asOptions converts a certbot configuration file into command-line options.
 func asOptions(file string) (options []string) {
 	for line := range strings.Lines(file) {
 		name, value, _ := strings.Cut(line, "=")

@@ -20,7 +20,7 @@ import (
 
 // This file writes and reads backups. A backup is an ordinary tar archive of the site's files, with a dump among them.
 
-// databaseFiles are what a backup may have in place of the database server's directory.
+// databaseFiles are the files that a backup may have in place of the database server's directory.
 var databaseFiles = []string{dumpFile, othersFile, grantsFile, inPlaceFile}
 
 // contentOf lists what belongs to a site in a directory, without the database and what is transient.
@@ -40,7 +40,7 @@ type Incomplete struct{ archive, defect string }
 
 func (e Incomplete) Error() string { return e.archive + " is written, but " + e.defect }
 
-// Backup writes an archive while the site runs. The database comes first, so that each article in it finds its pictures.
+// Backup writes an archive while the site runs. The database is saved first, so that every upload that it names is included.
 func (s Site) Backup(ctx context.Context, archive string) error {
 	dir, err := realPath(filepath.Dir(archive))
 	if err != nil {
@@ -119,7 +119,7 @@ func (s Site) overlongPath(names []string) (found string) {
 // tarSawChanges is tar's exit status if files were written while it read them.
 const tarSawChanges = 1
 
-// saveDatabases also returns the verdict of [Site.presentGap].
+// saveDatabases dumps all databases and accounts into dir. gap says what the site's database lacks; see [Site.currentGap].
 func (s Site) saveDatabases(ctx context.Context, dir string) (gap string, _ error) {
 	db, err := s.connect(ctx)
 	if err != nil {
@@ -212,7 +212,8 @@ func (s Site) unpack(ctx context.Context, backup, incoming string) error {
 	return nil
 }
 
-// secureUnpacked takes back the directory, which gets the owner and mode of an unpacked backup, and the files that root will read.
+// secureUnpacked restricts the unpacked directory and its dumps to root, because unpacking has set the backup's owners
+// and modes. It refuses a dump that is not a regular file.
 func secureUnpacked(incoming string) error {
 	if err := errors.Join(os.Chown(incoming, os.Geteuid(), -1), os.Chmod(incoming, 0o700)); err != nil {
 		return err

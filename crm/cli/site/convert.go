@@ -17,15 +17,16 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file turns a site of the distribution's WordPress, or a backup of one, into an own site. See DESIGN.md.
+// This file converts a site that runs the distribution's WordPress package, or a backup of one, into an "own site": one
+// that has its own copy of WordPress on the shared storage. See DESIGN.md.
 
-// agentSecrets has the salts with which the resource wordpress has signed the logins.
+// agentSecrets is the file in which the wordpress agent keeps the salts that sign login cookies.
 const agentSecrets = "/run/systole-wordpress/wordpress.php"
 
-// Conversion is what [Site.Convert] works with.
+// Conversion holds the parameters of [Site.Convert].
 type Conversion struct {
-	Core     Core   // what the site is to run
-	Package  Core   // what it runs; zero for an own site
+	Core     Core   // the release that the site is to run
+	Package  Core   // the distribution's release that it runs now; zero for an own site
 	Settings string // the owner's settings for the package
 	URL      string
 	Keep     string // a new directory for a dump, and for files that are replaced
@@ -33,7 +34,7 @@ type Conversion struct {
 
 func (c Conversion) leavesPackage() bool { return c.Package != Core{} }
 
-// Convert puts WordPress beside the content of the running site, which is served throughout. It can be repeated.
+// Convert installs WordPress beside the content of the running site, without downtime. It can be repeated after a failure.
 func (s Site) Convert(ctx context.Context, c Conversion) error {
 	defer unix.Sync()
 	defer os.RemoveAll(s.path(incomingDir))
@@ -87,7 +88,7 @@ func (s Site) stageConversion(ctx context.Context, c Conversion) error {
 	return s.dump(ctx, config.account.Database, filepath.Join(c.Keep, dumpFile))
 }
 
-// convertedConfig is used only in part if the site already has a wp-config.php.
+// convertedConfig returns the values for a new wp-config.php. If the site already has one, only the account is used.
 func (s Site) convertedConfig(c Conversion) (config wpConfig, err error) {
 	config = wpConfig{account: s.WordPress, prefix: s.TablePrefix, url: c.URL, settings: c.Settings}
 	if !c.leavesPackage() {
@@ -120,7 +121,7 @@ func (s Site) finishConversion(ctx context.Context, c Conversion) error {
 	return s.runPHP(ctx, upgradeTables)
 }
 
-// placeCore moves in the incoming WordPress. A site that has one already keeps its other files.
+// placeCore moves the incoming WordPress into place. A site that has one already keeps its other files.
 func (s Site) placeCore(ctx context.Context, c Conversion) error {
 	if !exists(s.path(ownDir)) {
 		return os.Rename(s.path(incomingDir, ownDir), s.path(ownDir))
@@ -153,7 +154,8 @@ func (s Site) placeCore(ctx context.Context, c Conversion) error {
 	return nil
 }
 
-// moveContent leaves links behind, for the web server's old configuration and for the paths that plugins have stored.
+// moveContent moves wp-content and .htaccess into WordPress's directory. It leaves links behind, for the web server's
+// old configuration and for the paths that plugins have stored.
 func (s Site) moveContent(dir string) error {
 	root, err := nofollow.OpenRoot(dir)
 	if err != nil {
@@ -180,7 +182,7 @@ func (s Site) convertBackup(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if exists(s.path(incomingDir, ownDir)) { // the owner's, under a name that had no meaning then
+	if exists(s.path(incomingDir, ownDir)) { // the owner's own directory, from before the name was reserved
 		if err := os.Rename(s.path(incomingDir, ownDir), s.path(incomingDir, ownDir+".old")); err != nil {
 			return err
 		}
@@ -199,7 +201,7 @@ func (s Site) convertBackup(ctx context.Context) error {
 	return s.moveContent(incoming)
 }
 
-// presentCore is the site's WordPress, or the distribution's if the site has none.
+// currentCore returns the site's WordPress, or the distribution's if the site has none.
 func (s Site) presentCore() (Core, error) {
 	if core, err := ReadCore(s.wordpressIn(s.Dir)); err == nil {
 		s.Say(fmt.Sprintf("This backup does not include WordPress itself, so the site keeps its files of WordPress %s.", core.version))
@@ -215,7 +217,7 @@ func (s Site) presentCore() (Core, error) {
 	return core, nil
 }
 
-// upgradeRestored adapts tables that are older than the site's WordPress.
+// upgradeRestored upgrades restored tables that are older than the site's WordPress.
 func (s Site) upgradeRestored(ctx context.Context) {
 	if s.templateConfig(s.Dir) == "" {
 		return

@@ -14,7 +14,7 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file copies WordPress's own files, as opposed to a site's.
+// This file identifies and copies the files of a WordPress release (its "core"), as opposed to a site's content.
 
 const (
 	// PackageDir has the distribution's WordPress.
@@ -70,7 +70,7 @@ func ReadCore(dir string) (Core, error) {
 	return c, err
 }
 
-// names lists what is not the site's content or settings. wp-includes comes last, because it has the version.
+// names lists the release's top-level files, without content and settings. wp-includes is last, because it has the version.
 func (c Core) names() (names []string, err error) {
 	entries, err := os.ReadDir(c.dir)
 	for _, e := range entries {
@@ -81,7 +81,8 @@ func (c Core) names() (names []string, err error) {
 	return append(names, includesDir), err
 }
 
-// copyTo follows links only where root has made them: a distribution's lead to its other packages.
+// copyTo copies the release, and the entries in more, to dir. It follows only links that root has made, such as those
+// from a distribution's WordPress to its other packages.
 func (c Core) copyTo(ctx context.Context, dir string, more ...string) error {
 	names, err := c.names()
 	if err := errors.Join(err, os.MkdirAll(dir, 0o755)); err != nil {
@@ -112,7 +113,7 @@ func (c Core) resolveLinks(ctx context.Context, copied string) error {
 	})
 }
 
-// giveToPHP lets WordPress update a tree that only root could reach so far.
+// giveToPHP hands a tree that only root could reach to the web server's user, so that WordPress can update itself.
 func (s Site) giveToPHP(ctx context.Context, tree string) error {
 	if err := run(exec.CommandContext(ctx, "find", tree, "!", "-type", "l", "!", "-name", configFile, "(", "!", "-perm", "-644", "-o", "-perm", "/022", ")",
 		"-exec", "chmod", "u+w,go-w,a+rX", "{}", "+")); err != nil {

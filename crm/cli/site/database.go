@@ -19,7 +19,7 @@ import (
 	"systole/crm/exit"
 )
 
-// This file talks to the site's database server. The site's dump is never loaded as root, so it cannot touch another database.
+// This file creates, dumps and loads the site's database. Its dump is never loaded as root, so it cannot touch another one.
 
 // Account is a database, and the user who owns it.
 type Account struct {
@@ -28,7 +28,7 @@ type Account struct {
 	Password string `json:"password"`
 }
 
-// scratch names the database and the user with which a dump is tried.
+// scratch is the name of the temporary database, and of its user, in which a dump is tested.
 const scratch = "systole_incoming"
 
 var (
@@ -67,7 +67,7 @@ func (s Site) accountIn(dir string) (a Account, err error) {
 	return a, err
 }
 
-// server is root's connection.
+// server is a connection to the database server, as [Site.Root].
 type server struct{ *sql.DB }
 
 func (s Site) connect(ctx context.Context) (server, error) {
@@ -138,7 +138,7 @@ func (s Site) create(ctx context.Context, db server, a Account) error {
 		db.exec(ctx, "GRANT ALL ON "+quoted(a.Database)+".* TO ?@localhost", a.User))
 }
 
-// provideUser sets a password only if the user does not have it yet, because a server's policy may refuse its reuse.
+// ensureUser creates a user, or sets its password. It does not set the same one again, which a server's policy may refuse.
 func (s Site) provideUser(ctx context.Context, db server, a Account) error {
 	found, err := db.column(ctx, "SELECT user FROM mysql.user WHERE user = ? AND host = 'localhost'", a.User)
 	switch {
@@ -152,7 +152,7 @@ func (s Site) provideUser(ctx context.Context, db server, a Account) error {
 	return db.exec(ctx, "ALTER USER ?@localhost IDENTIFIED BY ?", a.User, a.Password)
 }
 
-// admits tells whether an account can log in and run a query, which it cannot with an expired password.
+// canLogIn reports whether an account can log in and run a query, which it cannot with an expired password.
 func (s Site) admits(ctx context.Context, a Account) bool {
 	s.Root = a
 	db, err := s.connect(ctx)
@@ -163,8 +163,8 @@ func (s Site) admits(ctx context.Context, a Account) bool {
 	return db.exec(ctx, "SELECT 1") == nil
 }
 
-// dropScratch first ends the statements of an interrupted trial, which the server would finish while it holds their
-// locks.
+// dropScratch drops the scratch database and its user. It first kills the statements of an interrupted test, which
+// would hold their locks until they finish.
 func (db server) dropScratch(ctx context.Context) error {
 	const sessions = "SELECT id FROM information_schema.processlist WHERE user = ? OR info LIKE ?"
 	ids, err := db.column(ctx, sessions, scratch, "ALTER TABLE "+quoted(scratch)+"%")
@@ -176,7 +176,7 @@ func (db server) dropScratch(ctx context.Context) error {
 		db.exec(ctx, "DROP USER IF EXISTS ?@localhost", scratch))
 }
 
-// makeDurable converts the tables that would lose acknowledged writes in a crash.
+// makeDurable converts all tables to InnoDB, because other engines lose acknowledged writes in a crash.
 func (db server) makeDurable(ctx context.Context, database string) (converted int, err error) {
 	tables, err := db.column(ctx, selectTables+" AND engine <> 'InnoDB'", database)
 	for _, table := range tables {
@@ -187,7 +187,7 @@ func (db server) makeDurable(ctx context.Context, database string) (converted in
 	return len(tables), err
 }
 
-// client is a program of the database's, by its name in MySQL and in MariaDB. The password is not on its command line.
+// client prepares a client program, given its names in MySQL and in MariaDB. The password is not on its command line.
 func (s Site) client(ctx context.Context, mysql, mariadb string, as Account, args ...string) *exec.Cmd {
 	program := mariadb
 	if s.MySQL {
@@ -221,7 +221,7 @@ func (s Site) dumpWith(ctx context.Context, path string, databases []string, opt
 	})
 }
 
-// Errors for a view that has outlived a table, a column or a function, or its definer.
+// staleView has the server's error numbers for a view whose table, column, function or definer no longer exists.
 var staleView = []uint16{1356, 1449}
 
 // skipStaleViews returns the options that leave out the views at which a dump would fail. A view has no data.
@@ -268,8 +268,8 @@ func (s Site) load(ctx context.Context, db server, a Account, path, qualifier st
 	return db.makeDurable(ctx, a.Database)
 }
 
-// execute runs the statements of a dump. A row can be far longer there than in any statement that has made it, so the server
-// accepts the longest packets meanwhile.
+// execute feeds a dump to the client program. A dumped row can be far longer than the statements that made it, so the
+// server's max_allowed_packet is at its maximum meanwhile.
 func (s Site) execute(ctx context.Context, db server, as Account, statements io.Reader, args ...string) (err error) {
 	const setLimit, longest = "SET GLOBAL max_allowed_packet = ", "1073741824"
 	before, err := db.column(ctx, "SELECT @@global.max_allowed_packet")
@@ -288,7 +288,8 @@ func (s Site) execute(ctx context.Context, db server, as Account, statements io.
 	return run(cmd)
 }
 
-// collations lists those of the server. Only newer releases of MariaDB have the first column, and an unlisted collation is merely replaced.
+// collations lists the server's collations. Only newer MariaDB has full_collation_name. Errors are ignored, because an
+// unlisted collation is merely replaced.
 func (db server) collations(ctx context.Context) []string {
 	const from = " FROM information_schema.collation_character_set_applicability"
 	names, err := db.column(ctx, "SELECT full_collation_name"+from)

@@ -14,7 +14,8 @@ import (
 	"unicode/utf8"
 )
 
-// This file makes a dump from another server fit this one. It never changes the data, and it keeps the line numbers for error messages.
+// This file filters an SQL dump from another server, line by line, so that it loads on this one, and detects a
+// truncated dump. It never changes string data, and it keeps the line numbers for error messages.
 
 // dumpPatterns match lines of mysqldump, mariadb-dump, phpMyAdmin and Adminer.
 type dumpPatterns struct {
@@ -31,7 +32,7 @@ var patterns = sync.OnceValue(func() dumpPatterns {
 		serverWide: regexp.MustCompile(`(?i)^(/\*!\d+ )?(USE |(CREATE|DROP|ALTER) (DATABASE|SCHEMA) |SET (@@)?(GLOBAL|SESSION\.SQL_LOG_BIN)|CHANGE (MASTER|REPLICATION) )`),
 		definer:    regexp.MustCompile("DEFINER=`[^`]*`@`[^`]*`"),
 		collation:  regexp.MustCompile(`\b(utf8mb[34])_([a-z]+_)*(0900|uca1400)_\w+`), // only MySQL 8 has the former, and MariaDB the latter
-		// What a dump program says on its terminal, without having failed.
+		// These warnings and prompts of a dump program end up in the dump if its stderr was redirected too.
 		chatter: regexp.MustCompile(`^(Enter password: ?)?((Warning: |WARNING: |\S*(mysqldump|mariadb-dump): (\[Warning\]|Deprecated program name|Error: .* dump tablespaces)).*)?`),
 		insert:  regexp.MustCompile(`^(INSERT|REPLACE) `),
 		rows:    regexp.MustCompile(`(?i)^\s*(INSERT\s|REPLACE\s|VALUES|[(,])`),
@@ -107,27 +108,27 @@ func isTar(in *bufio.Reader) bool {
 	return err == nil && string(header[offset:]) == magic
 }
 
-// ending is what must follow in a whole dump, once its counterpart has been seen.
+// ending is a closing statement that a complete dump must have, once the opening one has been seen.
 type ending int
 
 const (
-	footer ending = iota
-	commit
-	oldCharset
-	unlock
-	endOfRows
+	footer     ending = iota // a comment such as "-- Dump completed", after a header
+	commit                   // COMMIT, after START TRANSACTION
+	oldCharset               // the statement that restores the character set
+	unlock                   // UNLOCK TABLES
+	endOfRows                // the semicolon of an INSERT
 )
 
-// adapter is what the earlier lines of a dump mean for the next.
+// adapter is the state of the filter between two lines.
 type adapter struct {
-	database   string
-	qualifier  *regexp.Regexp
-	hasCharset bool
-	hasTables  bool
-	collations []string
-	awaited    map[ending]bool
-	skipping   bool // within a statement that is left out
-	quote      byte // that began a string which is still open
+	database   string          // the name in the last USE statement
+	qualifier  *regexp.Regexp  // matches "database." before a table name; nil to keep it
+	hasCharset bool            // SET NAMES has been seen
+	hasTables  bool            // a CREATE statement has been seen
+	collations []string        // those that this server has
+	awaited    map[ending]bool // the dump is truncated if any is left at the end
+	skipping   bool            // within a statement that is left out
+	quote      byte            // the quote that began the current string, or 0 outside strings
 }
 
 func (a *adapter) piece(p piece) ([]byte, error) {
@@ -190,7 +191,7 @@ func (a *adapter) text(line []byte) ([]byte, error) {
 	return adapted, nil
 }
 
-// noteFrame follows the statements around the tables.
+// noteFrame records the opening and closing statements that surround the table data.
 func (a *adapter) noteFrame(line []byte) {
 	switch {
 	case patterns().header.Match(line):
@@ -263,7 +264,7 @@ func (a *adapter) code(code []byte) []byte {
 	return patterns().collation.ReplaceAllFunc(code, func(name []byte) []byte { return []byte(a.collation(string(name))) })
 }
 
-// collation returns the nearest one that this server has.
+// collation returns the collation of this server that is nearest to name.
 func (a *adapter) collation(name string) string {
 	charset, _, _ := strings.Cut(name, "_")
 	switch {

@@ -13,7 +13,7 @@ import (
 	"systole/crm/exit"
 )
 
-// This file refuses a site of which the web server would publish more than its old server did.
+// This file refuses a site of which this web server would publish files that its old server kept private.
 
 func (s Site) docroot(tree string) string { return filepath.Join(tree, s.Served.Root) }
 
@@ -22,7 +22,7 @@ func hasIndex(dir string) bool {
 	return pages != nil
 }
 
-// checkExposure takes the directory that is to become www.
+// checkExposure checks that the web server's document root and rules fit tree, the directory that is to become www.
 func (s Site) checkExposure(tree string) error {
 	if s.Force {
 		return nil
@@ -53,7 +53,7 @@ func checkRoot(tree, served string) error {
 	return nil
 }
 
-// checkClosedFolders looks outside wp-content, where nginx's configuration does not heed an .htaccess.
+// checkClosedFolders refuses folders outside wp-content that only an .htaccess protects, because nginx ignores that file.
 func (s Site) checkClosedFolders(docroot string) error {
 	var rules []string
 	err := filepath.WalkDir(docroot+"/", func(dir string, entry fs.DirEntry, err error) error { // io/fs refuses names that are not UTF-8
@@ -90,7 +90,7 @@ func closesFolder(htaccess string) bool {
 	return denies.MatchString(forSomeFiles.ReplaceAllString(htaccess, ""))
 }
 
-// mentionArchives cannot refuse them: an archive may be a download, or a copy of the whole site.
+// warnOfArchives warns of archives in the document root. They may be intended downloads, so they are not refused.
 func (s Site) mentionArchives(tree string) {
 	archive := regexp.MustCompile(`(?i)\.(zip|tar|tgz|tar\.\w+|7z|rar)$`)
 	entries, _ := os.ReadDir(s.docroot(tree)) // this is only advice

@@ -18,10 +18,11 @@ import (
 
 // This file makes the scheduled backups. It deletes an old one only after a new one is on the disk, and only by its exact name.
 
-// generation is the layout of an archive's name, in UTC.
+// generation is the time layout of a scheduled backup's file name, in UTC.
 const generation = "site-20060102-150405.tar.gz"
 
-// incompleteArchive is the latest backup of a damaged site. It is no generation, so hourly retries neither fill the disk nor displace good backups.
+// incompleteArchive is the name of the latest backup of a damaged site. It does not count as a generation, so hourly
+// retries neither fill the disk nor displace good backups.
 const incompleteArchive = "site-incomplete.tar.gz"
 
 // LastIsGone says whether a node can see that a schedule's last backup no longer exists.

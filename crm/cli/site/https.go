@@ -87,8 +87,8 @@ func (s Site) UseCertificate(ctx context.Context, chainPath, keyPath string) err
 	})
 }
 
-// serveTLS switches to the certificate that fill puts into a directory. The link to that directory changes in one step, so that a
-// failover never finds a certificate without its key.
+// serveTLS switches to the certificate that fill puts into a new directory, and goes back if the web server does not
+// take it. The link to that directory changes atomically, so that a failover never finds a certificate without its key.
 func (s Site) serveTLS(ctx context.Context, fill func(dir string) error) error {
 	link := s.path(tlsDir)
 	before, _ := os.Readlink(link) // there may be none yet
@@ -201,7 +201,7 @@ func (s Site) writeRedirect(ctx context.Context, dir string) error {
 	return errors.Join(err, os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(host+s.nginxTLS()), 0o644))
 }
 
-// nginxTLS is what nginx includes, since its configuration cannot test for a file as Apache's does.
+// nginxTLS returns the directives that nginx includes for HTTPS. Unlike Apache, nginx cannot test whether a file exists.
 func (s Site) nginxTLS() string {
 	text := "listen 443 ssl;\n"
 	if strings.Contains(s.Address, ":") {

@@ -81,17 +81,17 @@ func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 	return s.replace(ctx, content{fill: fill, admit: s.checkIncomingNetwork})
 }
 
-// plainUser is for a site that has logged in as the database server's administrator.
+// plainUser is the database user for an imported site that used to log in as the server's administrator.
 const plainUser = "imported_site"
 
-// setLogin edits the copy of wp-config.php. Only root can reach that yet, and no link leads out of it.
+// setLogin writes an account into the copied wp-config.php. That is safe: only root can reach it, and no link leads out.
 func (s Site) setLogin(tree string, a Account) error {
 	s.Say("The site logs in to its database as an administrator; the copy of wp-config.php gets the user " + a.User + " and a new password.")
 	config := replaceConstant(replaceConstant(s.configIn(tree), "DB_USER", a.User), "DB_PASSWORD", a.Password)
 	return os.WriteFile(s.configPath(tree), []byte(config), 0o640)
 }
 
-// checkDocroot returns the real path of a directory that holds all of a site.
+// checkDocroot returns the real path of the directory to import. It refuses files that would not work on this cluster.
 func checkDocroot(ctx context.Context, dir string) (string, error) {
 	dir, err := realPath(dir)
 	if err != nil {
@@ -155,7 +155,7 @@ func realPath(path string) (string, error) {
 
 func within(dir, path string) bool { return strings.HasPrefix(path+"/", dir+"/") }
 
-// configPath is where WordPress looks for wp-config.php: in the document root, and then above it.
+// configPath returns where WordPress finds wp-config.php: in the document root, or else in the directory above.
 func (s Site) configPath(tree string) string {
 	path := filepath.Join(s.docroot(tree), "wp-config.php")
 	above := filepath.Join(s.docroot(tree), "../wp-config.php")

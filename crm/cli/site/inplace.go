@@ -13,8 +13,8 @@ import (
 	"systole/crm/cli/template/datastep"
 )
 
-// This file recognises an application that its own installer has put into the site. Nobody has said which database is
-// that application's, so its [Account] is zero, and all databases and accounts are treated as in others.go.
+// This file detects an application that was installed in place, by its own installer, rather than imported. Its
+// database is not known, so its [Account] is zero, and all databases and accounts are saved as "others" (others.go).
 
 // inPlaceNote is the text of [inPlaceFile], for whoever unpacks the backup.
 const inPlaceNote = "This site was not imported. Its databases, if it has any, are in " + othersFile + ".\n"
@@ -25,7 +25,7 @@ func isInPlaceBackup(dir string) bool { return exists(filepath.Join(dir, inPlace
 
 func isBackup(dir string) bool { return exists(filepath.Join(dir, dumpFile)) || isInPlaceBackup(dir) }
 
-// presentAccount is the recorded account, or zero if another application has replaced the one that used it. A site
+// currentAccount returns the recorded account, or zero if another application has replaced the one that used it. A site
 // that has merely lost its database keeps its account, so that its backup fails and displaces no good one.
 func (s Site) presentAccount(ctx context.Context, db server) (Account, error) {
 	recorded, err := s.accountIn(s.Dir)
@@ -44,7 +44,7 @@ func (s Site) presentAccount(ctx context.Context, db server) (Account, error) {
 	return Account{}, err
 }
 
-// hasPassword searches the files that may have settings. A file that cannot be read may have the password.
+// hasPassword reports whether a settings file in tree contains the password. An unreadable file counts as a match.
 func hasPassword(tree, password string) (found bool) {
 	settings := regexp.MustCompile(settingsPattern)
 	err := filepath.WalkDir(tree+"/", func(path string, entry fs.DirEntry, err error) error {
@@ -66,7 +66,7 @@ func hasPassword(tree, password string) (found bool) {
 	return found || err != nil
 }
 
-// hasOnlyPlaceholder says that the document root is as the template has made it.
+// hasOnlyPlaceholder reports whether the document root still has nothing but the template's placeholder page.
 func (s Site) hasOnlyPlaceholder() bool {
 	docroot := s.docroot(s.path(ownDir))
 	entries, _ := os.ReadDir(docroot) // tar reports what cannot be read

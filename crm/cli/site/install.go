@@ -15,7 +15,7 @@ import (
 	"systole/crm/service/secret"
 )
 
-// This file makes an own site of WordPress's files.
+// This file creates a new site from a release of WordPress, and writes its wp-config.php.
 
 const (
 	configFile   = "wp-config.php"
@@ -23,7 +23,7 @@ const (
 	htaccessFile = ".htaccess"
 )
 
-// wpConfig is what a new wp-config.php says.
+// wpConfig holds the values for a new wp-config.php.
 type wpConfig struct {
 	account     Account
 	prefix, url string
@@ -69,12 +69,12 @@ func phpString(s string) string {
 	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(s) + "'"
 }
 
-// newAccount has the names that the template's create.sh uses.
+// newAccount returns an account with a new password, and with the names that the template's create.sh uses.
 func newAccount() Account {
 	return Account{Database: "wordpress", User: "wordpress", Password: secret.NewPassword()}
 }
 
-// wordpressIn is where the template puts WordPress, in a directory that is laid out like the site's.
+// wordpressIn returns where the template puts WordPress, in a directory that is laid out like the site's.
 func (s Site) wordpressIn(dir string) string { return filepath.Join(dir, ownDir, s.Webroot) }
 
 // Create writes the files of a new site. The template moves them to the storage, and creates the database.
@@ -91,7 +91,7 @@ func (s Site) Create(ctx context.Context, core Core, url string) error {
 	return s.configure(ctx, s.Dir, wpConfig{account: newAccount(), prefix: "wp_", url: url})
 }
 
-// configure completes a directory that has WordPress's files, and that only root can reach.
+// configure writes account.json and wp-config.php into a directory that only root can reach, and then hands it to PHP.
 func (s Site) configure(ctx context.Context, dir string, c wpConfig) error {
 	account, err := json.Marshal(c.account)
 	return errors.Join(err,

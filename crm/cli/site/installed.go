@@ -10,16 +10,14 @@ import (
 	"strings"
 )
 
-// This file refuses a dump in which WordPress would not find its site. It would offer its installer to the first visitor.
+// This file checks that a database holds a complete WordPress site. Otherwise, WordPress would offer its installer to
+// the first visitor. A "gap" is a phrase that says what is missing, such as "it lacks wp_posts".
 
-// checkInstalled takes the tables of the scratch database.
+// checkInstalled refuses the dump in the scratch database, which has these tables, unless it has the incoming site.
 func (s Site) checkInstalled(ctx context.Context, db server, tables []string) error {
 	tree := s.path(incomingDir, ownDir)
 	config := s.configIn(tree)
-	prefix, known := s.TablePrefix, true
-	if s.OwnApp {
-		prefix, known = readSettings(config)["table_prefix"]
-	}
+	prefix, known := s.tablePrefix(readSettings(config))
 	hasCore := s.hasCore(tree)
 	switch {
 	case !known && (config == "" || s.Force):
@@ -47,7 +45,7 @@ func (s Site) checkInstalled(ctx context.Context, db server, tables []string) er
 	return err
 }
 
-// presentGap says what a restore would miss in the running site's database, or "". It does not guess a computed table prefix.
+// currentGap returns the gap of the running site's database, or "". It does not guess among several table prefixes.
 func (s Site) presentGap(ctx context.Context, db server, database string) (string, error) {
 	tables, err := db.column(ctx, selectTables, database)
 	if err != nil {
@@ -56,10 +54,7 @@ func (s Site) presentGap(ctx context.Context, db server, database string) (strin
 	tree := s.path(ownDir)
 	settings := s.settingsIn(tree)
 	installed := installedPrefixes(ctx, db, database, tables)
-	prefix, known := s.TablePrefix, true
-	if s.OwnApp {
-		prefix, known = settings["table_prefix"]
-	}
+	prefix, known := s.tablePrefix(settings)
 	hasCore := s.hasCore(tree)
 	switch {
 	case tables == nil:
@@ -82,7 +77,8 @@ func (s Site) hasCore(tree string) bool {
 	return !s.OwnApp || exists(filepath.Join(s.docroot(tree), "wp-load.php"))
 }
 
-// coreGap says what WordPress would miss, or "". It also finds a cut in a dump that has no footer. The users come last in the alphabet.
+// coreGap checks for WordPress's standard tables and at least one user. This also detects a truncated dump without a
+// footer, because the users table is dumped last.
 func coreGap(ctx context.Context, db server, database string, tables []string, prefix string, settings map[string]string) (string, error) {
 	users := cmp.Or(settings["CUSTOM_USER_TABLE"], prefix+"users")
 	var core []string
@@ -117,7 +113,7 @@ func (s Site) checkComputedPrefix(config string, installed []string) error {
 	return nil
 }
 
-// installedPrefixes applies WordPress's own test.
+// installedPrefixes returns the table prefixes that WordPress would regard as installed: their options have a siteurl.
 func installedPrefixes(ctx context.Context, db server, database string, tables []string) (prefixes []string) {
 	for _, table := range tables {
 		prefix, isOptions := strings.CutSuffix(table, "options")

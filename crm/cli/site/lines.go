@@ -14,7 +14,7 @@ import (
 const (
 	// longestLine is the highest max_allowed_packet that a server can have.
 	longestLine = 1 << 30
-	// longestStatement is the most that is held at once. Only the rows of a table make a longer line.
+	// longestStatement is the most that is held in memory. Only the rows of a table can make a longer line.
 	longestStatement = 16 << 20
 )
 
@@ -26,11 +26,11 @@ var (
 // lineReader returns each line whole, or a long one in pieces.
 type lineReader struct {
 	in             *bufio.Reader
-	piece, longest int
+	piece, longest int // the longest piece and the longest line, in bytes
 
-	number, length int // of the line in hand, as far as it has been returned
-	open           bool
-	rest           []byte // of the last piece
+	number, length int    // the current line's number, and its bytes returned so far
+	open           bool   // the current line has more pieces
+	rest           []byte // what was read beyond the last piece
 }
 
 func newLineReader(in *bufio.Reader) *lineReader {
@@ -43,7 +43,7 @@ type piece struct {
 	first, last bool
 }
 
-// each calls use for every piece, and adds the number of the line to its complaint.
+// each calls use for every piece, and adds the line number to any error.
 func (r *lineReader) each(use func(piece) error) error {
 	for {
 		p, readErr := r.next()
@@ -85,7 +85,7 @@ func (r *lineReader) next() (piece, error) {
 	return p, err
 }
 
-// seam finds a place near the end of some rows that splits neither a name, nor an escape, nor a character.
+// splitPoint finds an offset near the end of some rows that is not inside a name, an escape or a UTF-8 character.
 func seam(text []byte) int {
 	half := len(text) / 2
 	if comma := bytes.LastIndexByte(text[half:], ','); comma >= 0 {

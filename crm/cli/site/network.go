@@ -13,7 +13,7 @@ import (
 	"systole/crm/exit"
 )
 
-// This file knows a WordPress network (multisite): several sites in one database, each with a host name and a path.
+// This file supports a WordPress network (multisite): several sites in one database, each with a host name and a path.
 
 // network lists the sites that visitors can reach. It is empty for a single WordPress, and for other applications.
 type network []blog
@@ -32,10 +32,7 @@ func (s Site) networkIn(ctx context.Context, db server, dir, database string) (n
 		return nil, nil
 	}
 	tables, err := db.column(ctx, selectTables, database)
-	prefix, known := s.TablePrefix, true
-	if s.OwnApp {
-		prefix, known = readSettings(config)["table_prefix"]
-	}
+	prefix, known := s.tablePrefix(readSettings(config))
 	if !known {
 		prefix, known = defaultPrefix(config)
 	}
@@ -59,7 +56,7 @@ func (s Site) networkIn(ctx context.Context, db server, dir, database string) (n
 	return n, err
 }
 
-// presentNetwork is that of the running site.
+// currentNetwork reads the network of the running site.
 func (s Site) presentNetwork(ctx context.Context) (network, error) {
 	a, err := s.accountIn(s.Dir)
 	database := s.wordpressDatabase(a)
@@ -95,7 +92,7 @@ func (s Site) checkIncomingNetwork(ctx context.Context, db server) error {
 		"only a part of this WordPress network would work, because %s, or go on regardless with crm -F", obstacle)
 }
 
-// obstacleTo says why the web server would not serve all of a network, and what to do about it; or "".
+// networkProblem returns why the web server would not serve all of a network, with the remedy, or "".
 func (s Site) obstacleTo(n network) string {
 	const update = "; on both machines, run crm template lamp-pair --update"
 	served := slices.Concat(s.Names, []string{s.Address}, s.Served.Names())
@@ -149,7 +146,7 @@ func covers(names []string, domain string) bool {
 	})
 }
 
-// spellOut replaces wildcards with the sites that they cover. An HTTP challenge cannot prove a wildcard.
+// expandWildcards replaces wildcard names with the sites that they cover, because an HTTP challenge cannot prove a wildcard.
 func (n network) spellOut(names []string) []string {
 	plain := slices.DeleteFunc(slices.Clone(names), isWildcard)
 	for _, b := range n {

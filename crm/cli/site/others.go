@@ -32,7 +32,7 @@ func (db server) otherDatabases(ctx context.Context, own string) ([]string, erro
 	}), err
 }
 
-// saveOthers writes their files into a directory.
+// saveOthers writes the dumps of the other databases and of the accounts into dir.
 func (s Site) saveOthers(ctx context.Context, db server, own Account, dir string) error {
 	others, err1 := db.otherDatabases(ctx, own.Database)
 	statements, err2 := s.accountStatements(ctx, db, own)
@@ -52,8 +52,8 @@ func (s Site) saveOthers(ctx context.Context, db server, own Account, dir string
 	return os.WriteFile(filepath.Join(dir, grantsFile), []byte(strings.Join(append(statements, ""), ";\n")), 0o600)
 }
 
-// accountStatements create all accounts and roles, and then grant their rights. The site's own user gets only its local rights:
-// its password and its other hosts belong to the cluster on which the backup is restored.
+// accountStatements returns SQL that creates all accounts and roles, and then grants their rights. The site's own user
+// gets only its local rights: its password and its other hosts belong to the cluster on which the backup is restored.
 func (s Site) accountStatements(ctx context.Context, db server, own Account) ([]string, error) {
 	accounts, err := s.logins(ctx, db)
 	if err != nil {
@@ -91,7 +91,7 @@ func (s Site) accountStatements(ctx context.Context, db server, own Account) ([]
 	return append(creations, changes...), nil
 }
 
-// defaultRoles is the clause with which MySQL names roles that may not exist yet.
+// defaultRoles returns the DEFAULT ROLE clause of MySQL's CREATE USER, or "". It must wait until the roles exist.
 func defaultRoles(creation string) string {
 	_, rest, found := strings.Cut(creation, " DEFAULT ROLE ")
 	if !found {
@@ -101,13 +101,13 @@ func defaultRoles(creation string) string {
 	return " DEFAULT ROLE " + roles
 }
 
-// creation makes an account as the server has shown it, or gives an existing one that password.
+// createOrAlter turns the output of SHOW CREATE USER into statements that work whether or not the account exists.
 func creation(shown string) []string {
 	definition := strings.Replace(strings.TrimPrefix(shown, "CREATE USER "), defaultRoles(shown), "", 1)
 	return []string{"CREATE USER IF NOT EXISTS " + definition, "ALTER USER " + definition}
 }
 
-// withoutPassword removes what MariaDB repeats in an account's first grant.
+// withoutPassword removes the IDENTIFIED clause that MariaDB repeats in an account's first grant.
 func withoutPassword(grant string) string {
 	rights, login, _ := strings.Cut(grant, "` IDENTIFIED ")
 	switch {
@@ -175,7 +175,7 @@ func checkOthers(ctx context.Context, dir string) error {
 	return err
 }
 
-// orOnlySite is a further remedy, for an unpacked backup that can do without its other databases.
+// orOnlySite returns the advice to use --only-site, if the backup in dir can be restored that way.
 func orOnlySite(dir string) string {
 	if isInPlaceBackup(dir) || !exists(filepath.Join(dir, grantsFile)) {
 		return ""
@@ -183,7 +183,7 @@ func orOnlySite(dir string) string {
 	return ", or add --only-site"
 }
 
-// loadOthers comes after the site's own database, and the accounts come last, because a right to a table needs that table.
+// loadOthers loads a backup's other databases, and then its accounts, because a grant on a table needs that table.
 func (s Site) loadOthers(ctx context.Context, db server, own Account) error {
 	var databases error
 	if own.isKnown() { // otherwise, loadOwn has loaded them
@@ -217,10 +217,10 @@ func (s Site) loadIncoming(name string, execute func(io.Reader) error) error {
 	return nil
 }
 
-// Errors for rights that have outlived their column, table or routine, and for those of a site's user who has another name now.
+// staleRights has the error numbers for a grant on a missing column, table or routine, or to a site's renamed user.
 var staleRights = []uint16{1054, 1146, 1305, 1133, 1410}
 
-// grant runs each statement, and goes on after an error. It does not quote the server, which may repeat a password's hash.
+// grant runs every statement, and returns the first error. It does not quote the server, which may repeat a password hash.
 func (db server) grant(ctx context.Context, statements io.Reader) (first error) {
 	lines := bufio.NewScanner(statements)
 	lines.Split(scanStatement)
@@ -237,8 +237,8 @@ func (db server) grant(ctx context.Context, statements io.Reader) (first error) 
 	return cmp.Or(first, lines.Err())
 }
 
-// scanStatement is a [bufio.SplitFunc] for lines with their ends, in which a quoted name may have newlines. A string
-// never reaches into the next statement, because MariaDB does not escape all that it shows.
+// scanStatement is a [bufio.SplitFunc] for one statement on each line, in which a quoted name may contain newlines. A
+// string always ends at ";\n", because MariaDB does not escape everything that it shows.
 func scanStatement(data []byte, atEOF bool) (advance int, statement []byte, _ error) {
 	var quote byte
 	for i := 0; i < len(data); i++ {

@@ -15,7 +15,7 @@ import (
 	"systole/crm/exit"
 )
 
-// This file unpacks a dump as a hosting company's panel delivers it. One in gzip stays packed until it is loaded.
+// This file decompresses a dump as hosting panels deliver it: zip, xz, zstd or bzip2. gzip is left until the dump is loaded.
 
 func copyDump(ctx context.Context, from, to string) error {
 	err := writeLarge(to, func(w io.Writer) error { return unpackDump(ctx, cancellable{ctx, w}, from) })
@@ -75,7 +75,7 @@ func unzipDump(to io.Writer, path string) error {
 	return err
 }
 
-// cancellable ends a copy with its context, as when the disk is about to be full.
+// cancellableWriter fails once its context ends, for example because the disk is nearly full.
 type cancellable struct {
 	ctx context.Context
 	io.Writer
@@ -88,7 +88,7 @@ func (c cancellable) Write(p []byte) (int, error) {
 	return c.Writer.Write(p)
 }
 
-// cancellableReader is the same for the source of a copy.
+// cancellableReader fails once its context ends.
 type cancellableReader struct {
 	ctx context.Context
 	io.Reader

@@ -24,7 +24,7 @@ const maxSettings = 128 << 10
 // settingsPattern matches the names of the files that are searched.
 const settingsPattern = `(?i)\.(php|inc|ya?ml|ini|xml|json|toml|neon|env|cnf|conf|cfg|sh|bak|old)\b`
 
-// HidePasswords closes the running site's files that hold its database password, and dumps among them.
+// HidePasswords removes world access from the site's dumps, and from its files that contain the database password.
 func (s Site) HidePasswords(ctx context.Context) error { return s.hidePasswordsIn(ctx, s.Dir) }
 
 func (s Site) hidePasswordsIn(ctx context.Context, dir string) error {

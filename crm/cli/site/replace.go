@@ -21,11 +21,11 @@ import (
 
 // This file replaces the site's files and database, in the steps of DESIGN.md. Visitors never see half of each.
 
-// content is what replaces the site.
+// content is the source of an import or a restore.
 type content struct {
-	// fill puts it into an empty directory, as a backup has it.
+	// fill puts the content into an empty directory, in the layout of a backup.
 	fill func(ctx context.Context, incoming string) error
-	// admit, unless it is nil, may refuse it while its dump is in the scratch database.
+	// check, if not nil, may refuse the content while its dump is in the scratch database.
 	admit func(context.Context, server) error
 }
 
@@ -74,7 +74,7 @@ func (s Site) replace(ctx context.Context, c content) error {
 	return s.tryReplaced(ctx, previous)
 }
 
-// prepare fills the incoming directory, and tries what is in it.
+// prepare fills the incoming directory, tests its dump, and returns its database account. The site is not touched.
 func (s Site) prepare(ctx context.Context, db server, c content) (_ Account, err error) {
 	incoming := s.path(incomingDir)
 	if err := errors.Join(os.RemoveAll(incoming), os.Mkdir(incoming, 0o700)); err != nil {
@@ -107,7 +107,8 @@ func (s Site) prepare(ctx context.Context, db server, c content) (_ Account, err
 	return account, s.hidePasswordsIn(ctx, incoming)
 }
 
-// checkKind refuses a backup that this site's web server would not serve, and adapts one that the template's WordPress has made.
+// checkKind refuses a backup that does not fit this kind of site (own, or the distribution's WordPress). For an own
+// site, it converts a backup of the other kind, and sets the current URL.
 func (s Site) checkKind(ctx context.Context) error {
 	has := func(name string) bool { return exists(s.path(incomingDir, name)) }
 	inPlace := has(inPlaceFile) && has(grantsFile) && has(ownDir)
@@ -242,7 +243,7 @@ func (s Site) loadOwn(ctx context.Context, db server, a Account) error {
 	return err
 }
 
-// forgetCompiled empties PHP's file cache. PHP would keep using a script whose replacement has the same time.
+// clearOpcache empties PHP's file cache. PHP would keep using a script whose replacement has the same modification time.
 func (s Site) forgetCompiled() error {
 	cache, err := nofollow.OpenRoot(s.path(compiledDir))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -40,7 +40,7 @@ const (
 	certbotDir      = "letsencrypt"
 	certificatesDir = "certificates"
 	compiledDir     = "opcache"
-	incomingDir     = "incoming"
+	incomingDir     = "incoming" // an own site's application
 	previousPrefix  = "previous-"
 )
 
@@ -62,9 +62,9 @@ type Site struct {
 	WordPress   Account
 	TablePrefix string
 	Cluster     Cluster
-	// Visit requests the front page; see Visit in agents/website. With nil, a change is not tried.
+	// Visit requests the front page; see Visit in agents/website. If it is nil, changes are not verified.
 	Visit func(ctx context.Context, url, docroot string) (answered bool, err error)
-	// Say reports progress, and what the owner should know.
+	// Notify shows the owner a line of progress or advice.
 	Say func(string)
 }
 
@@ -94,7 +94,7 @@ func (s Site) Lock() (unlock func() error, err error) {
 	return dir.Close, nil
 }
 
-// toTheEnd returns a context for steps that visitors must not see half done. A signal only gets an explanation.
+// uninterruptible returns a context for steps that must not be left half done. Cancelling ctx only prints a notice.
 func (s Site) toTheEnd(ctx context.Context) (_ context.Context, finished func() bool) {
 	return context.WithoutCancel(ctx), context.AfterFunc(ctx, func() {
 		s.Say("The site is half changed, so the command finishes first.")
@@ -106,10 +106,10 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// maxComplaint bounds what is quoted of a program that has failed.
+// maxErrorOutput is how many bytes of a failed program's output an error includes.
 const maxComplaint = 1500
 
-// run runs a program. Its error ends with what the program has said last.
+// run runs a program in its own session. An error includes the end of the program's output.
 func run(cmd *exec.Cmd) error {
 	var said bytes.Buffer
 	cmd.SysProcAttr = &unix.SysProcAttr{Setsid: true} // the end of an ssh session must not interrupt it

@@ -7,17 +7,17 @@ import (
 	"systole/crm/exit"
 )
 
-// This file tries a change as a visitor would, before a command reports success.
+// This file verifies a change by requesting the site's front page, before a command reports success.
 
 const (
 	visitWithin = time.Minute
-	// visitAgain outlasts a reload, and the time for which PHP goes on using a file that has changed.
+	// visitRetryDelay outlasts a reload, and the time for which PHP goes on using a file that has changed.
 	visitAgain = 4 * time.Second
 )
 
 func (s Site) plainURL() string { return "http://" + s.Names[0] }
 
-// visit begins without TLS, as somebody does who types the site's name.
+// visit requests the front page, and retries once. It begins with plain HTTP, like a user who types the site's name.
 func (s Site) visit(ctx context.Context) (answered bool, err error) {
 	if s.Visit == nil {
 		return true, nil
@@ -37,8 +37,8 @@ func (s Site) visit(ctx context.Context) (answered bool, err error) {
 	}
 }
 
-// tryReplaced leaves the new content in place, since the cause is often a missing PHP module. A site that redirects to HTTPS cannot
-// answer before it has a certificate, which is the next step after an import.
+// verifyReplaced checks that the new site answers. After a failure it stays in place, since the cause is often a missing PHP
+// module. A site that redirects to HTTPS may fail to answer until it has a certificate, so that is no error.
 func (s Site) tryReplaced(ctx context.Context, previous string) error {
 	answered, err := s.visit(ctx)
 	mayAwaitCertificate := !answered && !s.HasCertificate()

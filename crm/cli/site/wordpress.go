@@ -10,9 +10,18 @@ import (
 	"strings"
 )
 
-// This file has what is special about WordPress: it stores its own address, and paths of its server, in the database.
+// This file handles the URLs and server paths that WordPress stores in its database.
 
-// wordpressDatabase is the database that wp-config.php names, or else the account's.
+// tablePrefix returns WordPress's table prefix, given the settings of wp-config.php. known is false if they have none.
+func (s Site) tablePrefix(settings map[string]string) (prefix string, known bool) {
+	if !s.OwnApp {
+		return s.TablePrefix, true
+	}
+	prefix, known = settings["table_prefix"]
+	return prefix, known
+}
+
+// wordpressDatabase returns the database that wp-config.php names, or else the account's.
 func (s Site) wordpressDatabase(a Account) string {
 	if !s.OwnApp {
 		return a.Database
@@ -33,7 +42,7 @@ func (s Site) wordpressTable(a Account, name string) string {
 	return quoted(database) + "." + quoted(prefix+name)
 }
 
-// checkWordPress tells of what an imported site still expects of its old server.
+// checkWordPress warns of URLs and paths in an imported site that still refer to its old server.
 func (s Site) checkWordPress(ctx context.Context, db server, a Account) {
 	options := s.wordpressTable(a, "options")
 	if options == "" || !s.OwnApp {
@@ -60,8 +69,8 @@ func (s Site) checkWordPress(ctx context.Context, db server, a Account) {
 	}
 }
 
-// relink points the articles' links and pictures at the site's address when its scheme changes: browsers block pictures that come without TLS.
-// It leaves serialised values alone, which a change of length would corrupt.
+// relink changes the site's URL, and the links in its posts, from HTTP to HTTPS or back, because browsers block mixed
+// content. It leaves PHP-serialised values alone, which a change of length would corrupt.
 func (s Site) relink(ctx context.Context, to string) error {
 	if err := s.SetAddress(to); err != nil {
 		return err

@@ -37,7 +37,7 @@ func readSettings(php string) map[string]string {
 
 // replaceConstant gives another value to a constant that [readSettings] has found.
 func replaceConstant(php, name, value string) string {
-	literal := "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(value) + "'"
+	literal := phpString(value)
 	return phpToken().ReplaceAllStringFunc(php, func(token string) string {
 		m := phpToken().FindStringSubmatch(token)
 		if m == nil || m[1] != name || m[3] == "" {

@@ -27,7 +27,7 @@ import (
 	"systole/crm/view/health"
 )
 
-// Commands are those of the level site that are about the web site.
+// Commands returns the subcommands of "crm site" that manage the web site.
 func Commands() []*shell.Command {
 	yes := func(fs *pflag.FlagSet) { fs.BoolP("yes", "y", false, "do not ask for confirmation") }
 	return []*shell.Command{
@@ -160,7 +160,7 @@ func siteRestore(ctx context.Context, c *shell.Call, s site.Site) error {
 	return reportSite(ctx, c, "restored")
 }
 
-// reportSite says what the first monitor has made of the new content.
+// reportSite reports success, or warns if the cluster's first monitor has found a problem with the new content.
 func reportSite(ctx context.Context, c *shell.Call, done string) error {
 	doc, err := c.Source.Read(context.WithoutCancel(ctx)) // the work is done, even after a signal
 	if err != nil {
@@ -207,12 +207,12 @@ func siteHTTPS(ctx context.Context, c *shell.Call, s site.Site) error {
 	return s.Certbot(ctx, c.Args)
 }
 
-// needCertbot asks both machines, because either may be the one that has to renew.
+// requireCertbot checks that both machines have certbot, because either may have to renew the certificate.
 func needCertbot(ctx context.Context, c *shell.Call) error {
 	return needOnBoth(ctx, c, "certbot", inspect.LocalInstaller().Advice("certbot"), "/usr/bin/certbot", "/usr/local/bin/certbot")
 }
 
-// needOnBoth demands one of some files on each of the site's machines.
+// requireOnBoth returns an error, made of what and remedy, unless each of the site's machines has one of the files.
 func needOnBoth(ctx context.Context, c *shell.Call, what, remedy string, files ...string) error {
 	client, err := c.Source.Client()
 	if err != nil {
@@ -227,7 +227,7 @@ func needOnBoth(ctx context.Context, c *shell.Call, what, remedy string, files .
 	return source.Coded(err)
 }
 
-// onSite runs a command that needs the site to itself.
+// onSite wraps a command so that it runs only on the active machine, and with the site locked.
 func onSite(run func(context.Context, *shell.Call, site.Site) error) func(context.Context, *shell.Call) error {
 	return func(ctx context.Context, c *shell.Call) error {
 		if _, err := os.Stat(lamp.SubstituteSign); err == nil {

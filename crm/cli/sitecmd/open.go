@@ -20,7 +20,7 @@ import (
 
 // This file connects crm/cli/site with the cluster.
 
-// App is the resource that has the site's URL.
+// App returns the resource that has the site's URL as a parameter.
 func App(view *effective.View) (effective.Resource, bool) {
 	if r, found := view.Resource(catalog.Lamp.ID(catalog.WordPress)); found {
 		return r, true
@@ -92,7 +92,7 @@ func (r siteResources) SetURL(ctx context.Context, url string) error {
 	return r.run(ctx, "resource param "+r.app+" set url "+url)
 }
 
-// servers are those that run the site's code, and cache it.
+// servers returns the IDs of the resources that run or cache the site's code.
 func (r siteResources) servers() string {
 	list := "web"
 	if r.lamp.Nginx {

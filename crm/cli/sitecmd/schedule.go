@@ -72,7 +72,7 @@ func siteSchedule(ctx context.Context, c *shell.Call) error {
 	return nil
 }
 
-// beginSchedule records a schedule only when it has worked once.
+// beginSchedule makes a first backup, and records the schedule only if that has worked.
 func beginSchedule(ctx context.Context, c *shell.Call) (err error) {
 	var schedule sitebackup.Schedule
 	schedule.Keep, _ = c.Flags.GetInt("keep")

@@ -1,6 +1,7 @@
 package display
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,8 +20,7 @@ type ban struct {
 	PromotedOnly bool
 }
 
-// bans are the location constraints in force with a score below 0, the last one first as
-// the field lists them. A rule's ban has the rule's id.
+// bans returns the location constraints in force with a negative score, last first, like crm_mon. A rule's ban has its ID.
 func (v *View) bans() []ban {
 	var all []ban
 	ev := v.Status.Evaluator()
@@ -44,7 +44,7 @@ func (v *View) bans() []ban {
 	return all
 }
 
-// ruleBans are the nodes that a rule keeps a resource off.
+// ruleBans returns a ban for each node that a rule keeps a resource off.
 func (v *View) ruleBans(ev *status.Evaluator, l *model.Location, rule *cib.Element, rsc *status.Resource) []ban {
 	var all []ban
 	for _, id := range slices.Backward(v.Status.NodesByName) {
@@ -56,16 +56,13 @@ func (v *View) ruleBans(ev *status.Evaluator, l *model.Location, rule *cib.Eleme
 		if attribute := rule.Get("score-attribute"); attribute != "" {
 			text = n.Attributes[attribute]
 		}
-		role := l.Role
-		if r := rule.Get("role"); r != "" {
-			role = r
-		}
+		role := cmp.Or(rule.Get("role"), l.Role)
 		all = v.addBan(all, ban{ID: rule.ID(), Resource: rsc.ID, Node: n, Score: score.ParseOr(text, 0)}, role)
 	}
 	return all
 }
 
-// addBan adds a constraint that is a ban and was asked for.
+// addBan appends b if its score is negative and its ID has the requested prefix.
 func (v *View) addBan(all []ban, b ban, role string) []ban {
 	if b.Score >= 0 || !strings.HasPrefix(b.ID, v.Options.BansPrefix) {
 		return all
@@ -75,7 +72,7 @@ func (v *View) addBan(all []ban, b ban, role string) []ban {
 	return append(all, b)
 }
 
-// constrained are the resources a location constraint speaks of.
+// constrained returns the resources that a location constraint applies to.
 func (v *View) constrained(l *model.Location) []*status.Resource {
 	var all []*status.Resource
 	add := func(id string) {

@@ -100,7 +100,7 @@ type ResourceState struct {
 	Spare bool `json:"-"`
 }
 
-// Heading returns what a screen calls the resource, and the addresses and units that this name leaves unsaid.
+// Heading returns the resource's display name, and its addresses and units unless that name already has them.
 func (r ResourceState) Heading() (name, labels string) {
 	name, labels = cmp.Or(r.Title, r.ID), cmp.Or(r.Label, r.Labels)
 	if strings.HasSuffix(name, "("+labels+")") {
@@ -194,7 +194,7 @@ type TicketState struct {
 	Since time.Time `json:"last_granted,omitzero"`
 }
 
-// Board is the view as a value; the sections shown do not matter to it.
+// Board converts the view to a [Board], regardless of which sections are selected.
 func (v *View) Board() Board {
 	s := v.Status
 	b := Board{
@@ -249,7 +249,7 @@ func (v *View) boardNode(n *status.Node) NodeState {
 	return x
 }
 
-// boardResources has the instances of a clone below one configured resource.
+// boardResources lists the configured resources. All instances of a clone's primitive go into one entry.
 func (v *View) boardResources() []ResourceState {
 	var all []ResourceState
 	at := map[string]int{}
@@ -271,11 +271,7 @@ func (v *View) boardResources() []ResourceState {
 			all[i].Spare = farm.IsSpare(r)
 			all[i].Instances = append(all[i].Instances, v.boardInstances(r)...)
 		}
-		members := r.Children
-		if r.Kind == model.Bundle {
-			members = v.parts(r)
-		}
-		for _, c := range members {
+		for _, c := range v.parts(r) {
 			walk(c, r.BaseID)
 		}
 	}
@@ -328,7 +324,7 @@ func (v *View) boardOperation(op operation) Operation {
 	return x
 }
 
-// Operations are all that the nodes online remember, by node, resource and time.
+// Operations returns the operation history of all online nodes, by node, resource and call.
 func (v *View) Operations() []Operation {
 	all := []Operation{}
 	ev := v.Status.Evaluator()

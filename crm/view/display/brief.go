@@ -8,7 +8,7 @@ import (
 	"systole/crm/status"
 )
 
-// briefKind says where a summary of primitives stands, which decides its form.
+// briefKind is the place of a summary of crm_mon --brief, which decides its format.
 type briefKind uint8
 
 const (

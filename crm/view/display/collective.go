@@ -13,8 +13,9 @@ import (
 	"systole/resources"
 )
 
-// resourceList is the section about resources: everything (Inactive), or what is active;
-// below the node list of -n only what that list does not show.
+// This file renders crm_mon's list of resources, and the collective resources in it: groups, clones and bundles.
+
+// resourceList returns the section with the active resources, or with -r all. With -n, it has only the inactive ones.
 func (v *View) resourceList() Section {
 	o := v.Options
 	s := Section{Title: "Active Resources"}
@@ -45,7 +46,7 @@ func (v *View) resourceList() Section {
 	return s
 }
 
-// skips tells whether a top-level resource is left out: shown elsewhere, or not active.
+// skips reports whether a top-level resource is left out of the list, because it is shown elsewhere, or is not active.
 func (v *View) skips(r *status.Resource) bool {
 	o := v.Options
 	switch {
@@ -59,7 +60,7 @@ func (v *View) skips(r *status.Resource) bool {
 	return !o.Inactive && !v.partly(r) || v.elsewhere(r)
 }
 
-// elsewhere tells whether a resource is active, but on none of the nodes wanted.
+// onOtherNodes reports whether a resource is active, but not on the nodes that --node selects.
 func (v *View) elsewhere(r *status.Resource) bool {
 	return v.Options.Node != "" && v.partly(r) && !v.onWanted(r)
 }
@@ -71,14 +72,13 @@ func (v *View) onWanted(r *status.Resource) bool {
 	return slices.ContainsFunc(v.parts(r), func(id status.ResID) bool { return v.onWanted(&v.Status.Resources[id]) })
 }
 
-// implied tells whether a top-level resource is the connection that a guest node implies:
-// the guest is shown as a node.
+// implied reports whether a top-level resource is the implicit connection of a guest, which is shown as a node instead.
 func (v *View) implied(r *status.Resource) bool { return r.Internal && r.RemoteConnection }
 
-// wholly tells whether every part of a resource is active.
+// fullyActive reports whether every part of a resource is active.
 func (v *View) wholly(r *status.Resource) bool { return v.active(r, true) }
 
-// partly tells whether any part of a resource is active.
+// partlyActive reports whether any part of a resource is active.
 func (v *View) partly(r *status.Resource) bool { return v.active(r, false) }
 
 func (v *View) active(r *status.Resource, all bool) bool {
@@ -96,7 +96,7 @@ func (v *View) active(r *status.Resource, all bool) bool {
 	return all && len(v.parts(r)) > 0
 }
 
-// parts are the resources that count for a collective's activity; of a bundle all that it implies.
+// parts returns a resource's children, or for a bundle the resources of all its replicas.
 func (v *View) parts(r *status.Resource) []status.ResID {
 	if r.Bundle == nil {
 		return r.Children
@@ -160,7 +160,7 @@ func (v *View) groupLines(r *status.Resource) []Line {
 	return []Line{line}
 }
 
-// standing are the remarks on a collective as a whole.
+// stateNotes returns the remarks on a collective resource as a whole, such as "unmanaged" and "disabled".
 func (v *View) standing(r *status.Resource) []string {
 	var notes []string
 	switch {
@@ -191,7 +191,7 @@ func inParentheses(notes []string) string {
 	return " (" + strings.Join(notes, ", ") + ")"
 }
 
-// cloneLines shows what is unusual instance by instance and the rest in lists of nodes.
+// cloneLines renders a clone. Normal instances are summarised as lists of nodes, and all others get their own lines.
 func (v *View) cloneLines(r *status.Resource) []Line {
 	var notes []string
 	if r.Promotable {
@@ -207,11 +207,11 @@ func (v *View) cloneLines(r *status.Resource) []Line {
 	for _, id := range r.Children {
 		c := &v.Status.Resources[id]
 		switch node := v.usualPlace(c); {
-		case v.elsewhere(c) || !v.wantsResource(c):
-		case v.Farm != "" && !v.partly(c) && !v.unusual(c) && v.stoppedLists(r) == nil:
+		case v.elsewhere(c) || !v.wantsResource(c): // filtered out
+		case v.Farm != "" && !v.partly(c) && !v.unusual(c) && v.stoppedLists(r) == nil: // a farm's instance that is not needed
 		case r.Unique || v.Options.Detail:
 			line.Sub = append(line.Sub, v.resourceLines(c)...)
-		case !v.partly(c) && (c.Kind != model.Primitive || pendingWords[resources.Action(v.pending(c))] == ""):
+		case !v.partly(c) && (c.Kind != model.Primitive || pendingWords[resources.Action(v.pending(c))] == ""): // inactive; see stoppedLists
 		case node == nil:
 			line.Sub = append(line.Sub, v.resourceLines(c)...)
 		case v.instanceRole(c) == status.RolePromoted:
@@ -253,8 +253,8 @@ func (v *View) childID(r *status.Resource) string {
 	return ""
 }
 
-// usualPlace is the node of an instance that may be shown in a list: wholly active in one
-// place, managed, not failed, not orphaned, its node not lost; else nil.
+// summaryNode returns the node of an instance that can be summarised: it is fully active on one node that is not lost,
+// and is not failed, unmanaged, orphaned or changing. Otherwise, it returns nil.
 func (v *View) usualPlace(c *status.Resource) *status.Node {
 	if v.unusual(c) || !v.wholly(c) {
 		return nil
@@ -309,7 +309,7 @@ func (v *View) sorted(nodes []*status.Node) string {
 	return bracketed(names)
 }
 
-// rank is the place of every node in the order of names.
+// rank returns each node's position in the order of names.
 func (v *View) rank() []int {
 	rank := make([]int, len(v.Status.Nodes))
 	for i, id := range v.Status.NodesByName {
@@ -326,7 +326,7 @@ func (v *View) cloneTarget(r *status.Resource) status.Role {
 	return targetRole(&v.Status.Resources[r.Children[0]])
 }
 
-// stoppedLists names the nodes where no instance runs, by reason.
+// stoppedLists returns the lines "Stopped: [ a b ]" for the nodes without an instance, one for each reason.
 func (v *View) stoppedLists(r *status.Resource) []Line {
 	used := make([]bool, len(v.Status.Nodes))
 	for _, id := range r.Children {
@@ -361,7 +361,7 @@ func (v *View) stoppedLists(r *status.Resource) []Line {
 	return lines
 }
 
-// farm is the zero value, which spares nothing, unless the cluster has one.
+// farm returns the cluster's web farm, or the zero value, for which no resource is spare.
 func (v *View) farm() catalog.Farm {
 	farm, _ := catalog.FarmOf(v.Status)
 	return farm
@@ -375,9 +375,8 @@ func (v *View) representative(r *status.Resource) *status.Resource {
 	return &v.Status.Resources[v.primitives(&v.Status.Resources[r.Children[0]])[0]]
 }
 
-// couldRun tells whether a clone is said to be stopped on a node: on every node of a
-// symmetric cluster, otherwise where it was once looked for. The insides of bundles do not
-// count unless somebody configured them as nodes.
+// couldRun reports whether a clone is listed as stopped on a node: on every node of a symmetric cluster, and otherwise
+// where it was once probed. A bundle's guest counts only if it is configured as a node.
 func (v *View) couldRun(r *status.Resource, n *status.Node) bool {
 	if n.BundleOnly && !slices.ContainsFunc(v.Status.Config.Nodes, func(c model.NodeConfig) bool { return c.Name == n.Name }) {
 		return false
@@ -416,7 +415,7 @@ func (v *View) bundleLines(r *status.Resource) []Line {
 	return []Line{line}
 }
 
-// parts are the resources of a replica in the order the tools list them.
+// replicaParts returns the resources of a replica, in the order in which the tools list them.
 func replicaParts(rep status.Replica) []status.ResID {
 	ids := []status.ResID{rep.IP, rep.Member, rep.Container, rep.Remote}
 	return slices.DeleteFunc(ids, func(id status.ResID) bool { return id == status.NoRes })

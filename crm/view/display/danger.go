@@ -9,9 +9,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file names services in the notices about data that nothing fences, and about lost nodes.
-
-// Danger says which services of a configuration have such data, and the remedy; "" if none has.
+// Danger returns a warning about the services whose data no fencing protects, with the remedy, or "" if there are none.
 func Danger(conf *cib.Element, now time.Time) string {
 	u := risk.Look(conf, now)
 	if len(u.Data) > 0 {
@@ -20,7 +18,7 @@ func Danger(conf *cib.Element, now time.Time) string {
 	return u.Sentence()
 }
 
-// ServiceNames returns the names of the services that have some resources of a configuration.
+// ServiceNames returns the names of the services that the resources ids belong to.
 func ServiceNames(conf *cib.Element, ids []string, now time.Time) []string {
 	return catalog.NewIndex(status.Unpack(cib.New("cib").Append(conf), now)).NamesOf(ids)
 }

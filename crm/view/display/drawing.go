@@ -6,7 +6,7 @@ import (
 	"systole/crm/transition"
 )
 
-// WholeDrawing is the plan with the actions that nothing needs drawn as well (crm_simulate -a).
+// WholeDrawing returns the graph of a plan, including the actions that will not run (crm_simulate -a).
 func WholeDrawing(r *scheduler.Result) transition.Drawing {
 	var d transition.Drawing
 	name := func(a *scheduler.Action) string {

@@ -4,18 +4,18 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/model"
 	"systole/crm/status"
 )
 
-// wantsNode applies --node: a node's name, or a tag that holds it.
+// wantsNode reports whether a node passes the filter --node, which is a node's name or a tag.
 func (v *View) wantsNode(n *status.Node) bool {
 	only := v.Options.Node
-	return only == "" || strings.EqualFold(n.Name, only) && n.Name == v.Status.Spelling(only) || slices.Contains(v.Status.Config.Tags[only], n.ID) || slices.Contains(v.Status.Config.Tags[only], n.Name)
+	tagged := v.Status.Config.Tags[only]
+	named := strings.EqualFold(n.Name, only) && n.Name == v.Status.Spelling(only)
+	return only == "" || named || slices.Contains(tagged, n.ID) || slices.Contains(tagged, n.Name)
 }
 
-// wantsResource applies --resource: the id of a resource, of one it is part of or of a
-// part of it, or a tag that holds one of these.
+// wantsResource reports whether --resource names the resource, a parent or a member of it, directly or by a tag.
 func (v *View) wantsResource(r *status.Resource) bool {
 	if v.Options.Resource == "" || v.named(r) {
 		return true
@@ -30,11 +30,7 @@ func (v *View) wantsResource(r *status.Resource) bool {
 }
 
 func (v *View) partNamed(r *status.Resource) bool {
-	ids := r.Children
-	if r.Kind == model.Bundle {
-		ids = v.parts(r)
-	}
-	return slices.ContainsFunc(ids, func(id status.ResID) bool {
+	return slices.ContainsFunc(v.parts(r), func(id status.ResID) bool {
 		c := &v.Status.Resources[id]
 		return v.named(c) || v.partNamed(c)
 	})
@@ -49,14 +45,14 @@ func (v *View) named(r *status.Resource) bool {
 	return slices.Contains(tagged, r.ID) || slices.Contains(tagged, r.BaseID)
 }
 
-// replicas are those of a bundle that are wanted. One is where its container is.
+// replicas returns the replicas of a bundle that pass the filters. A replica's node is that of its container.
 func (v *View) replicas(bundle *status.Resource) []status.Replica {
 	return slices.DeleteFunc(slices.Clone(bundle.Bundle.Replicas), func(rep status.Replica) bool {
 		return v.elsewhere(&v.Status.Resources[rep.Container]) || len(v.wantedParts(bundle, rep)) == 0
 	})
 }
 
-// wantedParts are the resources of a replica that are wanted.
+// wantedParts returns the resources of a replica that pass the filter --resource.
 func (v *View) wantedParts(bundle *status.Resource, rep status.Replica) []status.ResID {
 	return slices.DeleteFunc(replicaParts(rep), func(id status.ResID) bool { return !v.named(bundle) && !v.wantsResource(&v.Status.Resources[id]) })
 }

@@ -15,6 +15,8 @@ import (
 	"systole/resources"
 )
 
+// This file renders crm_mon's sections on the operation history, the fail counts and the failed actions.
+
 // operation is one entry of a node's operation history.
 type operation struct {
 	element  *cib.Element
@@ -26,7 +28,7 @@ type operation struct {
 	Code     resources.Code
 	Status   resources.Status
 	Reason   string
-	Interval int64 // milliseconds, as the other lengths of time
+	Interval int64 // in milliseconds, like Exec and Queue
 	Exec     string
 	Queue    string
 	Changed  time.Time // zero when unknown
@@ -62,20 +64,19 @@ func readOperation(e *cib.Element, node string) operation {
 	return op
 }
 
-// absence tells that a probe found the agent not installed, or its parameters not to fit the
-// node, which is no failure worth listing: the resource simply cannot be there.
+// isUnavailableProbe reports whether a probe found the agent not installed, or its parameters invalid for the node.
+// That is not listed as a failure: the resource simply cannot run there.
 func (op operation) absence() bool {
 	return op.Task == "probe" &&
 		(op.Code == resources.ErrInstalled || op.Code == resources.ErrArgs || op.Status == resources.StatusNotInstalled)
 }
 
-// telling leaves out of a history what says nothing: notifications, and probes that found
-// nothing.
+// isWorthListing is false for notifications, and for probes that found the resource stopped.
 func (op operation) telling() bool {
 	return op.Task != string(resources.ActionNotify) && !(op.Task == "probe" && op.Code == resources.NotRunning)
 }
 
-// resourceHistory is what one node remembers of one resource.
+// resourceHistory is one node's history of one resource.
 type resourceHistory struct {
 	ID        string
 	Resource  *status.Resource // nil when nothing of that name is known
@@ -115,8 +116,7 @@ func (v *View) history(n *status.Node, ev *status.Evaluator) []resourceHistory {
 	return all
 }
 
-// onNodeByHistory finds the resource a history entry speaks of: the instance of an
-// anonymous clone that is on the node, or any.
+// historyResource finds the resource of a history entry. Of an anonymous clone, it prefers the instance on that node.
 func (v *View) onNodeByHistory(n *status.Node, id string) *status.Resource {
 	for _, r := range n.Active {
 		if res := &v.Status.Resources[r]; res.HistoryName() == id || res.ID == id {
@@ -134,7 +134,7 @@ func (v *View) onNodeByHistory(n *status.Node, id string) *status.Resource {
 	return nil
 }
 
-// reporting are the online nodes with a state, in the order of the status section.
+// reportingNodes returns the selected online nodes that have a node_state, in the order of the status section.
 func (v *View) reporting() []*status.Node {
 	byState := make(map[*cib.Element]*status.Node, len(v.Status.Nodes))
 	for i := range v.Status.Nodes {
@@ -151,7 +151,7 @@ func (v *View) reporting() []*status.Node {
 	return nodes
 }
 
-// operations is the section of -o, or with only fail counts that of -f.
+// operations returns the section of crm_mon -o, or that of -f, which has only fail counts.
 func (v *View) operations() Section {
 	full := v.shows(ShowOperations)
 	s := Section{Title: "Migration Summary"}
@@ -216,7 +216,7 @@ func (v *View) operationText(op operation) string {
 	return text + ": " + strings.Join(facts, " ")
 }
 
-// failures are the failed operations that are still remembered.
+// failures returns the failed operations that are still on record.
 func (v *View) failures() []operation {
 	var ops []operation
 	for _, f := range v.Status.Failures {
@@ -281,8 +281,7 @@ func (v *View) failureInFull(op operation) string {
 	return text
 }
 
-// readable writes a length of time as the tools do: "3ms", "1.500s", "1m5s", "1d2h". A unit is
-// used for more than one of it, so that an interval reads as most people write it: "60s".
+// readable formats a duration as the tools do: "3ms", "1.500s", "1m5s", "1d2h". Exactly one minute is "60s".
 func readable(d time.Duration) string {
 	var b strings.Builder
 	for _, unit := range []struct {

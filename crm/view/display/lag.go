@@ -21,7 +21,7 @@ func (l Lag) String() string {
 	return strconv.Itoa(*l.Seconds) + " s behind"
 }
 
-// Lags are those of all running replicas, by node.
+// Lags returns the lags of all running replicas, by node.
 func Lags(s *status.Status) (all []Lag) {
 	for _, id := range s.NodesByName {
 		n := &s.Nodes[id]

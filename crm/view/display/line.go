@@ -10,7 +10,7 @@ import (
 // turn the direction of writing, becomes a question mark.
 func OneLine(text string) string { return harmless(strings.ReplaceAll(text, "\t", " "), "") }
 
-// Folded is [OneLine] for what an agent or a server has said: its line breaks, other control characters and runs of blanks become one blank.
+// Folded is [OneLine] for the output of an agent or a server. Each run of blanks and control characters becomes one blank.
 func Folded(text string) string {
 	return OneLine(strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }), " "))
 }

@@ -7,7 +7,7 @@ import (
 	"systole/crm/status"
 )
 
-// nodeState is the field's word for a node's state, "online", "UNCLEAN (offline)", "standby"…, with its health if that is bad.
+// nodeState returns crm_mon's word for a node's state, such as "online" or "UNCLEAN (offline)", and its health if bad.
 func (v *View) nodeState(n *status.Node) string {
 	state := membership(n)
 	switch v.health(n) {
@@ -130,8 +130,7 @@ func (v *View) container(n *status.Node) *status.Resource {
 	return nil
 }
 
-// kind is what a node shows itself as: also a remote node nobody configured any more is a
-// guest while its connection is known to live in a container.
+// kind returns the kind of a node for display. Even an unconfigured remote node is a guest if its connection has a container.
 func (v *View) kind(n *status.Node) status.NodeKind {
 	if v.container(n) != nil {
 		return status.Guest
@@ -139,7 +138,7 @@ func (v *View) kind(n *status.Node) status.NodeKind {
 	return n.Kind
 }
 
-// nodeList collects the usual nodes in lists and names the others one by one.
+// nodeList summarises the plainly online and offline nodes in lists, and gives every other node its own line.
 func (v *View) nodeList() []Line {
 	var lines []Line
 	var online, offline, remoteOn, remoteOff, guestOn []string
@@ -165,7 +164,7 @@ func (v *View) nodeList() []Line {
 			online = append(online, n.Name)
 		case v.kind(n) == status.Remote:
 			remoteOff = append(remoteOff, n.Name)
-		case v.kind(n) == status.Guest: // an absent guest is told by its container
+		case v.kind(n) == status.Guest: // an offline guest shows only as its container
 		default:
 			offline = append(offline, n.Name)
 		}
@@ -193,8 +192,7 @@ func nodeClass(n *status.Node) string {
 	return "online"
 }
 
-// oldestFeature is what a node that announces no feature set is known to be older than:
-// the attribute came with that set (Pacemaker 2.1.5).
+// oldestFeature is shown for a node that announces no feature set, because that attribute came with 3.15.1 (Pacemaker 2.1.5).
 const oldestFeature = "<3.15.1"
 
 func feature(n *status.Node) string {

@@ -8,16 +8,17 @@ import (
 	"systole/resources"
 )
 
+// This file renders crm_mon's line for one primitive, such as "ip (ocf:systole:IPaddr2): Started a (unmanaged)".
+
 // placement says which node a primitive's line names.
 type placement uint8
 
 const (
 	placedWhere placement = iota // the node or nodes it is active on
-	placedHere                   // none: the line stands below its node
+	placedHere                   // none, because the line is listed below its node
 )
 
-// name is a resource's name as people know it: instances of anonymous clones without
-// their number, except groups, which could not be told apart otherwise.
+// name returns a resource's display name. Primitives in anonymous clones lose their instance number; groups keep it.
 func (v *View) name(r *status.Resource) string {
 	if r.Kind == model.Primitive && !v.unique(r) {
 		return r.BaseID
@@ -117,10 +118,8 @@ func (v *View) roleWord(r *status.Resource) string {
 	if word := pendingWords[resources.Action(v.pending(r))]; word != "" {
 		return word
 	}
-	if r.Role == status.RoleStarted {
-		if c := v.clone(r); c != nil && c.Promotable {
-			return status.RoleUnpromoted.String()
-		}
+	if r.Role == status.RoleStarted && v.promotable(r) {
+		return status.RoleUnpromoted.String()
 	}
 	return r.Role.String()
 }
@@ -155,11 +154,10 @@ func targetRole(r *status.Resource) status.Role {
 	return status.RoleUnknown
 }
 
-// failedProbe says that a probe (on a node, unless nil) found that the resource cannot be there
-// (see absence): the failures that leave it simply stopped. "" when none did.
+// failedProbe returns the result of a probe that found the resource unavailable on a node (on any for nil), or "".
 func (v *View) failedProbe(r *status.Resource, node *status.Node) string {
 	if v.Options.Dialect == Dialect215 {
-		return "" // told since 2.1.7
+		return "" // shown only since 2.1.7
 	}
 	for _, f := range v.Status.Failures {
 		if f.Res == status.NoRes || node != nil && f.Node != node.Index {
@@ -176,7 +174,7 @@ func (v *View) failedProbe(r *status.Resource, node *status.Node) string {
 	return ""
 }
 
-// flags are the remarks in parentheses, in the field's order.
+// flags returns the remarks in parentheses, in crm_mon's order.
 func (v *View) flags(r *status.Resource, node *status.Node) []string {
 	var f []string
 	if node != nil && !node.Online && node.Unclean {
@@ -217,9 +215,7 @@ func (v *View) class(r *status.Resource) string {
 	switch {
 	case !r.Managed:
 		return "rsc-managed"
-	case r.Failed:
-		return "rsc-failed"
-	case len(r.Active) == 0:
+	case r.Failed, len(r.Active) == 0:
 		return "rsc-failed"
 	case len(r.Active) > 1:
 		return "rsc-multiple"
@@ -243,7 +239,7 @@ func (v *View) codeText(c resources.Code) string {
 	if !ok {
 		return "unknown"
 	}
-	if v.Options.Dialect == Dialect302 && text != "" {
+	if v.Options.Dialect == Dialect302 {
 		return strings.ToUpper(text[:1]) + text[1:]
 	}
 	return text

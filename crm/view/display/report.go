@@ -14,8 +14,7 @@ import (
 	"strings"
 )
 
-// Line is one line of a report, with the lines that stand below it. Without a text of its
-// own it only sets the others apart.
+// Line is one line of a report, with its nested lines. One with an empty Text only indents the nested lines.
 type Line struct {
 	Text string
 	Sub  []Line
@@ -27,7 +26,7 @@ type Line struct {
 type Section struct {
 	Title string
 	Lines []Line
-	// Plain lines stand as they are, without a bullet.
+	// Plain lines are written as they are, without a bullet.
 	Plain bool
 }
 

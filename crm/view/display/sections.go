@@ -33,7 +33,7 @@ func (v *View) Text(w io.Writer) error {
 // HTML writes the view as one page.
 func (v *View) HTML(w io.Writer, p Page) error { return writeHTML(w, p, v.sections()...) }
 
-// sections are the parts of the view that were asked for and have something to say.
+// sections returns the selected sections of the view, without most empty ones.
 func (v *View) sections() []Section {
 	var all []Section
 	add := func(s Section) {
@@ -86,16 +86,10 @@ func (v *View) sections() []Section {
 // give a connectivity attribute, "" for all others.
 type attribute struct{ Name, Value, Expected string }
 
-// hiddenAttributes are shown elsewhere or mean nothing to people.
+// hidden reports whether a node attribute is internal, or is shown elsewhere.
 func hidden(name string) bool {
-	if model.IsFailureAttr(name) || strings.HasPrefix(name, "#") {
-		return true
-	}
-	switch name {
-	case "shutdown", "terminate", "standby":
-		return true
-	}
-	return false
+	return model.IsFailureAttr(name) || strings.HasPrefix(name, "#") ||
+		slices.Contains([]string{"shutdown", "terminate", "standby"}, name)
 }
 
 func (v *View) attributes(n *status.Node) []attribute {
@@ -111,8 +105,7 @@ func (v *View) attributes(n *status.Node) []attribute {
 // pingAgents are the agents that keep a connectivity attribute.
 var pingAgents = []string{"ping", "pingd"}
 
-// expected is what a connectivity attribute is worth when every host answers: the
-// number of hosts of the ping resource that keeps it, times its multiplier.
+// expected returns the value of a ping resource's attribute when all hosts answer, or "" for any other attribute.
 func (v *View) expected(name string) string {
 	ev := v.Status.Evaluator()
 	for i := range v.Status.Resources {
@@ -218,7 +211,7 @@ func (v *View) OneLine() (text string, ok bool) {
 	return text + count(v.instances(), "resource instance") + " configured", true
 }
 
-// fencingSections tell of failed, pending and past fencing, as far as asked for.
+// fencingSections returns the selected sections on failed, pending and past fencing.
 func (v *View) fencingSections() []Section {
 	if v.shows(ShowFencingSucceeded) && v.shows(ShowFencingFailed) && v.shows(ShowFencingPending) {
 		return []Section{v.fencing("Fencing History", FencePending, FenceFailed, FenceDone, FenceCancelled)}

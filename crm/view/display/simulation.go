@@ -15,13 +15,13 @@ import (
 	"systole/crm/status"
 )
 
-// Simulation is what crm_simulate prints: the state before, events pretended, scores, the
-// plan, its execution and the state after. Parts that are nil or unset are left out.
+// Simulation is the output of crm_simulate: the state before, the injected events, the scores, the plan, its execution,
+// and the state after. Parts that are nil or unset are left out.
 type Simulation struct {
 	// Notices are lines about the time of the simulation, repeated before the state after.
 	Notices []string
 	Before  *View
-	// Events are the changes pretended first.
+	// Events are the changes that were injected before planning.
 	Events []simulate.Note
 	// Plan is the scheduler's result; PlanShown prints the transition summary.
 	Plan      *scheduler.Result
@@ -75,7 +75,7 @@ func (s *Simulation) Text(w io.Writer) error {
 type blocks struct {
 	w       *bufio.Writer
 	plain   bool
-	written bool // something stands above, so that a blank line is due
+	written bool // the next block needs a blank line before it
 }
 
 func (b *blocks) notices(lines []string) {
@@ -127,7 +127,7 @@ func (b *blocks) line(depth int, l Line) {
 	writeLine(b.w, depth, l)
 }
 
-// preamble says before the first status what is out of order as a whole.
+// preamble writes the notices on maintenance mode and on disabled or blocked resources, before the first status.
 func (b *blocks) preamble(v *View) {
 	if lines, _ := v.banner(); v.Status.Options.Maintenance {
 		b.w.WriteByte('\n')
@@ -196,8 +196,8 @@ func (s *Simulation) consideredTitle() string {
 	return "Utilization Information"
 }
 
-// considered goes through the scores and capacities asked for, in the order of the run: what
-// a resource took from a node comes after the resource's own scores.
+// eachRecord passes the requested scores and capacities to the callbacks, in the scheduler's order: a resource's use of
+// a node's capacity follows its scores.
 func (s *Simulation) considered(capacity func(scheduler.CapacityRecord), record func(scheduler.ScoreRecord)) {
 	p := s.Plan.Placement
 	var taken []scheduler.CapacityRecord
@@ -215,7 +215,8 @@ func (s *Simulation) considered(capacity func(scheduler.CapacityRecord), record 
 		scores := p.Scores()
 		for i, r := range scores {
 			record(r)
-			if r.Stage != primitiveStage || i+1 < len(scores) && scores[i+1].Stage == primitiveStage && scores[i+1].Resource == r.Resource {
+			moreOfIt := i+1 < len(scores) && scores[i+1].Stage == primitiveStage && scores[i+1].Resource == r.Resource
+			if r.Stage != primitiveStage || moreOfIt {
 				continue
 			}
 			before(func(c scheduler.CapacityRecord) bool { return c.Resource != r.Resource })
@@ -261,8 +262,8 @@ func eventLines(notes []simulate.Note) []Line {
 // onNode tells whether a change is an action on a node: "Fence (reboot)" or "Shutdown".
 func onNode(c scheduler.Change) bool { return c.Resource == status.NoRes }
 
-// asPrinted is a change as the field tells of it. A start that waits in vain looks like any other there: that it never comes is told
-// at the end, by the exit status.
+// asPrinted adjusts a change to Pacemaker's output, in which a start that waits in vain looks like any other. Only the
+// exit status shows that it never happens.
 func asPrinted(c scheduler.Change) scheduler.Change {
 	if c.Awaits != "" {
 		c.Reason, c.Blocked = "", false
@@ -440,6 +441,7 @@ func parsePlace(text string) place {
 	return p
 }
 
+// with sets the attributes in pairs, which alternate between names and values, except for those with an empty value.
 func with(e *cib.Element, pairs ...string) *cib.Element {
 	for i := 0; i+1 < len(pairs); i += 2 {
 		if pairs[i+1] != "" {

@@ -1,6 +1,7 @@
 package display
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -81,10 +82,7 @@ func (v *View) stoppedCounts() string {
 }
 
 func (v *View) stack() string {
-	if s := v.Status.Options.All["cluster-infrastructure"]; s != "" {
-		return s
-	}
-	return "unknown"
+	return cmp.Or(v.Status.Options.All["cluster-infrastructure"], "unknown")
 }
 
 func (v *View) dcNode() *status.Node {
@@ -95,10 +93,7 @@ func (v *View) dcNode() *status.Node {
 }
 
 func (v *View) dcVersion() string {
-	if ver := v.Status.Options.All["dc-version"]; ver != "" {
-		return ver
-	}
-	return v.Version
+	return cmp.Or(v.Status.Options.All["dc-version"], v.Version)
 }
 
 func (v *View) dc() string {
@@ -106,10 +101,7 @@ func (v *View) dc() string {
 	if n == nil {
 		return "NONE"
 	}
-	version := v.dcVersion()
-	if version == "" {
-		version = "unknown"
-	}
+	version := cmp.Or(v.dcVersion(), "unknown")
 	quorum := "WITHOUT quorum"
 	if v.Status.Quorum {
 		quorum = "with quorum"
@@ -174,10 +166,10 @@ var quorumPolicyWords = map[status.NoQuorumPolicy]string{
 	status.NoQuorumFence:  "the nodes are fenced",
 }
 
-// disabled is the line that monitoring looks for; the sentence below it is ours.
+// disabled is the exact line that monitoring scripts search for.
 const disabled = "*** Resource management is DISABLED ***"
 
-// banner says that the cluster as a whole does nothing, or nothing but stop.
+// banner returns the warning on maintenance mode, stop-all-resources or unprotected data, if there is one.
 func (v *View) banner() (lines []Line, ok bool) {
 	switch {
 	case v.Status.Options.Maintenance:

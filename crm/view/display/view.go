@@ -1,12 +1,13 @@
 package display
 
 import (
+	"cmp"
 	"time"
 
 	"systole/crm/status"
 )
 
-// Dialect is the version of the field's tools whose words are spoken.
+// Dialect is the Pacemaker version whose output is reproduced.
 type Dialect uint8
 
 // The dialects. crm_simulate follows 3.0.2, the other tools 2.1.5.
@@ -67,7 +68,7 @@ type Options struct {
 	GroupByNode bool   // -n
 	Brief       bool   // -b
 	Detail      bool   // -R
-	NoPending   bool   // operations in progress are not told (crm_simulate's state after)
+	NoPending   bool   // hide operations in progress (crm_simulate's final state)
 	Timing      bool   // -t: times of operations
 	BansPrefix  string // -L=PREFIX: only bans whose id begins so
 	Node        string // --node: only this node, or the nodes with this tag
@@ -78,7 +79,7 @@ type Options struct {
 	Location *time.Location
 }
 
-// View is what is rendered.
+// View is a cluster's status with the options for rendering it. The caller fills in the facts that are not in the CIB.
 type View struct {
 	Status  *status.Status
 	Options Options
@@ -86,9 +87,9 @@ type View struct {
 	Updated time.Time
 	// Fencing are the events of the fencing history, newest first.
 	Fencing []FenceEvent
-	// FencingUnknown is set where the history could not be had; the XML says so.
+	// FencingUnknown is true if the fencing history could not be read.
 	FencingUnknown bool
-	// Daemon is the word for the daemon's state ("Pacemaker is running"), "" when there is none to speak of.
+	// Daemon is the daemon's state, such as "Pacemaker is running", or "" if there is no daemon.
 	Daemon string
 	// Heading, if set, begins the text, in place of the line about pacemakerd.
 	Heading string
@@ -106,7 +107,7 @@ type View struct {
 	Farm string
 	// Drill is the outcome of the last drill, "" if there has been none.
 	Drill string
-	// Version is what the DC reports where the CIB says nothing.
+	// Version is the DC's version, for a CIB without dc-version.
 	Version string
 }
 
@@ -133,12 +134,7 @@ type FenceEvent struct {
 	Completed        time.Time
 }
 
-func (v *View) location() *time.Location {
-	if v.Options.Location != nil {
-		return v.Options.Location
-	}
-	return time.UTC
-}
+func (v *View) location() *time.Location { return cmp.Or(v.Options.Location, time.UTC) }
 
 // asctime is C's asctime without its newline, as the tools print times.
 func (v *View) asctime(t time.Time) string { return t.In(v.location()).Format(time.ANSIC) }

@@ -24,7 +24,7 @@ type Root struct {
 	Version string
 }
 
-// APIVersion is the version of the XML output format, that of the field's 2.1.5.
+// APIVersion is the version of the XML output format, that of Pacemaker 2.1.5.
 const APIVersion = "2.25"
 
 // XML writes the view as one document, ended by its status.
@@ -39,7 +39,7 @@ func (v *View) XML(w io.Writer, root Root) error {
 	return err
 }
 
-// Outcome is how a tool ended, as its XML says it.
+// Outcome is a tool's exit status, as its XML reports it.
 type Outcome struct {
 	Code    int
 	Message string
@@ -352,7 +352,7 @@ func (v *View) historyOf(h resourceHistory) *cib.Element {
 	return e
 }
 
-// escapedTwice repeats a habit of the field's 2.1.5, which programs have come to undo.
+// escapedTwice escapes an exit reason a second time, as Pacemaker 2.1.5 does, because programs have come to undo that.
 var escapedTwice = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "'", "&apos;")
 
 func (v *View) failuresElement() *cib.Element {

@@ -7,7 +7,7 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// This file serves the import of a Heartbeat 2 CIB, whose cluster had the same ha.cf and the same scripts.
+// This file lets package oldcib reuse this importer, because Heartbeat 2 had the same ha.cf and the same scripts.
 
 // Cluster is what ha.cf adds to a CIB.
 type Cluster struct {

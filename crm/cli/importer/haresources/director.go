@@ -10,7 +10,7 @@ import (
 // defaultSyncOn is the device LVSSyncDaemonSwap used unless its script was changed.
 const defaultSyncOn = "eth0"
 
-// ldirectord makes the daemon's configuration an IPVS director of the line.
+// ldirectord imports the file of an ldirectord::FILE resource as the line's IPVS director.
 func (p *pack) ldirectord(args []string) {
 	name := "ldirectord.cf"
 	if len(args) > 0 && args[0] != "" {
@@ -34,7 +34,7 @@ func (p *pack) ldirectord(args []string) {
 	p.changed("ldirectord is replaced by Systole's IPVS director, which takes over the services defined in %s. The director starts before the virtual IPs, so that the IPVS table is ready when traffic arrives", name)
 }
 
-// syncDaemon is LVSSyncDaemonSwap::master[::id].
+// syncDaemon imports LVSSyncDaemonSwap::master[::id].
 func (p *pack) syncDaemon(args []string) {
 	p.director.Sync = importer.Sync{At: p.line.at[0], Interface: defaultSyncOn}
 	if len(args) > 1 {
@@ -48,8 +48,7 @@ func (p *pack) syncDaemon(args []string) {
 	p.changed("the director runs the IPVS connection sync daemons, on interface %s: master on the active node, backup on the others", defaultSyncOn)
 }
 
-// finishDirector puts the director at the front of the line, or beside it where
-// the standby receives connections too.
+// finishDirector makes the director the first member of the line's group or, with connection sync, a clone that it follows.
 func (p *pack) finishDirector() {
 	if len(p.director.Services) == 0 {
 		if p.director.Sync.Interface != "" {

@@ -12,7 +12,7 @@ import (
 
 const anyHost = "*"
 
-// stonithHost reads HOST TYPE PARAMETERS…: a device that HOST operates.
+// stonithHost imports "stonith_host HOST TYPE PARAMETERS…", a device that HOST operates.
 func (t *translator) stonithHost(at importer.Place, args []string) error {
 	if len(args) < 2 {
 		return fmt.Errorf("expected stonith_host HOST TYPE PARAMETERS")
@@ -25,7 +25,7 @@ func (t *translator) stonithHost(at importer.Place, args []string) error {
 	return t.device(at, args[0], args[1], params)
 }
 
-// stonithFile reads TYPE FILE. The file holds a password, so the report does not show it.
+// stonithFile imports "stonith TYPE FILE". The file holds a password, so the report does not show it.
 func (t *translator) stonithFile(at importer.Place, args []string) error {
 	if len(args) != 2 {
 		return fmt.Errorf("expected stonith TYPE FILE")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"net/netip"
 	"path"
 	"slices"
@@ -13,10 +14,9 @@ import (
 
 	"github.com/spf13/pflag"
 	"systole/crm/cli/importer"
-	"systole/crm/clitext"
 )
 
-// directives of ha.cf whose purpose is reached otherwise, or not at all.
+// directives has the report's note for each directive of ha.cf that is not imported.
 var directives = map[string]string{
 	"keepalive": timing, "warntime": timing, "initdead": timing, "deadping": timing,
 	"bcast": network, "mcast": network, "mcast6": network, "ucast": network, "ucast6": network, "udpport": network, "serial": network, "baud": network, "hopfudge": network, "msgfmt": network,
@@ -37,16 +37,14 @@ const (
 	nothing = "does not apply to Systole"
 )
 
-// withoutCIB are the directives that counted only with haresources.
+// withoutCIB lists the directives that Heartbeat ignored when it ran with a CIB.
 var withoutCIB = []string{"auto_failback", "nice_failback", "stonith", "stonith_host"}
 
-// cluster reads ha.cf.
+// readHaCf imports ha.cf, Heartbeat's cluster settings, line by line.
 func (t *translator) cluster(f importer.File) {
 	for i, text := range f.Lines() {
 		at := importer.Place{File: f.Name, Line: i + 1}
-		if head, _, comment := strings.Cut(text, "#"); comment {
-			text = head
-		}
+		text, _, _ = strings.Cut(text, "#")
 		words := strings.Fields(text)
 		if len(words) == 0 {
 			t.report.Comment(at)
@@ -93,21 +91,15 @@ func (t *translator) directive(at importer.Place, words []string) {
 		note, ok := directives[name]
 		if !ok {
 			known := []string{"node", "auto_failback", "nice_failback", "deadtime", "crm", "pacemaker", "ping", "ping_group", "respawn", "stonith_host", "stonith", "hbaping"}
-			for d := range directives {
-				known = append(known, d)
-			}
-			hint := ""
-			if near := clitext.Nearest(name, known); near != "" {
-				hint = "; did you mean " + near + "?"
-			}
-			t.report.Unsupported(at, "%q is not a directive%s", name, hint)
+			known = slices.AppendSeq(known, maps.Keys(directives))
+			t.report.Unsupported(at, "%q is not a directive%s", name, importer.Hint(name, known))
 			return
 		}
 		t.report.Changed(at, "%s", note)
 	}
 }
 
-// deadtime is in seconds unless it has a unit.
+// deadtime reads that directive's value, which is in seconds unless it has a unit.
 func (t *translator) deadtime(at importer.Place, value string) {
 	if _, err := strconv.ParseFloat(value, 64); err == nil {
 		value += "s"
@@ -121,7 +113,7 @@ func (t *translator) deadtime(at importer.Place, value string) {
 	t.deadAfter, t.deadtimeAt = span, at
 }
 
-// stonith notes a line about a fence device, which err has kept from being translated.
+// stonith records that ha.cf has a fence device, and reports err if its translation has failed.
 func (t *translator) stonith(at importer.Place, err error) {
 	t.hadStonith = true
 	if err != nil {
@@ -141,7 +133,7 @@ func (t *translator) failback(at importer.Place, value string, nice bool) {
 	t.stays, t.failbackAt = isOff(value) != nice, at
 }
 
-// pingNodes notes hosts for the ping resource. They are the tie-breaker too, which takes only addresses.
+// pingNodes records hosts for the ping resource. They also become the tie-breaker, which takes only addresses.
 func (t *translator) pingNodes(at importer.Place, hosts []string) {
 	t.ping = append(t.ping, hosts...)
 	t.report.Changed(at, "these hosts become the tie-breaker: a node that reaches neither them nor its peer takes nothing over")
@@ -161,7 +153,7 @@ func (t *translator) pingNodes(at importer.Place, hosts []string) {
 	}
 }
 
-// respawn reads USER PROGRAM ARGUMENTS…: one of Heartbeat's helpers, or a program nobody else starts.
+// respawn imports "respawn USER PROGRAM ARGUMENTS…", if the program is one of Heartbeat's own helpers.
 func (t *translator) respawn(at importer.Place, args []string) {
 	program := ""
 	if len(args) > 1 {
@@ -182,7 +174,7 @@ func (t *translator) respawn(at importer.Place, args []string) {
 	}
 }
 
-// pingd has the options of that daemon.
+// pingd holds the options of Heartbeat's ping daemon.
 type pingd struct {
 	name, dampen string
 	weight       int
@@ -200,15 +192,15 @@ func (t *translator) pingDaemon(at importer.Place, args []string) {
 	t.report.Changed(at, "a clone of ocf:pacemaker:ping maintains the node attribute %s", t.pingd.name)
 }
 
-// With ipfail, one ping node more outweighs what keeps resources where they are, and that
-// outweighs the score of the preferred node; a group counts that once for each of its members.
+// These scores emulate ipfail. One more reachable ping node outweighs the stickiness, which a group counts once for
+// each member, and the stickiness outweighs the score of the preferred node.
 const (
 	pingWeight    = 20_000
 	ipfailSticky  = 200
 	defaultWeight = 100
 )
 
-// pings writes the clone that asks the ping nodes, and the rules of ipfail.
+// definePings defines the clone that pings the ping nodes, and the location rules that replace ipfail.
 func (t *translator) pings() {
 	if len(t.ping) == 0 {
 		t.ipfail = false
@@ -224,7 +216,7 @@ func (t *translator) pings() {
 	r.set("name", cmp.Or(t.pingd.name, "pingd"))
 	r.set("dampen", t.pingd.dampen)
 	clone := "connected"
-	if t.withCIB { // whose rules often have those ids
+	if t.withCIB { // the CIB may already use the usual IDs
 		r.id, clone = "ping-nodes", "ping-nodes-clone"
 	}
 	id := t.config.Define(r.object())

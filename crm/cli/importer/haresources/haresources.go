@@ -1,10 +1,8 @@
-// Package haresources imports Heartbeat's configuration: haresources, where
-// each line is a node and what prefers to run there, and ha.cf.
+// Package haresources imports Heartbeat's configuration: ha.cf, and haresources, in which each line has a preferred
+// node and a group of resources, such as "node1 192.0.2.1 Filesystem::/dev/drbd0::/srv::ext4 apache".
 //
-// The result has the shape that Heartbeat's own converter gave it (names,
-// location score 100, stickiness from auto_failback), with the element names
-// and agents of today. Packages of two directors get more than it did:
-// ldirectord becomes an IPVS director, drbddisk a promotable clone that the rest of its line follows.
+// The result has the IDs and scores that Heartbeat's own converter produced, with today's agents. In addition,
+// ldirectord becomes an IPVS director, and drbddisk a promotable clone that the rest of its line follows.
 package haresources
 
 import (
@@ -19,7 +17,7 @@ import (
 	"systole/crm/score"
 )
 
-// Source is what there is to import.
+// Source is the input of [Import].
 type Source struct {
 	Resources importer.File
 	// Cluster is ha.cf; without text there is none.
@@ -30,7 +28,7 @@ type Source struct {
 	Names importer.Names
 }
 
-// Import translates haresources and ha.cf. It is a function of its source.
+// Import translates haresources and ha.cf.
 func Import(src Source) importer.Result {
 	t := &translator{src: src, report: &importer.Report{Names: src.Names}, types: map[string]int{}}
 	t.directors = ldirectord.Reader{Report: t.report, Open: src.Open}
@@ -61,10 +59,10 @@ type translator struct {
 	nodes     []string       // of ha.cf
 	types     map[string]int // how many resources of a type have an id already
 	lineNames []string       // the resource or group of each line, for constraints on all
-	groups    int
-	fences    int
-	ping      []string
-	ipfail    bool
+	groups    int            // how many have been defined
+	fences    int            // likewise
+	ping      []string       // the ping nodes
+	ipfail    bool           // ha.cf starts ipfail
 
 	stays                  bool          // resources do not fail back
 	deadAfter              time.Duration // deadtime, or 0
@@ -77,7 +75,7 @@ type translator struct {
 	tieBreakers []string // the addresses of the ping nodes
 }
 
-// logical is a line of haresources with its continuations.
+// logicalLine is a line of haresources with its continuation lines.
 type logical struct {
 	at    []importer.Place
 	words []string
@@ -136,7 +134,7 @@ func (t *translator) resources() {
 	}
 }
 
-// line is one node and the resources that prefer it.
+// line imports one line of haresources: a preferred node, and its resources.
 func (t *translator) line(l logical) {
 	node := l.words[0]
 	if len(t.nodes) > 0 && !contains(t.nodes, node) {
@@ -159,9 +157,9 @@ func (t *translator) line(l logical) {
 		}
 		return
 	}
-	name := p.members[0].id
+	var name string
 	if clone == "" && id != "" && len(p.members) == 1 {
-		p.members[0].id, name = id, id
+		p.members[0].id = id
 	}
 	for i, m := range p.members {
 		if !m.defined {
@@ -216,8 +214,8 @@ func explicitID(words []string) (rest []string, id, clone string) {
 	return words, "", ""
 }
 
-// constraint is a comment that the old converter read: #rsc_order FROM ACTION
-// before|after TO, #rsc_colocation FROM TO SCORE.
+// constraint imports a special comment of Heartbeat's converter: "#rsc_order FROM ACTION before|after TO" or
+// "#rsc_colocation FROM TO SCORE".
 func (t *translator) constraint(l logical) {
 	w := l.words
 	switch {
@@ -241,7 +239,7 @@ func (t *translator) constraint(l logical) {
 	}
 }
 
-// known requires that resources are defined.
+// known reports whether all ids are defined, and marks the line accordingly.
 func (t *translator) known(l logical, ids ...string) bool {
 	for _, id := range ids {
 		if !t.config.Defined(id) {
@@ -253,7 +251,7 @@ func (t *translator) known(l logical, ids ...string) bool {
 	return true
 }
 
-// properties are what the old converter set, and how sticky resources are.
+// properties defines the cluster options that Heartbeat's converter set, and the stickiness.
 func (t *translator) properties() {
 	stickiness := "0"
 	switch {
@@ -275,8 +273,8 @@ func (t *translator) properties() {
 // usualDeadtime is that of Heartbeat's sample ha.cf.
 const usualDeadtime = 30 * time.Second
 
-// takeover says what one of two nodes does without the other. Without STONITH, Heartbeat took everything. A site that had
-// STONITH keeps waiting for proof, even if its plugin has no counterpart.
+// takeover returns the options for what a node does when its peer is lost. Without STONITH, Heartbeat took over
+// everything. A site that had STONITH keeps waiting for fencing, even if its plugin could not be imported.
 func (t *translator) takeover() []importer.Setting {
 	settings := []importer.Setting{{Name: "two-node-takeover", Value: "fenced"}}
 	switch {
@@ -293,7 +291,7 @@ func (t *translator) takeover() []importer.Setting {
 	return settings
 }
 
-// open gives the one file that a line of the file from names.
+// open returns the single file that name refers to from within the file called from.
 func (t *translator) open(from, name string) (importer.File, error) {
 	if t.src.Open == nil {
 		return importer.File{}, fmt.Errorf("this import does not read %s", name)
@@ -306,10 +304,5 @@ func (t *translator) open(from, name string) (importer.File, error) {
 }
 
 func contains(list []string, s string) bool {
-	for _, x := range list {
-		if strings.EqualFold(x, s) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(list, func(x string) bool { return strings.EqualFold(x, s) })
 }

@@ -9,8 +9,7 @@ import (
 
 // This file collects the resources of one line.
 
-// pack is what becomes of one line: its members in order, the promotable clones
-// they follow, and its IPVS director.
+// lineBuilder collects a line's group members in order, the promotable clones that they follow, and its IPVS director.
 type pack struct {
 	*translator
 	line     logical
@@ -68,7 +67,7 @@ func (p *pack) nextID(kind string) string {
 	return importer.SanitizeID(fmt.Sprintf("%s_%d", kind, p.types[kind]))
 }
 
-// drbd makes a promotable clone; where it is promoted the rest of the line runs.
+// drbd defines a promotable clone for drbddisk. The rest of the line runs where that is promoted.
 func (p *pack) drbd(disk string) {
 	if disk == "" {
 		p.lost(noDisk)

@@ -13,7 +13,7 @@ import (
 // This file translates one word of haresources. The result must run the program that Heartbeat ran: an agent with a similar
 // name has other defaults, such as another data directory.
 
-// resource is a primitive to be.
+// resource is a primitive that is yet to be defined.
 type resource struct {
 	id, agent string
 	params    []importer.Setting
@@ -21,7 +21,7 @@ type resource struct {
 	defined   bool // it is in the configuration already
 }
 
-// pace has the times of a resource's operations. No timeout is below what the agent recommends.
+// opTimes has the monitor's interval and the timeouts of a resource. No timeout is below what the agent recommends.
 type pace struct {
 	interval, monitor string
 	change            string // the timeout of start and stop; "" for the default
@@ -81,7 +81,7 @@ var wrappers = map[string]struct {
 
 const serviceClass = "service:"
 
-// translate gives an id only to an address.
+// translate converts a script and its arguments to a primitive. The caller sets the ID, except for an IP address.
 func translate(kind string, args []string) (resource, error) {
 	_, shipped := wrappers[kind]
 	switch {
@@ -129,8 +129,8 @@ func isAddress(s string) bool {
 	return err == nil
 }
 
-// address reads ADDRESS[/LENGTH[/NIC][/BROADCAST]]; the parts are known by their
-// shape. A length may be written as a netmask, which is the first part then.
+// address converts ADDRESS[/LENGTH[/NIC][/BROADCAST]] to a primitive. The parts are recognised by their form, and the
+// first one that is a valid netmask counts as the length.
 func address(kind, spec string) (resource, error) {
 	parts := strings.Split(spec, "/")
 	ip, err := netip.ParseAddr(parts[0])

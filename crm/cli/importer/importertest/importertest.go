@@ -65,7 +65,7 @@ func Golden(t *testing.T, r importer.Result, name string) {
 	}
 }
 
-// Say requires texts, as regular expressions of a line, in the configuration or its report; none may have one that begins with !.
+// Expect requires that each regular expression matches the configuration or the report; one that begins with ! must not.
 func Say(t *testing.T, r importer.Result, want ...string) {
 	t.Helper()
 	all := r.Config.Text() + "\n" + r.Report.String()
@@ -77,9 +77,8 @@ func Say(t *testing.T, r importer.Result, want ...string) {
 	}
 }
 
-// Check requires what holds for every source, however broken: the report has
-// each line once, with a fate, and a reason where it is lost; the configuration
-// is one that crm configure and the director read.
+// Check verifies what must hold for any source, however broken: the report has each line once, with an outcome, and a
+// reason if it is lost; and both crm configure and the director accept the configuration.
 func Check(t *testing.T, r importer.Result, sources ...importer.File) {
 	t.Helper()
 	lines := map[importer.Place]importer.Line{}

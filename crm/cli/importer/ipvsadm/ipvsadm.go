@@ -1,6 +1,5 @@
-// Package ipvsadm imports a table that ipvsadm -S has saved, or any list of
-// ipvsadm's commands (1.31), one to a line: what they leave in an empty kernel
-// becomes one IPVS director. Its servers are checked as little as before.
+// Package ipvsadm imports the output of "ipvsadm -S", or any list of ipvsadm 1.31 commands, one on each line. The table
+// that they would leave in an empty kernel becomes one IPVS director. As before, its servers have no health checks.
 package ipvsadm
 
 import (
@@ -83,7 +82,7 @@ func (s *service) text() importer.Service {
 	return importer.Service{At: s.at, Addr: s.addr.Addr(), Lines: lines}
 }
 
-// unfamilied tells a firewall mark without -6 whose servers are all of IPv6.
+// isImplicitIPv6 reports whether a firewall-mark service lacks -6, but has only IPv6 servers.
 func (s *service) unfamilied() bool {
 	return strings.HasPrefix(s.key, "fwmark") && !strings.Contains(s.key, "family") && len(s.servers) > 0 &&
 		!slices.ContainsFunc(s.servers, func(r server) bool { return r.addr.Addr().Is4() })
@@ -154,7 +153,7 @@ func cutValue(word string) (option, value string, has bool) {
 
 func isNumber(s string) bool { _, err := strconv.Atoi(s); return err == nil }
 
-// line carries a command out on the services so far.
+// line parses a command, and applies it to the services.
 func (t *translator) line(at importer.Place, words []string) {
 	c, err := parse(words)
 	if err == nil {
@@ -224,7 +223,7 @@ func (t *translator) serviceKey(at importer.Place, c command) (key string, addr 
 	return key, addr, nil
 }
 
-// serviceOptions are ipvsadm's in the director's words.
+// serviceOptions translates a service's options from ipvsadm's names to the director's.
 func serviceOptions(at importer.Place, c command) importer.Statement {
 	out := importer.Statement{{At: at, Text: importer.Option("scheduler", cmp.Or(c.opt["scheduler"], "wlc"))}}
 	for _, o := range []struct{ from, to string }{{"sched-flags", "flags"}, {"persistent", "persistent"}, {"netmask", "netmask"}, {"pe", "engine"}} {
@@ -304,7 +303,7 @@ func serverOptions(at importer.Place, c command) importer.Statement {
 	return out
 }
 
-// daemon takes a sync daemon over; which of the two runs is the director's affair.
+// daemon imports --start-daemon. Its argument is ignored, because the director decides which node is the sync master.
 func (t *translator) daemon(at importer.Place, c command) error {
 	t.report.Changed(at, "the director runs the IPVS connection sync daemons: master on the active node, backup on the others")
 	t.sync.At, t.sync.Interface = at, cmp.Or(c.opt["mcast-interface"], "eth0") // the program's own default

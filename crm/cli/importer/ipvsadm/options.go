@@ -5,13 +5,12 @@ import "slices"
 // option is an option of ipvsadm's command line.
 type option struct {
 	long, short string
-	verb        bool   // it says what to do
+	verb        bool   // it is a command, such as -A
 	values      int    // how many follow
-	standard    string // the value where it may be left out
+	standard    string // the default of an optional value
 }
 
-// options are all that may appear in a line. The time of -p is the program's own
-// default; its manual says 300.
+// options lists all known options. The default of -p is what the program uses, although its manual says 300.
 var options = []option{
 	{long: "add-service", short: "-A", verb: true},
 	{long: "edit-service", short: "-E", verb: true},
@@ -73,7 +72,7 @@ var options = []option{
 // checksums are the options that say what checksums a tunnel has.
 var checksums = []string{"tun-nocsum", "tun-csum", "tun-remcsum"}
 
-// find is the option of a word.
+// find returns the option that a word names.
 func find(word string) (option, bool) {
 	i := slices.IndexFunc(options, func(o option) bool { return word == o.short || word == "--"+o.long })
 	if i < 0 {

@@ -10,8 +10,11 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// assemble writes the configuration: the director first, so that the address appears when
-// the table is ready and a client's packet never meets a host without it.
+// This file writes the merged [plan] as cluster objects. Each [unit] becomes a group with its IPVS director and its
+// addresses, and the VRRP priorities become location scores.
+
+// assemble writes the whole configuration. A group's director starts before its addresses, so that no client's packet
+// arrives before the IPVS table is ready.
 func (p *plan) assemble(c *importer.Config) {
 	rest := p.distribute()
 	factor := p.factor()
@@ -29,10 +32,11 @@ func (p *plan) assemble(c *importer.Config) {
 	c.DefineUnfenced(importer.TakeAddresses())
 }
 
-// retry makes a failure pass, as keepalived never gives a node up for good.
+// retry makes failures expire, because keepalived never gives up on a node for good.
 const retry = "failure-timeout=30s"
 
-// balance writes the director of the services that no instance has an address for. It runs on all machines that had it, side by side.
+// defineStandaloneDirector defines a director for the services whose address no instance has. It runs on every node
+// that had one of them.
 func (p *plan) balance(c *importer.Config, d importer.Director) {
 	id, _ := d.Define(c, p.report, "director")
 	c.Extend(id, importer.Break, "meta", retry)
@@ -56,6 +60,7 @@ func (p *plan) balance(c *importer.Config, d importer.Director) {
 	}
 }
 
+// defineUnit defines a unit's group, with its constraints, routes, tracking and notify scripts. factor scales priorities.
 func (p *plan) unit(c *importer.Config, u *unit, factor int) {
 	var members []string
 	var clone string
@@ -81,7 +86,7 @@ func (p *plan) unit(c *importer.Config, u *unit, factor int) {
 	}
 	tracks := p.tracksOf(u)
 	rights := p.preemption(u, tracks)
-	if rights.marked() || members == nil { // it comes first, so that it stays while others restart
+	if rights.marked() || members == nil { // the marker comes first, so that it stays while others restart
 		members = slices.Insert(members, 0, c.Define(here(u).primitive(u.name+"-here")))
 	}
 	group := c.Define(importer.Object{Kind: "group", ID: u.name, Words: append(members, "meta", fmt.Sprintf("resource-stickiness=%d", rights.stickiness()), retry)})
@@ -99,7 +104,7 @@ func (p *plan) unit(c *importer.Config, u *unit, factor int) {
 	p.notifications(c, u, group, followers, h)
 }
 
-// addresses defines the addresses of an instance: those that all files of the unit have, and those that only some have.
+// addresses defines the addresses of an instance. It returns the IDs of those that all files have, and of the others.
 func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []string) {
 	type held struct {
 		address
@@ -153,14 +158,14 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []
 	return shared, own
 }
 
-// covers tells whether every machine of a unit has one of the instances.
+// covers reports whether every machine of a unit has one of the instances in m.
 func (p *plan) covers(m *member, u *unit) bool {
 	return !slices.ContainsFunc(u.members[0].of, func(i *instance) bool {
 		return m.in(i.site) == nil && (p.nodes == nil || !slices.Contains(m.nodes(), i.node))
 	})
 }
 
-// setApart keeps an address that only some files have on their nodes. The others may lack its device, so it is not even probed there.
+// setApart confines an address that only some files have to their nodes. Others may lack its device, so they do not probe it.
 func (p *plan) setApart(c *importer.Config, id string, at importer.Place, nodes []string) {
 	c.Extend(id, importer.Break, "meta", "critical=false", retry)
 	if p.nodes == nil {
@@ -171,8 +176,8 @@ func (p *plan) setApart(c *importer.Config, id string, at importer.Place, nodes 
 	p.report.Changed(at, "this address appears in only some of the files, so its resource %s runs only while the group is on %s; the group prefers to start there", id, strings.Join(nodes, " and "))
 }
 
-// device are the parameters that say where an address is. Where nodes name the device
-// differently each has its own; if the nodes are not known, the agent finds it by the address's network.
+// device returns the nic parameter of an address, given its device by node. If the names differ, each node gets its
+// own; if the nodes are not known either, the parameter is left out, and the agent finds the device by subnet.
 func (p *plan) device(m *member, on map[string]string) []string {
 	first := on[m.of[0].node]
 	same := true
@@ -198,8 +203,8 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	return []string{importer.Set("nic", first)}
 }
 
-// param writes a parameter that has a value on some of the nodes: once if all have the same, else by rules.
-// If the nodes are not known, there is one value at most.
+// param returns a parameter with these values by node: a plain one if they are all equal, and otherwise one rule for
+// each node. If the nodes are not known, there is at most one value.
 func (p *plan) param(name string, values map[string]string, nodes []string) []string {
 	switch {
 	case len(values) == 0 || len(nodes) == 0:
@@ -210,15 +215,14 @@ func (p *plan) param(name string, values map[string]string, nodes []string) []st
 	return importer.PerNode(name, values)
 }
 
-// A promoted director with a warm table of connections is worth 5 more than the
-// other one (agents/ipvs/DESIGN.md). Where priorities differ by less, scores are
-// a multiple of them, so that the greater one still wins.
+// A promoted director with a synchronised connection table scores 5 more than the other (agents/ipvs/DESIGN.md). If two
+// priorities are that close, all are multiplied by closeFactor, so that the higher one still wins.
 const (
 	closeBy     = 5
 	closeFactor = 10
 )
 
-// factor makes scores of priorities and weights.
+// factor returns the number by which priorities and weights are multiplied to get scores.
 func (p *plan) factor() int {
 	for _, m := range p.members {
 		var scores []int
@@ -236,8 +240,8 @@ func (p *plan) factor() int {
 	return 1
 }
 
-// prefer writes the priorities as scores of the nodes. Weights that are subtracted must
-// not make one negative, which would forbid the node: then all scores are greater by the same.
+// definePriorities turns the priorities into location scores. A negative score would ban the node, so if tracking
+// weights could cause one, all scores are raised by the same amount (lift).
 func (p *plan) prefer(c *importer.Config, u *unit, group string, factor int, tracks []tracked) {
 	of := u.members[0].of
 	lowest := factor * slices.MinFunc(of, func(a, b *instance) int { return cmp.Compare(a.score, b.score) }).score
@@ -286,14 +290,14 @@ func times(factor int) string {
 	return fmt.Sprintf("; the priority is multiplied by %d, so that small differences between the nodes still decide the placement", factor)
 }
 
-// confine keeps a resource on the directors that have it, where the files of more than one are known.
+// confine restricts a resource to some nodes, if the files of more than one node are known.
 func (p *plan) confine(c *importer.Config, rsc string, nodes []string) {
 	if len(p.nodes) > 1 {
 		p.only(c, rsc, nodes)
 	}
 }
 
-// only keeps a resource on some nodes, by a constraint with the options.
+// restrict bans a resource from all other nodes. options are added to the constraint.
 func (p *plan) only(c *importer.Config, rsc string, nodes []string, options ...string) {
 	var outside []string
 	for _, node := range p.nodes {

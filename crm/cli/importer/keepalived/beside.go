@@ -16,8 +16,8 @@ import (
 	"systole/resources"
 )
 
-// This file adds to a finished configuration what lets it run beside keepalived or a router: VRRP for each instance, and a ban
-// from the machines that still run keepalived. It never copies a password.
+// This file implements --beside, which lets the cluster run next to keepalived or a router. It adds a VRRP resource for
+// each instance, and a ban from the machines that still run keepalived. It never copies a password.
 
 // Beside is [Import] for a change-over one machine at a time, or for a site whose peer is a router.
 func Beside(sources ...Source) importer.Result {
@@ -30,8 +30,8 @@ func Beside(sources ...Source) importer.Result {
 	})
 }
 
-// keepOff bans everything from a node until its attribute says that keepalived is off. Nothing is probed there either: the
-// cluster would take keepalived's addresses and IPVS services for its own, and remove them.
+// banFromKeepalived bans everything from a node until its attribute says that keepalived is off. Nothing is probed
+// there either: the cluster would take keepalived's addresses and IPVS services for its own, and remove them.
 func keepOff(c *importer.Config) {
 	var outermost []string
 	for _, o := range c.Objects() {
@@ -56,7 +56,7 @@ func unless(attribute, value string) string {
 // highest is the greatest priority of a router that does not own the addresses.
 const highest = maxPriority - 1
 
-// speak defines the virtual router of an instance.
+// defineVRRP defines the ocf:systole:vrrp clone of an instance, and lets the group run only where that is ready.
 func (p *plan) speak(c *importer.Config, m *member) {
 	params, own, peers := map[string]string{}, map[string]map[string]string{"nic": {}, "source": {}}, []string(nil)
 	var password []importer.Place
@@ -119,8 +119,8 @@ func (p *plan) speak(c *importer.Config, m *member) {
 	}
 }
 
-// rank chooses the cluster's priority. If it replaces all routers, it goes before them, so that every move is begun by the
-// cluster. If it replaces one, it takes that one's place.
+// choosePriority sets the cluster's VRRP priority. If the cluster replaces all routers, it outranks them, so that it
+// starts every move itself. If it replaces only one, it takes that router's priority.
 func (p *plan) rank(m *member, params map[string]string) {
 	priority := highest
 	if len(m.of) == 1 {
@@ -145,7 +145,7 @@ func (p *plan) rank(m *member, params map[string]string) {
 	}
 }
 
-// holder is the group that has the first of the addresses, or that it follows; "" if there is none.
+// holder returns the ID of the group that has the first of the addresses, or with which that is colocated, or "".
 func holder(c *importer.Config, addresses string) string {
 	first, _, _ := strings.Cut(addresses, " ")
 	primitive := ""
@@ -162,14 +162,14 @@ func holder(c *importer.Config, addresses string) string {
 	return ""
 }
 
-// virtualRouter is what one file says of an instance's advertisements.
+// virtualRouter holds one file's settings for an instance's advertisements.
 type virtualRouter struct {
 	common map[string]said // parameters of the agent on which all routers must agree
 	source said
 	peers  []string
 }
 
-// virtualRouter reads the settings of VRRP itself, of which the report has said that they are not needed.
+// virtualRouter reads the settings of the VRRP protocol, which a normal import has marked as not needed, and marks them again.
 func (p *plan) virtualRouter(i *instance) virtualRouter {
 	var global, own section
 	for _, s := range i.site.statements {
@@ -245,7 +245,7 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 	return v
 }
 
-// rounded is the interval that keepalived advertises for an advert_int.
+// rounded returns the interval that keepalived really advertises for an advert_int.
 func rounded(text, version string) string {
 	interval, err := resources.ParseTime(text)
 	if err != nil {
@@ -267,7 +267,7 @@ func strict(own, global section) bool {
 // section is the statements of a block.
 type section []*statement
 
-// last is the one that counts among those with these keywords; nil if there is none.
+// last returns the last statement with one of these keywords, which is the one in effect, or nil.
 func (b section) last(keywords ...string) (found *statement) {
 	for _, s := range b {
 		if slices.Contains(keywords, s.keyword()) {
@@ -291,7 +291,7 @@ func (b section) has(at importer.Place) bool {
 	return slices.ContainsFunc(b, func(s *statement) bool { return s.at == at })
 }
 
-// union is a list with each word once, in the order of their first appearance.
+// union joins words with blanks, without duplicates, in the order of their first appearance.
 func union(words []string) string {
 	var once []string
 	for _, w := range words {

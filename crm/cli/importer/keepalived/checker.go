@@ -10,18 +10,19 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// checker is one block of checks while it is read. Its parts (a url or host
-// block) are checks of their own; all must pass.
+// This file translates keepalived's checkers, such as TCP_CHECK and HTTP_GET, into the director's health checks.
+
+// checker collects the settings of one checker block. Each url or host block in it becomes a check, and all must pass.
 type checker struct {
 	settings
 	at      importer.Place
 	kind    string
 	route   importer.Statement   // connect_ip and the like, as options
-	options importer.Statement   // of the kind
-	parts   []importer.Statement // options of each part
+	options importer.Statement   // those specific to the kind of check
+	parts   []importer.Statement // the options of each url or host block
 	program *statement           // of MISC_CHECK
-	user    []string
-	timeout said // of the program
+	user    []string             // USER [GROUP] of the program
+	timeout said                 // of the program
 	sni     said
 }
 
@@ -51,7 +52,7 @@ func (t *translator) checker(s *statement, r *real) {
 	case c.kind == "smtp" && c.options == nil:
 		c.options = importer.Statement{{At: s.at, Text: "helo=smtpchecker.keepalived.org"}} // keepalived's default
 	case c.kind == "dns":
-		c.options = append(c.options, importer.Word{At: s.at, Text: "empty=yes"}) // keepalived looks at the code of the answer alone
+		c.options = append(c.options, importer.Word{At: s.at, Text: "empty=yes"}) // keepalived checks only the response code
 	case c.kind == "script" && c.program == nil:
 		t.lost(s, "no program is specified (misc_path)")
 		return
@@ -68,7 +69,7 @@ func (t *translator) checker(s *statement, r *real) {
 	r.checks = append(r.checks, c)
 }
 
-// timing are the keywords that all checkers but FILE and BFD have.
+// timing returns the keywords for intervals and retries, which all checkers have except for FILE_CHECK and BFD_CHECK.
 func timing(to *settings) keywords {
 	k := inherited(to)
 	for _, not := range []string{"inhibit_on_failure", "weight", "virtualhost", "lvs_method", "lb_kind"} {
@@ -153,7 +154,7 @@ func checkerKeywords(c *checker) keywords {
 	return k
 }
 
-// bytes joins keepalived's groups of digits, of which the last in a group may stand alone: "ab1 2" is ab 01 02.
+// hexBytes joins keepalived's groups of hex digits, in which the last digit may stand alone: "ab1 2" is ab 01 02.
 func bytes(groups []string) string {
 	var b strings.Builder
 	for _, g := range groups {
@@ -173,7 +174,7 @@ func replyLength(standard string) handler {
 	})
 }
 
-// url is one page: a check of its own.
+// url reads a url block, which becomes a check of its own.
 func (t *translator) url(s *statement, c *checker) {
 	t.heard(s)
 	part := importer.Statement{{At: s.at, Silent: true}}
@@ -219,7 +220,7 @@ func (t *translator) url(s *statement, c *checker) {
 	c.parts = append(c.parts, part)
 }
 
-// expression is what the page has to match, or not to.
+// expression returns the option for a regular expression that the page must match, or with not must not match.
 func (t *translator) expression(s *statement, modifiers string, not said) importer.Statement {
 	var words []string
 	for _, w := range s.words[1:] {
@@ -250,8 +251,7 @@ func (t *translator) file(s *statement, c *checker) {
 	c.options = append(c.options, f.path.option("path"), importer.Word{At: f.at, Silent: true}, importer.Word{At: s.at, Silent: true})
 }
 
-// checkLines are the checks as ocf:systole:ipvs reads them. port is whom to ask
-// where the server's own entry does not say it.
+// checkLines returns a checker's statements for the director. port, unless empty, overrides the real server's port.
 func (t *translator) checkLines(c *checker, from settings, port string) (out []importer.Statement) {
 	s := c.settings
 	s.handDown(from)
@@ -277,10 +277,10 @@ func (t *translator) checkLines(c *checker, from settings, port string) (out []i
 	return out
 }
 
-// unported are the kinds of checks that ask no port.
+// portless has the kinds of checks that use no port.
 var unported = map[string]bool{"ping": true, "file": true, "script": true}
 
-// hostOptions add the name of the site where the page does not have its own.
+// hostOptions returns the host and sni options of an HTTP check. A url block's own virtualhost takes precedence.
 func hostOptions(part importer.Statement, virtualhost, sni said) (out importer.Statement) {
 	name := importer.Option("host", virtualhost.text)
 	i := slices.IndexFunc(part, func(w importer.Word) bool { return strings.HasPrefix(w.Text, "host=") })
@@ -295,8 +295,8 @@ func hostOptions(part importer.Statement, virtualhost, sni said) (out importer.S
 	return out
 }
 
-// timingOptions are keepalived's: one failure after the repetitions takes a
-// server down, one success brings it back.
+// timingOptions returns the options that reproduce keepalived's timing: a server goes down once the retries of one
+// check have failed, and comes back after one success.
 func timingOptions(c *checker, s settings) importer.Statement {
 	initial := said{s.alpha.at, "up"}
 	if s.alpha.text == "yes" {

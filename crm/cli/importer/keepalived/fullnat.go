@@ -7,8 +7,8 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// This file reads what the keepalived for kernels with the FULLNAT patch has in addition: groups of local addresses.
-// The addresses themselves are the system's, as they were, and no resource is made of them.
+// This file imports local_address_group, an extension of keepalived for kernels with the FULLNAT patch. The system
+// still configures these source addresses itself, so they do not become resources.
 
 // localGroup is the name under which translator.addresses has a local_address_group.
 func localGroup(name string) string { return "local_address_group " + name }
@@ -36,7 +36,7 @@ func (t *translator) localAddresses(s *statement, v *virtual) {
 	t.report.Changed(s.at, "each director uses only the local addresses that are on its own interfaces; without the TOA module, real servers will no longer see the client's address")
 }
 
-// sharePools gives a service the local addresses of all files: each director has its own, and the cluster has one text for all.
+// sharePools gives each service the local addresses from all files, because all directors now share one configuration.
 func sharePools(sites []*site) {
 	options := map[string][]*importer.Word{}
 	for _, s := range sites {

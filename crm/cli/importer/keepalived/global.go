@@ -9,7 +9,9 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// collect finds the blocks that others refer to by name, wherever they stand.
+// This file has the keywords of the file's top level and of global_defs, and reads sync groups.
+
+// collect reads the blocks that others refer to by name, first, because they may appear anywhere in the file.
 func (t *translator) collect(statements []*statement) {
 	t.addresses = map[string][]*statement{}
 	for _, s := range statements {
@@ -48,7 +50,7 @@ func defaultUser(statements []*statement, hasScriptAccount bool) (user said) {
 	return user
 }
 
-// root are the blocks of the file.
+// root has the keywords of the top level.
 var root keywords
 
 func init() { // the handlers refer to root through translator.each
@@ -175,7 +177,7 @@ func (t *translator) syncDaemon(s *statement) {
 
 func isNumber(s string) bool { _, err := strconv.Atoi(s); return err == nil }
 
-// timeouts reads tcp N tcpfin N udp N, in any order and number.
+// timeouts reads lvs_timeouts: "tcp N", "tcpfin N" and "udp N", in any order.
 func (t *translator) timeouts(s *statement) {
 	t.heard(s)
 	out := importer.Statement{{At: s.at, Text: "timeouts"}}
@@ -194,7 +196,7 @@ func (t *translator) timeouts(s *statement) {
 	}
 }
 
-// syncGroup is instances that move together.
+// syncGroup reads a vrrp_sync_group, whose instances fail over together.
 func (t *translator) syncGroup(s *statement) {
 	t.heard(s)
 	g := &syncGroup{at: s.at, name: s.arg(0)}
@@ -214,7 +216,7 @@ func (t *translator) syncGroup(s *statement) {
 	k["notify_deleted"] = idle(neverText)
 	k["notify_priority_changes"] = priorityChanges
 	k["smtp_alert"] = mailSwitch
-	for _, line := range s.block { // long ago the names stood without a group around them
+	for _, line := range s.block { // old versions listed the names without a group block
 		if k[line.keyword()] == nil && line.block == nil && len(line.words) == 1 {
 			k[line.keyword()] = func(t *translator, s *statement) {
 				t.heard(s)

@@ -11,9 +11,9 @@ import (
 	"systole/resources/plaintext"
 )
 
-// This file looks into commands and the copies of their scripts, to warn of those that work only under keepalived.
+// This file inspects commands, and the copies of their scripts, to warn of those that work only under keepalived.
 
-// runnable warns of a tracked script that may not run at all.
+// warnIfNotRunnable warns of a tracked script that is missing or not executable.
 func (t *translator) runnable(s *statement, command string) {
 	const ignored = "keepalived ignores a tracked script that is missing or not executable, but Systole counts such a script as failed"
 	name, f, found := t.source(s, command)
@@ -27,7 +27,7 @@ func (t *translator) runnable(s *statement, command string) {
 	}
 }
 
-// independent warns of a command that needs keepalived, or whose script does.
+// warnIfNeedsKeepalived warns of a command that refers to keepalived, or whose script does.
 func (t *translator) independent(s *statement, command string) {
 	if _, f, _ := t.source(s, command); mentionsKeepalived(command) || mentionsKeepalived(f.Text) {
 		t.report.Changed(s.at, "this command seems to depend on keepalived, which will no longer run. Remove the part that refers to keepalived, because a check that needs keepalived will fail on every node. "+
@@ -36,13 +36,13 @@ func (t *translator) independent(s *statement, command string) {
 }
 
 var (
-	// harmless is what may say keepalived and not mean the program: a comment, a tag for the log, its folders of configuration and logs.
+	// harmless matches uses of the word that do not mean the program: comments, log tags, and its directories.
 	harmless = regexp.MustCompile(`(?m)(^|\s)#.*|\blogger\b[^;&|\n]*?(-t|--tag)[ =]*["']?keepalived|/(etc|log)/keepalived[\w./-]*`)
 	// pathOrName is a word of a script.
 	pathOrName = regexp.MustCompile(`[\w./-]+`)
-	// ofKeepalived are the names of its process, its unit and its state files. It was the parent of its scripts.
+	// ofKeepalived matches the names of its process, unit and state files, and PPID, because it was its scripts' parent.
 	ofKeepalived = regexp.MustCompile(`^(PPID|keepalived(\.service|[\w-]*\.(pid|data|stats|json))?|(vrrp|checkers)\.pid|org\.keepalived\..*)$`)
-	// brackets keep grep from finding itself: [k]eepalived.
+	// brackets undoes the trick that keeps grep from finding itself: [k]eepalived.
 	brackets = strings.NewReplacer("[", "", "]", "")
 )
 

@@ -1,30 +1,24 @@
-// Package keepalived imports keepalived.conf (2.2): VRRP instances become
-// groups of addresses that prefer the nodes they came from, virtual servers
-// become the IPVS director in the group that holds their address, checkers
-// become health checks, what is tracked becomes node attributes, and notify scripts
-// follow the group in a clone of their own.
+// Package keepalived imports keepalived.conf (2.2). VRRP instances become groups of addresses that prefer their former
+// nodes. Virtual servers become an IPVS director in the group with their address, and checkers its health checks.
+// Tracked things become node attributes, and notify scripts a clone that follows the group.
 //
-// Where keepalived's manual and the program differ, the program counts:
-// integration/namespaces/keepalived compares the two sites step by step.
+// Each file is preprocessed (preprocess.go), parsed into blocks (tree.go), and read into a [site] by one table of
+// [keywords] for each kind of block. The sites of all machines are merged (plan.go), and then written (assemble.go).
+// Reading marks a line only as understood; it counts as imported once the result uses it.
 //
-// Reading has three steps, each a function: lines (comments, conditions,
-// definitions, include files), then the tree of blocks, then its translation to
-// a site, which is a table of keywords for each kind of block. The sites of all
-// directors are merged (plan.go), and the configuration is written from that.
-//
-// A keyword marks its line as understood. Taken over is a line only when the
-// result has something that is made of it.
+// Where keepalived's manual and the program differ, this package follows the program, which
+// integration/namespaces/keepalived checks step by step.
 package keepalived
 
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"systole/crm/cli/importer"
-	"systole/crm/clitext"
 )
 
 // Source is one machine's keepalived.conf.
@@ -41,9 +35,8 @@ type Source struct {
 // ScriptAccount is the account that keepalived runs scripts as, if it exists and the file names no other.
 const ScriptAccount = "keepalived_script"
 
-// Import translates the files of the directors. Each counts in full: what they
-// say alike is said once, what differs is kept for each node where the cluster can
-// do that, and reported where it cannot. At least one source is needed.
+// Import translates the files of one or more directors. Settings that they share appear once. Differences are kept for
+// each node where the cluster can do that, and are reported otherwise.
 func Import(sources ...Source) importer.Result { return translate(sources, (*plan).assemble) }
 
 func translate(sources []Source, write func(*plan, *importer.Config)) importer.Result {
@@ -68,13 +61,13 @@ func translate(sources []Source, write func(*plan, *importer.Config)) importer.R
 	return r
 }
 
-// configID is what keepalived compares with the name after an @.
+// configID returns a node's name as keepalived compares it with the ID after an @.
 func configID(node string) string {
 	id, _, _ := strings.Cut(node, ".")
 	return id
 }
 
-// read makes a site of a file.
+// read parses one machine's file into a site. ids are the config IDs of all machines.
 func read(src Source, ids []string, report *importer.Report) (*site, error) {
 	p := &preprocessor{configID: configID(src.Node), ids: ids, open: src.Open, report: report, params: map[string]definition{}}
 	p.file(src.File, home)
@@ -114,25 +107,24 @@ type translator struct {
 	user      said                    // USER [GROUP] of the scripts that name none; zero is root
 }
 
-// said is a value with the line that says it. A default has no place, and what is not said is zero.
+// setting is a value with its source line. A default has no line, and an absent setting is the zero value.
 type said struct {
 	at   importer.Place
 	text string
 }
 
-// option writes the value as an option of the director's text.
+// option formats the value as an option of the director.
 func (v said) option(name string) importer.Word {
 	return importer.Word{At: v.at, Text: importer.Option(name, v.text)}
 }
 
-// handler does what a keyword says.
+// handler imports one statement.
 type handler func(t *translator, s *statement)
 
-// keywords are what a kind of block knows.
+// keywords maps the keywords that a kind of block accepts to their handlers.
 type keywords map[string]handler
 
-// each hands every statement of a block to its keyword. A line has one: keepalived
-// passes over others that follow on it, with what they say.
+// each passes every statement of a block to its handler. Like keepalived, it ignores further keywords on the same line.
 func (t *translator) each(block []*statement, k keywords) {
 	for _, s := range block {
 		if do, ok := k[s.keyword()]; ok {
@@ -142,23 +134,14 @@ func (t *translator) each(block []*statement, k keywords) {
 			}
 			continue
 		}
-		hint := ""
-		known := make([]string, 0, len(k))
-		for name := range k {
-			known = append(known, name)
-		}
-		slices.Sort(known)
-		if near := clitext.Nearest(s.keyword(), known); near != "" {
-			hint = fmt.Sprintf("; did you mean %s?", near)
-		}
-		t.lost(s, "%q is not a valid keyword here%s", s.keyword(), hint)
+		t.lost(s, "%q is not a valid keyword here%s", s.keyword(), importer.Hint(s.keyword(), slices.Sorted(maps.Keys(k))))
 	}
 }
 
-// heard marks the statement's own line as understood.
+// markRead marks the statement's own line as understood.
 func (t *translator) heard(s *statement) { t.report.Needless(s.at, "") }
 
-// within reads the block of a statement that says nothing itself.
+// within reads a block whose opening line has no meaning of its own.
 func (t *translator) within(s *statement, k keywords) {
 	t.report.Comment(s.at)
 	t.each(s.block, k)
@@ -192,22 +175,22 @@ func (t *translator) inside(s *statement, mark func(importer.Place)) {
 	}
 }
 
-// keep hears a keyword; its line is taken over where the result uses what it says.
+// keep returns a handler that marks the line as understood, and calls do to store its value.
 func keep(do func(t *translator, s *statement)) handler {
 	return func(t *translator, s *statement) { t.heard(s); do(t, s) }
 }
 
-// note says how a keyword's purpose is reached here.
+// noteChanged returns a handler for a keyword that works differently here, as text explains.
 func note(text string) handler {
 	return func(t *translator, s *statement) { t.changed(s, "%s", text) }
 }
 
-// idle says why a keyword is not needed here.
+// noteNeedless returns a handler for a keyword that is not needed here.
 func idle(text string) handler {
 	return func(t *translator, s *statement) { t.needless(s, "%s", text) }
 }
 
-// drop says why a keyword has no counterpart. With an empty block or an empty value it loses nothing.
+// noteLost returns a handler for an unsupported keyword. An empty block or value is merely not needed.
 func drop(text string) handler {
 	return func(t *translator, s *statement) {
 		if (s.open || len(s.words) > 1) && len(s.block) == 0 && s.rest() == "" {
@@ -218,10 +201,10 @@ func drop(text string) handler {
 	}
 }
 
-// noEffect is said of a value that is as good as no line.
+// noEffect is the note for a value that is equivalent to leaving the line out.
 const noEffect = "with this value, the setting has no effect"
 
-// unlessZero hands a statement on if its value is not zero.
+// unlessZero calls do only for a statement whose value is not zero.
 func unlessZero(do handler) handler {
 	return func(t *translator, s *statement) {
 		if isZero(s.arg(0)) {
@@ -232,13 +215,13 @@ func unlessZero(do handler) handler {
 	}
 }
 
-// isZero tells the number 0 and the unspecified addresses.
+// isZero reports whether a value is the number 0 or an unspecified address.
 func isZero(value string) bool {
 	n, err := strconv.ParseFloat(value, 64)
 	return err == nil && n == 0 || value == "0.0.0.0" || value == "::"
 }
 
-// unlessOff hands a statement on if it switches something on.
+// unlessOff calls do only for a statement that switches something on.
 func unlessOff(do handler) handler {
 	return func(t *translator, s *statement) {
 		if !t.on(s) {
@@ -249,7 +232,7 @@ func unlessOff(do handler) handler {
 	}
 }
 
-// alias adds handlers under more names.
+// alias registers one handler under several names.
 func (k keywords) alias(h handler, names ...string) keywords {
 	for _, n := range names {
 		k[n] = h
@@ -259,14 +242,11 @@ func (k keywords) alias(h handler, names ...string) keywords {
 
 // with adds keywords.
 func (k keywords) with(more keywords) keywords {
-	for name, do := range more {
-		k[name] = do
-	}
+	maps.Copy(k, more)
 	return k
 }
 
-// on reads the truth value after a keyword. The keyword alone means yes, and so it
-// does before a word that is none.
+// on reads the boolean after a keyword. A missing or invalid one means true.
 func (t *translator) on(s *statement) bool {
 	switch strings.ToLower(s.arg(0)) {
 	case "", "on", "true", "yes":

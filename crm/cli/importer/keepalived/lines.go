@@ -10,8 +10,10 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// Bounds on what definitions may expand to, so that a few lines of source
-// cannot fill the memory.
+// This file does what keepalived does before it parses: it strips comments, joins continued lines, reads include files,
+// and expands conditions (@ID), definitions ($NAME=VALUE) and loops (~SEQ, ~LST).
+
+// These limits keep a few lines of source from filling the memory.
 const (
 	maxRead     = 1_000_000 // lines of one machine's files, each as often as it is included
 	maxFiles    = 100_000   // that include lines match, each as often as it is matched
@@ -21,24 +23,22 @@ const (
 	maxExpanded = 8 << 20
 )
 
-// home is where keepalived.conf is on the machine it comes from, wherever the copy is.
+// home is the directory of keepalived.conf on its original machine.
 const home = "/etc/keepalived"
 
-// line is what one line of the source became after comments, conditions,
-// definitions and repetitions.
+// line is a preprocessed line, with the source line that it comes from.
 type line struct {
 	at   importer.Place
 	text string
 }
 
-// definition is $NAME=VALUE and the lines that say it.
+// definition is the value of $NAME=VALUE, with its source lines.
 type definition struct {
 	at    []importer.Place
 	value string
 }
 
-// preprocessor turns files into lines, as keepalived does before it looks at
-// any keyword.
+// preprocessor turns one machine's files into lines.
 type preprocessor struct {
 	configID string   // of the machine, which @ID lines are for; "" is unknown
 	ids      []string // of all machines whose files are here
@@ -46,17 +46,17 @@ type preprocessor struct {
 	report   *importer.Report
 
 	params   map[string]definition
-	defined  []importer.Place // all lines of definitions: a secret may stand there
-	lines    []line
-	read     int      // lines of files
-	matched  int      // files of include lines
-	made     int      // lines that definitions and repetitions have made
-	size     int      // of those
-	err      error    // a limit has ended the reading
-	seen     []string // the files being read, outermost first
-	dir      string   // of the file, on its machine
-	selected bool     // a condition held
-	foreign  []line   // lines for machines that are not here
+	defined  []importer.Place // all lines of definitions, which may contain a secret
+	lines    []line           // the result
+	read     int              // lines of files
+	matched  int              // files of include lines
+	made     int              // lines that definitions and repetitions have made
+	size     int              // their bytes
+	err      error            // a limit has ended the reading
+	seen     []string         // the files being read, outermost first
+	dir      string           // of the file, on its machine
+	selected bool             // some @ condition has matched this machine
+	foreign  []line           // the @ conditions, by ID, for machines whose files were not given
 }
 
 func (p *preprocessor) file(f importer.File, dir string) {
@@ -103,7 +103,7 @@ func (p *preprocessor) file(f importer.File, dir string) {
 
 const comments = "#!"
 
-// included takes the name out of an include line and its variants.
+// included returns the file name of an include line, or of one of its variants.
 func included(text string) (name string, ok bool) {
 	keyword, rest, _ := strings.Cut(strings.ReplaceAll(text, "\t", " "), " ")
 	if !slices.Contains([]string{"include", "includer", "includem", "includew", "includeb", "includea"}, keyword) {
@@ -112,8 +112,7 @@ func included(text string) (name string, ok bool) {
 	return strings.Trim(strings.TrimSpace(rest), `"'`), true
 }
 
-// expand does with a line what its beginning says: @ID, $NAME=, ~SEQ or ~LST. Then
-// definitions are put in, and what comes out is a line again.
+// expand handles a leading @ID, $NAME=, ~SEQ or ~LST, substitutes definitions, and then expands the result again.
 func (p *preprocessor) expand(at []importer.Place, text string, depth int) {
 	if depth > 0 {
 		p.made, p.size = p.made+1, p.size+len(text)+1
@@ -175,14 +174,14 @@ func (p *preprocessor) condition(at importer.Place, text string, own bool) (rest
 		p.foreign = append(p.foreign, line{at, id})
 		return "", false
 	}
-	if own { // else the line says more than this
+	if own { // otherwise the source line expands to other lines too
 		p.report.Needless(at, "the @ condition excludes this line on machine %q", p.configID)
 	}
 	return "", false
 }
 
-// strangers reports the conditions of a file in which none is for its machine:
-// keepalived was told another name there, and the lines are in force.
+// reportForeign reports the lines for unknown machines. If no condition has matched this machine, keepalived probably
+// ran with another --config-id, so those lines may have been in effect.
 func (p *preprocessor) strangers() {
 	for _, l := range p.foreign {
 		if p.selected {
@@ -225,7 +224,7 @@ func isNameRune(r rune) bool {
 	return r == '_' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
 }
 
-// substitute puts in the values of ${NAME}, and of $NAME before a blank; undefined ones stay.
+// substitute replaces ${NAME}, and $NAME before a blank or the end, with their values. Undefined names stay.
 func (p *preprocessor) substitute(at importer.Place, text string) string {
 	var b strings.Builder
 	for i := 0; i < len(text) && b.Len() <= maxLine; i++ {
@@ -244,7 +243,7 @@ func (p *preprocessor) substitute(at importer.Place, text string) string {
 	return b.String()
 }
 
-// reference is the name after the $ at i and where it ends.
+// reference parses the name after the $ at index i, and returns it with the index of its end.
 func reference(text string, i int) (name string, end int) {
 	if rest, ok := strings.CutPrefix(text[i+1:], "{"); ok {
 		if name, _, closed := strings.Cut(rest, "}"); closed {
@@ -262,7 +261,7 @@ func reference(text string, i int) (name string, end int) {
 	return text[i+1 : end], end
 }
 
-// value is that of a definition, or of a name that keepalived defines itself.
+// value returns the value of a definition, or of one of keepalived's built-in names.
 func (p *preprocessor) value(at importer.Place, name string) (string, bool) {
 	if d, ok := p.params[name]; ok {
 		for _, place := range d.at {
@@ -292,7 +291,7 @@ func (p *preprocessor) value(at importer.Place, name string) (string, bool) {
 	return "", false
 }
 
-// repeat reads ~SEQ(var, start, step, end), ~SEQx and ~LST(var, value…) and goes on with the rest of the line for each value.
+// repeat expands the rest of a line once for each value of ~SEQ(var, start, step, end), ~SEQx or ~LST(var, value…).
 func (p *preprocessor) repeat(at []importer.Place, text string, depth int) bool {
 	kind, rest, ok := strings.Cut(text[1:], "(")
 	inner, rest, closed := strings.Cut(rest, ")")
@@ -389,7 +388,7 @@ func sequence(args []string, hex bool) ([][]string, error) {
 	return out, nil
 }
 
-// include reads the files that a pattern names, here.
+// include preprocesses the files that a pattern matches.
 func (p *preprocessor) include(from importer.File, at importer.Place, pattern string) {
 	if p.open == nil || len(p.seen) > maxNesting {
 		p.report.Unsupported(at, "%s is not read by this import; pass it as a separate file", pattern)

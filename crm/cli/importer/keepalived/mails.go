@@ -11,7 +11,7 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// mails are the keywords of global_defs for notification mails.
+// mails returns the keywords of global_defs for notification emails.
 func mails() keywords {
 	k := keywords{
 		"notification_email": func(t *translator, s *statement) {
@@ -58,7 +58,7 @@ func mails() keywords {
 	return k.alias(note("Systole's email alert always includes failures"), "smtp_alert_fault", "email_faults", "no_email_faults")
 }
 
-// mailSwitch is smtp_alert for what the cluster mails too: that addresses move.
+// mailSwitch handles smtp_alert for VRRP, which becomes email about moving addresses.
 var mailSwitch = keep(func(t *translator, s *statement) {
 	wanted := importer.Word{At: s.at, Text: "no"}
 	if t.on(s) {
@@ -67,23 +67,23 @@ var mailSwitch = keep(func(t *translator, s *statement) {
 	t.site.mails.Wanted = append(t.site.mails.Wanted, wanted)
 })
 
-// told is smtp_alert of a virtual or real server: whether the cluster's alerts hear of it.
+// serverAlerts handles smtp_alert in a virtual or real server, which becomes the director's option "alerts".
 func told(options *importer.Statement) handler {
 	return keep(func(t *translator, s *statement) {
 		*options = options.With(s.truth(t).option(alerts))
 	})
 }
 
-// alerts is the option of the director's text.
+// alerts is the director's option that says whether a server's state changes raise alerts.
 const alerts = "alerts"
 
-// truth is a keyword's yes or no.
+// yesNo returns a keyword's boolean as "yes" or "no".
 func (s *statement) truth(t *translator) said {
 	return said{s.at, map[bool]string{true: "yes", false: "no"}[t.on(s)]}
 }
 
-// tellOfServers settles which services and servers the cluster's alerts hear of, where
-// the file has somebody to mail to. Servers are as their service, unless they say otherwise.
+// resolveServerAlerts sets the option "alerts" of each service and real server, from its own smtp_alert or the global
+// one, if the file has recipients. The option is left out where it equals the inherited value.
 func (s *site) tellOfServers() {
 	all := cmp.Or(s.checkerMails, s.anyMails, said{text: "yes"})
 	for _, v := range s.services {
@@ -98,7 +98,8 @@ func (s *site) tellOfServers() {
 				says = l[own]
 				l = slices.Delete(slices.Clone(l), own, own+1)
 			}
-			if says.Silent = says.Text == alerts+"="+above; l[0].Text == "virtual" {
+			says.Silent = says.Text == alerts+"="+above
+			if l[0].Text == "virtual" {
 				_, above, _ = strings.Cut(says.Text, "=")
 			}
 			if says.At == (importer.Place{}) {

@@ -7,10 +7,11 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// This file writes the notify scripts: a promotable clone of ocf:systole:notify for each instance or sync group that has some.
-// The clone follows the group. The group must never depend on it, or wait for it.
+// This file writes the notify scripts: a promotable clone of ocf:systole:notify for each instance or sync group that
+// has some. The clone follows the group. The group must never depend on it, or wait for it.
 
-// notifications adds those of a unit. A node is master while it runs the group, even if a route fails.
+// notifications defines a unit's notify clones and their constraints. A node is master while it runs the group, even if
+// a route fails.
 func (p *plan) notifications(c *importer.Config, u *unit, group string, routes []string, h health) {
 	var clones []string
 	for _, m := range u.members {
@@ -35,7 +36,8 @@ func (p *plan) notifications(c *importer.Config, u *unit, group string, routes [
 	}
 }
 
-// onlyHooks reports a unit that has nothing to move, and says whether it has scripts, such as one that claims a provider's floating IP.
+// onlyHooks marks the lines of a unit without addresses. It returns true if the unit is still needed for its notify
+// scripts, such as one that claims a provider's floating IP.
 func (p *plan) onlyHooks(u *unit) bool {
 	var all []*instance
 	for _, m := range u.members {
@@ -53,10 +55,10 @@ func (p *plan) onlyHooks(u *unit) bool {
 	return own || shared
 }
 
-// events are keepalived's keywords with the parameters of the agent.
+// events pairs each of keepalived's notify keywords with the agent's parameter.
 var events = [][2]string{{"notify_master", "master"}, {"notify_backup", "backup"}, {"notify_fault", "fault"}, {"notify_stop", "stop"}, {"notify", "any"}}
 
-// notifier defines the clone for an instance as the files of its nodes have it, if any of them names a script.
+// notifier defines the clone for one instance or sync group, if any node's file has a script, and returns its ID.
 func (p *plan) notifier(c *importer.Config, u *unit, kind string, of []*instance, h health) []string {
 	var params []string
 	priorities := map[string]string{}
@@ -88,7 +90,7 @@ func (p *plan) notifier(c *importer.Config, u *unit, kind string, of []*instance
 		return nil
 	}
 	params = tidy(slices.Concat([]string{"unpromoted=unknown"}, params, p.param("priority", priorities, u.nodes())))
-	// Only an operation's own parameters are always those of the moment: a demoted instance keeps the resource's.
+	// The state is an operation's parameter, because a demoted instance keeps the resource parameters that it started with.
 	state := append([]string{"op_params", "unpromoted=BACKUP"}, h.sets("op_params", "unpromoted", "unknown", "FAULT")...)
 	ops := slices.Concat(
 		[]string{importer.Break, "op monitor", "role=Promoted", "interval=60s", "timeout=20s"},

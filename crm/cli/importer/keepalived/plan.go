@@ -8,7 +8,10 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// site is what one file says.
+// This file merges the files of all machines. Example: lb1 and lb2 each define VI_1 and VI_2, in a sync group G. The
+// two [instance]s called VI_1 become one [member], and the members VI_1 and VI_2 form the [unit] G.
+
+// site is the content of one machine's file.
 type site struct {
 	node, file string
 	statements []*statement
@@ -37,14 +40,14 @@ type syncGroup struct {
 	shared  instance // its own tracks and notifications
 }
 
-// syncDaemon is lvs_sync_daemon; instance is whose state it follows.
+// syncDaemon is an lvs_sync_daemon line.
 type syncDaemon struct {
 	importer.Sync
-	instance string
-	numbered bool
+	instance string // the instance whose state it follows, or ""
+	numbered bool   // the line has an ID
 }
 
-// plan is what the files of all directors say together.
+// plan is the merged content of all files.
 type plan struct {
 	report   *importer.Report
 	sites    []*site
@@ -54,10 +57,10 @@ type plan struct {
 	services []importer.Service
 	held     map[scope]importer.Place // addresses that a group has
 	watchers []*watcher
-	alike    [][2]importer.Place // a line, and one of another file that says the same
+	alike    [][2]importer.Place // pairs of equal lines in two files, which get the same outcome
 }
 
-// member is an instance with its counterparts in the other files.
+// member is one virtual router: an instance, with its counterparts in the other files.
 type member struct {
 	name string
 	of   []*instance // at most one for each file
@@ -92,7 +95,7 @@ func newPlan(report *importer.Report, sites []*site) *plan {
 	return p
 }
 
-// join finds the counterpart of an instance: what has an address of it, else what has its name and its router id.
+// join adds an instance to the member that shares an address with it, else its name and router ID, else to a new one.
 func (p *plan) join(s *site, i *instance) {
 	find := func(same func(*instance) bool) int {
 		return slices.IndexFunc(p.members, func(m *member) bool {
@@ -124,7 +127,7 @@ func (p *plan) join(s *site, i *instance) {
 	m.of = append(m.of, i)
 }
 
-// group sorts the members by what moves together, in the order of the files.
+// group sorts the members into units by their sync groups, in the order of the files.
 func (p *plan) group() {
 	in := map[*member]*unit{}
 	for _, s := range p.sites {
@@ -170,7 +173,7 @@ func (p *plan) group() {
 	}
 }
 
-// lead puts the member first that the most files have, since the unit runs on the nodes of its first member.
+// chooseLeader puts the member that the most files have first, because a unit runs on the nodes of its first member.
 func (p *plan) lead(u *unit) {
 	slices.SortStableFunc(u.members, func(a, b *member) int { return len(b.of) - len(a.of) })
 	for _, m := range u.members[1:] {
@@ -182,7 +185,7 @@ func (p *plan) lead(u *unit) {
 	}
 }
 
-// member is the one that an instance of a file belongs to, nil if there is none.
+// member returns the member of a file's instance, or nil.
 func (p *plan) member(s *site, name string) *member {
 	for _, m := range p.members {
 		if i := m.in(s); i != nil && i.name == name {
@@ -192,7 +195,7 @@ func (p *plan) member(s *site, name string) *member {
 	return nil
 }
 
-// in is what a file says of the member, nil if nothing.
+// in returns the member's instance in a file, or nil.
 func (m *member) in(s *site) *instance {
 	for _, i := range m.of {
 		if i.site == s {
@@ -202,12 +205,12 @@ func (m *member) in(s *site) *instance {
 	return nil
 }
 
-// grouped tells whether a file puts the unit's instances into a sync group that takes their weights away.
+// grouped reports whether a node's file has the unit in a sync group that disables tracking weights.
 func (u *unit) grouped(node string) bool {
 	return slices.ContainsFunc(u.groups, func(g *syncGroup) bool { return g.shared.node == node && !g.weights })
 }
 
-// nodes are those that may have the unit.
+// nodes returns the nodes that may run the unit.
 func (u *unit) nodes() []string { return u.members[0].nodes() }
 
 func (m *member) nodes() (nodes []string) {
@@ -223,7 +226,7 @@ func (u *unit) holds(a netip.Addr) bool {
 	})
 }
 
-// distribute gives each unit the services of its addresses, and returns those of none.
+// distribute gives each unit the services on its addresses, and returns the remaining services.
 func (p *plan) distribute() (rest importer.Director) {
 	all := importer.Director{Services: p.services}
 	all.Sound(p.report)
@@ -249,7 +252,7 @@ func (p *plan) distribute() (rest importer.Director) {
 	return rest
 }
 
-// timeouts are those of the first file that has some.
+// timeouts returns the lvs_timeouts of the first file that has some, and reports differences.
 func (p *plan) timeouts() (found importer.Statement) {
 	for _, s := range p.sites {
 		switch {
@@ -269,7 +272,7 @@ func (p *plan) timeouts() (found importer.Statement) {
 	return found
 }
 
-// sync is the sync daemon of a unit, with the device that each node has for it.
+// sync merges the files' sync daemons for a unit, and keeps each node's interface.
 func (p *plan) sync(u *unit) importer.Sync {
 	var found importer.Sync
 	devices := map[string]string{}
@@ -299,7 +302,7 @@ func (p *plan) sync(u *unit) importer.Sync {
 	return found
 }
 
-// daemon is the sync daemon that a file has for a unit: of its instances, or of none and then with the first unit.
+// daemon returns a file's sync daemon for a unit. One that names no instance belongs to the first unit.
 func (p *plan) daemon(s *site, u *unit) (importer.Sync, bool) {
 	for _, d := range s.sync {
 		m := p.member(s, d.instance)

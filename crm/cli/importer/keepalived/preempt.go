@@ -9,28 +9,28 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// This file writes when a node may take the addresses from one that works: nopreempt and preempt_delay.
-// Neither may ever keep a node from taking addresses that nobody serves, so they give scores and forbid nothing.
+// This file translates nopreempt and preempt_delay, which say when a node may take the addresses from a working one.
+// They must never keep a node from taking addresses that nobody serves, so they become scores, and never bans.
 //
-// Where stickiness cannot say it, two node attributes do. NAME-here is 1 on the node that has the group, and
-// NAME-settled on one that has been well for its delay. Either is worth more than any priority.
+// If stickiness is not enough, two node attributes are used. NAME-here is 1 on the node that has the group, and
+// NAME-settled is 1 on a node that has been healthy for its delay. Either outweighs any priority.
 
 const (
 	// sticky is above the greatest difference of two scores made of priorities.
 	sticky = 10_000
 	// maxDelay is the greatest preempt_delay, in seconds.
 	maxDelay = 1000
-	// leastDelay lets nodes that begin together settle after the best one has the group.
+	// leastDelay is the default delay. It lets the best node get the group first when all nodes start together.
 	leastDelay = 3 * time.Second
 )
 
-// preemption is what the files of a unit say of it.
+// preemption holds a unit's merged preemption settings.
 type preemption struct {
-	// stays says that no node ever takes the group from another.
+	// stays is true if no node ever takes the group from another.
 	stays bool
-	// safe are the nodes from which none takes it, if that does not hold for all.
+	// safe lists the nodes from which no other takes the group, unless stays is true.
 	safe []string
-	// delays are by node; nil if no node has one.
+	// delays has preempt_delay by node; nil if no node has one.
 	delays map[string]time.Duration
 }
 
@@ -43,7 +43,7 @@ func (r preemption) stickiness() int {
 	return 0
 }
 
-// preemption goes by the first instance of a unit. Without weights only the node with the highest priority ever preempts.
+// preemption reads the settings of a unit's first member. Without weights, only the node with the highest priority can preempt.
 func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
 	of := u.members[0].of
 	rivals := of
@@ -83,12 +83,13 @@ func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
 	return r
 }
 
+// marker returns the group member that sets the attribute NAME-here.
 func here(u *unit) watcher { return watcher{name: u.name + "-here", agent: "track"} }
 
-// marked says that the group needs the member that tells which node has it.
+// needsMarker reports whether the group needs its [marker].
 func (r preemption) marked() bool { return r.safe != nil || r.delayed() }
 
-// preempt writes the scores.
+// definePreemption defines the location rules on NAME-here and NAME-settled.
 func (p *plan) preempt(c *importer.Config, u *unit, group string, r preemption, h health) {
 	owner := here(u)
 	if r.safe != nil {
@@ -99,15 +100,16 @@ func (p *plan) preempt(c *importer.Config, u *unit, group string, r preemption, 
 	}
 	rise := map[string]string{}
 	for node, d := range r.delays {
-		rise[node] = span(cmp.Or(d, leastDelay))
+		rise[node] = importer.Span(cmp.Or(d, leastDelay))
 	}
 	params := slices.Concat([]string{"initial=0"}, p.param("rise", rise, u.nodes()), h.sets("params", "value", "0", "0"))
 	settled := p.watch(c, watcher{name: u.name + "-settled", agent: "track", params: params}, u.nodes())
 	locate(c, group+"-delay", group, strconv.Itoa(sticky), []condition{{owner.attribute(), "eq", "1"}, {settled, "eq", "1"}})
 }
 
-// late defines a watcher whose score follows a weight after the delay: a node's own when it gains, that of its quickest
-// rival when it loses. It starts over when the track has been unknown or faulty. late returns its attribute.
+// defineDelayed defines a watcher that applies a tracking weight only after preempt_delay, and returns its attribute. A
+// gain waits for the node's own delay, and a loss for the shortest delay of the other nodes. The watcher restarts
+// whenever the track has been unknown or faulty.
 func (p *plan) late(c *importer.Config, u *unit, w watcher, nodes []string, r preemption, h health) string {
 	rise, fall := map[string]string{}, map[string]string{}
 	for node, own := range r.delays {
@@ -117,7 +119,7 @@ func (p *plan) late(c *importer.Config, u *unit, w watcher, nodes []string, r pr
 				others = append(others, d)
 			}
 		}
-		rise[node], fall[node] = span(own), span(slices.Min(others))
+		rise[node], fall[node] = importer.Span(own), importer.Span(slices.Min(others))
 	}
 	w.params = slices.Concat(w.params, p.param("rise", rise, u.nodes()), p.param("fall", fall, u.nodes()))
 	late := p.watcher(c, w, nodes)

@@ -12,6 +12,8 @@ import (
 	"systole/resources/plaintext"
 )
 
+// This file reads the commands in keepalived.conf: tracked scripts and processes, and notify scripts.
+
 // script is a program whose result is tracked: a vrrp_script, or a vrrp_track_process.
 type script struct {
 	at                            importer.Place
@@ -23,7 +25,7 @@ type script struct {
 	weightAt                      importer.Place
 }
 
-// call is a notify script: the keyword says when it is run.
+// call is a notify script. event is its keyword, such as notify_master.
 type call struct {
 	at      importer.Place
 	event   string
@@ -55,7 +57,7 @@ func (t *translator) script(s *statement) {
 	}
 }
 
-// process makes a script of a vrrp_track_process, which asks for processes by their whole name.
+// process converts a vrrp_track_process into a script that runs pgrep.
 func (t *translator) process(s *statement) {
 	t.heard(s)
 	const byName = "Systole checks only that at least one process with this name is running: use a vrrp_script to count processes or match their parameters"
@@ -103,7 +105,7 @@ func (p *script) weighted(k keywords) keywords {
 	return k
 }
 
-// shortName is what the kernel calls a process: the last part of its path, 15 bytes at most.
+// shortName returns the kernel's name for a process: the last element of its path, cut to 15 bytes.
 func shortName(path string) string {
 	name := path[strings.LastIndexByte(path, '/')+1:]
 	return name[:min(15, len(name))]
@@ -124,7 +126,7 @@ func (t *translator) weight(s *statement, words []string) (n int, reverse bool) 
 	return n, reverse
 }
 
-// notice reads `notify_master "COMMAND ARG…" [USER [GROUP]]`, and the like.
+// notifyCommand reads `notify_master "COMMAND ARG…" [USER [GROUP]]`, and the like.
 func (t *translator) notice(s *statement) (words []string, ok bool) {
 	if strings.TrimSpace(s.arg(0)) == "" {
 		t.needless(s, "no command is specified")
@@ -143,8 +145,8 @@ func (t *translator) call(s *statement, i *instance) {
 // operator is a word that only a shell understands.
 var operator = regexp.MustCompile("^([0-9]*[<>]|[|&;]|[$][(]|`)")
 
-// program splits a command as keepalived does: at blanks outside of single quotes. A
-// program that is not named by its path is looked for, and one of another user is run as that.
+// program splits a command as keepalived does. If necessary, it wraps the command in bash for shell syntax, in env for
+// a search of PATH, and in chroot to change the user.
 func (t *translator) program(s *statement, command string, user []string) (words []string, ok bool) {
 	words, err := process.Words(plaintext.Typed(command))
 	if err != nil || len(words) == 0 {
@@ -175,7 +177,7 @@ func (t *translator) program(s *statement, command string, user []string) (words
 	return append([]string{"/usr/sbin/chroot", "--userspec=" + account, "/"}, words...), true
 }
 
-// commandLine is the reverse of [process.Words], which knows no way to write both kinds of quotation marks in a word.
+// commandLine is the reverse of [process.Words], which cannot express a word with both kinds of quotation marks.
 func (t *translator) commandLine(s *statement, words []string) string {
 	written := make([]string, len(words))
 	for i, w := range words {
@@ -187,7 +189,7 @@ func (t *translator) commandLine(s *statement, words []string) string {
 	return strings.Join(written, " ")
 }
 
-// quoted is one word of a command line.
+// quoted quotes one word of a command line, if necessary.
 func quoted(w string) string {
 	switch {
 	case strings.Contains(w, "'"):
@@ -198,7 +200,7 @@ func quoted(w string) string {
 	return w
 }
 
-// hook is a command for the director, which cuts it at blanks.
+// hook returns a notify script as an option of the director, which splits the command at blanks.
 func (t *translator) hook(s *statement, option string) (importer.Word, bool) {
 	words, ok := t.notice(s)
 	for _, w := range words {

@@ -9,8 +9,8 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// This file translates virtual_routes. Each node gets the routes of its own file, and
-// an option that the agent lacks costs a route only if it would be another route without it.
+// This file translates virtual_routes. Each node gets the routes of its own file. An option that the Route agent lacks
+// is left out, unless it changes where packets go; then the whole route is left out.
 
 // route is a line of virtual_routes.
 type route struct {
@@ -19,7 +19,7 @@ type route struct {
 	untracked                                                   bool // no_track
 }
 
-// otherRoutes are the words that make a route something else than the way to a gateway or device.
+// otherRoutes are the keywords of routes that do not simply lead to a gateway or a device.
 var otherRoutes = []string{"blackhole", "unreachable", "prohibit", "throw", "local", "broadcast", "multicast", "anycast", "nat", "nexthop", "encap", "tos", "dsfield", "from"}
 
 func (t *translator) routes(s *statement, i *instance) {
@@ -94,6 +94,9 @@ func (r route) problem() string {
 	return ""
 }
 
+// equals compares two routes, except for their source lines.
+func (r route) equals(other route) bool { other.at = r.at; return r == other }
+
 func isAddress(s string) bool { _, err := netip.ParseAddr(s); return err == nil }
 
 func isDestination(s string) bool {
@@ -117,13 +120,11 @@ func (p *plan) routes(c *importer.Config, u *unit, m *member) (ids []string) {
 			if k.nth = seen[k]; all[k] == nil {
 				order, all[k] = append(order, k), map[string]route{}
 			}
-			first, twice := all[k][i.node]
-			if same := first; twice {
-				if same.at = r.at; same != r {
-					p.report.Changed(r.at, "this route differs from the route at %s, which is used instead; pass the files as NODE=FILE to keep both", first.at)
-				}
-			} else {
+			switch first, twice := all[k][i.node]; {
+			case !twice:
 				all[k][i.node] = r
+			case !r.equals(first):
+				p.report.Changed(r.at, "this route differs from the route at %s, which is used instead; pass the files as NODE=FILE to keep both", first.at)
 			}
 			p.report.Taken(r.at)
 		}
@@ -134,8 +135,8 @@ func (p *plan) routes(c *importer.Config, u *unit, m *member) (ids []string) {
 	return ids
 }
 
-// attach lets routes, and addresses that only some nodes have, follow a group. They are no members of it, because one that fails must not keep the others away. They
-// start in the order of the file, since a gateway may be reached by an earlier one.
+// attach lets routes, and addresses that only some nodes have, follow a group. They are not members, so that one that
+// fails does not stop the others. They start in order, since a gateway may be reached by an earlier route.
 func attach(c *importer.Config, group string, routes []string) {
 	for n, id := range routes {
 		c.Define(importer.Object{Kind: "colocation", ID: id + "-with-" + group, Words: []string{"inf:", id, group}})
@@ -146,7 +147,7 @@ func attach(c *importer.Config, group string, routes []string) {
 	}
 }
 
-// routeObject is a route as each node has it. It is not critical: if it fails, the addresses stay.
+// routeObject returns the primitive for a route, given by node. It is not critical: if it fails, the addresses stay.
 func (p *plan) routeObject(u *unit, destination string, on map[string]route) importer.Object {
 	has := slices.DeleteFunc(u.nodes(), func(node string) bool { _, ok := on[node]; return !ok })
 	words := []string{importer.Set("destination", destination)}

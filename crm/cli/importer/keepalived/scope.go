@@ -9,15 +9,15 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// This file says when two lines mean the same address. An IPv6 router has one link-local address, such as fe80::1,
-// on each of its interfaces, and those are different addresses.
+// This file decides whether two lines mean the same address. An IPv6 router can have one link-local address, such as
+// fe80::1, on each of its interfaces, and those count as different addresses.
 
 func isPerLink(ip netip.Addr) bool { return ip.Is6() && ip.IsLinkLocalUnicast() }
 
-// slot finds an address of an instance in the files of other machines, whose devices may have other names.
+// addressKey matches an instance's address across the files of several machines, whose devices may have different names.
 type slot struct {
 	ip netip.Addr
-	// device counts the instance's devices that have the address.
+	// device numbers the instance's devices that have a link-local address; otherwise it is 0.
 	device int
 }
 
@@ -34,13 +34,13 @@ func (i *instance) slotOf(a address) slot {
 	return slot{a.ip, slices.Index(devices, cmp.Or(a.device, i.device.text))}
 }
 
-// scope is an address where it can exist only once. Only a link-local one has a node and a device.
+// scope is a key under which an address may be defined only once. Only a link-local one has a node and a device.
 type scope struct {
 	ip           netip.Addr
 	node, device string
 }
 
-// hold gives an address to a group, unless another has it already. on has its device by node.
+// claim reserves an address, whose device by node is in on. If it is already taken, claim returns the earlier line.
 func (p *plan) hold(a address, on map[string]string) (by importer.Place, taken bool) {
 	scopes := []scope{{ip: a.ip}}
 	if isPerLink(a.ip) {

@@ -9,7 +9,7 @@ import (
 
 // This file merges the virtual servers of all files. All directors get the same table, so every difference is reported.
 
-// serve collects the services of all files. Where they differ, what the first file has counts, and the others' lines say so.
+// mergeServices collects the services of all files. If they differ, the first file wins, and the differences are reported.
 func (p *plan) serve() {
 	type known struct {
 		service importer.Service
@@ -41,7 +41,7 @@ func (p *plan) serve() {
 	}
 }
 
-// everywhere is said of a line that counts although another file does not have it.
+// everywhere is the note for a line that now applies to all directors, although another file lacks it.
 const everywhere = "%s does not have this line, but the line now applies to every director; if that is wrong, make the files agree"
 
 // compare reports where two files differ in a service, at the lines of both.
@@ -63,7 +63,7 @@ func (p *plan) compare(first, other importer.Service) {
 	}
 }
 
-// parts are the lines of a service by what they are about: the service itself, its sorry server, or a real server with its checks.
+// parts groups a service's lines by subject: the service itself, its sorry server, or a real server with its checks.
 func parts(s importer.Service) map[string][]importer.Statement {
 	all, key := map[string][]importer.Statement{}, ""
 	for _, l := range s.Lines {
@@ -103,10 +103,10 @@ func (p *plan) comparePart(first, other []importer.Statement) {
 	}
 }
 
-// noCheck is the line of a server without checks, which no line of a file says.
+// noCheck is the statement that the import adds for a server without checks.
 const noCheck = "check none"
 
-// counterpart is the line that says the same as l, else one about the same thing, else nil.
+// counterpart returns the line that equals l, else the first with the same subject, else nil.
 func counterpart(lines []importer.Statement, l importer.Statement) (found importer.Statement) {
 	for _, o := range lines {
 		if o.String() == l.String() {
@@ -119,7 +119,7 @@ func counterpart(lines []importer.Statement, l importer.Statement) (found import
 	return found
 }
 
-// sameWord is where a line has a word, -1 if it does not.
+// indexOfWord returns the index of a word in a line, or -1.
 func sameWord(l importer.Statement, w importer.Word) int {
 	return slices.IndexFunc(l, func(o importer.Word) bool { return o.Text == w.Text && o.Silent == w.Silent })
 }

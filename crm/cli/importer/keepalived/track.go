@@ -8,9 +8,9 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// This file reads what an instance tracks, also without a line that says so. watch.go writes it.
+// This file reads what an instance tracks, including its own interfaces, which are tracked implicitly. See watch.go.
 
-// subject is the kind of thing that is tracked.
+// trackKind is the kind of thing that is tracked.
 type subject int
 
 const (
@@ -29,10 +29,10 @@ type track struct {
 	reverse  bool
 }
 
-// mostAdded is how much a file may add to a priority or take from it; to take more is a fault.
+// maxFileWeight is the most that a track_file can add to a priority or subtract from it. Subtracting more is a fault.
 const mostAdded = 253
 
-// cost is the most that the track takes from a priority.
+// cost returns the most that the track can subtract from a priority.
 func (t track) cost() int {
 	if t.kind == aFile && t.weight != 0 {
 		return mostAdded
@@ -40,7 +40,7 @@ func (t track) cost() int {
 	return max(0, -t.signed(t.weight))
 }
 
-// signed turns a change of priority round if the track says reverse.
+// signed negates a change of priority if the track has "reverse".
 func (t track) signed(change int) int {
 	if t.reverse {
 		return -change
@@ -48,7 +48,7 @@ func (t track) signed(change int) int {
 	return change
 }
 
-// tracking are the keywords by which an instance or a sync group tracks something.
+// tracking returns the keywords by which an instance or a sync group tracks something.
 func tracking(i *instance) keywords {
 	of := func(kind subject) handler { return func(t *translator, s *statement) { t.tracks(s, i, kind) } }
 	return keywords{
@@ -90,7 +90,7 @@ func (t *translator) tracks(s *statement, i *instance, kind subject) {
 	}
 }
 
-// trackOwnLinks adds the devices that an instance cannot do without: its interface, and those that its addresses and routes name.
+// trackOwnLinks adds the implicit tracks: the instance's interface, and the devices that its addresses and routes name.
 func (i *instance) trackOwnLinks(report *importer.Report) {
 	i.tracks = slices.DeleteFunc(i.tracks, func(t track) bool {
 		own := t.kind == aLink && t.name == i.device.text
@@ -104,7 +104,8 @@ func (i *instance) trackOwnLinks(report *importer.Report) {
 			i.tracks = append(i.tracks, track{kind: aLink, name: device})
 		}
 	}
-	if report.Taken(i.untracked.at); i.untracked == (said{}) {
+	report.Taken(i.untracked.at)
+	if i.untracked == (said{}) {
 		report.Taken(i.device.at)
 		need(i.device.text)
 	}

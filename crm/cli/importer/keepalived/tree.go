@@ -8,6 +8,8 @@ import (
 	"systole/crm/cli/importer"
 )
 
+// This file parses preprocessed lines into a tree of statements, with keepalived's rules for braces, quotes and escapes.
+
 // statement is a keyword with its words, and the block that belongs to it.
 type statement struct {
 	at    importer.Place
@@ -34,18 +36,17 @@ func (s *statement) arg(n int) string {
 	return ""
 }
 
-// rest is all after the keyword, as one text.
+// rest returns all words after the keyword, joined by blanks.
 func (s *statement) rest() string { return strings.Join(s.args(), " ") }
 
-// said is the first word after the keyword, with its place.
+// setting returns the first word after the keyword, with its source line.
 func (s *statement) said() said { return said{s.at, s.arg(0)} }
 
-// maxDepth of blocks; keepalived's own need five.
+// maxDepth limits the nesting of blocks; a valid file needs five levels.
 const maxDepth = 32
 
-// tree makes statements of lines: a line is a statement, braces make the
-// statements between them the block of the one before. What breaks this is
-// reported, and reading goes on.
+// tree parses lines. Each is a statement, and those between braces form the block of the statement before. Syntax
+// errors are reported, and parsing goes on.
 func tree(lines []line, report *importer.Report) ([]*statement, error) {
 	root := &statement{}
 	open := []*statement{root}
@@ -102,21 +103,19 @@ func tree(lines []line, report *importer.Report) ([]*statement, error) {
 	return root.block, errors.Join(errs...)
 }
 
-// control tells characters that an escape may make and no value can hold.
+// isControl reports whether r is a control character, which an escape can produce, but the CIB cannot hold.
 func control(r rune) bool { return r < ' ' && r != '\t' }
 
 // word is a word of a line without its quotation marks.
 type word struct {
 	text   string
-	quoted bool // some of it was
-	// pattern is the word as a regular expression: there, a backslash before a letter
-	// means more than in other texts, and stays.
+	quoted bool // at least a part of it was quoted
+	// pattern is the word as a regular expression, in which a backslash before a letter is kept.
 	pattern string
 }
 
-// words splits at blanks. " and ' keep blanks, may begin within a word and go;
-// one without an end is an apostrophe. A backslash within them is read as in a shell. Braces
-// at the end of a bare word stand for themselves (virtual_server 192.0.2.1 80{).
+// words splits a line at blanks. Quotes may begin within a word, and allow escapes; an unclosed one is plain text. A
+// brace at the end of an unquoted word is a word of its own, as in "virtual_server 192.0.2.1 80{".
 func words(s string) []word {
 	var out []word
 	for s = strings.TrimLeft(s, " \t"); s != ""; s = strings.TrimLeft(s, " \t") {
@@ -140,7 +139,7 @@ func words(s string) []word {
 	return out
 }
 
-// quotation is the text between the quotation mark that s begins with and its like.
+// quotation returns the contents of the quoted string at the start of s.
 func quotation(s string) (inner string, ok bool) {
 	if s[0] != '"' && s[0] != '\'' {
 		return "", false
@@ -156,11 +155,12 @@ func quotation(s string) (inner string, ok bool) {
 	return "", false
 }
 
-// bare takes a brace off the end of a bare word; those of ${NAME} and x{2} belong to it.
+// splitBraces splits unbalanced braces off the end of an unquoted word. Those of ${NAME} and x{2} are balanced, and stay.
 func bare(w word) []word {
 	open, closed := strings.Count(w.text, "{"), strings.Count(w.text, "}")
 	last := len(w.text) - 1
-	if w.quoted || last < 1 || open == closed || open > closed != (w.text[last] == '{') || w.text[last] != '{' && w.text[last] != '}' {
+	unbalanced := open > closed && strings.HasSuffix(w.text, "{") || open < closed && strings.HasSuffix(w.text, "}")
+	if w.quoted || last < 1 || !unbalanced {
 		return []word{w}
 	}
 	brace := word{text: w.text[last:]}
@@ -168,11 +168,11 @@ func bare(w word) []word {
 	return append(bare(w), brace)
 }
 
-// escapes of one letter.
+// escapes has the escape sequences of one letter.
 var escapes = map[byte]byte{'a': '\a', 'b': '\b', 'E': 0x1b, 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v'}
 
-// unescaped resolves backslashes: \n and the like, \101, \x41, \cA; before other
-// characters they go. Those of a regular expression stay, except for \\ and quotation marks.
+// unescaped resolves \n and the like, \101, \x41 and \cA, and drops any other backslash. With pattern, it resolves only
+// \\ and escaped quotes.
 func unescaped(s string, pattern bool) string {
 	if strings.IndexByte(s, '\\') < 0 {
 		return s
@@ -205,7 +205,7 @@ func unescaped(s string, pattern bool) string {
 	return b.String()
 }
 
-// number reads up to three octal digits, or x and hexadecimal ones; n is how long that is.
+// number reads up to three octal digits, or x and hexadecimal digits. n is the number of bytes that it has used.
 func number(s string) (value byte, n int) {
 	base, most := 8, 3
 	if s[0] == 'x' {

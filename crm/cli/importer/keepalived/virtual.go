@@ -3,6 +3,7 @@ package keepalived
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -11,8 +12,10 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// settings are what a virtual server hands down to its real servers, and they to
-// their checkers. What is not set is zero.
+// This file translates virtual_server and real_server blocks into the services of the IPVS director.
+
+// inheritable holds the settings that are inherited by real servers from their virtual server, and by checkers from
+// their real server.
 type settings struct {
 	alpha, inhibit            said // yes or no
 	retry, delayRetry         said
@@ -30,7 +33,7 @@ const (
 	defaultScheduler      = "wlc"
 )
 
-// virtual is a virtual_server while it is read.
+// virtual collects the settings of a virtual_server block.
 type virtual struct {
 	settings
 	at         importer.Place
@@ -75,8 +78,7 @@ func (t *translator) virtual(s *statement) {
 	}
 }
 
-// guessProtocol chooses where a file does not say: older versions of keepalived
-// took TCP, 2.2 takes UDP, whatever the checkers ask.
+// guessProtocol sets a missing protocol from the checkers. The default was TCP in old keepalived, but is UDP in 2.2.
 func (t *translator) guessProtocol(v *virtual) {
 	switch v.protocol.text = strings.ToLower(v.protocol.text); v.protocol.text {
 	case "tcp", "udp", "sctp":
@@ -97,7 +99,7 @@ func (t *translator) guessProtocol(v *virtual) {
 	t.report.Changed(cmp.Or(v.protocol.at, v.at), "%s; the import chose %s, based on the service's health checks", said, v.protocol.text)
 }
 
-// key is how a virtual service is named in the director's text.
+// key identifies a virtual service for the director, such as "tcp 192.0.2.1:80" or "fwmark 1".
 type key struct {
 	at   importer.Place // of the group's line
 	text string
@@ -105,7 +107,7 @@ type key struct {
 	port string
 }
 
-// keys are the addresses or marks of a virtual server, of which a group has several.
+// keys returns the addresses or firewall marks of a virtual server. One that uses a virtual_server_group has several.
 func (t *translator) keys(s *statement, v *virtual) []key {
 	args := s.args()
 	switch {
@@ -140,7 +142,7 @@ func (v *virtual) key(at importer.Place, addr netip.Addr, port string) key {
 	return key{at, v.protocol.text + " " + hostPort(addr, port), addr, port}
 }
 
-// mark is a service of packets with a firewall mark. Their family is that of the servers, if nothing says it.
+// mark returns the key of a firewall-mark service. Unless specified, its address family is that of its servers.
 func (t *translator) mark(s *statement, words []string, v *virtual) []key {
 	if n, err := strconv.ParseUint(words[0], 0, 32); err != nil || n == 0 {
 		t.lost(s, "%q is not a firewall mark", words[0])
@@ -260,14 +262,10 @@ func virtualKeywords(v *virtual) keywords {
 	return k
 }
 
-// inherited are the keywords of virtual and real servers that are handed down.
+// inherited returns the keywords that fill [inheritable].
 func inherited(to *settings) keywords {
 	value := func(at *said) handler { return keep(func(_ *translator, s *statement) { *at = s.said() }) }
-	truth := func(at *said) handler {
-		return keep(func(t *translator, s *statement) {
-			*at = said{s.at, map[bool]string{true: "yes", false: "no"}[t.on(s)]}
-		})
-	}
+	truth := func(at *said) handler { return keep(func(t *translator, s *statement) { *at = s.truth(t) }) }
 	method := keep(func(t *translator, s *statement) { to.method = t.method(s.args(), s) })
 	return keywords{
 		"alpha": truth(&to.alpha), "inhibit_on_failure": truth(&to.inhibit),
@@ -279,8 +277,7 @@ func inherited(to *settings) keywords {
 	}
 }
 
-// method reads NAT, DR or TUN [type ipip|gue port N|gre] [nocsum|csum|remcsum]
-// into options of the director's text.
+// method converts "NAT", "DR" or "TUN [type ipip|gue port N|gre] [nocsum|csum|remcsum]" into the director's options.
 func (t *translator) method(words []string, s *statement) (out importer.Statement) {
 	add := func(name, value string) {
 		out = append(out, importer.Word{At: s.at, Text: importer.Option(name, value)})
@@ -346,7 +343,7 @@ func realKeywords(r *real) keywords {
 	return k
 }
 
-// handDown fills what is not set from above.
+// inherit fills the unset fields from the enclosing block's settings.
 func (s *settings) handDown(from settings) {
 	for _, f := range []struct {
 		to   *said
@@ -362,7 +359,7 @@ func (s *settings) handDown(from settings) {
 	}
 }
 
-// service are the lines of one virtual service in the director's text.
+// service returns the director's statements for one key of a virtual server.
 func (t *translator) service(v *virtual, k key) []importer.Statement {
 	if v.method == nil {
 		v.method = importer.Statement{{At: v.at, Text: "forward=masq"}} // NAT, if never set
@@ -385,8 +382,8 @@ func (t *translator) service(v *virtual, k key) []importer.Statement {
 	return lines
 }
 
-// schedulerFlags are three bits that each scheduler names in its own way. Those of
-// another scheduler mean the same bits; a scheduler without any does not look at them.
+// schedulerFlags returns the option "flags". The sh-* and mh-* flags are the same bits, so they are renamed to fit the
+// scheduler. Other schedulers ignore them.
 func (t *translator) schedulerFlags(v *virtual) (out importer.Statement) {
 	var flags []string
 	for _, f := range v.flags {
@@ -411,7 +408,7 @@ func (t *translator) schedulerFlags(v *virtual) (out importer.Statement) {
 	return append(importer.Statement{{At: out[0].At, Text: "flags=" + strings.Join(flags, ",")}}, out...)
 }
 
-// quorum is at most the weight of all servers, as in keepalived, and greater than the hysteresis.
+// quorum returns the options quorum and hysteresis. As in keepalived, hysteresis < quorum <= the sum of all weights.
 func (t *translator) quorum(v *virtual) (out importer.Statement) {
 	number := func(s said, standard int) int {
 		if s.text == "" {
@@ -447,7 +444,7 @@ func (t *translator) quorum(v *virtual) (out importer.Statement) {
 	}
 }
 
-// sorryLine is the server of last resort. Only NAT can give it another port.
+// sorryLine returns the statement for the sorry server, which serves when no real server does.
 func (t *translator) sorryLine(v *virtual, k key) importer.Statement {
 	addr, err := netip.ParseAddr(v.sorry.arg(0))
 	if err != nil {
@@ -497,8 +494,5 @@ func (t *translator) realLines(v *virtual, r real, k key) []importer.Statement {
 }
 
 func hostPort(addr netip.Addr, port string) string {
-	if addr.Is6() {
-		return "[" + addr.String() + "]:" + cmp.Or(port, "0")
-	}
-	return addr.String() + ":" + cmp.Or(port, "0")
+	return net.JoinHostPort(addr.String(), cmp.Or(port, "0"))
 }

@@ -8,10 +8,10 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// This file deals with the devices that keepalived makes itself, for use_vmac and use_ipvlan. Nobody makes them any more, so the
-// result must never name one: the instance's interface takes its place.
+// This file handles the virtual devices that keepalived creates for use_vmac and use_ipvlan. They will no longer exist,
+// so the result must never name one: the instance's interface takes its place.
 
-// bases returns the interface below each of these devices.
+// bases maps the name of each virtual device to its underlying interface.
 func (s *site) bases() map[string]string {
 	prefix := "vrrp"
 	if line := section(s.statements).blocks("global_defs").last("vmac_prefix"); line != nil {
@@ -34,7 +34,7 @@ func (s *site) bases() map[string]string {
 	return bases
 }
 
-// rebase replaces these devices wherever an instance or a sync group names one.
+// rebase replaces virtual devices with their interfaces in the addresses, routes and tracks of an instance or sync group.
 func (i *instance) rebase(bases map[string]string, report *importer.Report) {
 	replace := func(at importer.Place, device *string) {
 		if base := bases[*device]; base != "" {

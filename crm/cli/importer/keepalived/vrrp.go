@@ -8,7 +8,9 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// instance is a vrrp_instance, or what a sync group says for all of its own.
+// This file reads vrrp_instance blocks and their virtual addresses.
+
+// instance is a vrrp_instance in one file, or the tracks and scripts that a sync group has for all its instances.
 type instance struct {
 	at        importer.Place
 	name      string
@@ -22,7 +24,7 @@ type instance struct {
 	ips       map[netip.Addr]bool // of addresses
 	routes    []route
 	state     said
-	noPreempt said // not zero: it takes nothing back
+	noPreempt said // nopreempt; zero if it is off
 	delay     said // preempt_delay
 	untracked said // dont_track_primary
 	tracks    []track
@@ -69,7 +71,7 @@ func (t *translator) instance(s *statement) {
 	t.site.instances = append(t.site.instances, i)
 }
 
-// What there is in the place of VRRP's own words.
+// These are the report's notes for VRRP settings that have no equivalent.
 const (
 	announced = "the IPaddr2 agent sends the gratuitous ARP; to tune it, set the agent's parameters arp_count, arp_interval and announce_refresh"
 	reached   = "Systole's nodes communicate using the addresses that were specified when they joined the cluster"
@@ -78,7 +80,7 @@ const (
 	accepting = "under Systole, a node always accepts packets for its virtual addresses: to block those packets, use the firewall"
 )
 
-// Switches that global_defs and instances have alike.
+// These handlers serve both global_defs and instances.
 var (
 	strictMode      = unlessOff(note("strict mode implies no_accept, but " + accepting))
 	priorityChanges = unlessOff(note("Systole does not run a script when a priority changes; crm_mon -A shows the results of the tracked scripts, files and interfaces"))
@@ -174,8 +176,8 @@ func (t *translator) addressBlock(s *statement, i *instance) {
 	}
 }
 
-// noSource is the preferred_lft of an IPv6 address that the machine's own connections do
-// not begin with: keepalived's default for a /128 (keepalived.conf(5)).
+// noSource is the preferred_lft that keeps an IPv6 address from being chosen as a source address. It is keepalived's
+// default for a /128 (keepalived.conf(5)).
 const noSource = "0"
 
 // address reads ADDR[/LEN] [brd X] [dev IF] [scope S] [label L] [preferred_lft N].

@@ -13,8 +13,9 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// This file writes what is tracked: a clone keeps it in a node attribute, and rules move the group by that.
-// An attribute that is not defined yet must never count as well.
+// This file translates tracking. For "track_script { chk }", a cloned [watcher] runs the script on every node, and sets
+// the node attribute chk to 1 or 0. Location rules then ban the group from a node with 0, or add the track's weight to
+// its score. A node whose attribute is not defined yet must never count as healthy.
 
 // tracked is a track with the nodes whose files have it.
 type tracked struct {
@@ -22,7 +23,7 @@ type tracked struct {
 	nodes []string
 }
 
-// tracksOf returns those of a unit, each once.
+// tracksOf returns the distinct tracks of a unit, without those that keepalived ignores.
 func (p *plan) tracksOf(u *unit) []tracked {
 	var out []tracked
 	add := func(node string, t track) {
@@ -43,7 +44,7 @@ func (p *plan) tracksOf(u *unit) []tracked {
 			for _, t := range i.tracks {
 				switch own := t.at == (importer.Place{}); {
 				case own && p.nodes == nil && (!p.covers(m, u) || slices.ContainsFunc(m.of, func(j *instance) bool { return !j.needs(t.name) })):
-					continue // whose device it is, is not known; the address still notices its own
+					continue // the device's node is not known; the address still monitors its own link
 				case t.weight == 0:
 				case u.grouped(i.node) && t.kind == aFile:
 					p.report.Changed(t.at, "in a sync group, keepalived treats this weight as 0, and so does the import; as a result, the group fails over whenever the tracked file contains a non-zero value")
@@ -70,19 +71,20 @@ func (p *plan) tracksOf(u *unit) []tracked {
 // condition is the expression of a rule.
 type condition []string
 
-// health has the conditions, any of which keeps a node from being master.
+// health holds the conditions that keep a node from being master: a track has no result yet, or it has failed.
 type health struct{ unknown, fault []condition }
 
 func (h health) and(more health) health {
 	return health{slices.Concat(h.unknown, more.unknown), slices.Concat(h.fault, more.fault)}
 }
 
-// sets give a parameter one value while a node's health is unknown, and another while it has a fault. The keyword is params or op_params.
+// sets returns rules that give a parameter one value while a node's health is unknown, and another while it has a
+// fault. keyword is params or op_params.
 func (h health) sets(keyword, name, unknown, fault string) []string {
 	return slices.Concat(when(h.unknown, keyword+" 2:", name, unknown), when(h.fault, keyword+" 1:", name, fault))
 }
 
-// when gives a parameter a value under any of the conditions. The sets begin with head, whose score lets them win over those without a rule.
+// when returns rules that set a parameter under any of the conditions. head has a score, so that they beat plain values.
 func when(conditions []condition, head, name, value string) (words []string) {
 	for _, c := range joined(conditions) {
 		words = slices.Concat(words, []string{importer.Break, head + " rule"}, c, []string{importer.Set(name, value)})
@@ -90,7 +92,7 @@ func when(conditions []condition, head, name, value string) (words []string) {
 	return words
 }
 
-// joined makes as few conditions as a rule, which cannot mix and with or, allows.
+// joined combines conditions with "or", except for those that have an "and", because a rule cannot mix the two.
 func joined(conditions []condition) (out []condition) {
 	var either condition
 	for _, c := range conditions {
@@ -109,7 +111,7 @@ func joined(conditions []condition) (out []condition) {
 	return out
 }
 
-// on is a condition for some of the nodes of a unit.
+// on restricts the condition c to some of a unit's nodes. It returns alternatives, of which one must hold.
 func (p *plan) on(u *unit, nodes []string, c ...string) (out []condition) {
 	if p.nodes == nil || !slices.ContainsFunc(u.nodes(), func(n string) bool { return !slices.Contains(nodes, n) }) {
 		return []condition{c}
@@ -127,12 +129,12 @@ func locate(c *importer.Config, id, rsc, score string, conditions []condition) {
 	}
 }
 
-// follow writes what moves a group away when something tracked fails.
+// defineTracking defines the watcher and the location rules for one track, and returns its conditions for an unhealthy node.
 func (p *plan) follow(c *importer.Config, u *unit, group string, t tracked, factor int, rights preemption) (h health) {
 	source := p.source(t, factor)
 	attribute := p.watch(c, source, t.nodes)
 	is := func(words ...string) []condition { return p.on(u, t.nodes, append([]string{attribute}, words...)...) }
-	// While counts holds, the priority is greater by score: a number, or the attribute.
+	// Where counts holds, score is added to the node's score. It is a number, or the name of the attribute.
 	var counts []condition
 	score := strconv.Itoa(t.signed(factor * t.weight))
 	switch {
@@ -162,7 +164,7 @@ func (p *plan) follow(c *importer.Config, u *unit, group string, t tracked, fact
 	return h
 }
 
-// watcher is a clone that keeps something in the node attribute of its name.
+// watcher is a clone that publishes the state of something tracked in the node attribute of the same name.
 type watcher struct {
 	name, agent string
 	params      []string
@@ -204,7 +206,7 @@ func (w watcher) primitive(id string) importer.Object {
 	return importer.Object{Kind: "primitive", ID: id, Words: slices.Concat([]string{"ocf:systole:" + w.agent}, params, []string{importer.Break, "op monitor"}, w.monitor)}
 }
 
-// tidy joins all sets of parameters that have no rule to one, which comes first. Words before the first set have no rule.
+// tidy merges all "params" clauses without a rule into one, which comes first. Leading words count as such a clause.
 func tidy(words []string) []string {
 	var plain, ruled []string
 	to := &plain
@@ -222,14 +224,15 @@ func tidy(words []string) []string {
 	return slices.Concat([]string{importer.Break, "params"}, plain, ruled)
 }
 
-// placeWatchers keeps each watcher on the nodes that track what it watches: a script may do more than look.
+// placeWatchers confines each watcher to the nodes that track its subject, because a script may have side effects.
 func (p *plan) placeWatchers(c *importer.Config) {
 	for _, w := range p.watchers {
 		p.confine(c, w.clone, w.nodes)
 	}
 }
 
-// source is the watcher of a track. Its attribute is 1 while all is well and 0 when it is not; that of a file is its number, as a score if it has a weight.
+// watcherFor returns the watcher of a track. Its attribute is 1 for success and 0 for failure. For a file, it is the
+// file's number, converted to a score if the track has a weight.
 func (p *plan) source(t tracked, factor int) watcher {
 	switch t.kind {
 	case aLink:
@@ -294,26 +297,19 @@ func (p *plan) scriptSource(name string) watcher {
 			w.params = append(w.params, importer.Set(v.name, v.text))
 		}
 	}
-	// A script has its timeout, or else its interval. The agent keeps half a second of the monitor's time for itself.
+	// A script's timeout defaults to its interval. The agent needs half a second of the monitor's timeout for itself.
 	interval := seconds(first.interval.text, time.Second)
-	w.monitor = []string{"interval=" + span(interval), "timeout=" + span(seconds(first.timeout.text, interval)+500*time.Millisecond)}
+	timeout := seconds(first.timeout.text, interval) + 500*time.Millisecond
+	w.monitor = []string{"interval=" + importer.Span(interval), "timeout=" + importer.Span(timeout)}
 	w.params = append(w.params, p.param("check", commands, nodes)...)
 	return w
 }
 
-// seconds reads a time; what is none, or is shorter than a tenth of a second, is the standard.
+// seconds parses a number of seconds. It returns fallback for one that is invalid, huge, or less than 0.1.
 func seconds(s string, standard time.Duration) time.Duration {
 	v, err := strconv.ParseFloat(s, 64)
 	if err != nil || !(v >= 0.1 && v <= 1e6) {
 		return standard
 	}
 	return time.Duration(math.Round(v*1000)) * time.Millisecond
-}
-
-// span writes a time for the cluster.
-func span(d time.Duration) string {
-	if d%time.Second != 0 {
-		return fmt.Sprintf("%dms", d.Milliseconds())
-	}
-	return fmt.Sprintf("%ds", d/time.Second)
 }

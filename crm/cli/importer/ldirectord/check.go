@@ -13,28 +13,30 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// question is whom a check is about, and what a server's own line asks instead of the service's.
+// This file translates ldirectord's checktype, service, request and receive into the director's health checks.
+
+// target is the real server that a check is for, with its virtual service.
 type question struct {
 	at       importer.Place // of the server's line
 	vip      string
 	vport    uint16
 	protocol string
 	real     netip.AddrPort
-	pair     []string // request and receive
+	pair     []string // the request and receive of the server's own line, which override the service's
 }
 
-// services by the port of the virtual service, where service= is missing.
+// services has ldirectord's default for service=, by the port of the virtual service.
 var services = map[uint16]string{
 	21: "ftp", 25: "smtp", 53: "dns", 80: "http", 110: "pop", 119: "nntp", 143: "imap", 389: "ldap", 443: "https", 587: "submission", 636: "ldaps",
 	993: "imaps", 995: "pops", 1521: "oracle", 1812: "radius", 3128: "http_proxy", 3306: "mysql", 5432: "pgsql", 5060: "sip",
 }
 
-// words begins the line of a check.
+// newCheck begins the statement for a kind of check.
 func words(at importer.Place, kind string) importer.Statement {
 	return importer.Statement{{At: at, Text: kind}}
 }
 
-// check is a server's check in the director's text. off says that it is never to serve.
+// check returns a server's check statement. off is true if the server must never be used (checktype=off).
 func (t *translator) check(v *section, q question) (line importer.Statement, off bool) {
 	none := importer.Statement{{At: q.at, Text: "check"}, {At: q.at, Text: "none"}}
 	kind := t.get(v, "checktype", "negotiate")
@@ -84,7 +86,7 @@ func (t *translator) check(v *section, q question) (line importer.Statement, off
 	return none, false
 }
 
-// program is the check by a script, which gets the service and the server as its arguments.
+// program returns a script check. As with ldirectord, the script gets the service and the server as arguments.
 func (t *translator) program(v *section, q question) importer.Statement {
 	command := t.get(v, "checkcommand", "/bin/true")
 	fields := strings.Fields(cmp.Or(command.value, "/bin/true"))
@@ -99,8 +101,8 @@ func (t *translator) program(v *section, q question) importer.Statement {
 	return out
 }
 
-// timing are ldirectord's times: a server is down until its first success, and
-// after failurecount failures in a row.
+// timing returns the options that reproduce ldirectord's timing: a server is down until its first success, and after
+// failurecount failures in a row. key names the timeout to use; the other one is its default.
 func (t *translator) timing(v *section, key, kind string) importer.Statement {
 	standard := map[string]string{"checktimeout": "5", "negotiatetimeout": "30"}[key]
 	other := map[string]string{"checktimeout": "negotiatetimeout", "negotiatetimeout": "checktimeout"}[key]
@@ -126,7 +128,7 @@ func (t *translator) timing(v *section, key, kind string) importer.Statement {
 	return out
 }
 
-// connect is a connection; for UDP, and where no port is known, an echo request.
+// connect returns a TCP check, or a ping for UDP and for a server without a port.
 func (t *translator) connect(v *section, q question) importer.Statement {
 	if q.protocol == "udp" {
 		return words(q.at, "ping")
@@ -138,7 +140,7 @@ func (t *translator) connect(v *section, q question) importer.Statement {
 	return words(q.at, "tcp")
 }
 
-// negotiate asks the service something. What its check does not ask or compare is told at its line.
+// negotiate returns a check that speaks the service's protocol, or nil for none. It reports settings that the check ignores.
 func (t *translator) negotiate(v *section, q question) importer.Statement {
 	request, receive := t.get(v, "request", ""), t.get(v, "receive", "")
 	if len(q.pair) > 0 {
@@ -230,7 +232,7 @@ func (t *translator) negotiate(v *section, q question) importer.Statement {
 	return t.connect(v, q)
 }
 
-// page is an HTTP request; a full URL names another host to ask.
+// page returns the options of an HTTP check. A request that is a full URL can name another host and port.
 func (t *translator) page(v *section, request setting) importer.Statement {
 	out := importer.Statement{{Text: "follow=7"}}
 	host := t.get(v, "virtualhost", "")
@@ -259,7 +261,7 @@ func (t *translator) page(v *section, request setting) importer.Statement {
 	return out
 }
 
-// secure chooses TLS for a service whose name ends with s.
+// secure returns the TLS options for a service whose name ends in "s", such as imaps.
 func secure(kind string, service setting, q question) (out importer.Statement) {
 	if strings.HasSuffix(service.value, "s") {
 		out = append(out, importer.Word{At: service.at, Text: "tls=yes"})
@@ -270,7 +272,7 @@ func secure(kind string, service setting, q question) (out importer.Statement) {
 	return out
 }
 
-// login adds the user. The password of the old file stays out of the CIB: each one has a file of its own.
+// login adds the user to a check. A password must stay out of the CIB, so the check gets the name of a file for it.
 func (t *translator) login(v *section, check importer.Statement) importer.Statement {
 	user, password := t.get(v, "login", ""), t.get(v, "passwd", "")
 	if user.value == "" {
@@ -300,7 +302,7 @@ func (t *translator) login(v *section, check importer.Statement) importer.Statem
 	return append(check, setting{password.at, file}.option("password-file"))
 }
 
-// reverse is the name under which an address has its PTR record.
+// reverse returns the DNS name of an address's PTR record.
 func reverse(a netip.Addr) string {
 	a = a.Unmap()
 	var b strings.Builder

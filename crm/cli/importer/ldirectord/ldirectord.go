@@ -5,6 +5,7 @@ package ldirectord
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -12,10 +13,9 @@ import (
 	"strings"
 
 	"systole/crm/cli/importer"
-	"systole/crm/clitext"
 )
 
-// Source is a file, and what it may name.
+// Source is the input of [Import].
 type Source struct {
 	File importer.File
 	// Open gives the files that execute= names; nil gives none.
@@ -46,11 +46,11 @@ type Reader struct {
 	Open   importer.Opener  // as in Source
 	Mails  []importer.Mails // of each service
 
-	passwords map[[2]string]string // their files, by user and password
+	passwords map[[2]string]string // the file for each user and password
 	seen      []string             // names of files that were read
 }
 
-// Director translates a file to its director, which has the services of files that it executes too.
+// Director translates a file, and those that it names with execute=, into one director.
 func (r *Reader) Director(f importer.File) importer.Director {
 	d := importer.Director{Services: r.services(f)}
 	d.Sound(r.Report)
@@ -92,24 +92,24 @@ func (t *translator) execute(s setting) {
 	}
 }
 
-// setting is `key = value` and where it stands.
+// setting is the value of a "key = value" line, with its source line.
 type setting struct {
 	at    importer.Place
 	value string
 }
 
-// option writes the value as an option of the director's text.
+// option formats the value as an option of the director.
 func (s setting) option(name string) importer.Word {
 	return importer.Word{At: s.at, Text: importer.Option(name, s.value)}
 }
 
-// silent is a setting that counts without a word of its own.
+// silent returns a word that only marks the setting's line as imported.
 func (s setting) silent() importer.Word { return importer.Word{At: s.at, Silent: true} }
 
-// section are the settings of the file, or of one virtual service.
+// section holds the global settings, or those of one virtual service.
 type section struct {
-	setting // the line virtual=
-	six     bool
+	setting      // the line virtual=
+	six     bool // it is virtual6=
 	values  map[string]setting
 	reals   []setting
 }
@@ -122,7 +122,7 @@ type translator struct {
 	found    []importer.Service
 }
 
-// kind says what becomes of a key.
+// scope says where a key may appear.
 type kind int
 
 const (
@@ -132,8 +132,7 @@ const (
 	virtually
 )
 
-// keys are all keys; those with a note have their purpose reached otherwise or
-// not at all.
+// keys lists all valid keys. One with a note is not imported: it is unsupported if lost is set, and otherwise not needed.
 var keys = map[string]struct {
 	kind kind
 	lost bool
@@ -212,16 +211,7 @@ func (t *translator) key(current *section, key string, s setting) {
 	isGlobal := current == &t.global
 	switch {
 	case !known:
-		names := make([]string, 0, len(keys))
-		for name := range keys {
-			names = append(names, name)
-		}
-		slices.Sort(names)
-		hint := ""
-		if near := clitext.Nearest(key, names); near != "" {
-			hint = "; did you mean " + near + "?"
-		}
-		t.report.Unsupported(s.at, "%q is not a valid keyword%s", key, hint)
+		t.report.Unsupported(s.at, "%q is not a valid keyword%s", key, importer.Hint(key, slices.Sorted(maps.Keys(keys))))
 		return
 	case isGlobal && k.kind == virtually:
 		t.report.Unsupported(s.at, "%s is valid only inside a virtual service: indent the line", key)
@@ -250,7 +240,7 @@ func unquote(s string) string {
 	return s
 }
 
-// get is a setting of the service, else the global one, else what is given.
+// get returns a setting of the service, else the global one, else the fallback.
 func (t *translator) get(v *section, key, standard string) setting {
 	if s, ok := v.values[key]; ok {
 		return s
@@ -261,7 +251,7 @@ func (t *translator) get(v *section, key, standard string) setting {
 	return setting{value: standard}
 }
 
-// service writes a virtual service in the director's text.
+// service translates a virtual service. It returns false if its address is invalid.
 func (t *translator) service(v *section) (importer.Service, bool) {
 	s := importer.Service{At: v.at}
 	protocol := t.get(v, "protocol", "")
@@ -318,7 +308,7 @@ func (t *translator) service(v *section) (importer.Service, bool) {
 	return s, true
 }
 
-// mails are those that ldirectord sends of a service.
+// mails returns the email settings of a service.
 func (t *translator) mails(v *section) importer.Mails {
 	word := func(key string) importer.Word { s := t.get(v, key, ""); return importer.Word{At: s.at, Text: s.value} }
 	wanted := word("emailalertstatus")
@@ -338,14 +328,14 @@ func (t *translator) mails(v *section) importer.Mails {
 	return m
 }
 
-// ofSix tells whether a service of a firewall mark is of IPv6: it or all its servers say so.
+// isIPv6 reports whether a firewall-mark service is for IPv6: it is a virtual6, or all its servers have IPv6 addresses.
 func (v *section) ofSix() bool {
 	return v.six || len(v.reals) > 0 && !slices.ContainsFunc(v.reals, func(r setting) bool { return !strings.HasPrefix(r.value, "[") })
 }
 
 func yes(s string) bool { return s == "yes" || s == "on" || s == "true" }
 
-// hooks are the fallbackcommand: start when all servers are down, stop when one is back.
+// hooks translates fallbackcommand, which is run with "start" when all servers are down, and "stop" when one is back.
 func (t *translator) hooks(v *section, protocol string) importer.Statement {
 	command := t.get(v, "fallbackcommand", "")
 	if command.value == "" {
@@ -355,7 +345,7 @@ func (t *translator) hooks(v *section, protocol string) importer.Statement {
 	return importer.Statement{setting{command.at, command.value + " start" + args}.option("quorum-down"), setting{command.at, command.value + " stop" + args}.option("quorum-up")}
 }
 
-// sorry is the fallback server.
+// sorry translates the fallback server, or returns nil.
 func (t *translator) sorry(v *section, port uint16) importer.Statement {
 	key := "fallback"
 	if v.ofSix() || strings.HasPrefix(v.value, "[") {
@@ -391,7 +381,7 @@ func (t *translator) sorry(v *section, port uint16) importer.Statement {
 // maxRange is how many servers one line may stand for.
 const maxRange = 1 << 10
 
-// doubled is an address with a colon too many before its port, which ldirectord's own examples have.
+// doubled matches ADDRESS::PORT, a typo that ldirectord's own examples have.
 var doubled = regexp.MustCompile(`^([0-9.]+)::([0-9a-z-]+)$`)
 
 // real writes the servers of a line: IP[->IP][:port] METHOD [weight] ["request", "receive"] [l:N] [u:N].
@@ -447,8 +437,7 @@ func (t *translator) real(v *section, r setting, protocol string, vport uint16) 
 	}
 }
 
-// serverOptions reads what follows the address: the method, the weight, also as -w N, the
-// thresholds, and a request with its answer.
+// serverOptions reads what follows a server's address: the method, weight and thresholds, and a request with its answer.
 func (t *translator) serverOptions(r setting, words []string) (options importer.Statement, pair []string) {
 	set := func(name, value string) {
 		options = options.With(importer.Word{At: r.at, Text: importer.Option(name, value)})

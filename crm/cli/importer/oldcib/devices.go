@@ -12,7 +12,7 @@ import (
 
 // This file replaces STONITH plugins. A device keeps its id, so constraints and fencing levels still name it.
 
-// deviceTimeout is enough for a fence agent to log in.
+// deviceTimeout is long enough for a fence agent to log in.
 const deviceTimeout = time.Minute
 
 func isPlugin(r effective.Resource) bool { return r.Class == "stonith" && stonith.IsPlugin(r.Type) }

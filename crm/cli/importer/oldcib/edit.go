@@ -34,7 +34,7 @@ func without(e *cib.Element, tag string) *cib.Element {
 	return e.WithChildren(slices.DeleteFunc(slices.Clone(e.Children()), func(c *cib.Element) bool { return c.Name() == tag })...)
 }
 
-// allow raises the timeouts of a resource whose new agent needs more time than the old program. It lowers none.
+// raiseTimeouts raises a resource's timeouts to least, for a new agent that needs more time than the old program.
 func (t *translator) allow(v *effective.View, r effective.Resource, least time.Duration) {
 	usual := v.Values(t.conf().Child("op_defaults"), "meta_attributes")["timeout"]
 	tooShort := func(timeout string) bool {

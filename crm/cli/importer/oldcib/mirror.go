@@ -52,7 +52,7 @@ func (t *translator) follow(group, clone string) {
 	t.add("constraints", change.WithFreeIDs(after, t.root))
 }
 
-// promoted makes a constraint say of the clone's promoted instance what it said of the script.
+// promoted rewrites a constraint on the drbddisk script so that it refers to the clone's promoted instance.
 func promoted(c *cib.Element, script, clone string) *cib.Element {
 	switch {
 	case c.Name() == "rsc_order":

@@ -1,7 +1,5 @@
-// Package oldcib imports the configuration of Heartbeat 2 or Pacemaker, as XML or as crm text.
-//
-// [cib.Upgrade] changes only the vocabulary. This package replaces the programs that do not run here, and sets the takeover that
-// the old cluster had. Its report has remarks instead of lines, and never quotes a parameter.
+// [cib.Upgrade] changes only the XML vocabulary. This package replaces the programs that do not run here, and sets the
+// takeover that the old cluster had. Its report has remarks instead of lines, and never quotes a parameter.
 package oldcib
 
 import (
@@ -21,13 +19,13 @@ import (
 	"systole/crm/effective"
 )
 
-// Source is what there is to import.
+// Source is the input of [Import].
 type Source struct {
 	File importer.File
 	// Cluster is ha.cf; without text there is none.
 	Cluster importer.File
 	Names   importer.Names
-	// Now decides rules about dates.
+	// Now is the time for which date rules are evaluated.
 	Now time.Time
 }
 
@@ -70,7 +68,7 @@ func Upgrade(root *cib.Element) (*cib.Element, cib.Notes, error) {
 	return root, notes, err
 }
 
-// Programs replaces the STONITH plugins and Heartbeat scripts of a configuration. One without any comes back itself.
+// Programs replaces the STONITH plugins and Heartbeat scripts of a configuration. If there are none, it returns conf.
 func Programs(conf *cib.Element, now time.Time) (*cib.Element, cib.Notes) {
 	t := &translator{now: now}
 	t.setConf(conf)
@@ -90,7 +88,7 @@ func (t *translator) programs() {
 	}
 }
 
-// Import is a function of its source.
+// Import translates an old cluster's configuration, and its ha.cf if there is one.
 func Import(src Source) importer.Result {
 	r := importer.Result{Report: &importer.Report{Names: src.Names}}
 	t := &translator{now: src.Now}

@@ -14,15 +14,15 @@ import (
 	"systole/resources"
 )
 
-// This file replaces the scripts of Heartbeat. One that has no counterpart stays, so that what depends on it does not start without it.
+// This file replaces Heartbeat's scripts. One without an equivalent is kept, so that its dependents do not start without it.
 
 const scriptClass = "heartbeat"
 
 // unitTimeout outlasts systemd's own 90 s.
 const unitTimeout = 100 * time.Second
 
-// initScripts lets the init scripts of Heartbeat's day be units by now. old is the document before its upgrade,
-// which has taken every script without arguments for an init script.
+// initScripts changes lsb resources to the class service, because they may be systemd units by now. It also restores
+// the class heartbeat from old, the original document, because the upgrade takes a script without arguments for lsb.
 func (t *translator) initScripts(old *cib.Element) {
 	v := t.view()
 	for _, r := range v.Resources() {
@@ -62,7 +62,7 @@ func (t *translator) script(v *effective.View, r effective.Resource) {
 	t.allow(v, r, longestTimeout(made))
 }
 
-// replacement is the element that the import of haresources makes of a script.
+// replacement returns the element that the haresources importer produces for a script.
 func replacement(r effective.Resource, params map[string]string) (*cib.Element, error) {
 	args, err := arguments(params)
 	if err != nil {
@@ -79,7 +79,7 @@ func replacement(r effective.Resource, params map[string]string) (*cib.Element, 
 	return draft.Configuration().Child("resources").Children()[0], nil
 }
 
-// arguments are the parameters 1, 2 and so on. After a gap, it is not known which position was meant.
+// arguments returns the values of the parameters 1, 2 and so on. A gap is an error, because the positions would be uncertain.
 func arguments(params map[string]string) (args []string, err error) {
 	for name := range params {
 		if n, err := strconv.Atoi(name); err == nil && n > 0 {

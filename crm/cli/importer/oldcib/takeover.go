@@ -11,9 +11,9 @@ import (
 	"systole/crm/effective"
 )
 
-// This file sets what a node does when its peer falls silent. It never lets one take over where the old cluster waited for proof.
+// This file sets what a node does when its peer is lost. It never allows a takeover where the old cluster waited for fencing.
 
-// Takeover gives a configuration of Heartbeat 2 the takeover that it had with the usual ha.cf.
+// Takeover sets the takeover options that match the behaviour of Heartbeat 2 with a default ha.cf.
 func Takeover(conf *cib.Element, now time.Time) (*cib.Element, cib.Notes) {
 	t := &translator{now: now}
 	t.setConf(conf)

@@ -1,4 +1,5 @@
-// Package outlook says what a crash will do to an imported site. It asks crm/control/forecast, so it promises only what the daemon does.
+// Package outlook tells the user of an import what would happen after a crash of the active node. It asks
+// crm/control/forecast, so it promises only what the daemon does.
 package outlook
 
 import (
@@ -15,7 +16,7 @@ import (
 	"systole/crm/effective"
 )
 
-// Of returns lines for people. nodes join those of the configuration; with fewer than two, a pair is assumed.
+// Of returns the lines to print. nodes are added to those in conf; with fewer than two, a pair is assumed.
 func Of(conf *cib.Element, nodes []string, now time.Time) []string {
 	root := cib.Empty().Root().WithChildren(withNodes(conf, nodes), cib.New("status"))
 	v := effective.Read(change.SetProperty(root, "maintenance-mode", "false", now), now)
@@ -30,7 +31,7 @@ func Of(conf *cib.Element, nodes []string, now time.Time) []string {
 	return lines
 }
 
-// outcomes has one line for the services that fare alike.
+// outcomes returns one line for each group of services with the same outcome.
 func outcomes(v *effective.View) (lines []string) {
 	services := forecast.Configured(v, fencing.Ways).Services
 	var order []string

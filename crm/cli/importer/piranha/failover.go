@@ -12,10 +12,10 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// This file makes resources of the failover services, which ran on the active machine itself. Text of the file
-// reaches the shell of a monitor only as arguments, never as part of its script.
+// This file imports Piranha's failover services (fos), which ran on the active machine itself. Text from the file
+// reaches a monitor's shell only as arguments, never as part of its script.
 
-// failOver is service = fos.
+// failOver imports a file with "service = fos".
 func (t *translator) failOver() {
 	for _, b := range t.active(t.top, "failover") {
 		if err := t.service(b); err != nil {
@@ -23,7 +23,7 @@ func (t *translator) failOver() {
 		}
 	}
 	if len(t.members) > 0 {
-		// One failure moved all services to the other machine, and pulse asked for no proof that a silent one was off.
+		// In Piranha, one failure moved all services to the other machine, and there was no fencing.
 		t.group(importer.TakeEverything(t.deadtime()), "migration-threshold=1", "failure-timeout=60s")
 	}
 }
@@ -38,7 +38,7 @@ func (t *translator) deadtime() time.Duration {
 	return deadtime
 }
 
-// service adds the address, the program and the monitor of one.
+// service adds the address, the program and the monitor of one failover service.
 func (t *translator) service(b *block) error {
 	get := b.values
 	ip, err := t.address(get["address"])
@@ -79,7 +79,7 @@ var serviceCommands = []string{
 	`^(?:(?:/usr)?/bin/)?systemctl +(?P<verb>\w+) +(?P<name>\w[\w.-]*)$`,
 }
 
-// systemService is the name of the init script or unit to which a command says verb; "" if it does something else.
+// systemService returns the name of the init script or unit to which a command applies verb, or "" if it does something else.
 func systemService(command, verb string) string {
 	for _, pattern := range serviceCommands {
 		re := regexp.MustCompile(pattern)
@@ -90,7 +90,7 @@ func systemService(command, verb string) string {
 	return ""
 }
 
-// The parts of a monitor, for bash. One of the first two opens the answer as descriptor 3; one of the others may compare it with $1.
+// A monitor's bash script is made of these parts. An ask part opens the reply as descriptor 3, and another may test it.
 const (
 	askPort    = `exec 3<>"/dev/tcp/$2/$3" && printf %b "$4" >&3`
 	askProgram = `exec 3< <("${@:2}")`
@@ -99,20 +99,24 @@ const (
 	matches    = ` && grep -qE -e "$1" <&3`
 )
 
-// monitor is the command that asks a failover service at its address.
+// monitor returns the command that checks a failover service at its address.
 func (t *translator) monitor(b *block, ip netip.Addr, port uint16) []string {
 	get := b.values
 	script, args := askPort, []string{ip.String(), fmt.Sprint(port), visible.Replace(strings.ReplaceAll(unescaped(get["send"].text), `\`, `\\`))}
 	want := get["expect"].text
 	if argv := t.sendProgram(b, ip.String()); argv != nil {
 		t.report.Changed(get["send_program"].at, "this check program is run on the node where the service is active")
-		if script, args = askProgram, argv; want == "" {
+		script, args = askProgram, argv
+		if want == "" {
 			return argv
 		}
-	} else if t.report.Taken(get["port"].at); get["send_program"].set() {
-		args[2], want = "", "" // the answer was that of the program
 	} else {
-		t.report.Changed(get["send"].at, "this check is run on the node where the service is active")
+		t.report.Taken(get["port"].at)
+		if get["send_program"].set() { // but it is invalid, and expect was about its output
+			args[2], want = "", ""
+		} else {
+			t.report.Changed(get["send"].at, "this check is run on the node where the service is active")
+		}
 	}
 	switch {
 	case want == "":

@@ -11,22 +11,22 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// This file turns what nanny asked of a real server into a health check. Text of the file must never become part of a
-// shell command.
+// This file translates the checks of nanny, Piranha's monitor of real servers. Text from the file must never become
+// part of a shell command.
 
-// The times of a block that says none, in seconds.
+// These are Piranha's defaults, in seconds.
 const (
 	defaultTimeout = 10
 	defaultReentry = 180
 )
 
-// maxRise is the most that a check counts.
+// maxRise is the highest rise that a check accepts.
 const maxRise = 1000
 
-// plainRequest is what Piranha's web pages offer to send.
+// plainRequest matches the HTTP request that Piranha's web interface suggests.
 var plainRequest = regexp.MustCompile(`^GET (/[!-~]*) HTTP/1\.0\r\n\r\n$`)
 
-// check is the line that checks a server of a virtual server. withPort says that the server's own line lacks this port.
+// check returns the check statement for a server of the virtual server b. With withPort, it names the port explicitly.
 func (t *translator) check(b *block, protocol string, port uint16, withPort bool) importer.Statement {
 	timeout, reentry := b.values["timeout"], b.values["reentry"]
 	every := t.number(timeout, defaultTimeout, 1, maxSeconds)
@@ -47,7 +47,7 @@ func (t *translator) check(b *block, protocol string, port uint16, withPort bool
 	return importer.Statement{{At: b.at, Text: "check"}, {At: b.at, Text: "none"}}
 }
 
-// question is the kind of a check and what it sends and expects.
+// checkWords returns the kind of a check, and the options for what it sends and expects.
 func (t *translator) question(b *block, protocol string) (words importer.Statement) {
 	send, program, expect := b.values["send"], b.values["send_program"], b.values["expect"]
 	add := func(from value, name, text string) {
@@ -77,7 +77,7 @@ func (t *translator) question(b *block, protocol string) (words importer.Stateme
 	return words
 }
 
-// pattern is the regular expression for an answer; "" asks for none. Plain text is what the answer begins with.
+// pattern returns the regular expression for the reply, or "" if none is expected. Plain text must begin the reply.
 func (t *translator) pattern(b *block) string {
 	expect, regex := b.values["expect"], b.values["use_regex"]
 	switch {
@@ -95,7 +95,7 @@ func (t *translator) pattern(b *block) string {
 	return "^" + visible.Replace(regexp.QuoteMeta(unescaped(expect.text)))
 }
 
-// visible writes the characters that a line cannot hold.
+// visible escapes the characters that a line cannot hold.
 var visible = strings.NewReplacer("\n", `\n`, "\r", `\r`, "\t", `\t`)
 
 // unescaped reads \n, \r and \t; after any other backslash the next character stands for itself.
@@ -114,7 +114,7 @@ func unescaped(s string) string {
 	return b.String()
 }
 
-// sendProgram is the program that asks a server in place of send, with %h replaced; nil if there is none.
+// sendProgram returns the command of send_program, with %h replaced by host, or nil if it is absent or invalid.
 func (t *translator) sendProgram(b *block, host string) []string {
 	v := b.values["send_program"]
 	if !v.set() {

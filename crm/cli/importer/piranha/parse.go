@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"systole/crm/cli/importer"
-	"systole/crm/clitext"
 )
 
 // This file reads the syntax of lvs.cf: lines KEY = VALUE, and blocks KIND NAME { … }. It gives no key a meaning.
@@ -21,19 +20,19 @@ type block struct {
 	blocks     []*block
 }
 
-// value is what a key says, without its quotation marks. One that is not there is zero.
+// value is a key's text without quotation marks, with its source line. It is zero for an absent key.
 type value struct {
 	at   importer.Place
 	text string
 }
 
-// set: Piranha's web pages write 0.0.0.0 for an address that was left empty.
+// isSet reports whether a value is present. Piranha's web interface writes 0.0.0.0 for an address that was left empty.
 func (v value) set() bool {
 	f := strings.Fields(v.text)
 	return len(f) > 0 && f[0] != "0.0.0.0"
 }
 
-// keys and inner are what each kind of block may have.
+// keys and inner list the keys and the nested blocks that each kind of block may have. The file's own kind is "".
 var (
 	keys = map[string]string{
 		"": "serial_no service primary primary_private backup backup_private backup_active heartbeat heartbeat_port keepalive deadtime rsh_command " +
@@ -47,7 +46,7 @@ var (
 	inner = map[string][]string{"": {"virtual", "failover"}, "virtual": {"server"}}
 )
 
-// parse marks each line that it understands as not needed; the translator raises what it uses.
+// parse reads a file into blocks. It marks each valid line as not needed; the translator later marks those that it uses.
 func parse(f importer.File, report *importer.Report) (*block, error) {
 	open := []*block{{values: map[string]value{}}}
 	var errs []error
@@ -85,11 +84,7 @@ func parse(f importer.File, report *importer.Report) (*block, error) {
 func (b *block) take(report *importer.Report, key string, v value) {
 	known := strings.Fields(keys[b.kind])
 	if !slices.Contains(known, key) {
-		hint := ""
-		if near := clitext.Nearest(key, known); near != "" {
-			hint = "; did you mean " + near + "?"
-		}
-		report.Unsupported(v.at, "%q is not a valid key here%s", key, hint)
+		report.Unsupported(v.at, "%q is not a valid key here%s", key, importer.Hint(key, known))
 		return
 	}
 	report.Needless(v.at, "")
@@ -104,7 +99,7 @@ func unquoted(s string) string {
 	return s
 }
 
-// leave reports a block and all in it as not needed or as not supported, by mark.
+// leaveOut marks a block and everything in it with mark, which is Report.Needless or Report.Unsupported.
 func (b *block) leave(mark func(importer.Place, string, ...any), why string) {
 	mark(b.at, "%s", why)
 	for _, v := range b.values {
@@ -115,7 +110,7 @@ func (b *block) leave(mark func(importer.Place, string, ...any), why string) {
 	}
 }
 
-// active are the blocks of a kind that are switched on. The others are reported.
+// active returns the enabled blocks of a kind, and reports all others as not needed.
 func (t *translator) active(in *block, kind string) (on []*block) {
 	for _, b := range in.blocks {
 		switch {
@@ -131,7 +126,7 @@ func (t *translator) active(in *block, kind string) (on []*block) {
 	return on
 }
 
-// number reads a value between least and most; a wrong one is reported, and the standard one is taken.
+// number parses a value between least and most. It returns fallback for an absent or invalid one, and reports the latter.
 func (t *translator) number(v value, standard, least, most int) int {
 	if v.text == "" {
 		return standard
@@ -144,5 +139,5 @@ func (t *translator) number(v value, standard, least, most int) int {
 	return n
 }
 
-// on reads a key that is 0 or 1, and off unless it is there.
+// on reads a key that is 0 or 1; the default is 0.
 func (t *translator) on(v value) bool { return t.number(v, 0, 0, 1) == 1 }

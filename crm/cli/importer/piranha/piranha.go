@@ -1,8 +1,8 @@
-// Package piranha imports lvs.cf, the file of Red Hat's Piranha (pulse, lvsd, nanny
-// and fos). Its virtual servers become one IPVS director, or its failover services
-// resources; either way all is one group with the addresses, since pulse moved it together.
+// Package piranha imports lvs.cf, the file of Red Hat's Piranha (the daemons pulse, lvsd, nanny and fos). Its virtual
+// servers become one IPVS director, and its failover services become resources. Either way, everything is in one group
+// with the addresses, because Piranha moved it all together.
 //
-// What the keys mean is taken from Red Hat's manuals. Like all importers it opens nothing.
+// The meaning of the keys is taken from Red Hat's manuals.
 package piranha
 
 import (
@@ -15,7 +15,7 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// Source is what there is to import.
+// Source is the input of [Import].
 type Source struct {
 	File importer.File
 	// Primary and Backup are the cluster's names of the two machines, which the file knows by address; "" is unknown.
@@ -24,14 +24,14 @@ type Source struct {
 	Names importer.Names
 }
 
-// Is tells an lvs.cf from the files of the other programs.
+// Is reports whether a text is an lvs.cf.
 func Is(text string) bool {
 	ownKey := regexp.MustCompile(`(?m)^\s*(serial_no|primary|service|network)\s*=`)
 	ownBlock := regexp.MustCompile(`(?m)^\s*(virtual|failover)\s+[^\s={][^={\n]*\s*\{`)
 	return ownKey.MatchString(text) && ownBlock.MatchString(text)
 }
 
-// Import translates an lvs.cf. It is a function of its source.
+// Import translates an lvs.cf.
 func Import(src Source) importer.Result {
 	t := &translator{src: src, report: &importer.Report{Names: src.Names}, held: map[netip.Addr]importer.Place{}}
 	var err error
@@ -63,13 +63,13 @@ type translator struct {
 	held    map[netip.Addr]importer.Place // the addresses among them
 }
 
-// Scores. pulse left everything where it was when the primary came back.
+// The stickiness outweighs the preference, because Piranha did not fail back when the primary returned.
 const (
 	preference = 100
 	stickiness = 1000
 )
 
-// group ends the configuration: the members move together, between the two machines. It returns the group's id.
+// group defines the group of all members, its constraints and the cluster options, and returns the group's ID.
 func (t *translator) group(takeover []importer.Setting, meta ...string) string {
 	t.commands()
 	id := t.config.Define(importer.Object{Kind: "group", ID: "site", Words: append(append(t.members, "meta", fmt.Sprintf("resource-stickiness=%d", stickiness)), meta...)})
@@ -81,7 +81,7 @@ func (t *translator) group(takeover []importer.Setting, meta ...string) string {
 	return id
 }
 
-// machines are the nodes that may become active; nil unless all of the file's are known.
+// machines returns the nodes that may become active, or nil unless the names of all the file's machines are known.
 func (t *translator) machines() []string {
 	backup := t.top.values["backup"]
 	switch {
@@ -105,7 +105,7 @@ func (t *translator) confine(rsc string) {
 	}
 }
 
-// pulse reports the keys that were about the two machines and their heartbeat.
+// reportMachineKeys reports the keys about the two machines and their heartbeat.
 func (t *translator) pulse() {
 	at := func(key string) importer.Place { return t.top.values[key].at }
 	if t.src.Primary != "" {
@@ -139,7 +139,7 @@ func (t *translator) pulse() {
 	t.report.Changed(at("monitor_links"), "with Systole, an address always fails over when the link on its interface goes down")
 }
 
-// hold adds an address of the form "192.0.2.1 eth0:1" to the group, once.
+// addAddress adds a virtual IP of the form "192.0.2.1 eth0:1" to the group, unless it is already there.
 func (t *translator) hold(id string, ip netip.Addr, address, mask value) {
 	if first, twice := t.held[ip]; twice {
 		t.report.Taken(address.at)
@@ -183,7 +183,7 @@ func (t *translator) address(v value) (netip.Addr, error) {
 	return a.Addr(), err
 }
 
-// commands are the programs that pulse ran when a machine became active and inactive.
+// commands adds a member that runs active_cmd and inactive_cmd when the group starts and stops.
 func (t *translator) commands() {
 	var params []string
 	for _, c := range []struct{ key, param string }{{"active_cmd", "start"}, {"inactive_cmd", "stop"}} {

@@ -11,12 +11,12 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// This file makes the director of the virtual servers. Whether the director takes a service is for Director.Sound to say.
+// This file translates the virtual servers into an IPVS director. Director.DropInvalid validates the result.
 
 // maxSeconds bounds the times of the file.
 const maxSeconds = 31 * 24 * 60 * 60
 
-// balance is service = lvs.
+// balance imports a file with "service = lvs".
 func (t *translator) balance() {
 	forward, known := t.forward()
 	d := importer.Director{Timeouts: t.timeouts(), Sync: t.sync()}
@@ -24,9 +24,15 @@ func (t *translator) balance() {
 	for _, b := range t.active(t.top, "virtual") {
 		if !known {
 			b.leave(t.report.Unsupported, "the forwarding method is unknown: correct the \"network\" setting above")
-		} else if v, err := t.virtual(b, forward); err != nil {
+			continue
+		}
+		v, err := t.virtual(b, forward)
+		if err != nil {
 			b.leave(t.report.Unsupported, err.Error())
-		} else if all = append(all, v); !t.bundle(&d, v) {
+			continue
+		}
+		all = append(all, v)
+		if !t.bundle(&d, v) {
 			d.Services = append(d.Services, v.Service)
 		}
 	}
@@ -50,7 +56,7 @@ func (t *translator) balance() {
 	}
 }
 
-// forward is the method of all services.
+// forward returns the forwarding method, which is the same for all services.
 func (t *translator) forward() (w importer.Word, known bool) {
 	v := t.top.values["network"]
 	method, known := map[string]string{"": "masq", "nat": "masq", "direct": "dr", "tunnel": "tun"}[strings.ToLower(v.text)]
@@ -60,7 +66,7 @@ func (t *translator) forward() (w importer.Word, known bool) {
 	return importer.Word{At: v.at, Text: "forward=" + method}, known
 }
 
-// router is the real servers' gateway. It comes before the virtual addresses, so that the first reply finds its way.
+// router adds nat_router, the real servers' gateway. It starts before the virtual IPs, so that the first reply can be routed.
 func (t *translator) router(forward importer.Word) {
 	v := t.top.values["nat_router"]
 	if !v.set() || forward.Text != "forward=masq" {
@@ -155,7 +161,7 @@ func (t *translator) virtual(b *block, forward importer.Word) (*virtual, error) 
 	return v, nil
 }
 
-// silent is a value that is part of another word.
+// silent returns a word that only marks a value's line as imported.
 func silent(v value) importer.Word { return importer.Word{At: v.at, Text: "-", Silent: true} }
 
 func (t *translator) options(b *block) (words importer.Statement) {
@@ -181,7 +187,7 @@ func (t *translator) options(b *block) (words importer.Statement) {
 	return append(words, importer.Word{At: b.at, Text: "panic=off"})
 }
 
-// target is a server as the director's text has it.
+// target formats a server's address for the director. A firewall-mark service has no port.
 func (v *virtual) target(ip netip.Addr, port uint16) string {
 	if v.marked {
 		return ip.String()
@@ -214,8 +220,8 @@ func (t *translator) server(v *virtual, b *block, protocol string) error {
 	return nil
 }
 
-// bundle adds a virtual server to an earlier one with the same firewall mark, which is how Piranha kept a client's HTTP
-// and HTTPS on one machine. A server of both must pass the checks of both.
+// mergeByMark merges v into an earlier service with the same firewall mark, if there is one. That is how Piranha kept a
+// client's HTTP and HTTPS on one machine. A server of both must pass the checks of both.
 func (t *translator) bundle(d *importer.Director, v *virtual) bool {
 	i := slices.IndexFunc(d.Services, func(s importer.Service) bool { return s.Name() == v.Name() })
 	if i < 0 || !v.marked {

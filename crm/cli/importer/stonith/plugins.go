@@ -8,13 +8,13 @@ import (
 	"systole/resources"
 )
 
-// This file knows the plugins.
+// This file has the table of plugins, and for each a function that maps its parameters to those of the fence agent.
 
 type plugin struct {
 	agent string
-	// order has the plugin's parameters as ha.cf lists their values.
+	// order lists the plugin's parameters in the order in which ha.cf has their values.
 	order string
-	// needs has the agent's parameters without which it cannot fence.
+	// needs lists the agent's parameters without which it cannot fence.
 	needs     string
 	translate func(*translation)
 }
@@ -147,7 +147,7 @@ func vcenter(t *translation) {
 	t.note("fence_vmware_soap cannot read the credential store VI_CREDSTORE")
 }
 
-// machines translates entries that are a node, or a node, the separator and the name of its virtual machine.
+// machines sets pcmk_host_map from entries that are NODE, or NODE, the separator and the name of its virtual machine.
 func (t *translation) machines(entries []string, separator string) {
 	var pairs []string
 	for _, entry := range entries {

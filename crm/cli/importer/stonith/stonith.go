@@ -23,7 +23,7 @@ type Device struct {
 	Missing []string
 }
 
-// IsPlugin tells the type of an old plugin from that of a fence agent.
+// IsPlugin reports whether a stonith resource's type is an old plugin rather than a fence agent.
 func IsPlugin(kind string) bool { return !strings.HasPrefix(kind, "fence_") }
 
 func find(kind string) (plugin, error) {
@@ -34,7 +34,7 @@ func find(kind string) (plugin, error) {
 	return p, nil
 }
 
-// Translate fails if no agent does the plugin's work.
+// Translate converts a plugin and its parameters. It fails if no fence agent can replace the plugin.
 func Translate(kind string, params map[string]string) (Device, error) {
 	p, err := find(kind)
 	if err != nil {
@@ -57,7 +57,7 @@ func Translate(kind string, params map[string]string) (Device, error) {
 	return t.Device, nil
 }
 
-// translation moves parameters from old to the device.
+// translation is a device under construction. old has the plugin's parameters that have not been translated yet.
 type translation struct {
 	Device
 	old map[string]string
@@ -87,7 +87,7 @@ func (t *translation) rename(old, name string) { t.set(name, t.take(old)) }
 
 func (t *translation) note(text string) { t.Notes = append(t.Notes, text) }
 
-// rest keeps the parameters that are meant for the cluster, and names the others.
+// keepRest copies the remaining parameters that the cluster itself reads, and reports the others as left out.
 func (t *translation) rest() {
 	for _, name := range slices.Sorted(maps.Keys(t.old)) {
 		switch {

@@ -12,7 +12,7 @@ import (
 // setting is a line NAME=VALUE or NAME VALUE.
 var setting = regexp.MustCompile(`^(\w+)(?:\s*=\s*|\s+)(.*)$`)
 
-// FromWords names the values of a stonith_host line.
+// FromWords returns the parameters of a stonith_host line, which are either NAME=VALUE or positional.
 func FromWords(kind string, words []string) (map[string]string, error) {
 	p, err := find(kind)
 	if err != nil {
@@ -51,7 +51,7 @@ func FromFile(kind, text string) (map[string]string, error) {
 	return FromWords(kind, words)
 }
 
-// named fails unless all entries are settings, and the plugin knows one of them.
+// named parses NAME=VALUE entries. known is true if all entries have that form, and the plugin knows one of the names.
 func (p plugin) named(entries []string) (params map[string]string, known bool) {
 	params = map[string]string{}
 	for _, entry := range entries {
