@@ -29,7 +29,7 @@ func Port(s string) (uint16, error) {
 }
 
 // Resolver looks up a host name, as the old program did when it started.
-type Names func(host string) (netip.Addr, error)
+type Resolver func(host string) (netip.Addr, error)
 
 // addr reads an address, in brackets or not, or a name.
 func (r *Report) addr(at Place, s string) (netip.Addr, error) {

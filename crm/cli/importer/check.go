@@ -21,7 +21,7 @@ func (r *Report) Check(words Statement) (Statement, bool) {
 		}
 		i := slices.IndexFunc(words[1:], func(w Word) bool {
 			_, left := check.Parse(words.without(w).String())
-			return problems(left) < problems(err)
+			return countErrors(left) < countErrors(err)
 		})
 		reason := strings.ReplaceAll(err.Error(), "\n", "; ")
 		if i < 0 {
@@ -38,7 +38,7 @@ func (s Statement) without(w Word) Statement {
 	return slices.Delete(slices.Clone(s), i, i+1)
 }
 
-func problems(err error) int {
+func countErrors(err error) int {
 	if err == nil {
 		return 0
 	}

@@ -23,10 +23,10 @@ type Sync struct {
 	At        Place
 	Interface string // "": no sync daemons
 	// NodeInterfaces has the interface by node, if the directors name it differently.
-	Elsewhere map[string]string
-	ID        int
-	Group     netip.Addr
-	MaxLen    int
+	NodeInterfaces map[string]string
+	ID             int
+	Group          netip.Addr
+	MaxLen         int
 }
 
 // Service is a virtual service. Its first statement is "virtual", and the others are its servers and checks.
@@ -112,7 +112,7 @@ func (d Director) Define(c *Config, r *Report, id string) (member string, promot
 	}
 	r.Taken(d.Sync.At)
 	words = append(words, Break)
-	if d.Sync.Elsewhere == nil {
+	if d.Sync.NodeInterfaces == nil {
 		words = append(words, Set("sync_interface", d.Sync.Interface))
 	}
 	words = append(words, Set("sync_id", fmt.Sprint(d.Sync.ID)))
@@ -122,7 +122,7 @@ func (d Director) Define(c *Config, r *Report, id string) (member string, promot
 	if d.Sync.MaxLen > 0 {
 		words = append(words, Set("sync_maxlen", fmt.Sprint(d.Sync.MaxLen)))
 	}
-	words = append(words, PerNode("sync_interface", d.Sync.Elsewhere)...)
+	words = append(words, PerNode("sync_interface", d.Sync.NodeInterfaces)...)
 	words = append(words, Break, "op monitor", "role=Promoted", "interval=5s", "timeout=20s", Break, "op monitor", "role=Unpromoted", "interval=6s", "timeout=20s")
 	prim := c.Define(Object{Kind: "primitive", ID: id, Words: words})
 	return c.Define(Object{Kind: "clone", ID: prim + "s", Words: []string{prim, "meta", "promotable=true", "promoted-max=1", "clone-max=2", "interleave=true"}}), true

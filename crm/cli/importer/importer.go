@@ -89,14 +89,14 @@ func (c *Config) Defined(id string) bool {
 
 // Empty reports whether the configuration has nothing but properties and defaults.
 func (c *Config) Empty() bool {
-	return c.verbatim == "" && !slices.ContainsFunc(c.objects, func(o Object) bool { return !sets[o.Kind] })
+	return c.verbatim == "" && !slices.ContainsFunc(c.objects, func(o Object) bool { return !optionSets[o.Kind] })
 }
 
 // Objects returns a copy of the objects, in order.
 func (c *Config) Objects() []Object { return slices.Clone(c.objects) }
 
 // optionSets are the kinds of objects whose ID is followed by a colon.
-var sets = map[string]bool{"property": true, "rsc_defaults": true, "op_defaults": true}
+var optionSets = map[string]bool{"property": true, "rsc_defaults": true, "op_defaults": true}
 
 // Text is the configuration as crm configure reads it (load update FILE).
 func (c *Config) Text() string {
@@ -104,7 +104,7 @@ func (c *Config) Text() string {
 	b.WriteString(c.verbatim)
 	for _, o := range c.objects {
 		b.WriteString(o.Kind + " " + o.ID)
-		if sets[o.Kind] {
+		if optionSets[o.Kind] {
 			b.WriteByte(':')
 		}
 		for _, w := range o.Words {
@@ -132,14 +132,14 @@ func Set(name, value string) string { return name + "=" + Quote(value) }
 
 // Quote writes a value as one word of crm configure.
 func Quote(s string) string {
-	if s != "" && strings.IndexFunc(s, quoted) < 0 {
+	if s != "" && strings.IndexFunc(s, needsQuotes) < 0 {
 		return s
 	}
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(s) + `"`
 }
 
 // needsQuotes reports whether a character may not appear in an unquoted word.
-func quoted(r rune) bool {
+func needsQuotes(r rune) bool {
 	return !(r == '-' || r == '_' || r == '.' || r == '/' || r == ':' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z')
 }
 

@@ -22,16 +22,16 @@ type Mails struct {
 }
 
 // recipient is one address of the alert.
-type mailed struct {
+type recipient struct {
 	Word
-	how    Statement // the server and the sender
-	wanted bool
+	attributes Statement // the server and the sender
+	wanted     bool
 }
 
 // DefineMails merges the email settings of all sources into one alert. An address that appears several times gets each
 // email once, with the server and the sender of its first source.
 func (c *Config) DefineMails(r *Report, all []Mails) {
-	var to []mailed
+	var to []recipient
 	known := map[string]int{} // the index in to, by address
 	usual := int(alerts.DefaultTimeout.Seconds())
 	timeout := usual
@@ -48,7 +48,7 @@ func (c *Config) DefineMails(r *Report, all []Mails) {
 				to = append(to, a)
 			}
 			to[i].wanted = to[i].wanted || a.wanted
-			a.as(r, to[i])
+			a.report(r, to[i])
 		}
 		if n, err := strconv.Atoi(m.Timeout.Text); err == nil {
 			r.Changed(m.Timeout.At, "this timeout now limits the total time for all delivery attempts: the cluster keeps trying to deliver an email for up to %ds", max(usual, n))
@@ -59,15 +59,15 @@ func (c *Config) DefineMails(r *Report, all []Mails) {
 		return
 	}
 	words := []string{"mail"}
-	if len(to[0].how) > 0 {
-		words = append(words, Break, "attributes", to[0].how.String())
+	if len(to[0].attributes) > 0 {
+		words = append(words, Break, "attributes", to[0].attributes.String())
 	}
 	if timeout > usual {
 		words = append(words, Break, "meta", fmt.Sprintf("timeout=%ds", timeout))
 	}
 	for _, a := range to {
 		words = append(words, Break, "to", Quote(a.Text))
-		if how := a.how.String(); how != "" && how != to[0].how.String() {
+		if how := a.attributes.String(); how != "" && how != to[0].attributes.String() {
 			words = append(words, "attributes", how)
 		}
 		if !a.wanted {
@@ -78,10 +78,10 @@ func (c *Config) DefineMails(r *Report, all []Mails) {
 }
 
 // report marks a recipient's source lines, and notes the settings that differ from the address's first occurrence.
-func (a mailed) as(r *Report, first mailed) {
+func (a recipient) report(r *Report, first recipient) {
 	r.Taken(a.At)
-	for _, o := range a.how {
-		if slices.ContainsFunc(first.how, func(f Word) bool { return f.Text == o.Text }) {
+	for _, o := range a.attributes {
+		if slices.ContainsFunc(first.attributes, func(f Word) bool { return f.Text == o.Text }) {
 			r.Taken(o.At)
 		} else {
 			r.Changed(o.At, "this setting is ignored for %s, because that recipient is also listed at %s, and the email settings there take precedence", a.Text, first.At)
@@ -90,16 +90,16 @@ func (a mailed) as(r *Report, first mailed) {
 }
 
 // recipients returns the valid addresses, each with the source's settings.
-func (m Mails) recipients(r *Report) (out []mailed) {
+func (m Mails) recipients(r *Report) (out []recipient) {
 	for _, w := range m.To {
 		for _, address := range r.mailAddresses(w) {
-			out = append(out, mailed{Word: Word{At: w.At, Text: address}})
+			out = append(out, recipient{Word: Word{At: w.At, Text: address}})
 		}
 	}
 	if len(out) > 0 {
 		how, wanted := m.attributes(r), m.wanted(r)
 		for i := range out {
-			out[i].how, out[i].wanted = how, wanted
+			out[i].attributes, out[i].wanted = how, wanted
 		}
 	}
 	return out
@@ -130,7 +130,7 @@ func (m Mails) attributes(r *Report) (out Statement) {
 		if o.Text == "" {
 			continue
 		}
-		if err := refusedMail("root@localhost", o.name, o.Text); err != nil {
+		if err := checkAlert("root@localhost", o.name, o.Text); err != nil {
 			r.Unsupported(o.At, "this email setting is left out: %v", err)
 			continue
 		}
@@ -154,7 +154,7 @@ func (r *Report) mailAddresses(w Word) (out []string) {
 			a += "@localhost"
 			r.Changed(w.At, "this email address has no domain, so %s is used", a)
 		}
-		if err := refusedMail(a, "from", "root@localhost"); err != nil {
+		if err := checkAlert(a, "from", "root@localhost"); err != nil {
 			r.Unsupported(w.At, "this recipient is left out: %v", err)
 			continue
 		}
@@ -165,7 +165,7 @@ func (r *Report) mailAddresses(w Word) (out []string) {
 
 // checkAlert validates a mail alert with this recipient and attribute. It always sets a sender, because the default one
 // depends on this machine's name.
-func refusedMail(to, name, value string) error {
+func checkAlert(to, name, value string) error {
 	params := map[string]string{"from": "root@localhost"}
 	params[name] = value
 	return alerts.Target{Path: "mail", Recipient: to, Params: params}.Check()

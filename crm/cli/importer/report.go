@@ -11,12 +11,12 @@ import (
 )
 
 // Outcome is what became of a source line.
-type Fate uint8
+type Outcome uint8
 
 // The outcomes are ordered by how much they matter to the user. A line that is marked several times keeps the highest.
 const (
 	// Unread is the initial outcome. It is printed as "not supported", so that no line can be dropped silently.
-	Unread Fate = iota
+	Unread Outcome = iota
 	Comment
 	// Needless is a line that was understood, but that the result does not need.
 	Needless
@@ -25,7 +25,7 @@ const (
 	Unsupported // not imported
 )
 
-func (f Fate) String() string {
+func (f Outcome) String() string {
 	switch f {
 	case Comment:
 		return "comment"
@@ -57,14 +57,14 @@ func (p Place) String() string {
 // Line is one source line in the report.
 type Line struct {
 	Place
-	Text  string
-	Fate  Fate
-	Notes []string // how it was changed, or why it has no counterpart
+	Text    string
+	Outcome Outcome
+	Notes   []string // how it was changed, or why it has no counterpart
 }
 
 // Report records the outcome of every source line. Importers mark the lines as they go, and call [Report.Finish].
 type Report struct {
-	Names Names // nil resolves no names
+	Names Resolver // nil resolves no names
 	// Unfinished are the fence devices that lack a parameter.
 	Unfinished []string
 
@@ -92,9 +92,9 @@ func (r *Report) Add(f File, marks string) File {
 		text += comment
 		lines[i] = text
 		if strings.TrimSpace(text) == "" {
-			l.Fate = Comment
+			l.Outcome = Comment
 		} else if msg := plaintext.Problem(text); msg != "" {
-			l.Fate, l.Notes = Unsupported, []string{msg}
+			l.Outcome, l.Notes = Unsupported, []string{msg}
 			lines[i] = ""
 		}
 		if !again {
@@ -169,7 +169,7 @@ func (r *Report) Unsupported(at Place, format string, args ...any) {
 	r.mark(at, Unsupported, fmt.Sprintf(format, args...))
 }
 
-func (r *Report) mark(at Place, f Fate, note string) {
+func (r *Report) mark(at Place, f Outcome, note string) {
 	if at == (Place{}) { // a default, which has no line
 		return
 	}
@@ -178,7 +178,7 @@ func (r *Report) mark(at Place, f Fate, note string) {
 		panic("importer: " + at.String() + " is not a line of the source")
 	}
 	l := &r.lines[i]
-	l.Fate = max(l.Fate, f)
+	l.Outcome = max(l.Outcome, f)
 	note = redact.Text(note) // it may quote a command
 	if note != "" && !slices.Contains(l.Notes, note) {
 		l.Notes = append(l.Notes, note)
@@ -187,8 +187,8 @@ func (r *Report) mark(at Place, f Fate, note string) {
 
 // Forget resets a line to unread, unless it is unsupported. The caller must mark it again.
 func (r *Report) Forget(at Place) {
-	if i, ok := r.index[at]; ok && r.lines[i].Fate != Unsupported {
-		r.lines[i].Fate, r.lines[i].Notes = Unread, nil
+	if i, ok := r.index[at]; ok && r.lines[i].Outcome != Unsupported {
+		r.lines[i].Outcome, r.lines[i].Notes = Unread, nil
 	}
 }
 
@@ -196,32 +196,32 @@ func (r *Report) Forget(at Place) {
 func (r *Report) Like(at, other Place) {
 	if i, ok := r.index[other]; ok && at != other {
 		l := r.lines[i]
-		r.mark(at, l.Fate, "")
+		r.mark(at, l.Outcome, "")
 		for _, n := range l.Notes {
-			r.mark(at, l.Fate, n)
+			r.mark(at, l.Outcome, n)
 		}
 	}
 }
 
 // Remark adds a note on a file that is not reported line by line.
-func (r *Report) Remark(file string, f Fate, text string) {
-	r.lines = append(r.lines, Line{Place: Place{File: file}, Fate: f, Notes: []string{text}})
+func (r *Report) Remark(file string, f Outcome, text string) {
+	r.lines = append(r.lines, Line{Place: Place{File: file}, Outcome: f, Notes: []string{text}})
 }
 
 // Lost returns the lines that were not imported.
 func (r *Report) Lost() []Line {
-	return slices.DeleteFunc(r.Lines(), func(l Line) bool { return l.Fate != Unread && l.Fate != Unsupported })
+	return slices.DeleteFunc(r.Lines(), func(l Line) bool { return l.Outcome != Unread && l.Outcome != Unsupported })
 }
 
 // Finish marks the unread lines as unsupported, adds missing notes, and masks secrets in comments.
-func (r *Report) Settle() {
+func (r *Report) Finish() {
 	r.maskComments()
 	for i := range r.lines {
 		switch l := &r.lines[i]; {
-		case l.Fate == Unread:
-			l.Fate = Unsupported
+		case l.Outcome == Unread:
+			l.Outcome = Unsupported
 			l.Notes = append(l.Notes, "not understood")
-		case l.Fate == Needless && l.Notes == nil:
+		case l.Outcome == Needless && l.Notes == nil:
 			l.Notes = append(l.Notes, "the imported configuration does not need this line")
 		}
 	}
@@ -231,25 +231,25 @@ func (r *Report) Settle() {
 func (r *Report) String() string {
 	var b strings.Builder
 	file := ""
-	count := map[Fate]int{}
+	count := map[Outcome]int{}
 	for _, l := range r.lines {
 		if l.File != file {
 			file = l.File
 			fmt.Fprintln(&b, file)
 		}
-		fate := l.Fate.String()
+		outcome := l.Outcome.String()
 		switch {
 		case l.Line == 0:
-			count[l.Fate]++
-			fmt.Fprintf(&b, "%7s%-13s  %s\n", "", fate, plaintext.Clipped(l.Notes[0]))
+			count[l.Outcome]++
+			fmt.Fprintf(&b, "%7s%-13s  %s\n", "", outcome, plaintext.Clipped(l.Notes[0]))
 			continue
 		case strings.TrimSpace(l.Text) == "":
 			continue
-		case l.Fate == Comment:
-			fate = ""
+		case l.Outcome == Comment:
+			outcome = ""
 		}
-		count[l.Fate]++
-		fmt.Fprintf(&b, "%5d  %-13s  %s\n", l.Line, fate, plaintext.Clipped(strings.TrimRight(l.Text, " \t\r")))
+		count[l.Outcome]++
+		fmt.Fprintf(&b, "%5d  %-13s  %s\n", l.Line, outcome, plaintext.Clipped(strings.TrimRight(l.Text, " \t\r")))
 		for _, n := range l.Notes {
 			fmt.Fprintf(&b, "%22s-> %s\n", "", plaintext.Clipped(n))
 		}

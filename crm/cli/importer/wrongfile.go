@@ -62,7 +62,7 @@ func (format Format) Check(f File) error {
 func (r *Report) WrongFile() error {
 	statements := 0
 	for _, l := range r.lines {
-		if l.Fate != Comment {
+		if l.Outcome != Comment {
 			statements++
 		}
 	}

@@ -28,7 +28,7 @@ import (
 const (
 	// Both are several times what WordPress needs.
 	maxArchive, maxUnpacked = 200 << 20, 600 << 20
-	downloadWithin          = 15 * time.Minute
+	downloadTimeout         = 15 * time.Minute
 )
 
 var errTooLarge = errors.New("it is too large")
@@ -58,7 +58,7 @@ func FetchCore(ctx context.Context, archive, work string) (Core, error) {
 }
 
 func readArchive(ctx context.Context, archive string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, downloadWithin)
+	ctx, cancel := context.WithTimeout(ctx, downloadTimeout)
 	defer cancel()
 	r, err := openArchive(ctx, archive)
 	if err != nil {
@@ -106,8 +106,8 @@ func checkRedirect(next *http.Request, earlier []*http.Request) error {
 
 // extractor writes only directories and regular files, and only below its root.
 type extractor struct {
-	root *os.Root
-	room int64 // the bytes that may still be written
+	root      *os.Root
+	remaining int64 // the bytes that may still be written
 }
 
 func extract(ctx context.Context, packed []byte, dir string) error {
@@ -199,9 +199,9 @@ func (x *extractor) write(name string, mode fs.FileMode, content io.Reader) erro
 	if err != nil {
 		return err
 	}
-	written, err := io.Copy(file, io.LimitReader(content, x.room))
-	x.room -= written
-	if x.room == 0 {
+	written, err := io.Copy(file, io.LimitReader(content, x.remaining))
+	x.remaining -= written
+	if x.remaining == 0 {
 		err = errTooLarge
 	}
 	return errors.Join(err, file.Close())

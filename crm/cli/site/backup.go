@@ -25,7 +25,7 @@ var databaseFiles = []string{dumpFile, othersFile, grantsFile, inPlaceFile}
 
 // contentOf lists what belongs to a site in a directory, without the database and what is transient.
 func contentOf(dir string) (names []string, err error) {
-	others := append([]string{databaseDir, incomingDir, "sessions", compiledDir, "lost+found"}, databaseFiles...)
+	others := append([]string{databaseDir, incomingDir, "sessions", opcacheDir, "lost+found"}, databaseFiles...)
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		if !slices.Contains(others, e.Name()) && !strings.HasPrefix(e.Name(), previousPrefix) {
@@ -126,7 +126,7 @@ func (s Site) saveDatabases(ctx context.Context, dir string) (gap string, _ erro
 		return "", err
 	}
 	defer db.Close()
-	a, err := s.presentAccount(ctx, db)
+	a, err := s.currentAccount(ctx, db)
 	if err != nil {
 		return "", err
 	}
@@ -140,9 +140,9 @@ func (s Site) saveDatabases(ctx context.Context, dir string) (gap string, _ erro
 	}
 	switch {
 	case a.isKnown():
-		return s.presentGap(ctx, db, a.Database)
+		return s.currentGap(ctx, db, a.Database)
 	case s.wordpressDatabase(a) != "":
-		return s.presentGap(ctx, db, s.wordpressDatabase(a))
+		return s.currentGap(ctx, db, s.wordpressDatabase(a))
 	case s.hasOnlyPlaceholder() && !exists(filepath.Join(dir, othersFile)):
 		return "", exit.Errorf(exit.Unsatisfied,
 			"there is no site to back up yet; install one in %s, or bring one in with crm site import", s.path(ownDir))
@@ -207,7 +207,7 @@ func (s Site) unpack(ctx context.Context, backup, incoming string) error {
 	list := exec.CommandContext(ctx, "tar", "--record-size=1M", "--wildcards", "-tf", backup, overlong)
 	list.Env = tar.Env
 	if paths, _ := list.Output(); len(paths) > 0 { // tar fails if there are none
-		s.Say(fmt.Sprintf("Paths of more than %d bytes are not restored; the first begins with %.200s", maxPath, paths))
+		s.Notify(fmt.Sprintf("Paths of more than %d bytes are not restored; the first begins with %.200s", maxPath, paths))
 	}
 	return nil
 }

@@ -206,7 +206,7 @@ func TestFallingBackToThePackageIsReported(t *testing.T) {
 		t.Skip("needs the package wordpress")
 	}
 	said := ""
-	_, err := Site{Dir: t.TempDir(), Say: func(text string) { said += text }}.presentCore()
+	_, err := Site{Dir: t.TempDir(), Notify: func(text string) { said += text }}.currentCore()
 	if err != nil || !strings.Contains(said, "app=upstream archive=FILE") {
 		t.Errorf("got %q, %v", said, err)
 	}

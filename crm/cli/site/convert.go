@@ -44,7 +44,7 @@ func (s Site) Convert(ctx context.Context, c Conversion) error {
 	if err := s.finishConversion(ctx, c); err != nil {
 		return fmt.Errorf("%w\nthe conversion is not finished; fix this error, and run the command again", err)
 	}
-	s.Say(fmt.Sprintf("Done: put WordPress %s into %s; the database as it was is in %s.", c.Core.version, s.wordpressIn(s.Dir), c.Keep))
+	s.Notify(fmt.Sprintf("Done: put WordPress %s into %s; the database as it was is in %s.", c.Core.version, s.wordpressIn(s.Dir), c.Keep))
 	return nil
 }
 
@@ -78,7 +78,7 @@ func (s Site) stageConversion(ctx context.Context, c Conversion) error {
 	if err := errors.Join(os.RemoveAll(incoming), os.Mkdir(incoming, 0o700), os.MkdirAll(c.Keep, 0o700)); err != nil {
 		return err
 	}
-	s.Say(fmt.Sprintf("Copying WordPress %s, while the site keeps running.", c.Core.version))
+	s.Notify(fmt.Sprintf("Copying WordPress %s, while the site keeps running.", c.Core.version))
 	if err := c.Core.copyTo(ctx, s.wordpressIn(incoming)); err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (s Site) moveContent(dir string) error {
 // convertBackup completes an incoming backup of the distribution's WordPress, which has only the site's content.
 func (s Site) convertBackup(ctx context.Context) error {
 	incoming := s.path(incomingDir)
-	core, err := s.presentCore()
+	core, err := s.currentCore()
 	if err != nil {
 		return err
 	}
@@ -202,9 +202,9 @@ func (s Site) convertBackup(ctx context.Context) error {
 }
 
 // currentCore returns the site's WordPress, or the distribution's if the site has none.
-func (s Site) presentCore() (Core, error) {
+func (s Site) currentCore() (Core, error) {
 	if core, err := ReadCore(s.wordpressIn(s.Dir)); err == nil {
-		s.Say(fmt.Sprintf("This backup does not include WordPress itself, so the site keeps its files of WordPress %s.", core.version))
+		s.Notify(fmt.Sprintf("This backup does not include WordPress itself, so the site keeps its files of WordPress %s.", core.version))
 		return core, nil
 	}
 	core, err := ReadCore(PackageDir)
@@ -212,7 +212,7 @@ func (s Site) presentCore() (Core, error) {
 		return Core{}, exit.Errorf(exit.Unsatisfied, "neither this backup nor the site has WordPress itself; "+
 			"%s on this machine, and restore again", inspect.LocalInstaller().Advice("wordpress"))
 	}
-	s.Say(fmt.Sprintf("Neither this backup nor the site has WordPress itself, so the site gets the distribution's WordPress %s, which may be older than "+
+	s.Notify(fmt.Sprintf("Neither this backup nor the site has WordPress itself, so the site gets the distribution's WordPress %s, which may be older than "+
 		"the one it had. Afterwards, download the latest release under a new file name, and run crm template lamp-pair --update app=upstream archive=FILE.", core.version))
 	return core, nil
 }
@@ -223,7 +223,7 @@ func (s Site) upgradeRestored(ctx context.Context) {
 		return
 	}
 	if err := s.runPHP(ctx, upgradeTables); err != nil {
-		s.Say("WordPress could not check its tables, and will do so at the next login: " + err.Error())
+		s.Notify("WordPress could not check its tables, and will do so at the next login: " + err.Error())
 	}
 }
 

@@ -134,26 +134,26 @@ func (s Site) create(ctx context.Context, db server, a Account) error {
 	return errors.Join(
 		db.exec(ctx, "DROP DATABASE IF EXISTS "+quoted(a.Database)),
 		db.exec(ctx, "CREATE DATABASE "+quoted(a.Database)+" CHARACTER SET utf8mb4"),
-		s.provideUser(ctx, db, a),
+		s.ensureUser(ctx, db, a),
 		db.exec(ctx, "GRANT ALL ON "+quoted(a.Database)+".* TO ?@localhost", a.User))
 }
 
 // ensureUser creates a user, or sets its password. It does not set the same one again, which a server's policy may refuse.
-func (s Site) provideUser(ctx context.Context, db server, a Account) error {
+func (s Site) ensureUser(ctx context.Context, db server, a Account) error {
 	found, err := db.column(ctx, "SELECT user FROM mysql.user WHERE user = ? AND host = 'localhost'", a.User)
 	switch {
 	case err != nil:
 		return err
 	case len(found) == 0:
 		return db.exec(ctx, "CREATE USER ?@localhost IDENTIFIED BY ?", a.User, a.Password)
-	case s.admits(ctx, a):
+	case s.canLogIn(ctx, a):
 		return nil
 	}
 	return db.exec(ctx, "ALTER USER ?@localhost IDENTIFIED BY ?", a.User, a.Password)
 }
 
 // canLogIn reports whether an account can log in and run a query, which it cannot with an expired password.
-func (s Site) admits(ctx context.Context, a Account) bool {
+func (s Site) canLogIn(ctx context.Context, a Account) bool {
 	s.Root = a
 	db, err := s.connect(ctx)
 	if err != nil {
@@ -240,7 +240,7 @@ func (s Site) skipStaleViews(ctx context.Context, databases []string) (options [
 			err := db.exec(ctx, "SHOW FIELDS FROM "+quoted(database)+"."+quoted(view)) // the dump reports any other error
 			if refusal, refused := errors.AsType[*driver.MySQLError](err); refused && slices.Contains(staleView, refusal.Number) {
 				name := database + "." + view
-				s.Say("The view " + name + " is not saved, because something that it needs no longer exists; repair or drop the view.")
+				s.Notify("The view " + name + " is not saved, because something that it needs no longer exists; repair or drop the view.")
 				options = append(options, "--ignore-table="+name)
 			}
 		}

@@ -19,7 +19,7 @@ import (
 
 // dumpPatterns match lines of mysqldump, mariadb-dump, phpMyAdmin and Adminer.
 type dumpPatterns struct {
-	header, footer, charset, sandbox, use, serverWide, definer, collation, chatter, insert, rows *regexp.Regexp
+	header, footer, charset, sandbox, use, serverWide, definer, collation, noise, insert, rows *regexp.Regexp
 }
 
 var patterns = sync.OnceValue(func() dumpPatterns {
@@ -33,9 +33,9 @@ var patterns = sync.OnceValue(func() dumpPatterns {
 		definer:    regexp.MustCompile("DEFINER=`[^`]*`@`[^`]*`"),
 		collation:  regexp.MustCompile(`\b(utf8mb[34])_([a-z]+_)*(0900|uca1400)_\w+`), // only MySQL 8 has the former, and MariaDB the latter
 		// These warnings and prompts of a dump program end up in the dump if its stderr was redirected too.
-		chatter: regexp.MustCompile(`^(Enter password: ?)?((Warning: |WARNING: |\S*(mysqldump|mariadb-dump): (\[Warning\]|Deprecated program name|Error: .* dump tablespaces)).*)?`),
-		insert:  regexp.MustCompile(`^(INSERT|REPLACE) `),
-		rows:    regexp.MustCompile(`(?i)^\s*(INSERT\s|REPLACE\s|VALUES|[(,])`),
+		noise:  regexp.MustCompile(`^(Enter password: ?)?((Warning: |WARNING: |\S*(mysqldump|mariadb-dump): (\[Warning\]|Deprecated program name|Error: .* dump tablespaces)).*)?`),
+		insert: regexp.MustCompile(`^(INSERT|REPLACE) `),
+		rows:   regexp.MustCompile(`(?i)^\s*(INSERT\s|REPLACE\s|VALUES|[(,])`),
 	}
 })
 
@@ -136,7 +136,7 @@ func (a *adapter) piece(p piece) ([]byte, error) {
 	case !p.first:
 		return a.text(p.text)
 	case !p.last && !a.hasRows(p.text):
-		return nil, errEndlessLine
+		return nil, errLineTooLong
 	}
 	return a.line(p.text)
 }
@@ -148,7 +148,7 @@ func (a *adapter) hasRows(line []byte) bool {
 func (a *adapter) line(line []byte) ([]byte, error) {
 	p := patterns()
 	if a.quote == 0 {
-		line = line[len(p.chatter.Find(line)):]
+		line = line[len(p.noise.Find(line)):]
 	}
 	switch {
 	case a.quote != 0:

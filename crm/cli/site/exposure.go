@@ -91,12 +91,12 @@ func closesFolder(htaccess string) bool {
 }
 
 // warnOfArchives warns of archives in the document root. They may be intended downloads, so they are not refused.
-func (s Site) mentionArchives(tree string) {
+func (s Site) warnOfArchives(tree string) {
 	archive := regexp.MustCompile(`(?i)\.(zip|tar|tgz|tar\.\w+|7z|rar)$`)
 	entries, _ := os.ReadDir(s.docroot(tree)) // this is only advice
 	for _, e := range entries {
 		if archive.MatchString(e.Name()) {
-			s.Say("Visitors may be able to download " + e.Name() + "; if it is private, move it out of " + s.docroot(s.path(ownDir)) + ".")
+			s.Notify("Visitors may be able to download " + e.Name() + "; if it is private, move it out of " + s.docroot(s.path(ownDir)) + ".")
 		}
 	}
 }

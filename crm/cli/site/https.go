@@ -47,21 +47,21 @@ func (s Site) Certbot(ctx context.Context, options []string) error {
 	if s.Names[0] == s.Address {
 		return exit.Errorf(exit.Unsatisfied, "a certificate needs a host name; first run crm template lamp-pair --update host=NAME")
 	}
-	n, err := s.presentNetwork(ctx)
+	n, err := s.currentNetwork(ctx)
 	if err != nil {
 		return err
 	}
-	names := n.spellOut(s.Names)
+	names := n.expandWildcards(s.Names)
 	args := []string{
 		"certonly", "--non-interactive", "--config-dir", s.path(certbotDir), "--cert-name", lineage, "--domains", strings.Join(names, ","),
 		s.renewalOption(options), "--renew-with-new-domains", "--webroot", "--webroot-path", lamp.ChallengeDir, "--deploy-hook", "crm resource reload web",
 	}
-	s.Say("Asking for a certificate for " + strings.Join(names, ", ") + ".")
+	s.Notify("Asking for a certificate for " + strings.Join(names, ", ") + ".")
 	if err := run(exec.CommandContext(ctx, "certbot", append(args, options...)...)); err != nil {
 		return fmt.Errorf("no certificate was issued, and nothing was changed: %w", err)
 	}
 	if slices.Contains(options, "--dry-run") {
-		s.Say("The dry run has succeeded.")
+		s.Notify("The dry run has succeeded.")
 		return nil
 	}
 	return s.serveTLS(ctx, func(dir string) error {
@@ -112,7 +112,7 @@ func (s Site) serveTLS(ctx context.Context, fill func(dir string) error) error {
 	if ctx.Err() != nil {
 		return errors.Join(fmt.Errorf("%w; nothing was changed", context.Cause(ctx)), os.RemoveAll(dir))
 	}
-	ctx, finished := s.toTheEnd(ctx)
+	ctx, finished := s.uninterruptible(ctx)
 	defer finished()
 	if err := renameio.Symlink(dir, link); err != nil {
 		return err
@@ -131,16 +131,16 @@ func (s Site) serveTLS(ctx context.Context, fill func(dir string) error) error {
 		return exit.Errorf(exit.Unsatisfied, "HTTPS is on, but visitors do not get the site: %w\nfix that, or run crm site https --off", err)
 	}
 	if err := distrust(certificate); err != nil {
-		s.Say("HTTPS is on, but clients may reject the certificate: " + err.Error() + ". To go back, run crm site https --off.")
+		s.Notify("HTTPS is on, but clients may reject the certificate: " + err.Error() + ". To go back, run crm site https --off.")
 		return nil
 	}
-	s.Say("The site answers at " + url + "/. Its certificate is valid until " + validUntil(certificate).Format(time.DateOnly) + ".")
+	s.Notify("The site answers at " + url + "/. Its certificate is valid until " + validUntil(certificate).Format(time.DateOnly) + ".")
 	return nil
 }
 
 // TurnOffHTTPS serves the site without TLS again. Its certificates are kept. Each step can be repeated after a failure.
 func (s Site) TurnOffHTTPS(ctx context.Context) error {
-	ctx, finished := s.toTheEnd(ctx)
+	ctx, finished := s.uninterruptible(ctx)
 	defer finished()
 	url := s.plainURL()
 	if err := os.Remove(s.path(tlsDir)); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -152,7 +152,7 @@ func (s Site) TurnOffHTTPS(ctx context.Context) error {
 	if _, err := s.visit(ctx); err != nil {
 		return exit.Errorf(exit.Unsatisfied, "HTTPS is off, but visitors do not get the site: %w\nremove any redirect to HTTPS from its settings, plugins and .htaccess", err)
 	}
-	s.Say("The site answers at " + url + "/. Browsers that remember the redirect to HTTPS need their cache cleared.")
+	s.Notify("The site answers at " + url + "/. Browsers that remember the redirect to HTTPS need their cache cleared.")
 	return nil
 }
 
@@ -181,9 +181,9 @@ func (s Site) checkCertificate(dir string) (tls.Certificate, error) {
 		switch {
 		case c.Leaf.VerifyHostname(alias) == nil:
 		case isWildcard(alias):
-			s.Say("The certificate does not cover all of " + alias + "; run crm site https again when you add a site.")
+			s.Notify("The certificate does not cover all of " + alias + "; run crm site https again when you add a site.")
 		default:
-			s.Say("The certificate is not valid for the alias " + alias + ".")
+			s.Notify("The certificate is not valid for the alias " + alias + ".")
 		}
 	}
 	return c, c.Leaf.VerifyHostname(s.Names[0])
@@ -192,7 +192,7 @@ func (s Site) checkCertificate(dir string) (tls.Certificate, error) {
 // writeRedirect tells the web server where to send visitors who come without TLS: to the site's host name, or to the
 // name that they have asked for if that may be another site's.
 func (s Site) writeRedirect(ctx context.Context, dir string) error {
-	n, err := s.presentNetwork(ctx)
+	n, err := s.currentNetwork(ctx)
 	host := "set $secure_host $server_name;\n"
 	if n != nil || slices.ContainsFunc(s.Names, isWildcard) {
 		host += `if ($host ~ "\.[a-z][\w-]*$") { set $secure_host $host; }` + "\n" // a name, not an address
@@ -214,13 +214,13 @@ if ($scheme = http) { rewrite ^/(?!\.well-known/acme-challenge/) https://$secure
 }
 
 const (
-	reloadWithin   = 20 * time.Second
+	reloadTimeout  = 20 * time.Second
 	reloadInterval = 200 * time.Millisecond
 )
 
 // awaitCertificate makes sure that the reloaded web server presents the certificate.
 func (s Site) awaitCertificate(ctx context.Context, want tls.Certificate) error {
-	ctx, cancel := context.WithTimeout(ctx, reloadWithin)
+	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
 	defer cancel()
 	dialer := tls.Dialer{Config: &tls.Config{ServerName: s.Names[0], InsecureSkipVerify: true}}
 	for tick := time.Tick(reloadInterval); ctx.Err() == nil; <-tick {

@@ -44,7 +44,7 @@ func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 	if err := s.checkExposure(dir); err != nil {
 		return err
 	}
-	s.mentionArchives(dir)
+	s.warnOfArchives(dir)
 	a, err = s.accountOf(dir, a)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 		}
 		return run(exec.CommandContext(ctx, "chown", "-R", s.WebUser+":"+s.WebUser, docroot))
 	}
-	return s.replace(ctx, content{fill: fill, admit: s.checkIncomingNetwork})
+	return s.replace(ctx, content{fill: fill, check: s.checkIncomingNetwork})
 }
 
 // plainUser is the database user for an imported site that used to log in as the server's administrator.
@@ -86,7 +86,7 @@ const plainUser = "imported_site"
 
 // setLogin writes an account into the copied wp-config.php. That is safe: only root can reach it, and no link leads out.
 func (s Site) setLogin(tree string, a Account) error {
-	s.Say("The site logs in to its database as an administrator; the copy of wp-config.php gets the user " + a.User + " and a new password.")
+	s.Notify("The site logs in to its database as an administrator; the copy of wp-config.php gets the user " + a.User + " and a new password.")
 	config := replaceConstant(replaceConstant(s.configIn(tree), "DB_USER", a.User), "DB_PASSWORD", a.Password)
 	return os.WriteFile(s.configPath(tree), []byte(config), 0o640)
 }

@@ -27,7 +27,7 @@ func isBackup(dir string) bool { return exists(filepath.Join(dir, dumpFile)) || 
 
 // currentAccount returns the recorded account, or zero if another application has replaced the one that used it. A site
 // that has merely lost its database keeps its account, so that its backup fails and displaces no good one.
-func (s Site) presentAccount(ctx context.Context, db server) (Account, error) {
+func (s Site) currentAccount(ctx context.Context, db server) (Account, error) {
 	recorded, err := s.accountIn(s.Dir)
 	if err != nil || !s.OwnApp || !recorded.isKnown() {
 		return recorded, err

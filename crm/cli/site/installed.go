@@ -46,7 +46,7 @@ func (s Site) checkInstalled(ctx context.Context, db server, tables []string) er
 }
 
 // currentGap returns the gap of the running site's database, or "". It does not guess among several table prefixes.
-func (s Site) presentGap(ctx context.Context, db server, database string) (string, error) {
+func (s Site) currentGap(ctx context.Context, db server, database string) (string, error) {
 	tables, err := db.column(ctx, selectTables, database)
 	if err != nil {
 		return "", err

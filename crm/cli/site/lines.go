@@ -19,8 +19,8 @@ const (
 )
 
 var (
-	errEndlessRows = errors.New("it is longer than 1 GiB, which no database server accepts; make the dump again")
-	errEndlessLine = errors.New("it is longer than 16 MiB, and has no rows, so the dump is damaged; make or copy it again")
+	errRowsTooLong = errors.New("it is longer than 1 GiB, which no database server accepts; make the dump again")
+	errLineTooLong = errors.New("it is longer than 16 MiB, and has no rows, so the dump is damaged; make or copy it again")
 )
 
 // lineReader returns each line whole, or a long one in pieces.
@@ -50,7 +50,7 @@ func (r *lineReader) each(use func(piece) error) error {
 		if readErr != nil && readErr != io.EOF {
 			return fmt.Errorf("line %d: %w; copy the dump again", r.number, readErr)
 		}
-		err := errEndlessRows
+		err := errRowsTooLong
 		if r.length <= r.longest {
 			err = use(p)
 		}
@@ -78,7 +78,7 @@ func (r *lineReader) next() (piece, error) {
 	r.rest = nil
 	r.open = err == bufio.ErrBufferFull
 	if p.last = !r.open; r.open {
-		at := seam(p.text)
+		at := splitPoint(p.text)
 		p.text, r.rest, err = p.text[:at], bytes.Clone(p.text[at:]), nil
 	}
 	r.length += len(p.text)
@@ -86,7 +86,7 @@ func (r *lineReader) next() (piece, error) {
 }
 
 // splitPoint finds an offset near the end of some rows that is not inside a name, an escape or a UTF-8 character.
-func seam(text []byte) int {
+func splitPoint(text []byte) int {
 	half := len(text) / 2
 	if comma := bytes.LastIndexByte(text[half:], ','); comma >= 0 {
 		return half + comma + 1

@@ -30,13 +30,13 @@ func (e *endless) Read(p []byte) (int, error) {
 func TestAnEndlessLineIsRefusedEarly(t *testing.T) {
 	zeros := &endless{}
 	err := adaptDump(io.Discard, io.MultiReader(strings.NewReader("SELECT 1;\n"), zeros), "")
-	if !errors.Is(err, errEndlessLine) || !strings.HasPrefix(err.Error(), "line 2: ") || zeros.read > 2*longestStatement {
+	if !errors.Is(err, errLineTooLong) || !strings.HasPrefix(err.Error(), "line 2: ") || zeros.read > 2*longestStatement {
 		t.Errorf("after %d bytes: %v", zeros.read, err)
 	}
 	dir := t.TempDir()
 	others := filepath.Join(dir, othersFile)
 	os.WriteFile(others, append(make([]byte, 2*longestStatement), "\n-- Dump completed\n"...), 0o600)
-	if err := checkOthers(t.Context(), dir); !errors.Is(err, errEndlessLine) {
+	if err := checkOthers(t.Context(), dir); !errors.Is(err, errLineTooLong) {
 		t.Errorf("%s: %v", othersFile, err)
 	}
 }
@@ -51,7 +51,7 @@ func inPieces(dump io.Reader, piece int) (string, error) {
 
 func TestEndlessRowsAreRefused(t *testing.T) {
 	for _, start := range []string{"INSERT INTO t VALUES ('", "INSERT INTO t VALUES (0x", "INSERT INTO t VALUES\n("} {
-		if _, err := inPieces(io.MultiReader(strings.NewReader(start), &endless{c: 'A'}), 64); !errors.Is(err, errEndlessRows) {
+		if _, err := inPieces(io.MultiReader(strings.NewReader(start), &endless{c: 'A'}), 64); !errors.Is(err, errRowsTooLong) {
 			t.Errorf("%q: %v", start, err)
 		}
 	}

@@ -57,7 +57,7 @@ func (s Site) networkIn(ctx context.Context, db server, dir, database string) (n
 }
 
 // currentNetwork reads the network of the running site.
-func (s Site) presentNetwork(ctx context.Context) (network, error) {
+func (s Site) currentNetwork(ctx context.Context) (network, error) {
 	a, err := s.accountIn(s.Dir)
 	database := s.wordpressDatabase(a)
 	if err != nil || database == "" {
@@ -80,20 +80,20 @@ func (s Site) checkIncomingNetwork(ctx context.Context, db server) error {
 	if err != nil || n == nil {
 		return err
 	}
-	obstacle := s.obstacleTo(n)
+	problem := s.networkProblem(n)
 	if !s.hasCore(s.path(incomingDir, ownDir)) {
-		obstacle = "WordPress is not in the document root, where the rules and the timer for a network expect it; " +
+		problem = "WordPress is not in the document root, where the rules and the timer for a network expect it; " +
 			"move it there"
 	}
-	if obstacle == "" {
+	if problem == "" {
 		return nil
 	}
 	return exit.Errorf(exit.Unsatisfied,
-		"only a part of this WordPress network would work, because %s, or go on regardless with crm -F", obstacle)
+		"only a part of this WordPress network would work, because %s, or go on regardless with crm -F", problem)
 }
 
 // networkProblem returns why the web server would not serve all of a network, with the remedy, or "".
-func (s Site) obstacleTo(n network) string {
+func (s Site) networkProblem(n network) string {
 	const update = "; on both machines, run crm template lamp-pair --update"
 	served := slices.Concat(s.Names, []string{s.Address}, s.Served.Names())
 	subdomains := "*." + strings.TrimPrefix(n[0].domain, "www.") // as WordPress names new sites
@@ -123,16 +123,16 @@ func (s Site) obstacleTo(n network) string {
 
 // adviseOnNetwork reports what a network that has just been put in place still needs.
 func (s Site) adviseOnNetwork(ctx context.Context) {
-	n, _ := s.presentNetwork(ctx) // this is only advice
+	n, _ := s.currentNetwork(ctx) // this is only advice
 	if n == nil {
 		return
 	}
-	if obstacle := s.obstacleTo(n); obstacle != "" {
-		s.Say("Only a part of the WordPress network works, because " + obstacle + ".")
+	if problem := s.networkProblem(n); problem != "" {
+		s.Notify("Only a part of the WordPress network works, because " + problem + ".")
 	}
 	hasOtherNames := slices.ContainsFunc(n, func(b blog) bool { return b.domain != n[0].domain })
 	if hasOtherNames && s.HasCertificate() && !exists(s.path(tlsDir, keepHostFile)) {
-		s.Say("HTTPS is not set up for the network's other host names; run crm site https again.")
+		s.Notify("HTTPS is not set up for the network's other host names; run crm site https again.")
 	}
 }
 
@@ -147,7 +147,7 @@ func covers(names []string, domain string) bool {
 }
 
 // expandWildcards replaces wildcard names with the sites that they cover, because an HTTP challenge cannot prove a wildcard.
-func (n network) spellOut(names []string) []string {
+func (n network) expandWildcards(names []string) []string {
 	plain := slices.DeleteFunc(slices.Clone(names), isWildcard)
 	for _, b := range n {
 		if _, err := form.Host.Parse(b.domain); err == nil && covers(names, b.domain) && !covers(plain, b.domain) {

@@ -19,14 +19,14 @@ func TestObstaclesToANetwork(t *testing.T) {
 		{"www.a.example", current + "  server_name *.a.example b.example;", ""},
 	} {
 		s := Site{Setup: lamp.Setup{Names: strings.Fields(c.names)}, Served: lamp.Served{Rules: c.rules}}
-		if _, got, _ := strings.Cut(s.obstacleTo(campus), "lamp-pair "); got != c.want {
+		if _, got, _ := strings.Cut(s.networkProblem(campus), "lamp-pair "); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.names, got, c.want)
 		}
 	}
 }
 
 func TestCertbotGetsNoWildcard(t *testing.T) {
-	got := strings.Join(campus.spellOut([]string{"www.a.example", "*.a.example"}), " ")
+	got := strings.Join(campus.expandWildcards([]string{"www.a.example", "*.a.example"}), " ")
 	if want := "www.a.example x.a.example y.a.example"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

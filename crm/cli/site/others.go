@@ -74,7 +74,7 @@ func (s Site) accountStatements(ctx context.Context, db server, own Account) ([]
 			if err != nil {
 				return nil, err
 			}
-			creations = append(creations, creation(shown[0])...)
+			creations = append(creations, createOrAlter(shown[0])...)
 			if roles := defaultRoles(shown[0]); roles != "" {
 				changes = append(changes, "ALTER USER "+name+roles)
 			}
@@ -102,7 +102,7 @@ func defaultRoles(creation string) string {
 }
 
 // createOrAlter turns the output of SHOW CREATE USER into statements that work whether or not the account exists.
-func creation(shown string) []string {
+func createOrAlter(shown string) []string {
 	definition := strings.Replace(strings.TrimPrefix(shown, "CREATE USER "), defaultRoles(shown), "", 1)
 	return []string{"CREATE USER IF NOT EXISTS " + definition, "ALTER USER " + definition}
 }
@@ -157,7 +157,7 @@ func checkOthers(ctx context.Context, dir string) error {
 	defer file.Close()
 	err = newLineReader(bufio.NewReader(cancellableReader{ctx, file})).each(func(p piece) error {
 		if p.first && !p.last && !patterns().rows.Match(p.text) {
-			return errEndlessLine
+			return errLineTooLong
 		}
 		return nil
 	})

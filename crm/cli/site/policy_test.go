@@ -14,7 +14,7 @@ func TestAccountPassesPasswordPolicies(t *testing.T) {
 	for _, password := range []string{first, first, secret.NewPassword()} {
 		a := Account{Database: "blog", User: "blog", Password: password}
 		w.must(w.create(ctx, w.db, a))
-		if !w.admits(ctx, a) {
+		if !w.canLogIn(ctx, a) {
 			t.Fatal("the account cannot log in")
 		}
 	}

@@ -26,7 +26,7 @@ type content struct {
 	// fill puts the content into an empty directory, in the layout of a backup.
 	fill func(ctx context.Context, incoming string) error
 	// check, if not nil, may refuse the content while its dump is in the scratch database.
-	admit func(context.Context, server) error
+	check func(context.Context, server) error
 }
 
 func (s Site) replace(ctx context.Context, c content) error {
@@ -48,7 +48,7 @@ func (s Site) replace(ctx context.Context, c content) error {
 	if s.DryRun {
 		return nil
 	}
-	s.Say("Stopping the web server, and replacing the site.")
+	s.Notify("Stopping the web server, and replacing the site.")
 	var previous string
 	err = s.whileSpaceLasts(ctx, func(ctx context.Context) (err error) {
 		previous, err = s.stopAndSave(ctx, db, account)
@@ -58,12 +58,12 @@ func (s Site) replace(ctx context.Context, c content) error {
 		restarted := s.Cluster.StartWeb(context.WithoutCancel(ctx))
 		return errors.Join(err, errors.New("nothing was changed"), restarted, os.RemoveAll(previous))
 	}
-	ctx, finished := s.toTheEnd(ctx)
+	ctx, finished := s.uninterruptible(ctx)
 	defer finished()
 	if err := s.swap(ctx, db, account, previous); err != nil {
 		return fmt.Errorf("%w\nthe web server stays stopped; run the command again, or go back with crm site restore %s", err, previous)
 	}
-	s.Say("What was replaced is in " + previous + "; delete it when you no longer need it.")
+	s.Notify("What was replaced is in " + previous + "; delete it when you no longer need it.")
 	s.upgradeRestored(ctx)
 	s.checkWordPress(ctx, db, account)
 	s.adviseOnNetwork(ctx)
@@ -71,7 +71,7 @@ func (s Site) replace(ctx context.Context, c content) error {
 	if err := errors.Join(others, s.Cluster.StartWeb(ctx)); err != nil {
 		return err
 	}
-	return s.tryReplaced(ctx, previous)
+	return s.verifyReplaced(ctx, previous)
 }
 
 // prepare fills the incoming directory, tests its dump, and returns its database account. The site is not touched.
@@ -80,7 +80,7 @@ func (s Site) prepare(ctx context.Context, db server, c content) (_ Account, err
 	if err := errors.Join(os.RemoveAll(incoming), os.Mkdir(incoming, 0o700)); err != nil {
 		return Account{}, err
 	}
-	s.Say("Copying the files.")
+	s.Notify("Copying the files.")
 	if err := c.fill(ctx, incoming); err != nil {
 		return Account{}, err
 	}
@@ -94,13 +94,13 @@ func (s Site) prepare(ctx context.Context, db server, c content) (_ Account, err
 	if err := cmp.Or(err, account.check()); err != nil {
 		return Account{}, err
 	}
-	s.Say("Trying the dump in a scratch database.")
+	s.Notify("Trying the dump in a scratch database.")
 	defer func() { err = errors.Join(err, db.dropScratch(context.WithoutCancel(ctx))) }()
 	if err := s.tryDump(ctx, db, account.Database); err != nil {
 		return Account{}, exit.Errorf(exit.DataErr, "the dump cannot be used: %w", err)
 	}
-	if c.admit != nil {
-		if err := c.admit(ctx, db); err != nil {
+	if c.check != nil {
+		if err := c.check(ctx, db); err != nil {
 			return Account{}, err
 		}
 	}
@@ -139,7 +139,7 @@ func (s Site) tryDump(ctx context.Context, db server, database string) error {
 		return err
 	}
 	defer file.Close()
-	if err := adaptDump(cancellable{ctx, io.Discard}, cancellableReader{ctx, file}, ""); err != nil {
+	if err := adaptDump(cancellableWriter{ctx, io.Discard}, cancellableReader{ctx, file}, ""); err != nil {
 		return err
 	}
 	owner := Account{Database: scratch, User: scratch, Password: secret.NewPassword()}
@@ -158,7 +158,7 @@ func (s Site) tryDump(ctx context.Context, db server, database string) error {
 
 // stopAndSave stops the web server, and then dumps the site's database, and any other that is about to be overwritten, into a new directory.
 func (s Site) stopAndSave(ctx context.Context, db server, incoming Account) (previous string, err error) {
-	current, err1 := s.presentAccount(ctx, db)
+	current, err1 := s.currentAccount(ctx, db)
 	databases, err2 := db.column(ctx, "SHOW DATABASES")
 	if err := errors.Join(err1, err2); err != nil {
 		return "", err
@@ -216,13 +216,13 @@ func (s Site) swap(ctx context.Context, db server, a Account, previous string) e
 			return err
 		}
 	}
-	if err := s.forgetCompiled(); err != nil {
+	if err := s.clearOpcache(); err != nil {
 		return err
 	}
 	err = s.loadOwn(ctx, db, a)
 	if err == nil && hadCertificate { // the content may be from before HTTPS
 		if err := s.relink(ctx, s.secureURL()); err != nil {
-			s.Say("The site's links could not be changed to HTTPS: " + err.Error() + ".")
+			s.Notify("The site's links could not be changed to HTTPS: " + err.Error() + ".")
 		}
 	}
 	if err == nil && !hadCertificate && s.HasCertificate() {
@@ -238,14 +238,14 @@ func (s Site) loadOwn(ctx context.Context, db server, a Account) error {
 	}
 	converted, err := s.load(ctx, db, a, s.path(incomingDir, dumpFile), "")
 	if converted > 0 {
-		s.Say(fmt.Sprintf("Tables converted to InnoDB, so that a crash loses no write: %d.", converted))
+		s.Notify(fmt.Sprintf("Tables converted to InnoDB, so that a crash loses no write: %d.", converted))
 	}
 	return err
 }
 
 // clearOpcache empties PHP's file cache. PHP would keep using a script whose replacement has the same modification time.
-func (s Site) forgetCompiled() error {
-	cache, err := nofollow.OpenRoot(s.path(compiledDir))
+func (s Site) clearOpcache() error {
+	cache, err := nofollow.OpenRoot(s.path(opcacheDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

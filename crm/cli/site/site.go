@@ -39,7 +39,7 @@ const (
 	tlsDir          = "tls"
 	certbotDir      = "letsencrypt"
 	certificatesDir = "certificates"
-	compiledDir     = "opcache"
+	opcacheDir      = "opcache"
 	incomingDir     = "incoming" // an own site's application
 	previousPrefix  = "previous-"
 )
@@ -65,7 +65,7 @@ type Site struct {
 	// Visit requests the front page; see Visit in agents/website. If it is nil, changes are not verified.
 	Visit func(ctx context.Context, url, docroot string) (answered bool, err error)
 	// Notify shows the owner a line of progress or advice.
-	Say func(string)
+	Notify func(string)
 }
 
 // Cluster controls the site's resources. Each method returns when the cluster has finished.
@@ -95,9 +95,9 @@ func (s Site) Lock() (unlock func() error, err error) {
 }
 
 // uninterruptible returns a context for steps that must not be left half done. Cancelling ctx only prints a notice.
-func (s Site) toTheEnd(ctx context.Context) (_ context.Context, finished func() bool) {
+func (s Site) uninterruptible(ctx context.Context) (_ context.Context, finished func() bool) {
 	return context.WithoutCancel(ctx), context.AfterFunc(ctx, func() {
-		s.Say("The site is half changed, so the command finishes first.")
+		s.Notify("The site is half changed, so the command finishes first.")
 	})
 }
 
@@ -107,26 +107,26 @@ func exists(path string) bool {
 }
 
 // maxErrorOutput is how many bytes of a failed program's output an error includes.
-const maxComplaint = 1500
+const maxErrorOutput = 1500
 
 // run runs a program in its own session. An error includes the end of the program's output.
 func run(cmd *exec.Cmd) error {
-	var said bytes.Buffer
+	var output bytes.Buffer
 	cmd.SysProcAttr = &unix.SysProcAttr{Setsid: true} // the end of an ssh session must not interrupt it
 	if cmd.Cancel != nil {
 		// A child, such as tar's gzip, would keep the output open.
 		cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGKILL) }
 	}
-	cmd.Stderr = &said
+	cmd.Stderr = &output
 	if cmd.Stdout == nil {
-		cmd.Stdout = &said
+		cmd.Stdout = &output
 	}
 	if err := cmd.Run(); err != nil {
-		text := strings.TrimSpace(said.String())
+		text := strings.TrimSpace(output.String())
 		if at := strings.LastIndex(text, "\nERROR "); at >= 0 { // the database client first repeats the statement
 			text = text[at+1:]
 		}
-		return fmt.Errorf("%s: %w: %s", filepath.Base(cmd.Path), err, strings.ToValidUTF8(text[max(0, len(text)-maxComplaint):], "?"))
+		return fmt.Errorf("%s: %w: %s", filepath.Base(cmd.Path), err, strings.ToValidUTF8(text[max(0, len(text)-maxErrorOutput):], "?"))
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func newWorldWith(t *testing.T, program string) *world {
 	w := &world{T: t}
 	w.Site = Site{
 		Setup: lamp.Setup{OwnApp: true, WebUser: "www-data", Database: program, Address: "192.0.2.1", Names: []string{"blog.example"}},
-		Dir:   t.TempDir(), Socket: filepath.Join(t.TempDir(), "s"), Root: Account{User: "root"}, Cluster: w, Say: func(text string) { t.Log(text) },
+		Dir:   t.TempDir(), Socket: filepath.Join(t.TempDir(), "s"), Root: Account{User: "root"}, Cluster: w, Notify: func(text string) { t.Log(text) },
 	}
 	options := []string{"--no-defaults", "--user=root", "--datadir=" + w.path(databaseDir), "--innodb-log-file-size=8M"}
 	install := exec.Command("mariadb-install-db", append(options, "--skip-test-db")...)

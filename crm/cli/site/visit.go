@@ -10,9 +10,9 @@ import (
 // This file verifies a change by requesting the site's front page, before a command reports success.
 
 const (
-	visitWithin = time.Minute
+	visitTimeout = time.Minute
 	// visitRetryDelay outlasts a reload, and the time for which PHP goes on using a file that has changed.
-	visitAgain = 4 * time.Second
+	visitRetryDelay = 4 * time.Second
 )
 
 func (s Site) plainURL() string { return "http://" + s.Names[0] }
@@ -22,7 +22,7 @@ func (s Site) visit(ctx context.Context) (answered bool, err error) {
 	if s.Visit == nil {
 		return true, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, visitWithin)
+	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
 	docroot := s.docroot(s.path(ownDir))
 	answered, err = s.Visit(ctx, s.plainURL(), docroot)
@@ -32,14 +32,14 @@ func (s Site) visit(ctx context.Context) (answered bool, err error) {
 	select {
 	case <-ctx.Done():
 		return answered, err
-	case <-time.After(visitAgain):
+	case <-time.After(visitRetryDelay):
 		return s.Visit(ctx, s.plainURL(), docroot)
 	}
 }
 
 // verifyReplaced checks that the new site answers. After a failure it stays in place, since the cause is often a missing PHP
 // module. A site that redirects to HTTPS may fail to answer until it has a certificate, so that is no error.
-func (s Site) tryReplaced(ctx context.Context, previous string) error {
+func (s Site) verifyReplaced(ctx context.Context, previous string) error {
 	answered, err := s.visit(ctx)
 	mayAwaitCertificate := !answered && !s.HasCertificate()
 	switch {

@@ -59,13 +59,13 @@ func (s Site) checkWordPress(ctx context.Context, db server, a Account) {
 	switch home, err := url.Parse(setting("WP_HOME", "home")); {
 	case err != nil || home.Host == "":
 	case !slices.Contains(s.Names, home.Host):
-		s.Say("The site calls itself " + home.String() + ". To serve that name, run crm template lamp-pair --update host=" + home.Hostname() +
+		s.Notify("The site calls itself " + home.String() + ". To serve that name, run crm template lamp-pair --update host=" + home.Hostname() +
 			"; to rename the site, set WP_HOME and WP_SITEURL in " + s.configPath(s.path(ownDir)) + ".")
 	case home.Scheme == "https" && !s.HasCertificate():
-		s.Say("The site expects HTTPS; run crm site https.")
+		s.Notify("The site expects HTTPS; run crm site https.")
 	}
 	if uploads := setting("WP_CONTENT_DIR", "upload_path"); filepath.IsAbs(uploads) && !within(s.Dir, uploads) {
-		s.Say("Uploads would go to " + uploads + ", which does not fail over; remove WP_CONTENT_DIR from wp-config.php, or the folder under Settings, Media.")
+		s.Notify("Uploads would go to " + uploads + ", which does not fail over; remove WP_CONTENT_DIR from wp-config.php, or the folder under Settings, Media.")
 	}
 }
 

@@ -201,19 +201,19 @@ func siteHTTPS(ctx context.Context, c *shell.Call, s site.Site) error {
 	if certificate != "" {
 		return s.UseCertificate(ctx, certificate, key)
 	}
-	if err := needCertbot(ctx, c); err != nil {
+	if err := requireCertbot(ctx, c); err != nil {
 		return err
 	}
 	return s.Certbot(ctx, c.Args)
 }
 
 // requireCertbot checks that both machines have certbot, because either may have to renew the certificate.
-func needCertbot(ctx context.Context, c *shell.Call) error {
-	return needOnBoth(ctx, c, "certbot", inspect.LocalInstaller().Advice("certbot"), "/usr/bin/certbot", "/usr/local/bin/certbot")
+func requireCertbot(ctx context.Context, c *shell.Call) error {
+	return requireOnBoth(ctx, c, "certbot", inspect.LocalInstaller().Advice("certbot"), "/usr/bin/certbot", "/usr/local/bin/certbot")
 }
 
 // requireOnBoth returns an error, made of what and remedy, unless each of the site's machines has one of the files.
-func needOnBoth(ctx context.Context, c *shell.Call, what, remedy string, files ...string) error {
+func requireOnBoth(ctx context.Context, c *shell.Call, what, remedy string, files ...string) error {
 	client, err := c.Source.Client()
 	if err != nil {
 		return err

@@ -64,7 +64,7 @@ func Open(ctx context.Context, c *shell.Call) (site.Site, error) {
 		TablePrefix: cmp.Or(param(app, "table_prefix"), "wp_"),
 		Cluster:     siteResources{c, app.ID, setup},
 		Visit:       website.Visit,
-		Say:         func(text string) { c.IO.Println(text) },
+		Notify:      func(text string) { c.IO.Println(text) },
 	}
 	return s, err
 }

@@ -88,7 +88,7 @@ func beginSchedule(ctx context.Context, c *shell.Call) (err error) {
 	}
 	schedule.Directory = filepath.Clean(c.Args[0])
 	return onSite(func(ctx context.Context, c *shell.Call, s site.Site) (err error) {
-		if err := needOnBoth(ctx, c, "timer for backups", "run "+catalog.Lamp.Command("--update"), catalog.LampUnitDir+catalog.BackupTimer); err != nil {
+		if err := requireOnBoth(ctx, c, "timer for backups", "run "+catalog.Lamp.Command("--update"), catalog.LampUnitDir+catalog.BackupTimer); err != nil {
 			return err
 		}
 		schedule.Saved, err = attemptBackup(ctx, c, s, schedule)

@@ -328,7 +328,7 @@ func (v *View) boardOperation(op operation) Operation {
 func (v *View) Operations() []Operation {
 	all := []Operation{}
 	ev := v.Status.Evaluator()
-	for _, n := range v.reporting() {
+	for _, n := range v.reportingNodes() {
 		for _, h := range v.history(n, ev) {
 			for _, op := range h.Ops {
 				all = append(all, v.boardOperation(op))
@@ -341,7 +341,7 @@ func (v *View) Operations() []Operation {
 func (v *View) boardFailCounts() []FailCount {
 	var all []FailCount
 	ev := v.Status.Evaluator()
-	for _, n := range v.reporting() {
+	for _, n := range v.reportingNodes() {
 		for _, h := range v.history(n, ev) {
 			if h.Fails > 0 {
 				all = append(all, FailCount{Resource: h.ID, Node: n.Name, Count: int(h.Fails), Threshold: int(h.Threshold), Last: h.LastFail.UTC()})

@@ -50,19 +50,19 @@ func (v *View) resourceList() Section {
 func (v *View) skips(r *status.Resource) bool {
 	o := v.Options
 	switch {
-	case r.Orphan && !v.wholly(r), v.implied(r):
+	case r.Orphan && !v.fullyActive(r), v.implied(r):
 		return true
-	case o.GroupByNode && v.wholly(r):
+	case o.GroupByNode && v.fullyActive(r):
 		return true
 	case o.Brief && !o.GroupByNode && r.Kind == model.Primitive:
 		return true
 	}
-	return !o.Inactive && !v.partly(r) || v.elsewhere(r)
+	return !o.Inactive && !v.partlyActive(r) || v.onOtherNodes(r)
 }
 
 // onOtherNodes reports whether a resource is active, but not on the nodes that --node selects.
-func (v *View) elsewhere(r *status.Resource) bool {
-	return v.Options.Node != "" && v.partly(r) && !v.onWanted(r)
+func (v *View) onOtherNodes(r *status.Resource) bool {
+	return v.Options.Node != "" && v.partlyActive(r) && !v.onWanted(r)
 }
 
 func (v *View) onWanted(r *status.Resource) bool {
@@ -76,10 +76,10 @@ func (v *View) onWanted(r *status.Resource) bool {
 func (v *View) implied(r *status.Resource) bool { return r.Internal && r.RemoteConnection }
 
 // fullyActive reports whether every part of a resource is active.
-func (v *View) wholly(r *status.Resource) bool { return v.active(r, true) }
+func (v *View) fullyActive(r *status.Resource) bool { return v.active(r, true) }
 
 // partlyActive reports whether any part of a resource is active.
-func (v *View) partly(r *status.Resource) bool { return v.active(r, false) }
+func (v *View) partlyActive(r *status.Resource) bool { return v.active(r, false) }
 
 func (v *View) active(r *status.Resource, all bool) bool {
 	if r.Kind == model.Primitive {
@@ -129,7 +129,7 @@ func (v *View) groupLines(r *status.Resource) []Line {
 		m := &v.Status.Resources[id]
 		switch {
 		case !v.wantsResource(m):
-		case v.Options.Inactive || v.partly(m):
+		case v.Options.Inactive || v.partlyActive(m):
 			members = append(members, m)
 		default:
 			inactive++
@@ -144,7 +144,7 @@ func (v *View) groupLines(r *status.Resource) []Line {
 	} else if inactive > 1 {
 		notes = append(notes, fmt.Sprintf("%d members inactive", inactive))
 	}
-	notes = append(notes, v.standing(r)...)
+	notes = append(notes, v.stateNotes(r)...)
 	line := Line{Text: head + inParentheses(notes) + ":"}
 	if v.Options.Brief {
 		all := make([]*status.Resource, len(r.Children))
@@ -161,7 +161,7 @@ func (v *View) groupLines(r *status.Resource) []Line {
 }
 
 // stateNotes returns the remarks on a collective resource as a whole, such as "unmanaged" and "disabled".
-func (v *View) standing(r *status.Resource) []string {
+func (v *View) stateNotes(r *status.Resource) []string {
 	var notes []string
 	switch {
 	case r.Maintenance && v.Options.Dialect == Dialect302:
@@ -200,18 +200,18 @@ func (v *View) cloneLines(r *status.Resource) []Line {
 	if r.Unique {
 		notes = append(notes, "unique")
 	}
-	notes = append(notes, v.standing(r)...)
+	notes = append(notes, v.stateNotes(r)...)
 	line := Line{Text: "Clone Set: " + r.ID + " [" + v.childID(r) + "]" + inParentheses(notes) + ":"}
 
 	var promoted, started []*status.Node
 	for _, id := range r.Children {
 		c := &v.Status.Resources[id]
-		switch node := v.usualPlace(c); {
-		case v.elsewhere(c) || !v.wantsResource(c): // filtered out
-		case v.Farm != "" && !v.partly(c) && !v.unusual(c) && v.stoppedLists(r) == nil: // a farm's instance that is not needed
+		switch node := v.summaryNode(c); {
+		case v.onOtherNodes(c) || !v.wantsResource(c): // filtered out
+		case v.Farm != "" && !v.partlyActive(c) && !v.unusual(c) && v.stoppedLists(r) == nil: // a farm's instance that is not needed
 		case r.Unique || v.Options.Detail:
 			line.Sub = append(line.Sub, v.resourceLines(c)...)
-		case !v.partly(c) && (c.Kind != model.Primitive || pendingWords[resources.Action(v.pending(c))] == ""): // inactive; see stoppedLists
+		case !v.partlyActive(c) && (c.Kind != model.Primitive || pendingWords[resources.Action(v.pending(c))] == ""): // inactive; see stoppedLists
 		case node == nil:
 			line.Sub = append(line.Sub, v.resourceLines(c)...)
 		case v.instanceRole(c) == status.RolePromoted:
@@ -255,8 +255,8 @@ func (v *View) childID(r *status.Resource) string {
 
 // summaryNode returns the node of an instance that can be summarised: it is fully active on one node that is not lost,
 // and is not failed, unmanaged, orphaned or changing. Otherwise, it returns nil.
-func (v *View) usualPlace(c *status.Resource) *status.Node {
-	if v.unusual(c) || !v.wholly(c) {
+func (v *View) summaryNode(c *status.Resource) *status.Node {
+	if v.unusual(c) || !v.fullyActive(c) {
 		return nil
 	}
 	var place *status.Node
@@ -403,7 +403,7 @@ func (v *View) bundleLines(r *status.Resource) []Line {
 	if r.Unique {
 		notes = append(notes, "unique")
 	}
-	notes = append(notes, v.standing(r)...)
+	notes = append(notes, v.stateNotes(r)...)
 	line := Line{Text: head + ": " + r.ID + " [" + r.Bundle.Image + "]" + inParentheses(notes) + ":"}
 	for _, rep := range v.replicas(r) {
 		if parts := v.wantedParts(r, rep); v.Options.Detail || len(parts) < len(replicaParts(rep)) {

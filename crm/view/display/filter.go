@@ -48,7 +48,7 @@ func (v *View) named(r *status.Resource) bool {
 // replicas returns the replicas of a bundle that pass the filters. A replica's node is that of its container.
 func (v *View) replicas(bundle *status.Resource) []status.Replica {
 	return slices.DeleteFunc(slices.Clone(bundle.Bundle.Replicas), func(rep status.Replica) bool {
-		return v.elsewhere(&v.Status.Resources[rep.Container]) || len(v.wantedParts(bundle, rep)) == 0
+		return v.onOtherNodes(&v.Status.Resources[rep.Container]) || len(v.wantedParts(bundle, rep)) == 0
 	})
 }
 

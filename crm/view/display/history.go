@@ -66,13 +66,13 @@ func readOperation(e *cib.Element, node string) operation {
 
 // isUnavailableProbe reports whether a probe found the agent not installed, or its parameters invalid for the node.
 // That is not listed as a failure: the resource simply cannot run there.
-func (op operation) absence() bool {
+func (op operation) isUnavailableProbe() bool {
 	return op.Task == "probe" &&
 		(op.Code == resources.ErrInstalled || op.Code == resources.ErrArgs || op.Status == resources.StatusNotInstalled)
 }
 
 // isWorthListing is false for notifications, and for probes that found the resource stopped.
-func (op operation) telling() bool {
+func (op operation) isWorthListing() bool {
 	return op.Task != string(resources.ActionNotify) && !(op.Task == "probe" && op.Code == resources.NotRunning)
 }
 
@@ -93,7 +93,7 @@ func (v *View) history(n *status.Node, ev *status.Evaluator) []resourceHistory {
 		return nil
 	}
 	for e := range n.State.Path("lrm", "lrm_resources").Each("lrm_resource") {
-		h := resourceHistory{ID: e.ID(), Threshold: transition.Infinity, Resource: v.onNodeByHistory(n, e.ID())}
+		h := resourceHistory{ID: e.ID(), Threshold: transition.Infinity, Resource: v.historyResource(n, e.ID())}
 		if h.Resource != nil {
 			if !v.wantsResource(h.Resource) {
 				continue
@@ -103,7 +103,7 @@ func (v *View) history(n *status.Node, ev *status.Evaluator) []resourceHistory {
 			h.Fails, h.LastFail = ev.FailCount(h.Resource.Index, n.Index, false, false, nil)
 		}
 		for op := range e.Each("lrm_rsc_op") {
-			if o := readOperation(op, n.Name); o.telling() {
+			if o := readOperation(op, n.Name); o.isWorthListing() {
 				h.Ops = append(h.Ops, o)
 			}
 		}
@@ -117,7 +117,7 @@ func (v *View) history(n *status.Node, ev *status.Evaluator) []resourceHistory {
 }
 
 // historyResource finds the resource of a history entry. Of an anonymous clone, it prefers the instance on that node.
-func (v *View) onNodeByHistory(n *status.Node, id string) *status.Resource {
+func (v *View) historyResource(n *status.Node, id string) *status.Resource {
 	for _, r := range n.Active {
 		if res := &v.Status.Resources[r]; res.HistoryName() == id || res.ID == id {
 			return res
@@ -135,7 +135,7 @@ func (v *View) onNodeByHistory(n *status.Node, id string) *status.Resource {
 }
 
 // reportingNodes returns the selected online nodes that have a node_state, in the order of the status section.
-func (v *View) reporting() []*status.Node {
+func (v *View) reportingNodes() []*status.Node {
 	byState := make(map[*cib.Element]*status.Node, len(v.Status.Nodes))
 	for i := range v.Status.Nodes {
 		if n := &v.Status.Nodes[i]; n.State != nil && n.Online && v.wantsNode(n) {
@@ -159,7 +159,7 @@ func (v *View) operations() Section {
 		s.Title = "Operations"
 	}
 	ev := v.Status.Evaluator()
-	for _, n := range v.reporting() {
+	for _, n := range v.reportingNodes() {
 		node := Line{Text: "Node: " + v.nodeName(n) + ":"}
 		for _, h := range v.history(n, ev) {
 			if !full && h.Fails == 0 {
@@ -224,7 +224,7 @@ func (v *View) failures() []operation {
 		if !v.wantsNode(n) || f.Res != status.NoRes && !v.wantsResource(&v.Status.Resources[f.Res]) {
 			continue
 		}
-		if op := readOperation(f.Op, n.Name); !op.absence() {
+		if op := readOperation(f.Op, n.Name); !op.isUnavailableProbe() {
 			ops = append(ops, op)
 		}
 	}

@@ -167,7 +167,7 @@ func (v *View) failedProbe(r *status.Resource, node *status.Node) string {
 		if failed != r && failed.HistoryName() != r.HistoryName() {
 			continue
 		}
-		if op := readOperation(f.Op, ""); op.absence() {
+		if op := readOperation(f.Op, ""); op.isUnavailableProbe() {
 			return v.codeText(op.Code)
 		}
 	}

@@ -60,7 +60,7 @@ func (v *View) sections() []Section {
 	if v.shows(ShowAttributes) {
 		add(v.nodeAttributes())
 	}
-	if v.shows(ShowOperations|ShowFailCounts) && len(v.reporting()) > 0 {
+	if v.shows(ShowOperations|ShowFailCounts) && len(v.reportingNodes()) > 0 {
 		all = append(all, v.operations())
 	}
 	if v.shows(ShowFailures) {

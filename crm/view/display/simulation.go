@@ -169,7 +169,7 @@ func (b *blocks) scores(s *Simulation) {
 	}
 	var lines []string
 	st := s.Plan.Status
-	s.considered(
+	s.eachRecord(
 		func(c scheduler.CapacityRecord) { lines = append(lines, capacityText(st, c)) },
 		func(r scheduler.ScoreRecord) { lines = append(lines, scoreText(st, r)) })
 	if s.Quiet || s.Plain {
@@ -183,10 +183,10 @@ func (b *blocks) scores(s *Simulation) {
 	for _, l := range lines {
 		sub = append(sub, Line{Text: l})
 	}
-	b.section(s.consideredTitle(), sub)
+	b.section(s.recordsTitle(), sub)
 }
 
-func (s *Simulation) consideredTitle() string {
+func (s *Simulation) recordsTitle() string {
 	switch {
 	case s.Scores && s.Utilization:
 		return "Assignment Scores and Utilization Information"
@@ -198,7 +198,7 @@ func (s *Simulation) consideredTitle() string {
 
 // eachRecord passes the requested scores and capacities to the callbacks, in the scheduler's order: a resource's use of
 // a node's capacity follows its scores.
-func (s *Simulation) considered(capacity func(scheduler.CapacityRecord), record func(scheduler.ScoreRecord)) {
+func (s *Simulation) eachRecord(capacity func(scheduler.CapacityRecord), record func(scheduler.ScoreRecord)) {
 	p := s.Plan.Placement
 	var taken []scheduler.CapacityRecord
 	if s.Utilization {
@@ -322,7 +322,7 @@ func (s *Simulation) XML(w io.Writer, request string) error {
 		parts = append(parts, e)
 	}
 	if s.Plan != nil && (s.Scores || s.Utilization) {
-		parts = append(parts, s.consideredElement())
+		parts = append(parts, s.recordsElement())
 	}
 	if s.PlanShown && s.Plan != nil && !s.Quiet {
 		var all []*cib.Element
@@ -353,7 +353,7 @@ func (s *Simulation) XML(w io.Writer, request string) error {
 	return err
 }
 
-func (s *Simulation) consideredElement() *cib.Element {
+func (s *Simulation) recordsElement() *cib.Element {
 	tag := "utilizations"
 	switch {
 	case s.Scores && s.Utilization:
@@ -363,7 +363,7 @@ func (s *Simulation) consideredElement() *cib.Element {
 	}
 	st := s.Plan.Status
 	var all []*cib.Element
-	s.considered(
+	s.eachRecord(
 		func(c scheduler.CapacityRecord) { all = append(all, capacityElement(st, c)) },
 		func(r scheduler.ScoreRecord) { all = append(all, scoreElement(st, r)) })
 	return cib.New(tag).WithChildren(all...)

@@ -83,7 +83,7 @@ func (v *View) Elements() []*cib.Element {
 	if v.shows(ShowAttributes) {
 		add(v.attributesElement())
 	}
-	if v.shows(ShowOperations|ShowFailCounts) && len(v.reporting()) > 0 {
+	if v.shows(ShowOperations|ShowFailCounts) && len(v.reportingNodes()) > 0 {
 		all = append(all, v.historyElement())
 	}
 	if v.shows(ShowFailures) {
@@ -214,8 +214,8 @@ func (v *View) resourcesElement() *cib.Element {
 	for _, id := range v.Status.Roots {
 		r := &v.Status.Resources[id]
 		switch {
-		case !v.wantsResource(r), v.implied(r), r.Orphan && !v.wholly(r),
-			v.Options.GroupByNode && (v.wholly(r) || !v.Options.Inactive), !v.Options.Inactive && !v.partly(r), v.elsewhere(r):
+		case !v.wantsResource(r), v.implied(r), r.Orphan && !v.fullyActive(r),
+			v.Options.GroupByNode && (v.fullyActive(r) || !v.Options.Inactive), !v.Options.Inactive && !v.partlyActive(r), v.onOtherNodes(r):
 			continue
 		}
 		all = append(all, v.resourceElement(r))
@@ -239,7 +239,7 @@ func (v *View) resourceElement(r *status.Resource) *cib.Element {
 		return v.bundleElement(r)
 	}
 	e := element("resource", "id", v.name(r), "resource_agent", agent(r), "role", v.roleWord(r),
-		"target_role", r.Meta["target-role"], "active", yesno(v.wholly(r)), "orphaned", yesno(r.Orphan),
+		"target_role", r.Meta["target-role"], "active", yesno(v.fullyActive(r)), "orphaned", yesno(r.Orphan),
 		"blocked", yesno(r.Blocked), "managed", yesno(r.Managed), "failed", yesno(r.Failed),
 		"failure_ignored", yesno(r.FailureIgnored), "nodes_running_on", strconv.Itoa(len(r.Active)))
 	if v.pending(r) == string(resources.ActionMonitor) {
@@ -258,7 +258,7 @@ func (v *View) resourceElement(r *status.Resource) *cib.Element {
 func (v *View) childElements(r *status.Resource) []*cib.Element {
 	var all []*cib.Element
 	for _, id := range r.Children {
-		if c := &v.Status.Resources[id]; v.wantsResource(c) && !v.elsewhere(c) {
+		if c := &v.Status.Resources[id]; v.wantsResource(c) && !v.onOtherNodes(c) {
 			all = append(all, v.resourceElement(c))
 		}
 	}
@@ -307,7 +307,7 @@ func (v *View) attributesElement() *cib.Element {
 func (v *View) historyElement() *cib.Element {
 	all := cib.New("node_history")
 	ev := v.Status.Evaluator()
-	for _, n := range v.reporting() {
+	for _, n := range v.reportingNodes() {
 		var entries []*cib.Element
 		for _, h := range v.history(n, ev) {
 			if v.shows(ShowOperations) || h.Fails > 0 {

@@ -21,10 +21,10 @@ type Cluster struct {
 func ReadCluster(src Source, report *importer.Report, fenced bool) Cluster {
 	t := &translator{src: src, report: report, withCIB: true, hadStonith: fenced}
 	if src.Cluster.Text != "" {
-		t.cluster(report.Add(src.Cluster, "#"))
+		t.readHaCf(report.Add(src.Cluster, "#"))
 	}
 	if t.pingd.name != "" {
-		t.pings()
+		t.definePings()
 	}
 	return Cluster{Config: t.config, Takeover: t.takeover()}
 }

@@ -11,7 +11,7 @@ import (
 const defaultSyncOn = "eth0"
 
 // ldirectord imports the file of an ldirectord::FILE resource as the line's IPVS director.
-func (p *pack) ldirectord(args []string) {
+func (p *lineBuilder) ldirectord(args []string) {
 	name := "ldirectord.cf"
 	if len(args) > 0 && args[0] != "" {
 		name = strings.Join(args, "::")
@@ -35,7 +35,7 @@ func (p *pack) ldirectord(args []string) {
 }
 
 // syncDaemon imports LVSSyncDaemonSwap::master[::id].
-func (p *pack) syncDaemon(args []string) {
+func (p *lineBuilder) syncDaemon(args []string) {
 	p.director.Sync = importer.Sync{At: p.line.at[0], Interface: defaultSyncOn}
 	if len(args) > 1 {
 		n, err := strconv.Atoi(args[1])
@@ -49,7 +49,7 @@ func (p *pack) syncDaemon(args []string) {
 }
 
 // finishDirector makes the director the first member of the line's group or, with connection sync, a clone that it follows.
-func (p *pack) finishDirector() {
+func (p *lineBuilder) finishDirector() {
 	if len(p.director.Services) == 0 {
 		if p.director.Sync.Interface != "" {
 			p.lost("LVSSyncDaemonSwap has no effect without an ldirectord on the same line")

@@ -54,7 +54,7 @@ func (t *translator) device(at importer.Place, host, plugin string, params map[s
 		}
 	}
 	t.fences++
-	r := resource{id: fmt.Sprintf("stonith_%d", t.fences), agent: "stonith:" + d.Agent, params: d.Params, pace: fenceDevice}
+	r := resource{id: fmt.Sprintf("stonith_%d", t.fences), agent: "stonith:" + d.Agent, params: d.Params, times: fenceDevice}
 	id := t.config.Define(r.object())
 	if host == anyHost {
 		t.config.Define(importer.Object{Kind: "clone", ID: "fencing_" + id, Words: []string{id}})

@@ -41,7 +41,7 @@ const (
 var withoutCIB = []string{"auto_failback", "nice_failback", "stonith", "stonith_host"}
 
 // readHaCf imports ha.cf, Heartbeat's cluster settings, line by line.
-func (t *translator) cluster(f importer.File) {
+func (t *translator) readHaCf(f importer.File) {
 	for i, text := range f.Lines() {
 		at := importer.Place{File: f.Name, Line: i + 1}
 		text, _, _ = strings.Cut(text, "#")
@@ -121,11 +121,11 @@ func (t *translator) stonith(at importer.Place, err error) {
 	}
 }
 
-func isOff(value string) bool { return contains([]string{"off", "no", "n", "false", "0"}, value) }
+func isOff(value string) bool { return containsFold([]string{"off", "no", "n", "false", "0"}, value) }
 
 // failback reads auto_failback, or its older opposite nice_failback.
 func (t *translator) failback(at importer.Place, value string, nice bool) {
-	if !isOff(value) && !contains([]string{"on", "yes", "y", "true", "1", "legacy"}, value) {
+	if !isOff(value) && !containsFold([]string{"on", "yes", "y", "true", "1", "legacy"}, value) {
 		t.report.Unsupported(at, "expected on or off")
 		return
 	}
@@ -201,7 +201,7 @@ const (
 )
 
 // definePings defines the clone that pings the ping nodes, and the location rules that replace ipfail.
-func (t *translator) pings() {
+func (t *translator) definePings() {
 	if len(t.ping) == 0 {
 		t.ipfail = false
 		return
@@ -210,7 +210,7 @@ func (t *translator) pings() {
 	if t.ipfail {
 		weight = pingWeight
 	}
-	r := resource{id: "pingd", agent: "ocf:pacemaker:ping", pace: pace{"10s", "60s", "60s"}}
+	r := resource{id: "pingd", agent: "ocf:pacemaker:ping", times: opTimes{"10s", "60s", "60s"}}
 	r.set("host_list", strings.Join(t.ping, " "))
 	r.set("multiplier", fmt.Sprint(weight))
 	r.set("name", cmp.Or(t.pingd.name, "pingd"))

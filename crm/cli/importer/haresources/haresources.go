@@ -25,7 +25,7 @@ type Source struct {
 	// Open gives the files that resources name (ldirectord::FILE); nil gives none.
 	Open importer.Opener
 	// Names finds the addresses of names in those files.
-	Names importer.Names
+	Names importer.Resolver
 }
 
 // Import translates haresources and ha.cf.
@@ -34,7 +34,7 @@ func Import(src Source) importer.Result {
 	t.directors = ldirectord.Reader{Report: t.report, Open: src.Open}
 	t.src.Resources = t.report.Add(src.Resources, "#")
 	if src.Cluster.Text != "" {
-		t.cluster(t.report.Add(src.Cluster, "#"))
+		t.readHaCf(t.report.Add(src.Cluster, "#"))
 	}
 	before := len(t.config.Objects())
 	t.resources()
@@ -42,10 +42,10 @@ func Import(src Source) importer.Result {
 	if len(t.config.Objects()) == before {
 		err = fmt.Errorf("%s: no resource could be imported from this file", src.Resources.Name)
 	}
-	t.pings()
+	t.definePings()
 	t.config.DefineMails(t.report, t.directors.Mails)
 	t.properties()
-	t.report.Settle()
+	t.report.Finish()
 	return importer.Result{Config: t.config, Report: t.report, Nodes: t.nodes, Err: err}
 }
 
@@ -76,26 +76,26 @@ type translator struct {
 }
 
 // logicalLine is a line of haresources with its continuation lines.
-type logical struct {
+type logicalLine struct {
 	at    []importer.Place
 	words []string
 }
 
 // logicalLines joins lines that end with a backslash.
-func logicalLines(f importer.File) []logical {
-	var out []logical
-	var l logical
+func logicalLines(f importer.File) []logicalLine {
+	var out []logicalLine
+	var l logicalLine
 	for i, text := range f.Lines() {
 		text = strings.TrimSpace(text)
 		if l.at == nil && (text == "" || text[0] == '#') {
-			out = append(out, logical{at: []importer.Place{{File: f.Name, Line: i + 1}}, words: strings.Fields(text)})
+			out = append(out, logicalLine{at: []importer.Place{{File: f.Name, Line: i + 1}}, words: strings.Fields(text)})
 			continue
 		}
 		l.at = append(l.at, importer.Place{File: f.Name, Line: i + 1})
 		head, more := strings.CutSuffix(text, `\`)
 		l.words = append(l.words, strings.Fields(head)...)
 		if !more {
-			out, l = append(out, l), logical{}
+			out, l = append(out, l), logicalLine{}
 		}
 	}
 	if l.at != nil {
@@ -104,19 +104,19 @@ func logicalLines(f importer.File) []logical {
 	return out
 }
 
-func (t *translator) taken(l logical) {
+func (t *translator) taken(l logicalLine) {
 	for _, at := range l.at {
 		t.report.Taken(at)
 	}
 }
 
-func (t *translator) unsupported(l logical, format string, args ...any) {
+func (t *translator) unsupported(l logicalLine, format string, args ...any) {
 	t.taken(l)
 	t.report.Unsupported(l.at[0], format, args...)
 }
 
 func (t *translator) resources() {
-	var constraints []logical
+	var constraints []logicalLine
 	for _, l := range logicalLines(t.src.Resources) {
 		switch {
 		case len(l.words) == 0:
@@ -135,9 +135,9 @@ func (t *translator) resources() {
 }
 
 // line imports one line of haresources: a preferred node, and its resources.
-func (t *translator) line(l logical) {
+func (t *translator) line(l logicalLine) {
 	node := l.words[0]
-	if len(t.nodes) > 0 && !contains(t.nodes, node) {
+	if len(t.nodes) > 0 && !containsFold(t.nodes, node) {
 		t.report.Changed(l.at[0], "ha.cf does not list node %s; nothing will run there until a node with this name joins", node)
 	}
 	words, id, clone := explicitID(l.words[1:])
@@ -146,7 +146,7 @@ func (t *translator) line(l logical) {
 		t.unsupported(l, "no resource follows the node name")
 		return
 	}
-	p := pack{translator: t, line: l}
+	p := lineBuilder{translator: t, line: l}
 	for _, w := range words {
 		p.add(w)
 	}
@@ -216,7 +216,7 @@ func explicitID(words []string) (rest []string, id, clone string) {
 
 // constraint imports a special comment of Heartbeat's converter: "#rsc_order FROM ACTION before|after TO" or
 // "#rsc_colocation FROM TO SCORE".
-func (t *translator) constraint(l logical) {
+func (t *translator) constraint(l logicalLine) {
 	w := l.words
 	switch {
 	case w[0] == "#rsc_order" && len(w) == 5 && (w[3] == "before" || w[3] == "after") && slices.Contains([]string{"start", "stop", "promote", "demote"}, w[2]):
@@ -240,7 +240,7 @@ func (t *translator) constraint(l logical) {
 }
 
 // known reports whether all ids are defined, and marks the line accordingly.
-func (t *translator) known(l logical, ids ...string) bool {
+func (t *translator) known(l logicalLine, ids ...string) bool {
 	for _, id := range ids {
 		if !t.config.Defined(id) {
 			t.unsupported(l, "there is no resource %s", id)
@@ -303,6 +303,6 @@ func (t *translator) open(from, name string) (importer.File, error) {
 	return files[0], nil
 }
 
-func contains(list []string, s string) bool {
+func containsFold(list []string, s string) bool {
 	return slices.ContainsFunc(list, func(x string) bool { return strings.EqualFold(x, s) })
 }

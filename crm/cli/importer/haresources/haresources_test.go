@@ -59,7 +59,7 @@ func TestMeaning(t *testing.T) {
 			src := haresources.Source{Resources: importer.File{Name: "haresources", Text: c.resources}, Cluster: importer.File{Name: "ha.cf", Text: c.cluster}}
 			r := haresources.Import(src)
 			importertest.Check(t, r, src.Resources)
-			importertest.Say(t, r, c.want...)
+			importertest.Expect(t, r, c.want...)
 		})
 	}
 }

@@ -17,21 +17,21 @@ import (
 type resource struct {
 	id, agent string
 	params    []importer.Setting
-	pace      pace
+	times     opTimes
 	defined   bool // it is in the configuration already
 }
 
 // opTimes has the monitor's interval and the timeouts of a resource. No timeout is below what the agent recommends.
-type pace struct {
+type opTimes struct {
 	interval, monitor string
-	change            string // the timeout of start and stop; "" for the default
+	startStop         string // the timeout of start and stop; "" for the default
 }
 
 var (
-	virtualIP   = pace{"5s", "20s", ""}
-	quick       = pace{"30s", "60s", ""}
-	slow        = pace{"30s", "100s", "120s"}
-	fenceDevice = pace{"60s", "60s", "60s"}
+	virtualIP   = opTimes{"5s", "20s", ""}
+	quick       = opTimes{"30s", "60s", ""}
+	slow        = opTimes{"30s", "100s", "120s"}
+	fenceDevice = opTimes{"60s", "60s", "60s"}
 )
 
 func (r *resource) set(name, value string) {
@@ -45,10 +45,10 @@ func (r *resource) object() importer.Object {
 	if len(r.params) > 0 {
 		words = slices.Concat(words, []string{importer.Break, "params"}, importer.Words(r.params))
 	}
-	if r.pace.change != "" {
-		words = append(words, importer.Break, "op start interval=0 timeout="+r.pace.change, importer.Break, "op stop interval=0 timeout="+r.pace.change)
+	if r.times.startStop != "" {
+		words = append(words, importer.Break, "op start interval=0 timeout="+r.times.startStop, importer.Break, "op stop interval=0 timeout="+r.times.startStop)
 	}
-	words = append(words, importer.Break, "op monitor", "interval="+r.pace.interval, "timeout="+r.pace.monitor)
+	words = append(words, importer.Break, "op monitor", "interval="+r.times.interval, "timeout="+r.times.monitor)
 	return importer.Object{Kind: "primitive", ID: r.id, Words: words}
 }
 
@@ -56,7 +56,7 @@ func (r *resource) object() importer.Object {
 // and takes these parameters in this order. Any other name is an init script, or the owner's own.
 var wrappers = map[string]struct {
 	names string
-	pace  pace
+	pace  opTimes
 }{
 	"apache":       {"configfile httpd port statusurl", slow},
 	"AudibleAlarm": {"nodelist", quick},
@@ -74,7 +74,7 @@ var wrappers = map[string]struct {
 	"Raid1":        {"raidconf raiddev", slow},
 	"SendArp":      {"ip nic", quick},
 	"ServeRAID":    {"serveraid mergegroup", slow},
-	"WAS":          {"config port", pace{"30s", "100s", "300s"}},
+	"WAS":          {"config port", opTimes{"30s", "100s", "300s"}},
 	"WinPopup":     {"hostfile", slow},
 	"Xinetd":       {"service", quick},
 }
@@ -96,11 +96,11 @@ func translate(kind string, args []string) (resource, error) {
 	case len(args) > 0:
 		return resource{}, fmt.Errorf("%q takes arguments, and is none of Heartbeat's own scripts: replace it with an OCF agent, or call it from a systemd unit", kind)
 	}
-	return resource{agent: serviceClass + kind, pace: slow}, nil
+	return resource{agent: serviceClass + kind, times: slow}, nil
 }
 
 func wrapped(kind string, args []string) (resource, error) {
-	r := resource{agent: "ocf:heartbeat:" + kind, pace: wrappers[kind].pace}
+	r := resource{agent: "ocf:heartbeat:" + kind, times: wrappers[kind].pace}
 	switch {
 	case kind == "SendArp" && len(args) == 1: // written like an address
 		args = strings.Split(args[0], "/")
@@ -138,7 +138,7 @@ func address(kind, spec string) (resource, error) {
 		return resource{}, fmt.Errorf("%s: %q is not an address", kind, parts[0])
 	}
 	id := importer.SanitizeID(kind + "_" + strings.NewReplacer(".", "_", ":", "_").Replace(ip.String()))
-	r := resource{id: id, agent: "ocf:systole:IPaddr2", pace: virtualIP}
+	r := resource{id: id, agent: "ocf:systole:IPaddr2", times: virtualIP}
 	r.set("ip", ip.String())
 	masked, hasDevice := false, false
 	for _, part := range parts[1:] {

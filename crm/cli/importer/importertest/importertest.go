@@ -66,7 +66,7 @@ func Golden(t *testing.T, r importer.Result, name string) {
 }
 
 // Expect requires that each regular expression matches the configuration or the report; one that begins with ! must not.
-func Say(t *testing.T, r importer.Result, want ...string) {
+func Expect(t *testing.T, r importer.Result, want ...string) {
 	t.Helper()
 	all := r.Config.Text() + "\n" + r.Report.String()
 	for _, w := range want {
@@ -87,7 +87,7 @@ func Check(t *testing.T, r importer.Result, sources ...importer.File) {
 			t.Errorf("%s is in the report twice", l.Place)
 		}
 		lines[l.Place] = l
-		if l.Fate == importer.Unread || l.Fate == importer.Unsupported && len(l.Notes) == 0 {
+		if l.Outcome == importer.Unread || l.Outcome == importer.Unsupported && len(l.Notes) == 0 {
 			t.Errorf("%s is lost without a reason: %q", l.Place, l.Text)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // Import translates a file.
-func Import(f importer.File, names importer.Names) importer.Result {
+func Import(f importer.File, names importer.Resolver) importer.Result {
 	t := &translator{report: &importer.Report{Names: names}}
 	f = t.report.Add(f, "#")
 	for i, text := range f.Lines() {
@@ -34,7 +34,7 @@ func Import(f importer.File, names importer.Names) importer.Result {
 	for _, s := range t.services {
 		d.Services = append(d.Services, s.text())
 	}
-	d.Sound(t.report)
+	d.DropInvalid(t.report)
 	for _, s := range d.Services {
 		t.report.Changed(s.At, "the real servers still have no health checks, because ipvsadm defines none: add a check line to each service, such as \"check tcp\"")
 	}
@@ -44,7 +44,7 @@ func Import(f importer.File, names importer.Names) importer.Result {
 		r.Err = fmt.Errorf("%s: the file contains no virtual service", f.Name)
 	}
 	r.Config.DefineUnfenced(importer.TakeAddresses())
-	t.report.Settle()
+	t.report.Finish()
 	return r
 }
 
@@ -66,7 +66,7 @@ type server struct {
 
 func (s *service) text() importer.Service {
 	key := s.key
-	if s.unfamilied() {
+	if s.isImplicitIPv6() {
 		key += " family=ipv6"
 	}
 	lines := []importer.Statement{slices.Concat(importer.Statement{{At: s.at, Text: "virtual"}, {At: s.at, Text: key}}, s.options, importer.Statement{{At: s.at, Text: "panic=off"}})}
@@ -83,7 +83,7 @@ func (s *service) text() importer.Service {
 }
 
 // isImplicitIPv6 reports whether a firewall-mark service lacks -6, but has only IPv6 servers.
-func (s *service) unfamilied() bool {
+func (s *service) isImplicitIPv6() bool {
 	return strings.HasPrefix(s.key, "fwmark") && !strings.Contains(s.key, "family") && len(s.servers) > 0 &&
 		!slices.ContainsFunc(s.servers, func(r server) bool { return r.addr.Addr().Is4() })
 }
@@ -125,7 +125,7 @@ func parse(words []string) (command, error) {
 		for len(values) < o.values && len(words) > 0 && (!strings.HasPrefix(words[0], "-") || isNumber(words[0])) {
 			values, words = append(values, words[0]), words[1:]
 		}
-		if len(values) < o.values && o.standard == "" {
+		if len(values) < o.values && o.fallback == "" {
 			return c, fmt.Errorf("%s takes %d values, not %d", word, o.values, len(values))
 		}
 		switch {
@@ -134,7 +134,7 @@ func parse(words []string) (command, error) {
 		case o.verb:
 			c.verb, c.args = o.long, values
 		default:
-			c.opt[o.long] = cmp.Or(strings.Join(values, " "), o.standard)
+			c.opt[o.long] = cmp.Or(strings.Join(values, " "), o.fallback)
 		}
 	}
 	if c.verb == "" {
@@ -326,9 +326,9 @@ func (t *translator) daemon(at importer.Place, c command) error {
 		}
 		t.sync.Group = group
 	}
-	for name, standard := range map[string]string{"mcast-port": "8848", "mcast-ttl": "1"} {
-		if v, ok := c.opt[name]; ok && v != standard {
-			return fmt.Errorf("--%s cannot be set; the kernel's default (%s) is used", name, standard)
+	for name, fallback := range map[string]string{"mcast-port": "8848", "mcast-ttl": "1"} {
+		if v, ok := c.opt[name]; ok && v != fallback {
+			return fmt.Errorf("--%s cannot be set; the kernel's default (%s) is used", name, fallback)
 		}
 	}
 	return nil

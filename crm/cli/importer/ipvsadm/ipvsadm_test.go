@@ -65,7 +65,7 @@ func TestMeaning(t *testing.T) {
 			f := importer.File{Name: "rules", Text: c.text}
 			r := ipvsadm.Import(f, nil)
 			importertest.Check(t, r, f)
-			importertest.Say(t, r, c.want...)
+			importertest.Expect(t, r, c.want...)
 		})
 	}
 }

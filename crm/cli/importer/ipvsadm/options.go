@@ -7,7 +7,7 @@ type option struct {
 	long, short string
 	verb        bool   // it is a command, such as -A
 	values      int    // how many follow
-	standard    string // the default of an optional value
+	fallback    string // the default of an optional value
 }
 
 // options lists all known options. The default of -p is what the program uses, although its manual says 300.
@@ -36,7 +36,7 @@ var options = []option{
 	{long: "ipv6", short: "-6"},
 	{long: "scheduler", short: "-s", values: 1},
 	{long: "sched-flags", short: "-b", values: 1},
-	{long: "persistent", short: "-p", values: 1, standard: "360"},
+	{long: "persistent", short: "-p", values: 1, fallback: "360"},
 	{long: "netmask", short: "-M", values: 1},
 	{long: "pe", values: 1},
 	{long: "ops", short: "-o"},

@@ -19,11 +19,11 @@ func (p *plan) assemble(c *importer.Config) {
 	rest := p.distribute()
 	factor := p.factor()
 	for _, u := range p.units {
-		p.unit(c, u, factor)
+		p.defineUnit(c, u, factor)
 	}
 	p.placeWatchers(c)
 	if len(rest.Services) > 0 {
-		p.balance(c, rest)
+		p.defineStandaloneDirector(c, rest)
 	}
 	p.mails(c)
 	for _, pair := range p.alike {
@@ -37,7 +37,7 @@ const retry = "failure-timeout=30s"
 
 // defineStandaloneDirector defines a director for the services whose address no instance has. It runs on every node
 // that had one of them.
-func (p *plan) balance(c *importer.Config, d importer.Director) {
+func (p *plan) defineStandaloneDirector(c *importer.Config, d importer.Director) {
 	id, _ := d.Define(c, p.report, "director")
 	c.Extend(id, importer.Break, "meta", retry)
 	where := "the director runs on only one node of the cluster; to run a director on each node that a file came from, pass the files as NODE=FILE"
@@ -52,7 +52,7 @@ func (p *plan) balance(c *importer.Config, d importer.Director) {
 				nodes = append(nodes, s.node)
 			}
 		}
-		p.only(c, c.Define(importer.Object{Kind: "clone", ID: id + "s", Words: []string{id}}), nodes)
+		p.restrict(c, c.Define(importer.Object{Kind: "clone", ID: id + "s", Words: []string{id}}), nodes)
 		where = "the director runs on " + strings.Join(nodes, " and ")
 	}
 	for _, v := range d.Services {
@@ -61,7 +61,7 @@ func (p *plan) balance(c *importer.Config, d importer.Director) {
 }
 
 // defineUnit defines a unit's group, with its constraints, routes, tracking and notify scripts. factor scales priorities.
-func (p *plan) unit(c *importer.Config, u *unit, factor int) {
+func (p *plan) defineUnit(c *importer.Config, u *unit, factor int) {
 	var members []string
 	var clone string
 	if len(u.director.Services) > 0 {
@@ -85,20 +85,20 @@ func (p *plan) unit(c *importer.Config, u *unit, factor int) {
 		return
 	}
 	tracks := p.tracksOf(u)
-	rights := p.preemption(u, tracks)
-	if rights.marked() || members == nil { // the marker comes first, so that it stays while others restart
-		members = slices.Insert(members, 0, c.Define(here(u).primitive(u.name+"-here")))
+	preempt := p.preemption(u, tracks)
+	if preempt.needsMarker() || members == nil { // the marker comes first, so that it stays while others restart
+		members = slices.Insert(members, 0, c.Define(marker(u).primitive(u.name+"-here")))
 	}
-	group := c.Define(importer.Object{Kind: "group", ID: u.name, Words: append(members, "meta", fmt.Sprintf("resource-stickiness=%d", rights.stickiness()), retry)})
+	group := c.Define(importer.Object{Kind: "group", ID: u.name, Words: append(members, "meta", fmt.Sprintf("resource-stickiness=%d", preempt.stickiness()), retry)})
 	if clone != "" {
 		c.Follow(group, clone)
 	}
-	p.prefer(c, u, group, factor, tracks)
+	p.definePriorities(c, u, group, factor, tracks)
 	var h health
 	for _, t := range tracks {
-		h = h.and(p.follow(c, u, group, t, factor, rights))
+		h = h.and(p.defineTracking(c, u, group, t, factor, preempt))
 	}
-	p.preempt(c, u, group, rights, h)
+	p.definePreemption(c, u, group, preempt, h)
 	p.confine(c, cmp.Or(clone, group), u.nodes())
 	attach(c, group, followers)
 	p.notifications(c, u, group, followers, h)
@@ -112,10 +112,10 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []
 		by *member           // the instances that have it
 	}
 	var all []held
-	index := map[slot]int{} // in all
-	for _, i := range m.of {
+	index := map[addressKey]int{} // in all
+	for _, i := range m.instances {
 		for _, a := range i.addresses {
-			s := i.slotOf(a)
+			s := i.keyOf(a)
 			k, known := index[s]
 			if !known {
 				k, index[s] = len(all), len(all)
@@ -126,7 +126,7 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []
 				p.report.Changed(a.at, "%s is already defined (%s): the first definition is used", a.ip, b.at)
 				continue
 			}
-			b.on[i.node], b.by.of = cmp.Or(a.device, i.device.text), append(b.by.of, i)
+			b.on[i.node], b.by.instances = cmp.Or(a.device, i.device.text), append(b.by.instances, i)
 			p.report.Taken(a.at)
 			if a.device == "" {
 				p.report.Taken(i.device.at)
@@ -137,12 +137,12 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []
 		}
 	}
 	for _, a := range all {
-		if at, taken := p.hold(a.address, a.on); taken {
+		if at, taken := p.claim(a.address, a.on); taken {
 			p.report.Unsupported(a.at, "%s is left out here, because it is already defined at %s", a.ip, at)
 			continue
 		}
 		untracked := map[string]string{}
-		for _, i := range a.by.of {
+		for _, i := range a.by.instances {
 			if !i.needs(a.on[i.node]) {
 				untracked[i.node] = "false"
 			}
@@ -160,7 +160,7 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []
 
 // covers reports whether every machine of a unit has one of the instances in m.
 func (p *plan) covers(m *member, u *unit) bool {
-	return !slices.ContainsFunc(u.members[0].of, func(i *instance) bool {
+	return !slices.ContainsFunc(u.members[0].instances, func(i *instance) bool {
 		return m.in(i.site) == nil && (p.nodes == nil || !slices.Contains(m.nodes(), i.node))
 	})
 }
@@ -172,19 +172,19 @@ func (p *plan) setApart(c *importer.Config, id string, at importer.Place, nodes 
 		p.report.Changed(at, "this address appears in only some of the files, but it will now follow the other addresses to any node. To keep it on its original node, pass the files as NODE=FILE")
 		return
 	}
-	p.only(c, id, nodes, "resource-discovery=never")
+	p.restrict(c, id, nodes, "resource-discovery=never")
 	p.report.Changed(at, "this address appears in only some of the files, so its resource %s runs only while the group is on %s; the group prefers to start there", id, strings.Join(nodes, " and "))
 }
 
 // device returns the nic parameter of an address, given its device by node. If the names differ, each node gets its
 // own; if the nodes are not known either, the parameter is left out, and the agent finds the device by subnet.
 func (p *plan) device(m *member, on map[string]string) []string {
-	first := on[m.of[0].node]
+	first := on[m.instances[0].node]
 	same := true
-	for _, i := range m.of {
-		if i.device.text != m.of[0].device.text && p.nodes == nil {
-			p.report.Changed(i.device.at, "%s names a different interface, so the import uses neither of the two interface names. The agent will add each address to the interface that is on that address's subnet", m.of[0].at)
-			p.report.Changed(m.of[0].device.at, "%s names a different interface, so the import uses neither of the two interface names. The agent will add each address to the interface that is on that address's subnet", i.at)
+	for _, i := range m.instances {
+		if i.device.text != m.instances[0].device.text && p.nodes == nil {
+			p.report.Changed(i.device.at, "%s names a different interface, so the import uses neither of the two interface names. The agent will add each address to the interface that is on that address's subnet", m.instances[0].at)
+			p.report.Changed(m.instances[0].device.at, "%s names a different interface, so the import uses neither of the two interface names. The agent will add each address to the interface that is on that address's subnet", i.at)
 			return nil
 		}
 	}
@@ -193,7 +193,7 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	}
 	switch {
 	case !same:
-		for _, i := range m.of {
+		for _, i := range m.instances {
 			p.report.Changed(i.device.at, "the interface name differs between the directors, so each node uses the name from its own file")
 		}
 		return importer.PerNode("nic", on)
@@ -226,7 +226,7 @@ const (
 func (p *plan) factor() int {
 	for _, m := range p.members {
 		var scores []int
-		for _, i := range m.of {
+		for _, i := range m.instances {
 			scores = append(scores, i.score)
 		}
 		slices.Sort(scores)
@@ -242,8 +242,8 @@ func (p *plan) factor() int {
 
 // definePriorities turns the priorities into location scores. A negative score would ban the node, so if tracking
 // weights could cause one, all scores are raised by the same amount (lift).
-func (p *plan) prefer(c *importer.Config, u *unit, group string, factor int, tracks []tracked) {
-	of := u.members[0].of
+func (p *plan) definePriorities(c *importer.Config, u *unit, group string, factor int, tracks []tracked) {
+	of := u.members[0].instances
 	lowest := factor * slices.MinFunc(of, func(a, b *instance) int { return cmp.Compare(a.score, b.score) }).score
 	if p.nodes == nil {
 		lowest = 0
@@ -259,7 +259,7 @@ func (p *plan) prefer(c *importer.Config, u *unit, group string, factor int, tra
 		c.Define(importer.Object{Kind: "location", ID: group + "-anywhere", Words: []string{group, "rule", fmt.Sprintf("%d:", lift), "defined", "#uname"}})
 	}
 	for _, m := range u.members {
-		for _, i := range m.of {
+		for _, i := range m.instances {
 			p.report.Needless(i.state.at, "the initial state is ignored: the priorities alone determine which node is active")
 			if i.node == "" {
 				p.report.Changed(i.at, "no node is preferred, because it is not known which node this file is from; pass the files as NODE=FILE")
@@ -293,12 +293,12 @@ func times(factor int) string {
 // confine restricts a resource to some nodes, if the files of more than one node are known.
 func (p *plan) confine(c *importer.Config, rsc string, nodes []string) {
 	if len(p.nodes) > 1 {
-		p.only(c, rsc, nodes)
+		p.restrict(c, rsc, nodes)
 	}
 }
 
 // restrict bans a resource from all other nodes. options are added to the constraint.
-func (p *plan) only(c *importer.Config, rsc string, nodes []string, options ...string) {
+func (p *plan) restrict(c *importer.Config, rsc string, nodes []string, options ...string) {
 	var outside []string
 	for _, node := range p.nodes {
 		if !slices.Contains(nodes, node) {

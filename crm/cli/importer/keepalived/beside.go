@@ -24,15 +24,15 @@ func Beside(sources ...Source) importer.Result {
 	return translate(sources, func(p *plan, c *importer.Config) {
 		p.assemble(c)
 		for _, m := range p.members {
-			p.speak(c, m)
+			p.defineVRRP(c, m)
 		}
-		keepOff(c)
+		banFromKeepalived(c)
 	})
 }
 
 // banFromKeepalived bans everything from a node until its attribute says that keepalived is off. Nothing is probed
 // there either: the cluster would take keepalived's addresses and IPVS services for its own, and remove them.
-func keepOff(c *importer.Config) {
+func banFromKeepalived(c *importer.Config) {
 	var outermost []string
 	for _, o := range c.Objects() {
 		if o.Kind == "group" || o.Kind == "clone" {
@@ -57,16 +57,16 @@ func unless(attribute, value string) string {
 const highest = maxPriority - 1
 
 // defineVRRP defines the ocf:systole:vrrp clone of an instance, and lets the group run only where that is ready.
-func (p *plan) speak(c *importer.Config, m *member) {
+func (p *plan) defineVRRP(c *importer.Config, m *member) {
 	params, own, peers := map[string]string{}, map[string]map[string]string{"nic": {}, "source": {}}, []string(nil)
 	var password []importer.Place
-	for n, i := range m.of {
+	for n, i := range m.instances {
 		v := p.virtualRouter(i)
 		for name, value := range v.common {
 			if n == 0 {
 				params[name] = value.text
 			} else if name != "excluded" && !sameWords(value.text, params[name]) {
-				p.report.Unsupported(cmp.Or(value.at, i.at), "%s uses a different %s for VRRP, so the two routers ignore each other: use the same value on both", m.of[0].at, name)
+				p.report.Unsupported(cmp.Or(value.at, i.at), "%s uses a different %s for VRRP, so the two routers ignore each other: use the same value on both", m.instances[0].at, name)
 			}
 		}
 		if v.common["password"].text != "" {
@@ -79,19 +79,19 @@ func (p *plan) speak(c *importer.Config, m *member) {
 			p.report.Changed(v.source.at, "the source address is left out, because the import cannot tell which node this file came from: pass the files as NODE=FILE")
 		}
 	}
-	params["peers"], params["attribute"], params["nic"] = union(peers), importer.SanitizeID("vrrp-"+m.name), m.of[0].device.text
+	params["peers"], params["attribute"], params["nic"] = union(peers), importer.SanitizeID("vrrp-"+m.name), m.instances[0].device.text
 	if params["addresses"] == "" {
-		p.report.Unsupported(m.of[0].at, "the cluster cannot run VRRP for an instance without addresses: import without --beside, and change over all at once")
+		p.report.Unsupported(m.instances[0].at, "the cluster cannot run VRRP for an instance without addresses: import without --beside, and change over all at once")
 		return
 	}
-	p.rank(m, params)
+	p.choosePriority(m, params)
 	group := holder(c, params["addresses"])
 	err := vrrp.Check(params)
 	if err == nil && group == "" {
 		err = errors.New("the instance's first address belongs to another instance")
 	}
 	if err != nil {
-		p.report.Unsupported(m.of[0].at, "the cluster cannot run VRRP for this instance (%s), so stop keepalived everywhere before starting the cluster's resources", strings.ReplaceAll(err.Error(), "\n", "; "))
+		p.report.Unsupported(m.instances[0].at, "the cluster cannot run VRRP for this instance (%s), so stop keepalived everywhere before starting the cluster's resources", strings.ReplaceAll(err.Error(), "\n", "; "))
 		return
 	}
 
@@ -121,19 +121,19 @@ func (p *plan) speak(c *importer.Config, m *member) {
 
 // choosePriority sets the cluster's VRRP priority. If the cluster replaces all routers, it outranks them, so that it
 // starts every move itself. If it replaces only one, it takes that router's priority.
-func (p *plan) rank(m *member, params map[string]string) {
+func (p *plan) choosePriority(m *member, params map[string]string) {
 	priority := highest
-	if len(m.of) == 1 {
-		priority = min(m.of[0].score, highest)
-		if m.of[0].noPreempt != (said{}) {
+	if len(m.instances) == 1 {
+		priority = min(m.instances[0].score, highest)
+		if m.instances[0].noPreempt != (setting{}) {
 			params["preempt"] = "false"
 		}
 	}
 	params["priority"] = strconv.Itoa(priority)
-	for _, i := range m.of {
+	for _, i := range m.instances {
 		at := cmp.Or(i.priority.at, i.at)
 		switch {
-		case len(m.of) == 1:
+		case len(m.instances) == 1:
 			p.report.Changed(at, "the cluster always advertises priority %d, without adding tracking weights; no other router may use the same priority", priority)
 		case i.score == highest:
 			p.report.Unsupported(at, "the cluster will advertise the same priority as this keepalived instance, but VRRP priorities must be unique: first lower the priority of this instance")
@@ -164,8 +164,8 @@ func holder(c *importer.Config, addresses string) string {
 
 // virtualRouter holds one file's settings for an instance's advertisements.
 type virtualRouter struct {
-	common map[string]said // parameters of the agent on which all routers must agree
-	source said
+	common map[string]setting // parameters of the agent on which all routers must agree
+	source setting
 	peers  []string
 }
 
@@ -179,13 +179,13 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 			own = s.block
 		}
 	}
-	take := func(s *statement) said {
+	take := func(s *statement) setting {
 		if s == nil {
-			return said{}
+			return setting{}
 		}
 		p.report.Forget(s.at)
 		p.report.Taken(s.at)
-		return s.said()
+		return s.setting()
 	}
 
 	var advertised, excluded []string
@@ -203,13 +203,13 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 			p.report.Unsupported(line.at, "this address is not imported, and the cluster cannot take over while keepalived is still advertising the address; first remove it from the keepalived configuration on all routers")
 		}
 	}
-	version, group := said{text: "3"}, "vrrp_mcast_group6"
+	version, group := setting{text: "3"}, "vrrp_mcast_group6"
 	if !v6 {
-		version, group = cmp.Or(take(cmp.Or(own.last("version"), global.last("vrrp_version"))), said{text: "2"}), "vrrp_mcast_group4"
+		version, group = cmp.Or(take(cmp.Or(own.last("version"), global.last("vrrp_version"))), setting{text: "2"}), "vrrp_mcast_group4"
 	}
 	interval := take(own.last("advert_int"))
 	interval.text = rounded(cmp.Or(interval.text, "1"), version.text)
-	v := virtualRouter{source: take(own.last("unicast_src_ip", "mcast_src_ip")), common: map[string]said{
+	v := virtualRouter{source: take(own.last("unicast_src_ip", "mcast_src_ip")), common: map[string]setting{
 		"addresses": {text: union(advertised)}, "excluded": {text: union(excluded)}, "router_id": take(own.last("virtual_router_id")),
 		"version": version, "interval": interval, "password": {},
 	}}
@@ -238,7 +238,7 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 	case kind.arg(0) == "PASS":
 		take(own.last("authentication"))
 		take(kind)
-		v.common["password"] = said{take(pass).at, redact.Reference}
+		v.common["password"] = setting{take(pass).at, redact.Reference}
 	case kind.arg(0) == "AH":
 		p.report.Unsupported(kind.at, "the cluster supports only auth_type PASS, so it could not take over from this instance: first change auth_type on all routers")
 	}

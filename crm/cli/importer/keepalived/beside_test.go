@@ -50,7 +50,7 @@ func TestBeside(t *testing.T) {
 			}
 			r := keepalived.Beside(sources...)
 			importertest.Check(t, r, files...)
-			importertest.Say(t, r, c.want...)
+			importertest.Expect(t, r, c.want...)
 		})
 	}
 }
@@ -59,13 +59,13 @@ func TestBesideKeepsDirectorsOffToo(t *testing.T) {
 	a, b := importertest.File(t, "director-a.conf"), importertest.File(t, "director-b.conf")
 	r := keepalived.Beside(keepalived.Source{File: a, Node: "director-a"}, keepalived.Source{File: b, Node: "director-b"})
 	importertest.Check(t, r, a, b)
-	importertest.Say(t, r, `^location not-beside-keepalived {.*director.*}`)
+	importertest.Expect(t, r, `^location not-beside-keepalived {.*director.*}`)
 }
 
 func TestBesideWithOnlyAHook(t *testing.T) {
 	f := importer.File{Name: "a", Text: "vrrp_instance VI {\ninterface eth0\nvirtual_router_id 51\nnotify_master /bin/true\n}\n"}
 	r := keepalived.Beside(keepalived.Source{File: f, Node: "a"}, keepalived.Source{File: f, Node: "b"})
-	importertest.Say(t, r, "import without --beside", "!will take over from keepalived", "taken over +interface eth0")
+	importertest.Expect(t, r, "import without --beside", "!will take over from keepalived", "taken over +interface eth0")
 }
 
 func FuzzBeside(f *testing.F) {

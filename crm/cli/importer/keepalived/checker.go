@@ -14,16 +14,16 @@ import (
 
 // checker collects the settings of one checker block. Each url or host block in it becomes a check, and all must pass.
 type checker struct {
-	settings
-	at      importer.Place
-	kind    string
-	route   importer.Statement   // connect_ip and the like, as options
-	options importer.Statement   // those specific to the kind of check
-	parts   []importer.Statement // the options of each url or host block
-	program *statement           // of MISC_CHECK
-	user    []string             // USER [GROUP] of the program
-	timeout said                 // of the program
-	sni     said
+	inheritable
+	at          importer.Place
+	kind        string
+	destination importer.Statement   // connect_ip and the like, as options
+	options     importer.Statement   // those specific to the kind of check
+	parts       []importer.Statement // the options of each url or host block
+	program     *statement           // of MISC_CHECK
+	user        []string             // USER [GROUP] of the program
+	timeout     setting              // of the program
+	sni         setting
 }
 
 // checkers are keepalived's checkers, the kind of check each becomes and its default of retry.
@@ -46,7 +46,7 @@ func (t *translator) checker(s *statement, r *real) {
 		t.lost(s, "BFD sessions are not monitored: check the service itself, with TCP_CHECK or HTTP_GET")
 		return
 	}
-	t.heard(s)
+	t.markRead(s)
 	t.each(s.block, checkerKeywords(c))
 	switch {
 	case c.kind == "smtp" && c.options == nil:
@@ -70,7 +70,7 @@ func (t *translator) checker(s *statement, r *real) {
 }
 
 // timing returns the keywords for intervals and retries, which all checkers have except for FILE_CHECK and BFD_CHECK.
-func timing(to *settings) keywords {
+func timing(to *inheritable) keywords {
 	k := inherited(to)
 	for _, not := range []string{"inhibit_on_failure", "weight", "virtualhost", "lvs_method", "lb_kind"} {
 		delete(k, not)
@@ -79,37 +79,37 @@ func timing(to *settings) keywords {
 }
 
 func routing(to *importer.Statement) keywords {
-	k := keywords{"bind_port": idle("Systole lets the kernel choose the source port for health checks")}
+	k := keywords{"bind_port": noteNeedless("Systole lets the kernel choose the source port for health checks")}
 	for name, option := range map[string]string{"connect_ip": "connect-to", "connect_port": "port", "bindto": "source", "bind_if": "device", "fwmark": "source-mark"} {
-		k[name] = keep(func(_ *translator, s *statement) { *to = to.With(s.said().option(option)) })
+		k[name] = keep(func(_ *translator, s *statement) { *to = to.With(s.setting().option(option)) })
 	}
 	k["bindto"], k["fwmark"] = unlessZero(k["bindto"]), unlessZero(k["fwmark"])
 	return k
 }
 
 func checkerKeywords(c *checker) keywords {
-	k := timing(&c.settings).with(routing(&c.route))
+	k := timing(&c.inheritable).with(routing(&c.destination))
 	option := func(name string) handler {
-		return keep(func(_ *translator, s *statement) { c.options = c.options.With(s.said().option(name)) })
+		return keep(func(_ *translator, s *statement) { c.options = c.options.With(s.setting().option(name)) })
 	}
 	switch c.kind {
 	case "http", "https":
 		k["url"] = func(t *translator, s *statement) { t.url(s, c) }
-		k["virtualhost"] = keep(func(_ *translator, s *statement) { c.virtualhost = s.said() })
-		k["http_protocol"] = note("the HTTP version cannot be chosen: Systole's checks always use HTTP/1.1, with a Host header")
-		k["fast_recovery"] = idle("with Systole, one successful check always brings a server back (rise=1)")
+		k["virtualhost"] = keep(func(_ *translator, s *statement) { c.virtualhost = s.setting() })
+		k["http_protocol"] = noteChanged("the HTTP version cannot be chosen: Systole's checks always use HTTP/1.1, with a Host header")
+		k["fast_recovery"] = noteNeedless("with Systole, one successful check always brings a server back (rise=1)")
 		k["enable_sni"] = keep(func(t *translator, s *statement) {
-			if c.sni = (said{}); t.on(s) {
-				c.sni = said{s.at, "yes"}
+			if c.sni = (setting{}); t.on(s) {
+				c.sni = setting{s.at, "yes"}
 			}
 		})
-		k["tls_compliant"] = idle("Systole's checks always accept a connection that closes without a TLS close_notify")
+		k["tls_compliant"] = noteNeedless("Systole's checks always accept a connection that closes without a TLS close_notify")
 	case "smtp":
 		k["helo_name"] = option("helo")
 		k["host"] = func(t *translator, s *statement) {
-			t.heard(s)
+			t.markRead(s)
 			part := importer.Statement{{At: s.at, Silent: true}}
-			t.each(s.block, timing(&c.settings).with(routing(&part)))
+			t.each(s.block, timing(&c.inheritable).with(routing(&part)))
 			c.parts = append(c.parts, part)
 		}
 	case "dns":
@@ -117,7 +117,7 @@ func checkerKeywords(c *checker) keywords {
 		k["name"] = option("name")
 	case "script":
 		k["misc_path"] = keep(func(_ *translator, s *statement) { c.program = s })
-		k["misc_timeout"] = keep(func(_ *translator, s *statement) { c.timeout = s.said() })
+		k["misc_timeout"] = keep(func(_ *translator, s *statement) { c.timeout = s.setting() })
 		k["misc_dynamic"] = keep(func(t *translator, s *statement) {
 			if t.on(s) {
 				c.options = append(c.options, importer.Word{At: s.at, Text: "dynamic=yes"})
@@ -126,12 +126,12 @@ func checkerKeywords(c *checker) keywords {
 		k["user"] = keep(func(_ *translator, s *statement) { c.user = s.args() })
 	case "udp":
 		k["payload"] = keep(func(_ *translator, s *statement) {
-			c.options = append(c.options, importer.Word{At: s.at, Text: importer.Option("send", "hex:"+bytes(s.args()))})
+			c.options = append(c.options, importer.Word{At: s.at, Text: importer.Option("send", "hex:"+hexBytes(s.args()))})
 		})
 		k["require_reply"] = keep(func(_ *translator, s *statement) {
 			want := "^" // any answer
 			if len(s.args()) > 0 {
-				want = "hex:" + bytes(s.args())
+				want = "hex:" + hexBytes(s.args())
 			}
 			c.options = append(c.options, importer.Word{At: s.at, Text: importer.Option("expect", want)})
 		})
@@ -145,17 +145,17 @@ func checkerKeywords(c *checker) keywords {
 				if reverse {
 					n = -n
 				}
-				c.weight = said{s.at, strconv.Itoa(n)}
+				c.weight = setting{s.at, strconv.Itoa(n)}
 			}),
 			"alpha":   k["alpha"],
-			"dynamic": idle("Systole already rereads the number from the file on every check"),
+			"dynamic": noteNeedless("Systole already rereads the number from the file on every check"),
 		}
 	}
 	return k
 }
 
 // hexBytes joins keepalived's groups of hex digits, in which the last digit may stand alone: "ab1 2" is ab 01 02.
-func bytes(groups []string) string {
+func hexBytes(groups []string) string {
 	var b strings.Builder
 	for _, g := range groups {
 		if n := len(g); n%2 == 1 {
@@ -166,9 +166,9 @@ func bytes(groups []string) string {
 	return b.String()
 }
 
-func replyLength(standard string) handler {
+func replyLength(fallback string) handler {
 	return keep(func(t *translator, s *statement) {
-		if s.arg(0) != standard {
+		if s.arg(0) != fallback {
 			t.lost(s, "Systole does not check the length of the reply: use require_reply to specify the bytes that you expect")
 		}
 	})
@@ -176,11 +176,11 @@ func replyLength(standard string) handler {
 
 // url reads a url block, which becomes a check of its own.
 func (t *translator) url(s *statement, c *checker) {
-	t.heard(s)
+	t.markRead(s)
 	part := importer.Statement{{At: s.at, Silent: true}}
 	var regex *statement
 	var modifiers string
-	var not said
+	var not setting
 	option := func(name, prefix string) handler {
 		return keep(func(_ *translator, s *statement) {
 			part = part.With(importer.Word{At: s.at, Text: importer.Option(name, prefix+s.arg(0))})
@@ -196,8 +196,8 @@ func (t *translator) url(s *statement, c *checker) {
 		}),
 		"regex": keep(func(_ *translator, s *statement) { regex = s }),
 		"regex_no_match": keep(func(t *translator, s *statement) {
-			if not = (said{}); t.on(s) {
-				not = said{s.at, "yes"}
+			if not = (setting{}); t.on(s) {
+				not = setting{s.at, "yes"}
 			}
 		}),
 		"regex_options": keep(func(t *translator, s *statement) {
@@ -210,9 +210,9 @@ func (t *translator) url(s *statement, c *checker) {
 			}
 			part = append(part, importer.Word{At: s.at, Silent: true})
 		}),
-		"regex_min_offset": idle("offsets are not used: Systole matches the regular expression against the whole page"),
-		"regex_max_offset": drop("offsets are not used: Systole matches the regular expression against the whole page"),
-		"regex_stack":      idle("Systole's regular expression engine has no stack size setting"),
+		"regex_min_offset": noteNeedless("offsets are not used: Systole matches the regular expression against the whole page"),
+		"regex_max_offset": noteLost("offsets are not used: Systole matches the regular expression against the whole page"),
+		"regex_stack":      noteNeedless("Systole's regular expression engine has no stack size setting"),
 	})
 	if regex != nil {
 		part = append(part, t.expression(regex, modifiers, not)...)
@@ -221,7 +221,7 @@ func (t *translator) url(s *statement, c *checker) {
 }
 
 // expression returns the option for a regular expression that the page must match, or with not must not match.
-func (t *translator) expression(s *statement, modifiers string, not said) importer.Statement {
+func (t *translator) expression(s *statement, modifiers string, not setting) importer.Statement {
 	var words []string
 	for _, w := range s.words[1:] {
 		words = append(words, w.pattern)
@@ -252,16 +252,16 @@ func (t *translator) file(s *statement, c *checker) {
 }
 
 // checkLines returns a checker's statements for the director. port, unless empty, overrides the real server's port.
-func (t *translator) checkLines(c *checker, from settings, port string) (out []importer.Statement) {
-	s := c.settings
-	s.handDown(from)
+func (t *translator) checkLines(c *checker, from inheritable, port string) (out []importer.Statement) {
+	s := c.inheritable
+	s.inherit(from)
 	parts := c.parts
 	if parts == nil {
 		parts = []importer.Statement{nil}
 	}
 	for _, part := range parts {
-		words := slices.Concat(importer.Statement{{At: c.at, Text: c.kind}}, c.options, part, c.route)
-		if port != "" && !unported[c.kind] && !slices.ContainsFunc(words, func(w importer.Word) bool { return strings.HasPrefix(w.Text, "port=") }) {
+		words := slices.Concat(importer.Statement{{At: c.at, Text: c.kind}}, c.options, part, c.destination)
+		if port != "" && !portless[c.kind] && !slices.ContainsFunc(words, func(w importer.Word) bool { return strings.HasPrefix(w.Text, "port=") }) {
 			words = append(words, importer.Word{At: c.at, Text: importer.Option("port", port)})
 		}
 		if c.kind == "http" || c.kind == "https" {
@@ -278,10 +278,10 @@ func (t *translator) checkLines(c *checker, from settings, port string) (out []i
 }
 
 // portless has the kinds of checks that use no port.
-var unported = map[string]bool{"ping": true, "file": true, "script": true}
+var portless = map[string]bool{"ping": true, "file": true, "script": true}
 
 // hostOptions returns the host and sni options of an HTTP check. A url block's own virtualhost takes precedence.
-func hostOptions(part importer.Statement, virtualhost, sni said) (out importer.Statement) {
+func hostOptions(part importer.Statement, virtualhost, sni setting) (out importer.Statement) {
 	name := importer.Option("host", virtualhost.text)
 	i := slices.IndexFunc(part, func(w importer.Word) bool { return strings.HasPrefix(w.Text, "host=") })
 	if i >= 0 {
@@ -297,24 +297,24 @@ func hostOptions(part importer.Statement, virtualhost, sni said) (out importer.S
 
 // timingOptions returns the options that reproduce keepalived's timing: a server goes down once the retries of one
 // check have failed, and comes back after one success.
-func timingOptions(c *checker, s settings) importer.Statement {
-	initial := said{s.alpha.at, "up"}
+func timingOptions(c *checker, s inheritable) importer.Statement {
+	initial := setting{s.alpha.at, "up"}
 	if s.alpha.text == "yes" {
 		initial.text = "down"
 	}
-	timeout, delay := s.connectTimeout, cmp.Or(s.delayRetry, said{text: "1"})
+	timeout, delay := s.connectTimeout, cmp.Or(s.delayRetry, setting{text: "1"})
 	switch {
 	case c.kind == "script":
 		timeout = cmp.Or(c.timeout, s.delayLoop)
 	case c.kind == "dns":
 		delay = cmp.Or(s.delayRetry, s.delayLoop)
 	case strings.HasPrefix(c.kind, "http"):
-		delay = cmp.Or(s.delayRetry, said{text: "3"})
+		delay = cmp.Or(s.delayRetry, setting{text: "3"})
 	}
 	retry := s.retry
 	for _, known := range checkers {
 		if known.kind == c.kind {
-			retry = cmp.Or(retry, said{text: known.retry})
+			retry = cmp.Or(retry, setting{text: known.retry})
 		}
 	}
 	out := importer.Statement{s.delayLoop.option("interval"), timeout.option("timeout"), {Text: "rise=1"}, {Text: "fall=1"}, initial.option("initial")}

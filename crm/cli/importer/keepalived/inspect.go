@@ -14,7 +14,7 @@ import (
 // This file inspects commands, and the copies of their scripts, to warn of those that work only under keepalived.
 
 // warnIfNotRunnable warns of a tracked script that is missing or not executable.
-func (t *translator) runnable(s *statement, command string) {
+func (t *translator) warnIfNotRunnable(s *statement, command string) {
 	const ignored = "keepalived ignores a tracked script that is missing or not executable, but Systole counts such a script as failed"
 	name, f, found := t.source(s, command)
 	t.report.Opened(s.at, f)
@@ -28,7 +28,7 @@ func (t *translator) runnable(s *statement, command string) {
 }
 
 // warnIfNeedsKeepalived warns of a command that refers to keepalived, or whose script does.
-func (t *translator) independent(s *statement, command string) {
+func (t *translator) warnIfNeedsKeepalived(s *statement, command string) {
 	if _, f, _ := t.source(s, command); mentionsKeepalived(command) || mentionsKeepalived(f.Text) {
 		t.report.Changed(s.at, "this command seems to depend on keepalived, which will no longer run. Remove the part that refers to keepalived, because a check that needs keepalived will fail on every node. "+
 			"Also, stopping keepalived will no longer trigger a failover. To trigger a failover, have a tracked script exit with status 1")

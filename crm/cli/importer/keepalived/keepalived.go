@@ -57,7 +57,7 @@ func translate(sources []Source, write func(*plan, *importer.Config)) importer.R
 	p := newPlan(report, sites)
 	write(p, &r.Config)
 	r.Nodes = p.nodes
-	report.Settle()
+	report.Finish()
 	return r
 }
 
@@ -71,7 +71,7 @@ func configID(node string) string {
 func read(src Source, ids []string, report *importer.Report) (*site, error) {
 	p := &preprocessor{configID: configID(src.Node), ids: ids, open: src.Open, report: report, params: map[string]definition{}}
 	p.file(src.File, home)
-	p.strangers()
+	p.reportForeign()
 	statements, err := tree(p.lines, report)
 	if p.err != nil {
 		err = p.err
@@ -92,7 +92,7 @@ func read(src Source, ids []string, report *importer.Report) (*site, error) {
 		i.rebase(bases, report)
 		i.trackOwnLinks(report)
 	}
-	t.site.tellOfServers()
+	t.site.resolveServerAlerts()
 	return t.site, err
 }
 
@@ -104,17 +104,17 @@ type translator struct {
 	addresses map[string][]*statement // virtual_server_group by name
 	open      importer.Opener         // for the scripts that the file names; may be nil
 	entries   int                     // services and their real servers so far
-	user      said                    // USER [GROUP] of the scripts that name none; zero is root
+	user      setting                 // USER [GROUP] of the scripts that name none; zero is root
 }
 
 // setting is a value with its source line. A default has no line, and an absent setting is the zero value.
-type said struct {
+type setting struct {
 	at   importer.Place
 	text string
 }
 
 // option formats the value as an option of the director.
-func (v said) option(name string) importer.Word {
+func (v setting) option(name string) importer.Word {
 	return importer.Word{At: v.at, Text: importer.Option(name, v.text)}
 }
 
@@ -139,7 +139,7 @@ func (t *translator) each(block []*statement, k keywords) {
 }
 
 // markRead marks the statement's own line as understood.
-func (t *translator) heard(s *statement) { t.report.Needless(s.at, "") }
+func (t *translator) markRead(s *statement) { t.report.Needless(s.at, "") }
 
 // within reads a block whose opening line has no meaning of its own.
 func (t *translator) within(s *statement, k keywords) {
@@ -177,21 +177,21 @@ func (t *translator) inside(s *statement, mark func(importer.Place)) {
 
 // keep returns a handler that marks the line as understood, and calls do to store its value.
 func keep(do func(t *translator, s *statement)) handler {
-	return func(t *translator, s *statement) { t.heard(s); do(t, s) }
+	return func(t *translator, s *statement) { t.markRead(s); do(t, s) }
 }
 
 // noteChanged returns a handler for a keyword that works differently here, as text explains.
-func note(text string) handler {
+func noteChanged(text string) handler {
 	return func(t *translator, s *statement) { t.changed(s, "%s", text) }
 }
 
 // noteNeedless returns a handler for a keyword that is not needed here.
-func idle(text string) handler {
+func noteNeedless(text string) handler {
 	return func(t *translator, s *statement) { t.needless(s, "%s", text) }
 }
 
 // noteLost returns a handler for an unsupported keyword. An empty block or value is merely not needed.
-func drop(text string) handler {
+func noteLost(text string) handler {
 	return func(t *translator, s *statement) {
 		if (s.open || len(s.words) > 1) && len(s.block) == 0 && s.rest() == "" {
 			t.needless(s, "the block is empty")

@@ -171,7 +171,7 @@ func TestMeaning(t *testing.T) {
 			f := importer.File{Name: "conf", Text: c.text}
 			r := keepalived.Import(keepalived.Source{File: f, Node: "a"})
 			importertest.Check(t, r, f)
-			importertest.Say(t, r, c.want...)
+			importertest.Expect(t, r, c.want...)
 		})
 	}
 }
@@ -180,7 +180,7 @@ func TestScriptsKeepTheDefaultAccount(t *testing.T) {
 	f := importer.File{Name: "conf", Text: director("notify_master /bin/up\n notify_stop /bin/stop root") +
 		service("quorum_up /bin/quorum", "notify_down /bin/down\n MISC_CHECK {\n misc_path /bin/probe\n}")}
 	r := keepalived.Import(keepalived.Source{File: f, Node: "a", HasScriptAccount: true})
-	importertest.Say(t, r, "_script / /bin/up", "stop=/bin/stop", "_script / /bin/quorum", "_script / /bin/down", "_script arg=/ arg=/bin/probe")
+	importertest.Expect(t, r, "_script / /bin/up", "stop=/bin/stop", "_script / /bin/quorum", "_script / /bin/down", "_script arg=/ arg=/bin/probe")
 }
 
 // Every file counts in full: what directors say differently is kept for each, or told.
@@ -217,7 +217,7 @@ func TestDirectorsDiffer(t *testing.T) {
 			a, b := importer.File{Name: "a.conf", Text: c.a}, importer.File{Name: "b.conf", Text: c.b}
 			r := keepalived.Import(keepalived.Source{File: a, Node: "a"}, keepalived.Source{File: b, Node: "b"})
 			importertest.Check(t, r, a, b)
-			importertest.Say(t, r, c.want...)
+			importertest.Expect(t, r, c.want...)
 		})
 	}
 }
@@ -248,7 +248,7 @@ func TestScriptsThatNeedKeepalived(t *testing.T) {
 			return []importer.File{{Name: name, Text: text}}, nil
 		}
 		f := importer.File{Name: "conf", Text: "vrrp_script up {\n script \"/bin/bash /etc/keepalived/check.sh\"\n}\n" + director("track_script {\n up\n}")}
-		importertest.Say(t, keepalived.Import(keepalived.Source{File: f, Node: "a", Open: open}), want)
+		importertest.Expect(t, keepalived.Import(keepalived.Source{File: f, Node: "a", Open: open}), want)
 	}
 }
 

@@ -23,7 +23,7 @@ func mails() keywords {
 			}
 			add(s.at, s.args())
 			for _, line := range s.block {
-				t.heard(line)
+				t.markRead(line)
 				add(line.at, append([]string{line.keyword()}, line.args()...))
 			}
 		},
@@ -49,13 +49,13 @@ func mails() keywords {
 			}
 			t.site.mails.Timeout = importer.Word{At: s.at, Text: strconv.Itoa(int(math.Ceil(n.Seconds())))}
 		}),
-		"smtp_helo_name":     note("each node identifies itself to the mail server by its own name"),
-		"smtp_alert_checker": keep(func(t *translator, s *statement) { t.site.checkerMails = s.truth(t) }),
-		"no_checker_emails":  keep(func(t *translator, s *statement) { t.site.checkerMails = said{s.at, "no"} }),
-		"smtp_alert":         func(t *translator, s *statement) { mailSwitch(t, s); t.site.anyMails = s.truth(t) },
+		"smtp_helo_name":     noteChanged("each node identifies itself to the mail server by its own name"),
+		"smtp_alert_checker": keep(func(t *translator, s *statement) { t.site.checkerMails = s.yesNo(t) }),
+		"no_checker_emails":  keep(func(t *translator, s *statement) { t.site.checkerMails = setting{s.at, "no"} }),
+		"smtp_alert":         func(t *translator, s *statement) { mailSwitch(t, s); t.site.anyMails = s.yesNo(t) },
 		"smtp_alert_vrrp":    mailSwitch,
 	}
-	return k.alias(note("Systole's email alert always includes failures"), "smtp_alert_fault", "email_faults", "no_email_faults")
+	return k.alias(noteChanged("Systole's email alert always includes failures"), "smtp_alert_fault", "email_faults", "no_email_faults")
 }
 
 // mailSwitch handles smtp_alert for VRRP, which becomes email about moving addresses.
@@ -68,9 +68,9 @@ var mailSwitch = keep(func(t *translator, s *statement) {
 })
 
 // serverAlerts handles smtp_alert in a virtual or real server, which becomes the director's option "alerts".
-func told(options *importer.Statement) handler {
+func serverAlerts(options *importer.Statement) handler {
 	return keep(func(t *translator, s *statement) {
-		*options = options.With(s.truth(t).option(alerts))
+		*options = options.With(s.yesNo(t).option(alerts))
 	})
 }
 
@@ -78,36 +78,36 @@ func told(options *importer.Statement) handler {
 const alerts = "alerts"
 
 // yesNo returns a keyword's boolean as "yes" or "no".
-func (s *statement) truth(t *translator) said {
-	return said{s.at, map[bool]string{true: "yes", false: "no"}[t.on(s)]}
+func (s *statement) yesNo(t *translator) setting {
+	return setting{s.at, map[bool]string{true: "yes", false: "no"}[t.on(s)]}
 }
 
 // resolveServerAlerts sets the option "alerts" of each service and real server, from its own smtp_alert or the global
 // one, if the file has recipients. The option is left out where it equals the inherited value.
-func (s *site) tellOfServers() {
-	all := cmp.Or(s.checkerMails, s.anyMails, said{text: "yes"})
+func (s *site) resolveServerAlerts() {
+	all := cmp.Or(s.checkerMails, s.anyMails, setting{text: "yes"})
 	for _, v := range s.services {
-		above := "yes"
+		inherited := "yes"
 		for i, l := range v.Lines {
 			if l[0].Text != "virtual" && l[0].Text != "real" {
 				continue
 			}
 			own := l.Option(alerts)
-			says := all.option(alerts)
+			option := all.option(alerts)
 			if own >= 0 {
-				says = l[own]
+				option = l[own]
 				l = slices.Delete(slices.Clone(l), own, own+1)
 			}
-			says.Silent = says.Text == alerts+"="+above
+			option.Silent = option.Text == alerts+"="+inherited
 			if l[0].Text == "virtual" {
-				_, above, _ = strings.Cut(says.Text, "=")
+				_, inherited, _ = strings.Cut(option.Text, "=")
 			}
-			if says.At == (importer.Place{}) {
-				says.At = l[0].At
+			if option.At == (importer.Place{}) {
+				option.At = l[0].At
 			}
 			if len(s.mails.To) > 0 {
-				l = append(slices.Clip(l), says)
-				s.mails.Servers = s.mails.Servers || says.Text == alerts+"=yes"
+				l = append(slices.Clip(l), option)
+				s.mails.Servers = s.mails.Servers || option.Text == alerts+"=yes"
 			}
 			v.Lines[i] = l
 		}

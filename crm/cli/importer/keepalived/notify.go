@@ -15,7 +15,7 @@ import (
 func (p *plan) notifications(c *importer.Config, u *unit, group string, routes []string, h health) {
 	var clones []string
 	for _, m := range u.members {
-		clones = append(clones, p.notifier(c, u, "INSTANCE", m.of, h)...)
+		clones = append(clones, p.notifier(c, u, "INSTANCE", m.instances, h)...)
 	}
 	var shared []*instance
 	for _, g := range u.groups {
@@ -41,7 +41,7 @@ func (p *plan) notifications(c *importer.Config, u *unit, group string, routes [
 func (p *plan) onlyHooks(u *unit) bool {
 	var all []*instance
 	for _, m := range u.members {
-		all = append(all, m.of...)
+		all = append(all, m.instances...)
 	}
 	own := slices.ContainsFunc(all, func(i *instance) bool { return len(i.calls) > 0 })
 	shared := slices.ContainsFunc(u.groups, func(g *syncGroup) bool { return len(g.shared.calls) > 0 })

@@ -24,7 +24,7 @@ type site struct {
 	timeouts   importer.Statement
 	mails      importer.Mails
 	// checkerMails is smtp_alert_checker, anyMails smtp_alert of global_defs: yes or no.
-	checkerMails, anyMails said
+	checkerMails, anyMails setting
 }
 
 func (s *site) has(name string) bool {
@@ -35,7 +35,7 @@ func (s *site) has(name string) bool {
 type syncGroup struct {
 	at      importer.Place
 	name    string
-	members []said
+	members []setting
 	weights bool     // its instances keep the weights of their tracks
 	shared  instance // its own tracks and notifications
 }
@@ -62,8 +62,8 @@ type plan struct {
 
 // member is one virtual router: an instance, with its counterparts in the other files.
 type member struct {
-	name string
-	of   []*instance // at most one for each file
+	name      string
+	instances []*instance // at most one for each file
 }
 
 // unit is what becomes one group of resources: an instance, or those of a sync group.
@@ -91,7 +91,7 @@ func newPlan(report *importer.Report, sites []*site) *plan {
 		}
 	}
 	p.group()
-	p.serve()
+	p.mergeServices()
 	return p
 }
 
@@ -99,7 +99,7 @@ func newPlan(report *importer.Report, sites []*site) *plan {
 func (p *plan) join(s *site, i *instance) {
 	find := func(same func(*instance) bool) int {
 		return slices.IndexFunc(p.members, func(m *member) bool {
-			return m.in(s) == nil && slices.ContainsFunc(m.of, same)
+			return m.in(s) == nil && slices.ContainsFunc(m.instances, same)
 		})
 	}
 	k := find(func(j *instance) bool {
@@ -115,16 +115,16 @@ func (p *plan) join(s *site, i *instance) {
 		name := i.name
 		if k = find(func(j *instance) bool { return j.name == i.name }); k >= 0 {
 			name = fmt.Sprintf("%s-%d", i.name, i.routerID)
-			p.report.Changed(i.at, "a different virtual router at %s has the same name, so this instance is renamed to %s", p.members[k].of[0].at, name)
+			p.report.Changed(i.at, "a different virtual router at %s has the same name, so this instance is renamed to %s", p.members[k].instances[0].at, name)
 		}
 		p.members = append(p.members, &member{name, []*instance{i}})
 		return
 	}
 	m := p.members[k]
-	if first := m.of[0]; first.name != i.name {
+	if first := m.instances[0]; first.name != i.name {
 		p.report.Changed(i.at, "this instance is merged with %s at %s, which is the same virtual router", first.name, first.at)
 	}
-	m.of = append(m.of, i)
+	m.instances = append(m.instances, i)
 }
 
 // group sorts the members into units by their sync groups, in the order of the files.
@@ -169,15 +169,15 @@ func (p *plan) group() {
 		}
 	}
 	for _, u := range p.units {
-		p.lead(u)
+		p.chooseLeader(u)
 	}
 }
 
 // chooseLeader puts the member that the most files have first, because a unit runs on the nodes of its first member.
-func (p *plan) lead(u *unit) {
-	slices.SortStableFunc(u.members, func(a, b *member) int { return len(b.of) - len(a.of) })
+func (p *plan) chooseLeader(u *unit) {
+	slices.SortStableFunc(u.members, func(a, b *member) int { return len(b.instances) - len(a.instances) })
 	for _, m := range u.members[1:] {
-		for _, i := range m.of {
+		for _, i := range m.instances {
 			if p.nodes != nil && !slices.Contains(u.nodes(), i.node) {
 				p.report.Unsupported(i.at, "this instance fails over together with the instance %s, which is missing from node %s's file. As a result, neither instance can run on that node. Define the same sync group in all files", u.members[0].name, i.node)
 			}
@@ -197,7 +197,7 @@ func (p *plan) member(s *site, name string) *member {
 
 // in returns the member's instance in a file, or nil.
 func (m *member) in(s *site) *instance {
-	for _, i := range m.of {
+	for _, i := range m.instances {
 		if i.site == s {
 			return i
 		}
@@ -214,7 +214,7 @@ func (u *unit) grouped(node string) bool {
 func (u *unit) nodes() []string { return u.members[0].nodes() }
 
 func (m *member) nodes() (nodes []string) {
-	for _, i := range m.of {
+	for _, i := range m.instances {
 		nodes = append(nodes, i.node)
 	}
 	return nodes
@@ -222,14 +222,14 @@ func (m *member) nodes() (nodes []string) {
 
 func (u *unit) holds(a netip.Addr) bool {
 	return slices.ContainsFunc(u.members, func(m *member) bool {
-		return slices.ContainsFunc(m.of, func(i *instance) bool { return i.ips[a] })
+		return slices.ContainsFunc(m.instances, func(i *instance) bool { return i.ips[a] })
 	})
 }
 
 // distribute gives each unit the services on its addresses, and returns the remaining services.
 func (p *plan) distribute() (rest importer.Director) {
 	all := importer.Director{Services: p.services}
-	all.Sound(p.report)
+	all.DropInvalid(p.report)
 	for _, v := range all.Services {
 		i := slices.IndexFunc(p.units, func(u *unit) bool { return v.Addr.IsValid() && u.holds(v.Addr) })
 		switch {
@@ -296,7 +296,7 @@ func (p *plan) sync(u *unit) importer.Sync {
 	}
 	for _, device := range devices {
 		if device != found.Interface && p.nodes != nil {
-			found.Elsewhere = devices
+			found.NodeInterfaces = devices
 		}
 	}
 	return found
@@ -308,7 +308,7 @@ func (p *plan) daemon(s *site, u *unit) (importer.Sync, bool) {
 		m := p.member(s, d.instance)
 		if d.instance == "" && u == p.units[0] || m != nil && slices.Contains(u.members, m) {
 			if !d.numbered && m != nil {
-				d.ID = m.of[0].routerID
+				d.ID = m.instances[0].routerID
 			}
 			return d.Sync, true
 		}

@@ -45,18 +45,18 @@ func (r preemption) stickiness() int {
 
 // preemption reads the settings of a unit's first member. Without weights, only the node with the highest priority can preempt.
 func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
-	of := u.members[0].of
-	rivals := of
+	of := u.members[0].instances
+	contenders := of
 	if p.nodes == nil || !slices.ContainsFunc(tracks, func(t tracked) bool { return t.weight != 0 }) {
-		rivals = []*instance{slices.MaxFunc(of, func(a, b *instance) int { return cmp.Compare(a.score, b.score) })}
+		contenders = []*instance{slices.MaxFunc(of, func(a, b *instance) int { return cmp.Compare(a.score, b.score) })}
 	}
-	preempts := func(i *instance) bool { return i.noPreempt == said{} }
-	r.stays = !slices.ContainsFunc(rivals, preempts)
-	if !r.stays && slices.ContainsFunc(rivals, func(i *instance) bool { return preempts(i) && i.delay != said{} }) {
+	preempts := func(i *instance) bool { return i.noPreempt == setting{} }
+	r.stays = !slices.ContainsFunc(contenders, preempts)
+	if !r.stays && slices.ContainsFunc(contenders, func(i *instance) bool { return preempts(i) && i.delay != setting{} }) {
 		r.delays = map[string]time.Duration{}
 	}
 	for _, i := range of {
-		if !r.stays && len(rivals) > 1 && !slices.ContainsFunc(rivals, func(j *instance) bool { return j != i && preempts(j) }) {
+		if !r.stays && len(contenders) > 1 && !slices.ContainsFunc(contenders, func(j *instance) bool { return j != i && preempts(j) }) {
 			r.safe = append(r.safe, i.node)
 		}
 		if r.delayed() {
@@ -64,14 +64,14 @@ func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
 		}
 	}
 	for _, m := range u.members {
-		for _, i := range m.of {
-			switch rival := slices.ContainsFunc(rivals, func(j *instance) bool { return j.node == i.node }); {
-			case r.stays && rival:
+		for _, i := range m.instances {
+			switch contends := slices.ContainsFunc(contenders, func(j *instance) bool { return j.node == i.node }); {
+			case r.stays && contends:
 				p.report.Changed(i.noPreempt.at, "nopreempt becomes resource-stickiness=%d; this outweighs every priority, so resources do not fail back when a node returns", sticky)
-			case rival:
+			case contends:
 				p.report.Taken(i.noPreempt.at)
 			case preempts(i) == r.stays && slices.ContainsFunc(of, func(j *instance) bool { return j.score < i.score }):
-				p.report.Changed(cmp.Or(i.noPreempt.at, i.at), "this instance's preemption setting is ignored: the whole group uses the setting of its highest-priority instance (defined at %s)", rivals[0].at)
+				p.report.Changed(cmp.Or(i.noPreempt.at, i.at), "this instance's preemption setting is ignored: the whole group uses the setting of its highest-priority instance (defined at %s)", contenders[0].at)
 			}
 			if r.delayed() && r.delays[i.node] == seconds(i.delay.text, 0) {
 				p.report.Taken(i.delay.at)
@@ -84,14 +84,14 @@ func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
 }
 
 // marker returns the group member that sets the attribute NAME-here.
-func here(u *unit) watcher { return watcher{name: u.name + "-here", agent: "track"} }
+func marker(u *unit) watcher { return watcher{name: u.name + "-here", agent: "track"} }
 
 // needsMarker reports whether the group needs its [marker].
-func (r preemption) marked() bool { return r.safe != nil || r.delayed() }
+func (r preemption) needsMarker() bool { return r.safe != nil || r.delayed() }
 
 // definePreemption defines the location rules on NAME-here and NAME-settled.
-func (p *plan) preempt(c *importer.Config, u *unit, group string, r preemption, h health) {
-	owner := here(u)
+func (p *plan) definePreemption(c *importer.Config, u *unit, group string, r preemption, h health) {
+	owner := marker(u)
 	if r.safe != nil {
 		locate(c, group+"-stays", group, strconv.Itoa(2*sticky), p.on(u, r.safe, owner.attribute(), "eq", "1"))
 	}
@@ -110,7 +110,7 @@ func (p *plan) preempt(c *importer.Config, u *unit, group string, r preemption, 
 // defineDelayed defines a watcher that applies a tracking weight only after preempt_delay, and returns its attribute. A
 // gain waits for the node's own delay, and a loss for the shortest delay of the other nodes. The watcher restarts
 // whenever the track has been unknown or faulty.
-func (p *plan) late(c *importer.Config, u *unit, w watcher, nodes []string, r preemption, h health) string {
+func (p *plan) defineDelayed(c *importer.Config, u *unit, w watcher, nodes []string, r preemption, h health) string {
 	rise, fall := map[string]string{}, map[string]string{}
 	for node, own := range r.delays {
 		var others []time.Duration

@@ -19,7 +19,7 @@ type script struct {
 	at                            importer.Place
 	program                       *statement // the line that names it
 	command                       string     // as it is run here
-	interval, timeout, rise, fall said
+	interval, timeout, rise, fall setting
 	weight                        int
 	reverse                       bool
 	weightAt                      importer.Place
@@ -33,10 +33,10 @@ type call struct {
 }
 
 func (t *translator) script(s *statement) {
-	t.heard(s)
+	t.markRead(s)
 	p := &script{at: s.at}
 	var user []string
-	value := func(to *said) handler { return keep(func(_ *translator, s *statement) { *to = s.said() }) }
+	value := func(to *setting) handler { return keep(func(_ *translator, s *statement) { *to = s.setting() }) }
 	t.each(s.block, p.weighted(keywords{
 		"script":    keep(func(_ *translator, s *statement) { p.program, p.command = s, s.rest() }),
 		"interval":  value(&p.interval),
@@ -44,14 +44,14 @@ func (t *translator) script(s *statement) {
 		"rise":      value(&p.rise),
 		"fall":      value(&p.fall),
 		"user":      keep(func(_ *translator, s *statement) { user = s.args() }),
-		"init_fail": idle("Systole always waits for the results of a node's tracked scripts before making the node active"),
+		"init_fail": noteNeedless("Systole always waits for the results of a node's tracked scripts before making the node active"),
 	}))
 	if p.program == nil {
 		t.lost(s, "no script is specified")
 		return
 	}
 	if words, ok := t.program(p.program, p.command, user); ok {
-		t.runnable(p.program, p.command)
+		t.warnIfNotRunnable(p.program, p.command)
 		p.command = t.commandLine(p.program, words)
 		t.site.scripts[s.arg(0)] = p
 	}
@@ -59,28 +59,28 @@ func (t *translator) script(s *statement) {
 
 // process converts a vrrp_track_process into a script that runs pgrep.
 func (t *translator) process(s *statement) {
-	t.heard(s)
+	t.markRead(s)
 	const byName = "Systole checks only that at least one process with this name is running: use a vrrp_script to count processes or match their parameters"
 	p := &script{at: s.at} // keepalived.conf(5) says that the default weight is 1, but keepalived 2.2.7 takes 0
 	// The check runs every second, so a delay is a number of checks after the first.
-	delay := func(counts ...*said) handler {
+	delay := func(counts ...*setting) handler {
 		return keep(func(_ *translator, s *statement) {
 			for _, count := range counts {
-				*count = said{s.at, strconv.Itoa(1 + int(math.Ceil(seconds(s.arg(0), 0).Seconds())))}
+				*count = setting{s.at, strconv.Itoa(1 + int(math.Ceil(seconds(s.arg(0), 0).Seconds())))}
 			}
 		})
 	}
 	k := p.weighted(keywords{
 		"process": keep(func(t *translator, s *statement) {
 			p.program, p.command = s, "/usr/bin/pgrep -x "+quoted(regexp.QuoteMeta(shortName(s.arg(0))))
-			t.independent(s, p.command)
+			t.warnIfNeedsKeepalived(s, p.command)
 			if len(s.args()) > 1 {
 				t.report.Unsupported(s.at, byName)
 			}
 		}),
 		"delay": delay(&p.rise, &p.fall), "fork_delay": delay(&p.rise), "terminate_delay": delay(&p.fall),
 	})
-	k.alias(drop(byName), "quorum_max", "param_match", "full_command")
+	k.alias(noteLost(byName), "quorum_max", "param_match", "full_command")
 	k["quorum"] = func(t *translator, s *statement) {
 		if s.arg(0) == "1" {
 			t.needless(s, noEffect)
@@ -127,7 +127,7 @@ func (t *translator) weight(s *statement, words []string) (n int, reverse bool) 
 }
 
 // notifyCommand reads `notify_master "COMMAND ARG…" [USER [GROUP]]`, and the like.
-func (t *translator) notice(s *statement) (words []string, ok bool) {
+func (t *translator) notifyCommand(s *statement) (words []string, ok bool) {
 	if strings.TrimSpace(s.arg(0)) == "" {
 		t.needless(s, "no command is specified")
 		return nil, false
@@ -137,7 +137,7 @@ func (t *translator) notice(s *statement) (words []string, ok bool) {
 
 // call adds a notify script to an instance.
 func (t *translator) call(s *statement, i *instance) {
-	if words, ok := t.notice(s); ok {
+	if words, ok := t.notifyCommand(s); ok {
 		i.calls = append(i.calls, call{s.at, s.keyword(), t.commandLine(s, words)})
 	}
 }
@@ -153,7 +153,7 @@ func (t *translator) program(s *statement, command string, user []string) (words
 		t.lost(s, "%q is not a command", command)
 		return nil, false
 	}
-	t.independent(s, command)
+	t.warnIfNeedsKeepalived(s, command)
 	switch {
 	case slices.ContainsFunc(words, operator.MatchString):
 		t.report.Changed(s.at, "the command is run by bash, because it uses shell syntax")
@@ -202,7 +202,7 @@ func quoted(w string) string {
 
 // hook returns a notify script as an option of the director, which splits the command at blanks.
 func (t *translator) hook(s *statement, option string) (importer.Word, bool) {
-	words, ok := t.notice(s)
+	words, ok := t.notifyCommand(s)
 	for _, w := range words {
 		if w == "" || strings.ContainsAny(w, " \t") {
 			t.lost(s, "the director cannot pass an argument that contains a space (%q): use a wrapper script", w)

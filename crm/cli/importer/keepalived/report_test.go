@@ -41,7 +41,7 @@ func TestOnlyOneFileHasIt(t *testing.T) {
 			b := keepalived.Source{File: importer.File{Name: "b.conf", Text: c.b}, Node: "b"}
 			for _, r := range []importer.Result{keepalived.Import(a, b), keepalived.Import(b, a)} {
 				importertest.Check(t, r, a.File, b.File)
-				importertest.Say(t, r, c.want...)
+				importertest.Expect(t, r, c.want...)
 			}
 		})
 	}
@@ -67,7 +67,7 @@ func TestValues(t *testing.T) {
 		"interface_up_down_delays {\neth0 0\n}\n":    " 0 not supported",
 		"interface_up_down_delays {\neth0 0 2\n}\n":  "not supported +eth0",
 	} {
-		importertest.Say(t, keepalived.Import(keepalived.Source{File: importer.File{Name: "conf", Text: text}, Node: "a"}), want)
+		importertest.Expect(t, keepalived.Import(keepalived.Source{File: importer.File{Name: "conf", Text: text}, Node: "a"}), want)
 	}
 }
 
@@ -86,7 +86,7 @@ func TestScriptsThatCannotRun(t *testing.T) {
 		"/usr/bin/pgrep keepalived":        "seems to depend on keepalived",
 	} {
 		f := importer.File{Name: "conf", Text: "vrrp_script up {\n script \"" + command + "\"\n}\n" + director("track_script {\n up\n}")}
-		importertest.Say(t, keepalived.Import(keepalived.Source{File: f, Node: "a", Open: open}), want)
+		importertest.Expect(t, keepalived.Import(keepalived.Source{File: f, Node: "a", Open: open}), want)
 	}
 }
 
@@ -95,7 +95,7 @@ func TestGuessedInclude(t *testing.T) {
 		return []importer.File{{Name: "vips.conf", Text: director(""), Guessed: true}}, nil
 	}
 	r := keepalived.Import(keepalived.Source{File: importer.File{Name: "conf", Text: "include /opt/vips.conf"}, Open: open})
-	importertest.Say(t, r, "changed +include", "vips.conf was read")
+	importertest.Expect(t, r, "changed +include", "vips.conf was read")
 }
 
 // A few lines must not stand for work without end.
@@ -109,5 +109,5 @@ func TestLimits(t *testing.T) {
 		t.Errorf("files that include each other: %v", r.Err)
 	}
 	text := "virtual_server_group g {\n~SEQ(N, 250) 10.1.${N}.1-254 80\n}\nvirtual_server group g {\n~SEQ(N, 20) real_server 10.0.0.${N} 80 { }\n}\n"
-	importertest.Say(t, keepalived.Import(keepalived.Source{File: importer.File{Name: "conf", Text: text}}), "200000 services and real servers")
+	importertest.Expect(t, keepalived.Import(keepalived.Source{File: importer.File{Name: "conf", Text: text}}), "200000 services and real servers")
 }

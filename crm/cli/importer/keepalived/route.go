@@ -25,7 +25,7 @@ var otherRoutes = []string{"blackhole", "unreachable", "prohibit", "throw", "loc
 func (t *translator) routes(s *statement, i *instance) {
 	t.report.Comment(s.at)
 	for _, line := range s.block {
-		t.heard(line)
+		t.markRead(line)
 		r, problem := t.route(line)
 		if problem = cmp.Or(problem, r.problem()); problem != "" {
 			t.lost(line, "%s", problem)
@@ -112,7 +112,7 @@ func (p *plan) routes(c *importer.Config, u *unit, m *member) (ids []string) {
 	}
 	var order []key
 	all := map[key]map[string]route{} // by node
-	for _, i := range m.of {
+	for _, i := range m.instances {
 		seen := map[key]int{}
 		for _, r := range i.routes {
 			k := key{r.destination, r.table, 0}

@@ -15,15 +15,15 @@ import (
 func isPerLink(ip netip.Addr) bool { return ip.Is6() && ip.IsLinkLocalUnicast() }
 
 // addressKey matches an instance's address across the files of several machines, whose devices may have different names.
-type slot struct {
+type addressKey struct {
 	ip netip.Addr
 	// device numbers the instance's devices that have a link-local address; otherwise it is 0.
 	device int
 }
 
-func (i *instance) slotOf(a address) slot {
+func (i *instance) keyOf(a address) addressKey {
 	if !isPerLink(a.ip) {
-		return slot{ip: a.ip}
+		return addressKey{ip: a.ip}
 	}
 	var devices []string
 	for _, other := range i.addresses {
@@ -31,7 +31,7 @@ func (i *instance) slotOf(a address) slot {
 			devices = append(devices, device)
 		}
 	}
-	return slot{a.ip, slices.Index(devices, cmp.Or(a.device, i.device.text))}
+	return addressKey{a.ip, slices.Index(devices, cmp.Or(a.device, i.device.text))}
 }
 
 // scope is a key under which an address may be defined only once. Only a link-local one has a node and a device.
@@ -41,7 +41,7 @@ type scope struct {
 }
 
 // claim reserves an address, whose device by node is in on. If it is already taken, claim returns the earlier line.
-func (p *plan) hold(a address, on map[string]string) (by importer.Place, taken bool) {
+func (p *plan) claim(a address, on map[string]string) (by importer.Place, taken bool) {
 	scopes := []scope{{ip: a.ip}}
 	if isPerLink(a.ip) {
 		scopes = nil

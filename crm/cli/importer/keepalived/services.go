@@ -10,7 +10,7 @@ import (
 // This file merges the virtual servers of all files. All directors get the same table, so every difference is reported.
 
 // mergeServices collects the services of all files. If they differ, the first file wins, and the differences are reported.
-func (p *plan) serve() {
+func (p *plan) mergeServices() {
 	type known struct {
 		service importer.Service
 		site    *site
@@ -86,7 +86,7 @@ func (p *plan) comparePart(first, other []importer.Statement) {
 	for _, l := range other {
 		like := counterpart(first, l)
 		for _, w := range l {
-			if i := sameWord(like, w); i >= 0 {
+			if i := indexOfWord(like, w); i >= 0 {
 				p.alike = append(p.alike, [2]importer.Place{w.At, like[i].At})
 			} else if partKey(l) != noCheck {
 				p.report.Unsupported(w.At, "these settings differ from those at %s, which are used instead: use the same settings in every file", first[0][0].At)
@@ -96,7 +96,7 @@ func (p *plan) comparePart(first, other []importer.Statement) {
 	for _, l := range first {
 		like := counterpart(other, l)
 		for _, w := range l {
-			if sameWord(like, w) < 0 && w.Text != "" && partKey(l) != noCheck {
+			if indexOfWord(like, w) < 0 && w.Text != "" && partKey(l) != noCheck {
 				p.report.Changed(w.At, everywhere, other[0][0].At)
 			}
 		}
@@ -120,6 +120,6 @@ func counterpart(lines []importer.Statement, l importer.Statement) (found import
 }
 
 // indexOfWord returns the index of a word in a line, or -1.
-func sameWord(l importer.Statement, w importer.Word) int {
+func indexOfWord(l importer.Statement, w importer.Word) int {
 	return slices.IndexFunc(l, func(o importer.Word) bool { return o.Text == w.Text && o.Silent == w.Silent })
 }

@@ -40,7 +40,7 @@ func (s *statement) arg(n int) string {
 func (s *statement) rest() string { return strings.Join(s.args(), " ") }
 
 // setting returns the first word after the keyword, with its source line.
-func (s *statement) said() said { return said{s.at, s.arg(0)} }
+func (s *statement) setting() setting { return setting{s.at, s.arg(0)} }
 
 // maxDepth limits the nesting of blocks; a valid file needs five levels.
 const maxDepth = 32
@@ -58,10 +58,10 @@ func tree(lines []line, report *importer.Report) ([]*statement, error) {
 	for _, l := range lines {
 		var s *statement // what this line has begun
 		for _, w := range words(l.text) {
-			if strings.ContainsFunc(w.text, control) {
+			if strings.ContainsFunc(w.text, isControl) {
 				report.Changed(l.at, "a line break or control character was replaced by a space, because crm configure and the CIB do not allow such characters")
 				w.text = strings.Map(func(r rune) rune {
-					if control(r) {
+					if isControl(r) {
 						return ' '
 					}
 					return r
@@ -104,7 +104,7 @@ func tree(lines []line, report *importer.Report) ([]*statement, error) {
 }
 
 // isControl reports whether r is a control character, which an escape can produce, but the CIB cannot hold.
-func control(r rune) bool { return r < ' ' && r != '\t' }
+func isControl(r rune) bool { return r < ' ' && r != '\t' }
 
 // word is a word of a line without its quotation marks.
 type word struct {
@@ -134,7 +134,7 @@ func words(s string) []word {
 			i++
 		}
 		w.text, w.pattern, s = text.String(), pattern.String(), s[i:]
-		out = append(out, bare(w)...)
+		out = append(out, splitBraces(w)...)
 	}
 	return out
 }
@@ -156,7 +156,7 @@ func quotation(s string) (inner string, ok bool) {
 }
 
 // splitBraces splits unbalanced braces off the end of an unquoted word. Those of ${NAME} and x{2} are balanced, and stay.
-func bare(w word) []word {
+func splitBraces(w word) []word {
 	open, closed := strings.Count(w.text, "{"), strings.Count(w.text, "}")
 	last := len(w.text) - 1
 	unbalanced := open > closed && strings.HasSuffix(w.text, "{") || open < closed && strings.HasSuffix(w.text, "}")
@@ -165,7 +165,7 @@ func bare(w word) []word {
 	}
 	brace := word{text: w.text[last:]}
 	w.text, w.pattern = w.text[:last], w.pattern[:last]
-	return append(bare(w), brace)
+	return append(splitBraces(w), brace)
 }
 
 // escapes has the escape sequences of one letter.

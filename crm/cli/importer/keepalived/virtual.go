@@ -16,12 +16,12 @@ import (
 
 // inheritable holds the settings that are inherited by real servers from their virtual server, and by checkers from
 // their real server.
-type settings struct {
-	alpha, inhibit            said // yes or no
-	retry, delayRetry         said
-	connectTimeout, delayLoop said
-	warmup, weight            said
-	virtualhost               said
+type inheritable struct {
+	alpha, inhibit            setting // yes or no
+	retry, delayRetry         setting
+	connectTimeout, delayLoop setting
+	warmup, weight            setting
+	virtualhost               setting
 	method                    importer.Statement
 }
 
@@ -35,15 +35,15 @@ const (
 
 // virtual collects the settings of a virtual_server block.
 type virtual struct {
-	settings
+	inheritable
 	at         importer.Place
-	protocol   said
-	scheduler  said
+	protocol   setting
+	scheduler  setting
 	options    importer.Statement // of the director's virtual line
-	flags      []said
-	family     said // ip_family
-	quorum     said
-	hysteresis said
+	flags      []setting
+	family     setting // ip_family
+	quorum     setting
+	hysteresis setting
 	sorry      *statement
 	sorryOpt   importer.Statement
 	reals      []*real
@@ -51,7 +51,7 @@ type virtual struct {
 
 // real is a real_server.
 type real struct {
-	settings
+	inheritable
 	at      importer.Place
 	addr    netip.Addr
 	port    string
@@ -63,9 +63,9 @@ type real struct {
 const maxEntries = 200_000
 
 func (t *translator) virtual(s *statement) {
-	t.heard(s)
-	v := &virtual{at: s.at, scheduler: said{text: defaultScheduler},
-		settings: settings{delayLoop: said{text: defaultDelayLoop}, connectTimeout: said{text: defaultConnectTimeout}, weight: said{text: "1"}}}
+	t.markRead(s)
+	v := &virtual{at: s.at, scheduler: setting{text: defaultScheduler},
+		inheritable: inheritable{delayLoop: setting{text: defaultDelayLoop}, connectTimeout: setting{text: defaultConnectTimeout}, weight: setting{text: "1"}}}
 	t.each(s.block, virtualKeywords(v))
 	t.guessProtocol(v)
 	keys := t.keys(s, v)
@@ -84,9 +84,9 @@ func (t *translator) guessProtocol(v *virtual) {
 	case "tcp", "udp", "sctp":
 		return
 	}
-	said := "no protocol is set, and the default differs between keepalived versions"
+	problem := "no protocol is set, and the default differs between keepalived versions"
 	if v.protocol.text != "" {
-		said = fmt.Sprintf("%q is not a protocol", v.protocol.text)
+		problem = fmt.Sprintf("%q is not a protocol", v.protocol.text)
 	}
 	v.protocol.text = "tcp"
 	for _, r := range v.reals {
@@ -96,7 +96,7 @@ func (t *translator) guessProtocol(v *virtual) {
 			}
 		}
 	}
-	t.report.Changed(cmp.Or(v.protocol.at, v.at), "%s; the import chose %s, based on the service's health checks", said, v.protocol.text)
+	t.report.Changed(cmp.Or(v.protocol.at, v.at), "%s; the import chose %s, based on the service's health checks", problem, v.protocol.text)
 }
 
 // key identifies a virtual service for the director, such as "tcp 192.0.2.1:80" or "fwmark 1".
@@ -213,13 +213,13 @@ func addressRange(s string) (first, last netip.Addr, err error) {
 }
 
 func virtualKeywords(v *virtual) keywords {
-	k := inherited(&v.settings)
+	k := inherited(&v.inheritable)
 	option := func(name string) handler {
 		return keep(func(_ *translator, s *statement) {
 			v.options = v.options.With(importer.Word{At: s.at, Text: importer.Option(name, s.rest())})
 		})
 	}
-	value := func(at *said) handler { return keep(func(_ *translator, s *statement) { *at = s.said() }) }
+	value := func(at *setting) handler { return keep(func(_ *translator, s *statement) { *at = s.setting() }) }
 	hook := func(name string) handler {
 		return keep(func(t *translator, s *statement) {
 			if w, ok := t.hook(s, name); ok {
@@ -228,7 +228,7 @@ func virtualKeywords(v *virtual) keywords {
 		})
 	}
 	for _, name := range []string{"flag-1", "flag-2", "flag-3", "sh-port", "sh-fallback", "mh-port", "mh-fallback"} {
-		k[name] = keep(func(_ *translator, s *statement) { v.flags = append(v.flags, said{s.at, name}) })
+		k[name] = keep(func(_ *translator, s *statement) { v.flags = append(v.flags, setting{s.at, name}) })
 	}
 	k.alias(value(&v.scheduler), "lvs_sched", "lb_algo")
 	k["protocol"] = value(&v.protocol)
@@ -240,8 +240,8 @@ func virtualKeywords(v *virtual) keywords {
 	k["ops"] = keep(func(_ *translator, s *statement) {
 		v.options = v.options.With(importer.Word{At: s.at, Text: "ops=yes"})
 	})
-	k["hashed"] = idle("the kernel always hashes services")
-	k["nat_mask"] = idle("this setting has had no effect since Linux 2.2")
+	k["hashed"] = noteNeedless("the kernel always hashes services")
+	k["nat_mask"] = noteNeedless("this setting has had no effect since Linux 2.2")
 	k["ip_family"] = value(&v.family)
 	k["quorum"] = value(&v.quorum)
 	k["hysteresis"] = value(&v.hysteresis)
@@ -250,22 +250,22 @@ func virtualKeywords(v *virtual) keywords {
 	k["omega"] = keep(func(_ *translator, s *statement) {
 		v.options = v.options.With(importer.Word{At: s.at, Text: "omega=yes"})
 	})
-	k["ha_suspend"] = idle("the director and its health checks run only on the node that has the address")
+	k["ha_suspend"] = noteNeedless("the director and its health checks run only on the node that has the address")
 	k["sorry_server"] = keep(func(_ *translator, s *statement) { v.sorry = s })
-	k["sorry_server_inhibit"] = idle("Systole does not keep an idle sorry server at weight 0: the sorry server is in the IPVS table only while it is needed")
+	k["sorry_server_inhibit"] = noteNeedless("Systole does not keep an idle sorry server at weight 0: the sorry server is in the IPVS table only while it is needed")
 	k["sorry_server_lvs_method"] = keep(func(t *translator, s *statement) { v.sorryOpt = t.method(s.args(), s) })
-	k["smtp_alert"] = told(&v.options)
-	k["snmp_name"] = idle("keepalived uses this name only for SNMP; Systole's metrics identify services by address")
+	k["smtp_alert"] = serverAlerts(&v.options)
+	k["snmp_name"] = noteNeedless("keepalived uses this name only for SNMP; Systole's metrics identify services by address")
 	k["laddr_group_name"] = keep(func(t *translator, s *statement) { t.localAddresses(s, v) })
-	k["syn_proxy"] = drop("IPVS in mainline kernels has no SYN proxy: use the firewall to protect against SYN floods")
+	k["syn_proxy"] = noteLost("IPVS in mainline kernels has no SYN proxy: use the firewall to protect against SYN floods")
 	k["real_server"] = func(t *translator, s *statement) { t.real(s, v) }
 	return k
 }
 
 // inherited returns the keywords that fill [inheritable].
-func inherited(to *settings) keywords {
-	value := func(at *said) handler { return keep(func(_ *translator, s *statement) { *at = s.said() }) }
-	truth := func(at *said) handler { return keep(func(t *translator, s *statement) { *at = s.truth(t) }) }
+func inherited(to *inheritable) keywords {
+	value := func(at *setting) handler { return keep(func(_ *translator, s *statement) { *at = s.setting() }) }
+	truth := func(at *setting) handler { return keep(func(t *translator, s *statement) { *at = s.yesNo(t) }) }
 	method := keep(func(t *translator, s *statement) { to.method = t.method(s.args(), s) })
 	return keywords{
 		"alpha": truth(&to.alpha), "inhibit_on_failure": truth(&to.inhibit),
@@ -273,7 +273,7 @@ func inherited(to *settings) keywords {
 		"delay_before_retry": value(&to.delayRetry), "connect_timeout": value(&to.connectTimeout), "delay_loop": value(&to.delayLoop),
 		"warmup": value(&to.warmup), "weight": value(&to.weight), "virtualhost": value(&to.virtualhost),
 		"lvs_method": method, "lb_kind": method,
-		"log_all_failures": idle("crm lvs status shows each server's last failure and the reason for it"),
+		"log_all_failures": noteNeedless("crm lvs status shows each server's last failure and the reason for it"),
 	}
 }
 
@@ -308,7 +308,7 @@ func (t *translator) method(words []string, s *statement) (out importer.Statemen
 }
 
 func (t *translator) real(s *statement, v *virtual) {
-	t.heard(s)
+	t.markRead(s)
 	addr, err := netip.ParseAddr(s.arg(0))
 	if err != nil {
 		t.lost(s, "%q is not an address", s.arg(0))
@@ -320,9 +320,9 @@ func (t *translator) real(s *statement, v *virtual) {
 }
 
 func realKeywords(r *real) keywords {
-	k := inherited(&r.settings)
+	k := inherited(&r.inheritable)
 	option := func(name string) handler {
-		return keep(func(_ *translator, s *statement) { r.options = r.options.With(s.said().option(name)) })
+		return keep(func(_ *translator, s *statement) { r.options = r.options.With(s.setting().option(name)) })
 	}
 	hook := func(name string) handler {
 		return keep(func(t *translator, s *statement) {
@@ -335,8 +335,8 @@ func realKeywords(r *real) keywords {
 	k["lthreshold"] = option("lower")
 	k["notify_up"] = hook("notify-up")
 	k["notify_down"] = hook("notify-down")
-	k["smtp_alert"] = told(&r.options)
-	k["snmp_name"] = idle("keepalived uses this name only for SNMP; Systole's metrics identify servers by address")
+	k["smtp_alert"] = serverAlerts(&r.options)
+	k["snmp_name"] = noteNeedless("keepalived uses this name only for SNMP; Systole's metrics identify servers by address")
 	for name := range checkers {
 		k[name] = func(t *translator, s *statement) { t.checker(s, r) }
 	}
@@ -344,10 +344,10 @@ func realKeywords(r *real) keywords {
 }
 
 // inherit fills the unset fields from the enclosing block's settings.
-func (s *settings) handDown(from settings) {
+func (s *inheritable) inherit(from inheritable) {
 	for _, f := range []struct {
-		to   *said
-		from said
+		to   *setting
+		from setting
 	}{
 		{&s.alpha, from.alpha}, {&s.inhibit, from.inhibit}, {&s.retry, from.retry}, {&s.delayRetry, from.delayRetry}, {&s.connectTimeout, from.connectTimeout},
 		{&s.delayLoop, from.delayLoop}, {&s.warmup, from.warmup}, {&s.weight, from.weight}, {&s.virtualhost, from.virtualhost},
@@ -410,14 +410,14 @@ func (t *translator) schedulerFlags(v *virtual) (out importer.Statement) {
 
 // quorum returns the options quorum and hysteresis. As in keepalived, hysteresis < quorum <= the sum of all weights.
 func (t *translator) quorum(v *virtual) (out importer.Statement) {
-	number := func(s said, standard int) int {
+	number := func(s setting, fallback int) int {
 		if s.text == "" {
-			return standard
+			return fallback
 		}
 		n, err := strconv.Atoi(s.text)
-		if err != nil || n < standard {
-			t.report.Unsupported(s.at, "%q is not valid (expected a number, %d or higher); %d is used instead", s.text, standard, standard)
-			return standard
+		if err != nil || n < fallback {
+			t.report.Unsupported(s.at, "%q is not valid (expected a number, %d or higher); %d is used instead", s.text, fallback, fallback)
+			return fallback
 		}
 		return n
 	}
@@ -465,7 +465,7 @@ func (t *translator) sorryLine(v *virtual, k key) importer.Statement {
 
 func (t *translator) realLines(v *virtual, r real, k key) []importer.Statement {
 	own := r.method
-	r.handDown(v.settings)
+	r.inherit(v.inheritable)
 	port := cmp.Or(r.port, k.port, "0")
 	checked := port
 	if !changesPort(r.method) && port != cmp.Or(k.port, "0") {
@@ -485,7 +485,7 @@ func (t *translator) realLines(v *virtual, r real, k key) []importer.Statement {
 		ask = checked
 	}
 	for _, c := range r.checks {
-		lines = append(lines, t.checkLines(c, r.settings, ask)...)
+		lines = append(lines, t.checkLines(c, r.inheritable, ask)...)
 	}
 	if len(lines) == 1 {
 		return append(lines, importer.Statement{{At: r.at, Text: "check"}, {At: r.at, Text: "none"}})

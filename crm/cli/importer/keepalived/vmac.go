@@ -19,7 +19,7 @@ func (s *site) bases() map[string]string {
 	}
 	bases := map[string]string{}
 	for _, i := range s.instances {
-		if i.vmac == (said{}) {
+		if i.vmac == (setting{}) {
 			continue
 		}
 		name := i.vmac.text
@@ -49,7 +49,7 @@ func (i *instance) rebase(bases map[string]string, report *importer.Report) {
 		replace(i.routes[n].at, &i.routes[n].device)
 	}
 	for n, t := range i.tracks {
-		if t.kind == aLink {
+		if t.kind == linkTrack {
 			replace(t.at, &i.tracks[n].name)
 		}
 	}

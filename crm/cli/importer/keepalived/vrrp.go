@@ -17,20 +17,20 @@ type instance struct {
 	site      *site  // the file that it is in
 	node      string // whose file that is
 	routerID  int
-	priority  said
+	priority  setting
 	score     int // the priority as a number
-	device    said
+	device    setting
 	addresses []address
 	ips       map[netip.Addr]bool // of addresses
 	routes    []route
-	state     said
-	noPreempt said // nopreempt; zero if it is off
-	delay     said // preempt_delay
-	untracked said // dont_track_primary
+	state     setting
+	noPreempt setting // nopreempt; zero if it is off
+	delay     setting // preempt_delay
+	untracked setting // dont_track_primary
 	tracks    []track
 	calls     []call
-	vmac      said // use_vmac or use_ipvlan, with its first word
-	syncOn    said // lvs_sync_daemon_interface
+	vmac      setting // use_vmac or use_ipvlan, with its first word
+	syncOn    setting // lvs_sync_daemon_interface
 }
 
 // address is a line of virtual_ipaddress.
@@ -53,65 +53,65 @@ const (
 )
 
 func (t *translator) instance(s *statement) {
-	t.heard(s)
+	t.markRead(s)
 	i := &instance{at: s.at, name: s.arg(0), site: t.site, node: t.site.node, score: defaultPriority, ips: map[netip.Addr]bool{}}
 	if i.name == "" {
 		t.lost(s, "the instance has no name")
 		return
 	}
 	t.each(s.block, instanceKeywords(i))
-	if i.noPreempt != (said{}) && strings.EqualFold(i.state.text, "MASTER") {
+	if i.noPreempt != (setting{}) && strings.EqualFold(i.state.text, "MASTER") {
 		t.report.Changed(i.noPreempt.at, "keepalived ignores nopreempt with state MASTER, and so does the import: the node takes its addresses back when it returns. To prevent this failback, run: crm resource meta %s set resource-stickiness %d", importer.SanitizeID(i.name), sticky)
-		i.noPreempt = said{}
+		i.noPreempt = setting{}
 	}
-	if i.delay != (said{}) && strings.EqualFold(i.state.text, "MASTER") {
+	if i.delay != (setting{}) && strings.EqualFold(i.state.text, "MASTER") {
 		t.report.Needless(i.delay.at, "keepalived ignores preempt_delay when the state is MASTER, and so does the import")
-		i.delay = said{}
+		i.delay = setting{}
 	}
 	t.site.instances = append(t.site.instances, i)
 }
 
 // These are the report's notes for VRRP settings that have no equivalent.
 const (
-	announced = "the IPaddr2 agent sends the gratuitous ARP; to tune it, set the agent's parameters arp_count, arp_interval and announce_refresh"
-	reached   = "Systole's nodes communicate using the addresses that were specified when they joined the cluster"
-	noVRRP    = "the nodes of a cluster do not use VRRP among themselves"
-	neverText = "Systole has no such event, so this script is never run"
-	accepting = "under Systole, a node always accepts packets for its virtual addresses: to block those packets, use the firewall"
+	garpNote      = "the IPaddr2 agent sends the gratuitous ARP; to tune it, set the agent's parameters arp_count, arp_interval and announce_refresh"
+	addressesNote = "Systole's nodes communicate using the addresses that were specified when they joined the cluster"
+	noVRRP        = "the nodes of a cluster do not use VRRP among themselves"
+	noEventNote   = "Systole has no such event, so this script is never run"
+	acceptNote    = "under Systole, a node always accepts packets for its virtual addresses: to block those packets, use the firewall"
 )
 
 // These handlers serve both global_defs and instances.
 var (
-	strictMode      = unlessOff(note("strict mode implies no_accept, but " + accepting))
-	priorityChanges = unlessOff(note("Systole does not run a script when a priority changes; crm_mon -A shows the results of the tracked scripts, files and interfaces"))
+	strictMode      = unlessOff(noteChanged("strict mode implies no_accept, but " + acceptNote))
+	priorityChanges = unlessOff(noteChanged("Systole does not run a script when a priority changes; crm_mon -A shows the results of the tracked scripts, files and interfaces"))
 )
 
 func instanceKeywords(i *instance) keywords {
 	k := keywords{
-		"state":     keep(func(_ *translator, s *statement) { i.state = s.said() }),
-		"interface": keep(func(_ *translator, s *statement) { i.device = s.said() }),
+		"state":     keep(func(_ *translator, s *statement) { i.state = s.setting() }),
+		"interface": keep(func(_ *translator, s *statement) { i.device = s.setting() }),
 		"priority": keep(func(t *translator, s *statement) {
 			n, err := strconv.Atoi(s.arg(0))
 			if err != nil || n < minPriority || n > maxPriority {
 				t.lost(s, "the priority must be a number from %d to %d", minPriority, maxPriority)
 				return
 			}
-			i.priority, i.score = s.said(), n
+			i.priority, i.score = s.setting(), n
 		}),
 		"nopreempt": keep(func(t *translator, s *statement) {
-			if i.noPreempt = (said{}); t.on(s) {
-				i.noPreempt = said{s.at, "yes"}
+			if i.noPreempt = (setting{}); t.on(s) {
+				i.noPreempt = setting{s.at, "yes"}
 			}
 		}),
 		"preempt": keep(func(t *translator, s *statement) {
-			if i.noPreempt = (said{s.at, "yes"}); t.on(s) {
-				i.noPreempt = said{}
+			if i.noPreempt = (setting{s.at, "yes"}); t.on(s) {
+				i.noPreempt = setting{}
 			}
 		}),
 		"virtual_ipaddress":          func(t *translator, s *statement) { t.addressBlock(s, i) },
 		"virtual_ipaddress_excluded": func(t *translator, s *statement) { t.addressBlock(s, i) },
 		"virtual_routes":             func(t *translator, s *statement) { t.routes(s, i) },
-		"virtual_rules":              drop("policy routing rules are not supported: write an agent for them, or set them permanently on all directors"),
+		"virtual_rules":              noteLost("policy routing rules are not supported: write an agent for them, or set them permanently on all directors"),
 		"virtual_router_id": func(t *translator, s *statement) {
 			t.needless(s, noVRRP)
 			i.routerID, _ = strconv.Atoi(s.arg(0))
@@ -122,14 +122,14 @@ func instanceKeywords(i *instance) keywords {
 				t.lost(s, "the delay must be a number of seconds from 0 to %d", maxDelay)
 			case d == 0:
 				t.report.Needless(s.at, "a delay of 0 is already the default")
-				i.delay = said{}
+				i.delay = setting{}
 			default:
-				i.delay = s.said()
+				i.delay = s.setting()
 			}
 		}),
-		"dont_track_primary": keep(func(_ *translator, s *statement) { i.untracked = said{s.at, "yes"} }),
-		"advert_int":         note("this interval is not imported: detect-within in systole.conf sets how quickly a dead node is detected (350ms by default)"),
-		"unicast_peer":       idle("nodes learn each other's addresses when they join the cluster"),
+		"dont_track_primary": keep(func(_ *translator, s *statement) { i.untracked = setting{s.at, "yes"} }),
+		"advert_int":         noteChanged("this interval is not imported: detect-within in systole.conf sets how quickly a dead node is detected (350ms by default)"),
+		"unicast_peer":       noteNeedless("nodes learn each other's addresses when they join the cluster"),
 		"authentication": func(t *translator, s *statement) {
 			t.needless(s, "nodes authenticate each other with TLS certificates")
 			for _, line := range s.block {
@@ -143,22 +143,22 @@ func instanceKeywords(i *instance) keywords {
 	}
 	k.alias(func(t *translator, s *statement) {
 		t.needless(s, "Systole does not use a virtual MAC address: it adds the virtual IP directly to the interface, and announces a failover with ARP and neighbour advertisements")
-		i.vmac = said{s.at, s.arg(0)}
+		i.vmac = setting{s.at, s.arg(0)}
 	}, "use_vmac", "use_ipvlan")
-	k.alias(keep(func(_ *translator, s *statement) { i.syncOn = s.said() }), "lvs_sync_daemon_interface", "lvs_sync_daemon_inteface")
+	k.alias(keep(func(_ *translator, s *statement) { i.syncOn = s.setting() }), "lvs_sync_daemon_interface", "lvs_sync_daemon_inteface")
 	k.alias(keep(func(t *translator, s *statement) { t.call(s, i) }), "notify", "notify_master", "notify_backup", "notify_fault", "notify_stop")
-	k["notify_deleted"] = idle(neverText)
-	k["notify_master_rx_lower_pri"] = note("this script is never run; instead, the remaining master runs " +
+	k["notify_deleted"] = noteNeedless(noEventNote)
+	k["notify_master_rx_lower_pri"] = noteChanged("this script is never run; instead, the remaining master runs " +
 		"notify_master and notify again after a split")
 	k["notify_priority_changes"] = priorityChanges
-	k.alias(idle(reached), "unicast_src_ip", "mcast_src_ip", "mcast_dst_ip", "unicast_ttl", "unicast_fault_no_peer", "check_unicast_src", "vrf")
-	k.alias(idle(announced), "garp_master_delay", "garp_master_repeat", "garp_lower_prio_delay", "garp_lower_prio_repeat", "garp_master_refresh", "garp_master_refresh_repeat", "garp_interval", "gna_interval", "garp_extra_if")
-	k.alias(idle(noVRRP), "version", "native_ipv6", "old_unicast_checksum", "skip_check_adv_addr", "higher_prio_send_advert", "lower_prio_no_advert", "down_timer_adverts", "kernel_rx_buf_size", "vmac_xmit_base", "use_vmac_addr", "owner_ignore_adverts")
-	k.alias(idle("does not apply to Systole"), "linkbeat_use_polling", "debug", "track_src_ip", "thread_timer_expired", "snmp_name")
-	k["accept"] = idle("with Systole, the active node always accepts packets for its virtual addresses")
-	k["no_accept"] = drop(accepting)
+	k.alias(noteNeedless(addressesNote), "unicast_src_ip", "mcast_src_ip", "mcast_dst_ip", "unicast_ttl", "unicast_fault_no_peer", "check_unicast_src", "vrf")
+	k.alias(noteNeedless(garpNote), "garp_master_delay", "garp_master_repeat", "garp_lower_prio_delay", "garp_lower_prio_repeat", "garp_master_refresh", "garp_master_refresh_repeat", "garp_interval", "gna_interval", "garp_extra_if")
+	k.alias(noteNeedless(noVRRP), "version", "native_ipv6", "old_unicast_checksum", "skip_check_adv_addr", "higher_prio_send_advert", "lower_prio_no_advert", "down_timer_adverts", "kernel_rx_buf_size", "vmac_xmit_base", "use_vmac_addr", "owner_ignore_adverts")
+	k.alias(noteNeedless("does not apply to Systole"), "linkbeat_use_polling", "debug", "track_src_ip", "thread_timer_expired", "snmp_name")
+	k["accept"] = noteNeedless("with Systole, the active node always accepts packets for its virtual addresses")
+	k["no_accept"] = noteLost(acceptNote)
 	k["strict_mode"] = strictMode
-	k.alias(idle("Systole adds each virtual address as specified, whether or not its subnet has a primary address"), "promote_secondaries")
+	k.alias(noteNeedless("Systole adds each virtual address as specified, whether or not its subnet has a primary address"), "promote_secondaries")
 	k["smtp_alert"] = mailSwitch
 	return k.with(tracking(i))
 }
@@ -166,7 +166,7 @@ func instanceKeywords(i *instance) keywords {
 func (t *translator) addressBlock(s *statement, i *instance) {
 	t.report.Comment(s.at)
 	for _, line := range s.block {
-		t.heard(line)
+		t.markRead(line)
 		a, err := t.address(line)
 		if err != "" {
 			t.lost(line, "%s", err)

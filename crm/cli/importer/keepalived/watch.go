@@ -40,13 +40,13 @@ func (p *plan) tracksOf(u *unit) []tracked {
 		}
 	}
 	for _, m := range u.members {
-		for _, i := range m.of {
+		for _, i := range m.instances {
 			for _, t := range i.tracks {
 				switch own := t.at == (importer.Place{}); {
-				case own && p.nodes == nil && (!p.covers(m, u) || slices.ContainsFunc(m.of, func(j *instance) bool { return !j.needs(t.name) })):
+				case own && p.nodes == nil && (!p.covers(m, u) || slices.ContainsFunc(m.instances, func(j *instance) bool { return !j.needs(t.name) })):
 					continue // the device's node is not known; the address still monitors its own link
 				case t.weight == 0:
-				case u.grouped(i.node) && t.kind == aFile:
+				case u.grouped(i.node) && t.kind == fileTrack:
 					p.report.Changed(t.at, "in a sync group, keepalived treats this weight as 0, and so does the import; as a result, the group fails over whenever the tracked file contains a non-zero value")
 					t.weight = 0
 				case u.grouped(i.node):
@@ -130,32 +130,32 @@ func locate(c *importer.Config, id, rsc, score string, conditions []condition) {
 }
 
 // defineTracking defines the watcher and the location rules for one track, and returns its conditions for an unhealthy node.
-func (p *plan) follow(c *importer.Config, u *unit, group string, t tracked, factor int, rights preemption) (h health) {
-	source := p.source(t, factor)
+func (p *plan) defineTracking(c *importer.Config, u *unit, group string, t tracked, factor int, preempt preemption) (h health) {
+	source := p.watcherFor(t, factor)
 	attribute := p.watch(c, source, t.nodes)
 	is := func(words ...string) []condition { return p.on(u, t.nodes, append([]string{attribute}, words...)...) }
 	// Where counts holds, score is added to the node's score. It is a number, or the name of the attribute.
 	var counts []condition
 	score := strconv.Itoa(t.signed(factor * t.weight))
 	switch {
-	case t.kind == aFile && t.weight != 0:
-		h.fault, counts, score = is("number:lt", strconv.Itoa(-mostAdded*factor)), p.on(u, t.nodes, "defined", attribute), attribute
+	case t.kind == fileTrack && t.weight != 0:
+		h.fault, counts, score = is("number:lt", strconv.Itoa(-maxFileWeight*factor)), p.on(u, t.nodes, "defined", attribute), attribute
 	case t.weight > 0:
 		counts = is("eq", "1")
 	case t.weight < 0:
 		counts = is("eq", "0")
-	case t.reverse == (t.kind == aFile):
+	case t.reverse == (t.kind == fileTrack):
 		h.fault = is("eq", "0")
 	default: // a file that is not 0, or the success of what should fail
 		h.fault = is("ne", "0")
 	}
 	h.unknown = p.on(u, t.nodes, "not_defined", attribute)
-	if counts != nil && rights.delayed() {
+	if counts != nil && preempt.delayed() {
 		late := watcher{name: u.name + "-" + source.name, agent: "track", params: source.params}
-		if t.kind != aFile {
+		if t.kind != fileTrack {
 			late.params = slices.Concat([]string{"value=0"}, when(counts, "params 1:", "value", score))
 		}
-		score = p.late(c, u, late, t.nodes, rights, h)
+		score = p.defineDelayed(c, u, late, t.nodes, preempt, h)
 		counts = p.on(u, t.nodes, "defined", score)
 		h.unknown = append(h.unknown, p.on(u, t.nodes, "not_defined", score)...)
 	}
@@ -233,17 +233,17 @@ func (p *plan) placeWatchers(c *importer.Config) {
 
 // watcherFor returns the watcher of a track. Its attribute is 1 for success and 0 for failure. For a file, it is the
 // file's number, converted to a score if the track has a weight.
-func (p *plan) source(t tracked, factor int) watcher {
+func (p *plan) watcherFor(t tracked, factor int) watcher {
 	switch t.kind {
-	case aLink:
+	case linkTrack:
 		return watcher{name: "link-" + t.name, agent: "track", params: []string{importer.Set("nic", t.name)}}
-	case aFile:
-		return p.fileSource(t, factor)
+	case fileTrack:
+		return p.fileWatcher(t, factor)
 	}
-	return p.scriptSource(t.name)
+	return p.scriptWatcher(t.name)
 }
 
-func (p *plan) fileSource(t tracked, factor int) watcher {
+func (p *plan) fileWatcher(t tracked, factor int) watcher {
 	w := watcher{name: "file-" + t.name, agent: "track"}
 	if times := t.signed(factor * t.weight); times != 0 && times != 1 {
 		w.params = []string{fmt.Sprintf("factor=%d", times)}
@@ -271,7 +271,7 @@ func (p *plan) fileSource(t tracked, factor int) watcher {
 	return w
 }
 
-func (p *plan) scriptSource(name string) watcher {
+func (p *plan) scriptWatcher(name string) watcher {
 	var first *script
 	var nodes []string
 	commands := map[string]string{} // by node
@@ -285,7 +285,7 @@ func (p *plan) scriptSource(name string) watcher {
 		for _, at := range []importer.Place{def.at, def.program.at, def.interval.at, def.timeout.at, def.rise.at, def.fall.at} {
 			p.report.Taken(at)
 		}
-		for _, v := range [][2]said{{def.interval, first.interval}, {def.timeout, first.timeout}, {def.rise, first.rise}, {def.fall, first.fall}} {
+		for _, v := range [][2]setting{{def.interval, first.interval}, {def.timeout, first.timeout}, {def.rise, first.rise}, {def.fall, first.fall}} {
 			if v[0].text != v[1].text {
 				p.report.Changed(cmp.Or(v[0].at, def.at), "this setting differs from the one at %s, which is used instead", first.at)
 			}
@@ -306,10 +306,10 @@ func (p *plan) scriptSource(name string) watcher {
 }
 
 // seconds parses a number of seconds. It returns fallback for one that is invalid, huge, or less than 0.1.
-func seconds(s string, standard time.Duration) time.Duration {
+func seconds(s string, fallback time.Duration) time.Duration {
 	v, err := strconv.ParseFloat(s, 64)
 	if err != nil || !(v >= 0.1 && v <= 1e6) {
-		return standard
+		return fallback
 	}
 	return time.Duration(math.Round(v*1000)) * time.Millisecond
 }

@@ -16,7 +16,7 @@ import (
 // This file translates ldirectord's checktype, service, request and receive into the director's health checks.
 
 // target is the real server that a check is for, with its virtual service.
-type question struct {
+type target struct {
 	at       importer.Place // of the server's line
 	vip      string
 	vport    uint16
@@ -32,12 +32,12 @@ var services = map[uint16]string{
 }
 
 // newCheck begins the statement for a kind of check.
-func words(at importer.Place, kind string) importer.Statement {
+func newCheck(at importer.Place, kind string) importer.Statement {
 	return importer.Statement{{At: at, Text: kind}}
 }
 
 // check returns a server's check statement. off is true if the server must never be used (checktype=off).
-func (t *translator) check(v *section, q question) (line importer.Statement, off bool) {
+func (t *translator) check(v *section, q target) (line importer.Statement, off bool) {
 	none := importer.Statement{{At: q.at, Text: "check"}, {At: q.at, Text: "none"}}
 	kind := t.get(v, "checktype", "negotiate")
 	none = append(none, kind.silent())
@@ -53,7 +53,7 @@ func (t *translator) check(v *section, q question) (line importer.Statement, off
 	case kind.value == "connect":
 		check = t.connect(v, q)
 	case kind.value == "ping":
-		check = words(q.at, "ping")
+		check = newCheck(q.at, "ping")
 	case kind.value == "external" || kind.value == "external-perl":
 		if kind.value == "external-perl" {
 			t.report.Changed(kind.at, "the Perl script is run as a separate program for each check")
@@ -87,15 +87,15 @@ func (t *translator) check(v *section, q question) (line importer.Statement, off
 }
 
 // program returns a script check. As with ldirectord, the script gets the service and the server as arguments.
-func (t *translator) program(v *section, q question) importer.Statement {
+func (t *translator) program(v *section, q target) importer.Statement {
 	command := t.get(v, "checkcommand", "/bin/true")
 	fields := strings.Fields(cmp.Or(command.value, "/bin/true"))
-	out := append(words(q.at, "script"), importer.Word{At: command.at, Text: importer.Option("path", fields[0])})
-	target := q.vip
+	out := append(newCheck(q.at, "script"), importer.Word{At: command.at, Text: importer.Option("path", fields[0])})
+	host := q.vip
 	if vip, _, err := t.report.AddrPort(v.at, q.vip); err == nil {
-		target = vip.Addr().String()
+		host = vip.Addr().String()
 	}
-	for _, a := range append(fields[1:], target, fmt.Sprint(q.vport), q.real.Addr().String(), fmt.Sprint(q.real.Port())) {
+	for _, a := range append(fields[1:], host, fmt.Sprint(q.vport), q.real.Addr().String(), fmt.Sprint(q.real.Port())) {
 		out = append(out, importer.Word{At: command.at, Text: importer.Option("arg", a)})
 	}
 	return out
@@ -104,11 +104,11 @@ func (t *translator) program(v *section, q question) importer.Statement {
 // timing returns the options that reproduce ldirectord's timing: a server is down until its first success, and after
 // failurecount failures in a row. key names the timeout to use; the other one is its default.
 func (t *translator) timing(v *section, key, kind string) importer.Statement {
-	standard := map[string]string{"checktimeout": "5", "negotiatetimeout": "30"}[key]
+	fallback := map[string]string{"checktimeout": "5", "negotiatetimeout": "30"}[key]
 	other := map[string]string{"checktimeout": "negotiatetimeout", "negotiatetimeout": "checktimeout"}[key]
 	timeout := t.get(v, key, "")
 	if timeout.value == "" {
-		timeout = t.get(v, other, standard)
+		timeout = t.get(v, other, fallback)
 	}
 	interval := t.get(v, "checkinterval", "10")
 	if global, ok := t.global.values["checkinterval"]; interval.at == v.values["checkinterval"].at && !yes(t.global.values["fork"].value) {
@@ -129,19 +129,19 @@ func (t *translator) timing(v *section, key, kind string) importer.Statement {
 }
 
 // connect returns a TCP check, or a ping for UDP and for a server without a port.
-func (t *translator) connect(v *section, q question) importer.Statement {
+func (t *translator) connect(v *section, q target) importer.Statement {
 	if q.protocol == "udp" {
-		return words(q.at, "ping")
+		return newCheck(q.at, "ping")
 	}
 	if q.real.Port() == 0 && t.get(v, "checkport", "").value == "" {
 		t.report.Changed(q.at, "no port is given for this server, so the check pings the server instead of connecting to it; consider setting checkport")
-		return words(q.at, "ping")
+		return newCheck(q.at, "ping")
 	}
-	return words(q.at, "tcp")
+	return newCheck(q.at, "tcp")
 }
 
 // negotiate returns a check that speaks the service's protocol, or nil for none. It reports settings that the check ignores.
-func (t *translator) negotiate(v *section, q question) importer.Statement {
+func (t *translator) negotiate(v *section, q target) importer.Statement {
 	request, receive := t.get(v, "request", ""), t.get(v, "receive", "")
 	if len(q.pair) > 0 {
 		request = setting{q.at, q.pair[0]}
@@ -151,7 +151,7 @@ func (t *translator) negotiate(v *section, q question) importer.Statement {
 	}
 	service := t.get(v, "service", cmp.Or(services[q.vport], "none"))
 	begin := func(kind string, more ...importer.Word) importer.Statement {
-		return slices.Concat(words(q.at, kind), importer.Statement{service.silent()}, more)
+		return slices.Concat(newCheck(q.at, kind), importer.Statement{service.silent()}, more)
 	}
 	regex := func(name string) importer.Statement {
 		if receive.value == "" {
@@ -262,7 +262,7 @@ func (t *translator) page(v *section, request setting) importer.Statement {
 }
 
 // secure returns the TLS options for a service whose name ends in "s", such as imaps.
-func secure(kind string, service setting, q question) (out importer.Statement) {
+func secure(kind string, service setting, q target) (out importer.Statement) {
 	if strings.HasSuffix(service.value, "s") {
 		out = append(out, importer.Word{At: service.at, Text: "tls=yes"})
 		if q.real.Port() == 0 {

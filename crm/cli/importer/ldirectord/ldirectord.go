@@ -20,7 +20,7 @@ type Source struct {
 	File importer.File
 	// Open gives the files that execute= names; nil gives none.
 	Open  importer.Opener
-	Names importer.Names
+	Names importer.Resolver
 }
 
 // Import translates a file to a configuration of one primitive.
@@ -36,7 +36,7 @@ func Import(src Source) importer.Result {
 		r.Err = fmt.Errorf("%s: the file contains no virtual service", f.Name)
 	}
 	r.Config.DefineUnfenced(importer.TakeAddresses())
-	report.Settle()
+	report.Finish()
 	return r
 }
 
@@ -53,7 +53,7 @@ type Reader struct {
 // Director translates a file, and those that it names with execute=, into one director.
 func (r *Reader) Director(f importer.File) importer.Director {
 	d := importer.Director{Services: r.services(f)}
-	d.Sound(r.Report)
+	d.DropInvalid(r.Report)
 	return d
 }
 
@@ -109,7 +109,7 @@ func (s setting) silent() importer.Word { return importer.Word{At: s.at, Silent:
 // section holds the global settings, or those of one virtual service.
 type section struct {
 	setting      // the line virtual=
-	six     bool // it is virtual6=
+	ipv6    bool // it is virtual6=
 	values  map[string]setting
 	reals   []setting
 }
@@ -123,18 +123,18 @@ type translator struct {
 }
 
 // scope says where a key may appear.
-type kind int
+type scope int
 
 const (
-	unknown  kind = iota
-	anywhere      // global, or of one virtual service
-	globally
-	virtually
+	unknown  scope = iota
+	anywhere       // global, or of one virtual service
+	globalOnly
+	serviceOnly
 )
 
 // keys lists all valid keys. One with a note is not imported: it is unsupported if lost is set, and otherwise not needed.
 var keys = map[string]struct {
-	kind kind
+	kind scope
 	lost bool
 	note string
 }{
@@ -143,25 +143,25 @@ var keys = map[string]struct {
 	"fallback":   {kind: anywhere}, "fallback6": {kind: anywhere}, "fallbackcommand": {kind: anywhere}, "quiescent": {kind: anywhere},
 	"cleanstop":      {kind: anywhere, note: "a Systole director always removes its services when it stops; restarting systoled does not stop the director"},
 	"readdquiescent": {kind: anywhere, note: "Systole always keeps the IPVS table in line with the configuration; to take a server out for maintenance, use crm lvs drain"},
-	"connecttimeout": {kind: globally, note: "connecttimeout is obsolete: checktimeout is used instead, as in ldirectord 1.5 and later"},
-	"autoreload":     {kind: globally, note: "the configuration is in the CIB: a committed change takes effect immediately on all directors"},
-	"callback":       {kind: globally, note: "the configuration is in the CIB, so you do not need to copy it to other machines"},
-	"logfile":        {kind: globally, note: "Systole logs to the systemd journal"},
-	"supervised":     {kind: globally, note: "the cluster supervises the director"},
-	"fork":           {kind: globally, note: "Systole always runs health checks in parallel, without forking"},
-	"maintenancedir": {kind: globally, note: "Systole does not read maintenance files: take a server out of service with crm lvs drain NODE, and bring it back with crm lvs undrain NODE"},
-	"execute":        {kind: globally},
+	"connecttimeout": {kind: globalOnly, note: "connecttimeout is obsolete: checktimeout is used instead, as in ldirectord 1.5 and later"},
+	"autoreload":     {kind: globalOnly, note: "the configuration is in the CIB: a committed change takes effect immediately on all directors"},
+	"callback":       {kind: globalOnly, note: "the configuration is in the CIB, so you do not need to copy it to other machines"},
+	"logfile":        {kind: globalOnly, note: "Systole logs to the systemd journal"},
+	"supervised":     {kind: globalOnly, note: "the cluster supervises the director"},
+	"fork":           {kind: globalOnly, note: "Systole always runs health checks in parallel, without forking"},
+	"maintenancedir": {kind: globalOnly, note: "Systole does not read maintenance files: take a server out of service with crm lvs drain NODE, and bring it back with crm lvs undrain NODE"},
+	"execute":        {kind: globalOnly},
 	"emailalert":     {kind: anywhere}, "emailalertfrom": {kind: anywhere}, "emailalertstatus": {kind: anywhere}, "smtp": {kind: anywhere},
 	"emailalertfreq": {kind: anywhere, note: "Systole sends one email for each event and does not repeat it; crm status shows what is still failing"},
-	"checktype":      {kind: virtually}, "service": {kind: virtually}, "checkcommand": {kind: virtually}, "checkport": {kind: virtually},
-	"request": {kind: virtually}, "receive": {kind: virtually}, "httpmethod": {kind: virtually}, "virtualhost": {kind: virtually},
-	"login": {kind: virtually}, "passwd": {kind: virtually}, "database": {kind: virtually}, "scheduler": {kind: virtually},
-	"schedflags": {kind: virtually}, "persistent": {kind: virtually}, "netmask": {kind: virtually}, "protocol": {kind: virtually}, "ops": {kind: virtually},
-	"secret":      {kind: virtually, lost: true, note: "Systole has no RADIUS health check, so this secret is not used"},
-	"load":        {kind: virtually, lost: true, note: "Systole does not measure a server's load: to adjust weights to the load, use \"check script dynamic=yes\" with a program that reports the weight"},
-	"monitorfile": {kind: virtually, note: "Systole writes no monitor file: crm lvs status and the journal show each server's last failure and the reason for it"},
-	"servicename": {kind: virtually, note: "Systole identifies services by address, not by name"},
-	"comment":     {kind: virtually, note: "the comment is not imported: you can put it in the description of the director resource"},
+	"checktype":      {kind: serviceOnly}, "service": {kind: serviceOnly}, "checkcommand": {kind: serviceOnly}, "checkport": {kind: serviceOnly},
+	"request": {kind: serviceOnly}, "receive": {kind: serviceOnly}, "httpmethod": {kind: serviceOnly}, "virtualhost": {kind: serviceOnly},
+	"login": {kind: serviceOnly}, "passwd": {kind: serviceOnly}, "database": {kind: serviceOnly}, "scheduler": {kind: serviceOnly},
+	"schedflags": {kind: serviceOnly}, "persistent": {kind: serviceOnly}, "netmask": {kind: serviceOnly}, "protocol": {kind: serviceOnly}, "ops": {kind: serviceOnly},
+	"secret":      {kind: serviceOnly, lost: true, note: "Systole has no RADIUS health check, so this secret is not used"},
+	"load":        {kind: serviceOnly, lost: true, note: "Systole does not measure a server's load: to adjust weights to the load, use \"check script dynamic=yes\" with a program that reports the weight"},
+	"monitorfile": {kind: serviceOnly, note: "Systole writes no monitor file: crm lvs status and the journal show each server's last failure and the reason for it"},
+	"servicename": {kind: serviceOnly, note: "Systole identifies services by address, not by name"},
+	"comment":     {kind: serviceOnly, note: "the comment is not imported: you can put it in the description of the director resource"},
 }
 
 // read sorts the lines into the global section and those of virtual services.
@@ -178,7 +178,7 @@ func (t *translator) read(f importer.File) {
 		indented := strings.Contains(margin, "\t") || len(margin) >= 4
 		key, value, ok := strings.Cut(line, "=")
 		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
-		if k := keys[key].kind; !indented && margin != "" && current != &t.global && (k == virtually || k == anywhere || strings.HasPrefix(key, "real")) {
+		if k := keys[key].kind; !indented && margin != "" && current != &t.global && (k == serviceOnly || k == anywhere || strings.HasPrefix(key, "real")) {
 			t.report.Changed(at, "this line is treated as part of the service above, because it is indented")
 			indented = true
 		}
@@ -192,7 +192,7 @@ func (t *translator) read(f importer.File) {
 			t.report.Unsupported(at, "an indented line must follow a virtual service, but there is none above")
 		case key == "virtual" || key == "virtual6":
 			t.report.Needless(at, "")
-			current = &section{setting: setting{at, value}, six: key == "virtual6", values: map[string]setting{}}
+			current = &section{setting: setting{at, value}, ipv6: key == "virtual6", values: map[string]setting{}}
 			t.virtuals = append(t.virtuals, current)
 		case key == "real" || key == "real6":
 			t.report.Needless(at, "")
@@ -213,10 +213,10 @@ func (t *translator) key(current *section, key string, s setting) {
 	case !known:
 		t.report.Unsupported(s.at, "%q is not a valid keyword%s", key, importer.Hint(key, slices.Sorted(maps.Keys(keys))))
 		return
-	case isGlobal && k.kind == virtually:
+	case isGlobal && k.kind == serviceOnly:
 		t.report.Unsupported(s.at, "%s is valid only inside a virtual service: indent the line", key)
 		return
-	case !isGlobal && k.kind == globally:
+	case !isGlobal && k.kind == globalOnly:
 		t.report.Unsupported(s.at, "%s must appear before the virtual services, not inside one", key)
 		return
 	case k.lost:
@@ -241,14 +241,14 @@ func unquote(s string) string {
 }
 
 // get returns a setting of the service, else the global one, else the fallback.
-func (t *translator) get(v *section, key, standard string) setting {
+func (t *translator) get(v *section, key, fallback string) setting {
 	if s, ok := v.values[key]; ok {
 		return s
 	}
-	if s, ok := t.global.values[key]; ok && keys[key].kind != virtually {
+	if s, ok := t.global.values[key]; ok && keys[key].kind != serviceOnly {
 		return s
 	}
-	return setting{value: standard}
+	return setting{value: fallback}
 }
 
 // service translates a virtual service. It returns false if its address is invalid.
@@ -259,7 +259,7 @@ func (t *translator) service(v *section) (importer.Service, bool) {
 	if mark, err := strconv.ParseUint(v.value, 10, 32); err == nil && mark > 0 {
 		protocol.value = "fwm"
 		key = fmt.Sprintf("fwmark %d", mark)
-		if v.ofSix() {
+		if v.isIPv6() {
 			key += " family=ipv6"
 		}
 	} else {
@@ -329,8 +329,8 @@ func (t *translator) mails(v *section) importer.Mails {
 }
 
 // isIPv6 reports whether a firewall-mark service is for IPv6: it is a virtual6, or all its servers have IPv6 addresses.
-func (v *section) ofSix() bool {
-	return v.six || len(v.reals) > 0 && !slices.ContainsFunc(v.reals, func(r setting) bool { return !strings.HasPrefix(r.value, "[") })
+func (v *section) isIPv6() bool {
+	return v.ipv6 || len(v.reals) > 0 && !slices.ContainsFunc(v.reals, func(r setting) bool { return !strings.HasPrefix(r.value, "[") })
 }
 
 func yes(s string) bool { return s == "yes" || s == "on" || s == "true" }
@@ -348,7 +348,7 @@ func (t *translator) hooks(v *section, protocol string) importer.Statement {
 // sorry translates the fallback server, or returns nil.
 func (t *translator) sorry(v *section, port uint16) importer.Statement {
 	key := "fallback"
-	if v.ofSix() || strings.HasPrefix(v.value, "[") {
+	if v.isIPv6() || strings.HasPrefix(v.value, "[") {
 		key = "fallback6"
 	}
 	fallback := t.get(v, key, "")
@@ -422,7 +422,7 @@ func (t *translator) real(v *section, r setting, protocol string, vport uint16) 
 	var lines []importer.Statement
 	for a := first.Addr(); ; a = a.Next() {
 		real := netip.AddrPortFrom(a, port)
-		check, off := t.check(v, question{at: r.at, vip: v.value, protocol: protocol, vport: vport, real: real, pair: pair})
+		check, off := t.check(v, target{at: r.at, vip: v.value, protocol: protocol, vport: vport, real: real, pair: pair})
 		own := options
 		if off {
 			own = own.With(importer.Word{At: r.at, Text: "weight=0"})

@@ -73,7 +73,7 @@ func TestMeaning(t *testing.T) {
 			f := importer.File{Name: "ldirectord.cf", Text: c.text}
 			r := ldirectord.Import(ldirectord.Source{File: f, Names: names, Open: other})
 			importertest.Check(t, r, f)
-			importertest.Say(t, r, c.want...)
+			importertest.Expect(t, r, c.want...)
 		})
 	}
 }

@@ -43,7 +43,7 @@ func (t *translator) device(v *effective.View, r effective.Resource) {
 	}
 	t.edit(r.ID, func(e *cib.Element) *cib.Element { return retype(e).InsertChild(0, change.WithFreeIDs(params, t.root)) })
 	t.changed("%s: the plugin %s becomes the fence agent %s", r.ID, r.Type, d.Agent)
-	t.allow(v, r, deviceTimeout)
+	t.raiseTimeouts(v, r, deviceTimeout)
 	for _, note := range d.Notes {
 		t.changed("%s: %s", r.ID, note)
 	}

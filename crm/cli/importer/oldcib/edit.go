@@ -35,7 +35,7 @@ func without(e *cib.Element, tag string) *cib.Element {
 }
 
 // raiseTimeouts raises a resource's timeouts to least, for a new agent that needs more time than the old program.
-func (t *translator) allow(v *effective.View, r effective.Resource, least time.Duration) {
+func (t *translator) raiseTimeouts(v *effective.View, r effective.Resource, least time.Duration) {
 	usual := v.Values(t.conf().Child("op_defaults"), "meta_attributes")["timeout"]
 	tooShort := func(timeout string) bool {
 		millis, _ := effective.Millis(cmp.Or(timeout, usual))

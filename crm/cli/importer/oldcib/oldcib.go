@@ -24,7 +24,7 @@ type Source struct {
 	File importer.File
 	// Cluster is ha.cf; without text there is none.
 	Cluster importer.File
-	Names   importer.Names
+	Names   importer.Resolver
 	// Now is the time for which date rules are evaluated.
 	Now time.Time
 }
@@ -114,7 +114,7 @@ func Import(src Source) importer.Result {
 	for _, note := range t.notes.Lost {
 		r.Report.Remark(src.File.Name, importer.Unsupported, note)
 	}
-	r.Report.Settle()
+	r.Report.Finish()
 	return r
 }
 

@@ -80,7 +80,7 @@ func TestMeaning(t *testing.T) {
 			if r.Err != nil {
 				t.Fatal(r.Err)
 			}
-			importertest.Say(t, r, c.want...)
+			importertest.Expect(t, r, c.want...)
 			for _, p := range cib.Validate(cib.Empty().Root().WithChildren(importertest.Load(t, r), cib.New("status"))) {
 				t.Errorf("%s: %s", p.Path, p.Msg)
 			}
@@ -93,7 +93,7 @@ func TestMeaning(t *testing.T) {
 
 func TestGapInArguments(t *testing.T) {
 	r := imported(textPair+"primitive fs heartbeat:Filesystem params 1=/dev/sdb 2=/srv 4=ro", "")
-	importertest.Say(t, r, "not supported +fs: the script's argument 3 is missing")
+	importertest.Expect(t, r, "not supported +fs: the script's argument 3 is missing")
 }
 
 func FuzzImport(f *testing.F) {

@@ -35,7 +35,7 @@ func (t *translator) initScripts(old *cib.Element) {
 		}
 		t.edit(r.ID, func(e *cib.Element) *cib.Element { return e.With("class", "service") })
 		t.changed("%s: service:%s runs the same systemd unit or init script; it must not start at boot", r.ID, r.Type)
-		t.allow(v, r, unitTimeout)
+		t.raiseTimeouts(v, r, unitTimeout)
 	}
 }
 
@@ -59,7 +59,7 @@ func (t *translator) script(v *effective.View, r effective.Resource) {
 	if made.Get("class") == "service" {
 		t.changed("%s: %s must not start at boot", r.ID, r.Type)
 	}
-	t.allow(v, r, longestTimeout(made))
+	t.raiseTimeouts(v, r, longestTimeout(made))
 }
 
 // replacement returns the element that the haresources importer produces for a script.

@@ -47,8 +47,8 @@ func outcomes(v *effective.View) (lines []string) {
 		lines = append(lines, forecast.Some(names[text])+": "+text)
 	}
 	for _, cause := range forecast.Obstacles(v, fencing.Ways) {
-		told := slices.ContainsFunc(services, func(s forecast.Service) bool { return s.Cause == cause })
-		if cause.Reason == forecast.NoDevice && !told {
+		listed := slices.ContainsFunc(services, func(s forecast.Service) bool { return s.Cause == cause })
+		if cause.Reason == forecast.NoDevice && !listed {
 			lines = append(lines, fmt.Sprintf(`%v, so a failover from there waits for "stonith_admin --confirm"`, cause))
 		}
 	}

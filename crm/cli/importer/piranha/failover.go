@@ -19,7 +19,7 @@ import (
 func (t *translator) failOver() {
 	for _, b := range t.active(t.top, "failover") {
 		if err := t.service(b); err != nil {
-			b.leave(t.report.Unsupported, err.Error())
+			b.leaveOut(t.report.Unsupported, err.Error())
 		}
 	}
 	if len(t.members) > 0 {
@@ -56,7 +56,7 @@ func (t *translator) service(b *block) error {
 		return errors.New("the service needs a start_cmd and a stop_cmd, each beginning with the absolute path of a program")
 	}
 	t.report.Changed(b.at, "if this service fails, all services move to the other machine. As with Piranha, the failed machine is not fenced. To enable fencing, configure a fence device, and set stonith-enabled=true and two-node-takeover=fenced")
-	t.hold(b.name+"-vip", ip, get["address"], get["vip_nmask"])
+	t.addAddress(b.name+"-vip", ip, get["address"], get["vip_nmask"])
 	if system {
 		t.member(cmp.Or(b.name, name), "service:"+name, importer.Break, "op start interval=0 timeout=120s", importer.Break, "op stop interval=0 timeout=120s", importer.Break, "op monitor", "interval=10s", "timeout=100s")
 		t.report.Changed(start.at, "the cluster starts, stops and monitors the system service %s, so make sure that it does not start at boot", name)
@@ -112,7 +112,7 @@ func (t *translator) monitor(b *block, ip netip.Addr, port uint16) []string {
 		}
 	} else {
 		t.report.Taken(get["port"].at)
-		if get["send_program"].set() { // but it is invalid, and expect was about its output
+		if get["send_program"].isSet() { // but it is invalid, and expect was about its output
 			args[2], want = "", ""
 		} else {
 			t.report.Changed(get["send"].at, "this check is run on the node where the service is active")

@@ -39,7 +39,7 @@ func (t *translator) check(b *block, protocol string, port uint16, withPort bool
 	if withPort {
 		rest = append(rest, importer.Word{At: b.at, Text: fmt.Sprintf("port=%d", port)})
 	}
-	for _, words := range []importer.Statement{t.question(b, protocol), {{At: b.at, Text: protocol}}} {
+	for _, words := range []importer.Statement{t.checkWords(b, protocol), {{At: b.at, Text: protocol}}} {
 		if line, ok := t.report.Check(append(words, rest...)); ok {
 			return line
 		}
@@ -48,7 +48,7 @@ func (t *translator) check(b *block, protocol string, port uint16, withPort bool
 }
 
 // checkWords returns the kind of a check, and the options for what it sends and expects.
-func (t *translator) question(b *block, protocol string) (words importer.Statement) {
+func (t *translator) checkWords(b *block, protocol string) (words importer.Statement) {
 	send, program, expect := b.values["send"], b.values["send_program"], b.values["expect"]
 	add := func(from value, name, text string) {
 		words = append(words, importer.Word{At: from.at, Text: importer.Option(name, text)})
@@ -61,7 +61,7 @@ func (t *translator) question(b *block, protocol string) (words importer.Stateme
 			add(program, "arg", a)
 		}
 		t.report.Changed(program.at, "install the program on every director; under Systole, the check passes only if the program also exits with status 0")
-	} else if program.set() {
+	} else if program.isSet() {
 		return importer.Statement{{At: b.at, Text: protocol}}
 	} else if m := plainRequest.FindStringSubmatch(unescaped(send.text)); m != nil && protocol == "tcp" && (pattern == "^HTTP" || pattern == "HTTP") {
 		words = importer.Statement{{At: send.at, Text: "http"}, {At: expect.at, Text: "status=100-599"}}
@@ -117,7 +117,7 @@ func unescaped(s string) string {
 // sendProgram returns the command of send_program, with %h replaced by host, or nil if it is absent or invalid.
 func (t *translator) sendProgram(b *block, host string) []string {
 	v := b.values["send_program"]
-	if !v.set() {
+	if !v.isSet() {
 		return nil
 	}
 	t.report.Needless(b.values["send"].at, "this text is not sent, because send_program is set and takes precedence")

@@ -27,7 +27,7 @@ type value struct {
 }
 
 // isSet reports whether a value is present. Piranha's web interface writes 0.0.0.0 for an address that was left empty.
-func (v value) set() bool {
+func (v value) isSet() bool {
 	f := strings.Fields(v.text)
 	return len(f) > 0 && f[0] != "0.0.0.0"
 }
@@ -100,13 +100,13 @@ func unquoted(s string) string {
 }
 
 // leaveOut marks a block and everything in it with mark, which is Report.Needless or Report.Unsupported.
-func (b *block) leave(mark func(importer.Place, string, ...any), why string) {
+func (b *block) leaveOut(mark func(importer.Place, string, ...any), why string) {
 	mark(b.at, "%s", why)
 	for _, v := range b.values {
 		mark(v.at, "part of the block \"%s %s\" above", b.kind, b.name)
 	}
 	for _, sub := range b.blocks {
-		sub.leave(mark, fmt.Sprintf("part of the block \"%s %s\" above", b.kind, b.name))
+		sub.leaveOut(mark, fmt.Sprintf("part of the block \"%s %s\" above", b.kind, b.name))
 	}
 }
 
@@ -115,9 +115,9 @@ func (t *translator) active(in *block, kind string) (on []*block) {
 	for _, b := range in.blocks {
 		switch {
 		case b.kind != kind:
-			b.leave(t.report.Needless, "this block is left out, because the file's \"service\" setting (lvs or fos) disables it; Piranha ignored it too")
+			b.leaveOut(t.report.Needless, "this block is left out, because the file's \"service\" setting (lvs or fos) disables it; Piranha ignored it too")
 		case t.number(b.values["active"], 1, 0, 1) == 0:
-			b.leave(t.report.Needless, "this block is disabled; set active = 1 to import it")
+			b.leaveOut(t.report.Needless, "this block is disabled; set active = 1 to import it")
 		default:
 			t.report.Taken(b.values["active"].at)
 			on = append(on, b)
@@ -127,14 +127,14 @@ func (t *translator) active(in *block, kind string) (on []*block) {
 }
 
 // number parses a value between least and most. It returns fallback for an absent or invalid one, and reports the latter.
-func (t *translator) number(v value, standard, least, most int) int {
+func (t *translator) number(v value, fallback, least, most int) int {
 	if v.text == "" {
-		return standard
+		return fallback
 	}
 	n, err := strconv.Atoi(v.text)
 	if err != nil || n < least || n > most {
-		t.report.Unsupported(v.at, "%q is not a number from %d to %d, so %d is used instead", v.text, least, most, standard)
-		return standard
+		t.report.Unsupported(v.at, "%q is not a number from %d to %d, so %d is used instead", v.text, least, most, fallback)
+		return fallback
 	}
 	return n
 }

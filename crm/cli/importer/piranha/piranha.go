@@ -21,7 +21,7 @@ type Source struct {
 	// Primary and Backup are the cluster's names of the two machines, which the file knows by address; "" is unknown.
 	Primary, Backup string
 	// Names finds the addresses of names in the file.
-	Names importer.Names
+	Names importer.Resolver
 }
 
 // Is reports whether a text is an lvs.cf.
@@ -45,11 +45,11 @@ func Import(src Source) importer.Result {
 	default:
 		t.report.Unsupported(mode.at, "%q is not a service type: use lvs or fos", mode.text)
 	}
-	t.pulse()
+	t.reportMachineKeys()
 	if t.config.Empty() && err == nil {
 		err = fmt.Errorf("%s: the file contains no active virtual server or failover service", src.File.Name)
 	}
-	t.report.Settle()
+	t.report.Finish()
 	return importer.Result{Config: t.config, Report: t.report, Nodes: t.machines(), Err: err}
 }
 
@@ -89,7 +89,7 @@ func (t *translator) machines() []string {
 		return nil
 	case t.src.Backup != "":
 		return []string{t.src.Primary, t.src.Backup}
-	case backup.set() && t.top.values["backup_active"].text != "0":
+	case backup.isSet() && t.top.values["backup_active"].text != "0":
 		return nil
 	}
 	return []string{t.src.Primary}
@@ -106,7 +106,7 @@ func (t *translator) confine(rsc string) {
 }
 
 // reportMachineKeys reports the keys about the two machines and their heartbeat.
-func (t *translator) pulse() {
+func (t *translator) reportMachineKeys() {
 	at := func(key string) importer.Place { return t.top.values[key].at }
 	if t.src.Primary != "" {
 		t.report.Changed(at("primary"), "this machine becomes node %s, and resources start there by default. As with Piranha, resources do not fail back when a node returns", t.src.Primary)
@@ -140,7 +140,7 @@ func (t *translator) pulse() {
 }
 
 // addAddress adds a virtual IP of the form "192.0.2.1 eth0:1" to the group, unless it is already there.
-func (t *translator) hold(id string, ip netip.Addr, address, mask value) {
+func (t *translator) addAddress(id string, ip netip.Addr, address, mask value) {
 	if first, twice := t.held[ip]; twice {
 		t.report.Taken(address.at)
 		t.report.Needless(mask.at, "this address is already defined at %s, so the interface and netmask from that definition are used", first)
@@ -149,7 +149,7 @@ func (t *translator) hold(id string, ip netip.Addr, address, mask value) {
 	t.held[ip] = address.at
 	t.report.Taken(address.at)
 	words := []string{"ocf:systole:IPaddr2", importer.Break, "params", importer.Set("ip", ip.String())}
-	if mask.set() {
+	if mask.isSet() {
 		if bits, err := importer.PrefixLength(mask.text, ip); err != nil {
 			t.report.Unsupported(mask.at, "%v", err)
 		} else {
@@ -173,7 +173,7 @@ func (t *translator) member(id string, words ...string) {
 
 // address reads the first word of a value; the device may follow it.
 func (t *translator) address(v value) (netip.Addr, error) {
-	if !v.set() {
+	if !v.isSet() {
 		return netip.Addr{}, fmt.Errorf("there is no address: add a line such as address = 192.0.2.10")
 	}
 	a, hasPort, err := t.report.AddrPort(v.at, strings.Fields(v.text)[0])
@@ -187,7 +187,7 @@ func (t *translator) address(v value) (netip.Addr, error) {
 func (t *translator) commands() {
 	var params []string
 	for _, c := range []struct{ key, param string }{{"active_cmd", "start"}, {"inactive_cmd", "stop"}} {
-		if v := t.top.values[c.key]; v.set() && t.program(v) != nil {
+		if v := t.top.values[c.key]; v.isSet() && t.program(v) != nil {
 			t.report.Changed(v.at, "the command is run on a node whenever the resource group %ss there", c.param)
 			params = append(params, importer.Set(c.param, v.text))
 		}

@@ -76,7 +76,7 @@ func TestMeaning(t *testing.T) {
 		"two services":         {failover("start_cmd = \"/etc/init.d/a start\"\nstop_cmd = \"/etc/init.d/b stop\""), []string{"primitive web ocf:systole:script"}},
 		"no stop":              {failover("stop_cmd ="), []string{"!primitive", "needs a start_cmd and a stop_cmd"}},
 	} {
-		t.Run(name, func(t *testing.T) { importertest.Say(t, imported(t, piranha.Source{}, c.text), c.want...) })
+		t.Run(name, func(t *testing.T) { importertest.Expect(t, imported(t, piranha.Source{}, c.text), c.want...) })
 	}
 }
 
@@ -87,7 +87,7 @@ func TestMachines(t *testing.T) {
 		"backup = 192.0.2.12\nbackup_active = 0": "site-place site rule -inf: #uname ne a$",
 		"backup = 0.0.0.0":                       "site-place site rule -inf: #uname ne a$",
 	} {
-		importertest.Say(t, imported(t, piranha.Source{Primary: "a"}, site(global, "", "")), "site-on-a site 100: a", want)
+		importertest.Expect(t, imported(t, piranha.Source{Primary: "a"}, site(global, "", "")), "site-on-a site 100: a", want)
 	}
 }
 

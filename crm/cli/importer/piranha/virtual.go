@@ -23,20 +23,20 @@ func (t *translator) balance() {
 	var all []*virtual
 	for _, b := range t.active(t.top, "virtual") {
 		if !known {
-			b.leave(t.report.Unsupported, "the forwarding method is unknown: correct the \"network\" setting above")
+			b.leaveOut(t.report.Unsupported, "the forwarding method is unknown: correct the \"network\" setting above")
 			continue
 		}
 		v, err := t.virtual(b, forward)
 		if err != nil {
-			b.leave(t.report.Unsupported, err.Error())
+			b.leaveOut(t.report.Unsupported, err.Error())
 			continue
 		}
 		all = append(all, v)
-		if !t.bundle(&d, v) {
+		if !t.mergeByMark(&d, v) {
 			d.Services = append(d.Services, v.Service)
 		}
 	}
-	if d.Sound(t.report); len(d.Services) == 0 {
+	if d.DropInvalid(t.report); len(d.Services) == 0 {
 		return
 	}
 	id, promotable := d.Define(&t.config, t.report, "director")
@@ -47,7 +47,7 @@ func (t *translator) balance() {
 	t.router(forward)
 	for _, v := range all {
 		if slices.ContainsFunc(d.Services, func(s importer.Service) bool { return s.Name() == v.Name() }) {
-			t.hold(v.block.name+"-vip", v.vip, v.block.values["address"], v.block.values["vip_nmask"])
+			t.addAddress(v.block.name+"-vip", v.vip, v.block.values["address"], v.block.values["vip_nmask"])
 		}
 	}
 	if group := t.group(importer.TakeAddresses()); promotable {
@@ -69,14 +69,14 @@ func (t *translator) forward() (w importer.Word, known bool) {
 // router adds nat_router, the real servers' gateway. It starts before the virtual IPs, so that the first reply can be routed.
 func (t *translator) router(forward importer.Word) {
 	v := t.top.values["nat_router"]
-	if !v.set() || forward.Text != "forward=masq" {
+	if !v.isSet() || forward.Text != "forward=masq" {
 		t.report.Needless(v.at, "nat_router is used only if it is set to an address and the file contains \"network = nat\"")
 		return
 	}
 	if ip, err := t.address(v); err != nil {
 		t.report.Unsupported(v.at, "%v", err)
 	} else {
-		t.hold("nat-router", ip, v, t.top.values["nat_nmask"])
+		t.addAddress("nat-router", ip, v, t.top.values["nat_nmask"])
 	}
 }
 
@@ -148,10 +148,10 @@ func (t *translator) virtual(b *block, forward importer.Word) (*virtual, error) 
 	v.Lines = []importer.Statement{append(head, t.options(b)...)}
 	for _, s := range t.active(b, "server") {
 		if err := t.server(v, s, protocol); err != nil {
-			s.leave(t.report.Unsupported, err.Error())
+			s.leaveOut(t.report.Unsupported, err.Error())
 		}
 	}
-	if sorry := get["sorry_server"]; sorry.set() {
+	if sorry := get["sorry_server"]; sorry.isSet() {
 		if ip, err := t.address(sorry); err != nil {
 			t.report.Unsupported(sorry.at, "%v", err)
 		} else {
@@ -173,14 +173,14 @@ func (t *translator) options(b *block) (words importer.Statement) {
 	if n := t.number(get["persistent"], 0, 0, maxSeconds); n > 0 {
 		add(get["persistent"], "persistent", fmt.Sprint(n))
 	}
-	if mask := get["pmask"]; mask.set() {
+	if mask := get["pmask"]; mask.isSet() {
 		add(mask, "netmask", mask.text)
 	}
 	if quiesce := get["quiesce_server"]; t.on(quiesce) {
 		add(quiesce, "on-failure", "inhibit")
 		t.report.Changed(quiesce.at, "a failed server stays in the table with weight 0; add slow-start=30s to the check if a recovered server gets flooded with connections")
 	}
-	if load := get["load_monitor"]; load.set() && load.text != "none" {
+	if load := get["load_monitor"]; load.isSet() && load.text != "none" {
 		t.report.Unsupported(load.at, "Systole does not measure a server's load: to adjust weights to the load, use \"check script dynamic=yes\" with a program that reports the weight")
 	}
 	// nanny takes the last server out too when its check fails.
@@ -222,7 +222,7 @@ func (t *translator) server(v *virtual, b *block, protocol string) error {
 
 // mergeByMark merges v into an earlier service with the same firewall mark, if there is one. That is how Piranha kept a
 // client's HTTP and HTTPS on one machine. A server of both must pass the checks of both.
-func (t *translator) bundle(d *importer.Director, v *virtual) bool {
+func (t *translator) mergeByMark(d *importer.Director, v *virtual) bool {
 	i := slices.IndexFunc(d.Services, func(s importer.Service) bool { return s.Name() == v.Name() })
 	if i < 0 || !v.marked {
 		return false

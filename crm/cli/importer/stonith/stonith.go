@@ -42,7 +42,7 @@ func Translate(kind string, params map[string]string) (Device, error) {
 	}
 	t := &translation{Device: Device{Agent: p.agent}, old: maps.Clone(params)}
 	p.translate(t)
-	t.rest()
+	t.keepRest()
 	for _, name := range strings.Fields(p.needs) {
 		if t.index(name) < 0 {
 			t.Missing = append(t.Missing, fmt.Sprintf("%s cannot fence until you add the parameter %s", p.agent, name))
@@ -88,7 +88,7 @@ func (t *translation) rename(old, name string) { t.set(name, t.take(old)) }
 func (t *translation) note(text string) { t.Notes = append(t.Notes, text) }
 
 // keepRest copies the remaining parameters that the cluster itself reads, and reports the others as left out.
-func (t *translation) rest() {
+func (t *translation) keepRest() {
 	for _, name := range slices.Sorted(maps.Keys(t.old)) {
 		switch {
 		case name == "pcmk_host_check" && t.index("pcmk_host_list") >= 0: // the plugin could list its host; the agent cannot

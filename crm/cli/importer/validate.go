@@ -12,36 +12,36 @@ import (
 // DropInvalid checks the director with the agent's own parser, and removes and reports whatever that would refuse. It
 // drops as little as possible, so that one odd word does not take a service down: an option, else a check or a server,
 // and only then the service.
-func (d *Director) Sound(r *Report) {
+func (d *Director) DropInvalid(r *Report) {
 	first := map[string]Place{}
 	d.Services = slices.DeleteFunc(slices.Clone(d.Services), func(s Service) bool {
 		at, twice := first[s.Name()]
 		if twice {
 			r.Unsupported(s.At, "%s is left out: it is already defined at %s", s.Name(), at)
-			s.goes(r)
+			s.reportDropped(r)
 			return true
 		}
 		first[s.Name()] = s.At
 		return false
 	})
-	var sound []Service
+	var valid []Service
 	for _, s := range d.Services {
 		s.Lines = slices.Clone(s.Lines)
-		s.onceEach(r)
-		s.meaningful(r)
-		if s.settle(r) {
-			sound = append(sound, s)
+		s.dropDuplicateServers(r)
+		s.dropUnusedOptions(r)
+		if s.repair(r) {
+			valid = append(valid, s)
 		}
 	}
-	d.Services = sound
-	if found := refused([]Statement{d.Timeouts}); len(found) > 0 && d.Timeouts != nil {
+	d.Services = valid
+	if found := parseErrors([]Statement{d.Timeouts}); len(found) > 0 && d.Timeouts != nil {
 		r.Unsupported(d.Timeouts[0].At, "%s", found[0].text)
 		d.Timeouts = nil
 	}
 }
 
 // dropDuplicateServers keeps only the first definition of each real server.
-func (s *Service) onceEach(r *Report) {
+func (s *Service) dropDuplicateServers(r *Report) {
 	first := map[string]Place{}
 	for i := 0; i < len(s.Lines); i++ {
 		l := s.Lines[i]
@@ -59,18 +59,18 @@ func (s *Service) onceEach(r *Report) {
 }
 
 // dropUnusedOptions drops the options that have no effect on this service.
-func (s *Service) meaningful(r *Report) {
-	idle := func(option, why string) {
+func (s *Service) dropUnusedOptions(r *Report) {
+	drop := func(option, why string) {
 		if i := s.Lines[0].Option(option); i >= 0 {
 			r.Needless(s.Lines[0][i].At, "%s", why)
 			s.Lines[0] = slices.Delete(slices.Clone(s.Lines[0]), i, i+1)
 		}
 	}
 	if s.Lines[0].Option("persistent") < 0 {
-		idle("netmask", "a client netmask applies only to a service with persistence")
+		drop("netmask", "a client netmask applies only to a service with persistence")
 	}
 	if strings.HasPrefix(s.Name(), "tcp") || strings.HasPrefix(s.Name(), "sctp") {
-		idle("ops", "one-packet scheduling is for UDP only")
+		drop("ops", "one-packet scheduling is for UDP only")
 	}
 }
 
@@ -84,15 +84,15 @@ func (s *Service) end(i int) int {
 }
 
 // repair drops options and lines until the service is valid. It returns false if the whole service must be left out.
-func (s *Service) settle(r *Report) bool {
+func (s *Service) repair(r *Report) bool {
 	for {
-		found := refused(s.Lines)
+		found := parseErrors(s.Lines)
 		if len(found) == 0 {
 			return true
 		}
 		if !s.dropOption(r, found) && !s.dropLine(r, found) {
 			r.Unsupported(s.At, "%s is left out: %s", s.Name(), found[0].text)
-			s.goes(r)
+			s.reportDropped(r)
 			return false
 		}
 	}
@@ -103,7 +103,7 @@ var essential = []string{"forward", "family"}
 
 // dropOption drops the option whose removal fixes the most errors, from the first faulty line or from the "virtual"
 // line, whose options the servers inherit. Among equals it drops the later one. It returns false if none helps.
-func (s *Service) dropOption(r *Report, found []problem) bool {
+func (s *Service) dropOption(r *Report, found []parseError) bool {
 	best, left := Word{}, len(found)
 	var lines []Statement
 	for _, n := range slices.Compact([]int{0, found[0].line}) {
@@ -114,7 +114,7 @@ func (s *Service) dropOption(r *Report, found []problem) bool {
 			}
 			without := slices.Clone(s.Lines)
 			without[n] = slices.Delete(slices.Clone(s.Lines[n]), i, i+1)
-			if now := len(refused(without)); now < len(found) && now <= left {
+			if now := len(parseErrors(without)); now < len(found) && now <= left {
 				best, left, lines = w, now, without
 			}
 		}
@@ -128,14 +128,14 @@ func (s *Service) dropOption(r *Report, found []problem) bool {
 }
 
 // dropLine drops the first faulty line, or else the sorry server, whose errors the parser reports at the "virtual" line.
-func (s *Service) dropLine(r *Report, found []problem) bool {
+func (s *Service) dropLine(r *Report, found []parseError) bool {
 	sorry := slices.IndexFunc(s.Lines, func(l Statement) bool { return l[0].Text == "sorry" })
 	for _, i := range []int{found[0].line, sorry} {
 		if i <= 0 {
 			continue
 		}
 		lines := slices.Delete(slices.Clone(s.Lines), i, s.end(i))
-		if len(refused(lines)) < len(found) {
+		if len(parseErrors(lines)) < len(found) {
 			r.Unsupported(s.Lines[i][0].At, "%s is left out: %s", s.Lines[i], s.reason(found[0]))
 			s.Lines = lines
 			return true
@@ -145,12 +145,12 @@ func (s *Service) dropLine(r *Report, found []problem) bool {
 }
 
 // reason returns an error's text without the service's name, because one source line may belong to many services.
-func (s Service) reason(p problem) string {
+func (s Service) reason(p parseError) string {
 	return strings.ReplaceAll(p.text, "virtual "+s.Name()+": ", "")
 }
 
 // reportDropped marks the other lines of a service that is left out.
-func (s Service) goes(r *Report) {
+func (s Service) reportDropped(r *Report) {
 	for _, l := range s.Lines {
 		for _, w := range l {
 			if w.At != s.At {
@@ -161,7 +161,7 @@ func (s Service) goes(r *Report) {
 }
 
 // parseError is an error of the agent's parser, with the index of its statement.
-type problem struct {
+type parseError struct {
 	line int
 	text string
 }
@@ -169,7 +169,7 @@ type problem struct {
 // numbered matches a parser error that has a line number.
 var numbered = regexp.MustCompile(`^line (\d+): (.*)$`)
 
-func refused(lines []Statement) []problem {
+func parseErrors(lines []Statement) []parseError {
 	text := make([]string, len(lines))
 	for i, l := range lines {
 		text[i] = l.String()
@@ -178,12 +178,12 @@ func refused(lines []Statement) []problem {
 	if err == nil {
 		return nil
 	}
-	var out []problem
+	var out []parseError
 	for l := range strings.SplitSeq(err.Error(), "\n") {
-		p := problem{text: l}
+		p := parseError{text: l}
 		if m := numbered.FindStringSubmatch(l); m != nil {
 			n, _ := strconv.Atoi(m[1])
-			p = problem{min(n, len(lines)) - 1, m[2]}
+			p = parseError{min(n, len(lines)) - 1, m[2]}
 		}
 		out = append(out, p)
 	}

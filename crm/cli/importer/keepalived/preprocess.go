@@ -182,7 +182,7 @@ func (p *preprocessor) condition(at importer.Place, text string, own bool) (rest
 
 // reportForeign reports the lines for unknown machines. If no condition has matched this machine, keepalived probably
 // ran with another --config-id, so those lines may have been in effect.
-func (p *preprocessor) strangers() {
+func (p *preprocessor) reportForeign() {
 	for _, l := range p.foreign {
 		if p.selected {
 			p.report.Needless(l.at, "the @ condition excludes this line on machine %q", p.configID)

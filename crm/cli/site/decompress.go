@@ -18,7 +18,7 @@ import (
 // This file decompresses a dump as hosting panels deliver it: zip, xz, zstd or bzip2. gzip is left until the dump is loaded.
 
 func copyDump(ctx context.Context, from, to string) error {
-	err := writeLarge(to, func(w io.Writer) error { return unpackDump(ctx, cancellable{ctx, w}, from) })
+	err := writeLarge(to, func(w io.Writer) error { return unpackDump(ctx, cancellableWriter{ctx, w}, from) })
 	if err != nil {
 		return exit.Errorf(exit.DataErr, "%s cannot be read: %w; copy it again, or unpack it first", from, err)
 	}
@@ -76,12 +76,12 @@ func unzipDump(to io.Writer, path string) error {
 }
 
 // cancellableWriter fails once its context ends, for example because the disk is nearly full.
-type cancellable struct {
+type cancellableWriter struct {
 	ctx context.Context
 	io.Writer
 }
 
-func (c cancellable) Write(p []byte) (int, error) {
+func (c cancellableWriter) Write(p []byte) (int, error) {
 	if err := c.ctx.Err(); err != nil {
 		return 0, err
 	}

@@ -10,15 +10,15 @@ import (
 // This file collects the resources of one line.
 
 // lineBuilder collects a line's group members in order, the promotable clones that they follow, and its IPVS director.
-type pack struct {
+type lineBuilder struct {
 	*translator
-	line     logical
+	line     logicalLine
 	members  []resource
 	clones   []string
 	director importer.Director
 }
 
-func (p *pack) add(word string) {
+func (p *lineBuilder) add(word string) {
 	parts := strings.Split(word, "::")
 	switch kind, args := parts[0], parts[1:]; kind {
 	case "drbddisk":
@@ -32,10 +32,14 @@ func (p *pack) add(word string) {
 	}
 }
 
-func (p *pack) changed(format string, args ...any) { p.report.Changed(p.line.at[0], format, args...) }
-func (p *pack) lost(format string, args ...any)    { p.report.Unsupported(p.line.at[0], format, args...) }
+func (p *lineBuilder) changed(format string, args ...any) {
+	p.report.Changed(p.line.at[0], format, args...)
+}
+func (p *lineBuilder) lost(format string, args ...any) {
+	p.report.Unsupported(p.line.at[0], format, args...)
+}
 
-func (p *pack) script(kind string, args []string) {
+func (p *lineBuilder) script(kind string, args []string) {
 	r, err := translate(kind, args)
 	if err != nil {
 		p.lost("%v", err)
@@ -51,7 +55,7 @@ func (p *pack) script(kind string, args []string) {
 }
 
 // service reports an init script. Heartbeat preferred a script of that name in resource.d, which is often only a link to it.
-func (p *pack) service(name string) {
+func (p *lineBuilder) service(name string) {
 	p.changed("%s%s runs the same systemd unit or init script, and now monitors it; it must not start at boot", serviceClass, name)
 	own, err := p.open(p.src.Resources.Name, "resource.d/"+name)
 	if err != nil {
@@ -62,13 +66,13 @@ func (p *pack) service(name string) {
 	}
 }
 
-func (p *pack) nextID(kind string) string {
+func (p *lineBuilder) nextID(kind string) string {
 	p.types[kind]++
 	return importer.SanitizeID(fmt.Sprintf("%s_%d", kind, p.types[kind]))
 }
 
 // drbd defines a promotable clone for drbddisk. The rest of the line runs where that is promoted.
-func (p *pack) drbd(disk string) {
+func (p *lineBuilder) drbd(disk string) {
 	if disk == "" {
 		p.lost(noDisk)
 		return
