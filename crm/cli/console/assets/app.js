@@ -27,13 +27,13 @@ function place() {
   return { name: Object.hasOwn(pages, name) ? name : "", filters: Object.fromEntries(new URLSearchParams(query)) };
 }
 
-// leastApart keeps a busy cluster from being asked after every commit, in milliseconds.
-const leastApart = 2000;
+// minReloadInterval is the least time between two fetches of a page's data, in milliseconds.
+const minReloadInterval = 2000;
 let data = {}; // of the open page: value or error, and the version and time of the last request
 
 async function fetchPage() {
   const { name, filters } = place(), [, page] = pages[name], mine = data, version = page.version?.(filters) ?? "";
-  if (state.silence || document.hidden || mine.waiting || mine.version === version || Date.now() - mine.at < leastApart) return;
+  if (state.silence || document.hidden || mine.waiting || mine.version === version || Date.now() - mine.at < minReloadInterval) return;
   Object.assign(mine, { waiting: true, version, at: Date.now() });
   Object.assign(mine, await page.load(filters).then((value) => ({ value, error: null }), (e) => ({ error: e.message, version: null })), { waiting: false });
   if (mine === data) show();
@@ -64,7 +64,7 @@ function show() {
   fetchPage();
 }
 
-// filter puts a field of the open page into the address.
+// filter stores a filter field of the open page in the URL.
 function filter(field) {
   const { name, filters } = place();
   filters[field.name] = field.type === "checkbox" ? (field.checked ? "1" : "") : field.value;

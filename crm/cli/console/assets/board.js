@@ -24,7 +24,7 @@ export const board = {
 
 const chosen = new Map(); // whether a group is folded, where the user has said so
 
-const troubled = (r) => r.level === "bad" || r.level === "warn" || r.cells.some((c) => c.level === "bad");
+const hasProblem = (r) => r.level === "bad" || r.level === "warn" || r.cells.some((c) => c.level === "bad");
 
 // foldsAtFirst gives a service one row, unless a member is the cause of an outage or has a state that this row lacks.
 function foldsAtFirst(r, members, p) {
@@ -40,7 +40,7 @@ function visible(p, { q = "", problems }) {
   const below = (id, path) => (members.get(id) ?? []).flatMap((r) => {
     const text = [...path, r.id, r.name, r.agent, r.label, r.state, ...(members.has(r.id) ? [] : r.parts), ...r.cells.map((c, i) => c.state && `${p.nodes[i].name} ${c.state}`)].join(" ").toLowerCase();
     const inside = below(r.id, [...path, r.id]);
-    if (inside.length === 0 && !(words.every((w) => text.includes(w)) && (!problems || troubled(r)))) return [];
+    if (inside.length === 0 && !(words.every((w) => text.includes(w)) && (!problems || hasProblem(r)))) return [];
     const folded = !filtered && (chosen.get(r.id) ?? foldsAtFirst(r, inside, p));
     return [{ ...r, depth: path.length, folded, foldable: !filtered && inside.length > 0 }, ...(folded ? [] : inside)];
   });
@@ -78,10 +78,10 @@ function row(r, nodes) {
         c.state && el("span", { class: "pill " + c.state }, sign(c.level), " " + c.state + ("lag" in c ? `, ${c.lag}\u00a0s behind` : ""))))));
 }
 
-// cell is what one reaches in the board with the arrow keys; Tab goes past the board at once.
+// The arrow keys move between the cells of the board; Tab skips the whole board.
 const cell = (attributes, ...children) => el("button", { ...attributes, class: "cell", tabindex: "-1" }, ...children);
 
-// reachable lets Tab lead into the board, to where one was last.
+// reachable makes the cell that last had the focus the board's only Tab stop.
 export function reachable() {
   if (!document.querySelector('.cell[tabindex="0"]')) (document.querySelector("tbody .cell") ?? document.querySelector(".cell"))?.setAttribute("tabindex", "0");
 }

@@ -3,7 +3,7 @@ import { button, el, row, table, title } from "./dom.js";
 import { ask, state } from "./server.js";
 import { when } from "./time.js";
 import { area, open } from "./dialog.js";
-import { deed } from "./deeds.js";
+import { actionButton } from "./actions.js";
 
 // statement shows an object in the language of crm configure, with its kind and its name set off.
 export function statement(text) {
@@ -35,7 +35,7 @@ export const history = {
 addEventListener("click", (e) => {
   const { version, before, past } = e.target.dataset ?? {};
   if (!version) return;
-  open("Version " + version, () => el("div", { class: "do" }, past !== undefined && deed({ do: "rollback", version })),
+  open("Version " + version, () => el("div", { class: "do" }, past !== undefined && actionButton({ do: "rollback", version })),
     before && area("Changes", ask("GET", "/diff?" + new URLSearchParams({ from: before, to: version })), (d) =>
       el("pre", { class: "diff" }, d.lines.map((x) => [el("span", { class: { "+": "new", "-": "gone" }[x[0]] }, x), "\n"]))));
 });

@@ -1,10 +1,10 @@
-// The live stream, and what the page says when it ends. A machine that loses its power closes no connection,
-// so only the missing beats show that it is gone.
+// This module reads the live stream, and shows a notice when it ends. A machine that loses power closes no connection,
+// so only the missing heartbeats show that it is gone.
 import { el } from "./dom.js";
 import { ask, redraw, state, Unanswered } from "./server.js";
 import { age, now, when } from "./time.js";
 
-// The server beats once a second, and may wait two more for a DC that has just been lost.
+// The server sends a heartbeat every second, and may wait two more for a DC that has just been lost.
 const silentAfter = 4000;
 // A stream may only be slow, so it gets more time before a new one is opened.
 const brokenAfter = 10000;
@@ -13,7 +13,7 @@ const retryAfter = 2000;
 let stream = null, timer = 0;
 let fresh = null; // when the picture was last known to be true
 
-// set notes why the picture is not true now: {} for no beat, {why} or {why, refused} for what the server says; null if it is true.
+// set records why the picture is stale: {} for no heartbeat, {why} or {why, refused} for a server error; null if it is current.
 function set(reason) {
   const changed = reason || state.silence;
   if (!reason) fresh = now();

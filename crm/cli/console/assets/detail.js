@@ -1,9 +1,9 @@
-// What there is to know and to do about one resource or node, in the dialog.
+// This module shows the details and actions of one resource or node in the dialog.
 import { box, button, el, row, sign, table } from "./dom.js";
 import { ask, state } from "./server.js";
 import { age, when } from "./time.js";
 import { area, open } from "./dialog.js";
-import { deed } from "./deeds.js";
+import { actionButton } from "./actions.js";
 import { folded } from "./summary.js";
 import { brief } from "./events.js";
 import { outcome } from "./whatif.js";
@@ -38,12 +38,12 @@ function resourceNow(p, resource, node) {
       r.cells.map((c, i) => c.state && el("span", {}, sign(c.level), ` ${c.state} on ${p.nodes[i].name}`))),
     problems.map((x) => box(x.level, el("b", {}, x.summary), x.cause && el("p", {}, x.cause), x.remedy && el("p", {}, x.remedy))),
     el("div", { class: "do" },
-      r.failed && deed({ do: "cleanup", resource }, { main: true }),
-      targets.filter((n) => !n.unready).map((n) => deed({ do: "move", resource, node: n.name })),
-      r.moved && deed({ do: "clear", resource }),
-      !node && deed({ do: r.stopped ? "start" : "stop", resource }, { main: r.stopped }),
-      !node && deed({ do: r.unmanaged ? "manage" : "unmanage", resource }, { main: r.unmanaged }),
-      targets.filter((n) => n.unready).map((n) => deed({ do: "move", resource, node: n.name }, { caution: "not ready" })))];
+      r.failed && actionButton({ do: "cleanup", resource }, { main: true }),
+      targets.filter((n) => !n.unready).map((n) => actionButton({ do: "move", resource, node: n.name })),
+      r.moved && actionButton({ do: "clear", resource }),
+      !node && actionButton({ do: r.stopped ? "start" : "stop", resource }, { main: r.stopped }),
+      !node && actionButton({ do: r.unmanaged ? "manage" : "unmanage", resource }, { main: r.unmanaged }),
+      targets.filter((n) => n.unready).map((n) => actionButton({ do: "move", resource, node: n.name }, { caution: "not ready" })))];
 }
 
 const infinity = 1000000;
@@ -93,7 +93,7 @@ function nodeNow(p, node) {
     el("p", { class: "do" }, el("span", {}, sign(n.level), " ", n.state, n.as_of && ` at ${when(n.as_of)}`), p.dc === node && el("small", { class: "tag" }, "DC"),
       runs > 0 && el("a", { href: "#?" + new URLSearchParams({ q: node }) }, "Show its resources")),
     el("div", {}, p.problems.filter((x) => x.subject === node || x.seen_by === node).map((x) => folded(x, p, true))),
-    el("div", { class: "do" }, deed({ do: n.standby ? "online" : "standby", node }, { main: n.standby }), deed({ do: n.maintenance ? "ready" : "maintenance", node }, { main: n.maintenance }))];
+    el("div", { class: "do" }, actionButton({ do: n.standby ? "online" : "standby", node }, { main: n.standby }), actionButton({ do: n.maintenance ? "ready" : "maintenance", node }, { main: n.maintenance }))];
 }
 
 const fencingsShown = 5;

@@ -1,4 +1,4 @@
-// Elements are made and brought up to date here. Text is always text: nothing is ever parsed as markup.
+// This module creates and updates DOM elements. Text is always inserted as text, and never parsed as markup.
 
 // el makes an element: attributes as an object (false and null are left out), then children.
 export function el(tag, attributes = {}, ...children) {
@@ -12,7 +12,7 @@ export function el(tag, attributes = {}, ...children) {
 
 const String_ = (c) => (c instanceof Node ? c : String(c));
 
-// Each level has a sign of its own, so that nothing is said by colour alone.
+// Each level has its own sign, so that no information depends on colour alone.
 const signs = { fine: "●", off: "○", old: "◌", busy: "◐", warn: "▲", bad: "✖" };
 export const sign = (level) => el("span", { class: "sign " + level, "aria-hidden": "true" }, signs[level] ?? "");
 

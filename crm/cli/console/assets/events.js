@@ -1,4 +1,4 @@
-// What has happened: the page with its filters, and the short list that other places show.
+// This module has the page of events with its filters, and the short list that other pages show.
 import { el, sign, title } from "./dom.js";
 import { ask, state } from "./server.js";
 import { clock, day, local, now, when, zone } from "./time.js";
@@ -6,7 +6,7 @@ import { clock, day, local, now, when, zone } from "./time.js";
 const mark = (e) => (e.problem?.until ? "fine" : e.problem?.severity === "critical" ? "bad" : e.warning ? "warn" : "");
 const item = (e, time, text = e.text) => el("li", { class: mark(e) ? "is-" + mark(e) : null }, el("time", { class: "soft" }, time), el("span", {}, mark(e) && [sign(mark(e)), " "], text));
 
-// eventsVersion changes when there may be new events. What a node notes of its own problems is no commit, so then it asks every other second.
+// eventsVersion changes when there may be new events. A node's own problems cause no commit, so then it changes every 2 s.
 export const eventsVersion = () => [state.index, state.picture.problems.some((x) => x.seen_by) && Math.floor(Date.now() / 2000)].join();
 
 // brief lists a few events, and of a problem only its headline; none is the sentence for no event.

@@ -13,7 +13,7 @@ const service = (node, v) => [
     [s.state !== "up" && [sign(s.state === "down" ? "bad" : "warn"), " "], s.state, s.since && ` since ${when(s.since)}`, s.state !== "up" && s.reason && el("div", {}, s.reason)],
     [`${s.weight} of ${s.configured}`, s.drained && el("div", { class: "soft" }, `drained by the ${s.drained}`)], s.active)))];
 
-// What there is to say of the directors beside the services of the active ones.
+// These are the notes on the directors, apart from the services of the active ones.
 const remarks = (n) => [
   n.error && [sign("warn"), ` The status of the directors on ${n.node} is unknown: ${n.error}`],
   ...(n.silent ?? []).map((d) => [sign("bad"), ` ${d.resource} on ${n.node} is not responding: ${d.why}`]),

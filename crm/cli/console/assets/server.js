@@ -1,19 +1,19 @@
-// What the page knows of the server, and how it asks.
+// This module holds the state that the server has sent, and makes requests to it.
 
-// state is what the server said last. skew is how far its clock is ahead of this one's, index its place in the cluster's log.
+// state is the latest data from the server. skew is how far its clock is ahead, and index its position in the cluster's log.
 // silence is null while it answers, and otherwise {since, why}.
 export const state = { picture: null, skew: 0, index: 0, token: "", silence: null };
 
-// redraw has everything that is shown drawn again.
+// redraw makes every visible part of the page draw itself again.
 export const redraw = () => dispatchEvent(new Event("redraw"));
 
-// patience is a little more than the server allows itself for an answer, in milliseconds.
-const patience = 65000;
+// requestTimeout is a little more than the server's own write timeout, in milliseconds.
+const requestTimeout = 65000;
 
 export class Unanswered extends Error {}
 
-// ask puts a question; a refusal is an Error with its sentence.
-export async function ask(method, path, body, within = patience) {
+// ask sends a JSON request. It throws Unanswered without a response, and an Error with the server's message for a refusal.
+export async function ask(method, path, body, within = requestTimeout) {
   const answer = await fetch(path, {
     method,
     headers: { "Content-Type": "application/json", "X-Systole-Token": state.token },

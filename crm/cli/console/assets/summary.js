@@ -2,9 +2,9 @@
 import { button, count, el, sign } from "./dom.js";
 import { redraw } from "./server.js";
 import { age, when } from "./time.js";
-import { deed } from "./deeds.js";
+import { actionButton } from "./actions.js";
 
-// listed is how many problems and steps are shown without a click, so that the board stays in sight.
+// listed is how many problems and steps are shown without a click, so that the board stays visible.
 const listed = 3;
 
 export function summary(p) {
@@ -23,7 +23,7 @@ const census = (p) => `${p.nodes.filter((n) => n.online).length} of ${count(p.no
 
 const since = (x) => x.since && el("span", { class: "soft since" }, `for ${age(x.since)}`, el("span", { class: "wide-only" }, `, since ${when(x.since)}`));
 
-// some are the first of some items, with the others behind a click.
+// some shows the first few items, and the others behind a click.
 const some = (items, thing) => items.length <= listed + 1 ? items :
   [items.slice(0, listed), el("details", { "data-key": "more" }, el("summary", { class: "soft" }, count(items.length - listed, thing)), items.slice(listed))];
 
@@ -39,7 +39,7 @@ function details(x, p) {
   return el("div", { class: "details" },
     x.advice.sentences?.map((text) => el("p", {}, text)),
     x.advice.command && el("p", {}, el("b", {}, x.advice.place), " ", el("code", { class: "command" }, x.advice.command)),
-    el("div", { class: "do" }, x.wish && deed(x.wish, { main: x.wish.do !== "confirm" }), about && button("Why?", { "data-resource": about.id, "data-why": true })));
+    el("div", { class: "do" }, x.wish && actionButton(x.wish, { main: x.wish.do !== "confirm" }), about && button("Why?", { "data-resource": about.id, "data-why": true })));
 }
 
 const work = (w) => el("div", { class: "work" }, w.why && [

@@ -32,7 +32,7 @@ function effects(o) {
 export const outcome = (o) => (o ? effects(o).map(([level, head, text]) => el("p", {}, sign(level), " ", el("b", {}, head), " ", text)) :
   el("p", {}, "This scenario was not simulated, because the node or resource is not running now."));
 
-// harm puts what stops something first, and losses of nodes before failures of resources.
+// harm ranks the outcomes: those that stop something come first, and node losses before resource failures.
 const harm = (o) => (o.stops || o.demotes || !o.quorum ? 8 : 0) + (o.failed ? 0 : 4) + (o.promotes ? 2 : 0) + (o.unprotected ? 1 : 0);
 
 // scenarios has one row for all failures on a node that have the same effects.
