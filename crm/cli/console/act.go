@@ -141,7 +141,7 @@ func (s *Server) readRequest(r *http.Request) (a checkedRequest, err error) {
 	return a, nil
 }
 
-// command is what a person would type for it.
+// command returns the command line that has the same effect.
 func (a checkedRequest) command() string {
 	if a.Do == confirm {
 		return confirmCommand + a.Node
@@ -242,6 +242,7 @@ func (s *Server) crmWithWarnings(ctx context.Context, args ...string) (string, e
 	return output + warnings, err
 }
 
+// run runs one crm command at a time, and returns its standard output and its warnings.
 func (s *Server) run(ctx context.Context, args []string) (output, warnings string, _ error) {
 	select {
 	case s.runningCrm <- struct{}{}:

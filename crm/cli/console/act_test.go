@@ -55,7 +55,7 @@ var administrator = []string{operator[0], operator[1], operator[2], strings.Repl
 
 // A role is offered exactly what it may do.
 func TestPermitted(t *testing.T) {
-	wishes := []Request{{Do: "move", Resource: "vip", Node: "director-b"}, {Do: "cleanup", Resource: "vip"}, {Do: "unmanage", Resource: "vip"},
+	requests := []Request{{Do: "move", Resource: "vip", Node: "director-b"}, {Do: "cleanup", Resource: "vip"}, {Do: "unmanage", Resource: "vip"},
 		{Do: "standby", Node: "web-1"}, {Do: confirm, Node: "store-a"}}
 	for name, tt := range map[string]struct {
 		role []string
@@ -71,7 +71,7 @@ func TestPermitted(t *testing.T) {
 		p.daemon.become(pretend(t, p.daemon.now(), simulate.Change{Kind: simulate.Operation, Value: "vip_monitor_5000@director-a=1"}))
 		before := p.daemon.now()
 		var got []string
-		for _, w := range wishes {
+		for _, w := range requests {
 			var yes bool
 			if status, text := p.ask(http.MethodPost, "/permitted", w, &yes); status != http.StatusOK {
 				t.Errorf("%s, %+v: %d %s", name, w, status, text)
@@ -116,7 +116,7 @@ func TestStopGivesNoFalseReason(t *testing.T) {
 	}
 }
 
-// The end of a maintenance leaves an unmanaged resource so, and the person is told.
+// The end of a maintenance leaves an unmanaged resource so, and the user is warned.
 func TestWarningsAreShown(t *testing.T) {
 	p := open(t, operator[0], operator[1], operator[2], strings.Replace(operator[3], "//constraints", "//resources", 1), `</resources>`,
 		`<primitive id="apart" class="ocf" provider="systole" type="Dummy"><meta_attributes id="am"><nvpair id="an" name="is-managed" value="false"/></meta_attributes></primitive></resources>`)
@@ -137,8 +137,8 @@ func TestCleaningUpIsShownFirst(t *testing.T) {
 	}
 }
 
-// Nobody who may only look on changes anything, and no wish becomes another command.
-func TestWishesThatAreRefused(t *testing.T) {
+// A read-only user changes nothing, and no request becomes another command.
+func TestRefusedRequests(t *testing.T) {
 	p := open(t)
 	p.signIn()
 	before := p.daemon.now()
@@ -176,7 +176,7 @@ func TestQuestions(t *testing.T) {
 	}
 }
 
-func FuzzWish(f *testing.F) {
+func FuzzRequest(f *testing.F) {
 	f.Add("move", "vip", "web-1", "")
 	f.Add("rollback", "", "", "0.1")
 	f.Fuzz(func(t *testing.T, do, resource, node, version string) {

@@ -58,7 +58,7 @@ func (a *attempts) recent(key string, now time.Time) []time.Time {
 	return all
 }
 
-// failed records a failure. When too many addresses are on record, they are forgotten; the bound of each account stays.
+// failed records a failure. If too many addresses are on record, it forgets them all, but keeps the accounts' counts.
 func (a *attempts) failed(from, account string, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -50,7 +50,7 @@ type Server struct {
 //go:embed assets
 var assets embed.FS
 
-// maxBody bounds a request of the page.
+// maxBody is the largest request body, in bytes.
 const maxBody = 16 << 10
 
 // Handler returns all routes of the console. It must be served only over TLS.
@@ -81,7 +81,7 @@ func (s *Server) Handler() http.Handler {
 	return s.guard(mux)
 }
 
-// policy lets the page load and talk to nothing but this server, and run no script that is not a file of it.
+// policy is the Content-Security-Policy: the page may contact only this server, and run only its script files.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; form-action 'none'; " +
 	"base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
@@ -120,7 +120,6 @@ type identity struct {
 	Token string `json:"token"`
 }
 
-// signIn begins a session.
 func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 	in, err := api.Decode[struct {
 		Name     string `json:"name"`

@@ -157,7 +157,7 @@ func TestLive(t *testing.T) {
 	await("lost", "it is stopping")
 }
 
-// An account without a role is told that, and not that the daemon does not answer.
+// An account without a role gets that as the reason, and not that the daemon does not answer.
 func TestAccountWithoutRole(t *testing.T) {
 	p := open(t, operator[:2]...)
 	p.signIn()

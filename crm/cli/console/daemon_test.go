@@ -35,7 +35,7 @@ type daemon struct {
 	mu      sync.Mutex
 	cib     *cib.CIB
 	index   uint64
-	news    chan struct{}
+	commits chan struct{}
 	changes []api.Change // newest first
 	doing   api.TransitionStatus
 	says    []string          // warnings
@@ -107,7 +107,7 @@ func (d *daemon) Watch(ctx context.Context, _ uint64) iter.Seq2[api.Event, error
 				return
 			}
 			select {
-			case <-d.news:
+			case <-d.commits:
 			case <-ctx.Done():
 				return
 			}
@@ -137,7 +137,7 @@ func (d *daemon) Propose(ctx context.Context, p api.Proposal) (api.ProposeReply,
 		d.cib, d.index = next, d.index+1
 		d.changes = append([]api.Change{{Version: next.Version().String(), User: api.PeerFrom(ctx).User, Origin: p.Origin}}, d.changes...)
 		select {
-		case d.news <- struct{}{}:
+		case d.commits <- struct{}{}:
 		default:
 		}
 	}
@@ -178,7 +178,7 @@ type page struct {
 // open serves a console for a CIB, with the changes made to its text.
 func open(t *testing.T, changes ...string) *page {
 	t.Helper()
-	d := &daemon{cib: site(t, changes...), news: make(chan struct{}, 1), hash: alicesHash()}
+	d := &daemon{cib: site(t, changes...), commits: make(chan struct{}, 1), hash: alicesHash()}
 	accounts := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		k, err := api.Decode[secret.Key](r.Body)
 		d.mu.Lock()
@@ -260,7 +260,7 @@ func (d *daemon) become(c *cib.CIB) {
 	defer d.mu.Unlock()
 	d.cib, d.index = c, d.index+1
 	select {
-	case d.news <- struct{}{}:
+	case d.commits <- struct{}{}:
 	default:
 	}
 }

@@ -22,7 +22,7 @@ import (
 // This file serves the details of one resource or node, and the configuration. It reads this node's copy of the CIB,
 // because users need these pages also without quorum, when "crm configure show" refuses.
 
-// masked is the local CIB with secret values masked as "crm configure show" masks them.
+// masked returns the local CIB with its secrets masked, as "crm configure show" does.
 func (s *Server) masked(ctx context.Context) (*cib.Element, error) {
 	c, err := s.localCIB(ctx)
 	if err != nil {

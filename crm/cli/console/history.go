@@ -16,7 +16,7 @@ import (
 // eventsShown is the most events that one response has.
 const eventsShown = 300
 
-// Events are the newest of those that a filter selects, newest first. More says that there are older ones.
+// Events is the response of GET /events, newest first. More is true if older events match too.
 type Events struct {
 	Events []api.HistoryEvent `json:"events"`
 	More   bool               `json:"more"`

@@ -74,7 +74,7 @@ type Problem struct {
 	Request *Request `json:"wish,omitempty"`
 }
 
-// Incident is all that is wrong with a service or a node.
+// Incident groups the problems of one service or node.
 type Incident struct {
 	Key     string    `json:"id"` // that of its worst problem
 	Level   Level     `json:"level"`
@@ -110,7 +110,7 @@ type Step struct {
 	Until time.Time `json:"until"`
 }
 
-// Node is a column of the board.
+// Node is a column of the overview's table.
 type Node struct {
 	Name  string `json:"name"`
 	Level Level  `json:"level"`
@@ -149,7 +149,7 @@ type Row struct {
 	Cells     []Cell `json:"cells"` // one for each of [Picture.Nodes]
 }
 
-// Cell is a resource on a node; the zero value is one that is not there.
+// Cell is the state of a resource on a node. It is zero if the resource is not active there.
 type Cell struct {
 	Level Level  `json:"level,omitempty"`
 	State string `json:"state,omitempty"`

@@ -21,7 +21,7 @@ import (
 	"systole/crm/exit"
 )
 
-// Program is the name by which `crm tool` runs the console's process. People switch it on in systole.conf.
+// Program is the name under which `crm tool` runs the console's process. It is enabled in systole.conf.
 const Program = "console"
 
 // These are the file descriptors that systoled passes: a pipe that closes when the daemon exits, and its log.
@@ -30,7 +30,7 @@ const (
 	logFile  = 4
 )
 
-// Bounds of connections.
+// These limits keep slow or numerous clients from exhausting the server.
 const (
 	maxConnections = 256
 	headerTimeout  = 5 * time.Second
@@ -66,7 +66,7 @@ func Run(crm cli.Program) cli.Program {
 	}
 }
 
-// serve answers browsers at an address until ctx is done.
+// serve serves HTTPS on an address until ctx is done. dir has the certificate.
 func (s *Server) serve(ctx context.Context, address, dir string) error {
 	keys := certificates{dir: dir, log: s.Log}
 	first, err := keys.get(nil)

@@ -16,7 +16,7 @@ const (
 	maxSessions = 256
 )
 
-// cookieName has the prefix that makes browsers insist on Secure, on the whole site as path, and on this very host.
+// cookieName has the __Host- prefix, with which browsers accept the cookie only over HTTPS, and only for this exact host.
 const cookieName = "__Host-systole"
 
 // session is one sign-in of a user. It is immutable.

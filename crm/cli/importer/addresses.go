@@ -16,7 +16,7 @@ var ports = map[string]uint16{
 	"ms-wbt-server": 3389, "postgresql": 5432, "sip": 5060, "http-alt": 8080, "webcache": 8080,
 }
 
-// Port reads a port's number or well-known name.
+// Port parses a port number or a well-known service name.
 func Port(s string) (uint16, error) {
 	if n, ok := ports[s]; ok {
 		return n, nil
@@ -28,10 +28,10 @@ func Port(s string) (uint16, error) {
 	return uint16(n), nil
 }
 
-// Resolver looks up a host name, as the old program did when it started.
+// Resolver resolves a host name, as the old program did when it started.
 type Resolver func(host string) (netip.Addr, error)
 
-// addr reads an address, in brackets or not, or a name.
+// addr parses an IP address, with or without brackets, or resolves a host name.
 func (r *Report) addr(at Place, s string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(s, "["), "]"))
 	switch {
@@ -47,8 +47,7 @@ func (r *Report) addr(at Place, s string) (netip.Addr, error) {
 	return a.Unmap(), nil
 }
 
-// AddrPort reads ADDRESS[:PORT] with an IPv6 address in brackets; has says
-// whether there was a port.
+// AddrPort parses ADDRESS[:PORT], with an IPv6 address in brackets. has is true if there was a port.
 func (r *Report) AddrPort(at Place, s string) (ap netip.AddrPort, has bool, err error) {
 	host, port := s, ""
 	if i := strings.LastIndexByte(s, ':'); i >= 0 && !strings.HasSuffix(s, "]") && (strings.HasPrefix(s, "[") || strings.Count(s, ":") == 1) {
@@ -65,7 +64,7 @@ func (r *Report) AddrPort(at Place, s string) (ap netip.AddrPort, has bool, err 
 	return netip.AddrPortFrom(a, n), has, err
 }
 
-// PrefixLength reads 24 or 255.255.255.0.
+// PrefixLength parses a prefix length such as 24, or a netmask such as 255.255.255.0, for the address of.
 func PrefixLength(s string, of netip.Addr) (int, error) {
 	if n, err := strconv.Atoi(s); err == nil && n >= 0 && n <= of.BitLen() {
 		return n, nil

@@ -79,7 +79,7 @@ func Option(name, value string) string {
 	return name + `="` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value) + `"`
 }
 
-// Name is the service's key: tcp 192.0.2.1:80, fwmark 1.
+// Name returns the service's key, such as "tcp 192.0.2.1:80" or "fwmark 1".
 func (s Service) Name() string {
 	w := strings.Fields(s.Lines[0].String())
 	if len(w) > 3 && w[3] == "family=ipv6" {

@@ -11,7 +11,6 @@ import (
 	"strings"
 )
 
-// File is one source file.
 type File struct {
 	Name string
 	Text string
@@ -24,7 +23,7 @@ type File struct {
 // Opener returns the files that name, which may be a glob pattern, refers to from within the file called from.
 type Opener func(from, name string) ([]File, error)
 
-// Lines are the file's lines without their ends.
+// Lines returns the file's lines without their line endings.
 func (f File) Lines() []string {
 	lines := strings.Split(strings.TrimSuffix(f.Text, "\n"), "\n")
 	for i, l := range lines {
@@ -81,7 +80,6 @@ func (c *Config) Extend(id string, words ...string) {
 	o.Words = slices.Concat(o.Words, words)
 }
 
-// Defined tells whether an id is taken.
 func (c *Config) Defined(id string) bool {
 	_, ok := c.index[id]
 	return ok
@@ -127,7 +125,7 @@ func (c *Config) Script(heading string) string {
 // Break is a word that continues a statement on the next line.
 const Break = "\\\n       "
 
-// Set writes NAME=VALUE.
+// Set formats NAME=VALUE for crm configure.
 func Set(name, value string) string { return name + "=" + Quote(value) }
 
 // Quote writes a value as one word of crm configure.

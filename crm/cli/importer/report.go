@@ -54,7 +54,6 @@ func (p Place) String() string {
 	return fmt.Sprintf("%s:%d", p.File, p.Line)
 }
 
-// Line is one source line in the report.
 type Line struct {
 	Place
 	Text    string
@@ -137,7 +136,7 @@ func quotedLen(s string) int {
 	return 0
 }
 
-// Lines are the lines of all files, in the order in which files were added.
+// Lines returns the lines of all files, in the order in which the files were added.
 func (r *Report) Lines() []Line { return slices.Clone(r.lines) }
 
 // Comment marks a line that has no meaning to the old program, such as a comment or a brace.

@@ -9,7 +9,6 @@ import (
 
 // This file has the cluster options with which a pair takes over as the old site did.
 
-// Setting is a name with its value.
 type Setting struct{ Name, Value string }
 
 // Words writes settings as NAME=VALUE.

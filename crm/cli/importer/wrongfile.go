@@ -17,7 +17,7 @@ type Format struct {
 	typical string
 }
 
-// The formats.
+// These are the formats that can be imported.
 var (
 	Keepalived  = Format{"a keepalived.conf", `([@~$]\S+\s+)*(vrrp_|virtual_server|global_defs|static_|include\w?\s)`}
 	Ldirectord  = Format{"an ldirectord.cf", `virtual6?\s*=`}

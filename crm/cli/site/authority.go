@@ -31,7 +31,7 @@ func validUntil(c tls.Certificate) time.Time {
 	return website.ValidUntil(chain)
 }
 
-// isMisordered says whether a key belongs to a later certificate of a chain than the first.
+// isMisordered reports whether a key belongs to a later certificate of a chain than the first.
 func isMisordered(chain, key []byte) bool {
 	for block, rest := pem.Decode(chain); block != nil; block, rest = pem.Decode(rest) {
 		if _, err := tls.X509KeyPair(rest, key); err == nil {

@@ -99,7 +99,7 @@ func (s Site) writeBackup(ctx context.Context, dir, archive string) error {
 	return nil
 }
 
-// maxPath is the length of the longest name in a backup that is restored. The rest of PATH_MAX is for the directory that it is unpacked in.
+// maxPath is the longest path that is restored from a backup. The rest of PATH_MAX is for the directory it is unpacked in.
 const maxPath = 3900
 
 // overlongPath returns a path below these entries of the site that exceeds maxPath, or "".

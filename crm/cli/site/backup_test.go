@@ -134,12 +134,12 @@ func TestOddFilesDoNotSpoilARestore(t *testing.T) {
 	w.must(www.WriteFile("sparse", nil, 0o644), os.Truncate(w.path(ownDir, "sparse"), 64<<20))
 
 	w.refuses(w.Backup(t.Context(), archive), "is written, but a restore leaves out paths")
-	said := ""
-	w.Say = func(text string) { said += text }
+	output := ""
+	w.Notify = func(text string) { output += text }
 	w.must(w.Restore(t.Context(), archive))
 	w.serves("blog")
-	if !strings.Contains(said, "are not restored; the first begins with www/") {
-		t.Errorf("the restore said %q", said)
+	if !strings.Contains(output, "are not restored; the first begins with www/") {
+		t.Errorf("the restore said %q", output)
 	}
 	var sparse unix.Stat_t
 	w.must(unix.Stat(w.path(ownDir, "sparse"), &sparse))
@@ -157,8 +157,8 @@ func TestOddTablesDoNotSpoilARestore(t *testing.T) {
 		columns += fmt.Sprintf("c%d VARCHAR(250) CHARACTER SET latin1, ", i)
 	}
 	odd := "CREATE SEQUENCE ids; CREATE TABLE odd (" + columns + "id INT DEFAULT NEXTVAL(ids), n INT CHECK (n > 0)); INSERT INTO odd (n) VALUES (-7);"
-	if said := w.answer(w.Root, "SET innodb_strict_mode = 0, check_constraint_checks = 0; USE `my-blog`;"+odd+"CREATE DATABASE shop; USE shop;"+odd); said != "" {
-		t.Fatal(said)
+	if output := w.answer(w.Root, "SET innodb_strict_mode = 0, check_constraint_checks = 0; USE `my-blog`;"+odd+"CREATE DATABASE shop; USE shop;"+odd); output != "" {
+		t.Fatal(output)
 	}
 	w.must(w.Backup(t.Context(), archive))
 	w.sql("DELETE FROM `my-blog`.odd; DROP DATABASE shop")
@@ -205,10 +205,10 @@ func TestFallingBackToThePackageIsReported(t *testing.T) {
 	if !exists(PackageDir) {
 		t.Skip("needs the package wordpress")
 	}
-	said := ""
-	_, err := Site{Dir: t.TempDir(), Notify: func(text string) { said += text }}.currentCore()
-	if err != nil || !strings.Contains(said, "app=upstream archive=FILE") {
-		t.Errorf("got %q, %v", said, err)
+	output := ""
+	_, err := Site{Dir: t.TempDir(), Notify: func(text string) { output += text }}.currentCore()
+	if err != nil || !strings.Contains(output, "app=upstream archive=FILE") {
+		t.Errorf("got %q, %v", output, err)
 	}
 }
 

@@ -227,7 +227,7 @@ func (s Site) upgradeRestored(ctx context.Context) {
 	}
 }
 
-// Scripts for [Site.runPHP].
+// These are the scripts for [Site.runPHP].
 const (
 	loadPlugins   = `require './wp-load.php';`
 	upgradeTables = `define('WP_INSTALLING', true); require './wp-load.php'; require ABSPATH . 'wp-admin/includes/upgrade.php'; wp_upgrade();`

@@ -36,7 +36,7 @@ var (
 	reservedUsers     = []string{"root", "mysql", "mariadb.sys", "mysql.sys", "mysql.session", "mysql.infoschema", scratch}
 )
 
-// The longest names that both servers accept.
+// These are the longest names that both MySQL and MariaDB accept.
 const maxDatabaseName, maxUserName = 64, 32
 
 func (a Account) check() error {
@@ -103,7 +103,7 @@ func (db server) exec(ctx context.Context, statement string, values ...string) e
 	return err
 }
 
-// column returns the only column of a query.
+// column runs a query with one column, and returns its values.
 func (db server) column(ctx context.Context, query string, values ...string) (all []string, err error) {
 	rows, err := db.QueryContext(ctx, query, arguments(values)...)
 	if err != nil {

@@ -74,6 +74,7 @@ func (a *adapter) copy(to io.Writer, lines *lineReader) error {
 	return nil
 }
 
+// plainText decompresses gzip and skips a byte order mark. It refuses other archives and encodings.
 func plainText(from io.Reader) (*bufio.Reader, error) {
 	in := bufio.NewReader(from)
 	begins := func(magic string) bool {

@@ -25,7 +25,7 @@ const generation = "site-20060102-150405.tar.gz"
 // retries neither fill the disk nor displace good backups.
 const incompleteArchive = "site-incomplete.tar.gz"
 
-// LastIsGone says whether a node can see that a schedule's last backup no longer exists.
+// LastIsGone reports whether a node can see that a schedule's last backup no longer exists.
 func LastIsGone(schedule sitebackup.Schedule, node string) bool {
 	inReach := schedule.Saved.Node == node
 	if schedule.Remote {
@@ -35,7 +35,7 @@ func LastIsGone(schedule sitebackup.Schedule, node string) bool {
 	return schedule.Exists() && inReach && errors.Is(err, os.ErrNotExist)
 }
 
-// IsRemote says whether a directory is on a network file system.
+// IsRemote reports whether a directory is on a network file system.
 func IsRemote(dir string) bool {
 	var disk unix.Statfs_t
 	remote := []uint32{unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC}

@@ -27,17 +27,17 @@ import (
 const (
 	chainFile = "fullchain.pem"
 	keyFile   = "privkey.pem"
-	// keepHostFile, beside the certificate, tells Apache that each host name is a site of its own.
+	// keepHostFile, beside the certificate, makes Apache assume that each host name is a site of its own.
 	keepHostFile = "keep-host"
 	// minRSABits is what OpenSSL demands. Apache exits if a reload gives it less.
 	minRSABits = 2048
 	// clockSkew is how far an authority's clock may be ahead.
 	clockSkew = 5 * time.Minute
-	// lineage is certbot's name for the certificate. The unit systole-site-renew.service looks for it.
+	// lineage is certbot's name for the certificate. The unit systole-site-renew.service uses it too.
 	lineage = "site"
 )
 
-// HasCertificate says whether HTTPS is on.
+// HasCertificate reports whether HTTPS is on.
 func (s Site) HasCertificate() bool { return exists(s.path(tlsDir)) }
 
 func (s Site) secureURL() string { return "https://" + s.Names[0] }
@@ -72,7 +72,7 @@ func (s Site) Certbot(ctx context.Context, options []string) error {
 	})
 }
 
-// UseCertificate turns HTTPS on with a certificate that the owner has, and renews.
+// UseCertificate turns HTTPS on with a certificate that the owner supplies, and must renew.
 func (s Site) UseCertificate(ctx context.Context, chainPath, keyPath string) error {
 	chain, err1 := nofollow.ReadFile(chainPath)
 	key, err2 := nofollow.ReadFile(keyPath)
@@ -189,8 +189,8 @@ func (s Site) checkCertificate(dir string) (tls.Certificate, error) {
 	return c, c.Leaf.VerifyHostname(s.Names[0])
 }
 
-// writeRedirect tells the web server where to send visitors who come without TLS: to the site's host name, or to the
-// name that they have asked for if that may be another site's.
+// writeRedirect writes the web server's files for redirecting HTTP to HTTPS: to the site's host name, or to the
+// requested name if that may be another site of a network.
 func (s Site) writeRedirect(ctx context.Context, dir string) error {
 	n, err := s.currentNetwork(ctx)
 	host := "set $secure_host $server_name;\n"

@@ -177,6 +177,7 @@ func (s Site) configIn(tree string) string {
 
 func (s Site) settingsIn(tree string) map[string]string { return readSettings(s.configIn(tree)) }
 
+// accountOf returns the given account, or else the one in wp-config.php. It refuses a site with a remote database.
 func (s Site) accountOf(tree string, given Account) (Account, error) {
 	config := s.configPath(tree)
 	if exists(filepath.Join(s.docroot(tree), "wp-load.php")) && !exists(config) {

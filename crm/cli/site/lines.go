@@ -77,7 +77,8 @@ func (r *lineReader) next() (piece, error) {
 	}
 	r.rest = nil
 	r.open = err == bufio.ErrBufferFull
-	if p.last = !r.open; r.open {
+	p.last = !r.open
+	if r.open {
 		at := splitPoint(p.text)
 		p.text, r.rest, err = p.text[:at], bytes.Clone(p.text[at:]), nil
 	}

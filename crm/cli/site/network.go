@@ -138,7 +138,7 @@ func (s Site) adviseOnNetwork(ctx context.Context) {
 
 func isWildcard(name string) bool { return strings.HasPrefix(name, "*.") }
 
-// covers says whether a web server with some names answers for a domain.
+// covers reports whether a web server with some names answers for a domain.
 func covers(names []string, domain string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		name = strings.ToLower(name)
@@ -170,7 +170,7 @@ func (n network) relink(ctx context.Context, db server, database, oldScheme, new
 	return err
 }
 
-// definesNetwork says whether some PHP turns MULTISITE on, outside its comments.
+// definesNetwork reports whether some PHP turns MULTISITE on, outside its comments.
 func definesNetwork(php string) bool {
 	code := phpToken().ReplaceAllStringFunc(php, func(token string) string {
 		if token[0] == '/' || token[0] == '#' {

@@ -9,7 +9,7 @@ import (
 
 var campus = network{{domain: "www.a.example"}, {domain: "x.a.example"}, {domain: "y.a.example"}, {domain: "b.example"}}
 
-func TestObstaclesToANetwork(t *testing.T) {
+func TestNetworkProblems(t *testing.T) {
 	current := new(lamp.Values).SharedFilePattern() + "\n"
 	for _, c := range []struct{ names, rules, want string }{
 		{"other.example", current, "--update host=www.a.example"},

@@ -144,7 +144,7 @@ func (s Site) logins(ctx context.Context, db server) (all []login, _ error) {
 	return all, rows.Err()
 }
 
-// checkOthers refuses a dump of the other databases that is cut short, or has an endless line.
+// checkOthers refuses a dump of the other databases that is truncated, or has an overlong line.
 func checkOthers(ctx context.Context, dir string) error {
 	path := filepath.Join(dir, othersFile)
 	if !exists(path) {

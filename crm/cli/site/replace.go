@@ -29,6 +29,7 @@ type content struct {
 	check func(context.Context, server) error
 }
 
+// replace tests the content, stops the web server, swaps files and databases, and starts and verifies the site.
 func (s Site) replace(ctx context.Context, c content) error {
 	db, err := s.connect(ctx)
 	if err != nil {
@@ -191,6 +192,7 @@ func (s Site) stopAndSave(ctx context.Context, db server, incoming Account) (pre
 	return previous, nil
 }
 
+// swap moves the old files to previous and the incoming ones into place, and loads the database. Certificates in use stay.
 func (s Site) swap(ctx context.Context, db server, a Account, previous string) error {
 	defer unix.Sync()
 	names, err := contentOf(s.path(incomingDir))

@@ -20,13 +20,13 @@ import (
 	"systole/crm/exit"
 )
 
-// Where lamp-pair has its storage and its database server.
+// These are the paths of lamp-pair's shared storage and of its database server's socket.
 const (
 	Dir    = catalog.LampDir
 	Socket = "/run/mysqld/mysqld.sock"
 )
 
-// Names in the site's directory, and in a backup.
+// These are the names in the site's directory, and in a backup.
 const (
 	databaseDir     = "mysql"
 	ownDir          = "www"

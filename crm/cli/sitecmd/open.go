@@ -28,7 +28,7 @@ func App(view *effective.View) (effective.Resource, bool) {
 	return view.Resource(catalog.Lamp.ID(catalog.App))
 }
 
-// Open gathers what crm/cli/site must know of this machine's web site. The caller locks the site before changing it.
+// Open collects what crm/cli/site needs to know of this machine's web site. The caller locks the site before changing it.
 func Open(ctx context.Context, c *shell.Call) (site.Site, error) {
 	client, err := c.Source.Client()
 	if err != nil {

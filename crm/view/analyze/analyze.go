@@ -31,7 +31,6 @@ import (
 // settleRounds is how many simulated transitions the cluster may take to become idle before it is studied.
 const settleRounds = 10
 
-// Options choose what is studied.
 type Options struct {
 	// Depth is how many nodes are lost together at most: 1 or 2.
 	Depth int
@@ -172,7 +171,7 @@ type Scenario struct {
 	On string `json:"on,omitempty"`
 }
 
-// String is a few words: "loss of a, b", "failure of web on a".
+// String returns a phrase such as "loss of a, b" or "failure of web on a".
 func (s Scenario) String() string {
 	var parts []string
 	if s.Failed != "" {
@@ -368,7 +367,8 @@ func (p *Planner) fillOutcome(results []partResult, assignments []assignment, o 
 	if results != nil {
 		assignments = p.assignments(results)
 	}
-	if p.compare(assignments, o); one {
+	p.compare(assignments, o)
+	if one {
 		p.cached = cachedOutcome{results[0], *o}
 	}
 }

@@ -95,6 +95,7 @@ const (
 	noCandidate = math.MinInt32 // as a score
 )
 
+// choice converts a choice between nodes into one between slots.
 func (r *capacities) choice(c placement.Choice, s *slotMap) *choice {
 	out := &choice{scores: slices.Repeat([]int32{noCandidate}, len(r.nodes)), current: s.slot(c.Current), stays: c.Stays, favourite: nowhere,
 		alone: r.amounts(c.Alone), together: r.amounts(c.Together)}

@@ -90,7 +90,7 @@ func TestWhatDoesNotTie(t *testing.T) {
 	}
 }
 
-// BenchmarkGrowth tells how many times longer a study of ten times the resources takes: 10 is linear.
+// BenchmarkGrowth measures how many times longer a study of ten times the resources takes: 10 is linear.
 func BenchmarkGrowth(b *testing.B) {
 	small, large := grown(b, 100), grown(b, 1000)
 	took := func(root *cib.Element, times int) time.Duration {

@@ -25,11 +25,12 @@ const minLongGroup = 4
 // findLongGroup returns nil unless the part is a single healthy group whose members are all configured and placed alike.
 func (x *part) findLongGroup(s *status.Status) *longGroup {
 	group := &s.Resources[x.tops[0]]
-	if group.Kind != model.Group || len(x.names) < minLongGroup || len(group.Children) != len(x.names) || len(x.tops) != 1 || len(x.tags) > 0 ||
-		group.Meta["collocated"] != "" || group.Meta["ordered"] != "" ||
-		slices.ContainsFunc(x.attributes, func(own []*cib.Element) bool { return len(own) > 0 }) || // something has failed
-		slices.ContainsFunc(x.constraints, func(c *cib.Element) bool { return !isPerResource(c) || !refersOnlyTo(c, group.ID) }) ||
-		slices.ContainsFunc(s.Nodes, func(n status.Node) bool { return n.ConfigScore != 0 }) {
+	isLong := group.Kind == model.Group && len(x.tops) == 1 && len(x.names) >= minLongGroup && len(group.Children) == len(x.names)
+	isPlain := len(x.tags) == 0 && group.Meta["collocated"] == "" && group.Meta["ordered"] == ""
+	hasFailed := slices.ContainsFunc(x.attributes, func(own []*cib.Element) bool { return len(own) > 0 })
+	isTied := slices.ContainsFunc(x.constraints, func(c *cib.Element) bool { return !isPerResource(c) || !refersOnlyTo(c, group.ID) })
+	hasNodeScores := slices.ContainsFunc(s.Nodes, func(n status.Node) bool { return n.ConfigScore != 0 })
+	if !isLong || !isPlain || hasFailed || isTied || hasNodeScores {
 		return nil
 	}
 	first := &s.Resources[group.Children[0]]
@@ -81,7 +82,8 @@ func (x *part) typical() []int {
 	}
 	seen, out := interner{}, make([]int, len(all))
 	for i, d := range all {
-		if out[i] = i; i > 0 && i < len(all)-1 {
+		out[i] = i
+		if i > 0 && i < len(all)-1 {
 			out[i] = seen.of(string(d.buf), i)
 		}
 	}
@@ -102,7 +104,8 @@ func (x *part) abridged(failed int) *part {
 	i := 0
 	for _, c := range x.resources[0].Children() {
 		if cib.IsResource(c.Name()) {
-			if i++; !slices.Contains(keep, i-1) {
+			i++
+			if !slices.Contains(keep, i-1) {
 				continue
 			}
 			if i-1 == last {

@@ -74,7 +74,7 @@ func divisible(plan *scheduler.Result, caps *capacities) bool {
 	return len(plan.Placement.Fence) == 0
 }
 
-// divide finds the parts; nil if there are none, or if they would save nothing.
+// divide splits a cluster into parts. It returns nil if that is impossible, or would save no time.
 func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.Time) *partition {
 	s := plan.Status
 	p := &partition{capacities: newCapacities(s), known: map[string]status.NodeID{}, inBase: map[string]bool{}, devices: map[string]bool{}}
@@ -83,7 +83,8 @@ func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.
 		d.parent[i] = i
 	}
 	top := d.index()
-	if d.tie(root.Child("configuration")); d.unclear || !divisible(plan, p.capacities) {
+	d.tie(root.Child("configuration"))
+	if d.unclear || !divisible(plan, p.capacities) {
 		return nil
 	}
 	for n := range s.Nodes {
@@ -159,7 +160,8 @@ func (p *partition) distribute(root *cib.Element, d *divider, partOf []int, now 
 		for _, r := range matched {
 			x := &p.all[partOf[r]]
 			i := slices.Index(x.tops, d.s.Listing[r])
-			if x.notes = fmt.Appendln(x.notes, len(x.constraints), i); byName {
+			x.notes = fmt.Appendln(x.notes, len(x.constraints), i)
+			if byName {
 				x.notes = fmt.Appendln(x.notes, x.ids[i])
 			}
 		}
@@ -272,7 +274,7 @@ func (p *partition) distributeNode(state *cib.Element, d *divider, partOf []int)
 	return true
 }
 
-// document is a CIB with the resources of the base and of one part; both may be nil.
+// document builds a CIB that has only the resources of the base and of x. Either may be nil.
 func (p *partition) document(x *part) *cib.Element {
 	all := slices.DeleteFunc(slices.Compact([]*part{p.base, x}), func(x *part) bool { return x == nil })
 	configuration, states := p.frame.Child("configuration"), p.frame.Child("status")

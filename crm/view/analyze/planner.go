@@ -22,6 +22,7 @@ type Planner struct {
 	results  []partResult // a buffer that planFailure reuses
 }
 
+// Planner returns a new planner with empty caches.
 func (s *Study) Planner() *Planner {
 	return &Planner{Study: s, trees: map[string]*decisionTree{}, starts: map[startKey]start{}, baselines: map[string]*baseline{}}
 }
@@ -47,7 +48,8 @@ func (p *Planner) startOf(x int, sc Scenario, guess load) (start, error) {
 	own := &p.parts.all[x]
 	e := startKey{part: own.alike, lost: strings.Join(sc.Lost, " "), on: sc.On, failed: -1}
 	if sc.Failed != "" {
-		if e.failed = own.indexOf(p.number[sc.Failed]); own.long != nil {
+		e.failed = own.indexOf(p.number[sc.Failed])
+		if own.long != nil {
 			e.failed = own.long.typical[e.failed]
 		}
 	}
@@ -133,7 +135,7 @@ func (p *Planner) unpack(x *part, sc Scenario) (*status.Status, error) {
 	return s, nil
 }
 
-// nodeState says whether a node can take resources.
+// nodeState reports whether a node can take resources.
 type nodeState struct {
 	online, unclean, pending, standby, standbyOnFail, maintenance, shutdown, reset bool
 }

@@ -6,7 +6,7 @@ import "slices"
 // node a and moves to b. Now b has one resource more than in the [baseline], so the later steps that depend on the load
 // are replayed. If one of them chooses another node, its part is followed from there too.
 
-// replay is the state of that computation.
+// replay tracks how the cluster differs from a baseline after a failure.
 type replay struct {
 	*Planner
 	baseline *baseline
@@ -79,7 +79,8 @@ func (d *replay) advanceTo(end int) error {
 		if len(d.pending) > 0 && d.pending[0].step < end && d.pending[0].step <= next.step {
 			next, d.pending = d.pending[0], d.pending[1:]
 		}
-		if d.at = min(next.step+1, end); next.step == end {
+		d.at = min(next.step+1, end)
+		if next.step == end {
 			return nil
 		}
 		if err := d.replayStep(&d.baseline.steps[next.step], next.changed); err != nil {
@@ -98,7 +99,8 @@ func (d *replay) replayStep(s *step, changed int) (err error) {
 		if f.cursor, _, err = f.takeTurn(s.before, d.shift); err != nil || f.vertex == s.end.vertex {
 			return err
 		}
-		if d.addLoad(f, d.shift, 1); changed > 0 {
+		d.addLoad(f, d.shift, 1)
+		if changed > 0 {
 			d.changed[changed] = f
 		} else {
 			d.diverge(f)

@@ -73,7 +73,7 @@ func (s *Study) Report(outcomes []Outcome, except []string) Report {
 	return r
 }
 
-// onlyTargetLeft says whether a scenario leaves a fence device no node but the one that it fences. No node fences itself, so no
+// onlyTargetLeft reports whether a scenario leaves a fence device no node but the one that it fences. No node fences itself, so no
 // configuration could keep the device in use.
 func (s *Study) onlyTargetLeft(device string, sc Scenario) bool {
 	target, ok := s.options.Targets[device]
@@ -124,7 +124,7 @@ func (o Outcome) stopping() bool { return len(o.Stops)+len(o.Demotes) > 0 }
 // maxRows is how many rows of each kind the table has; JSON has all.
 const maxRows = 32
 
-// String is a table of what matters, and what was counted.
+// String formats the report as a table of the scenarios that matter, followed by notes and a verdict.
 func (r Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d nodes, %d resources, %d scenarios\n\n", len(r.Nodes), r.Resources, len(r.Outcomes))

@@ -191,6 +191,7 @@ func (d *signature) list(all []*cib.Element) {
 	d.buf = append(d.buf, ';')
 }
 
+// element writes an element and its children, without the attributes and parameters that cannot affect placement.
 func (d *signature) element(e *cib.Element) {
 	d.text(e.Name())
 	switch e.Name() {

@@ -82,7 +82,7 @@ func (d *divider) join(roots []int) {
 	}
 }
 
-// tie joins what constraints and rules tie together.
+// tie joins the resources that constraints and rules tie together.
 func (d *divider) tie(configuration *cib.Element) {
 	for _, e := range children(configuration.Child("resources")) {
 		if about := d.testedByRules(e); len(about) > 0 {

@@ -33,7 +33,7 @@ type turn struct {
 // vertex is a point in a [decisionTree]: either a choice between nodes, the end of a turn, or a leaf.
 type vertex struct {
 	tree   *decisionTree
-	parent *vertex   // the parent
+	parent *vertex
 	answer int       // the slot that was chosen at the parent; nowhere if the parent ended a turn
 	known  bool      // the scheduler has been here, so the fields below are set
 	choice *choice   // the choice to make here; nil at the end of a turn
@@ -125,7 +125,8 @@ type explorer struct {
 func (x *explorer) Turn(t placement.Turn) {
 	x.endTurn()
 	top := slices.Index(x.part.ids, x.cib.Resources[t.Resource].ID)
-	if x.active = &x.base; top >= 0 {
+	x.active = &x.base
+	if top >= 0 {
 		x.active, x.own.gained, x.turns = &x.own, x.own.empty(), append(x.turns, turn{t, top})
 	}
 }

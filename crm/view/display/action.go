@@ -5,11 +5,13 @@ import (
 	"strconv"
 
 	"systole/crm/cib"
+	"systole/crm/scheduler"
 	"systole/crm/simulate"
+	"systole/crm/status"
 	"systole/crm/transition"
 )
 
-// ActionText is one line of "Executing Cluster Transition".
+// ActionText returns an action's line in crm_simulate's section "Executing Cluster Transition".
 func ActionText(s simulate.Step) string {
 	a := s.Action
 	switch {
@@ -38,7 +40,7 @@ func taskText(a *transition.Action) string {
 	return a.Task
 }
 
-// actionElement is the same action in crm_simulate's XML.
+// actionElement returns an action's element in crm_simulate's XML.
 func actionElement(s simulate.Step) *cib.Element {
 	a := s.Action
 	switch {
@@ -54,4 +56,24 @@ func actionElement(s simulate.Step) *cib.Element {
 		return cib.New("fencing_action", "target", a.Node, "op", a.Meta("stonith_action"))
 	}
 	return element("cluster_action", "task", a.Task, "node", a.Node, "id", s.Resource)
+}
+
+// WholeDrawing returns the graph of a plan, including the actions that will not run (crm_simulate -a).
+func WholeDrawing(r *scheduler.Result) transition.Drawing {
+	var d transition.Drawing
+	name := func(a *scheduler.Action) string {
+		if a.Node == status.NoNode {
+			return a.Key
+		}
+		return transition.DrawnName(a.Key, r.Status.Nodes[a.Node].Name)
+	}
+	for i := range r.Plan.Actions {
+		a := &r.Plan.Actions[i]
+		d.Actions = append(d.Actions, transition.DrawnAction{Name: name(a), Executed: a.InGraph, Optional: a.Optional, Pseudo: a.Pseudo})
+		for _, id := range a.Before {
+			first := &r.Plan.Actions[id-1]
+			d.Edges = append(d.Edges, transition.DrawnEdge{From: name(first), To: name(a), Solid: a.InGraph && first.InGraph})
+		}
+	}
+	return d
 }

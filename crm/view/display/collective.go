@@ -1,7 +1,6 @@
 package display
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -108,7 +107,6 @@ func (v *View) parts(r *status.Resource) []status.ResID {
 	return ids
 }
 
-// resourceLines renders one resource with what is below it.
 func (v *View) resourceLines(r *status.Resource) []Line {
 	switch r.Kind {
 	case model.Group:
@@ -139,10 +137,8 @@ func (v *View) groupLines(r *status.Resource) []Line {
 		return nil
 	}
 	var notes []string
-	if inactive == 1 {
-		notes = append(notes, "1 member inactive")
-	} else if inactive > 1 {
-		notes = append(notes, fmt.Sprintf("%d members inactive", inactive))
+	if inactive > 0 {
+		notes = append(notes, count(inactive, "member")+" inactive")
 	}
 	notes = append(notes, v.stateNotes(r)...)
 	line := Line{Text: head + inParentheses(notes) + ":"}
@@ -178,7 +174,7 @@ func (v *View) stateNotes(r *status.Resource) []string {
 	return notes
 }
 
-// disabled tells whether target-role keeps a resource from its full role.
+// disabled reports whether target-role keeps a resource from its full role.
 func (v *View) disabled(r *status.Resource) bool {
 	target := targetRole(r)
 	return target == status.RoleStopped || target == status.RoleUnpromoted && r.Promotable
@@ -274,7 +270,7 @@ func (v *View) summaryNode(c *status.Resource) *status.Node {
 	return place
 }
 
-// unusual tells whether an instance, or a part of it, is failed, unmanaged or orphaned.
+// unusual reports whether an instance, or a part of it, is failed, unmanaged or orphaned.
 func (v *View) unusual(c *status.Resource) bool {
 	return slices.ContainsFunc(v.primitives(c), func(id status.ResID) bool {
 		m := &v.Status.Resources[id]

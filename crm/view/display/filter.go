@@ -10,9 +10,12 @@ import (
 // wantsNode reports whether a node passes the filter --node, which is a node's name or a tag.
 func (v *View) wantsNode(n *status.Node) bool {
 	only := v.Options.Node
+	if only == "" {
+		return true
+	}
 	tagged := v.Status.Config.Tags[only]
 	named := strings.EqualFold(n.Name, only) && n.Name == v.Status.Spelling(only)
-	return only == "" || named || slices.Contains(tagged, n.ID) || slices.Contains(tagged, n.Name)
+	return named || slices.Contains(tagged, n.ID) || slices.Contains(tagged, n.Name)
 }
 
 // wantsResource reports whether --resource names the resource, a parent or a member of it, directly or by a tag.

@@ -86,7 +86,6 @@ type resourceHistory struct {
 	Ops       []operation // by call number
 }
 
-// history reads a node's operation history in the order of the CIB.
 func (v *View) history(n *status.Node, ev *status.Evaluator) []resourceHistory {
 	var all []resourceHistory
 	if n.State == nil {

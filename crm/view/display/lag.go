@@ -13,7 +13,7 @@ type Lag struct {
 	Seconds        *int // nil while it does not replicate
 }
 
-// String is the lag alone, for people.
+// String returns a phrase such as "3 s behind".
 func (l Lag) String() string {
 	if l.Seconds == nil {
 		return "not replicating"

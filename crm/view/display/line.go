@@ -6,8 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// OneLine makes a text harmless for a terminal: whatever would control it, begin another line, or
-// turn the direction of writing, becomes a question mark.
+// OneLine makes a text safe for a terminal: control characters, line breaks and bidirectional overrides become "?".
 func OneLine(text string) string { return harmless(strings.ReplaceAll(text, "\t", " "), "") }
 
 // Folded is [OneLine] for the output of an agent or a server. Each run of blanks and control characters becomes one blank.

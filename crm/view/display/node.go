@@ -51,7 +51,7 @@ func membership(n *status.Node) string {
 // or scores (Pacemaker Explained, "Tracking Node Health"). Without a strategy every node is green.
 func (v *View) health(n *status.Node) string { return health(v.Status.Options.All, n) }
 
-// Unhealthy tells whether its health keeps resources off a node.
+// Unhealthy reports whether a node's health attributes keep resources off it.
 func Unhealthy(s *status.Status, n *status.Node) bool {
 	o := s.Options.All
 	switch colour := health(o, n); strings.ToLower(o["node-health-strategy"]) {
@@ -151,11 +151,7 @@ func (v *View) nodeList() []Line {
 		plain := state == "online" || state == "OFFLINE"
 		switch {
 		case v.Options.Detail || !plain:
-			text := v.nodeKind(n) + " " + v.nodeName(n) + ": " + state
-			if v.Options.Detail {
-				text += v.featureNote(n)
-			}
-			lines = append(lines, Line{Text: text, Class: nodeClass(n)})
+			lines = append(lines, Line{Text: v.nodeText(n), Class: nodeClass(n)})
 		case n.Online && v.kind(n) == status.Remote:
 			remoteOn = append(remoteOn, n.Name)
 		case n.Online && v.kind(n) == status.Guest:
@@ -205,14 +201,16 @@ func feature(n *status.Node) string {
 	return n.Feature
 }
 
-func (v *View) featureNote(n *status.Node) string {
-	if f := feature(n); f != "" {
-		return ", feature set " + f
+// nodeText returns a node's own line, such as "Node a: standby".
+func (v *View) nodeText(n *status.Node) string {
+	text := v.nodeKind(n) + " " + v.nodeName(n) + ": " + v.nodeState(n)
+	if f := feature(n); v.Options.Detail && f != "" {
+		text += ", feature set " + f
 	}
-	return ""
+	return text
 }
 
-// nodesWithResources is the node list of -n: every node with what runs on it.
+// nodesWithResources returns the node list of crm_mon -n, in which every node has its resources.
 func (v *View) nodesWithResources() []Line {
 	var lines []Line
 	for _, id := range v.Status.NodesByName {
@@ -224,12 +222,8 @@ func (v *View) nodesWithResources() []Line {
 		if v.Options.Brief && len(resources) == 0 {
 			continue
 		}
-		text := v.nodeKind(n) + " " + v.nodeName(n) + ": " + v.nodeState(n)
-		if v.Options.Detail {
-			text += v.featureNote(n)
-		}
 		lines = append(lines, Line{
-			Text:  text + ":",
+			Text:  v.nodeText(n) + ":",
 			Class: nodeClass(n),
 			Sub:   []Line{{Text: "Resources:", Sub: resources}},
 		})

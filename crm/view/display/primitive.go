@@ -1,6 +1,9 @@
 package display
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"systole/crm/model"
@@ -26,7 +29,7 @@ func (v *View) name(r *status.Resource) string {
 	return r.ID
 }
 
-// unique tells whether instances of a resource are told apart by number.
+// unique reports whether instances of a resource are told apart by number.
 func (v *View) unique(r *status.Resource) bool {
 	c := v.clone(r)
 	return c == nil || c.Unique
@@ -87,7 +90,7 @@ func (v *View) primitiveAt(r *status.Resource, name string, node *status.Node, l
 	return Line{Text: b.String(), Class: v.class(r)}
 }
 
-// agent is the colon form of a primitive's agent.
+// agent returns a primitive's agent as CLASS:PROVIDER:TYPE.
 func agent(r *status.Resource) string {
 	if r.Config == nil {
 		return ""
@@ -132,7 +135,7 @@ func (v *View) pending(r *status.Resource) string {
 	return r.PendingTask
 }
 
-// pendingWords stand in place of the role while an operation that changes it is in progress.
+// pendingWords replace the role while an operation that changes it is in progress.
 var pendingWords = map[resources.Action]string{
 	resources.ActionStart: "Starting", resources.ActionStop: "Stopping",
 	resources.ActionPromote: "Promoting", resources.ActionDemote: "Demoting",
@@ -252,4 +255,49 @@ var codeTexts = map[resources.Code]string{
 	resources.NotRunning: "not running", resources.RunningPromoted: "promoted",
 	resources.FailedPromoted: "promoted (failed)", resources.Degraded: "degraded",
 	resources.DegradedPromoted: "promoted (degraded)",
+}
+
+// briefKind is the place of a summary of crm_mon --brief, which decides its format.
+type briefKind uint8
+
+const (
+	briefTop briefKind = iota
+	briefGroup
+	briefOnNode
+)
+
+// brief counts primitives by agent and node: "2/5\t(ocf:pacemaker:Dummy):\tActive alpha".
+// The total is shown where inactive ones are wanted, and always within a group.
+func (v *View) brief(rs []*status.Resource, kind briefKind) []Line {
+	total := map[string]int{}
+	active := map[string]map[string]int{} // agent → node → count
+	for _, r := range rs {
+		a := agent(r)
+		total[a]++
+		for _, n := range r.Active {
+			if active[a] == nil {
+				active[a] = map[string]int{}
+			}
+			active[a][v.Status.Nodes[n].Name]++
+		}
+	}
+	withTotal := kind == briefGroup || kind == briefTop && v.Options.Inactive
+	var lines []Line
+	for _, a := range slices.Sorted(maps.Keys(total)) {
+		if kind == briefOnNode {
+			lines = append(lines, Line{Text: fmt.Sprintf("%d\t(%s):\tActive ", total[a], a)})
+			continue
+		}
+		if len(active[a]) == 0 && withTotal {
+			lines = append(lines, Line{Text: fmt.Sprintf("0/%d\t(%s):\tActive", total[a], a)})
+		}
+		for _, node := range slices.Sorted(maps.Keys(active[a])) {
+			count := fmt.Sprint(active[a][node])
+			if withTotal {
+				count += fmt.Sprintf("/%d", total[a])
+			}
+			lines = append(lines, Line{Text: fmt.Sprintf("%s\t(%s):\tActive %s", count, a, node)})
+		}
+	}
+	return lines
 }

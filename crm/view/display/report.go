@@ -22,7 +22,6 @@ type Line struct {
 	Class string
 }
 
-// Section is a heading with lines.
 type Section struct {
 	Title string
 	Lines []Line
@@ -78,7 +77,6 @@ type Page struct {
 	Refresh    string // seconds after which the browser loads the page again, "" for never
 }
 
-// writeHTML writes sections as one simple page.
 func writeHTML(w io.Writer, p Page, sections ...Section) error {
 	b := bufio.NewWriter(w)
 	b.WriteString("<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<title>" + html.EscapeString(cmp.Or(p.Title, "Cluster Status")) + "</title>\n<meta charset=\"utf-8\">\n")

@@ -82,8 +82,7 @@ func (v *View) sections() []Section {
 	return all
 }
 
-// attribute is a node attribute as shown; Expected is the value full connectivity would
-// give a connectivity attribute, "" for all others.
+// attribute is a node attribute for display. Expected is set only for a ping attribute; see [View.expected].
 type attribute struct{ Name, Value, Expected string }
 
 // hidden reports whether a node attribute is internal, or is shown elsewhere.
@@ -178,7 +177,7 @@ func (v *View) lastGranted(t status.Ticket) (string, bool) {
 	return v.asctime(time.Unix(seconds, 0)), true
 }
 
-// OneLine is the answer of crm_mon -s, for monitoring programs; ok says whether all is well.
+// OneLine returns the output of crm_mon -s, for monitoring programs. ok is true if there is a DC and all nodes are online.
 func (v *View) OneLine() (text string, ok bool) {
 	var wrong []string
 	if v.dcNode() == nil {
@@ -229,6 +228,7 @@ func (v *View) fencingSections() []Section {
 	return all
 }
 
+// fencing lists the events in these states. Unless FencingFull is set, it shows only the latest of equal finished events.
 func (v *View) fencing(title string, states ...FenceState) Section {
 	s := Section{Title: title}
 	type once struct {

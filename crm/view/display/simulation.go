@@ -215,8 +215,8 @@ func (s *Simulation) eachRecord(capacity func(scheduler.CapacityRecord), record 
 		scores := p.Scores()
 		for i, r := range scores {
 			record(r)
-			moreOfIt := i+1 < len(scores) && scores[i+1].Stage == primitiveStage && scores[i+1].Resource == r.Resource
-			if r.Stage != primitiveStage || moreOfIt {
+			hasMoreScores := i+1 < len(scores) && scores[i+1].Stage == primitiveStage && scores[i+1].Resource == r.Resource
+			if r.Stage != primitiveStage || hasMoreScores {
 				continue
 			}
 			before(func(c scheduler.CapacityRecord) bool { return c.Resource != r.Resource })
@@ -259,10 +259,10 @@ func eventLines(notes []simulate.Note) []Line {
 	return lines
 }
 
-// onNode tells whether a change is an action on a node: "Fence (reboot)" or "Shutdown".
+// onNode reports whether a change is an action on a node: "Fence (reboot)" or "Shutdown".
 func onNode(c scheduler.Change) bool { return c.Resource == status.NoRes }
 
-// asPrinted adjusts a change to Pacemaker's output, in which a start that waits in vain looks like any other. Only the
+// asPrinted adjusts a change to Pacemaker's output, in which a start that waits in vain has no mark. Only the
 // exit status shows that it never happens.
 func asPrinted(c scheduler.Change) scheduler.Change {
 	if c.Awaits != "" {

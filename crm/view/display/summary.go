@@ -4,7 +4,11 @@ import (
 	"cmp"
 	"strconv"
 	"strings"
+	"time"
 
+	"systole/crm/cib"
+	"systole/crm/control/catalog"
+	"systole/crm/control/risk"
 	"systole/crm/model"
 	"systole/crm/status"
 )
@@ -113,7 +117,7 @@ func (v *View) dc() string {
 	return v.nodeName(n) + " (version " + version + ") - " + mixed + "partition " + quorum
 }
 
-// mixedVersion tells whether the online members announced different feature sets.
+// mixedVersion reports whether the online members announced different feature sets.
 func (v *View) mixedVersion() bool {
 	first := ""
 	for i := range v.Status.Nodes {
@@ -186,4 +190,18 @@ func (v *View) banner() (lines []Line, ok bool) {
 		return []Line{{Text: "              *** Data is not protected ***"}, {Text: "  " + v.Danger}}, true
 	}
 	return nil, false
+}
+
+// Danger returns a warning about the services whose data no fencing protects, with the remedy, or "" if there are none.
+func Danger(conf *cib.Element, now time.Time) string {
+	u := risk.Look(conf, now)
+	if len(u.Data) > 0 {
+		u.Data = ServiceNames(conf, u.Data, now)
+	}
+	return u.Sentence()
+}
+
+// ServiceNames returns the names of the services that the resources ids belong to.
+func ServiceNames(conf *cib.Element, ids []string, now time.Time) []string {
+	return catalog.NewIndex(status.Unpack(cib.New("cib").Append(conf), now)).NamesOf(ids)
 }

@@ -10,7 +10,7 @@ import (
 // Dialect is the Pacemaker version whose output is reproduced.
 type Dialect uint8
 
-// The dialects. crm_simulate follows 3.0.2, the other tools 2.1.5.
+// These are the dialects. crm_simulate follows 3.0.2, and the other tools 2.1.5.
 const (
 	Dialect215 Dialect = iota
 	Dialect302
@@ -19,7 +19,7 @@ const (
 // Show is a set of sections.
 type Show uint32
 
-// The sections, in the order they are printed. The names are those of crm_mon --include.
+// These are the sections, in the order in which they are printed. The names are those of crm_mon --include.
 const (
 	ShowTimes Show = 1 << iota
 	ShowStack
@@ -60,7 +60,7 @@ const (
 	DefaultXML  = ShowAll
 )
 
-// Options say how to render. The zero value shows nothing; see DefaultText.
+// Options mirror the command-line options of crm_mon. The zero value shows nothing; see DefaultText.
 type Options struct {
 	Dialect     Dialect
 	Show        Show
@@ -114,7 +114,6 @@ type View struct {
 // FenceState is how a fencing event ended.
 type FenceState uint8
 
-// The states of a fencing event.
 const (
 	FencePending FenceState = iota
 	FenceDone

@@ -60,7 +60,7 @@ func Result(request string, o Outcome, content ...*cib.Element) *cib.Element {
 		Append(content...).Append(st)
 }
 
-// Elements are the parts of the view that were asked for.
+// Elements returns the XML of the selected sections, as crm_mon --output-as=xml has them.
 func (v *View) Elements() []*cib.Element {
 	var all []*cib.Element
 	add := func(e *cib.Element) {
@@ -149,7 +149,6 @@ func (v *View) summaryElement() *cib.Element {
 	return e
 }
 
-// fencingTimeout is the property in milliseconds.
 func fencingTimeout(o status.Options) int64 {
 	if ms, ok := effective.Millis(o.Text("fencing-timeout")); ok {
 		return ms
@@ -223,7 +222,6 @@ func (v *View) resourcesElement() *cib.Element {
 	return cib.New("resources").WithChildren(all...)
 }
 
-// resourceElement is a resource with everything below it.
 func (v *View) resourceElement(r *status.Resource) *cib.Element {
 	switch r.Kind {
 	case model.Group:

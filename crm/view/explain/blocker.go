@@ -150,7 +150,7 @@ func (t *reporter) restricted(id status.ResID, n status.NodeID) string {
 	}
 }
 
-// isSiteGroup says whether a template has made a group.
+// isSiteGroup reports whether id is the group of a site that a template has made.
 func (t *reporter) isSiteGroup(id string) bool {
 	v, _ := t.services().Of(id)
 	return v.Site != catalog.Site{} && v.Site.Group() == id

@@ -46,9 +46,9 @@ func candidates(q Question, result *scheduler.Result, subject []status.ResID, no
 	slices.SortStableFunc(m.edits, func(a, b edit) int { return a.cost - b.cost })
 	seen := map[string]bool{}
 	return slices.DeleteFunc(m.edits, func(e edit) bool {
-		again := seen[e.command]
+		duplicate := seen[e.command]
 		seen[e.command] = true
-		return again
+		return duplicate
 	})
 }
 

@@ -70,7 +70,6 @@ var (
 	nodes       = []string{"configuration", "nodes"}
 )
 
-// withoutConstraint deletes a constraint, and nothing else.
 func withoutConstraint(id string) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
 		return editAt(root, constraints, func(e *cib.Element) *cib.Element {
@@ -157,7 +156,6 @@ func withProperty(name, value string) func(*cib.Element) *cib.Element {
 	}
 }
 
-// withNodeAttribute sets a permanent attribute of a node.
 func withNodeAttribute(node, name, value string) func(*cib.Element) *cib.Element {
 	return withNodePair(node, "instance_attributes", name, value)
 }

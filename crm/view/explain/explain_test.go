@@ -104,7 +104,7 @@ func explained(t *testing.T, d *datadriven.TestData, root *cib.Element) string {
 }
 
 // keepsItsPromises carries every suggestion out, by other means than the search did: one plan after the other until
-// nothing is left to do, and then a look at what the histories say.
+// nothing is left to do, and then a check of what the histories say.
 func keepsItsPromises(t *testing.T, q Question, a Answer) {
 	t.Helper()
 	for _, s := range a.Suggestions {
@@ -129,7 +129,7 @@ func keepsItsPromises(t *testing.T, q Question, a Answer) {
 	}
 }
 
-// anyOn tells whether a resource is there, or one as good: another instance or replica.
+// anyOn reports whether a resource is there, or one as good: another instance or replica.
 func anyOn(s *status.Status, rsc *status.Resource, n status.NodeID) bool {
 	for i := range s.Resources {
 		r := &s.Resources[i]

@@ -49,7 +49,8 @@ func (t *reporter) awaitedNodes(ids ...status.ResID) (nodes []*status.Node) {
 	var follow func(i int)
 	follow = func(i int) {
 		if a := &actions[i]; !seen[i] && !a.Optional {
-			if seen[i] = true; a.Task == transition.TaskFence {
+			seen[i] = true
+			if a.Task == transition.TaskFence {
 				found[a.Node] = true
 			}
 			for _, first := range a.Before {

@@ -256,6 +256,7 @@ func (t *reporter) unpromoted(clone status.ResID) []string {
 	return all.sentences()
 }
 
+// whyNotPromoted returns the first reason that it finds why the instance id, on node n, is not promoted.
 func (t *reporter) whyNotPromoted(clone, id status.ResID, n status.NodeID) string {
 	s, r := t.result.Status, &t.result.Status.Resources[id]
 	if s.IsDisabled(id) {

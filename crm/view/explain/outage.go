@@ -13,7 +13,7 @@ import (
 // Outages answers questions about the resources that one scheduling run leaves without a node or without a promotion.
 type Outages struct{ t *reporter }
 
-// NewOutages places all resources once more, and takes notes.
+// NewOutages prepares to explain a scheduler run. It repeats the placement to record the reasons.
 func NewOutages(result *scheduler.Result) Outages { return Outages{newReporter(result, nil)} }
 
 // First returns the resource because of which a primitive is not going to run: the primitive itself, another one, or a
@@ -50,7 +50,7 @@ func (t *reporter) missingDependency(id status.ResID) status.ResID {
 	return status.NoRes
 }
 
-// serves says whether a primitive is going to run, in a promotable clone as the promoted instance.
+// serves reports whether a primitive is going to run, in a promotable clone as the promoted instance.
 func (t *reporter) serves(id status.ResID) bool {
 	s := t.result.Status
 	r := &s.Resources[id]
@@ -58,7 +58,8 @@ func (t *reporter) serves(id status.ResID) bool {
 	return t.goes[id] != status.NoNode && (!s.Resources[s.Top(id)].Promotable || promoted)
 }
 
-// Causes says why a primitive runs nowhere, and which of these causes are failures. A cause that holds for some nodes begins with their names.
+// Causes returns why a primitive runs nowhere, and which of these causes are failures. A cause that applies only to
+// some nodes begins with their names.
 func (o Outages) Causes(id status.ResID) (all, failures []string) {
 	o.t.subject = []status.ResID{id}
 	_, all = o.t.outcome(id)
@@ -95,7 +96,7 @@ func (o Outages) InStandby(id status.ResID) (nodes []string) {
 // Unpromoted says of each instance of a clone why it is not promoted.
 func (o Outages) Unpromoted(clone status.ResID) []string { return o.t.unpromoted(clone) }
 
-// LacksTicket says whether a primitive is kept from running by a ticket, which means that another site is to run it.
+// LacksTicket reports whether a primitive is kept from running by a ticket, which means that another site is to run it.
 func (o Outages) LacksTicket(id status.ResID) bool {
 	return o.t.blockersByNode(id, missingTicket) != nil
 }

@@ -48,7 +48,8 @@ func search(q Question, result *scheduler.Result, subject []status.ResID, a *Ans
 	for _, g := range goals(q, result, subject) {
 		found := false
 		for _, e := range candidates(q, result, subject, g.node) {
-			if tries--; tries < 0 {
+			tries--
+			if tries < 0 {
 				a.Incomplete = true
 				break
 			}
@@ -94,7 +95,8 @@ func goals(q Question, result *scheduler.Result, subject []status.ResID) []goal 
 		if q.Node != "" && node.Name != q.Node || q.Node == "" && node.BundleOnly || node.Kind == status.Ping {
 			continue
 		}
-		if g.node = node.Name; g.placed(result) == "" {
+		g.node = node.Name
+		if g.placed(result) == "" {
 			out = append(out, g)
 		}
 	}

@@ -95,7 +95,6 @@ func (a Answer) remedies(b *strings.Builder) {
 	}
 }
 
-// String is the account of one primitive, over several lines.
 func (a Account) String() string {
 	var b strings.Builder
 	writeWrapped(&b, "", a.Resource+": "+strings.Join(a.Now, ", "))

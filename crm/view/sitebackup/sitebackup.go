@@ -20,7 +20,7 @@ const (
 	overdueAfter = 28 * time.Hour
 )
 
-// Schedule asks for one backup a day. It is zero if there is none.
+// Schedule is the configuration and state of the daily backup. It is zero if no backups are scheduled.
 type Schedule struct {
 	Directory string
 	// Remote says that the directory was on a network file system, and so must not be used while that is not mounted.
@@ -38,10 +38,10 @@ type Attempt struct {
 	Node, Detail string
 }
 
-// Exists says whether backups are scheduled.
+// Exists reports whether backups are scheduled.
 func (s Schedule) Exists() bool { return s.Directory != "" }
 
-// HasFailed says whether the last attempt has failed.
+// HasFailed reports whether the last attempt has failed.
 func (s Schedule) HasFailed() bool { return !s.Failed.Time.IsZero() }
 
 // Due reports whether a backup should be made now. A missed one is made up for, and a failed one is retried hourly.
@@ -56,7 +56,7 @@ func (s Schedule) Due(now time.Time) bool {
 	return s.Overdue(now) || s.Exists() && s.Saved.Time.Before(last)
 }
 
-// Overdue says whether a day has passed without a backup. One that a wrong clock has dated far ahead does not count.
+// Overdue reports whether a day has passed without a backup. One that a wrong clock has dated far ahead does not count.
 func (s Schedule) Overdue(now time.Time) bool {
 	return s.Exists() && now.Sub(s.Saved.Time).Abs() > overdueAfter
 }
@@ -65,7 +65,7 @@ func isSet(e *cib.Element) bool { return e.ID() == catalog.BackupSchedule }
 
 const prefix = "site-backup-"
 
-// Read returns the schedule of a CIB. A value that an edit has spoiled is read as zero: midnight, never, or no limit.
+// Read returns the schedule in a CIB. An invalid value is read as zero: midnight, never, or no limit.
 func Read(root *cib.Element) Schedule {
 	values := map[string]string{}
 	for set := range root.Path("configuration", "crm_config").Each("cluster_property_set") {
@@ -126,7 +126,7 @@ func (s Schedule) set() *cib.Element {
 	return set
 }
 
-// String is "2026-03-01 03:30 UTC on a: DETAIL".
+// String returns a text such as "2026-03-01 03:30 UTC on a: DETAIL".
 func (a Attempt) String() string {
 	return a.Time.UTC().Format("2006-01-02 15:04 MST") + " on " + a.Node + ": " + a.Detail
 }

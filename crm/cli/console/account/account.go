@@ -39,8 +39,7 @@ const (
 	maxPasswordLen = 1024
 )
 
-// Cost of a hash with Argon2id: some 50 ms and 24 MiB, which an attacker with the vault pays for
-// each guess, and the console for each sign-in.
+// These parameters make an Argon2id hash cost about 50 ms and 24 MiB, for each sign-in and for each guess of an attacker.
 const (
 	passes    = 3
 	memoryKiB = 24 << 10

@@ -29,7 +29,7 @@ func ReadCluster(src Source, report *importer.Report, fenced bool) Cluster {
 	return Cluster{Config: t.config, Takeover: t.takeover()}
 }
 
-// Script translates one resource of the class heartbeat into a primitive with this id. For drbddisk, a promotable clone is around it.
+// Script translates one resource of the class heartbeat into a primitive with this ID, inside a promotable clone for drbddisk.
 func Script(id, kind string, args []string) (c importer.Config, err error) {
 	if kind == "drbddisk" && len(args) == 1 {
 		defineMirror(&c, id, args[0])

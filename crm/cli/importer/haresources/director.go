@@ -7,7 +7,7 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// defaultSyncOn is the device LVSSyncDaemonSwap used unless its script was changed.
+// defaultSyncOn is the interface that LVSSyncDaemonSwap used, unless its script was edited.
 const defaultSyncOn = "eth0"
 
 // ldirectord imports the file of an ldirectord::FILE resource as the line's IPVS director.

@@ -43,6 +43,7 @@ func (t *translator) stonithFile(at importer.Place, args []string) error {
 	return t.device(at, anyHost, args[0], params)
 }
 
+// device defines the fence device for a plugin: a clone for anyHost, and otherwise a primitive that prefers host.
 func (t *translator) device(at importer.Place, host, plugin string, params map[string]string) error {
 	d, err := stonith.Translate(plugin, params)
 	if err != nil {

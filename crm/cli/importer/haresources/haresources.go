@@ -49,6 +49,7 @@ func Import(src Source) importer.Result {
 	return importer.Result{Config: t.config, Report: t.report, Nodes: t.nodes, Err: err}
 }
 
+// translator holds the state of one import.
 type translator struct {
 	src    Source
 	report *importer.Report
@@ -81,7 +82,6 @@ type logicalLine struct {
 	words []string
 }
 
-// logicalLines joins lines that end with a backslash.
 func logicalLines(f importer.File) []logicalLine {
 	var out []logicalLine
 	var l logicalLine
@@ -270,7 +270,7 @@ func (t *translator) properties() {
 	t.config.Define(importer.Object{Kind: "op_defaults", ID: "op-options", Words: []string{"timeout=20s"}})
 }
 
-// usualDeadtime is that of Heartbeat's sample ha.cf.
+// usualDeadtime is the deadtime in Heartbeat's sample ha.cf.
 const usualDeadtime = 30 * time.Second
 
 // takeover returns the options for what a node does when its peer is lost. Without STONITH, Heartbeat took over

@@ -99,6 +99,7 @@ func translate(kind string, args []string) (resource, error) {
 	return resource{agent: serviceClass + kind, times: slow}, nil
 }
 
+// wrapped translates one of the wrappers, by giving its positional arguments the names of the agent's parameters.
 func wrapped(kind string, args []string) (resource, error) {
 	r := resource{agent: "ocf:heartbeat:" + kind, times: wrappers[kind].pace}
 	switch {

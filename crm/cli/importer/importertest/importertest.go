@@ -20,7 +20,6 @@ import (
 	"systole/resources/plaintext"
 )
 
-// File reads a source from testdata.
 func File(t *testing.T, name string) importer.File {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", name))
@@ -113,10 +112,10 @@ func Check(t *testing.T, r importer.Result, sources ...importer.File) {
 	}
 }
 
-// Services are the texts of all directors of a result.
+// Services returns the parameter "services" of every director in a result.
 func Services(t *testing.T, r importer.Result) []string { return services(Load(t, r)) }
 
-// Load is what crm configure makes of a result, which it must read.
+// Load parses a result as crm configure would, and fails the test if that is impossible.
 func Load(t *testing.T, r importer.Result) *cib.Element {
 	t.Helper()
 	draft := clitext.NewDraft(cib.New("configuration"))
@@ -126,14 +125,11 @@ func Load(t *testing.T, r importer.Result) *cib.Element {
 	return draft.Configuration()
 }
 
-// services are the values of parameters of this name.
-func services(e *cib.Element) []string {
-	var out []string
-	if e.Name() == "nvpair" && e.Get("name") == "services" {
-		out = append(out, e.Get("value"))
-	}
-	for _, c := range e.Children() {
-		out = append(out, services(c)...)
+func services(root *cib.Element) (out []string) {
+	for e := range cib.All(root) {
+		if e.Name() == "nvpair" && e.Get("name") == "services" {
+			out = append(out, e.Get("value"))
+		}
 	}
 	return out
 }

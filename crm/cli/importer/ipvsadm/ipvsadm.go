@@ -13,7 +13,7 @@ import (
 	"systole/crm/cli/importer"
 )
 
-// Import translates a file.
+// Import translates a file of ipvsadm commands.
 func Import(f importer.File, names importer.Resolver) importer.Result {
 	t := &translator{report: &importer.Report{Names: names}}
 	f = t.report.Add(f, "#")
@@ -102,7 +102,6 @@ type command struct {
 	opt  map[string]string
 }
 
-// parse reads a command line.
 func parse(words []string) (command, error) {
 	c := command{opt: map[string]string{}}
 	for len(words) > 0 {
@@ -143,7 +142,6 @@ func parse(words []string) (command, error) {
 	return c, nil
 }
 
-// cutValue takes the value off --option=value.
 func cutValue(word string) (option, value string, has bool) {
 	if !strings.HasPrefix(word, "--") {
 		return word, "", false
@@ -165,6 +163,7 @@ func (t *translator) line(at importer.Place, words []string) {
 	}
 }
 
+// do applies a command to the services, as the kernel would.
 func (t *translator) do(at importer.Place, c command) error {
 	switch c.verb {
 	case "clear":

@@ -2,7 +2,6 @@ package ipvsadm
 
 import "slices"
 
-// option is an option of ipvsadm's command line.
 type option struct {
 	long, short string
 	verb        bool   // it is a command, such as -A
@@ -69,7 +68,6 @@ var options = []option{
 	{long: "fullnat"},
 }
 
-// checksums are the options that say what checksums a tunnel has.
 var checksums = []string{"tun-nocsum", "tun-csum", "tun-remcsum"}
 
 // find returns the option that a word names.

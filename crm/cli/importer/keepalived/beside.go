@@ -48,7 +48,7 @@ func banFromKeepalived(c *importer.Config) {
 	}
 }
 
-// unless is the condition that a node attribute does not have a value.
+// unless returns a rule expression that holds unless a node attribute has a value.
 func unless(attribute, value string) string {
 	return "not_defined " + attribute + " or " + attribute + " ne " + value
 }
@@ -258,7 +258,7 @@ func rounded(text, version string) string {
 	return fmt.Sprintf("%gs", max(interval.Round(step), step).Seconds())
 }
 
-// strict says whether keepalived keeps to the RFCs for an instance.
+// strict reports whether keepalived keeps to the RFCs for an instance.
 func strict(own, global section) bool {
 	s := cmp.Or(own.last("strict_mode"), global.last("vrrp_strict"))
 	return s != nil && !slices.Contains([]string{"off", "false", "no"}, strings.ToLower(s.arg(0)))

@@ -26,7 +26,7 @@ type checker struct {
 	sni         setting
 }
 
-// checkers are keepalived's checkers, the kind of check each becomes and its default of retry.
+// checkers maps each of keepalived's checkers to the kind of check that it becomes, and to its default for retry.
 var checkers = map[string]struct{ kind, retry string }{
 	"TCP_CHECK":  {"tcp", "1"},
 	"HTTP_GET":   {"http", "1"},
@@ -40,6 +40,7 @@ var checkers = map[string]struct{ kind, retry string }{
 	"BFD_CHECK":  {"", ""},
 }
 
+// checker reads one checker block, and adds it to a real server.
 func (t *translator) checker(s *statement, r *real) {
 	c := &checker{at: s.at, kind: checkers[s.keyword()].kind}
 	if c.kind == "" {
@@ -87,6 +88,7 @@ func routing(to *importer.Statement) keywords {
 	return k
 }
 
+// checkerKeywords returns the keywords of c's kind of checker. Their handlers fill in c.
 func checkerKeywords(c *checker) keywords {
 	k := timing(&c.inheritable).with(routing(&c.destination))
 	option := func(name string) handler {
@@ -95,14 +97,10 @@ func checkerKeywords(c *checker) keywords {
 	switch c.kind {
 	case "http", "https":
 		k["url"] = func(t *translator, s *statement) { t.url(s, c) }
-		k["virtualhost"] = keep(func(_ *translator, s *statement) { c.virtualhost = s.setting() })
+		k["virtualhost"] = store(&c.virtualhost)
 		k["http_protocol"] = noteChanged("the HTTP version cannot be chosen: Systole's checks always use HTTP/1.1, with a Host header")
 		k["fast_recovery"] = noteNeedless("with Systole, one successful check always brings a server back (rise=1)")
-		k["enable_sni"] = keep(func(t *translator, s *statement) {
-			if c.sni = (setting{}); t.on(s) {
-				c.sni = setting{s.at, "yes"}
-			}
-		})
+		k["enable_sni"] = flag(&c.sni)
 		k["tls_compliant"] = noteNeedless("Systole's checks always accept a connection that closes without a TLS close_notify")
 	case "smtp":
 		k["helo_name"] = option("helo")
@@ -117,7 +115,7 @@ func checkerKeywords(c *checker) keywords {
 		k["name"] = option("name")
 	case "script":
 		k["misc_path"] = keep(func(_ *translator, s *statement) { c.program = s })
-		k["misc_timeout"] = keep(func(_ *translator, s *statement) { c.timeout = s.setting() })
+		k["misc_timeout"] = store(&c.timeout)
 		k["misc_dynamic"] = keep(func(t *translator, s *statement) {
 			if t.on(s) {
 				c.options = append(c.options, importer.Word{At: s.at, Text: "dynamic=yes"})
@@ -194,12 +192,8 @@ func (t *translator) url(s *statement, c *checker) {
 			list := strings.FieldsFunc(s.rest(), func(r rune) bool { return r == ',' || r == ' ' })
 			part = part.With(importer.Word{At: s.at, Text: importer.Option("status", strings.Join(list, ","))})
 		}),
-		"regex": keep(func(_ *translator, s *statement) { regex = s }),
-		"regex_no_match": keep(func(t *translator, s *statement) {
-			if not = (setting{}); t.on(s) {
-				not = setting{s.at, "yes"}
-			}
-		}),
+		"regex":          keep(func(_ *translator, s *statement) { regex = s }),
+		"regex_no_match": flag(&not),
 		"regex_options": keep(func(t *translator, s *statement) {
 			for _, o := range s.args() {
 				flag, ok := map[string]string{"caseless": "i", "multiline": "m", "dotall": "s", "utf": "", "ungreedy": "U"}[o]

@@ -61,7 +61,7 @@ func sharePools(sites []*site) {
 	}
 }
 
-// changesPort says whether a forwarding method can send to another port than the service's.
+// changesPort reports whether a forwarding method can send to another port than the service's.
 func changesPort(method importer.Statement) bool {
 	return method[0].Text == "forward=masq" || method[0].Text == "forward=fullnat"
 }

@@ -96,6 +96,7 @@ func (t *translator) linkDelays(s *statement) {
 	}
 }
 
+// global returns the keywords of global_defs.
 func global() keywords {
 	k := keywords{
 		"lvs_sync_daemon":    func(t *translator, s *statement) { t.syncDaemon(s) },

@@ -51,10 +51,10 @@ func mentionsKeepalived(text string) bool {
 	return slices.ContainsFunc(words, func(w string) bool { return ofKeepalived.MatchString(path.Base(w)) })
 }
 
-// interpreter is a program whose argument is the script.
+// interpreter matches the programs whose argument is the real script.
 var interpreter = regexp.MustCompile(`(^|/)(env|sudo|(ba|da|k|z)?sh|perl|python[0-9.]*)$`)
 
-// installed is a program of the distribution, which knows nothing of keepalived.
+// installed matches the distribution's programs, which need no inspection.
 var installed = regexp.MustCompile(`^(/usr)?/s?bin/[^.]*$`)
 
 // source returns the path of the script that a command runs, "" if there is none, and the script's copy.

@@ -39,6 +39,7 @@ const ScriptAccount = "keepalived_script"
 // each node where the cluster can do that, and are reported otherwise.
 func Import(sources ...Source) importer.Result { return translate(sources, (*plan).assemble) }
 
+// translate reads and merges the sources, and lets write produce the configuration.
 func translate(sources []Source, write func(*plan, *importer.Config)) importer.Result {
 	report := &importer.Report{}
 	var ids []string
@@ -147,19 +148,19 @@ func (t *translator) within(s *statement, k keywords) {
 	t.each(s.block, k)
 }
 
-// changed marks a statement with all that is in its block.
+// changed marks a statement and its whole block as changed.
 func (t *translator) changed(s *statement, format string, args ...any) {
 	t.report.Changed(s.at, format, args...)
 	t.inside(s, func(at importer.Place) { t.report.Changed(at, "part of the %s block above", s.keyword()) })
 }
 
-// needless marks a statement with all that is in its block as not needed.
+// needless marks a statement and its whole block as not needed.
 func (t *translator) needless(s *statement, format string, args ...any) {
 	t.report.Needless(s.at, format, args...)
 	t.inside(s, func(at importer.Place) { t.report.Needless(at, "part of the %s block above", s.keyword()) })
 }
 
-// lost marks a statement with all that is in its block as not supported.
+// lost marks a statement and its whole block as not supported.
 func (t *translator) lost(s *statement, format string, args ...any) {
 	t.report.Unsupported(s.at, format, args...)
 	t.inside(s, func(at importer.Place) { t.report.Unsupported(at, "part of the %s block above", s.keyword()) })
@@ -178,6 +179,19 @@ func (t *translator) inside(s *statement, mark func(importer.Place)) {
 // keep returns a handler that marks the line as understood, and calls do to store its value.
 func keep(do func(t *translator, s *statement)) handler {
 	return func(t *translator, s *statement) { t.markRead(s); do(t, s) }
+}
+
+// store returns a handler that stores a keyword's first argument.
+func store(to *setting) handler { return keep(func(_ *translator, s *statement) { *to = s.setting() }) }
+
+// flag returns a handler that sets a setting to "yes" if the keyword is on, and otherwise to zero.
+func flag(to *setting) handler {
+	return keep(func(t *translator, s *statement) {
+		*to = setting{}
+		if t.on(s) {
+			*to = setting{s.at, "yes"}
+		}
+	})
 }
 
 // noteChanged returns a handler for a keyword that works differently here, as text explains.
@@ -240,7 +254,6 @@ func (k keywords) alias(h handler, names ...string) keywords {
 	return k
 }
 
-// with adds keywords.
 func (k keywords) with(more keywords) keywords {
 	maps.Copy(k, more)
 	return k

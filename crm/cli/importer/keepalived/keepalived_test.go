@@ -183,7 +183,7 @@ func TestScriptsKeepTheDefaultAccount(t *testing.T) {
 	importertest.Expect(t, r, "_script / /bin/up", "stop=/bin/stop", "_script / /bin/quorum", "_script / /bin/down", "_script arg=/ arg=/bin/probe")
 }
 
-// Every file counts in full: what directors say differently is kept for each, or told.
+// Every file counts in full: what directors say differently is kept for each, or reported.
 func TestDirectorsDiffer(t *testing.T) {
 	script := func(path string) string {
 		return "vrrp_script up {\n script " + path + "\n weight 0\n}\n"

@@ -31,7 +31,6 @@ func (s *site) has(name string) bool {
 	return slices.ContainsFunc(s.instances, func(i *instance) bool { return i.name == name })
 }
 
-// syncGroup is a vrrp_sync_group.
 type syncGroup struct {
 	at      importer.Place
 	name    string

@@ -59,6 +59,7 @@ type preprocessor struct {
 	foreign  []line           // the @ conditions, by ID, for machines whose files were not given
 }
 
+// file preprocesses one file, which was in the directory dir on its machine.
 func (p *preprocessor) file(f importer.File, dir string) {
 	f = p.report.Add(f, comments)
 	outer := p.dir
@@ -67,7 +68,8 @@ func (p *preprocessor) file(f importer.File, dir string) {
 	src := f.Lines()
 	for i := 0; i < len(src) && p.err == nil; i++ {
 		at := importer.Place{File: f.Name, Line: i + 1}
-		if p.read++; p.read > maxRead {
+		p.read++
+		if p.read > maxRead {
 			p.err = fmt.Errorf("%s: each machine's files are limited to %d lines in total; import them in several parts", at, maxRead)
 			return
 		}
@@ -192,7 +194,7 @@ func (p *preprocessor) reportForeign() {
 	}
 }
 
-// defines tells whether a line is a definition, perhaps under a condition.
+// defines reports whether a line is a definition, perhaps under a condition.
 func defines(text string) bool {
 	for strings.HasPrefix(text, "@") {
 		_, text, _ = strings.Cut(text, " ")
@@ -325,7 +327,8 @@ func (p *preprocessor) repeat(at []importer.Place, text string, depth int) bool 
 		p.expand(at, rest, depth+1)
 	}
 	for n, d := range before {
-		if p.params[n] = d; d.at == nil {
+		p.params[n] = d
+		if d.at == nil {
 			delete(p.params, n)
 		}
 	}
@@ -399,7 +402,8 @@ func (p *preprocessor) include(from importer.File, at importer.Place, pattern st
 		p.report.Unsupported(at, "%v", err)
 		return
 	}
-	if p.matched += len(files); p.matched > maxFiles {
+	p.matched += len(files)
+	if p.matched > maxFiles {
 		p.err = fmt.Errorf("%s: each machine's include lines may match at most %d files in total; check whether files include each other", at, maxFiles)
 		return
 	}

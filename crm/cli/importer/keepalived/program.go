@@ -36,13 +36,12 @@ func (t *translator) script(s *statement) {
 	t.markRead(s)
 	p := &script{at: s.at}
 	var user []string
-	value := func(to *setting) handler { return keep(func(_ *translator, s *statement) { *to = s.setting() }) }
 	t.each(s.block, p.weighted(keywords{
 		"script":    keep(func(_ *translator, s *statement) { p.program, p.command = s, s.rest() }),
-		"interval":  value(&p.interval),
-		"timeout":   value(&p.timeout),
-		"rise":      value(&p.rise),
-		"fall":      value(&p.fall),
+		"interval":  store(&p.interval),
+		"timeout":   store(&p.timeout),
+		"rise":      store(&p.rise),
+		"fall":      store(&p.fall),
 		"user":      keep(func(_ *translator, s *statement) { user = s.args() }),
 		"init_fail": noteNeedless("Systole always waits for the results of a node's tracked scripts before making the node active"),
 	}))
@@ -96,7 +95,6 @@ func (t *translator) process(s *statement) {
 	t.site.scripts[s.arg(0)] = p
 }
 
-// weighted adds the keyword weight.
 func (p *script) weighted(k keywords) keywords {
 	k["weight"] = keep(func(t *translator, s *statement) {
 		p.weightAt = s.at
@@ -135,14 +133,13 @@ func (t *translator) notifyCommand(s *statement) (words []string, ok bool) {
 	return t.program(s, s.arg(0), s.args()[1:])
 }
 
-// call adds a notify script to an instance.
 func (t *translator) call(s *statement, i *instance) {
 	if words, ok := t.notifyCommand(s); ok {
 		i.calls = append(i.calls, call{s.at, s.keyword(), t.commandLine(s, words)})
 	}
 }
 
-// operator is a word that only a shell understands.
+// operator matches a word that only a shell understands.
 var operator = regexp.MustCompile("^([0-9]*[<>]|[|&;]|[$][(]|`)")
 
 // program splits a command as keepalived does. If necessary, it wraps the command in bash for shell syntax, in env for
@@ -200,14 +197,14 @@ func quoted(w string) string {
 	return w
 }
 
-// hook returns a notify script as an option of the director, which splits the command at blanks.
-func (t *translator) hook(s *statement, option string) (importer.Word, bool) {
-	words, ok := t.notifyCommand(s)
-	for _, w := range words {
-		if w == "" || strings.ContainsAny(w, " \t") {
-			t.lost(s, "the director cannot pass an argument that contains a space (%q): use a wrapper script", w)
-			return importer.Word{}, false
+// hook returns a handler that adds a notify script to the director's options. The director splits it at blanks.
+func hook(options *importer.Statement, name string) handler {
+	return keep(func(t *translator, s *statement) {
+		words, ok := t.notifyCommand(s)
+		if i := slices.IndexFunc(words, func(w string) bool { return w == "" || strings.ContainsAny(w, " \t") }); i >= 0 {
+			t.lost(s, "the director cannot pass an argument that contains a space (%q): use a wrapper script", words[i])
+		} else if ok {
+			*options = options.With(importer.Word{At: s.at, Text: importer.Option(name, strings.Join(words, " "))})
 		}
-	}
-	return importer.Word{At: s.at, Text: importer.Option(option, strings.Join(words, " "))}, ok
+	})
 }

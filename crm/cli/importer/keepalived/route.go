@@ -74,7 +74,7 @@ func (t *translator) route(s *statement) (r route, problem string) {
 	return r, ""
 }
 
-// problem is why the agent would refuse the route; "" if it would not.
+// problem returns why the Route agent would refuse the route, or "".
 func (r route) problem() string {
 	isCount := func(s string) bool { _, err := strconv.ParseUint(s, 10, 31); return s == "" || err == nil }
 	switch {
@@ -117,7 +117,8 @@ func (p *plan) routes(c *importer.Config, u *unit, m *member) (ids []string) {
 		for _, r := range i.routes {
 			k := key{r.destination, r.table, 0}
 			seen[k]++
-			if k.nth = seen[k]; all[k] == nil {
+			k.nth = seen[k]
+			if all[k] == nil {
 				order, all[k] = append(order, k), map[string]route{}
 			}
 			switch first, twice := all[k][i.node]; {

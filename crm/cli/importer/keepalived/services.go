@@ -75,7 +75,7 @@ func parts(s importer.Service) map[string][]importer.Statement {
 	return all
 }
 
-// partKey is the keyword of a line with its address or its kind of check.
+// partKey returns a line's keyword with its address or its kind of check, such as "real 10.0.0.1:80".
 func partKey(l importer.Statement) string {
 	what, _, _ := strings.Cut(l[1].Text, " ")
 	return l[0].Text + " " + what

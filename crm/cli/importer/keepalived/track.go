@@ -121,7 +121,7 @@ func (i *instance) trackOwnLinks(report *importer.Report) {
 	}
 }
 
-// needs says whether the instance gives its addresses up when a device loses its link. "" is a device that the kernel chooses.
+// needs reports whether the instance gives up its addresses when a device loses its link. "" means one that the kernel chooses.
 func (i *instance) needs(device string) bool {
 	if device == "" {
 		return i.untracked == setting{}
@@ -140,7 +140,7 @@ func (t *translator) trackFile(s *statement) {
 	t.markRead(s)
 	f := trackFile{at: s.at}
 	t.each(s.block, keywords{
-		"file": keep(func(_ *translator, s *statement) { f.path = s.setting() }),
+		"file": store(&f.path),
 		"weight": keep(func(t *translator, s *statement) {
 			_, f.reverse = t.weight(s, s.args())
 			f.weight = s.setting()

@@ -25,7 +25,7 @@ type inheritable struct {
 	method                    importer.Statement
 }
 
-// keepalived's defaults (keepalived.conf(5)).
+// These are keepalived's defaults (keepalived.conf(5)).
 const (
 	defaultDelayLoop      = "60"
 	defaultConnectTimeout = "5"
@@ -49,7 +49,6 @@ type virtual struct {
 	reals      []*real
 }
 
-// real is a real_server.
 type real struct {
 	inheritable
 	at      importer.Place
@@ -69,7 +68,8 @@ func (t *translator) virtual(s *statement) {
 	t.each(s.block, virtualKeywords(v))
 	t.guessProtocol(v)
 	keys := t.keys(s, v)
-	if t.entries += len(keys) * (1 + len(v.reals)); t.entries > maxEntries {
+	t.entries += len(keys) * (1 + len(v.reals))
+	if t.entries > maxEntries {
 		t.lost(s, "the import handles at most %d services and real servers per machine. A service with several virtual addresses is counted once per address, and so are its servers. To cover many addresses with one service, use a firewall mark", maxEntries)
 		return
 	}
@@ -118,7 +118,8 @@ func (t *translator) keys(s *statement, v *virtual) []key {
 		}
 		var keys []key
 		for _, l := range lines {
-			if keys = append(keys, t.groupLine(l, v)...); t.entries+len(keys) > maxEntries {
+			keys = append(keys, t.groupLine(l, v)...)
+			if t.entries+len(keys) > maxEntries {
 				break
 			}
 		}
@@ -212,6 +213,7 @@ func addressRange(s string) (first, last netip.Addr, err error) {
 	return first, last, nil
 }
 
+// virtualKeywords returns the keywords of a virtual_server block. Their handlers fill in v.
 func virtualKeywords(v *virtual) keywords {
 	k := inherited(&v.inheritable)
 	option := func(name string) handler {
@@ -219,19 +221,11 @@ func virtualKeywords(v *virtual) keywords {
 			v.options = v.options.With(importer.Word{At: s.at, Text: importer.Option(name, s.rest())})
 		})
 	}
-	value := func(at *setting) handler { return keep(func(_ *translator, s *statement) { *at = s.setting() }) }
-	hook := func(name string) handler {
-		return keep(func(t *translator, s *statement) {
-			if w, ok := t.hook(s, name); ok {
-				v.options = v.options.With(w)
-			}
-		})
-	}
 	for _, name := range []string{"flag-1", "flag-2", "flag-3", "sh-port", "sh-fallback", "mh-port", "mh-fallback"} {
 		k[name] = keep(func(_ *translator, s *statement) { v.flags = append(v.flags, setting{s.at, name}) })
 	}
-	k.alias(value(&v.scheduler), "lvs_sched", "lb_algo")
-	k["protocol"] = value(&v.protocol)
+	k.alias(store(&v.scheduler), "lvs_sched", "lb_algo")
+	k["protocol"] = store(&v.protocol)
 	k["persistence_timeout"] = keep(func(_ *translator, s *statement) {
 		v.options = v.options.With(importer.Word{At: s.at, Text: importer.Option("persistent", cmp.Or(s.arg(0), defaultPersistence))})
 	})
@@ -242,11 +236,11 @@ func virtualKeywords(v *virtual) keywords {
 	})
 	k["hashed"] = noteNeedless("the kernel always hashes services")
 	k["nat_mask"] = noteNeedless("this setting has had no effect since Linux 2.2")
-	k["ip_family"] = value(&v.family)
-	k["quorum"] = value(&v.quorum)
-	k["hysteresis"] = value(&v.hysteresis)
-	k["quorum_up"] = hook("quorum-up")
-	k["quorum_down"] = hook("quorum-down")
+	k["ip_family"] = store(&v.family)
+	k["quorum"] = store(&v.quorum)
+	k["hysteresis"] = store(&v.hysteresis)
+	k["quorum_up"] = hook(&v.options, "quorum-up")
+	k["quorum_down"] = hook(&v.options, "quorum-down")
 	k["omega"] = keep(func(_ *translator, s *statement) {
 		v.options = v.options.With(importer.Word{At: s.at, Text: "omega=yes"})
 	})
@@ -264,14 +258,13 @@ func virtualKeywords(v *virtual) keywords {
 
 // inherited returns the keywords that fill [inheritable].
 func inherited(to *inheritable) keywords {
-	value := func(at *setting) handler { return keep(func(_ *translator, s *statement) { *at = s.setting() }) }
 	truth := func(at *setting) handler { return keep(func(t *translator, s *statement) { *at = s.yesNo(t) }) }
 	method := keep(func(t *translator, s *statement) { to.method = t.method(s.args(), s) })
 	return keywords{
 		"alpha": truth(&to.alpha), "inhibit_on_failure": truth(&to.inhibit),
-		"retry": value(&to.retry), "nb_get_retry": value(&to.retry), // an old name
-		"delay_before_retry": value(&to.delayRetry), "connect_timeout": value(&to.connectTimeout), "delay_loop": value(&to.delayLoop),
-		"warmup": value(&to.warmup), "weight": value(&to.weight), "virtualhost": value(&to.virtualhost),
+		"retry": store(&to.retry), "nb_get_retry": store(&to.retry), // an old name
+		"delay_before_retry": store(&to.delayRetry), "connect_timeout": store(&to.connectTimeout), "delay_loop": store(&to.delayLoop),
+		"warmup": store(&to.warmup), "weight": store(&to.weight), "virtualhost": store(&to.virtualhost),
 		"lvs_method": method, "lb_kind": method,
 		"log_all_failures": noteNeedless("crm lvs status shows each server's last failure and the reason for it"),
 	}
@@ -324,17 +317,10 @@ func realKeywords(r *real) keywords {
 	option := func(name string) handler {
 		return keep(func(_ *translator, s *statement) { r.options = r.options.With(s.setting().option(name)) })
 	}
-	hook := func(name string) handler {
-		return keep(func(t *translator, s *statement) {
-			if w, ok := t.hook(s, name); ok {
-				r.options = r.options.With(w)
-			}
-		})
-	}
 	k["uthreshold"] = option("upper")
 	k["lthreshold"] = option("lower")
-	k["notify_up"] = hook("notify-up")
-	k["notify_down"] = hook("notify-down")
+	k["notify_up"] = hook(&r.options, "notify-up")
+	k["notify_down"] = hook(&r.options, "notify-down")
 	k["smtp_alert"] = serverAlerts(&r.options)
 	k["snmp_name"] = noteNeedless("keepalived uses this name only for SNMP; Systole's metrics identify servers by address")
 	for name := range checkers {
@@ -389,7 +375,8 @@ func (t *translator) schedulerFlags(v *virtual) (out importer.Statement) {
 	for _, f := range v.flags {
 		name := f.text
 		if of, what, _ := strings.Cut(name, "-"); of == "sh" || of == "mh" {
-			if name = v.scheduler.text + "-" + what; v.scheduler.text != "sh" && v.scheduler.text != "mh" {
+			name = v.scheduler.text + "-" + what
+			if v.scheduler.text != "sh" && v.scheduler.text != "mh" {
 				t.report.Changed(f.at, "the scheduler %s has no such flag", v.scheduler.text)
 				continue
 			}
@@ -430,7 +417,8 @@ func (t *translator) quorum(v *virtual) (out importer.Statement) {
 			total += n
 		}
 	}
-	if total = max(total, 1); quorum > total {
+	total = max(total, 1)
+	if quorum > total {
 		t.report.Changed(v.quorum.at, "the weights of all servers add up to only %d, so the quorum is lowered to that number", total)
 		quorum = total
 	}
@@ -463,6 +451,7 @@ func (t *translator) sorryLine(v *virtual, k key) importer.Statement {
 	return append(importer.Statement{{At: v.sorry.at, Text: "sorry"}, {At: v.sorry.at, Text: hostPort(addr.Unmap(), port)}}, v.sorryOpt...)
 }
 
+// realLines returns the statements for a real server and its checks, in the service k.
 func (t *translator) realLines(v *virtual, r real, k key) []importer.Statement {
 	own := r.method
 	r.inherit(v.inheritable)

@@ -86,10 +86,11 @@ var (
 	priorityChanges = unlessOff(noteChanged("Systole does not run a script when a priority changes; crm_mon -A shows the results of the tracked scripts, files and interfaces"))
 )
 
+// instanceKeywords returns the keywords of a vrrp_instance block. Their handlers fill in i.
 func instanceKeywords(i *instance) keywords {
 	k := keywords{
-		"state":     keep(func(_ *translator, s *statement) { i.state = s.setting() }),
-		"interface": keep(func(_ *translator, s *statement) { i.device = s.setting() }),
+		"state":     store(&i.state),
+		"interface": store(&i.device),
 		"priority": keep(func(t *translator, s *statement) {
 			n, err := strconv.Atoi(s.arg(0))
 			if err != nil || n < minPriority || n > maxPriority {
@@ -98,11 +99,7 @@ func instanceKeywords(i *instance) keywords {
 			}
 			i.priority, i.score = s.setting(), n
 		}),
-		"nopreempt": keep(func(t *translator, s *statement) {
-			if i.noPreempt = (setting{}); t.on(s) {
-				i.noPreempt = setting{s.at, "yes"}
-			}
-		}),
+		"nopreempt": flag(&i.noPreempt),
 		"preempt": keep(func(t *translator, s *statement) {
 			if i.noPreempt = (setting{s.at, "yes"}); t.on(s) {
 				i.noPreempt = setting{}
@@ -145,7 +142,7 @@ func instanceKeywords(i *instance) keywords {
 		t.needless(s, "Systole does not use a virtual MAC address: it adds the virtual IP directly to the interface, and announces a failover with ARP and neighbour advertisements")
 		i.vmac = setting{s.at, s.arg(0)}
 	}, "use_vmac", "use_ipvlan")
-	k.alias(keep(func(_ *translator, s *statement) { i.syncOn = s.setting() }), "lvs_sync_daemon_interface", "lvs_sync_daemon_inteface")
+	k.alias(store(&i.syncOn), "lvs_sync_daemon_interface", "lvs_sync_daemon_inteface")
 	k.alias(keep(func(t *translator, s *statement) { t.call(s, i) }), "notify", "notify_master", "notify_backup", "notify_fault", "notify_stop")
 	k["notify_deleted"] = noteNeedless(noEventNote)
 	k["notify_master_rx_lower_pri"] = noteChanged("this script is never run; instead, the remaining master runs " +

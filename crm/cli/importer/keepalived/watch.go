@@ -271,6 +271,7 @@ func (p *plan) fileWatcher(t tracked, factor int) watcher {
 	return w
 }
 
+// scriptWatcher returns the watcher for a script. Each node keeps its own command, but the first file's timing applies to all.
 func (p *plan) scriptWatcher(name string) watcher {
 	var first *script
 	var nodes []string

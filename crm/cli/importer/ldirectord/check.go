@@ -111,11 +111,9 @@ func (t *translator) timing(v *section, key, kind string) importer.Statement {
 		timeout = t.get(v, other, fallback)
 	}
 	interval := t.get(v, "checkinterval", "10")
-	if global, ok := t.global.values["checkinterval"]; interval.at == v.values["checkinterval"].at && !yes(t.global.values["fork"].value) {
+	if interval.at == v.values["checkinterval"].at && !yes(t.global.values["fork"].value) {
 		t.report.Needless(interval.at, "ldirectord ignores a per-service checkinterval unless fork=yes is set; the import follows the same rule and uses the global checkinterval")
-		if interval = (setting{value: "10"}); ok {
-			interval = global
-		}
+		interval = cmp.Or(t.global.values["checkinterval"], setting{value: "10"})
 	}
 	out := importer.Statement{
 		interval.option("interval"), timeout.option("timeout"),

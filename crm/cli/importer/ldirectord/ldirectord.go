@@ -206,6 +206,7 @@ func (t *translator) read(f importer.File) {
 	}
 }
 
+// key validates a setting, and stores it in the current section.
 func (t *translator) key(current *section, key string, s setting) {
 	k, known := keys[key]
 	isGlobal := current == &t.global

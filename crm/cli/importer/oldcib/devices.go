@@ -17,6 +17,7 @@ const deviceTimeout = time.Minute
 
 func isPlugin(r effective.Resource) bool { return r.Class == "stonith" && stonith.IsPlugin(r.Type) }
 
+// device replaces one plugin with its fence agent. If that is impossible, it reports why, and leaves the plugin.
 func (t *translator) device(v *effective.View, r effective.Resource) {
 	d, err := stonith.Translate(r.Type, v.Params(r, nil))
 	if err != nil {

@@ -21,7 +21,6 @@ func (t *translator) edit(id string, edited func(*cib.Element) *cib.Element) {
 	}
 }
 
-// add appends an object to a section.
 func (t *translator) add(section string, e *cib.Element) {
 	if t.conf().Child(section) == nil {
 		t.setConf(t.conf().Append(cib.New(section)))
@@ -29,7 +28,6 @@ func (t *translator) add(section string, e *cib.Element) {
 	t.replace(t.conf().Child(section), t.conf().Child(section).Append(e))
 }
 
-// without removes the children with a tag.
 func without(e *cib.Element, tag string) *cib.Element {
 	return e.WithChildren(slices.DeleteFunc(slices.Clone(e.Children()), func(c *cib.Element) bool { return c.Name() == tag })...)
 }

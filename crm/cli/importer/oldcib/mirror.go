@@ -11,6 +11,7 @@ import (
 
 // This file replaces drbddisk with a promotable clone. What needed the script started must now need the clone promoted.
 
+// mirror puts clone in the place of the drbddisk resource r, and rewrites the constraints on r.
 func (t *translator) mirror(r effective.Resource, clone *cib.Element) {
 	old, parent := change.Resource(t.root, r.ID)
 	grouped := old != nil && len(r.Within) == 1 && parent.Name() == "group" && len(change.Primitives(parent)) > 1

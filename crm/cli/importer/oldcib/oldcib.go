@@ -154,7 +154,7 @@ func (t *translator) readXML(text string) error {
 	return nil
 }
 
-// FromHeartbeat says whether Heartbeat 2 wrote a document, or its configuration section.
+// FromHeartbeat reports whether Heartbeat 2 wrote a document, or its configuration section.
 func FromHeartbeat(doc *cib.Element) bool {
 	if doc.Name() == "configuration" {
 		doc = cib.New("cib").WithChildren(doc)
@@ -162,7 +162,7 @@ func FromHeartbeat(doc *cib.Element) bool {
 	return cib.Outdated(doc) && cib.IsHeartbeat(doc)
 }
 
-// foreign reports what else needs the old cluster manager.
+// foreign reports the remaining objects that depend on the old cluster manager.
 func (t *translator) foreign() {
 	for _, f := range verify.Foreign(t.root) {
 		t.lost("%s: %s", cmp.Or(f.Object, "cib"), f.Msg)

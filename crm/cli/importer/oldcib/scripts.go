@@ -18,7 +18,7 @@ import (
 
 const scriptClass = "heartbeat"
 
-// unitTimeout outlasts systemd's own 90 s.
+// unitTimeout is longer than systemd's own timeout of 90 s.
 const unitTimeout = 100 * time.Second
 
 // initScripts changes lsb resources to the class service, because they may be systemd units by now. It also restores
@@ -39,6 +39,7 @@ func (t *translator) initScripts(old *cib.Element) {
 	}
 }
 
+// script replaces one resource of the class heartbeat with a current agent.
 func (t *translator) script(v *effective.View, r effective.Resource) {
 	if v.Varies(r) || r.Template != "" {
 		t.lost("%s: rules or a template choose the arguments of the script %s: choose an agent (crm ra list ocf)", r.ID, r.Type)

@@ -21,6 +21,8 @@ func Takeover(conf *cib.Element, now time.Time) (*cib.Element, cib.Notes) {
 	return t.conf(), t.notes
 }
 
+// takeover sets the options in pair on a two-node cluster, unless the configuration has chosen its own. It also reports
+// fencing that is enabled without a device.
 func (t *translator) takeover(pair []importer.Setting) {
 	v := t.view()
 	_, chosen := v.Options().Lookup("two-node-takeover")

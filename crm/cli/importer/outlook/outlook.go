@@ -1,4 +1,4 @@
-// Package outlook tells the user of an import what would happen after a crash of the active node. It asks
+// Package outlook predicts, for the user of an import, what would happen after a crash of the active node. It asks
 // crm/control/forecast, so it promises only what the daemon does.
 package outlook
 

@@ -28,7 +28,7 @@ func (t *translator) failOver() {
 	}
 }
 
-// usualDeadtime is in seconds.
+// usualDeadtime is Piranha's default deadtime, in seconds.
 const usualDeadtime = 18
 
 func (t *translator) deadtime() time.Duration {
@@ -138,11 +138,12 @@ func (t *translator) monitor(b *block, ip netip.Addr, port uint16) []string {
 	return append([]string{"/bin/bash", "-c", script, "check", want}, args...)
 }
 
-// commandLine writes words so that ocf:systole:script reads the same ones.
+// commandLine quotes words so that ocf:systole:script splits them in the same way.
 func commandLine(argv []string) string {
 	words := make([]string, len(argv))
 	for i, w := range argv {
-		if words[i] = w; w == "" || strings.ContainsAny(w, " \t\"'") {
+		words[i] = w
+		if w == "" || strings.ContainsAny(w, " \t\"'") {
 			words[i] = "'" + strings.ReplaceAll(w, "'", `'"'"'`) + "'"
 		}
 	}

@@ -54,21 +54,25 @@ func (t *translator) checkWords(b *block, protocol string) (words importer.State
 		words = append(words, importer.Word{At: from.at, Text: importer.Option(name, text)})
 	}
 	pattern, answer := t.pattern(b), "expect"
-	if argv := t.sendProgram(b, "{address}"); argv != nil {
+	argv := t.sendProgram(b, "{address}")
+	request := plainRequest.FindStringSubmatch(unescaped(send.text))
+	words = importer.Statement{{At: b.at, Text: protocol}}
+	switch {
+	case argv != nil:
 		words, answer = importer.Statement{{At: program.at, Text: "script"}}, "regex"
 		add(program, "path", argv[0])
 		for _, a := range argv[1:] {
 			add(program, "arg", a)
 		}
 		t.report.Changed(program.at, "install the program on every director; under Systole, the check passes only if the program also exits with status 0")
-	} else if program.isSet() {
-		return importer.Statement{{At: b.at, Text: protocol}}
-	} else if m := plainRequest.FindStringSubmatch(unescaped(send.text)); m != nil && protocol == "tcp" && (pattern == "^HTTP" || pattern == "HTTP") {
+	case program.isSet(): // but it is invalid
+		return words
+	case request != nil && protocol == "tcp" && (pattern == "^HTTP" || pattern == "HTTP"):
 		words = importer.Statement{{At: send.at, Text: "http"}, {At: expect.at, Text: "status=100-599"}}
-		add(send, "path", m[1])
+		add(send, "path", request[1])
 		t.report.Changed(expect.at, "as with Piranha, every HTTP status counts as healthy; to treat HTTP errors as failures, delete status=100-599 from the imported check")
 		return words
-	} else if words = (importer.Statement{{At: b.at, Text: protocol}}); send.text != "" {
+	case send.text != "":
 		add(send, "send", "hex:"+hex.EncodeToString([]byte(unescaped(send.text))))
 	}
 	if pattern != "" {

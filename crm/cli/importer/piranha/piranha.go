@@ -1,4 +1,4 @@
-// Package piranha imports lvs.cf, the file of Red Hat's Piranha (the daemons pulse, lvsd, nanny and fos). Its virtual
+// Package piranha imports lvs.cf, the file of Red Hat's Piranha load balancer and failover suite. Its virtual
 // servers become one IPVS director, and its failover services become resources. Either way, everything is in one group
 // with the addresses, because Piranha moved it all together.
 //

@@ -13,7 +13,7 @@ import (
 
 // This file translates the virtual servers into an IPVS director. Director.DropInvalid validates the result.
 
-// maxSeconds bounds the times of the file.
+// maxSeconds is the longest duration that the file may specify.
 const maxSeconds = 31 * 24 * 60 * 60
 
 // balance imports a file with "service = lvs".
@@ -36,7 +36,8 @@ func (t *translator) balance() {
 			d.Services = append(d.Services, v.Service)
 		}
 	}
-	if d.DropInvalid(t.report); len(d.Services) == 0 {
+	d.DropInvalid(t.report)
+	if len(d.Services) == 0 {
 		return
 	}
 	id, promotable := d.Define(&t.config, t.report, "director")
@@ -117,6 +118,7 @@ type virtual struct {
 	nat    bool
 }
 
+// virtual translates a virtual block, with its real servers and its sorry server.
 func (t *translator) virtual(b *block, forward importer.Word) (*virtual, error) {
 	get := b.values
 	v := &virtual{block: b, Service: importer.Service{At: b.at}, nat: forward.Text == "forward=masq"}

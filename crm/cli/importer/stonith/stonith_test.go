@@ -37,8 +37,8 @@ func TestTranslate(t *testing.T) {
 		if got := strings.Join(d.Missing, "\n"); !strings.Contains(got, c.missing) || (got == "") != (c.missing == "") {
 			t.Errorf("%s %q: want %q missing, got %q", c.plugin, c.file, c.missing, got)
 		}
-		if said := fmt.Sprint(d.Notes, d.Missing); strings.Contains(said, "hunter2") {
-			t.Errorf("%s: the notes have the password: %s", c.plugin, said)
+		if output := fmt.Sprint(d.Notes, d.Missing); strings.Contains(output, "hunter2") {
+			t.Errorf("%s: the notes have the password: %s", c.plugin, output)
 		}
 	}
 }
