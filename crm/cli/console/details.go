@@ -126,8 +126,8 @@ func (s *Server) node(r *http.Request, _ *session) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := display.View{Status: status.Unpack(root, time.Now())}
-	nodes := v.Board().Nodes
+	view := display.View{Status: status.Unpack(root, time.Now())}
+	nodes := view.Board().Nodes
 	i := slices.IndexFunc(nodes, func(n display.NodeState) bool { return n.Name == name })
 	if i < 0 {
 		return nil, errors.New("there is no node " + name + " any more")

@@ -62,18 +62,18 @@ func (s *Server) localCIB(ctx context.Context) (*cib.CIB, error) {
 }
 
 func (s *Server) overview(ctx context.Context) (Overview, error) {
-	seen, err := s.readSnapshot(ctx, snapshot{})
+	snap, err := s.readSnapshot(ctx, snapshot{})
 	if err != nil {
 		return Overview{}, err
 	}
-	return overviewOf(seen, time.Now()), nil
+	return overviewOf(snap, time.Now()), nil
 }
 
-func overviewOf(seen snapshot, now time.Time) Overview {
-	c := seen.cib
+func overviewOf(snap snapshot, now time.Time) Overview {
+	c := snap.cib
 	v := display.View{Status: status.Unpack(c.Root(), now), Updated: now, Danger: display.Danger(c.Configuration(), now)}
-	p := buildOverview(v.Board(), health.Calm(v.Status), seen.status, seen.problems)
-	p.Failover = seen.failover
+	p := buildOverview(v.Board(), health.Calm(v.Status), snap.status, snap.problems)
+	p.Failover = snap.failover
 	p.Farm = lvs.FarmText(v.Status)
 	for i := range p.Rows {
 		p.Rows[i].Moved = len(change.Made(c.Root(), p.Rows[i].ID)) > 0
@@ -95,18 +95,18 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 	ctx = asUser(ctx, x.name)
 	w.Header().Set("Content-Type", "text/event-stream")
 	out := http.NewResponseController(w)
-	var seen snapshot
+	var snap snapshot
 	var last string
 	for s.session(r) == x {
 		var next string
 		var err error
-		if seen, err = s.readSnapshot(ctx, seen); err != nil {
+		if snap, err = s.readSnapshot(ctx, snap); err != nil {
 			next = errorEvent(err)
 		} else {
-			next = event("picture", overviewOf(seen, time.Now()))
+			next = event("picture", overviewOf(snap, time.Now()))
 		}
 		now := time.Now()
-		text := event("beat", heartbeat{now, seen.status.Index})
+		text := event("beat", heartbeat{now, snap.status.Index})
 		if next != last {
 			text += next
 		}

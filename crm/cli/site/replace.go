@@ -113,19 +113,19 @@ func (s Site) prepare(ctx context.Context, db server, c content) (_ Account, err
 func (s Site) checkKind(ctx context.Context) error {
 	has := func(name string) bool { return exists(s.path(incomingDir, name)) }
 	inPlace := has(inPlaceFile) && has(grantsFile) && has(ownDir)
-	own := inPlace || has(accountFile) && has(ownDir)
+	isOwnSite := inPlace || has(accountFile) && has(ownDir)
 	hasDatabases := inPlace || has(dumpFile)
-	hasFiles := own || has(contentDir)
+	hasFiles := isOwnSite || has(contentDir)
 	switch {
 	case !hasDatabases || !hasFiles:
 		return exit.Errorf(exit.DataErr, "this is not a backup that crm site backup has made; for a site from elsewhere, use crm site import")
-	case own && !s.OwnApp:
+	case isOwnSite && !s.OwnApp:
 		return exit.Errorf(exit.DataErr, "this is the backup of your own site, or of upstream's WordPress; first run crm template lamp-pair --update app=own")
 	case !s.OwnApp && exists(s.path(accountFile)):
 		return exit.Errorf(exit.Unsatisfied, "the site's conversion is not finished on this machine; first repeat crm template lamp-pair --update")
 	case !s.OwnApp:
 		return nil
-	case !own:
+	case !isOwnSite:
 		if err := s.convertBackup(ctx); err != nil {
 			return err
 		}

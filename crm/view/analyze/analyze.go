@@ -53,8 +53,8 @@ type Study struct {
 	options Options
 	nodes   []string // members that are online, in order of name
 	unused  []string // remote nodes and guests without a status, whose loss cannot be written into it
-	present layout
-	number  map[string]int // the index in present.names, by resource name
+	current layout
+	indexOf map[string]int // the index in current.names, by resource name
 	parts   *partition     // nil if the cluster is not divided
 	waits   []Wait
 	rideOut *RideOut
@@ -102,9 +102,9 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	if !last.Idle() {
 		plan = scheduler.Schedule(root, now, scheduler.Options{PlanOnly: true})
 	}
-	s := &Study{root: root, now: now, options: o, present: layoutOf(plan), number: map[string]int{}, waits: waiting}
-	for i, name := range s.present.names {
-		s.number[name] = i
+	s := &Study{root: root, now: now, options: o, current: layoutOf(plan), indexOf: map[string]int{}, waits: waiting}
+	for i, name := range s.current.names {
+		s.indexOf[name] = i
 	}
 	for i := range plan.Status.Resources {
 		if r := &plan.Status.Resources[i]; r.FenceDevice && !slices.Contains(s.devices, r.BaseID) {
@@ -149,12 +149,12 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 
 // divide sets s.parts, but only if planning part by part reproduces the current placement.
 func (s *Study) divide(plan *scheduler.Result) {
-	if s.parts = divide(s.root, plan, s.present, s.now); s.parts == nil {
+	if s.parts = divide(s.root, plan, s.current, s.now); s.parts == nil {
 		return
 	}
 	p := s.Planner()
 	results, err := p.planParts(Scenario{})
-	moved := func(a assignment) bool { return !a.same(s.present.at[s.present.names[a.name]]) }
+	moved := func(a assignment) bool { return !a.same(s.current.at[s.current.names[a.name]]) }
 	if err != nil || slices.ContainsFunc(p.assignments(results), moved) {
 		s.parts = nil
 	}
@@ -195,8 +195,8 @@ func (s *Study) Scenarios() []Scenario {
 			out = append(out, Scenario{Lost: []string{n, m}})
 		}
 	}
-	for _, name := range s.present.names {
-		for _, n := range s.present.at[name].nodes {
+	for _, name := range s.current.names {
+		for _, n := range s.current.at[name].nodes {
 			out = append(out, Scenario{Failed: name, On: n})
 		}
 	}
@@ -229,7 +229,7 @@ type Move struct {
 
 // assignment says where one resource runs after a scenario.
 type assignment struct {
-	name int // the index in [Study.present].names
+	name int // the index in Study.current.names
 	places
 }
 
@@ -264,7 +264,7 @@ func (p *Planner) Run(sc Scenario) (Outcome, error) {
 
 // locate returns where the failed resource runs, given the results of [Planner.plan].
 func (p *Planner) locate(results []partResult, assignments []assignment, name string) places {
-	n := p.number[name]
+	n := p.indexOf[name]
 	if assignments != nil {
 		return assignments[n].places
 	}
@@ -293,8 +293,8 @@ func (s *Study) planWhole(sc Scenario) ([]assignment, error) {
 		return nil, err
 	}
 	after := layoutOf(scheduler.Schedule(root, s.now, scheduler.Options{PlanOnly: true}))
-	out := make([]assignment, len(s.present.names))
-	for i, name := range s.present.names {
+	out := make([]assignment, len(s.current.names))
+	for i, name := range s.current.names {
 		out[i] = assignment{i, after.at[name]}
 	}
 	return out, nil
@@ -307,7 +307,7 @@ func (s *Study) quorum(sc Scenario) bool {
 // inject returns a copy of a CIB in which the scenario's failures have just happened.
 func (s *Study) inject(root *cib.Element, sc Scenario) (*cib.Element, error) {
 	if sc.Failed != "" {
-		root = withFailure(root, s.present.at[sc.Failed].as[sc.On], sc.On, s.now)
+		root = withFailure(root, s.current.at[sc.Failed].as[sc.On], sc.On, s.now)
 	}
 	var changes []simulate.Change
 	for _, n := range sc.Lost {
@@ -387,21 +387,21 @@ func (t *cachedOutcome) matches(f partResult) bool {
 
 // compare adds to o the stops, demotions, moves and promotions that lead from the current placement to after.
 func (s *Study) compare(after []assignment, o *Outcome) {
-	for _, is := range after {
-		name := s.present.names[is.name]
-		was := s.present.at[name]
+	for _, now := range after {
+		name := s.current.names[now.name]
+		was := s.current.at[name]
 		switch {
-		case len(is.nodes) == 0:
+		case len(now.nodes) == 0:
 			o.Stops = append(o.Stops, name)
 			continue
-		case len(was.promoted) > 0 && len(is.promoted) == 0:
+		case len(was.promoted) > 0 && len(now.promoted) == 0:
 			o.Demotes = append(o.Demotes, name)
 		}
-		if to := without(is.nodes, was.nodes); len(to) > 0 {
-			o.Moves = append(o.Moves, Move{Resource: name, From: without(was.nodes, is.nodes), To: to})
+		if to := without(now.nodes, was.nodes); len(to) > 0 {
+			o.Moves = append(o.Moves, Move{Resource: name, From: without(was.nodes, now.nodes), To: to})
 		}
-		if to := without(is.promoted, was.promoted); len(to) > 0 {
-			o.Promotes = append(o.Promotes, Move{Resource: name, From: without(was.promoted, is.promoted), To: to})
+		if to := without(now.promoted, was.promoted); len(to) > 0 {
+			o.Promotes = append(o.Promotes, Move{Resource: name, From: without(was.promoted, now.promoted), To: to})
 		}
 	}
 }

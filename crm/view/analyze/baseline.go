@@ -63,12 +63,12 @@ func (p *Planner) baseline(lost []string) (*baseline, error) {
 			s.before = slices.Clone(sum)
 		}
 		if s.Turn != nil {
-			f := &l.last[s.part]
-			if s.end, depends, err = f.takeTurn(sum, none); err != nil {
+			result := &l.last[s.part]
+			if s.end, depends, err = result.takeTurn(sum, none); err != nil {
 				return nil, err
 			}
-			s.start, f.cursor, l.stepsOf[s.part] = f.cursor, s.end, append(l.stepsOf[s.part], t)
-			p.addLoad(*f, sum, 1)
+			s.start, result.cursor, l.stepsOf[s.part] = result.cursor, s.end, append(l.stepsOf[s.part], t)
+			p.addLoad(*result, sum, 1)
 		}
 		for d := onRoom; d <= depends; d++ {
 			for ; open[d] <= t; open[d]++ {
@@ -125,11 +125,11 @@ func (l *baseline) agreeOnBase(results []partResult) bool {
 }
 
 // addLoad adds to a load (sign 1), or subtracts from it (sign -1), what a part's last turn has put on each node.
-func (p *Planner) addLoad(f partResult, to load, sign int) {
-	own, width := &p.parts.all[f.part], p.parts.width
+func (p *Planner) addLoad(result partResult, to load, sign int) {
+	own, width := &p.parts.all[result.part], p.parts.width
 	if own.long == nil {
-		gained := f.parent.gained
-		for slot, n := range f.nodes {
+		gained := result.parent.gained
+		for slot, n := range result.nodes {
 			for m := 0; m < width && gained[slot*width] != 0; m++ {
 				to[int(n)*width+m] += sign * gained[slot*width+m]
 			}
@@ -137,9 +137,9 @@ func (p *Planner) addLoad(f partResult, to load, sign int) {
 		return
 	}
 	from := 0
-	for i, end := range own.rangeEnds(f.failed) {
-		if slot := f.assigned[i]; slot != nowhere {
-			to[int(f.nodes[slot])*width] += sign * (end - from)
+	for i, end := range own.rangeEnds(result.failed) {
+		if slot := result.assigned[i]; slot != nowhere {
+			to[int(result.nodes[slot])*width] += sign * (end - from)
 		}
 		from = end
 	}

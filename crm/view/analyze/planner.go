@@ -48,7 +48,7 @@ func (p *Planner) startOf(x int, sc Scenario, guess load) (start, error) {
 	own := &p.parts.all[x]
 	e := startKey{part: own.alike, lost: strings.Join(sc.Lost, " "), on: sc.On, failed: -1}
 	if sc.Failed != "" {
-		e.failed = own.indexOf(p.number[sc.Failed])
+		e.failed = own.indexOf(p.indexOf[sc.Failed])
 		if own.long != nil {
 			e.failed = own.long.typical[e.failed]
 		}
@@ -58,7 +58,7 @@ func (p *Planner) startOf(x int, sc Scenario, guess load) (start, error) {
 	}
 	like := &p.parts.all[e.part]
 	if e.failed >= 0 {
-		sc.Failed = p.present.names[like.names[e.failed]]
+		sc.Failed = p.current.names[like.names[e.failed]]
 	}
 	mapping, classes := p.parts.assignSlots(like, sc)
 	key := fmt.Sprint(like.kind, e.failed, classes)
@@ -88,38 +88,38 @@ func (p *Planner) startOf(x int, sc Scenario, guess load) (start, error) {
 
 // newTree returns an empty decision tree with x as its sample. It returns errTied if the failure changes a node's state.
 func (p *Planner) newTree(x *part, failed int, sc Scenario) (*decisionTree, error) {
-	c := &decisionTree{parts: p.parts, part: x}
-	c.first = &vertex{tree: c}
+	tree := &decisionTree{parts: p.parts, part: x}
+	tree.first = &vertex{tree: tree}
 	abridged := x.abridged(failed)
 	for _, i := range abridged.names {
-		c.names = append(c.names, p.present.names[i])
+		tree.names = append(tree.names, p.current.names[i])
 	}
-	c.read = func() (*status.Status, error) {
-		if p.lastRead == c {
+	tree.read = func() (*status.Status, error) {
+		if p.lastRead == tree {
 			return p.last, nil
 		}
 		s, err := p.unpack(abridged, sc)
 		if err == nil {
-			p.last, p.lastRead, c.states = s, c, make([]nodeState, len(s.Nodes))
+			p.last, p.lastRead, tree.states = s, tree, make([]nodeState, len(s.Nodes))
 			for n := range s.Nodes {
-				c.states[n] = stateOf(&s.Nodes[n])
+				tree.states[n] = stateOf(&s.Nodes[n])
 			}
 		}
 		return s, err
 	}
 	if failed < 0 {
-		return c, nil
+		return tree, nil
 	}
 	// Compare the node states with those of the same scenario without the failure, which the baseline has already read.
 	before, err := p.startOf(x.alike, Scenario{Lost: sc.Lost}, p.parts.empty())
 	if err == nil {
-		_, err = c.read()
+		_, err = tree.read()
 	}
-	sameState := func(own, like status.NodeID) bool { return c.states[own] == before.tree.states[like] }
+	sameState := func(own, like status.NodeID) bool { return tree.states[own] == before.tree.states[like] }
 	if err == nil && !slices.EqualFunc(before.nodes, before.tree.slotMap.nodes, sameState) {
 		err = errTied
 	}
-	return c, err
+	return tree, err
 }
 
 // unpack builds and unpacks the CIB of a part, with the scenario's failures injected.
@@ -171,9 +171,9 @@ func (p *Planner) planParts(sc Scenario) ([]partResult, error) {
 // assignments lists where the resources of these parts run, in the order of the configuration.
 func (p *Planner) assignments(results []partResult) []assignment {
 	var all []assignment
-	for _, f := range results {
-		for i, name := range p.parts.all[f.part].names {
-			all = append(all, assignment{name, p.places(f, i)})
+	for _, result := range results {
+		for i, name := range p.parts.all[result.part].names {
+			all = append(all, assignment{name, p.places(result, i)})
 		}
 	}
 	slices.SortFunc(all, func(a, b assignment) int { return a.name - b.name })
@@ -181,12 +181,12 @@ func (p *Planner) assignments(results []partResult) []assignment {
 }
 
 // places returns where the part's resource with the index i runs.
-func (p *Planner) places(f partResult, i int) places {
-	if x := &p.parts.all[f.part]; x.long != nil {
-		i = slices.IndexFunc(x.rangeEnds(f.failed), func(end int) bool { return i < end })
+func (p *Planner) places(result partResult, i int) places {
+	if x := &p.parts.all[result.part]; x.long != nil {
+		i = slices.IndexFunc(x.rangeEnds(result.failed), func(end int) bool { return i < end })
 	}
-	spot := f.placements[i]
-	return places{nodes: p.parts.nodeNames(spot.nodes, f.nodes), promoted: p.parts.nodeNames(spot.promoted, f.nodes)}
+	slots := result.placements[i]
+	return places{nodes: p.parts.nodeNames(slots.nodes, result.nodes), promoted: p.parts.nodeNames(slots.promoted, result.nodes)}
 }
 
 // nodeNames returns the sorted names of the nodes in some slots.

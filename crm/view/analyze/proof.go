@@ -49,7 +49,7 @@ func (s *Study) lacksProof(sc Scenario) bool {
 
 // planWithoutProof returns where the resources run after a scenario for which lacksProof is true.
 func (s *Study) planWithoutProof(sc Scenario) ([]assignment, error) {
-	at := s.present.at
+	at := s.current.at
 	if s.quorum(sc) {
 		root, err := s.inject(s.root, Scenario{Failed: sc.Failed, On: sc.On})
 		if err != nil {
@@ -61,11 +61,11 @@ func (s *Study) planWithoutProof(sc Scenario) ([]assignment, error) {
 		}
 		at = active(c.Without(sc.Lost...))
 	}
-	assignments := make([]assignment, len(s.present.names))
-	for i, name := range s.present.names {
+	assignments := make([]assignment, len(s.current.names))
+	for i, name := range s.current.names {
 		p, ok := at[name]
 		if !ok { // a bundle stays as it is, because its containers never start without proof
-			p = s.present.at[name]
+			p = s.current.at[name]
 		}
 		assignments[i] = assignment{i, places{nodes: survivors(p.nodes, sc.Lost), promoted: survivors(p.promoted, sc.Lost)}}
 	}

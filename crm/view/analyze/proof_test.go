@@ -17,7 +17,7 @@ func TestNothingMovesWithoutProof(t *testing.T) {
 		fenced + "b,c":                     false,
 	} {
 		_, r := study(t, cluster(t, []string{"a", "b", "c"}, site+more), Options{Depth: 2, Devices: fencing.Ways})
-		if (len(r.of(t, "loss of a").Stops) == 0) != moves || (r.Obstacles == nil) != moves || len(r.of(t, "loss of a, b").Moves) > 0 {
+		if (len(r.of(t, "loss of a").Stops) == 0) != moves || (r.Blockers == nil) != moves || len(r.of(t, "loss of a, b").Moves) > 0 {
 			t.Errorf("%q: want a move %v, and none without quorum:\n%s", more, moves, r)
 		}
 	}

@@ -23,30 +23,30 @@ type pendingStep struct{ step, changed int }
 
 // planFailure returns the results of the parts that a failure changes, the failed one first. The next call overwrites them.
 func (p *Planner) planFailure(l *baseline, sc Scenario) ([]partResult, error) {
-	n := p.number[sc.Failed]
-	x := p.parts.partOf[n]
-	own := &p.parts.all[x]
+	n := p.indexOf[sc.Failed]
+	partIndex := p.parts.partOf[n]
+	own := &p.parts.all[partIndex]
 	if own == p.parts.base {
 		return nil, errTied
 	}
-	b, err := p.startOf(x, sc, l.steps[l.stepsOf[x][0]].before)
+	begin, err := p.startOf(partIndex, sc, l.steps[l.stepsOf[partIndex][0]].before)
 	if err != nil {
 		return nil, err
 	}
 	d := &replay{Planner: p, baseline: l, changed: p.results[:0], shift: p.parts.empty()}
 	defer func() { p.results = d.changed }()
-	d.diverge(partResult{x, own.indexOf(n), b.cursor})
+	d.diverge(partResult{partIndex, own.indexOf(n), begin.cursor})
 	end := len(l.steps) - 1
-	for _, r := range p.appendRanks(nil, x, b) { // the failure may have moved its turns
+	for _, r := range p.appendRanks(nil, partIndex, begin) { // the failure may have moved its turns
 		t, _ := slices.BinarySearchFunc(l.steps[:end], r, func(s step, r rank) int { return l.compare(s.rank, r) })
 		if err := d.advanceTo(t); err != nil {
 			return nil, err
 		}
-		f := &d.changed[0]
-		if f.cursor, _, err = f.takeTurn(l.steps[t].before, d.shift); err != nil {
+		result := &d.changed[0]
+		if result.cursor, _, err = result.takeTurn(l.steps[t].before, d.shift); err != nil {
 			return nil, err
 		}
-		p.addLoad(*f, d.shift, 1)
+		p.addLoad(*result, d.shift, 1)
 		d.updateReach()
 	}
 	if len(sc.Lost) > 0 && p.parts.base == nil { // only the resource itself is asked about
@@ -59,14 +59,14 @@ func (p *Planner) planFailure(l *baseline, sc Scenario) ([]partResult, error) {
 }
 
 // diverge adds a part to those that differ from the baseline, and queues its remaining steps.
-func (d *replay) diverge(f partResult) {
-	for _, t := range d.baseline.stepsOf[f.part] {
+func (d *replay) diverge(result partResult) {
+	for _, t := range d.baseline.stepsOf[result.part] {
 		if t >= d.at {
 			i, _ := slices.BinarySearchFunc(d.pending, t, func(a pendingStep, t int) int { return a.step - t })
 			d.pending = slices.Insert(d.pending, i, pendingStep{t, len(d.changed)})
 		}
 	}
-	d.changed = append(d.changed, f)
+	d.changed = append(d.changed, result)
 }
 
 // advanceTo replays the steps before end that are pending, or that the shift can affect.
@@ -92,18 +92,18 @@ func (d *replay) advanceTo(end int) error {
 // replayStep repeats a step with the shifted load, and updates the shift. changed is as in [pendingStep].
 func (d *replay) replayStep(s *step, changed int) (err error) {
 	if changed != 0 { // planFailure takes the turns of the failed part
-		f := partResult{s.part, -1, s.start}
+		result := partResult{s.part, -1, s.start}
 		if changed > 0 {
-			f = d.changed[changed]
+			result = d.changed[changed]
 		}
-		if f.cursor, _, err = f.takeTurn(s.before, d.shift); err != nil || f.vertex == s.end.vertex {
+		if result.cursor, _, err = result.takeTurn(s.before, d.shift); err != nil || result.vertex == s.end.vertex {
 			return err
 		}
-		d.addLoad(f, d.shift, 1)
+		d.addLoad(result, d.shift, 1)
 		if changed > 0 {
-			d.changed[changed] = f
+			d.changed[changed] = result
 		} else {
-			d.diverge(f)
+			d.diverge(result)
 		}
 	}
 	d.addLoad(partResult{s.part, -1, s.end}, d.shift, -1)

@@ -37,8 +37,8 @@ type Report struct {
 	Pair string `json:"pair,omitempty"`
 	// PairNodes are the two nodes of that pair, if the cluster also has nodes without a vote.
 	PairNodes []string `json:"pair_nodes,omitempty"`
-	// Obstacles are the reasons why the loss of a node would have to be confirmed by an administrator.
-	Obstacles []forecast.Cause `json:"obstacles,omitempty"`
+	// Blockers are the reasons why the loss of a node would have to be confirmed by an administrator.
+	Blockers []forecast.Cause `json:"obstacles,omitempty"`
 	// LeftOut are other possible failures that were not analyzed.
 	LeftOut []string `json:"left_out,omitempty"`
 
@@ -49,8 +49,8 @@ type Report struct {
 // Report joins the outcomes of all scenarios, given in their order. Stops and demotions of the resources in except do
 // not count.
 func (s *Study) Report(outcomes []Outcome, except []string) Report {
-	r := Report{Waits: s.waits, RideOut: s.rideOut, LeftOut: s.leftOut, Nodes: s.nodes, Resources: len(s.present.names), Depth: s.options.Depth, Devices: s.devices}
-	r.Obstacles = s.faults()
+	r := Report{Waits: s.waits, RideOut: s.rideOut, LeftOut: s.leftOut, Nodes: s.nodes, Resources: len(s.current.names), Depth: s.options.Depth, Devices: s.devices}
+	r.Blockers = s.faults()
 	if s.pair != nil {
 		r.Pair = s.pair.Outlook(s.options.Means) + s.pairWait()
 		if two := s.cluster.Pair(); len(without(s.nodes, two)) > 0 {
@@ -89,19 +89,19 @@ func (s *Study) onlyTargetLeft(device string, sc Scenario) bool {
 
 // unprotected returns the resources that survive the loss of one node, but stop after some second loss that keeps quorum.
 func (s *Study) unprotected(one Outcome, outcomes []Outcome) []string {
-	doomed := map[string]bool{}
+	stopped := map[string]bool{}
 	for _, two := range outcomes {
 		if len(two.Lost) != 2 || !two.Quorum || !slices.Contains(two.Lost, one.Lost[0]) {
 			continue
 		}
 		for _, name := range two.Stops {
-			doomed[name] = true
+			stopped[name] = true
 		}
 	}
 	for _, name := range one.Stops {
-		delete(doomed, name)
+		delete(stopped, name)
 	}
-	return slices.DeleteFunc(slices.Clone(s.present.names), func(name string) bool { return !doomed[name] })
+	return slices.DeleteFunc(slices.Clone(s.current.names), func(name string) bool { return !stopped[name] })
 }
 
 // rowKinds are the classes of outcomes that the table lists, the most important first. Other outcomes are only counted.
@@ -165,7 +165,7 @@ func (r Report) String() string {
 	if harmless > 0 {
 		fmt.Fprintf(&b, "\nHarmless resource failures, not listed: %d.\n", harmless)
 	}
-	for _, cause := range r.Obstacles {
+	for _, cause := range r.Blockers {
 		fmt.Fprintf(&b, "\nFailover is blocked: %v. %s\n", cause, cause.Remedy())
 	}
 	if r.Pair != "" {

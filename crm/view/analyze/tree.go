@@ -53,13 +53,13 @@ type leaf struct {
 type slotPlaces struct{ nodes, promoted []int }
 
 // child returns the vertex that follows an answer, and creates it if necessary.
-func (m *vertex) child(answer int) *vertex {
-	if m.next == nil {
-		m.next = make([]*vertex, len(m.tree.parts.nodes)+1)
+func (v *vertex) child(answer int) *vertex {
+	if v.next == nil {
+		v.next = make([]*vertex, len(v.tree.parts.nodes)+1)
 	}
-	next := &m.next[answer+1]
+	next := &v.next[answer+1]
 	if *next == nil {
-		*next = &vertex{tree: m.tree, parent: m, answer: answer}
+		*next = &vertex{tree: v.tree, parent: v, answer: answer}
 	}
 	return *next
 }
@@ -90,22 +90,22 @@ func (s cursor) takeTurn(before, shift load) (end cursor, depends dependence, er
 
 // explore runs the scheduler if the cursor's vertex is still unknown, and adds the whole path of that run to the tree.
 func (s cursor) explore(before, shift load) error {
-	c := s.tree
-	if !s.known && !c.unsure {
-		cib, err := c.read()
+	tree := s.tree
+	if !s.known && !tree.unsure {
+		cib, err := tree.read()
 		if err != nil {
 			return err
 		}
-		caps := c.parts.capacities
-		x := &explorer{decisionTree: c, cib: cib, at: c.first, own: loadView{caps, s.slotMap, before, shift, nil},
-			base: loadView{caps, c.slotMap, caps.empty(), caps.empty(), caps.empty()}}
+		caps := tree.parts.capacities
+		x := &explorer{decisionTree: tree, cib: cib, at: tree.first, own: loadView{caps, s.slotMap, before, shift, nil},
+			base: loadView{caps, tree.slotMap, caps.empty(), caps.empty(), caps.empty()}}
 		for m := s.vertex; m.parent != nil; m = m.parent {
 			x.answers = append(x.answers, m.answer)
 		}
-		c.turns = c.turns[:0]
+		tree.turns = tree.turns[:0]
 		x.finish(scheduler.ScheduleStatus(cib, scheduler.Options{PlanOnly: true, Others: x}))
 	}
-	if c.unsure {
+	if tree.unsure {
 		return errTied
 	}
 	return nil
@@ -173,24 +173,24 @@ func (x *explorer) step(c *choice) {
 // finish records the scheduler's final placement as a leaf.
 func (x *explorer) finish(r *scheduler.Result) {
 	x.endTurn()
-	in := func(names []string) (out []int) {
+	toSlots := func(names []string) (out []int) {
 		for _, n := range names {
 			out = append(out, x.slotMap.slots[x.parts.known[n]])
 		}
 		return out
 	}
-	e, after := &leaf{}, layoutOf(r)
+	final, after := &leaf{}, layoutOf(r)
 	for _, name := range x.names {
-		e.placements = append(e.placements, slotPlaces{nodes: in(after.at[name].nodes), promoted: in(after.at[name].promoted)})
+		final.placements = append(final.placements, slotPlaces{nodes: toSlots(after.at[name].nodes), promoted: toSlots(after.at[name].promoted)})
 	}
 	for i, goes := range r.Goes() {
-		id, meant := x.cib.Resources[i].ID, r.Placement.Node[i]
+		id, assigned := x.cib.Resources[i].ID, r.Placement.Node[i]
 		if x.part.long != nil && slices.Contains(x.names, id) {
-			e.assigned = append(e.assigned, x.slotMap.slot(meant))
+			final.assigned = append(final.assigned, x.slotMap.slot(assigned))
 		}
 		if x.parts.inBase[id] {
-			e.base = append(e.base, meant != status.NoNode, goes != status.NoNode)
+			final.base = append(final.base, assigned != status.NoNode, goes != status.NoNode)
 		}
 	}
-	x.at.known, x.at.leaf = true, e
+	x.at.known, x.at.leaf = true, final
 }

@@ -20,8 +20,8 @@ type reporter struct {
 	result    *scheduler.Result
 	explainer scheduler.Explainer
 	ev        *status.Evaluator
-	// goes has, by resource, the node on which it will really run.
-	goes []status.NodeID
+	// target has, by resource, the node on which it will really run.
+	target []status.NodeID
 	// notes caches the scheduler's explanations.
 	notes map[status.ResID]scheduler.Explanation
 	// visiting has the resources on the current path to a root cause, so that a cycle of constraints ends.
@@ -35,7 +35,7 @@ type reporter struct {
 }
 
 func newReporter(result *scheduler.Result, subject []status.ResID) *reporter {
-	return &reporter{result: result, explainer: scheduler.NewExplainer(result), ev: result.Status.Evaluator(), goes: result.Goes(),
+	return &reporter{result: result, explainer: scheduler.NewExplainer(result), ev: result.Status.Evaluator(), target: result.Goes(),
 		notes: map[status.ResID]scheduler.Explanation{}, visiting: map[status.ResID]bool{}, subject: primitives(result.Status, subject)}
 }
 
@@ -49,8 +49,8 @@ func (t *reporter) explained(id status.ResID) scheduler.Explanation {
 	return e
 }
 
-// account describes a primitive's state, its planned changes, and every node, or just the node only.
-func (t *reporter) account(e scheduler.Explanation, only string) Account {
+// account describes a primitive's state, its planned changes, and every node, or just onlyNode.
+func (t *reporter) account(e scheduler.Explanation, onlyNode string) Account {
 	s := t.result.Status
 	rsc, _ := s.Resource(e.Resource)
 	a := Account{Resource: e.Resource, Now: whereNow(s, rsc), Node: e.Node, Why: e.Why, RoleWhy: e.RoleWhy}
@@ -70,7 +70,7 @@ func (t *reporter) account(e scheduler.Explanation, only string) Account {
 		}
 	}
 	for _, n := range e.Nodes {
-		if node, _ := s.Node(n.Node); only == n.Node || only == "" && node.BundleOnly == t.insideBundle(rsc.Index) {
+		if node, _ := s.Node(n.Node); onlyNode == n.Node || onlyNode == "" && node.BundleOnly == t.insideBundle(rsc.Index) {
 			a.Nodes = append(a.Nodes, t.nodeAccount(e, n, best))
 		}
 	}

@@ -55,7 +55,7 @@ func (t *reporter) findBlocker(id status.ResID, n status.NodeID) (o blocker, ok 
 	if node.BundleOnly != t.insideBundle(id) { // parts of a bundle and other resources do not mix
 		return o, false
 	}
-	if host := hostOf(t.result.Status, node); host != status.NoRes && t.goes[host] == status.NoNode {
+	if host := hostOf(t.result.Status, node); host != status.NoRes && t.target[host] == status.NoNode {
 		why := t.blockersByNode(host)
 		return blocker{text: node.Name + " is hosted by " + t.name(host) + ", which cannot run (" + strings.Join(why, "; ") + ")", of: host}, len(why) > 0
 	}

@@ -24,7 +24,7 @@ type collector struct {
 	result  *scheduler.Result
 	s       *status.Status
 	subject []status.ResID  // the resources that were asked about
-	goes    []status.NodeID // by resource, the node on which it will run
+	target  []status.NodeID // by resource, the node on which it will run
 	// names has the configured IDs of the subject, its parents and its members; related has those of its dependencies.
 	names, related []string
 	edits          []edit
@@ -32,7 +32,7 @@ type collector struct {
 
 // candidates returns the edits that may bring a resource to a node (to any for ""), cheapest first.
 func candidates(q Question, result *scheduler.Result, subject []status.ResID, node string) []edit {
-	m := &collector{q: q, result: result, s: result.Status, subject: subject, goes: result.Goes()}
+	m := &collector{q: q, result: result, s: result.Status, subject: subject, target: result.Goes()}
 	m.names = m.family(subject)
 	m.related = m.dependencies()
 	m.addClusterEdits()
@@ -91,7 +91,7 @@ func (m *collector) family(ids []status.ResID) []string {
 func (m *collector) dependencies() []string {
 	known := slices.Clone(m.names)
 	for i := range m.s.Nodes {
-		if host := hostOf(m.s, &m.s.Nodes[i]); host != status.NoRes && m.goes[host] == status.NoNode && !slices.Contains(known, m.s.Resources[host].BaseID) {
+		if host := hostOf(m.s, &m.s.Nodes[i]); host != status.NoRes && m.target[host] == status.NoNode && !slices.Contains(known, m.s.Resources[host].BaseID) {
 			known = append(known, m.s.Resources[host].BaseID)
 		}
 	}
@@ -133,10 +133,10 @@ func (m *collector) addClusterEdits() {
 	}
 }
 
-func (m *collector) addNodeEdits(only string) {
+func (m *collector) addNodeEdits(onlyNode string) {
 	for _, id := range m.s.NodesByName {
 		n := &m.s.Nodes[id]
-		if only != "" && n.Name != only {
+		if onlyNode != "" && n.Name != onlyNode {
 			continue
 		}
 		if n.Standby && !n.StandbyOnFail {
@@ -163,7 +163,7 @@ func (m *collector) missingCapacity(n status.NodeID) (name string, more int) {
 		return "", 0
 	}
 	for _, id := range primitives(m.s, m.subject) {
-		if m.goes[id] == status.NoNode {
+		if m.target[id] == status.NoNode {
 			name, need, free := t.lacking(id, n)
 			return name, need - free
 		}
@@ -218,7 +218,7 @@ func (m *collector) owner(id status.ResID) string {
 }
 
 // addCleanups proposes to clean up the failures that keep resources off nodes.
-func (m *collector) addCleanups(only string) {
+func (m *collector) addCleanups(onlyNode string) {
 	ev := m.s.Evaluator()
 	for _, name := range append(slices.Clone(m.names), m.related...) {
 		for _, id := range primitives(m.s, find(m.s, name)) {
@@ -226,7 +226,7 @@ func (m *collector) addCleanups(only string) {
 			for _, n := range m.s.NodesByName {
 				node := m.s.Nodes[n].Name
 				count, _ := ev.FailCount(id, n, true, true, nil)
-				if count <= 0 && !(r.Failed && r.ActiveOn(n)) || only != "" && node != only && !r.ActiveOn(n) {
+				if count <= 0 && !(r.Failed && r.ActiveOn(n)) || onlyNode != "" && node != onlyNode && !r.ActiveOn(n) {
 					continue
 				}
 				m.add(costUndo, cleanedUp(r.BaseID, node, m.q.Now), "clean up the failures of "+r.BaseID+" on "+node+" (after fixing the cause)",

@@ -69,7 +69,7 @@ func TestEveryStopHasACause(t *testing.T) {
 		name := strings.TrimSuffix(filepath.Base(f), ".xml")
 		result := scheduler.Schedule(givenCase(t, dir, name), now, scheduler.Options{})
 		teller := newReporter(result, nil)
-		for i, node := range teller.goes {
+		for i, node := range teller.target {
 			r := &result.Status.Resources[i]
 			if r.Kind != model.Primitive || r.Internal || node != status.NoNode || teller.isUnplacedInstance(r.Index) {
 				continue

@@ -26,9 +26,9 @@ type Finding struct {
 // unknownCause is the fallback text for a cause. No case that needs it is known.
 const unknownCause = "a prerequisite is not met"
 
-// findings returns the conclusions that head an answer; healthy resources have none. If only names a node, they say why
+// findings returns the conclusions that head an answer; healthy resources have none. If onlyNode is set, they say why
 // the subject is not there.
-func (t *reporter) findings(only string) []Finding {
+func (t *reporter) findings(onlyNode string) []Finding {
 	var out []Finding
 	add := func(id status.ResID, state string, causes []string) {
 		if len(causes) == 0 {
@@ -57,13 +57,13 @@ func (t *reporter) findings(only string) []Finding {
 			}
 			continue
 		}
-		if n, named := t.result.Status.Node(only); named && r.Instance != "" {
+		if n, named := t.result.Status.Node(onlyNode); named && r.Instance != "" {
 			continue // another instance may be there
-		} else if named && t.goes[id] != n.Index {
+		} else if named && t.target[id] != n.Index {
 			if o, ok := t.findBlocker(id, n.Index); ok {
-				add(id, "cannot be on "+only, slices.Concat(t.fencingCauses(id), t.restraints(id), []string{t.describeBlocker(id, o)}))
+				add(id, "cannot be on "+onlyNode, slices.Concat(t.fencingCauses(id), t.restraints(id), []string{t.describeBlocker(id, o)}))
 				continue
-			} else if t.goes[id] != status.NoNode {
+			} else if t.target[id] != status.NoNode {
 				continue // it could be there, but the scores are for another node
 			}
 		}
@@ -190,7 +190,7 @@ func (t *reporter) waitCauses(c scheduler.Change) []string {
 func (t *reporter) stoppedDependency(c scheduler.Change) (text string, first status.ResID) {
 	idle := func(name string) status.ResID {
 		for _, p := range primitives(t.result.Status, find(t.result.Status, name)) {
-			if t.goes[p] == status.NoNode && !t.visiting[p] {
+			if t.target[p] == status.NoNode && !t.visiting[p] {
 				return p
 			}
 		}
@@ -233,7 +233,7 @@ func (t *reporter) instanceCount(id status.ResID) string {
 	s, n := t.result.Status, 0
 	clone := &s.Resources[s.Top(id)]
 	for i := range s.Resources {
-		if s.Resources[i].BaseID == s.Resources[id].BaseID && s.Resources[i].Kind == model.Primitive && t.goes[i] != status.NoNode {
+		if s.Resources[i].BaseID == s.Resources[id].BaseID && s.Resources[i].Kind == model.Primitive && t.target[i] != status.NoNode {
 			n++
 		}
 	}

@@ -55,7 +55,7 @@ func (t *reporter) serves(id status.ResID) bool {
 	s := t.result.Status
 	r := &s.Resources[id]
 	promoted := t.result.Placement.Role[id] == status.RolePromoted && (!r.Blocked || r.Role == status.RolePromoted)
-	return t.goes[id] != status.NoNode && (!s.Resources[s.Top(id)].Promotable || promoted)
+	return t.target[id] != status.NoNode && (!s.Resources[s.Top(id)].Promotable || promoted)
 }
 
 // Causes returns why a primitive runs nowhere, and which of these causes are failures. A cause that applies only to
