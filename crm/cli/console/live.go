@@ -18,8 +18,9 @@ import (
 	"systole/crm/view/health"
 )
 
-// These intervals pace the live stream. A commit is shown at once. Problems and transitions can change without one, so
-// they are polled at every heartbeat. After a few missed heartbeats, the page (contact.js) reports this node as lost.
+// These intervals pace the stream of updates to the browser. A commit is shown at once. Problems and transitions are
+// polled at every heartbeat, as they can change without a commit.
+// After a few missed heartbeats, the page (contact.js) reports this node as lost.
 const (
 	minUpdateInterval = 200 * time.Millisecond
 	heartbeatInterval = time.Second

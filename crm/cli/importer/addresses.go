@@ -50,7 +50,8 @@ func (r *Report) addr(at Place, s string) (netip.Addr, error) {
 // AddrPort parses ADDRESS[:PORT], with an IPv6 address in brackets. has is true if there was a port.
 func (r *Report) AddrPort(at Place, s string) (ap netip.AddrPort, has bool, err error) {
 	host, port := s, ""
-	if i := strings.LastIndexByte(s, ':'); i >= 0 && !strings.HasSuffix(s, "]") && (strings.HasPrefix(s, "[") || strings.Count(s, ":") == 1) {
+	isBareIPv6 := !strings.HasPrefix(s, "[") && strings.Count(s, ":") > 1
+	if i := strings.LastIndexByte(s, ':'); i >= 0 && !strings.HasSuffix(s, "]") && !isBareIPv6 {
 		host, port, has = s[:i], s[i+1:], true
 	}
 	a, err := r.addr(at, host)

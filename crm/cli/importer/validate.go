@@ -10,7 +10,7 @@ import (
 	"systole/agents/ipvs/config"
 )
 
-// DropInvalid checks the director with the agent's own parser, and removes and reports whatever that would refuse. It
+// DropInvalid checks an imported IPVS director with the agent's parser, and removes and reports what that refuses. It
 // drops as little as possible, so that one odd word does not take a service down: an option, else a check or a server,
 // and only then the service.
 func (d *Director) DropInvalid(r *Report) {

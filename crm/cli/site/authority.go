@@ -15,6 +15,7 @@ import (
 
 // This file checks whether clients will trust a certificate, and whether certbot's is from the CA that the owner asks for.
 
+// distrust returns why clients would reject a certificate, or nil.
 func distrust(c tls.Certificate) error {
 	chain, err := x509.ParseCertificates(slices.Concat(c.Certificate...))
 	if err != nil {

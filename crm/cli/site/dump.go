@@ -146,6 +146,7 @@ func (a *adapter) hasRows(line []byte) bool {
 	return !a.skipping && (a.quote != 0 || a.awaited[endOfRows] || patterns().rows.Match(line))
 }
 
+// line adapts the start of a line. It blanks the statements that concern the old server.
 func (a *adapter) line(line []byte) ([]byte, error) {
 	p := patterns()
 	if a.quote == 0 {
@@ -254,6 +255,7 @@ func (a *adapter) upToString(text []byte) []byte {
 	return text
 }
 
+// code adapts SQL outside strings: table qualifiers, definers and collations.
 func (a *adapter) code(code []byte) []byte {
 	if a.qualifier != nil && bytes.ContainsRune(code, '.') {
 		code = a.qualifier.ReplaceAll(code, nil)

@@ -40,6 +40,7 @@ func (s Site) checkExposure(tree string) error {
 	return nil
 }
 
+// checkRoot checks that served, the document root relative to tree, is where the application expects it.
 func checkRoot(tree, served string) error {
 	const remedy = "on both machines, first run crm template lamp-pair --update webroot=%s, or go on regardless with crm -F"
 	public := website.PublicDir(tree)
@@ -81,6 +82,7 @@ func (s Site) checkClosedFolders(docroot string) error {
 		"or go on regardless with crm -F:\n    %s", strings.Join(rules, "\n    "))
 }
 
+// closesFolder reports whether an .htaccess denies access to its whole folder.
 func closesFolder(htaccess string) bool {
 	if htaccess == "" {
 		return false

@@ -142,6 +142,7 @@ func checkServerSettings(path string) error {
 	return err
 }
 
+// realPath returns an absolute path without links. It refuses links that package nofollow does not trust.
 func realPath(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {

@@ -73,6 +73,7 @@ func (s Site) currentGap(ctx context.Context, db server, database string) (strin
 	return coreGap(ctx, db, database, tables, prefix, settings)
 }
 
+// hasCore reports whether the site in tree is WordPress, with its files in the document root.
 func (s Site) hasCore(tree string) bool {
 	return !s.OwnApp || exists(filepath.Join(s.docroot(tree), "wp-load.php"))
 }
@@ -99,6 +100,7 @@ func coreGap(ctx context.Context, db server, database string, tables []string, p
 // contentTables are those that every WordPress has, beside its options and its users.
 var contentTables = []string{"commentmeta", "comments", "postmeta", "posts", "term_relationships", "term_taxonomy", "terms"}
 
+// checkComputedPrefix checks a dump for a wp-config.php whose table prefix is not a literal.
 func (s Site) checkComputedPrefix(config string, installed []string) error {
 	const remedy = "write $table_prefix = '%s'; in wp-config.php, or go on regardless with crm -F"
 	prefix, hasDefault := defaultPrefix(config)

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// This file reads the lines of a dump in bounded memory.
+// This file reads the lines of an SQL dump in bounded memory.
 
 const (
 	// longestLine is the highest max_allowed_packet that a server can have.
@@ -63,6 +63,7 @@ func (r *lineReader) each(use func(piece) error) error {
 	}
 }
 
+// next returns the rest of the current line, or the next piece of it if it is too long.
 func (r *lineReader) next() (piece, error) {
 	p := piece{text: r.rest, first: !r.open}
 	if p.first {

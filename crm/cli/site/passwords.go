@@ -72,6 +72,7 @@ func hideIfItHas(path, password string, web *user.User) error {
 	return hide(f, info, web)
 }
 
+// hide removes the access of "others" from a file. If the web server relied on that, its group gets it instead.
 func hide(f *os.File, info fs.FileInfo, web *user.User) error {
 	uid, err1 := strconv.Atoi(web.Uid)
 	gid, err2 := strconv.Atoi(web.Gid)

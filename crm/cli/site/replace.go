@@ -274,6 +274,7 @@ func (s Site) whileSpaceLasts(ctx context.Context, work func(context.Context) er
 	return whileRoomIn(ctx, s.Dir, full, work)
 }
 
+// whileRoomIn runs work, and cancels it with the error full when the free space in dir falls below reserve.
 func whileRoomIn(ctx context.Context, dir string, full error, work func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

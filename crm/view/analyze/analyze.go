@@ -380,6 +380,7 @@ type cachedOutcome struct {
 	Outcome
 }
 
+// matches reports whether f ends in the cached placement, with all its resources on the same nodes.
 func (t *cachedOutcome) matches(f partResult) bool {
 	return t.part == f.part && t.vertex == f.vertex && slices.Equal(t.nodes, f.nodes) &&
 		!slices.ContainsFunc(f.placements, func(s slotPlaces) bool { return !slices.Equal(s.nodes, f.placements[0].nodes) })
@@ -422,6 +423,7 @@ type places struct {
 	as              map[string]string // by node, the resource's name in that node's history
 }
 
+// layoutOf extracts the placement from a scheduler run.
 func layoutOf(r *scheduler.Result) layout {
 	p := layout{at: map[string]places{}}
 	s, goes := r.Status, r.Goes()
@@ -434,7 +436,8 @@ func layoutOf(r *scheduler.Result) layout {
 					p.put(r, rsc.ID, &s.Resources[rep.Container], goes[rep.Container], rep.Member)
 				}
 			}
-		case rsc.Kind != model.Primitive, rsc.Orphan, s.Bundled(rsc.Index), rsc.RemoteConnection && rsc.Container != status.NoRes: // a guest is its container
+		case rsc.Kind != model.Primitive, rsc.Orphan, s.Bundled(rsc.Index):
+		case rsc.RemoteConnection && rsc.Container != status.NoRes: // a guest is represented by its container
 		default:
 			p.put(r, rsc.BaseID, rsc, goes[i], rsc.Index)
 		}

@@ -9,7 +9,8 @@ import (
 	"systole/crm/status"
 )
 
-// Planner predicts the outcomes of scenarios, part by part where it can. It has caches, so it is not safe for concurrent use.
+// Planner predicts the outcomes of scenarios. Where it can, it schedules each part (an independent set of resources) on
+// its own, and reuses the result for similar parts. Because of these caches, it is not safe for concurrent use.
 type Planner struct {
 	*Study
 	trees     map[string]*decisionTree // by kind, failed resource and node classes

@@ -12,7 +12,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file finds the parts that behave alike, so that the scheduler runs only once for all of them. Each part is
+// This file finds the parts (sets of tied resources) that behave alike, so that they are scheduled only once. Each is
 // serialised into a signature without its names, agent parameters, timeouts and times of success; equal signatures mean
 // the same kind. What the CIB records about each node is serialised separately, as the node's class. Example: with 100
 // virtual IPs on 16 equal nodes, the loss of a node is planned for two cases: it ran the IP, or not.
@@ -160,6 +160,7 @@ func (p *partition) assignSlots(x *part, sc Scenario) (s *slotMap, classes []int
 	return s, classes
 }
 
+// number assigns consecutive numbers to a resource and its members.
 func (d *signature) number(e *cib.Element) {
 	if e.ID() != "" {
 		d.names[e.ID()] = len(d.names)
@@ -203,6 +204,7 @@ func (d *signature) element(e *cib.Element) {
 		d.asksNodes = d.asksNodes || isNode && a.Name != "node" || a.Name == "node-attribute" || d.devices[a.Value]
 		switch _, own := d.names[a.Value]; {
 		case a.Name == "description", a.Name == "id" && !own, a.Name == "node" && isNode, a.Name == "timeout" && e.Name() == "op":
+			// left out
 		case a.Name == "name" && attributeOwner(a.Value) != "": // a node attribute about a resource
 			about := attributeOwner(a.Value)
 			before, after, _ := strings.Cut(a.Value, about)

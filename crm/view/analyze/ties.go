@@ -66,6 +66,7 @@ func (d *divider) index() []int {
 	return top
 }
 
+// leader returns the representative of a top-level resource's part (the "find" of union-find).
 func (d *divider) leader(i int) int {
 	for d.parent[i] != i {
 		d.parent[i] = d.parent[d.parent[i]]

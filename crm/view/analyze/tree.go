@@ -8,6 +8,9 @@ import (
 	"systole/crm/status"
 )
 
+// This file lets similar parts (independent sets of resources) share scheduler runs. Example: a virtual IP that loses its
+// node goes to b or c, whichever has fewer resources. The tree has that choice once, and each such IP takes its branch.
+
 // decisionTree caches the scheduler's decisions for one kind of part in one scenario. It branches wherever the choice
 // of a node depends on the load that other parts cause, and grows on demand by running the scheduler on one sample
 // part. Nodes appear in it as slots, so that every part of the kind can walk the tree with its own [slotMap].

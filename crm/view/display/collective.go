@@ -80,6 +80,7 @@ func (v *View) fullyActive(r *status.Resource) bool { return v.active(r, true) }
 // partlyActive reports whether any part of a resource is active.
 func (v *View) partlyActive(r *status.Resource) bool { return v.active(r, false) }
 
+// active reports whether all parts of a resource are active or, without all, whether any is.
 func (v *View) active(r *status.Resource, all bool) bool {
 	if r.Kind == model.Primitive {
 		return slices.ContainsFunc(r.Active, func(id status.NodeID) bool {

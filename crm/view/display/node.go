@@ -7,6 +7,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file renders the section "Node List" of crm_mon.
+
 // nodeState returns crm_mon's word for a node's state, such as "online" or "UNCLEAN (offline)", and its health if bad.
 func (v *View) nodeState(n *status.Node) string {
 	state := membership(n)

@@ -13,6 +13,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file renders the section "Cluster Summary" of crm_mon, and the warnings below it.
+
 // instances counts the resource instances: every primitive, those that bundles imply
 // included, and orphans that are active.
 func (v *View) instances() int {

@@ -14,6 +14,8 @@ import (
 	"systole/resources"
 )
 
+// This file renders a [View] as the XML of crm_mon. Scripts parse it, so its names must stay those of Pacemaker.
+
 // Root is the outermost element of an XML view.
 type Root struct {
 	// Old wraps the view in crm_mon (crm_mon -X) instead of pacemaker-result.

@@ -210,7 +210,8 @@ func (t *reporter) findColocation(id status.ResID, n status.NodeID, source strin
 		case slices.Contains(up, b.Primary):
 			rank, far = 1, b.Dependent
 		}
-		if rank > 0 && b.Score < 0 && slices.ContainsFunc(primitives(s, []status.ResID{far}), func(p status.ResID) bool { return t.result.Placement.Node[p] == n }) {
+		isThere := func(p status.ResID) bool { return t.result.Placement.Node[p] == n }
+		if rank > 0 && b.Score < 0 && slices.ContainsFunc(primitives(s, []status.ResID{far}), isThere) {
 			rank = 3
 		}
 		if rank > best {

@@ -226,7 +226,9 @@ func (m *collector) addCleanups(onlyNode string) {
 			for _, n := range m.s.NodesByName {
 				node := m.s.Nodes[n].Name
 				count, _ := ev.FailCount(id, n, true, true, nil)
-				if count <= 0 && !(r.Failed && r.ActiveOn(n)) || onlyNode != "" && node != onlyNode && !r.ActiveOn(n) {
+				hasFailed := count > 0 || r.Failed && r.ActiveOn(n)
+				isRelevant := onlyNode == "" || node == onlyNode || r.ActiveOn(n)
+				if !hasFailed || !isRelevant {
 					continue
 				}
 				m.add(costUndo, cleanedUp(r.BaseID, node, m.q.Now), "clean up the failures of "+r.BaseID+" on "+node+" (after fixing the cause)",

@@ -55,7 +55,8 @@ const waiting = "waiting for"
 func (t *reporter) causePath(c scheduler.Change, link string) (text string, first status.ResID) {
 	path := []status.ResID{c.Resource}
 	for _, a := range t.chain(c) {
-		if a.Resource != status.NoRes && t.result.Status.Resources[a.Resource].Kind == model.Primitive && !slices.Contains(path, a.Resource) && !t.visiting[a.Resource] {
+		isPrimitive := a.Resource != status.NoRes && t.result.Status.Resources[a.Resource].Kind == model.Primitive
+		if isPrimitive && !slices.Contains(path, a.Resource) && !t.visiting[a.Resource] {
 			path = append(path, a.Resource)
 		}
 	}

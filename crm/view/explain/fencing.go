@@ -64,7 +64,8 @@ func (t *reporter) awaitedNodes(ids ...status.ResID) (nodes []*status.Node) {
 		}
 	}
 	for _, n := range s.NodesByName {
-		if unclean(&s.Nodes[n]) && (found[n] || slices.ContainsFunc(ids, func(id status.ResID) bool { return s.Resources[id].ActiveOn(n) })) {
+		runsThere := slices.ContainsFunc(ids, func(id status.ResID) bool { return s.Resources[id].ActiveOn(n) })
+		if unclean(&s.Nodes[n]) && (found[n] || runsThere) {
 			nodes = append(nodes, &s.Nodes[n])
 		}
 	}

@@ -44,20 +44,21 @@ func (t *reporter) findings(onlyNode string) []Finding {
 			out[at].Resources = append(out[at].Resources, name)
 		}
 	}
-	counted := map[string]bool{}
+	s := t.result.Status
+	counted := map[string]bool{} // the clones that have a finding
 	for _, id := range t.subject {
-		r := &t.result.Status.Resources[id]
-		if r.Parent != status.NoRes && t.result.Status.Resources[r.Parent].Kind == model.Bundle && !r.ReplicaContainer {
-			continue // goes with a container
+		r := &s.Resources[id]
+		if r.Parent != status.NoRes && s.Resources[r.Parent].Kind == model.Bundle && !r.ReplicaContainer {
+			continue // only a bundle's containers are reported
 		}
 		if t.isUnplacedInstance(id) {
 			if !counted[r.BaseID] {
 				counted[r.BaseID] = true
-				add(t.result.Status.Top(id), t.instanceCount(id), t.blockersByNode(id))
+				add(s.Top(id), t.instanceCount(id), t.blockersByNode(id))
 			}
 			continue
 		}
-		if n, named := t.result.Status.Node(onlyNode); named && r.Instance != "" {
+		if n, named := s.Node(onlyNode); named && r.Instance != "" {
 			continue // another instance may be there
 		} else if named && t.target[id] != n.Index {
 			if o, ok := t.findBlocker(id, n.Index); ok {
@@ -71,9 +72,9 @@ func (t *reporter) findings(onlyNode string) []Finding {
 		add(id, state, append(t.fencingCauses(id), causes...))
 	}
 	for _, id := range t.subject {
-		if clone := t.result.Status.Top(id); t.result.Status.Resources[clone].Promotable && !counted[t.result.Status.Resources[clone].ID] {
-			counted[t.result.Status.Resources[clone].ID] = true
-			add(clone, "has no promoted instance", t.unpromoted(clone))
+		if clone := &s.Resources[s.Top(id)]; clone.Promotable && !counted[clone.ID] {
+			counted[clone.ID] = true
+			add(clone.Index, "has no promoted instance", t.unpromoted(clone.Index))
 		}
 	}
 	return out

@@ -79,6 +79,7 @@ func timing(to *inheritable) keywords {
 	return k
 }
 
+// routing returns the keywords that choose a check's destination and source.
 func routing(to *importer.Statement) keywords {
 	k := keywords{"bind_port": noteNeedless("Systole lets the kernel choose the source port for health checks")}
 	for name, option := range map[string]string{"connect_ip": "connect-to", "connect_port": "port", "bindto": "source", "bind_if": "device", "fwmark": "source-mark"} {
@@ -164,6 +165,7 @@ func hexBytes(groups []string) string {
 	return b.String()
 }
 
+// replyLength returns a handler that reports a limit on the reply's length as lost, unless it is the default.
 func replyLength(fallback string) handler {
 	return keep(func(t *translator, s *statement) {
 		if s.arg(0) != fallback {
@@ -255,7 +257,7 @@ func (t *translator) checkLines(c *checker, from inheritable, port string) (out 
 	}
 	for _, part := range parts {
 		words := slices.Concat(importer.Statement{{At: c.at, Text: c.kind}}, c.options, part, c.destination)
-		if port != "" && !portless[c.kind] && !slices.ContainsFunc(words, func(w importer.Word) bool { return strings.HasPrefix(w.Text, "port=") }) {
+		if port != "" && !portless[c.kind] && words.Option("port") < 0 {
 			words = append(words, importer.Word{At: c.at, Text: importer.Option("port", port)})
 		}
 		if c.kind == "http" || c.kind == "https" {

@@ -60,11 +60,7 @@ func mails() keywords {
 
 // mailSwitch handles smtp_alert for VRRP, which becomes email about moving addresses.
 var mailSwitch = keep(func(t *translator, s *statement) {
-	wanted := importer.Word{At: s.at, Text: "no"}
-	if t.on(s) {
-		wanted.Text = "yes"
-	}
-	t.site.mails.Wanted = append(t.site.mails.Wanted, wanted)
+	t.site.mails.Wanted = append(t.site.mails.Wanted, importer.Word{At: s.at, Text: s.yesNo(t).text})
 })
 
 // serverAlerts handles smtp_alert in a virtual or real server, which becomes the director's option "alerts".

@@ -24,7 +24,7 @@ const (
 	leastDelay = 3 * time.Second
 )
 
-// preemption holds a unit's merged preemption settings.
+// preemption holds the merged preemption settings of a unit: the VRRP instances that become one resource group.
 type preemption struct {
 	// stays is true if no node ever takes the group from another.
 	stays bool
@@ -45,32 +45,34 @@ func (r preemption) stickiness() int {
 
 // preemption reads the settings of a unit's first member. Without weights, only the node with the highest priority can preempt.
 func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
-	of := u.members[0].instances
-	contenders := of
-	if p.nodes == nil || !slices.ContainsFunc(tracks, func(t tracked) bool { return t.weight != 0 }) {
-		contenders = []*instance{slices.MaxFunc(of, func(a, b *instance) int { return cmp.Compare(a.score, b.score) })}
+	instances := u.members[0].instances
+	contenders := instances // those that could ever take the group from another
+	hasWeights := slices.ContainsFunc(tracks, func(t tracked) bool { return t.weight != 0 })
+	if p.nodes == nil || !hasWeights {
+		contenders = []*instance{slices.MaxFunc(instances, func(a, b *instance) int { return cmp.Compare(a.score, b.score) })}
 	}
 	preempts := func(i *instance) bool { return i.noPreempt == setting{} }
 	r.stays = !slices.ContainsFunc(contenders, preempts)
 	if !r.stays && slices.ContainsFunc(contenders, func(i *instance) bool { return preempts(i) && i.delay != setting{} }) {
 		r.delays = map[string]time.Duration{}
 	}
-	for _, i := range of {
-		if !r.stays && len(contenders) > 1 && !slices.ContainsFunc(contenders, func(j *instance) bool { return j != i && preempts(j) }) {
+	for _, i := range instances {
+		othersPreempt := slices.ContainsFunc(contenders, func(j *instance) bool { return j != i && preempts(j) })
+		if !r.stays && len(contenders) > 1 && !othersPreempt {
 			r.safe = append(r.safe, i.node)
 		}
 		if r.delayed() {
 			r.delays[i.node] = max(r.delays[i.node], seconds(i.delay.text, 0))
 		}
 	}
-	for _, m := range u.members {
+	for _, m := range u.members { // the rest only marks the source lines
 		for _, i := range m.instances {
 			switch contends := slices.ContainsFunc(contenders, func(j *instance) bool { return j.node == i.node }); {
 			case r.stays && contends:
 				p.report.Changed(i.noPreempt.at, "nopreempt becomes resource-stickiness=%d; this outweighs every priority, so resources do not fail back when a node returns", sticky)
 			case contends:
 				p.report.Taken(i.noPreempt.at)
-			case preempts(i) == r.stays && slices.ContainsFunc(of, func(j *instance) bool { return j.score < i.score }):
+			case preempts(i) == r.stays && slices.ContainsFunc(instances, func(j *instance) bool { return j.score < i.score }):
 				p.report.Changed(cmp.Or(i.noPreempt.at, i.at), "this instance's preemption setting is ignored: the whole group uses the setting of its highest-priority instance (defined at %s)", contenders[0].at)
 			}
 			if r.delayed() && r.delays[i.node] == seconds(i.delay.text, 0) {

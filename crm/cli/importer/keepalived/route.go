@@ -45,7 +45,10 @@ func (t *translator) route(s *statement) (r route, problem string) {
 		"scope": &ignored, "protocol": &ignored, "proto": &ignored, "track_group": &ignored, // they do not change where packets go
 	}
 	words := slices.DeleteFunc(append([]string{s.keyword()}, s.args()...), func(w string) bool { return w == "unicast" || w == "inet" || w == "inet6" })
-	flags := []string{"onlink", "no_track"}
+	isKnown := func(w string) bool {
+		isKeyword := values[w] != nil || w == "onlink" || w == "no_track" || slices.Contains(otherRoutes, w)
+		return isKeyword || r.destination == "" && isDestination(w)
+	}
 	for len(words) > 0 {
 		name := words[0]
 		switch words = words[1:]; {
@@ -62,7 +65,7 @@ func (t *translator) route(s *statement) (r route, problem string) {
 		case r.destination == "" && isDestination(name):
 			r.destination = name
 		default:
-			for len(words) > 0 && values[words[0]] == nil && !slices.Contains(slices.Concat(flags, otherRoutes), words[0]) && (r.destination != "" || !isDestination(words[0])) {
+			for len(words) > 0 && !isKnown(words[0]) { // skip the unknown option's arguments
 				name, words = name+" "+words[0], words[1:]
 			}
 			t.report.Unsupported(s.at, "the route is added without %q, which the Route agent does not support", name)

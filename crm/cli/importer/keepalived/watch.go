@@ -42,8 +42,9 @@ func (p *plan) tracksOf(u *unit) []tracked {
 	for _, m := range u.members {
 		for _, i := range m.instances {
 			for _, t := range i.tracks {
-				switch own := t.at == (importer.Place{}); {
-				case own && p.nodes == nil && (!p.covers(m, u) || slices.ContainsFunc(m.instances, func(j *instance) bool { return !j.needs(t.name) })):
+				inAllFiles := p.covers(m, u) && !slices.ContainsFunc(m.instances, func(j *instance) bool { return !j.needs(t.name) })
+				switch implicit := t.at == (importer.Place{}); {
+				case implicit && p.nodes == nil && !inAllFiles:
 					continue // the device's node is not known; the address still monitors its own link
 				case t.weight == 0:
 				case u.grouped(i.node) && t.kind == fileTrack:

@@ -42,7 +42,7 @@ func (t *translator) check(v *section, q target) (line importer.Statement, off b
 	kind := t.get(v, "checktype", "negotiate")
 	none = append(none, kind.silent())
 	timeout := "checktimeout"
-	n, numeric := strconv.Atoi(kind.value)
+	n, notNumber := strconv.Atoi(kind.value)
 	var check importer.Statement
 	switch {
 	case kind.value == "on":
@@ -59,7 +59,7 @@ func (t *translator) check(v *section, q target) (line importer.Statement, off b
 			t.report.Changed(kind.at, "the Perl script is run as a separate program for each check")
 		}
 		check = t.program(v, q)
-	case kind.value == "negotiate" || numeric == nil && n > 0:
+	case kind.value == "negotiate" || notNumber == nil && n > 0:
 		if kind.value != "negotiate" {
 			t.report.Changed(kind.at, "because checktype is a number, ldirectord ran several connect checks between negotiate checks; Systole runs the negotiate check every time")
 		}
@@ -111,7 +111,8 @@ func (t *translator) timing(v *section, key, kind string) importer.Statement {
 		timeout = t.get(v, other, fallback)
 	}
 	interval := t.get(v, "checkinterval", "10")
-	if interval.at == v.values["checkinterval"].at && !yes(t.global.values["fork"].value) {
+	isOwn := interval.at == v.values["checkinterval"].at
+	if isOwn && !yes(t.global.values["fork"].value) {
 		t.report.Needless(interval.at, "ldirectord ignores a per-service checkinterval unless fork=yes is set; the import follows the same rule and uses the global checkinterval")
 		interval = cmp.Or(t.global.values["checkinterval"], setting{value: "10"})
 	}

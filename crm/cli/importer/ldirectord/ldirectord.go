@@ -178,7 +178,9 @@ func (t *translator) read(f importer.File) {
 		indented := strings.Contains(margin, "\t") || len(margin) >= 4
 		key, value, ok := strings.Cut(line, "=")
 		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
-		if k := keys[key].kind; !indented && margin != "" && current != &t.global && (k == serviceOnly || k == anywhere || strings.HasPrefix(key, "real")) {
+		k := keys[key].kind
+		fitsService := k == serviceOnly || k == anywhere || strings.HasPrefix(key, "real")
+		if !indented && margin != "" && current != &t.global && fitsService {
 			t.report.Changed(at, "this line is treated as part of the service above, because it is indented")
 			indented = true
 		}

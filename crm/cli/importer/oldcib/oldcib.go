@@ -1,3 +1,5 @@
+// Package oldcib imports the configuration of Heartbeat 2 or Pacemaker, as XML or as crm text.
+//
 // [cib.Upgrade] changes only the XML vocabulary. This package replaces the programs that do not run here, and sets the
 // takeover that the old cluster had. Its report has remarks instead of lines, and never quotes a parameter.
 package oldcib
