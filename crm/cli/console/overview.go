@@ -146,7 +146,7 @@ type Row struct {
 	Unmanaged bool   `json:"unmanaged,omitempty"`
 	Moved     bool   `json:"moved,omitempty"`
 	Failed    bool   `json:"failed,omitempty"`
-	Cells     []Cell `json:"cells"` // one for each of [Picture.Nodes]
+	Cells     []Cell `json:"cells"` // one for each of [Overview.Nodes]
 }
 
 // Cell is the state of a resource on a node. It is zero if the resource is not active there.
