@@ -22,7 +22,7 @@ func lvsDoctorFlags(fs *pflag.FlagSet) {
 
 // doctorShows are the faults of the site, or with --local what this node is, always as JSON.
 func doctorShows() *shell.Showing {
-	return shell.ShowsJSONWith("local", lvsLocal, shell.Shows(lvsFindings, tellFaults))
+	return shell.ShowsJSONWith("local", lvsLocal, shell.Shows(lvsFindings, printFindings))
 }
 
 // lvsFindings asks all nodes what is wrong. It ends with [exit.Unsatisfied] when something is.
@@ -42,7 +42,7 @@ func lvsFindings(ctx context.Context, c *shell.Call) ([]doctor.Finding, error) {
 	return findings, source.Coded(err)
 }
 
-func tellFaults(c *shell.Call, findings []doctor.Finding) error {
+func printFindings(c *shell.Call, findings []doctor.Finding) error {
 	if len(findings) == 0 {
 		c.IO.Println("nothing is wrong")
 	}
@@ -66,5 +66,5 @@ func lvsLocal(ctx context.Context, c *shell.Call) (f doctor.Facts, err error) {
 	if err != nil {
 		return f, err
 	}
-	return doctor.Look(ctx, name, q), nil
+	return doctor.Collect(ctx, name, q), nil
 }

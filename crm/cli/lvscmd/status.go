@@ -21,15 +21,15 @@ type directorStatus struct {
 	here bool
 }
 
-// askDirector bounds one question to a director's process.
-const askDirector = 5 * time.Second
+// directorTimeout bounds one question to a director's process.
+const directorTimeout = 5 * time.Second
 
 // lvsStatus asks the director of a name on this node, or all of the cluster.
 func lvsStatus(ctx context.Context, c *shell.Call) ([]directorStatus, error) {
 	if len(c.Args) == 0 {
-		return directorsEverywhere(ctx, c)
+		return clusterDirectors(ctx, c)
 	}
-	ctx, cancel := context.WithTimeout(ctx, askDirector)
+	ctx, cancel := context.WithTimeout(ctx, directorTimeout)
 	defer cancel()
 	st, err := control.Ask(ctx, control.Socket(c.IO.Getenv("HA_RSCTMP"), c.Args[0]), control.Request{Do: control.Show})
 	if err != nil {
@@ -38,9 +38,9 @@ func lvsStatus(ctx context.Context, c *shell.Call) ([]directorStatus, error) {
 	return []directorStatus{{Status: st, here: true}}, nil
 }
 
-// directorsEverywhere are the directors of the cluster, those on this node first. Without a daemon that can
+// clusterDirectors are the directors of the cluster, those on this node first. Without a daemon that can
 // ask the others these are all. Who does not answer is named; on this node that is a failure.
-func directorsEverywhere(ctx context.Context, c *shell.Call) ([]directorStatus, error) {
+func clusterDirectors(ctx context.Context, c *shell.Call) ([]directorStatus, error) {
 	nodes, alone, err := c.Directors(ctx)
 	if err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func directorsEverywhere(ctx context.Context, c *shell.Call) ([]directorStatus, 
 	return all, err
 }
 
-func tellDirectors(c *shell.Call, all []directorStatus) error {
+func printDirectors(c *shell.Call, all []directorStatus) error {
 	if len(all) == 0 {
 		c.IO.Println("no director was found")
 	}

@@ -13,14 +13,14 @@ import (
 	"systole/crm/service/alerts"
 )
 
-// lvsTell hands on what a director on this node reports about its servers.
-func lvsTell(ctx context.Context, c *shell.Call) error {
+// lvsNotify hands on what a director on this node reports about its servers.
+func lvsNotify(ctx context.Context, c *shell.Call) error {
 	client, err := c.Source.Client()
 	if err != nil {
 		return err
 	}
 	r := alerts.Report{Resource: c.Args[0]}
-	in := json.NewDecoder(io.LimitReader(c.IO.In, maxTold))
+	in := json.NewDecoder(io.LimitReader(c.IO.In, maxInputBytes))
 	for {
 		var change director.Change
 		err := in.Decode(&change)
@@ -37,5 +37,5 @@ func lvsTell(ctx context.Context, c *shell.Call) error {
 	}
 }
 
-// maxTold bounds what is read: changes have some 300 bytes.
-const maxTold = 1 << 20
+// maxInputBytes bounds what is read: changes have some 300 bytes.
+const maxInputBytes = 1 << 20

@@ -23,7 +23,7 @@ func lvsNodes(ctx context.Context, c *shell.Call) ([]lvs.Weight, error) {
 	return lvs.Weights(base.Root(), c.Now()), nil
 }
 
-func tellWeights(c *shell.Call, ws []lvs.Weight) error {
+func printWeights(c *shell.Call, ws []lvs.Weight) error {
 	for _, w := range ws {
 		c.IO.Println(strings.TrimSpace(fmt.Sprintf("%s %s %s", w.Node, w, w.Why)))
 	}
@@ -50,28 +50,28 @@ func lvsWeight(ctx context.Context, c *shell.Call) error {
 	return c.SetOnNodes(ctx, lvs.AttrWeight, text)
 }
 
-// feedRest is the least time between two looks at the CIB: a busy cluster commits more often.
-const feedRest = 100 * time.Millisecond
+// feedInterval is the least time between two looks at the CIB: a busy cluster commits more often.
+const feedInterval = 100 * time.Millisecond
 
 // lvsFeed prints the table of weights, and again whenever it has changed. On a
 // file it prints it once.
 func lvsFeed(ctx context.Context, c *shell.Call) error {
-	var said string
-	say := func() error {
+	var printed string
+	printIfChanged := func() error {
 		ws, err := lvsNodes(ctx, c)
 		if err != nil {
 			return err
 		}
 		var b strings.Builder
-		if err := lvs.WriteTable(&b, ws); err != nil || b.String() == said {
+		if err := lvs.WriteTable(&b, ws); err != nil || b.String() == printed {
 			return err
 		}
-		said = b.String()
-		_, err = fmt.Fprint(c.IO.Out, said)
+		printed = b.String()
+		_, err = fmt.Fprint(c.IO.Out, printed)
 		return err
 	}
 	if !c.Source.Live() {
-		return say()
+		return printIfChanged()
 	}
 	client, err := c.Source.Client()
 	if err != nil {
@@ -81,10 +81,10 @@ func lvsFeed(ctx context.Context, c *shell.Call) error {
 		if err != nil {
 			return source.Coded(err)
 		}
-		if err := say(); err != nil {
+		if err := printIfChanged(); err != nil {
 			return err
 		}
-		rest := time.NewTimer(feedRest)
+		rest := time.NewTimer(feedInterval)
 		select {
 		case <-rest.C:
 		case <-ctx.Done():

@@ -11,7 +11,7 @@ import (
 // accountKind has the words for users, or those for groups.
 type accountKind struct {
 	noun, number, option string
-	on                   func(inspect.Machine) map[string]string
+	idsOn                func(inspect.Machine) map[string]string
 }
 
 var (
@@ -21,14 +21,14 @@ var (
 
 // CheckAccounts refuses a peer on which they have other numbers than on the source of the data.
 func (p *Planner) CheckAccounts(source inspect.Machine, users, groups []string) {
-	p.sameNumbers(source, Union(groups), groupKind)
-	p.sameNumbers(source, Union(users), userKind)
+	p.checkSameIDs(source, Union(groups), groupKind)
+	p.checkSameIDs(source, Union(users), userKind)
 }
 
-func (p *Planner) sameNumbers(source inspect.Machine, names []string, k accountKind) {
+func (p *Planner) checkSameIDs(source inspect.Machine, names []string, k accountKind) {
 	peer := p.Cluster.Machine(p.PeerOf(source.Node))
 	for _, name := range names {
-		want, has := k.on(source)[name], k.on(peer)[name]
+		want, has := k.idsOn(source)[name], k.idsOn(peer)[name]
 		fromPackage := slices.Contains(p.Users, name) // see [Planner.CheckSoftware]
 		switch {
 		case want == "" || want == has:

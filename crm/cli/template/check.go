@@ -58,7 +58,7 @@ func (c *Check) Variable(find func() string, update form.Update) form.Variable {
 		Meaning: `a page such as /health or https:/readyz, or any other health check, such as tcp, pgsql or ` +
 			`"dns name=example.org"; "alive" tests that the server is not hung; "auto" is alive for nginx, HAProxy ` +
 			`and Apache, and none for other units`,
-		Default: string(AutoCheck), Asked: form.Never, Find: find, Follows: PortVariable, Update: update,
+		Default: string(AutoCheck), Asked: form.Never, Find: find, DependsOn: PortVariable, Update: update,
 	}
 }
 
@@ -74,8 +74,8 @@ func UsualPort(answers form.Answers) string {
 	return fmt.Sprint(cmp.Or(spec.Port, usual))
 }
 
-// Of returns the check of a unit, which is never [AutoCheck].
-func (c Check) Of(unit string) Check {
+// ForUnit returns the check of a unit, which is never [AutoCheck].
+func (c Check) ForUnit(unit string) Check {
 	switch {
 	case c != AutoCheck:
 		return c

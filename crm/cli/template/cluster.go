@@ -17,7 +17,7 @@ import (
 )
 
 // Cluster is what is known of the cluster for which a site is made. The zero value is none: the site is made on paper.
-// A command fills in the first fields from the daemons, and the rest with [Cluster.Configured].
+// A command fills in the first fields from the daemons, and the rest with [Cluster.WithConfiguration].
 type Cluster struct {
 	Here       string                       // the node on which the template runs
 	Machines   []inspect.Machine            // all members except witnesses
@@ -31,33 +31,33 @@ type Cluster struct {
 	// Displaced are the units in whose place a site runs servers of its own, each with that site's template.
 	Displaced map[string]catalog.Template
 
-	Options     options.Options
-	Devices     bool                  // it has fence devices
-	Alerts      bool                  // it has an alert
-	Runs        bool                  // it has other resources
-	Resources   []string              // the IDs of all that it has
-	Constraints []string              // likewise
-	Groups      map[string][]string   // their members
-	Units       map[string]Managed    // the units that are resources, without ".service"
-	Mounts      map[string]string     // by directory: the resource that mounts it
-	NFSServer   string                // the resource that runs the kernel's NFS server
-	VirtualIPs  map[string]netip.Addr // by resource
-	URLs        map[string]string     // by resource, for those that have one
+	Options         options.Options
+	HasFenceDevices bool                    // it has fence devices
+	HasAlert        bool                    // it has an alert
+	HasResources    bool                    // it has other resources
+	Resources       []string                // the IDs of all that it has
+	Constraints     []string                // likewise
+	Groups          map[string][]string     // their members
+	Units           map[string]UnitResource // the units that are resources, without ".service"
+	Mounts          map[string]string       // by directory: the resource that mounts it
+	NFSServer       string                  // the resource that runs the kernel's NFS server
+	VirtualIPs      map[string]netip.Addr   // by resource
+	URLs            map[string]string       // by resource, for those that have one
 }
 
-// Managed is the resource of a unit.
-type Managed struct {
+// UnitResource is the resource of a unit.
+type UnitResource struct {
 	ID    string
 	Clone string // the clone around it, if any
 }
 
-// Configured returns the cluster with what its configuration says.
-func (c Cluster) Configured(root *cib.Element, view *effective.View) Cluster {
-	c.Runs, c.Devices = verify.InUse(root)
-	c.Alerts = root.Path("configuration", "alerts", "alert") != nil
+// WithConfiguration returns the cluster with what its configuration says.
+func (c Cluster) WithConfiguration(root *cib.Element, view *effective.View) Cluster {
+	c.HasResources, c.HasFenceDevices = verify.InUse(root)
+	c.HasAlert = root.Path("configuration", "alerts", "alert") != nil
 	c.Options = view.Options()
 	c.Groups = map[string][]string{}
-	c.Units = map[string]Managed{}
+	c.Units = map[string]UnitResource{}
 	c.Mounts = map[string]string{}
 	c.VirtualIPs = map[string]netip.Addr{}
 	c.URLs = map[string]string{}
@@ -70,13 +70,13 @@ func (c Cluster) Configured(root *cib.Element, view *effective.View) Cluster {
 			c.Groups[r.ID] = append(c.Groups[r.ID], member.ID)
 		}
 		if r.Kind == model.Primitive {
-			c.notePrimitive(r, view.Params(r, nil))
+			c.addPrimitive(r, view.Params(r, nil))
 		}
 	}
 	return c
 }
 
-func (c *Cluster) notePrimitive(r effective.Resource, params map[string]string) {
+func (c *Cluster) addPrimitive(r effective.Resource, params map[string]string) {
 	agent := r.Agent()
 	switch {
 	case readiness.Mounts(agent):
@@ -86,7 +86,7 @@ func (c *Cluster) notePrimitive(r effective.Resource, params map[string]string) 
 	case agent.Type == "IPaddr2":
 		c.VirtualIPs[r.ID], _ = netip.ParseAddr(params["ip"]) // a wrong one equals no other
 	case slices.Contains([]string{"systemd", "service", "lsb"}, string(agent.Class)):
-		unit := Managed{ID: r.ID}
+		unit := UnitResource{ID: r.ID}
 		if r.Outermost().Kind == model.Clone {
 			unit.Clone = r.Outermost().ID
 		}
@@ -130,11 +130,11 @@ func (c Cluster) LastPrepared() inspect.Machine {
 	if len(c.Machines) == 0 {
 		return inspect.Machine{}
 	}
-	return slices.MaxFunc(c.Machines, func(a, b inspect.Machine) int { return a.Answered.Compare(b.Answered) })
+	return slices.MaxFunc(c.Machines, func(a, b inspect.Machine) int { return a.AnswersSaved.Compare(b.AnswersSaved) })
 }
 
-// sites are the keys of all sites for which a machine has saved answers.
-func (c Cluster) sites() []string {
+// siteKeys are the keys of all sites for which a machine has saved answers.
+func (c Cluster) siteKeys() []string {
 	all := map[string]inspect.Saved{}
 	for _, m := range c.Machines {
 		maps.Copy(all, m.Sites)
@@ -142,12 +142,12 @@ func (c Cluster) sites() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// About returns the cluster with the answers of another site.
-func (c Cluster) About(site catalog.Site) Cluster {
+// ForSite returns the cluster with the answers of another site.
+func (c Cluster) ForSite(site catalog.Site) Cluster {
 	c.Machines = slices.Clone(c.Machines)
 	for i, m := range c.Machines {
 		saved := m.Sites[site.Key()]
-		c.Machines[i].Answers, c.Machines[i].Answered = saved.Text, saved.Written
+		c.Machines[i].Answers, c.Machines[i].AnswersSaved = saved.Text, saved.Written
 	}
 	return c
 }

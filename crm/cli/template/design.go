@@ -33,13 +33,13 @@ type Design struct {
 
 	// Grows says that the site is meant to get further machines, whose votes must not change what a crash does.
 	Grows bool
-	// Further are the site's machines besides the pair. They hold no data, and save no answers.
-	Further []Further
-	// Dispensable are primitives that may run nowhere although the site works.
-	Dispensable []string
+	// ExtraMachines are the site's machines besides the pair. They hold no data, and save no answers.
+	ExtraMachines []ExtraMachine
+	// OptionalResources are primitives that may run nowhere although the site works.
+	OptionalResources []string
 
-	// IsNew says that release 1.2.0 would misread the answers, although it knows all their variables.
-	IsNew bool
+	// NeedsNewRelease says that release 1.2.0 would misread the answers, although it knows all their variables.
+	NeedsNewRelease bool
 
 	// Caveat is the first line of [Site.Price].
 	Caveat     string
@@ -70,7 +70,7 @@ type Needs struct {
 	Stopped   []string            // units whose servers the cluster runs in their place
 	Disabled  []string            // units that must not start at boot
 	AppArmor  map[string][]string // the rules that a program needs if it is confined
-	Foreign   string              // a file that an agent will write, and does not overwrite
+	AgentFile string              // a file that an agent will write, and does not overwrite
 }
 
 // Package is one of Debian's. It is installed if one of the patterns matches a file, whatever the distribution.
@@ -79,8 +79,8 @@ type Package struct {
 	Files []string
 }
 
-// IsOn says whether a machine has the package.
-func (p Package) IsOn(m inspect.Machine) bool { return First(p.Files, m.Files) != "" }
+// InstalledOn says whether a machine has the package.
+func (p Package) InstalledOn(m inspect.Machine) bool { return First(p.Files, m.Files) != "" }
 
 // HasFile says whether a machine has a file that it was asked for.
 func HasFile(m inspect.Machine, path string) bool {
@@ -107,8 +107,8 @@ type SiteFile struct {
 	Check string // a script that fails if the file is not valid
 }
 
-// Further is a machine that adds capacity.
-type Further struct {
+// ExtraMachine is a machine that adds capacity.
+type ExtraMachine struct {
 	Node string
 	// Roles are the attributes that it has once it is prepared, and Runs the primitives that it then runs.
 	Roles []catalog.Attribute
@@ -121,15 +121,15 @@ type Acceptance struct {
 	Configuration string // for a person who agrees
 }
 
-// Ask adds the questions by which it is known whether a machine meets the needs.
-func (n Needs) Ask(q *inspect.Questions) {
+// AddQuestions adds the questions by which it is known whether a machine meets the needs.
+func (n Needs) AddQuestions(q *inspect.Questions) {
 	for _, p := range n.Packages {
 		q.Files = append(q.Files, p.Files...)
 	}
 	for _, p := range n.Ports {
 		q.Ports = append(q.Ports, p.Number)
 	}
-	q.Files = append(append(q.Files, n.Programs...), n.Foreign)
+	q.Files = append(append(q.Files, n.Programs...), n.AgentFile)
 	q.Modules = Union(q.Modules, n.Modules)
 	q.Users = Union(q.Users, n.Users)
 	q.Units = Union(q.Units, n.Units, n.Stopped, n.Disabled)

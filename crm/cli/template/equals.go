@@ -10,8 +10,8 @@ import (
 // This file plans the update of a site whose machines are equals, because it has no storage and no files.
 // The first machine on which the command runs changes the configuration; the others only save the answers.
 
-// amongEquals completes an update whose sites are known.
-func (u Update) amongEquals(c Cluster) (Update, error) {
+// withoutStorage completes an update whose sites are known.
+func (u Update) withoutStorage(c Cluster) (Update, error) {
 	t := u.To.Template
 	isCurrent := func(m inspect.Machine) bool {
 		s, err := t.SiteOn(m)
@@ -21,13 +21,13 @@ func (u Update) amongEquals(c Cluster) (Update, error) {
 	if err != nil {
 		return Update{}, err
 	}
-	u.overrides = t.Carry != nil && len(u.Given) > 0
-	if u.overrides || t.Carry != nil && u.From.Answers != u.To.Answers {
-		u.To.Rendered.Configuration = t.Carry(latest.Rendered.Configuration, u.To.Configuration)
+	u.overrides = t.CarryOver != nil && len(u.Given) > 0
+	if u.overrides || t.CarryOver != nil && u.From.Answers != u.To.Answers {
+		u.To.Rendered.Configuration = t.CarryOver(latest.Rendered.Configuration, u.To.Configuration)
 	}
-	u.result = u.To.Rendered
-	u.Follows = isCurrent(c.LastPrepared()) && !u.overrides
-	u.Active = !u.Follows
+	u.nextRecord = u.To.Rendered
+	u.PeerUpdated = isCurrent(c.LastPrepared()) && !u.overrides
+	u.Active = !u.PeerUpdated
 	if u.Active { // this machine may have missed an update, which would then look like the owner's edit
 		latest.today = u.From.today
 		u.From = latest
@@ -37,23 +37,23 @@ func (u Update) amongEquals(c Cluster) (Update, error) {
 		m := c.Machine(node)
 		switch {
 		case u.Active && !c.IsMember(node):
-			return Update{}, notAMember(node)
-		case u.Active && !remembers(m):
-			return Update{}, offlineOrOlder(node)
+			return Update{}, errNotAMember(node)
+		case u.Active && !savesRecords(m):
+			return Update{}, errOfflineOrOlder(node)
 		case node != c.Here && m.Answers != "" && !isCurrent(m):
 			behind = append(behind, node)
 		}
 	}
-	u.Next = And(behind)
+	u.Next = JoinAnd(behind)
 	return u, nil
 }
 
-func notAMember(node string) error {
+func errNotAMember(node string) error {
 	return exit.Errorf(exit.Unsatisfied,
 		"nodes: %s is not a cluster member that runs resources; crm cluster status lists the members", node)
 }
 
-func offlineOrOlder(node string) error {
+func errOfflineOrOlder(node string) error {
 	return exit.Errorf(exit.Unsatisfied,
 		"%s is offline or runs an earlier release of Systole; start or upgrade it first", node)
 }
@@ -69,8 +69,8 @@ func (s Site) unprepared(c Cluster) []string {
 	})
 }
 
-// IsNewcomer says that an update elsewhere has added this machine, so that --apply is all that it needs.
-func (t *Template) IsNewcomer(c Cluster) bool {
-	s, err := t.render(t.Latest(c))
+// IsNewlyAdded says that an update elsewhere has added this machine, so that --apply is all that it needs.
+func (t *Template) IsNewlyAdded(c Cluster) bool {
+	s, err := t.render(t.LatestAnswers(c))
 	return err == nil && t.Loaded(c) && slices.Contains(s.unprepared(c), c.Here)
 }

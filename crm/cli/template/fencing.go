@@ -20,7 +20,7 @@ type Fencing struct {
 	AfterCrash AfterCrash    // empty for a site without data
 	Deadline   time.Duration // only with [TakeOver]
 
-	Way     Way
+	Way     FenceMethod
 	Options string // for crm cluster fencing setup; may be empty
 
 	// Only with [ByIPMI].
@@ -43,16 +43,16 @@ const (
 	TakeOver AfterCrash = "takeover"
 )
 
-// Way is one of these constants, or another name that crm cluster fencing setup knows.
-type Way string
+// FenceMethod is one of these constants, or another name that crm cluster fencing setup knows.
+type FenceMethod string
 
 // The ways to fence.
 const (
-	ByIPMI     Way = "ipmi"
-	BySBD      Way = "sbd"
-	ByWatchdog Way = "watchdog"
-	Configured Way = "configured" // with the devices that the cluster has
-	Unfenced   Way = "none"
+	ByIPMI     FenceMethod = "ipmi"
+	BySBD      FenceMethod = "sbd"
+	ByWatchdog FenceMethod = "watchdog"
+	Configured FenceMethod = "configured" // with the devices that the cluster has
+	Unfenced   FenceMethod = "none"
 )
 
 // Fences says that there is a way.
@@ -60,7 +60,7 @@ func (f Fencing) Fences() bool { return f.Way != Unfenced }
 
 // BySetup says that crm cluster fencing setup makes the device.
 func (f Fencing) BySetup() bool {
-	return !slices.Contains([]Way{"", ByIPMI, ByWatchdog, Configured, Unfenced}, f.Way)
+	return !slices.Contains([]FenceMethod{"", ByIPMI, ByWatchdog, Configured, Unfenced}, f.Way)
 }
 
 // DeadlineText is the deadline as crm reads it.
@@ -69,7 +69,7 @@ func (f Fencing) DeadlineText() string { return deadline.Format(f.Deadline) }
 const (
 	afterCrashVariable = "after-crash"
 	deadlineVariable   = "takeover-deadline"
-	wayVariable        = "fencing"
+	fencingVariable    = "fencing"
 	optionsVariable    = "fence-options"
 	bmcVariable        = "bmc"
 )
@@ -79,7 +79,7 @@ func (f *Fencing) CrashVariables(c Cluster) []form.Variable {
 	return []form.Variable{{
 		Name: afterCrashVariable, Value: form.Bind(&f.AfterCrash, form.OneOf(Wait, Fence, TakeOver)),
 		Meaning: "what should happen when the active machine crashes",
-		Prices: []string{
+		Tradeoffs: []string{
 			"wait      the site stays down until you confirm that the machine is off; " +
 				"the data is safe if it really is",
 			"fence     the other machine resets it and takes over; " +
@@ -89,7 +89,7 @@ func (f *Fencing) CrashVariables(c Cluster) []form.Variable {
 		},
 		Default: string(Wait),
 		Find:    func() string { return string(c.findAfterCrash()) },
-		Found:   "detected: the cluster's fence devices, witness or options",
+		FoundBy: "detected: the cluster's fence devices, witness or options",
 	}, {
 		Name: deadlineVariable, Value: form.Bind(&f.Deadline, deadline),
 		Meaning: "how long a machine may be silent before the other takes over",
@@ -98,24 +98,24 @@ func (f *Fencing) CrashVariables(c Cluster) []form.Variable {
 	}}
 }
 
-func (f *Fencing) variables(c Cluster, stake func() Stake) []form.Variable {
+func (f *Fencing) variables(c Cluster, workload func() Workload) []form.Variable {
 	asked := form.Offered
-	if stake().Stores() {
+	if workload().Stores() {
 		asked = form.Required // whoever has chosen to fence has no use for the default
 	}
-	with := func(way Way) form.Condition {
+	with := func(way FenceMethod) form.Condition {
 		return form.Condition{Text: "fencing=" + string(way), Holds: func() bool { return f.Way == way }}
 	}
 	return []form.Variable{{
-		Name: wayVariable, Value: form.Bind(&f.Way, wayKind()),
+		Name: fencingVariable, Value: form.Bind(&f.Way, fenceMethodKind()),
 		Meaning: "how to fence an unresponsive machine: with a new fence device, with a witness and watchdogs, " +
 			"with the cluster's existing fence devices, or not at all",
-		Default: string(Unfenced), Asked: asked, Follows: afterCrashVariable,
-		Find: func() string { return string(f.findWay(c, stake())) },
+		Default: string(Unfenced), Asked: asked, DependsOn: afterCrashVariable,
+		Find: func() string { return string(f.findMethod(c, workload())) },
 	}, {
 		Name: optionsVariable, Value: form.Bind(&f.Options, fenceOptions),
 		Meaning: "the settings for crm cluster fencing setup, which asks for those that are missing",
-		Default: "none", Asked: form.Never, Follows: wayVariable,
+		Default: "none", Asked: form.Never, DependsOn: fencingVariable,
 		When: form.Condition{Text: "a new fence device other than ipmi", Holds: func() bool { return f.BySetup() }},
 	}, {
 		Name: bmcVariable, Value: form.Bind(&f.BMC, form.Two("addresses", form.Exclusive(form.Address))),
@@ -151,13 +151,13 @@ var deadline = form.Kind[time.Duration]{
 	Format: func(d time.Duration) string { return fmt.Sprintf("%ds", d/time.Second) },
 }
 
-func wayKind() form.Kind[Way] {
-	var ways []Way
+func fenceMethodKind() form.Kind[FenceMethod] {
+	var ways []FenceMethod
 	for _, name := range fencesetup.Names() {
-		ways = append(ways, Way(name))
+		ways = append(ways, FenceMethod(name))
 	}
 	names := form.OneOf(append(ways, ByWatchdog, Configured, Unfenced)...)
-	return form.Text(names.What, func(s string) (Way, error) {
+	return form.Text(names.What, func(s string) (FenceMethod, error) {
 		if s == "witness" {
 			return ByWatchdog, nil
 		}
@@ -187,11 +187,11 @@ func parseFenceOptions(s string) (string, error) {
 func (c Cluster) findAfterCrash() AfterCrash {
 	_, waived := c.Options.Lookup(risk.Waiver)
 	switch {
-	case c.Devices || c.Voters >= 3:
+	case c.HasFenceDevices || c.Voters >= 3:
 		return Fence
 	case c.TakesOverEverything():
 		return TakeOver
-	case waived && c.Runs:
+	case waived && c.HasResources:
 		return Wait
 	}
 	return ""
@@ -202,17 +202,17 @@ func (c Cluster) findDeadline() string {
 	return deadline
 }
 
-func (f *Fencing) findWay(c Cluster, stake Stake) Way {
+func (f *Fencing) findMethod(c Cluster, workload Workload) FenceMethod {
 	switch {
 	case f.AfterCrash == Wait, f.AfterCrash == TakeOver:
 		return Unfenced
 	case f.bmcGiven:
 		return ByIPMI
-	case c.Devices:
+	case c.HasFenceDevices:
 		return Configured
 	case c.Voters < 3:
 		return ""
-	case stake.Stateless():
+	case workload.Stateless():
 		return Unfenced // an address falls silent with its lease, long before a watchdog would act
 	}
 	return ByWatchdog
@@ -224,9 +224,9 @@ func implyAfterCrash(answers form.Answers) {
 	case given:
 	case answers[deadlineVariable] != "":
 		answers[afterCrashVariable] = string(TakeOver)
-	case answers[wayVariable] == string(Unfenced):
+	case answers[fencingVariable] == string(Unfenced):
 		answers[afterCrashVariable] = string(Wait)
-	case answers[wayVariable] != "", answers[bmcVariable] != "":
+	case answers[fencingVariable] != "", answers[bmcVariable] != "":
 		answers[afterCrashVariable] = string(Fence)
 	}
 }
@@ -248,8 +248,8 @@ func (s Site) FencingSetup(c Cluster) []string {
 	if !f.BySetup() || s.Template.Loaded(c) {
 		return nil
 	}
-	saved := s.Template.Latest(c) // a machine saves its answers only after the setup
-	if c.Devices && saved[wayVariable] == string(f.Way) && saved[optionsVariable] == fenceOptions.Format(f.Options) {
+	saved := s.Template.LatestAnswers(c) // a machine saves its answers only after the setup
+	if c.HasFenceDevices && saved[fencingVariable] == string(f.Way) && saved[optionsVariable] == fenceOptions.Format(f.Options) {
 		return nil
 	}
 	return append([]string{string(f.Way)}, strings.Fields(f.Options)...)

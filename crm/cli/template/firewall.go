@@ -43,7 +43,7 @@ func (s Site) FirewallAdvice(c Cluster) string {
 	}
 	advice := "The firewall of each machine must admit clients on the server's ports"
 	if ports != nil {
-		advice = "The firewall of each machine must admit clients on " + And(ports)
+		advice = "The firewall of each machine must admit clients on " + JoinAnd(ports)
 	}
 	if s.Storage.IsMirrored() {
 		advice += fmt.Sprintf(", and the other machine on %d/tcp for DRBD", s.Storage.MirrorPort())
@@ -61,7 +61,7 @@ func (s Site) FirewallAdvice(c Cluster) string {
 	for _, node := range s.Members() {
 		var peer netip.Addr
 		if slices.Contains(s.Nodes.List(), node) {
-			peer = of(s.Pair, s.Storage.Mirror, s.PeerOf(node))
+			peer = valueFor(s.Pair, s.Storage.Mirror, s.PeerOf(node))
 		}
 		firewall := c.Machine(node).Firewall
 		open, forward := ports, []string(nil)

@@ -11,19 +11,19 @@ import (
 // This file judges the trial of a server that the cluster does not run. Nothing would be stopped for its check, so what
 // counts is where the address could go: all machines are judged together.
 
-// foreignTrials are those that the cluster does not yet run on exactly the site's machines.
-func (s Site) foreignTrials(c Cluster) []Trial {
+// unmanagedTrials are those that the cluster does not yet run on exactly the site's machines.
+func (s Site) unmanagedTrials(c Cluster) []Trial {
 	var running Site
 	if s.Template.Loaded(c) {
-		running, _ = s.Template.render(s.Template.Latest(c)) // answers that are not valid have no trials
+		running, _ = s.Template.render(s.Template.LatestAnswers(c)) // answers that are not valid have no trials
 	}
 	return slices.DeleteFunc(slices.Clone(s.Trials), func(t Trial) bool {
 		isRunning := slices.Contains(running.Trials, t) && slices.Equal(Union(s.Members()), Union(running.Members()))
-		return t.Foreign == "" || isRunning
+		return t.Unmanaged == "" || isRunning
 	})
 }
 
-func (f *findings) judgeForeign(t Trial, c Cluster, nodes []string) {
+func (f *trialReport) evaluateUnmanaged(t Trial, c Cluster, nodes []string) {
 	var passing []string
 	var wrong, down []string // the answers of the others
 	var remedy string
@@ -45,14 +45,14 @@ func (f *findings) judgeForeign(t Trial, c Cluster, nodes []string) {
 		remedy = "start the server, correct port=, or let the server listen on all addresses"
 	}
 	list := func(answers ...[]string) string { return strings.Join(slices.Concat(answers...), "; ") }
-	isPrimary := t.Foreign == inspect.ForeignPrimary
+	isPrimary := t.Unmanaged == inspect.UnmanagedPrimary
 	switch {
 	case passing == nil:
 		f.refuse("the check %q passes on no machine (%s); the address would be down, so %s",
 			t.Check, list(wrong, down), remedy)
 	case isPrimary && len(passing) > 1:
 		f.refuse("the check %q passes on %s, but there can be only one primary; correct check=, or specify follow=any",
-			t.Check, And(passing))
+			t.Check, JoinAnd(passing))
 	case !isPrimary && wrong != nil && len(passing) == 1:
 		f.refuse("the check %q passes only on %s (%s); if that is by design, specify follow=primary; otherwise %s",
 			t.Check, passing[0], list(wrong, down), remedy)

@@ -38,10 +38,10 @@ func (p *Planner) checkFencing() {
 		p.Refuse("bmc= is for two machines; " +
 			"run crm cluster fencing setup ipmi first, and then this command without bmc=")
 	case f.BySetup(): // which makes its own checks
-	case f.Way == Configured && !c.Devices:
+	case f.Way == Configured && !c.HasFenceDevices:
 		p.Refuse("fencing=configured, but the cluster has no fence device; " +
 			"configure one first, or specify bmc=ADDRESS,ADDRESS")
-	case f.Way != Configured && c.Devices:
+	case f.Way != Configured && c.HasFenceDevices:
 		p.Refuse("fencing=%s, but the cluster has fence devices; "+
 			"specify fencing=configured, or delete the devices", f.Way)
 	case f.Way == ByWatchdog && p.Voters(c) < pair.WatchdogVoters:
@@ -64,16 +64,16 @@ func (p *Planner) checkOptions() {
 		case risk.Waiver:
 			differs = !set
 		case "two-node-takeover":
-			onlySavesTime := p.Fencing.Fences() || p.isBesideOthers() && c.TakesOverEverything()
+			onlySavesTime := p.Fencing.Fences() || p.sharesCluster() && c.TakesOverEverything()
 			differs = differs && !onlySavesTime
 		case "two-node-tiebreaker":
 			continue
 		}
-		needed := want != "" && differs && (set || c.Runs)
+		needed := want != "" && differs && (set || c.HasResources)
 		risksNoData := name == risk.Waiver || pair == "two-node-takeover=addresses"
 		switch {
 		case !needed:
-		case !set && risksNoData && p.isBesideOthers():
+		case !set && risksNoData && p.sharesCluster():
 			step := Step{What: "set " + pair + " for the whole cluster", Script: "crm configure property " + pair}
 			p.Properties = append(p.Properties, step)
 		default:
@@ -83,17 +83,17 @@ func (p *Planner) checkOptions() {
 	}
 }
 
-// isBesideOthers says that the site is meant to share the cluster with other sites.
-func (p *Planner) isBesideOthers() bool {
-	return p.Name != "" || len(Without(p.Cluster.sites(), []string{p.Names().Key()})) > 0
+// sharesCluster says that the site is meant to share the cluster with other sites.
+func (p *Planner) sharesCluster() bool {
+	return p.Name != "" || len(Without(p.Cluster.siteKeys(), []string{p.Names().Key()})) > 0
 }
 
 func (p *Planner) checkNames() {
 	remedy := "rename the existing resource with crm configure rename"
-	if p.Template.repeats() {
+	if p.Template.allowsSeveralSites() {
 		remedy = "choose another name with name=NAME"
 	}
-	for _, id := range p.Named("primitive", "group", "clone", "rsc_template") {
+	for _, id := range p.IDs("primitive", "group", "clone", "rsc_template") {
 		if p.Cluster.Has(id) {
 			p.Refuse("the site needs the resource name %s, which is already in use (perhaps by another template); %s",
 				id, remedy)
@@ -124,14 +124,14 @@ func (s Site) CrashSettings(c Cluster, waits bool) (steps []Step) {
 			Script: "crm configure property unfenced-takeover=confirm",
 		})
 	}
-	for _, node := range s.FurtherNodes() {
-		steps = append(steps, c.Dispense(node)...)
+	for _, node := range s.ExtraNodes() {
+		steps = append(steps, c.SkipFencingSteps(node)...)
 	}
 	return steps
 }
 
-// Dispense lets the cluster do without fencing a further machine, unless somebody has decided that already.
-func (c Cluster) Dispense(node string) []Step {
+// SkipFencingSteps lets the cluster do without fencing a further machine, unless somebody has decided that already.
+func (c Cluster) SkipFencingSteps(node string) []Step {
 	if c.Attributes[node][controller.NeedsFencing] != "" {
 		return nil
 	}

@@ -25,7 +25,7 @@ func HasAddress(m inspect.Machine, a netip.Addr) bool {
 }
 
 func (p *Planner) checkNetwork(m inspect.Machine) {
-	if own := of(p.Pair, p.Storage.Mirror, m.Node); own.IsValid() && !HasAddress(m, own) {
+	if own := valueFor(p.Pair, p.Storage.Mirror, m.Node); own.IsValid() && !HasAddress(m, own) {
 		p.Refuse("%s does not have the address %s; specify mirror=ADDRESS,ADDRESS with one address for each machine, "+
 			"in this order: %s", m.Node, own, p.NodeList())
 	}
@@ -44,7 +44,7 @@ func (p *Planner) checkNetwork(m inspect.Machine) {
 			}
 		}
 	}
-	for _, host := range m.Silent {
+	for _, host := range m.Unreachable {
 		p.Refuse("%s got no response from %s; check the address and the firewall", m.Node, host)
 	}
 }
@@ -56,7 +56,7 @@ func (p *Planner) CheckAddresses(m inspect.Machine) {
 		case HasAddress(m, a):
 			p.Refuse("%s already has the address %s; choose a free address, or remove the existing address from %[1]s",
 				m.Node, a)
-		case slices.Contains(m.Taken, a):
+		case slices.Contains(m.AddressesInUse, a):
 			p.Refuse("%s found another machine already using %s; choose a free address", m.Node, a)
 		}
 	}

@@ -22,10 +22,10 @@ type Nodes struct {
 func (n Nodes) List() []string { return Without(slices.Concat(n.Both.List(), n.More), []string{""}) }
 
 // String is "a and b", or "a, b and c".
-func (n Nodes) String() string { return And(n.List()) }
+func (n Nodes) String() string { return JoinAnd(n.List()) }
 
-// And lists names as people do.
-func And(names []string) string {
+// JoinAnd lists names as people do.
+func JoinAnd(names []string) string {
 	last := len(names) - 1
 	if last < 1 {
 		return strings.Join(names, "")
@@ -59,7 +59,7 @@ func (p *Pair) nodesVariable(c Cluster) form.Variable {
 		Name: NodesVariable, Value: form.Bind(&p.Nodes, nodesKind(2)),
 		Meaning: "the two machines",
 		Default: "a,b", Asked: form.Required,
-		Find: func() string { return p.findNodes(c) }, Found: "detected: the cluster's members",
+		Find: func() string { return p.findNodes(c) }, FoundBy: "detected: the cluster's members",
 	}
 	if p.anyNumber {
 		v.Value, v.Update = form.Bind(&p.Nodes, nodesKind(0)), form.Changeable
@@ -81,5 +81,5 @@ func (p *Pair) findNodes(c Cluster) string {
 
 // FitsOneMachine says that a site is meant for a cluster of one. Otherwise its second machine has yet to join.
 func (t *Template) FitsOneMachine(given form.Answers, c Cluster) bool {
-	return t.AnyNumber && (given[NodesVariable] == c.Here || t.sitesIn(c) != nil)
+	return t.AnyNumber && (given[NodesVariable] == c.Here || t.siteNames(c) != nil)
 }

@@ -30,21 +30,21 @@ type Pair struct {
 	anyNumber bool
 }
 
-// Stake is what fails over with a site's address. It decides what a takeover must wait for.
-type Stake int
+// Workload is what fails over with a site's address. It decides what a takeover must wait for.
+type Workload int
 
 // The stakes.
 const (
-	NoStake   Stake = iota // the address need not wait for fencing
-	UnitStake              // a unit that runs on one machine at a time
-	DataStake
+	StatelessWorkload      Workload = iota // the address need not wait for fencing
+	SingleInstanceWorkload                 // a unit that runs on one machine at a time
+	StatefulWorkload
 )
 
 // Stateless says that no data is tied to the address.
-func (s Stake) Stateless() bool { return s == NoStake }
+func (s Workload) Stateless() bool { return s == StatelessWorkload }
 
 // Stores says that the site has storage.
-func (s Stake) Stores() bool { return s == DataStake }
+func (s Workload) Stores() bool { return s == StatefulWorkload }
 
 // Common implements [Values].
 func (p *Pair) Common() *Pair { return p }
@@ -80,8 +80,8 @@ func (p *Pair) AddressVariables(c Cluster, address form.Update) []form.Variable 
 	}, p.nodesVariable(c), {
 		Name: "interface", Value: form.Bind(&p.NIC, form.ZeroAs("auto", form.Device)),
 		Meaning: `the NIC for the virtual IP; "auto" selects the NIC on the same network as that address`,
-		Default: "eth0", Asked: form.Required, Update: address, Follows: addressVariable,
-		Find: func() string { return p.findNIC(c) }, Found: "detected: the machines' networks",
+		Default: "eth0", Asked: form.Required, Update: address, DependsOn: addressVariable,
+		Find: func() string { return p.findNIC(c) }, FoundBy: "detected: the machines' networks",
 	}}
 }
 
@@ -94,13 +94,13 @@ var (
 
 // FencingVariables say what happens when a machine fails, and who is notified. They come after the variables on which
 // stake depends.
-func (p *Pair) FencingVariables(c Cluster, stake func() Stake) []form.Variable {
-	return append(p.Fencing.variables(c, stake), form.Variable{
+func (p *Pair) FencingVariables(c Cluster, workload func() Workload) []form.Variable {
+	return append(p.Fencing.variables(c, workload), form.Variable{
 		Name: "tiebreaker", Value: form.Bind(&p.Tiebreaker, form.Or("none", form.Address)),
 		Meaning: "a host that answers pings, usually the gateway; a machine that has lost contact with the other " +
 			"machine takes over only if it can still reach this host",
-		Default: "none", Asked: form.Never, Follows: addressVariable,
-		Find: func() string { return p.findTiebreaker(c) }, Found: "detected: the default gateway",
+		Default: "none", Asked: form.Never, DependsOn: addressVariable,
+		Find: func() string { return p.findTiebreaker(c) }, FoundBy: "detected: the default gateway",
 	}, form.Variable{
 		Name: "notify", Value: form.Bind(&p.Notify, mailOrNone),
 		Meaning: "the email address that receives problem notifications",
@@ -112,8 +112,8 @@ func (p *Pair) FencingVariables(c Cluster, stake func() Stake) []form.Variable {
 	})
 }
 
-// answers asks all machines. There are none unless each has one.
-func (p *Pair) answers(c Cluster, ask func(inspect.Machine) string) (all []string) {
+// valuesOf asks all machines. There are none unless each has one.
+func (p *Pair) valuesOf(c Cluster, ask func(inspect.Machine) string) (all []string) {
 	for _, node := range p.Nodes.List() {
 		all = append(all, ask(c.Machine(node)))
 	}
@@ -123,14 +123,14 @@ func (p *Pair) answers(c Cluster, ask func(inspect.Machine) string) (all []strin
 	return all
 }
 
-// each returns those answers with commas between them.
-func (p *Pair) each(c Cluster, ask func(inspect.Machine) string) string {
-	return strings.Join(p.answers(c, ask), ",")
+// joinedValues returns those answers with commas between them.
+func (p *Pair) joinedValues(c Cluster, ask func(inspect.Machine) string) string {
+	return strings.Join(p.valuesOf(c, ask), ",")
 }
 
-// Agreed is the answer that all machines give, or "".
-func (p *Pair) Agreed(c Cluster, ask func(inspect.Machine) string) string {
-	if different := Union(p.answers(c, ask)); len(different) == 1 {
+// CommonValue is the answer that all machines give, or "".
+func (p *Pair) CommonValue(c Cluster, ask func(inspect.Machine) string) string {
+	if different := Union(p.valuesOf(c, ask)); len(different) == 1 {
 		return different[0]
 	}
 	return ""
@@ -138,14 +138,14 @@ func (p *Pair) Agreed(c Cluster, ask func(inspect.Machine) string) string {
 
 func (p *Pair) findNIC(c Cluster) string {
 	nic := func(m inspect.Machine) string { return NetOf(m, p.Address).Device }
-	if len(Union(p.answers(c, nic))) > 1 {
+	if len(Union(p.valuesOf(c, nic))) > 1 {
 		return "auto"
 	}
-	return p.Agreed(c, nic)
+	return p.CommonValue(c, nic)
 }
 
 func (p *Pair) findTiebreaker(c Cluster) string {
-	return p.Agreed(c, func(m inspect.Machine) string {
+	return p.CommonValue(c, func(m inspect.Machine) string {
 		for _, g := range m.Gateways {
 			if NetOf(m, p.Address).Address.Contains(g) {
 				return g.String()
@@ -155,8 +155,8 @@ func (p *Pair) findTiebreaker(c Cluster) string {
 	})
 }
 
-// of returns the one of two things that belongs to a node.
-func of[T any](p *Pair, both form.Both[T], node string) T {
+// valueFor returns the one of two things that belongs to a node.
+func valueFor[T any](p *Pair, both form.Both[T], node string) T {
 	if node == p.Nodes.First {
 		return both.First
 	}

@@ -69,7 +69,7 @@ func (s Site) planner(c Cluster) *Planner {
 func (s Site) Plan(c Cluster) (Plan, error) {
 	for _, node := range s.Nodes.List() {
 		if !c.IsMember(node) {
-			return Plan{}, notAMember(node)
+			return Plan{}, errNotAMember(node)
 		}
 	}
 	p := s.planner(c)
@@ -102,7 +102,7 @@ func (p *Planner) Add(node string, s Step) {
 
 // checkUnchanged refuses answers that would have no effect: a loaded site keeps its configuration and its files.
 func (p *Planner) checkUnchanged() {
-	before, err := p.Template.render(p.Template.Latest(p.Cluster))
+	before, err := p.Template.render(p.Template.LatestAnswers(p.Cluster))
 	onlySaved := before.Answers != p.Answers && len(p.Steps) == 0
 	if err == nil && before.Configuration == p.Configuration && !onlySaved {
 		return

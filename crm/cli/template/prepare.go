@@ -23,7 +23,7 @@ func (p *Planner) PrepareMachines(storage func(Side)) {
 		case inPair:
 			p.prepare(m, storage)
 		default:
-			p.watchdog(m)
+			p.enableWatchdog(m)
 		}
 	}
 }
@@ -35,22 +35,22 @@ func (p *Planner) prepare(m inspect.Machine, storage func(Side)) {
 	}
 	p.CheckSoftware(m, p.Needs)
 	p.checkNetwork(m)
-	p.tryBMC(m)
+	p.testBMC(m)
 	p.AllowInAppArmor(m, p.Needs)
 	p.writeFiles(m)
 	p.copyFromPeer(m)
 	if storage != nil {
 		storage(p.Side(m.Node))
 	}
-	if p.lacksAnswers(m) {
+	if p.needsAnswersSaved(m) {
 		for _, step := range p.Enable {
 			p.Add(m.Node, step)
 		}
 	}
 	p.StopUnits(m, p.Needs)
-	p.watchdog(m)
+	p.enableWatchdog(m)
 	p.SaveAnswers(m)
-	if p.isLeftAlone(m) {
+	if p.needsAttribute(m) {
 		what := "let the cluster use " + m.Node + " for the " + p.Noun()
 		p.Add(m.Node, Step{What: what, Script: SetAttribute(m.Node, p.Attribute, "prepared")})
 	}
@@ -61,7 +61,7 @@ func (p *Planner) LacksWatchdog(m inspect.Machine) bool {
 	return p.Fencing.Way == ByWatchdog && !m.Watchdog
 }
 
-func (p *Planner) watchdog(m inspect.Machine) {
+func (p *Planner) enableWatchdog(m inspect.Machine) {
 	if !p.LacksWatchdog(m) {
 		return
 	}
@@ -71,19 +71,19 @@ func (p *Planner) watchdog(m inspect.Machine) {
 			"load the driver for that machine's hardware watchdog, or specify fencing=none", m.Node, device)
 	}
 	what := "let systoled feed the watchdog " + device
-	p.Add(m.Node, Step{What: what, Script: common.Render("watchdog.sh", p.Fencing)})
+	p.Add(m.Node, Step{What: what, Script: commonTexts.Render("watchdog.sh", p.Fencing)})
 }
 
-// lacksAnswers says that a machine is being prepared. One of a loaded site that needs nothing else keeps its answers.
-func (p *Planner) lacksAnswers(m inspect.Machine) bool {
+// needsAnswersSaved says that a machine is being prepared. One of a loaded site that needs nothing else keeps its answers.
+func (p *Planner) needsAnswersSaved(m inspect.Machine) bool {
 	settled := p.Loaded && m.Answers != "" && p.Steps[m.Node] == nil
 	return m.Answers != p.Answers.Text && !settled
 }
 
 // SaveAnswers adds that step if the machine needs it. It comes last, unless a template calls this earlier.
 func (p *Planner) SaveAnswers(m inspect.Machine) {
-	if p.lacksAnswers(m) {
-		p.Add(m.Node, p.remember(p.Rendered))
+	if p.needsAnswersSaved(m) {
+		p.Add(m.Node, p.saveAnswersStep(p.Rendered))
 	}
 }
 
@@ -93,14 +93,14 @@ func (p *Planner) isHalfUpdated(m inspect.Machine) bool {
 	if !p.Loaded || m.Answers == "" || p.Template.AnyNumber { // without files, nothing is mistaken
 		return false
 	}
-	own, latest := p.Template.completed(m), p.Template.completed(p.Cluster.LastPrepared())
+	own, latest := p.Template.normalizedAnswers(m), p.Template.normalizedAnswers(p.Cluster.LastPrepared())
 	differs := func(v form.Variable) bool { return v.Update == form.Changeable && own[v.Name] != latest[v.Name] }
 	return slices.ContainsFunc(p.Template.Variables(), differs)
 }
 
-// isLeftAlone says that a machine lacks the site's attribute, and will not get it with the configuration.
-func (p *Planner) isLeftAlone(m inspect.Machine) bool {
-	getsIt := !p.Loaded && slices.Contains(p.Named("node"), m.Node)
+// needsAttribute says that a machine lacks the site's attribute, and will not get it with the configuration.
+func (p *Planner) needsAttribute(m inspect.Machine) bool {
+	getsIt := !p.Loaded && slices.Contains(p.IDs("node"), m.Node)
 	return p.Attribute != "" && !p.Admits(m.Node) && !getsIt
 }
 
@@ -118,13 +118,13 @@ func (p *Planner) writeFiles(m inspect.Machine) {
 
 // copyFromPeer gives a replacement the files as they are today. If it has another disk, it keeps its own DRBD file.
 func (p *Planner) copyFromPeer(m inspect.Machine) {
-	if !p.isLeftAlone(m) || !p.Loaded {
+	if !p.needsAttribute(m) || !p.Loaded {
 		return
 	}
 	peer, mirror := p.Cluster.Machine(p.PeerOf(m.Node)), p.MirrorFile()
 	paths := Without(p.SameFiles, []string{mirror})
 	edited := HasFile(peer, mirror) && peer.Files[mirror].Checksum != inspect.Checksum(p.Rendered.Text(mirror))
-	if edited && p.Template.Latest(p.Cluster)[storageVariable] == p.Storage.Text {
+	if edited && p.Template.LatestAnswers(p.Cluster)[storageVariable] == p.Storage.Text {
 		paths = append(paths, mirror)
 	}
 	if len(paths) == 0 {
@@ -137,17 +137,17 @@ func (p *Planner) copyFromPeer(m inspect.Machine) {
 	})
 }
 
-// tryBMC asks the peer's BMC while the answers can still be corrected.
-func (p *Planner) tryBMC(m inspect.Machine) {
+// testBMC asks the peer's BMC while the answers can still be corrected.
+func (p *Planner) testBMC(m inspect.Machine) {
 	if p.Fencing.Way != ByIPMI || p.Loaded || m.Answers == p.Answers.Text {
 		return
 	}
 	peer := p.PeerOf(m.Node)
-	script := common.Render("bmc.sh", struct {
+	script := commonTexts.Render("bmc.sh", struct {
 		Fencing
 		Peer    string
 		Address netip.Addr
-	}{p.Fencing, peer, of(p.Pair, p.Fencing.BMC, peer)})
+	}{p.Fencing, peer, valueFor(p.Pair, p.Fencing.BMC, peer)})
 	p.Add(m.Node, Step{What: "ask the BMC of " + peer + " for its power status", Script: script})
 }
 
@@ -155,7 +155,7 @@ func (p *Planner) tryBMC(m inspect.Machine) {
 func (p *Planner) CheckSoftware(m inspect.Machine, n Needs) {
 	var missing []string
 	for _, pkg := range n.Packages {
-		if !pkg.IsOn(m) {
+		if !pkg.InstalledOn(m) {
 			missing = append(missing, pkg.Name)
 		}
 	}
@@ -174,7 +174,7 @@ func (p *Planner) CheckSoftware(m inspect.Machine, n Needs) {
 		}
 		remedy := moduleRemedy(m)
 		if name == mirrorModule {
-			remedy += ", or specify " + p.unmirrored()
+			remedy += ", or specify " + p.unmirroredOptions()
 		}
 		p.Refuse("the kernel on %s does not have the %s module; %s", m.Node, name, remedy)
 	}
@@ -188,9 +188,9 @@ func (p *Planner) CheckSoftware(m inspect.Machine, n Needs) {
 				"specify another unit", m.Node)
 		}
 	}
-	if HasFile(m, n.Foreign) && m.Answers == "" {
+	if HasFile(m, n.AgentFile) && m.Answers == "" {
 		p.Refuse("%s already has the file %s, which the cluster must write itself; move or rename the existing file",
-			m.Node, n.Foreign)
+			m.Node, n.AgentFile)
 	}
 }
 
@@ -240,7 +240,7 @@ func (p *Planner) AllowInAppArmor(m inspect.Machine, n Needs) {
 		switch missing := Without(n.AppArmor[profile.Program], profile.Rules); {
 		case len(missing) == 0:
 		case profile.Local != "":
-			script := common.Render("apparmor.sh", struct {
+			script := commonTexts.Render("apparmor.sh", struct {
 				*Pair
 				Profile inspect.Profile
 				Rules   string

@@ -8,21 +8,21 @@ import "slices"
 type Remover interface {
 	Values
 	// PlanRemoval plans for this machine, which is one of the pair, and refuses through p.
-	PlanRemoval(p *Planner, by Return) Removal
+	PlanRemoval(p *Planner, by RemovalMode) Removal
 }
 
-// Removes says whether the template can give a site back.
-func (t *Template) Removes() bool {
+// SupportsRemove says whether the template can give a site back.
+func (t *Template) SupportsRemove() bool {
 	_, removes := t.New().(Remover)
 	return removes
 }
 
-// Return says where the data of a removed site goes.
-type Return int
+// RemovalMode says where the data of a removed site goes.
+type RemovalMode int
 
 // The data is either copied into the machine's own directories, or its storage is mounted by /etc/fstab.
 const (
-	ByCopy Return = iota
+	ByCopy RemovalMode = iota
 	ByMount
 )
 
@@ -33,18 +33,18 @@ type Removal struct {
 	Next    string // the other machine, if it has yet to clear up
 }
 
-// ToRemove returns the site with its latest answers, if this machine was prepared for it.
-func (t *Template) ToRemove(c Cluster) (Site, error) {
+// SiteToRemove returns the site with its latest answers, if this machine was prepared for it.
+func (t *Template) SiteToRemove(c Cluster) (Site, error) {
 	if c.Machine(c.Here).Answers == "" {
-		return Site{}, t.unknownHere(c)
+		return Site{}, t.errNoSuchSite(c)
 	}
 	return t.SiteOn(c.LastPrepared())
 }
 
 // Removal plans for this machine. c has the answers to the site's questions.
-func (s Site) Removal(c Cluster, by Return) (Removal, error) {
+func (s Site) Removal(c Cluster, by RemovalMode) (Removal, error) {
 	if !slices.Contains(s.Nodes.List(), c.Here) {
-		return Removal{}, s.Template.unknownHere(c)
+		return Removal{}, s.Template.errNoSuchSite(c)
 	}
 	p := s.planner(c)
 	r := s.Values.(Remover).PlanRemoval(p, by)

@@ -16,9 +16,9 @@ import (
 // A base may be older than a machine's files: the merge then finds changes that are made already. It must never be
 // newer, because the merge would take what is missing for the owner's deletions.
 
-// undated stands in a configuration for the day on which the owner accepts a risk. So two machines that are prepared on
+// datePlaceholder stands in a configuration for the day on which the owner accepts a risk. So two machines that are prepared on
 // different days have the same [Rendering].
-const undated = "accept-unfenced-data=TODAY"
+const datePlaceholder = "accept-unfenced-data=TODAY"
 
 // Rendering is a site's configuration and files, before any edit of their owner.
 type Rendering struct {
@@ -48,8 +48,8 @@ type record struct {
 // RecordFile is where a machine remembers what was rendered for it.
 func (t *Template) RecordFile() string { return path.Join(inspect.RenderedDir, t.Names().Key()) }
 
-// remember is the step that ends the preparation or the update of a machine.
-func (s Site) remember(r Rendering) Step {
+// saveAnswersStep is the step that ends the preparation or the update of a machine.
+func (s Site) saveAnswersStep(r Rendering) Step {
 	text, _ := json.MarshalIndent(record{s.Answers.Text, r}, "", "\t") // it has nothing but strings
 	return Step{
 		What: "save the answers in " + s.Answers.Path,
@@ -57,17 +57,17 @@ func (s Site) remember(r Rendering) Step {
 	}
 }
 
-// remembers says that a machine runs a release that saves records.
-func remembers(m inspect.Machine) bool { return m.Rendered != nil }
+// savesRecords says that a machine runs a release that saves records.
+func savesRecords(m inspect.Machine) bool { return m.Rendered != nil }
 
 // SiteOn returns the site as a machine was prepared for it, with the texts of that time.
 func (t *Template) SiteOn(m inspect.Machine) (Site, error) {
-	s, err := t.render(t.Saved(m))
+	s, err := t.render(t.SavedAnswers(m))
 	if err != nil {
 		return Site{}, err
 	}
 	var r record
-	if remembers(m) && json.Unmarshal([]byte(*m.Rendered), &r) == nil && r.Answers == m.Answers {
+	if savesRecords(m) && json.Unmarshal([]byte(*m.Rendered), &r) == nil && r.Answers == m.Answers {
 		s.Rendered = r.Rendering
 	} else if frozen, known := s.renderedBy(released.Of(t.Name, m.Answers)); known {
 		s.Rendered = frozen
@@ -77,7 +77,7 @@ func (t *Template) SiteOn(m inspect.Machine) (Site, error) {
 
 // renderedBy returns what a release that saved no record made of the site's answers, if it knew all of them.
 func (s Site) renderedBy(release released.Release) (r Rendering, known bool) {
-	if s.IsNew {
+	if s.NeedsNewRelease {
 		return Rendering{}, false
 	}
 	site, known := release.Render(s.Template.Name, s.Answers.Text)
@@ -88,11 +88,11 @@ func (s Site) renderedBy(release released.Release) (r Rendering, known bool) {
 	return r, known
 }
 
-// baseOf returns the text from which a machine's file has been edited. Release 1.2.0 left the units of 1.1.0 as they
+// mergeBase returns the text from which a machine's file has been edited. Release 1.2.0 left the units of 1.1.0 as they
 // were when it updated a site, so one that is exactly as 1.1.0 wrote it has no edits.
-func (s Site) baseOf(file, current string) string {
+func (s Site) mergeBase(file, current string) string {
 	if path.Ext(file) == ".service" && current != "" {
-		if second, _ := s.renderedBy(released.Second); current == second.Text(file) {
+		if second, _ := s.renderedBy(released.Release11); current == second.Text(file) {
 			return current
 		}
 	}
@@ -105,12 +105,12 @@ func (s Site) renderedFor(c Cluster) (Rendering, error) {
 		return s.inheritedFrom(c.LastPrepared()), nil
 	}
 	for _, m := range c.Machines {
-		if !IsOlder(m) {
+		if !RunsOldRelease(m) {
 			continue
 		}
-		frozen, known := s.renderedBy(released.Last)
+		frozen, known := s.renderedBy(released.Release12)
 		if !known {
-			return Rendering{}, olderRelease(m)
+			return Rendering{}, errOlderRelease(m)
 		}
 		return frozen, nil
 	}
@@ -126,14 +126,14 @@ func (s Site) inheritedFrom(m inspect.Machine) Rendering {
 	}
 	r := Rendering{Configuration: running.Rendered.Configuration}
 	for _, f := range running.Rendered.Files {
-		f.Text, _ = merge.Text(running.designed(f.Path), f.Text, s.designed(f.Path))
+		f.Text, _ = merge.Text(running.fileText(f.Path), f.Text, s.fileText(f.Path))
 		r.Files = append(r.Files, f)
 	}
 	return r
 }
 
-// designed returns today's text of a file, or "" if the site has no such file.
-func (d Design) designed(path string) string {
+// fileText returns today's text of a file, or "" if the site has no such file.
+func (d Design) fileText(path string) string {
 	if i := slices.IndexFunc(d.Files, func(f SiteFile) bool { return f.Path == path }); i >= 0 {
 		return d.Files[i].Text
 	}

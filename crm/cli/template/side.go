@@ -35,7 +35,7 @@ func (p *Planner) Side(node string) Side {
 		s.Storage.DRBD = datastep.DRBD{Resource: p.Names().Group(), Minor: p.Storage.Minor}
 	}
 	if p.Storage.OnDisks() {
-		s.Storage.Source = of(p.Pair, p.Storage.Disks, node)
+		s.Storage.Source = valueFor(p.Pair, p.Storage.Disks, node)
 		isOurs := func(d inspect.Disk) bool { return d.Path == s.Files[s.Storage.Source].Path }
 		if at := slices.IndexFunc(s.Disks, isOurs); at >= 0 {
 			s.Disk = s.Disks[at]
@@ -53,8 +53,8 @@ func (p *Planner) Side(node string) Side {
 	return s
 }
 
-// Opposite returns the other side.
-func (p *Planner) Opposite(s Side) Side { return p.Side(p.PeerOf(s.Node)) }
+// PeerSide returns the other side.
+func (p *Planner) PeerSide(s Side) Side { return p.Side(p.PeerOf(s.Node)) }
 
 // HasVolume says that the disk has the file system with the site's UUID.
 func (s Side) HasVolume() bool {
@@ -67,14 +67,14 @@ func (s Side) Capacity() int64 {
 	return (s.Disk.Size - s.Disk.Size/16384 - mebibyte) / mebibyte * mebibyte
 }
 
-// holds says whether this side's disk is large enough for the data of another.
-func (s Side) holds(other Side) bool {
+// hasRoomFor says whether this side's disk is large enough for the data of another.
+func (s Side) hasRoomFor(other Side) bool {
 	volume, known := other.Volumes[other.Storage.Source]
 	return s.Disk.Size >= other.Disk.Size || known && s.Capacity() >= volume.Size
 }
 
-// SecondSide plans for a machine that does not create the data.
-func (p *Planner) SecondSide(s Side) {
+// PlanSecondSide plans for a machine that does not create the data.
+func (p *Planner) PlanSecondSide(s Side) {
 	if p.Storage.IsMirrored() && s.Mark == Unmarked && p.MayFormat(s) {
 		what := "format the blank disk " + s.Storage.Source + " as the second half of the mirror"
 		p.Add(s.Node, Step{What: what, Action: datastep.JoinMirror{Storage: s.Storage}})
@@ -83,8 +83,8 @@ func (p *Planner) SecondSide(s Side) {
 
 // MayFormat refuses a disk unless it is blank and fit for the site.
 func (p *Planner) MayFormat(s Side) bool {
-	name, other := s.Storage.Source, p.Opposite(s)
-	remedy := "the machine has no blank disk: add one, or specify " + p.unmirrored()
+	name, other := s.Storage.Source, p.PeerSide(s)
+	remedy := "the machine has no blank disk: add one, or specify " + p.unmirroredOptions()
 	if blank := blankDisks(s.Machine); blank != nil {
 		remedy = "its blank disks are " + strings.Join(blank, ", ")
 	}
@@ -101,7 +101,7 @@ func (p *Planner) MayFormat(s Side) bool {
 	case s.Disk.Size < p.SmallestDisk:
 		p.Refuse("%s on %s has only %d MiB, but the site needs at least %d MiB; %s",
 			name, s.Node, s.Disk.Size>>20, p.SmallestDisk>>20, remedy)
-	case otherHasData && !s.holds(other):
+	case otherHasData && !s.hasRoomFor(other):
 		p.Refuse("%s on %s is smaller than the disk on %s, which has the data; %s", name, s.Node, other.Node, remedy)
 	case HasFile(s.Machine, p.Storage.kernelDevice()) && !p.Loaded:
 		p.Refuse("%s is already using the DRBD device %s, which the site needs; "+
@@ -115,8 +115,8 @@ func (p *Planner) MayFormat(s Side) bool {
 	return false
 }
 
-// unmirrored are the answers for storage that needs no disk in each machine.
-func (p *Planner) unmirrored() string {
+// unmirroredOptions are the answers for storage that needs no disk in each machine.
+func (p *Planner) unmirroredOptions() string {
 	if p.MayShareDisk && p.Storage.IsMirrored() {
 		return "storage=shared:DISK or storage=SERVER:/EXPORT"
 	}

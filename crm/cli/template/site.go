@@ -65,20 +65,20 @@ func (t *Template) Render(answers form.Answers, c Cluster, today string) (Site, 
 	return s, err
 }
 
-// Dated completes a configuration of the site with the day of the command.
-func (s Site) Dated(configuration string) string {
-	return strings.Replace(configuration, undated, strings.TrimSuffix(undated, "TODAY")+s.today, 1)
+// WithDate completes a configuration of the site with the day of the command.
+func (s Site) WithDate(configuration string) string {
+	return strings.Replace(configuration, datePlaceholder, strings.TrimSuffix(datePlaceholder, "TODAY")+s.today, 1)
 }
 
 // Script is the configuration to load.
-func (s Site) Script() string { return s.Dated(s.Rendered.Configuration) }
+func (s Site) Script() string { return s.WithDate(s.Rendered.Configuration) }
 
 // Members are all machines of the site.
-func (s Site) Members() []string { return slices.Concat(s.Nodes.List(), s.FurtherNodes()) }
+func (s Site) Members() []string { return slices.Concat(s.Nodes.List(), s.ExtraNodes()) }
 
-// FurtherNodes are the members besides the pair.
-func (d Design) FurtherNodes() (nodes []string) {
-	for _, f := range d.Further {
+// ExtraNodes are the members besides the pair.
+func (d Design) ExtraNodes() (nodes []string) {
+	for _, f := range d.ExtraMachines {
 		nodes = append(nodes, f.Node)
 	}
 	return nodes
@@ -104,7 +104,7 @@ func (s Site) Output() Output {
 
 // OutputOf returns one configuration of the site, without the files.
 func (s Site) OutputOf(configuration string) Output {
-	return Output{Files: []File{{"site.crm", s.Dated(configuration)}}, Nodes: s.Members(), Assumed: s.Assumed}
+	return Output{Files: []File{{"site.crm", s.WithDate(configuration)}}, Nodes: s.Members(), Assumed: s.Assumed}
 }
 
 // Script is all scripts as one.
@@ -123,8 +123,8 @@ func (s Site) Questions(c Cluster) inspect.Questions {
 	q := s.Values.Questions(c)
 	q.Template = s.Names().Key()
 	q.Modules = append(q.Modules, "softdog")
-	s.Ask(&q)
-	s.askTrials(c, &q)
+	s.AddQuestions(&q)
+	s.addTrialQuestions(c, &q)
 	for _, f := range s.Rendered.Files {
 		q.Files = append(q.Files, f.Path)
 	}
@@ -144,18 +144,18 @@ func (s Site) Statements(keywords ...string) (found [][]string) {
 	return found
 }
 
-// Named returns the IDs of what the configuration defines with some keywords, such as primitive.
-func (s Site) Named(keywords ...string) (ids []string) {
+// IDs returns the IDs of what the configuration defines with some keywords, such as primitive.
+func (s Site) IDs(keywords ...string) (ids []string) {
 	for _, args := range s.Statements(keywords...) {
 		ids = append(ids, args[0])
 	}
 	return ids
 }
 
-// Awaited are the primitives that must run once a node is prepared: somewhere, and on that node.
-func (s Site) Awaited(node string) (somewhere, there []string) {
-	if i := slices.Index(s.FurtherNodes(), node); i >= 0 {
-		there = s.Further[i].Runs
+// RequiredResources are the primitives that must run once a node is prepared: somewhere, and on that node.
+func (s Site) RequiredResources(node string) (somewhere, there []string) {
+	if i := slices.Index(s.ExtraNodes(), node); i >= 0 {
+		there = s.ExtraMachines[i].Runs
 	}
-	return Without(s.Named("primitive"), s.Dispensable), there
+	return Without(s.IDs("primitive"), s.OptionalResources), there
 }

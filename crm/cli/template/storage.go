@@ -91,7 +91,7 @@ func (p *Pair) StorageVariable(c Cluster, kind form.Kind[Source], meaning string
 	return form.Variable{
 		Name: storageVariable, Value: form.Bind(&p.Storage.Source, kind), Meaning: meaning,
 		Default: "/dev/sdb", Asked: form.Required,
-		Find: func() string { return p.each(c, onlyBlankDisk) }, Found: "detected: the only blank disk of each machine, to be mirrored",
+		Find: func() string { return p.joinedValues(c, onlyBlankDisk) }, FoundBy: "detected: the only blank disk of each machine, to be mirrored",
 	}
 }
 
@@ -117,17 +117,17 @@ func (p *Pair) MirrorVariables(c Cluster) []form.Variable {
 		Name: "mirror", Value: form.Bind(&p.Storage.Mirror, form.Two("addresses", form.Exclusive(form.Address))),
 		Meaning: "the machines' addresses for DRBD's traffic",
 		Default: "10.77.0.11,10.77.0.12", Asked: form.Required, When: p.withMirror(),
-		Find: func() string { return p.each(c, clusterAddress) }, Found: "detected: the cluster's addresses",
+		Find: func() string { return p.joinedValues(c, clusterAddress) }, FoundBy: "detected: the cluster's addresses",
 	}, {
 		Name: "hostnames", Value: form.Bind(&p.Storage.Hostnames, form.Two("host names", hostname)),
 		Meaning: "the host names of the machines, as printed by uname -n",
 		Default: "{nodes}", Derive: p.NodeList, Asked: form.Never, When: p.withMirror(),
-		Find: func() string { return p.each(c, func(m inspect.Machine) string { return m.Hostname }) },
+		Find: func() string { return p.joinedValues(c, func(m inspect.Machine) string { return m.Hostname }) },
 	}, {
 		Name: "drbd", Value: form.Bind(&p.Storage.DRBD, form.OneOf("8", "9")),
 		Meaning: "the version of DRBD in the kernel",
 		Default: "8", Asked: form.Never, When: p.withMirror(),
-		Find: func() string { return p.Agreed(c, majorVersion) },
+		Find: func() string { return p.CommonValue(c, majorVersion) },
 	}}
 }
 
@@ -147,7 +147,7 @@ func (p *Pair) MinorVariable(c Cluster) form.Variable {
 		Name: "minor", Value: form.Bind(&p.Storage.Minor, minorKind),
 		Meaning: "the number of the DRBD device; the mirror uses TCP port 7788 plus this number",
 		Default: "1", Asked: form.Never, When: p.withMirror(),
-		Find: c.findMinor, Found: "detected: the first free one",
+		Find: c.findMinor, FoundBy: "detected: the first free one",
 	}
 }
 
@@ -268,7 +268,7 @@ func (d *Design) addStorage(v Values) {
 		d.Modules = append(d.Modules, mirrorModule)
 		d.Disabled = append(d.Disabled, "drbd")
 		d.Ports = append(d.Ports, Port{Number: p.Storage.MirrorPort()})
-		mirror := File{p.MirrorFile(), common.Render("site.res", v)}
+		mirror := File{p.MirrorFile(), commonTexts.Render("site.res", v)}
 		d.Files = append(d.Files, SiteFile{File: mirror, Check: "drbdadm dump " + p.Names().Group()})
 	}
 }

@@ -30,7 +30,7 @@ type Values interface {
 	// Questions say what the template's own code reads of the machines. c has the answers to earlier questions.
 	Questions(c Cluster) inspect.Questions
 	// Stake says what fails over with the address.
-	Stake() Stake
+	Stake() Workload
 	// Design describes the site, or refuses values that do not fit together.
 	Design() (Design, error)
 	// Plan adds the steps of --apply, and the reasons against them.
@@ -39,7 +39,7 @@ type Values interface {
 	Warnings(c Cluster) []string
 }
 
-// Template makes sites of one kind. It is immutable. A command gets the one for its site from [Template.For], completes
+// Template makes sites of one kind. It is immutable. A command gets the one for its site from [Template.ForSite], completes
 // the answers with [Template.Choose], and passes them to [Template.Render].
 type Template struct {
 	Name  catalog.Template
@@ -55,21 +55,21 @@ type Template struct {
 	New func() Values
 	// Imply adds answers that follow from the others. It may be nil.
 	Imply func(form.Answers)
-	// Amend adds to saved answers what an earlier release did not save. It may be nil.
-	Amend func(form.Answers)
-	// Carry returns a running site's configuration with only those lines of a new one that have changeable variables.
+	// UpgradeAnswers adds to saved answers what an earlier release did not save. It may be nil.
+	UpgradeAnswers func(form.Answers)
+	// CarryOver returns a running site's configuration with only those lines of a new one that have changeable variables.
 	// With it, an update that changes variables leaves the rest of today's texts to one that changes none. It may be
 	// nil, and must be for a site with storage.
-	Carry func(running, changed string) string
+	CarryOver func(running, changed string) string
 
 	site    string // the name of one of several such sites
-	subject Values // with its leading variables, if it has a name
+	leading Values // with its leading variables, if it has a name
 }
 
 // Names spells the names of the site's resources, and the commands for it.
 func (t *Template) Names() catalog.Site { return catalog.Site{Template: t.Name, Name: t.site} }
 
-func (t *Template) blank() Values {
+func (t *Template) newValues() Values {
 	v := t.New()
 	v.Common().template, v.Common().noun = t.Name, t.Noun
 	v.Common().anyNumber = t.AnyNumber
@@ -86,7 +86,7 @@ func (t *Template) variables(v Values, c Cluster) []form.Variable {
 }
 
 // Variables describe the template.
-func (t *Template) Variables() []form.Variable { return t.variables(t.blank(), Cluster{}) }
+func (t *Template) Variables() []form.Variable { return t.variables(t.newValues(), Cluster{}) }
 
 // Questions are what must be known of the machines to find values.
 func (t *Template) Questions() inspect.Questions {
@@ -96,25 +96,25 @@ func (t *Template) Questions() inspect.Questions {
 }
 
 func (t *Template) leadingValues() Values {
-	if t.subject == nil {
-		return t.blank()
+	if t.leading == nil {
+		return t.newValues()
 	}
-	return t.subject
+	return t.leading
 }
 
 // Choose adds the missing answers: those with which a machine was prepared, those that can be found in the cluster, and
 // those of a person. Without a person, question is nil.
-func (t *Template) Choose(answers form.Answers, c Cluster, question form.Question) ([]form.Choice, error) {
-	v := t.blank()
+func (t *Template) Choose(answers form.Answers, c Cluster, question form.Prompter) ([]form.Choice, error) {
+	v := t.newValues()
 	return t.choose(v, t.variables(v, c), answers, c, question)
 }
 
 func (t *Template) choose(
-	v Values, variables []form.Variable, answers form.Answers, c Cluster, question form.Question,
+	v Values, variables []form.Variable, answers form.Answers, c Cluster, question form.Prompter,
 ) ([]form.Choice, error) {
 	t.imply(answers)
 	v.Common().Fencing.bmcGiven = answers[bmcVariable] != ""
-	from := form.Sources{Saved: t.Latest(c), Cluster: c.Machines != nil, Person: question}
+	from := form.Sources{Saved: t.LatestAnswers(c), Cluster: c.Machines != nil, Prompt: question}
 	if from.Cluster {
 		from.SavedIn = "saved on " + c.LastPrepared().Node + " in " + t.AnswersFile()
 	}
@@ -127,7 +127,7 @@ func (t *Template) choose(
 }
 
 func (t *Template) imply(answers form.Answers) {
-	if t.blank().Stake().Stores() {
+	if t.newValues().Stake().Stores() {
 		implyAfterCrash(answers)
 	}
 	if t.Imply != nil {
@@ -138,22 +138,22 @@ func (t *Template) imply(answers form.Answers) {
 // AnswersFile is where a machine saves the answers with which it was prepared.
 func (t *Template) AnswersFile() string { return path.Join(inspect.AnswersDir, t.Names().Key()) }
 
-// Saved reads the answers with which a machine was prepared.
-func (t *Template) Saved(m inspect.Machine) form.Answers {
+// SavedAnswers reads the answers with which a machine was prepared.
+func (t *Template) SavedAnswers(m inspect.Machine) form.Answers {
 	answers := form.Read(m.Answers)
-	if m.Answers != "" && t.Amend != nil {
-		t.Amend(answers)
+	if m.Answers != "" && t.UpgradeAnswers != nil {
+		t.UpgradeAnswers(answers)
 	}
 	t.imply(answers) // 1.0.0 did not save after-crash
 	return answers
 }
 
-// Latest are the answers with which a machine was prepared last.
-func (t *Template) Latest(c Cluster) form.Answers { return t.Saved(c.LastPrepared()) }
+// LatestAnswers are the answers with which a machine was prepared last.
+func (t *Template) LatestAnswers(c Cluster) form.Answers { return t.SavedAnswers(c.LastPrepared()) }
 
-// completed are a machine's answers as this release would save them. There are none if they are not valid.
-func (t *Template) completed(m inspect.Machine) form.Answers {
-	s, _ := t.render(t.Saved(m))
+// normalizedAnswers are a machine's answers as this release would save them. There are none if they are not valid.
+func (t *Template) normalizedAnswers(m inspect.Machine) form.Answers {
+	s, _ := t.render(t.SavedAnswers(m))
 	return form.Read(s.Answers.Text)
 }
 
@@ -162,7 +162,7 @@ func (t *Template) Loaded(c Cluster) bool {
 	has := func(r catalog.Resource) bool { return c.Has(t.Names().ID(r)) }
 	placedAlone := slices.Contains(c.Constraints, t.Names().ConstraintID(catalog.VIPOnNodes))
 	onlyAddress := has(catalog.VIP) && (t.site != "" || t.AnyNumber && placedAlone)
-	return len(t.Latest(c)) > 0 && (onlyAddress || slices.ContainsFunc(t.Main, has))
+	return len(t.LatestAnswers(c)) > 0 && (onlyAddress || slices.ContainsFunc(t.Main, has))
 }
 
 // render makes a site with today's texts. What is not answered has its default.
@@ -170,10 +170,10 @@ func (t *Template) render(answers form.Answers) (Site, error) {
 	all := form.Answers{}
 	maps.Copy(all, answers)
 	t.imply(all)
-	v := t.blank()
+	v := t.newValues()
 	saved, err := form.Fill(t.variables(v, Cluster{}), all)
 	if err != nil {
 		return Site{}, err
 	}
-	return newSite(t.named(v.Common().Name), v, saved)
+	return newSite(t.withName(v.Common().Name), v, saved)
 }

@@ -14,7 +14,7 @@ import (
 //go:embed texts
 var commonFiles embed.FS
 
-var common = NewTexts(commonFiles)
+var commonTexts = NewTexts(commonFiles)
 
 // Texts are Go templates. A package makes them once, from its directory texts; they may use the definitions in this
 // package's. A change to any of them reaches existing sites with their next update.

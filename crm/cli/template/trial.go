@@ -26,12 +26,12 @@ type Trial struct {
 	// DataOn is the machine whose data the unit will have everywhere, if the site moves data. Elsewhere it may fail
 	// for the lack of that.
 	DataOn string
-	// Foreign is set in place of Unit for a server that the cluster does not run. It is asked on each machine.
-	Foreign inspect.Foreign
+	// Unmanaged is set in place of Unit for a server that the cluster does not run. It is asked on each machine.
+	Unmanaged inspect.UnmanagedRole
 }
 
-// OfUnit returns the trials of a unit's check: one, or none if it is not checked.
-func (t Trial) OfUnit() []Trial {
+// IfChecked returns the trials of a unit's check: one, or none if it is not checked.
+func (t Trial) IfChecked() []Trial {
 	if t.Check == NoCheck {
 		return nil
 	}
@@ -39,22 +39,22 @@ func (t Trial) OfUnit() []Trial {
 }
 
 func (t Trial) question() inspect.Trial {
-	return inspect.Trial{Check: string(t.Check), At: t.At, Unit: t.Unit, Foreign: t.Foreign}
+	return inspect.Trial{Check: string(t.Check), At: t.At, Unit: t.Unit, Unmanaged: t.Unmanaged}
 }
 
-// fromOutside is the question for a machine of an earlier release, which runs no trials: the others ask its server.
-func (t Trial) fromOutside(c Cluster, node string) inspect.Trial {
+// remoteQuestion is the question for a machine of an earlier release, which runs no trials: the others ask its server.
+func (t Trial) remoteQuestion(c Cluster, node string) inspect.Trial {
 	return inspect.Trial{Check: string(t.Check), At: netip.AddrPortFrom(c.Addresses[node], t.At.Port())}
 }
 
 // trialsOn leaves out what the cluster runs on a machine already, and the [Site.foreignTrials].
 func (s Site) trialsOn(c Cluster, m inspect.Machine) (left []Trial) {
 	if !s.Template.Loaded(c) {
-		return slices.DeleteFunc(slices.Clone(s.Trials), func(t Trial) bool { return t.Foreign != "" })
+		return slices.DeleteFunc(slices.Clone(s.Trials), func(t Trial) bool { return t.Unmanaged != "" })
 	}
 	var running Site
 	if m.Answers != "" {
-		running, _ = s.Template.render(s.Template.Saved(m)) // answers that are not valid have no trials
+		running, _ = s.Template.render(s.Template.SavedAnswers(m)) // answers that are not valid have no trials
 	}
 	for _, t := range s.Trials {
 		if t.Unit == "" || slices.Contains(running.Trials, t) {
@@ -68,8 +68,8 @@ func (s Site) trialsOn(c Cluster, m inspect.Machine) (left []Trial) {
 	return left
 }
 
-func (s Site) askTrials(c Cluster, q *inspect.Questions) {
-	for _, t := range s.foreignTrials(c) {
+func (s Site) addTrialQuestions(c Cluster, q *inspect.Questions) {
+	for _, t := range s.unmanagedTrials(c) {
 		q.Trials = append(q.Trials, t.question())
 	}
 	for _, node := range s.Members() {
@@ -79,8 +79,8 @@ func (s Site) askTrials(c Cluster, q *inspect.Questions) {
 			if t.Unit != "" {
 				q.Units = Union(q.Units, []string{t.Unit})
 			}
-			if t.Unit != "" && IsOlder(m) && c.Addresses[node].IsValid() {
-				question = t.fromOutside(c, node)
+			if t.Unit != "" && RunsOldRelease(m) && c.Addresses[node].IsValid() {
+				question = t.remoteQuestion(c, node)
 			}
 			if !slices.Contains(q.Trials, question) {
 				q.Trials = append(q.Trials, question)
@@ -89,50 +89,50 @@ func (s Site) askTrials(c Cluster, q *inspect.Questions) {
 	}
 }
 
-// IsOlder says that a machine has answered, and runs release 1.2.0 or an earlier one.
-func IsOlder(m inspect.Machine) bool { return m.Error == "" && !remembers(m) }
+// RunsOldRelease says that a machine has answered, and runs release 1.2.0 or an earlier one.
+func RunsOldRelease(m inspect.Machine) bool { return m.Error == "" && !savesRecords(m) }
 
 // checkTrials refuses a check that fails, or that a machine could not run.
 func (p *Planner) checkTrials() {
-	p.problems = append(p.problems, p.judgeTrials(p.Cluster).refusals...)
+	p.problems = append(p.problems, p.evaluateTrials(p.Cluster).refusals...)
 	if released.ReadsCheck(p.Template.Name, p.Answers.Text) {
 		return
 	}
 	for _, node := range p.Members() {
-		if m := p.Cluster.Machine(node); IsOlder(m) {
-			p.problems = append(p.problems, olderRelease(m))
+		if m := p.Cluster.Machine(node); RunsOldRelease(m) {
+			p.problems = append(p.problems, errOlderRelease(m))
 		}
 	}
 }
 
-// findings are what the trials have shown.
-type findings struct {
+// trialReport are what the trials have shown.
+type trialReport struct {
 	refusals []error
 	warnings []string
 }
 
-func (f *findings) refuse(format string, args ...any) {
+func (f *trialReport) refuse(format string, args ...any) {
 	f.refusals = append(f.refusals, errors.New(redact.Text(fmt.Sprintf(format, args...))))
 }
 
-func (f *findings) warn(format string, args ...any) {
+func (f *trialReport) warn(format string, args ...any) {
 	f.warnings = append(f.warnings, redact.Text(fmt.Sprintf(format, args...)))
 }
 
-func (s Site) judgeTrials(c Cluster) (f findings) {
-	for _, t := range s.foreignTrials(c) {
-		f.judgeForeign(t, c, s.Members())
+func (s Site) evaluateTrials(c Cluster) (f trialReport) {
+	for _, t := range s.unmanagedTrials(c) {
+		f.evaluateUnmanaged(t, c, s.Members())
 	}
 	for _, node := range s.Members() {
 		m := c.Machine(node)
 		for _, t := range s.trialsOn(c, m) {
 			switch {
 			case t.Unit == "":
-				f.judgeServer(t, node, resultOf(m, t.question()))
-			case !IsOlder(m):
-				f.judgeUnit(t, node, resultOf(m, t.question()))
+				f.evaluateRealServer(t, node, resultOf(m, t.question()))
+			case !RunsOldRelease(m):
+				f.evaluateUnit(t, node, resultOf(m, t.question()))
 			case m.Units[t.Unit].Active:
-				f.judgeOlder(t, node, resultOf(c.Machine(c.Here), t.fromOutside(c, node)))
+				f.evaluateOldRelease(t, node, resultOf(c.Machine(c.Here), t.remoteQuestion(c, node)))
 			}
 		}
 	}
@@ -140,14 +140,14 @@ func (s Site) judgeTrials(c Cluster) (f findings) {
 }
 
 // resultOf has no outcome if the machine has not run the trial.
-func resultOf(m inspect.Machine, question inspect.Trial) inspect.Tried {
-	if i := slices.IndexFunc(m.Trials, func(r inspect.Tried) bool { return r.Trial == question }); i >= 0 {
+func resultOf(m inspect.Machine, question inspect.Trial) inspect.TrialResult {
+	if i := slices.IndexFunc(m.Trials, func(r inspect.TrialResult) bool { return r.Trial == question }); i >= 0 {
 		return m.Trials[i]
 	}
-	return inspect.Tried{}
+	return inspect.TrialResult{}
 }
 
-func (f *findings) judgeUnit(t Trial, node string, r inspect.Tried) {
+func (f *trialReport) evaluateUnit(t Trial, node string, r inspect.TrialResult) {
 	failure := fmt.Sprintf("%s on %s fails the check %q: %s", t.Unit, node, t.Check, r.Answer)
 	switch {
 	case r.Outcome == inspect.OutOfReach:
@@ -162,8 +162,8 @@ func (f *findings) judgeUnit(t Trial, node string, r inspect.Tried) {
 	}
 }
 
-// judgeOlder goes by what a client sees, which may be less than the machine's own check would.
-func (f *findings) judgeOlder(t Trial, node string, r inspect.Tried) {
+// evaluateOldRelease goes by what a client sees, which may be less than the machine's own check would.
+func (f *trialReport) evaluateOldRelease(t Trial, node string, r inspect.TrialResult) {
 	switch {
 	case r.Outcome == inspect.Passed:
 	case r.Outcome == inspect.Failed && (t.DataOn == "" || t.DataOn == node):
@@ -174,8 +174,8 @@ func (f *findings) judgeOlder(t Trial, node string, r inspect.Tried) {
 	}
 }
 
-// judgeServer lets a server be down: that is what its check is for.
-func (f *findings) judgeServer(t Trial, node string, r inspect.Tried) {
+// evaluateRealServer lets a server be down: that is what its check is for.
+func (f *trialReport) evaluateRealServer(t Trial, node string, r inspect.TrialResult) {
 	switch r.Outcome {
 	case inspect.Failed:
 		f.refuse("%s fails the check %q from %s: %s; it would get no connections, so %s",
@@ -185,7 +185,7 @@ func (f *findings) judgeServer(t Trial, node string, r inspect.Tried) {
 	}
 }
 
-func (t Trial) remedy(r inspect.Tried) string {
+func (t Trial) remedy(r inspect.TrialResult) string {
 	spec := t.Check.Spec()
 	isPlain := spec.Kind == check.HTTP || spec.Kind == check.Page && t.At.Port() != 443
 	// A port that speaks TLS says 400, or something that is not HTTP.

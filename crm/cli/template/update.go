@@ -20,8 +20,8 @@ import (
 type Updater interface {
 	// IsActive says that a machine runs the site.
 	IsActive(m inspect.Machine) bool
-	// Changed returns all answers of the updated site. It is called with only the leading variables set.
-	Changed(t *Template, c Cluster, changes form.Answers) (form.Answers, error)
+	// UpdatedAnswers returns all answers of the updated site. It is called with only the leading variables set.
+	UpdatedAnswers(t *Template, c Cluster, changes form.Answers) (form.Answers, error)
 	// PlanUpdate is called on the new values. It completes the plan for this machine, and refuses through p.
 	PlanUpdate(p *Planner, u Update, plan *UpdatePlan)
 }
@@ -37,8 +37,8 @@ type Update struct {
 	From, To Site
 	// Active says that this machine runs the site. It then also updates the storage and the cluster's configuration.
 	Active bool
-	// Follows says that the other machine has made the update already.
-	Follows bool
+	// PeerUpdated says that the other machine has made the update already.
+	PeerUpdated bool
 	// Next is the other machine, if it has yet to be updated.
 	Next string
 	// NextIsOlder says that it needs a newer release for that.
@@ -46,28 +46,28 @@ type Update struct {
 	// Given are the answers that the owner has given to change the site, and Once those that hold for this run only.
 	Given, Once form.Answers
 
-	// result is what this machine remembers afterwards.
-	result Rendering
-	// takesVotes says that further machines have yet to lose their votes, which either machine of the pair can see to.
-	takesVotes bool
+	// nextRecord is what this machine remembers afterwards.
+	nextRecord Rendering
+	// removesVotes says that further machines have yet to lose their votes, which either machine of the pair can see to.
+	removesVotes bool
 	// overrides says that the given values replace the cluster's, which may differ although the answers are the same.
 	overrides bool
 }
 
 // Update plans for this machine. changes are what the owner has given; the second machine learns them from the first.
 func (t *Template) Update(c Cluster, changes form.Answers, today string) (u Update, err error) {
-	if u.Given, u.Once, err = t.sortChanges(changes); err != nil {
+	if u.Given, u.Once, err = t.splitAnswers(changes); err != nil {
 		return Update{}, err
 	}
 	here, names := c.Machine(c.Here), t.Names()
-	if t.IsFurther(c) {
+	if t.IsExtraMachine(c) {
 		return Update{}, exit.Errorf(exit.Unsatisfied, "%s is not one of the pair; run this command on the active "+
 			"machine (crm resource locate %s)", c.Here, names.Group())
 	}
 	if here.Answers == "" && t.AnyNumber && t.Loaded(c) {
 		return Update{}, exit.Errorf(exit.Unsatisfied, "%s is not part of the %s yet; to add it, run %s nodes=%s,%[1]s "+
 			"on %[5]s first",
-			c.Here, t.Noun, names.Command("--update"), t.Latest(c)[NodesVariable], c.LastPrepared().Node)
+			c.Here, t.Noun, names.Command("--update"), t.LatestAnswers(c)[NodesVariable], c.LastPrepared().Node)
 	}
 	if here.Answers == "" || !t.Loaded(c) {
 		return Update{}, exit.Errorf(exit.Unsatisfied, "%s has no %s to update; to set one up, run %s",
@@ -76,7 +76,7 @@ func (t *Template) Update(c Cluster, changes form.Answers, today string) (u Upda
 	if u.From, err = t.SiteOn(here); err != nil {
 		return Update{}, err
 	}
-	answers, err := t.leadingValues().Changed(t, c, u.Given)
+	answers, err := t.leadingValues().UpdatedAnswers(t, c, u.Given)
 	if err != nil {
 		return Update{}, err
 	}
@@ -85,23 +85,23 @@ func (t *Template) Update(c Cluster, changes form.Answers, today string) (u Upda
 	}
 	u.From.today, u.To.today = today, today
 	if !u.To.Values.Stake().Stores() {
-		return u.amongEquals(c)
+		return u.withoutStorage(c)
 	}
 	u.Active = u.To.Values.IsActive(here)
-	u.takesVotes = u.To.takesVotes(c)
+	u.removesVotes = u.To.removesVotes(c)
 	peer := c.Machine(u.From.PeerOf(c.Here))
 	u.compareWith(peer)
-	return u, u.obstacle(peer)
+	return u, u.blocker(peer)
 }
 
-// sortChanges separates the answers for this run only from those that change the site.
-func (t *Template) sortChanges(given form.Answers) (changes, once form.Answers, err error) {
+// splitAnswers separates the answers for this run only from those that change the site.
+func (t *Template) splitAnswers(given form.Answers) (changes, once form.Answers, err error) {
 	changes, once = form.Answers{}, form.Answers{}
 	maps.Copy(changes, given)
 	delete(changes, NameVariable)
 	isGiven := func(name string) bool { return given[name] != "" }
 	for _, v := range t.Variables() {
-		if slices.ContainsFunc(v.Beside, isGiven) {
+		if slices.ContainsFunc(v.AllowedWith, isGiven) {
 			once[v.Name] = changes[v.Name]
 			delete(changes, v.Name)
 		}
@@ -115,13 +115,13 @@ func (t *Template) sortChanges(given form.Answers) (changes, once form.Answers, 
 
 // Updatable says that --update has something to merge on this machine. Otherwise it does what --apply does.
 func (t *Template) Updatable(c Cluster, changes form.Answers) bool {
-	return !t.IsNewcomer(c) && (len(changes) > 0 || !t.IsFurther(c))
+	return !t.IsNewlyAdded(c) && (len(changes) > 0 || !t.IsExtraMachine(c))
 }
 
-// IsFurther says that this machine has no files of its own to update, so that --apply is all that it needs.
-func (t *Template) IsFurther(c Cluster) bool {
-	s, err := t.render(t.Latest(c))
-	return err == nil && slices.Contains(s.FurtherNodes(), c.Here)
+// IsExtraMachine says that this machine has no files of its own to update, so that --apply is all that it needs.
+func (t *Template) IsExtraMachine(c Cluster) bool {
+	s, err := t.render(t.LatestAnswers(c))
+	return err == nil && slices.Contains(s.ExtraNodes(), c.Here)
 }
 
 func (u *Update) compareWith(peer inspect.Machine) {
@@ -131,24 +131,24 @@ func (u *Update) compareWith(peer inspect.Machine) {
 	}
 	sameAnswers := peer.Answers == u.To.Answers.Text
 	isCurrent := sameAnswers && theirs.equal(u.To.Rendered)
-	u.NextIsOlder = sameAnswers && !isCurrent && !remembers(peer)
-	u.Follows = isCurrent || u.NextIsOlder
+	u.NextIsOlder = sameAnswers && !isCurrent && !savesRecords(peer)
+	u.PeerUpdated = isCurrent || u.NextIsOlder
 	if !isCurrent && peer.Answers != "" {
 		u.Next = peer.Node
 	}
-	u.result = u.To.Rendered
+	u.nextRecord = u.To.Rendered
 	if !u.Active { // the cluster has the configuration that the other machine has merged
-		u.result.Configuration = theirs.Configuration
+		u.nextRecord.Configuration = theirs.Configuration
 	}
 }
 
-func (u Update) obstacle(peer inspect.Machine) error {
+func (u Update) blocker(peer inspect.Machine) error {
 	switch {
 	case u.Done():
 		return nil
 	case peer.Release == "":
-		return offlineOrOlder(peer.Node)
-	case !u.Active && !u.Follows:
+		return errOfflineOrOlder(peer.Node)
+	case !u.Active && !u.PeerUpdated:
 		return exit.Errorf(exit.Unsatisfied, "this machine does not run the %s; run this command on the active "+
 			"machine first (crm resource locate %s)", u.To.Noun(), u.To.Names().Group())
 	}
@@ -157,7 +157,7 @@ func (u Update) obstacle(peer inspect.Machine) error {
 
 // Done says that this machine is up to date.
 func (u Update) Done() bool {
-	return u.From.Answers == u.To.Answers && u.From.Rendered.equal(u.result) && !u.takesVotes && !u.overrides
+	return u.From.Answers == u.To.Answers && u.From.Rendered.equal(u.nextRecord) && !u.removesVotes && !u.overrides
 }
 
 // Changes says whether the template has another text for a file than before.
@@ -181,7 +181,7 @@ func (u Update) Revisions(read func(path string) (string, error)) ([]Revision, e
 		if err != nil {
 			return nil, err
 		}
-		base := u.From.baseOf(f.Path, current)
+		base := u.From.mergeBase(f.Path, current)
 		r := Revision{Path: f.Path, Before: current, Check: f.Check}
 		r.After, r.Skipped = merge.Text(base, current, f.Text)
 		if current == "" && base != "" { // the owner has moved it
@@ -226,14 +226,14 @@ func (u Update) Plan(c Cluster) (UpdatePlan, error) {
 	u.To.Values.PlanUpdate(p, u, &plan)
 	plan.After = append(plan.After, u.To.voteSteps(c)...) // last, because the cluster may elect another DC
 	p.checkTrials()
-	plan.Warnings = append(plan.Warnings, u.To.judgeTrials(c).warnings...)
+	plan.Warnings = append(plan.Warnings, u.To.evaluateTrials(c).warnings...)
 	return plan, p.err()
 }
 
-// Nodes are the statements for the nodes that the site did not define before. A merge leaves nodes alone.
-func (u Update) Nodes() (all []clitext.Statement) {
+// NewNodeStatements are the statements for the nodes that the site did not define before. A merge leaves nodes alone.
+func (u Update) NewNodeStatements() (all []clitext.Statement) {
 	for _, args := range u.To.Statements("node") {
-		if !slices.Contains(u.From.Named("node"), args[0]) {
+		if !slices.Contains(u.From.IDs("node"), args[0]) {
 			all = append(all, clitext.FromArgs(append([]string{"node"}, args...)))
 		}
 	}
@@ -241,11 +241,11 @@ func (u Update) Nodes() (all []clitext.Statement) {
 }
 
 // Finish is the last step. Until it is done, the update starts over when it is run again.
-func (u Update) Finish() Step { return u.To.remember(u.result) }
+func (u Update) Finish() Step { return u.To.saveAnswersStep(u.nextRecord) }
 
-// Newcomers are the further machines on which the template has yet to be applied.
-func (u Update) Newcomers(c Cluster) (nodes []string) {
-	for _, f := range u.To.Further {
+// UnpreparedNodes are the further machines on which the template has yet to be applied.
+func (u Update) UnpreparedNodes(c Cluster) (nodes []string) {
+	for _, f := range u.To.ExtraMachines {
 		for _, role := range f.Roles {
 			if !c.HasAttribute(f.Node, role) {
 				nodes = append(nodes, f.Node)

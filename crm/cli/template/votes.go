@@ -14,20 +14,20 @@ import (
 
 // Voters is how many machines vote once the site is set up.
 func (s Site) Voters(c Cluster) int {
-	essential, spare := s.electorate(c)
+	essential, spare := s.splitVoters(c)
 	switch {
 	case s.needsSpareVotes(c):
 		return c.Voters + len(c.Auxiliaries)
-	case spare != nil && (c.Options.VotingNodes() == options.DataNodesVote || s.takesVotes(c)):
+	case spare != nil && (c.Options.VotingNodes() == options.DataNodesVote || s.removesVotes(c)):
 		return len(essential)
 	}
 	return c.Voters
 }
 
-// electorate divides the members into those that vote in any case, and those that voting-nodes=data leaves out.
-func (s Site) electorate(c Cluster) (essential, spare []string) {
+// splitVoters divides the members into those that vote in any case, and those that voting-nodes=data leaves out.
+func (s Site) splitVoters(c Cluster) (essential, spare []string) {
 	for node, attributes := range c.Attributes {
-		dispensed := slices.Contains(s.FurtherNodes(), node) && c.Dispense(node) != nil
+		dispensed := slices.Contains(s.ExtraNodes(), node) && c.SkipFencingSteps(node) != nil
 		if !cib.True(attributes["witness"]) && (dispensed || !controller.WantsFencing(attributes)) {
 			spare = append(spare, node)
 		} else {
@@ -44,26 +44,26 @@ func (s Site) needsSpareVotes(c Cluster) bool {
 	if !s.Template.Loaded(c) {
 		byWatchdog = byWatchdog || s.Fencing.Way == ByWatchdog
 	}
-	essential, _ := s.electorate(c)
+	essential, _ := s.splitVoters(c)
 	return byWatchdog && len(essential) < pair.WatchdogVoters
 }
 
 // hasSpareVotes says that machines without data vote, and that the owner has not asked for it.
 func (s Site) hasSpareVotes(c Cluster) bool {
 	_, chosen := c.Options.Lookup("voting-nodes")
-	_, spare := s.electorate(c)
+	_, spare := s.splitVoters(c)
 	return s.Grows && spare != nil && !chosen
 }
 
-func (s Site) takesVotes(c Cluster) bool {
+func (s Site) removesVotes(c Cluster) bool {
 	return s.hasSpareVotes(c) && !s.needsSpareVotes(c) && c.Outdated == nil
 }
 
 func (s Site) voteSteps(c Cluster) []Step {
-	if !s.takesVotes(c) {
+	if !s.removesVotes(c) {
 		return nil
 	}
-	_, spare := s.electorate(c)
+	_, spare := s.splitVoters(c)
 	return []Step{{
 		What:   "let only the machines with data vote, so that the site does not depend on " + strings.Join(spare, ", "),
 		Script: "crm configure property voting-nodes=data",

@@ -21,44 +21,44 @@ func (s Site) Warnings(c Cluster) (warnings []string) {
 				"routed there", s.Address, cmp.Or(s.NIC, "auto"), node)
 		}
 	}
-	if chosen := form.Address.Format(s.Tiebreaker); chosen != s.tiebreakerIn(c) {
+	if chosen := form.Address.Format(s.Tiebreaker); chosen != s.effectiveTiebreaker(c) {
 		warn("tiebreaker=%s has no effect, because the cluster keeps its options; set the property "+
 			"two-node-tiebreaker yourself", cmp.Or(chosen, "none"))
 	}
-	return slices.Concat(warnings, s.VoteWarnings(c), s.judgeTrials(c).warnings, s.Values.Warnings(c))
+	return slices.Concat(warnings, s.VoteWarnings(c), s.evaluateTrials(c).warnings, s.Values.Warnings(c))
 }
 
 // AlertAdvice is "" unless the cluster will have no alert when the site is loaded.
 func (s Site) AlertAdvice(c Cluster) string {
-	if c.Alerts || s.Notify != "" {
+	if c.HasAlert || s.Notify != "" {
 		return ""
 	}
 	return "The cluster has no alert, so nobody is notified of a failure. To get mail, run:\n" +
 		"    crm configure alert people mail attributes server=localhost select problems to ADDRESS\n"
 }
 
-// tiebreakerIn is the one that the cluster will have when the site is loaded, or "".
-func (s Site) tiebreakerIn(c Cluster) string {
-	if own, set := c.Options.Lookup("two-node-tiebreaker"); set || c.Runs {
+// effectiveTiebreaker is the one that the cluster will have when the site is loaded, or "".
+func (s Site) effectiveTiebreaker(c Cluster) string {
+	if own, set := c.Options.Lookup("two-node-tiebreaker"); set || c.HasResources {
 		return own
 	}
 	return form.Address.Format(s.Tiebreaker)
 }
 
-// Price says what happens when a machine fails, and what that may cost.
-func (s Site) Price(c Cluster) string {
+// FailoverSummary says what happens when a machine fails, and what that may cost.
+func (s Site) FailoverSummary(c Cluster) string {
 	policy := c.Options.UnfencedTakeover()
 	if policy == options.TakeoverUnchosen && s.Grows {
 		policy = options.TakeoverOnConfirmation // as CrashSettings will choose
 	}
 	hasMajority := s.Voters(c) > 2
-	stake := s.Values.Stake()
-	price := common.Render("price.txt", struct {
+	workload := s.Values.Stake()
+	price := commonTexts.Render("price.txt", struct {
 		*Pair
-		Stake
+		Stake                           Workload
 		RunsOnce, HasMajority, Confirms bool
 		Tiebreaker                      string
-	}{s.Pair, stake, stake == UnitStake, hasMajority, hasMajority && policy == options.TakeoverOnConfirmation,
-		s.tiebreakerIn(c)})
+	}{s.Pair, workload, workload == SingleInstanceWorkload, hasMajority, hasMajority && policy == options.TakeoverOnConfirmation,
+		s.effectiveTiebreaker(c)})
 	return strings.TrimSpace(s.Caveat + "\n" + price)
 }

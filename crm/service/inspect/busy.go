@@ -41,18 +41,18 @@ func MarkBusy(ctx context.Context, dir string) (io.Closer, error) {
 	}
 }
 
-// undisturbed calls look, and says whether no step ran meanwhile.
-func undisturbed(dir string, look func()) bool {
+// withSharedLock calls look, and says whether no step ran meanwhile.
+func withSharedLock(dir string, collect func()) bool {
 	path := filepath.Join(dir, lockFile)
 	f, err := os.Open(path)
 	if err != nil {
-		look()
+		collect()
 		_, missing := os.Stat(path)
 		created := errors.Is(err, os.ErrNotExist) && missing == nil
 		return !created
 	}
 	defer f.Close()
 	err = unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
-	look()
+	collect()
 	return !errors.Is(err, unix.EWOULDBLOCK)
 }

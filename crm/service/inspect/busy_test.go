@@ -10,16 +10,16 @@ func TestStepsAndInspectionsExcludeEachOther(t *testing.T) {
 	dir := t.TempDir()
 	var steps io.Closer
 	var err error
-	if undisturbed(dir, func() { steps, err = MarkBusy(t.Context(), dir) }) || err != nil {
+	if withSharedLock(dir, func() { steps, err = MarkBusy(t.Context(), dir) }) || err != nil {
 		t.Fatalf("the first steps began unnoticed: %v", err)
 	}
-	if undisturbed(dir, func() {}) {
+	if withSharedLock(dir, func() {}) {
 		t.Error("running steps went unnoticed")
 	}
 	steps.Close()
 	impatient, cancel := context.WithCancel(t.Context())
 	cancel()
-	if !undisturbed(dir, func() { _, err = MarkBusy(impatient, dir) }) || err == nil {
+	if !withSharedLock(dir, func() { _, err = MarkBusy(impatient, dir) }) || err == nil {
 		t.Error("steps did not wait for an inspection")
 	}
 }

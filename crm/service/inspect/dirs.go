@@ -18,11 +18,11 @@ import (
 
 // Dir is a directory and what is in it.
 type Dir struct {
-	// Obstacle says why nothing can be mounted in its place, such as "is a mount point".
-	Obstacle string `json:"obstacle,omitempty"`
-	Files    int    `json:"files"`
-	Bytes    int64  `json:"bytes"`   // that its files take on the disk
-	Partial  bool   `json:"partial"` // the survey ran out of time, so there is more
+	// Blocker says why nothing can be mounted in its place, such as "is a mount point".
+	Blocker string `json:"obstacle,omitempty"`
+	Files   int    `json:"files"`
+	Bytes   int64  `json:"bytes"`   // that its files take on the disk
+	Partial bool   `json:"partial"` // the survey ran out of time, so there is more
 	// Users and Groups own files or appear in their ACLs. Numbers without a local name are left out.
 	Users  []string `json:"users"`
 	Groups []string `json:"groups"`
@@ -31,8 +31,8 @@ type Dir struct {
 }
 
 const (
-	surveyWithin = 5 * time.Second // for all directories together
-	mostLinks    = 16
+	surveyTimeout = 5 * time.Second // for all directories together
+	maxLinks      = 16
 )
 
 func dirs(paths []string) map[string]Dir {
@@ -42,11 +42,11 @@ func dirs(paths []string) map[string]Dir {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
-			all[path] = Dir{Obstacle: "cannot be read: " + err.Error()}
+			all[path] = Dir{Blocker: "cannot be read: " + err.Error()}
 		case real != path:
-			all[path] = Dir{Obstacle: "leads to " + real + " by a symbolic link; specify that directory"}
+			all[path] = Dir{Blocker: "leads to " + real + " by a symbolic link; specify that directory"}
 		default:
-			all[path] = surveyDir(path, time.Now().Add(surveyWithin/time.Duration(len(paths))))
+			all[path] = surveyDir(path, time.Now().Add(surveyTimeout/time.Duration(len(paths))))
 		}
 	}
 	return all
@@ -64,7 +64,7 @@ type dirSurvey struct {
 func surveyDir(top string, end time.Time) Dir {
 	s := dirSurvey{Dir{Links: map[string]string{}}, top, end, map[uint32]bool{}, map[uint32]bool{}, map[uint64]bool{}}
 	if err := filepath.WalkDir(top, s.visit); err != nil {
-		s.Obstacle = err.Error()
+		s.Blocker = err.Error()
 	}
 	for uid := range s.uids {
 		if u, err := user.LookupId(strconv.Itoa(int(uid))); err == nil {
@@ -92,7 +92,7 @@ func (s *dirSurvey) visit(path string, entry fs.DirEntry, err error) error {
 	case path == s.top && !entry.IsDir():
 		return errors.New("is not a directory")
 	case path == s.top && mounted:
-		s.Obstacle = "is a mount point; specify the directories in it"
+		s.Blocker = "is a mount point; specify the directories in it"
 	case mounted:
 		return errors.New("contains the mount point " + path + "; stop the container or unmount the file system that is " +
 			"there, or specify the directories beside it")
@@ -122,7 +122,7 @@ func (s *dirSurvey) count(st unix.Statx_t) {
 }
 
 func (s *dirSurvey) noteLink(path string) {
-	if info, err := os.Stat(path); err != nil || !info.IsDir() || len(s.Links) == mostLinks {
+	if info, err := os.Stat(path); err != nil || !info.IsDir() || len(s.Links) == maxLinks {
 		return
 	}
 	target, err := filepath.EvalSymlinks(path)
@@ -135,13 +135,13 @@ func (s *dirSurvey) noteACLs(path string) {
 	var acl [4096]byte
 	for _, name := range []string{"system.posix_acl_access", "system.posix_acl_default"} {
 		if size, err := unix.Lgetxattr(path, name, acl[:]); err == nil {
-			noteNamed(acl[:size], s.uids, s.gids)
+			addACLEntries(acl[:size], s.uids, s.gids)
 		}
 	}
 }
 
-// noteNamed reads the named users and groups of an ACL, in the kernel's format.
-func noteNamed(acl []byte, uids, gids map[uint32]bool) {
+// addACLEntries reads the named users and groups of an ACL, in the kernel's format.
+func addACLEntries(acl []byte, uids, gids map[uint32]bool) {
 	const header, entry, namedUser, namedGroup = 4, 8, 0x02, 0x08
 	for at := header; at+entry <= len(acl); at += entry {
 		id := binary.LittleEndian.Uint32(acl[at+4:])

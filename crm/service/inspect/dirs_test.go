@@ -16,13 +16,13 @@ func TestDirs(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := dirs([]string{top, top + "/in", top + "/twin", top + "/missing"})
-	if d := got[top]; d.Files != 1 || d.Bytes != 5 || d.Obstacle != "" || !reflect.DeepEqual(d.Links, map[string]string{top + "/out": outside}) {
+	if d := got[top]; d.Files != 1 || d.Bytes != 5 || d.Blocker != "" || !reflect.DeepEqual(d.Links, map[string]string{top + "/out": outside}) {
 		t.Errorf("got %+v", d)
 	}
-	if len(got) != 3 || !strings.Contains(got[top+"/in"].Obstacle, "symbolic link") || got[top+"/twin"].Obstacle != "is not a directory" {
+	if len(got) != 3 || !strings.Contains(got[top+"/in"].Blocker, "symbolic link") || got[top+"/twin"].Blocker != "is not a directory" {
 		t.Errorf("got %+v", got)
 	}
-	if d := surveyDir("/proc", time.Now()); !d.Partial || !strings.Contains(d.Obstacle, "is a mount point") {
+	if d := surveyDir("/proc", time.Now()); !d.Partial || !strings.Contains(d.Blocker, "is a mount point") {
 		t.Errorf("got %+v", d)
 	}
 }
@@ -34,11 +34,11 @@ const (
 
 func TestStorageFormats(t *testing.T) {
 	uids, gids := map[uint32]bool{}, map[uint32]bool{}
-	noteNamed([]byte(someACL), uids, gids)
+	addACLEntries([]byte(someACL), uids, gids)
 	if len(uids) != 1 || !uids[33] || !gids[4] {
 		t.Errorf("users %v, groups %v", uids, gids)
 	}
-	if got := mirrorsIn(someDump); !reflect.DeepEqual(got, Mirrors{[]int{4}, []int{7792}}) {
+	if got := parseMirrors(someDump); !reflect.DeepEqual(got, Mirrors{[]int{4}, []int{7792}}) {
 		t.Errorf("got %v", got)
 	}
 }
@@ -48,11 +48,11 @@ func FuzzStorageFormats(f *testing.F) {
 	f.Add(someDump)
 	f.Fuzz(func(t *testing.T, text string) {
 		ids := map[uint32]bool{}
-		noteNamed([]byte(text), ids, ids)
+		addACLEntries([]byte(text), ids, ids)
 		var superblock [superblockSize]byte
 		copy(superblock[:], text)
-		_, isExt4 := volumeOf(superblock)
-		if len(ids) > len(text)/8 || len(mirrorsIn(text).Minors) > strings.Count(text, "minor") || isExt4 && !strings.Contains(text, "\x53\xef") {
+		_, isExt4 := parseSuperblock(superblock)
+		if len(ids) > len(text)/8 || len(parseMirrors(text).Minors) > strings.Count(text, "minor") || isExt4 && !strings.Contains(text, "\x53\xef") {
 			t.Errorf("more was found than %q has", text)
 		}
 	})

@@ -43,7 +43,7 @@ func disks(ctx context.Context, sys, dev string) (all []Disk, err error) {
 		if d.Name = stable[d.Path]; d.Name == "" {
 			d.Name = d.Path
 		}
-		d.Use = use(ctx, d.Path)
+		d.Use = diskUse(ctx, d.Path)
 		all = append(all, d)
 	}
 	return all, err
@@ -67,8 +67,8 @@ func stableNames(dev string) map[string]string {
 	return names
 }
 
-// use is [Disk.Use]. A disk of which anything is unknown is not blank.
-func use(ctx context.Context, path string) string {
+// diskUse is [Disk.Use]. A disk of which anything is unknown is not blank.
+func diskUse(ctx context.Context, path string) string {
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_EXCL, 0) // fails if it or one of its partitions is mounted or held by a driver
 	if errors.Is(err, unix.EBUSY) {
 		return "is in use"

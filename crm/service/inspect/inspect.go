@@ -73,18 +73,18 @@ type Machine struct {
 
 	Distribution string `json:"distribution,omitempty"` // the ID of os-release
 
-	Answers  string    `json:"answers"` // the template's file in AnswersDir
-	Answered time.Time `json:"answered"`
+	Answers      string    `json:"answers"` // the template's file in AnswersDir
+	AnswersSaved time.Time `json:"answered"`
 	// Rendered is the template's file in RenderedDir, which may be empty. Releases up to 1.2.0 report nil.
 	Rendered *string `json:"rendered,omitempty"`
 
-	Files   map[string]File     `json:"files"`
-	Units   map[string]Unit     `json:"units"`
-	Users   map[string]string   `json:"users"` // their numbers
-	Modules map[string]bool     `json:"modules"`
-	Ports   map[uint16][]string `json:"ports"`  // the programs that listen there
-	Taken   []netip.Addr        `json:"taken"`  // those of the addresses for which another station answers
-	Silent  []string            `json:"silent"` // those of the hosts that do not answer
+	Files          map[string]File     `json:"files"`
+	Units          map[string]Unit     `json:"units"`
+	Users          map[string]string   `json:"users"` // their numbers
+	Modules        map[string]bool     `json:"modules"`
+	Ports          map[uint16][]string `json:"ports"`  // the programs that listen there
+	AddressesInUse []netip.Addr        `json:"taken"`  // those of the addresses for which another station answers
+	Unreachable    []string            `json:"silent"` // those of the hosts that do not answer
 
 	// Sites are all files in AnswersDir. Releases up to 1.1.0 report neither these nor the following.
 	Sites    map[string]Saved     `json:"sites"`
@@ -96,8 +96,8 @@ type Machine struct {
 	Exports  []string             `json:"exports"`
 
 	// Trials and Writes are missing from the answers of releases up to 1.2.0.
-	Trials []Tried `json:"trials,omitempty"`
-	Writes Writes  `json:"writes,omitzero"`
+	Trials []TrialResult `json:"trials,omitempty"`
+	Writes Writes        `json:"writes,omitzero"`
 
 	// The following are missing from the answers of releases up to 1.3.0.
 	Installer Installer `json:"installer,omitempty"`
@@ -148,14 +148,14 @@ type Local struct {
 	Data     *datasearch.Searcher
 }
 
-// Look inspects this machine.
-func (l Local) Look(ctx context.Context, q Questions) (m Machine, err error) {
-	steady := undisturbed(AnswersDir, func() { m, err = l.look(ctx, q) })
+// Inspect inspects this machine.
+func (l Local) Inspect(ctx context.Context, q Questions) (m Machine, err error) {
+	steady := withSharedLock(AnswersDir, func() { m, err = l.collect(ctx, q) })
 	m.Busy = !steady
 	return m, err
 }
 
-func (l Local) look(ctx context.Context, q Questions) (Machine, error) {
+func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 	m := Machine{Node: l.Node, Watchdog: l.Watchdog, Files: map[string]File{}, Users: map[string]string{}, Modules: map[string]bool{}, Ports: map[uint16][]string{}}
 	m.Release = release.Version()
 	m.Profiles = enforcedProfiles(os.DirFS("/"))
@@ -174,9 +174,9 @@ func (l Local) look(ctx context.Context, q Questions) (Machine, error) {
 	m.Exports = exports()
 	m.Groups = groups(q.Groups)
 	m.Sites = sites()
-	m.Answers, m.Answered = m.Sites[q.Template].Text, m.Sites[q.Template].Written
+	m.Answers, m.AnswersSaved = m.Sites[q.Template].Text, m.Sites[q.Template].Written
 	m.Rendered = rendered(q.Template)
-	m.Trials = try(ctx, q.Trials, m.Units)
+	m.Trials = runTrials(ctx, q.Trials, m.Units)
 	m.Installer = LocalInstaller()
 	m.Firewall = ActiveFirewall(ctx)
 	if slices.Contains(q.Files, PHPProgram) { // an earlier release would refuse a question of its own
@@ -184,7 +184,7 @@ func (l Local) look(ctx context.Context, q Questions) (Machine, error) {
 	}
 
 	for _, pattern := range q.Files {
-		if f, ok := file(pattern); ok {
+		if f, ok := findFile(pattern); ok {
 			m.Files[pattern] = f
 		}
 	}
@@ -201,12 +201,12 @@ func (l Local) look(ctx context.Context, q Questions) (Machine, error) {
 	}
 	for _, a := range q.Addresses {
 		if taken, _ := l.Wire.Claimed(ctx, map[string]string{"ip": a.String()}); taken { // on no link of this machine, nobody can be asked
-			m.Taken = append(m.Taken, a)
+			m.AddressesInUse = append(m.AddressesInUse, a)
 		}
 	}
 	routers := gateways()
-	silent := l.silent(ctx, slices.Concat(q.Hosts, routers))
-	m.Silent = slices.DeleteFunc(slices.Clone(q.Hosts), func(h string) bool { return !slices.Contains(silent, h) })
+	silent := l.unreachableHosts(ctx, slices.Concat(q.Hosts, routers))
+	m.Unreachable = slices.DeleteFunc(slices.Clone(q.Hosts), func(h string) bool { return !slices.Contains(silent, h) })
 	for _, r := range routers {
 		if !slices.Contains(silent, r) {
 			m.Gateways = append(m.Gateways, netip.MustParseAddr(r))
@@ -219,7 +219,7 @@ func sites() map[string]Saved {
 	all := map[string]Saved{}
 	paths, _ := filepath.Glob(AnswersDir + "/[^.]*")
 	for _, path := range paths {
-		if text, info := small(path); info != nil {
+		if text, info := readSmallFile(path); info != nil {
 			all[filepath.Base(path)] = Saved{text, info.ModTime()}
 		}
 	}
@@ -241,12 +241,12 @@ func groups(names []string) map[string]string {
 	return all
 }
 
-// answerWithin is how long a host may take to answer.
-const answerWithin = 2 * time.Second
+// hostTimeout is how long a host may take to answer.
+const hostTimeout = 2 * time.Second
 
-// silent asks all hosts at once, and returns those that do not answer.
-func (l Local) silent(ctx context.Context, hosts []string) []string {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+// unreachableHosts asks all hosts at once, and returns those that do not answer.
+func (l Local) unreachableHosts(ctx context.Context, hosts []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
 	return api.FromAll(hosts, func(host string) string {
 		if _, err := netip.ParseAddr(host); err == nil {
@@ -287,11 +287,11 @@ func gateways() (all []string) {
 	return all
 }
 
-func file(pattern string) (f File, found bool) {
+func findFile(pattern string) (f File, found bool) {
 	matches, _ := filepath.Glob(pattern) // a malformed pattern matches nothing
 	for _, match := range matches {
 		if f.Path, _ = filepath.EvalSymlinks(match); f.Path != "" {
-			if text, info := small(f.Path); info != nil {
+			if text, info := readSmallFile(f.Path); info != nil {
 				f.Checksum = Checksum(text)
 			}
 			return f, true
@@ -303,8 +303,8 @@ func file(pattern string) (f File, found bool) {
 // maxFile is far more than any configuration file of a template has, and less than most programs.
 const maxFile = 64 << 10
 
-// small reads a small regular file. For anything else, info is nil.
-func small(path string) (text string, info os.FileInfo) {
+// readSmallFile reads a small regular file. For anything else, info is nil.
+func readSmallFile(path string) (text string, info os.FileInfo) {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() || info.Size() > maxFile {
 		return "", nil
@@ -350,7 +350,7 @@ func output(ctx context.Context, path string, args ...string) (string, error) {
 func setting(key string, files ...string) string {
 	var all strings.Builder
 	for _, file := range files {
-		text, _ := small(file)
+		text, _ := readSmallFile(file)
 		all.WriteString(text + "\n")
 	}
 	return lastValue(all.String(), key)

@@ -32,7 +32,7 @@ func write(t *testing.T, path, text string) {
 	}
 }
 
-func TestLook(t *testing.T) {
+func TestInspect(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir+"/php8.2.load", "text")
 	server, err := net.Listen("tcp", "127.0.0.1:0")
@@ -41,7 +41,7 @@ func TestLook(t *testing.T) {
 	}
 	defer server.Close()
 	port, free := uint16(server.Addr().(*net.TCPAddr).Port), netip.MustParseAddr("192.0.2.2")
-	m, err := Local{Node: "a", Wire: oneHost{}}.Look(t.Context(), Questions{
+	m, err := Local{Node: "a", Wire: oneHost{}}.Inspect(t.Context(), Questions{
 		Files: []string{dir + "/php*.load", dir + "/none", ""}, Users: []string{"root", "no such user"}, Ports: []uint16{port},
 		Addresses: []netip.Addr{free.Prev(), free}, Hosts: []string{"192.0.2.1", "192.0.2.2", server.Addr().String()},
 	})
@@ -51,8 +51,8 @@ func TestLook(t *testing.T) {
 	if len(m.Files) != 1 || m.Files[dir+"/php*.load"].Checksum != Checksum("text") || len(m.Users) != 1 || m.Users["root"] != "0" {
 		t.Errorf("files %v, users %v", m.Files, m.Users)
 	}
-	if !slices.Equal(m.Ports[port], []string{"inspect.test"}) || !slices.Equal(m.Taken, []netip.Addr{free.Prev()}) || !slices.Equal(m.Silent, []string{"192.0.2.2"}) {
-		t.Errorf("ports %v, taken %v, silent %v", m.Ports, m.Taken, m.Silent)
+	if !slices.Equal(m.Ports[port], []string{"inspect.test"}) || !slices.Equal(m.AddressesInUse, []netip.Addr{free.Prev()}) || !slices.Equal(m.Unreachable, []string{"192.0.2.2"}) {
+		t.Errorf("ports %v, taken %v, silent %v", m.Ports, m.AddressesInUse, m.Unreachable)
 	}
 }
 
@@ -91,7 +91,7 @@ func TestServer(t *testing.T) {
 	s := Server{Local{Node: "b", Wire: oneHost{}}, func() []cluster.Member {
 		return []cluster.Member{{Name: "b"}, {Name: "a"}, {Name: "w", Witness: true}}
 	}, &http.Client{Transport: unreachable{}}}
-	all, err := s.all(t.Context(), Questions{})
+	all, err := s.inspectAll(t.Context(), Questions{})
 	if err != nil || len(all) != 2 || !strings.Contains(all[0].Error, "it is off") || all[1].Hostname == "" {
 		t.Errorf("%+v, %v", all, err)
 	}

@@ -32,11 +32,11 @@ const PHPProgram = "/usr/bin/php"
 
 func phps(ctx context.Context) (all PHPs) {
 	all.CLI = askPHP(ctx, PHPProgram)
-	if fpm, found := file(servers.PHPFPM.Programs[0]); found {
+	if fpm, found := findFile(servers.PHPFPM.Programs[0]); found {
 		all.FPM = askPHP(ctx, fpm.Path)
 	}
 	// Apache's module cannot be run, so the command line gets its settings.
-	if ini, found := file(path.Join(all.CLI.File, "../../apache2/php.ini")); found {
+	if ini, found := findFile(path.Join(all.CLI.File, "../../apache2/php.ini")); found {
 		dir := path.Join(path.Dir(ini.Path), "conf.d")
 		all.Apache = askPHP(ctx, "/usr/bin/env", "PHP_INI_SCAN_DIR="+dir, PHPProgram, "-c", ini.Path)
 	}
@@ -45,11 +45,11 @@ func phps(ctx context.Context) (all PHPs) {
 
 func askPHP(ctx context.Context, program string, args ...string) PHP {
 	info, _ := output(ctx, program, append(args, "-i")...) // a PHP that cannot run has no settings
-	return phpIn(info)
+	return parsePHPInfo(info)
 }
 
-// phpIn reads the text of phpinfo().
-func phpIn(info string) PHP {
+// parsePHPInfo reads the text of phpinfo().
+func parsePHPInfo(info string) PHP {
 	paths := map[string]string{}
 	for line := range strings.Lines(info) {
 		if cells := strings.Split(strings.TrimSpace(line), " => "); len(cells) > 1 && path.IsAbs(cells[1]) {

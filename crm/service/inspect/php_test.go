@@ -14,7 +14,7 @@ pdo_mysql.default_socket => /var/lib/mysql/mysql.sock => /var/lib/mysql/mysql.so
 
 func TestPHPInfo(t *testing.T) {
 	want := PHP{Socket: "/var/lib/mysql/mysql.sock", File: "/etc/php.ini", Dir: "/etc/php.d"}
-	if got := phpIn(phpInfo); got != want {
+	if got := parsePHPInfo(phpInfo); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
@@ -22,7 +22,7 @@ func TestPHPInfo(t *testing.T) {
 func FuzzPHPInfo(f *testing.F) {
 	f.Add(phpInfo)
 	f.Fuzz(func(t *testing.T, info string) {
-		php := phpIn(info)
+		php := parsePHPInfo(info)
 		for _, p := range []string{php.Socket, php.File, php.Dir} {
 			if p != "" && !path.IsAbs(p) {
 				t.Errorf("%q is no absolute path", p)
@@ -35,7 +35,7 @@ func TestInstalledPHP(t *testing.T) {
 	if _, err := os.Stat("/usr/sbin/a2enmod"); err != nil {
 		t.Skip("needs Debian's Apache")
 	}
-	if _, found := file("/etc/php/*/apache2/php.ini"); !found {
+	if _, found := findFile("/etc/php/*/apache2/php.ini"); !found {
 		t.Skip("needs libapache2-mod-php")
 	}
 	all := phps(t.Context())

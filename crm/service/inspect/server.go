@@ -25,19 +25,19 @@ const (
 	AdminPath = api.PathCluster + "inspect"
 )
 
-// lookWithin bounds the inspection of one machine.
-const lookWithin = 30 * time.Second
+// inspectTimeout bounds the inspection of one machine.
+const inspectTimeout = 30 * time.Second
 
 // PeerHandler answers other daemons.
-func (s Server) PeerHandler() http.Handler { return api.Endpoint(api.MaxBody, s.Look) }
+func (s Server) PeerHandler() http.Handler { return api.Endpoint(api.MaxBody, s.Inspect) }
 
 // AdminHandler answers [Cluster]. Only root may ask, because an inspection reads any file and sends packets.
 func (s Server) AdminHandler() http.Handler {
-	return api.RootOnly("inspect the machines", api.Endpoint(api.MaxBody, s.all))
+	return api.RootOnly("inspect the machines", api.Endpoint(api.MaxBody, s.inspectAll))
 }
 
-func (s Server) all(ctx context.Context, q Questions) ([]Machine, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookWithin)
+func (s Server) inspectAll(ctx context.Context, q Questions) ([]Machine, error) {
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	var nodes []string
 	for _, m := range s.Members() {
@@ -49,7 +49,7 @@ func (s Server) all(ctx context.Context, q Questions) ([]Machine, error) {
 	return api.FromAll(nodes, func(node string) (m Machine) {
 		var err error
 		if node == s.Node {
-			m, err = s.Look(ctx, q)
+			m, err = s.Inspect(ctx, q)
 		} else {
 			err = askAnyRelease(q, func(q Questions) error {
 				return api.AskNode(ctx, s.Peers, node, PeerPath, api.MaxBody, q, &m)

@@ -21,21 +21,21 @@ type Trial struct {
 	// Unit is set for a server on the machine itself, which clients will reach at At. It is asked only if the unit is
 	// active, so the unit must be among the questions too.
 	Unit string `json:"unit,omitempty"`
-	// Foreign is set instead for such a server that the cluster does not run.
-	Foreign Foreign `json:"foreign,omitempty"`
+	// Unmanaged is set instead for such a server that the cluster does not run.
+	Unmanaged UnmanagedRole `json:"foreign,omitempty"`
 }
 
-// Foreign says what the check of a server that the cluster does not run looks for.
-type Foreign string
+// UnmanagedRole says what the check of a server that the cluster does not run looks for.
+type UnmanagedRole string
 
 // It looks for any server that works, or for the primary.
 const (
-	ForeignServer  Foreign = "server"
-	ForeignPrimary Foreign = "primary"
+	UnmanagedServer  UnmanagedRole = "server"
+	UnmanagedPrimary UnmanagedRole = "primary"
 )
 
-// Tried is the result of a trial.
-type Tried struct {
+// TrialResult is the result of a trial.
+type TrialResult struct {
 	Trial
 	Outcome Outcome `json:"outcome"`
 	Answer  string  `json:"answer,omitempty"` // for people, unless the check has passed
@@ -59,25 +59,25 @@ const (
 )
 
 const (
-	// passesWithin is how long the monitor of a unit repeats a check that fails.
-	passesWithin = 4 * time.Second
-	tryEvery     = 250 * time.Millisecond
-	// triesWithin leaves the inspection time to answer, whatever the timeout of a check.
-	triesWithin = lookWithin / 2
+	// retryPeriod is how long the monitor of a unit repeats a check that fails.
+	retryPeriod   = 4 * time.Second
+	retryInterval = 250 * time.Millisecond
+	// trialsTimeout leaves the inspection time to answer, whatever the timeout of a check.
+	trialsTimeout = inspectTimeout / 2
 )
 
-// try runs all trials at once.
-func try(ctx context.Context, trials []Trial, units map[string]Unit) []Tried {
-	ctx, cancel := context.WithTimeout(ctx, triesWithin)
+// runTrials runs all trials at once.
+func runTrials(ctx context.Context, trials []Trial, units map[string]Unit) []TrialResult {
+	ctx, cancel := context.WithTimeout(ctx, trialsTimeout)
 	defer cancel()
-	all := make([]Tried, len(trials))
+	all := make([]TrialResult, len(trials))
 	var running sync.WaitGroup
 	for i, t := range trials {
 		if t.Unit != "" && !units[t.Unit].Active {
-			all[i] = Tried{Trial: t, Outcome: Idle}
+			all[i] = TrialResult{Trial: t, Outcome: Idle}
 			continue
 		}
-		running.Go(func() { all[i] = t.ended(t.run(ctx)) })
+		running.Go(func() { all[i] = t.result(t.run(ctx)) })
 	}
 	running.Wait()
 	return all
@@ -88,27 +88,27 @@ func (t Trial) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if t.Foreign != "" {
-		return probe.Foreign(ctx, spec, t.At, t.Foreign == ForeignPrimary)
+	if t.Unmanaged != "" {
+		return probe.Foreign(ctx, spec, t.At, t.Unmanaged == UnmanagedPrimary)
 	}
 	if t.Unit == "" {
 		return probe.Once(ctx, spec, t.At)
 	}
 	if !spec.Kind.SendsDatagrams() {
-		spec.Timeout = max(spec.Timeout, passesWithin)
+		spec.Timeout = max(spec.Timeout, retryPeriod)
 	}
-	for began := time.Now(); ; time.Sleep(tryEvery) {
+	for began := time.Now(); ; time.Sleep(retryInterval) {
 		err := probe.Here(ctx, spec, t.At)
 		isFinal := err == nil || errors.Is(err, probe.ErrOutOfReach) || errors.Is(err, probe.ErrUnusable)
-		if isFinal || ctx.Err() != nil || time.Since(began) >= passesWithin {
+		if isFinal || ctx.Err() != nil || time.Since(began) >= retryPeriod {
 			return err
 		}
 	}
 }
 
-func (t Trial) ended(err error) Tried {
+func (t Trial) result(err error) TrialResult {
 	if err == nil {
-		return Tried{Trial: t, Outcome: Passed}
+		return TrialResult{Trial: t, Outcome: Passed}
 	}
 	outcome := Failed
 	switch {
@@ -120,5 +120,5 @@ func (t Trial) ended(err error) Tried {
 		errors.Is(err, syscall.ENETUNREACH):
 		outcome = Unanswered
 	}
-	return Tried{t, outcome, err.Error()}
+	return TrialResult{t, outcome, err.Error()}
 }

@@ -15,7 +15,7 @@ func TestTrials(t *testing.T) {
 	gone.Close()
 	own := netip.MustParseAddrPort(server.Listener.Addr().String())
 	virtual := netip.AddrPortFrom(netip.MustParseAddr("192.0.2.10"), own.Port()) // it is asked on loopback
-	want := []Tried{
+	want := []TrialResult{
 		{Trial{"https:/readyz", virtual, "api", ""}, Passed, ""},
 		{Trial{"/readyz", virtual, "api", ""}, Failed, "HTTP status 400"},
 		{Trial{"/readyz", virtual, "stopped", ""}, Idle, ""},
@@ -29,7 +29,7 @@ func TestTrials(t *testing.T) {
 	for _, w := range want {
 		trials = append(trials, w.Trial)
 	}
-	for i, got := range try(t.Context(), trials, map[string]Unit{"api": {Active: true}, "stopped": {}}) {
+	for i, got := range runTrials(t.Context(), trials, map[string]Unit{"api": {Active: true}, "stopped": {}}) {
 		w := want[i]
 		if got.Trial != w.Trial || got.Outcome != w.Outcome || !strings.Contains(got.Answer, w.Answer) {
 			t.Errorf("got %+v, want %+v", got, w)

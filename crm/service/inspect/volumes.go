@@ -33,14 +33,14 @@ func volumes(disks []string) map[string]Volume {
 		var superblock [superblockSize]byte
 		_, err = f.ReadAt(superblock[:], superblockAt)
 		f.Close()
-		if v, isExt4 := volumeOf(superblock); err == nil && isExt4 {
+		if v, isExt4 := parseSuperblock(superblock); err == nil && isExt4 {
 			all[disk] = v
 		}
 	}
 	return all
 }
 
-func volumeOf(superblock [superblockSize]byte) (v Volume, isExt4 bool) {
+func parseSuperblock(superblock [superblockSize]byte) (v Volume, isExt4 bool) {
 	const blocksLow, logBlockSize, magic, uuid, blocksHigh = 0x4, 0x18, 0x38, 0x68, 0x150
 	number := func(at int) int64 { return int64(binary.LittleEndian.Uint32(superblock[at:])) }
 	blocks := number(blocksHigh)<<32 | number(blocksLow)
@@ -56,10 +56,10 @@ type Mirrors struct {
 
 func mirrors(ctx context.Context) Mirrors {
 	dump, _ := output(ctx, "/usr/sbin/drbdadm", "dump", "all") // it fails without DRBD, and without any resource
-	return mirrorsIn(dump)
+	return parseMirrors(dump)
 }
 
-func mirrorsIn(dump string) Mirrors {
+func parseMirrors(dump string) Mirrors {
 	numbers := func(pattern string) (all []int) {
 		for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(dump, -1) {
 			n, _ := strconv.Atoi(match[1])
@@ -72,7 +72,7 @@ func mirrorsIn(dump string) Mirrors {
 
 // exports are the directories that the kernel's NFS server exports.
 func exports() (all []string) {
-	table, _ := small("/var/lib/nfs/etab")
+	table, _ := readSmallFile("/var/lib/nfs/etab")
 	for line := range strings.Lines(table) {
 		dir, _, _ := strings.Cut(line, "\t")
 		all = append(all, dir)

@@ -21,7 +21,7 @@ func FarmText(s *status.Status) string {
 	}
 	webs := slices.DeleteFunc(slices.Clone(farm.Webs), func(name string) bool {
 		n, _ := s.Node(name)
-		w := weigh(s, n)
+		w := weightOf(s, n)
 		return w.Drain || w.Set && w.Number == 0 || isCutOff(n)
 	})
 	phps := slices.DeleteFunc(slices.Clone(farm.PHPs), func(name string) bool {

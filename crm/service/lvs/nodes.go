@@ -8,13 +8,13 @@ import (
 
 // This file says on which working nodes the parts of a site are active.
 
-// Directing returns the nodes with a director, also a standby.
-func Directing(s *status.Status) []string {
+// DirectorNodes returns the nodes with a director, also a standby.
+func DirectorNodes(s *status.Status) []string {
 	return nodesWith(s, func(r *status.Resource) bool { return isOfType(r, "ipvs") })
 }
 
-// Serving returns the nodes with a real server.
-func Serving(s *status.Status) []string { return nodesWith(s, isRealServer) }
+// RealServerNodes returns the nodes with a real server.
+func RealServerNodes(s *status.Status) []string { return nodesWith(s, isRealServer) }
 
 // Runs says whether any node has the primitive.
 func Runs(s *status.Status, id string) bool {

@@ -25,16 +25,16 @@ func ValidWeight(text string) bool {
 // StatusText is what a director's process says of itself, for people. What checks and agents said stays on its line.
 func StatusText(st control.Status, now time.Time) string {
 	var b strings.Builder
-	say := func(format string, args ...any) { b.WriteString(display.OneLine(fmt.Sprintf(format, args...)) + "\n") }
-	say("%s: %s, process %d, started %s", st.Resource, st.Role, st.PID, age(st.Since, now))
+	line := func(format string, args ...any) { b.WriteString(display.OneLine(fmt.Sprintf(format, args...)) + "\n") }
+	line("%s: %s, process %d, started %s", st.Resource, st.Role, st.PID, age(st.Since, now))
 	if st.Problem != "" {
-		say("  problem: %s", st.Problem)
+		line("  problem: %s", st.Problem)
 	}
 	if st.Feed != "" {
-		say("  cluster: %s", st.Feed)
+		line("  cluster: %s", st.Feed)
 	}
 	for _, d := range st.Daemons {
-		say("  sync daemon: %s on %s, id %d", d.State, d.Interface, d.ID)
+		line("  sync daemon: %s on %s, id %d", d.State, d.Interface, d.ID)
 	}
 	for _, v := range st.Services {
 		quorum, more := "has quorum", ""
@@ -47,16 +47,16 @@ func StatusText(st control.Status, now time.Time) string {
 		if v.Panic {
 			more += ", health checks are ignored because too many servers are down"
 		}
-		say("  %s %s: %s (total weight %d, required %d)%s", v.Service, v.Scheduler, quorum, v.Alive, v.Needed, more)
+		line("  %s %s: %s (total weight %d, required %d)%s", v.Service, v.Scheduler, quorum, v.Alive, v.Needed, more)
 		if n := v.FullNAT; n != nil {
-			say("    fullnat by %s, from %s", n.Backend, cmp.Or(strings.Trim(fmt.Sprint(n.Local), "[]"), "the address of the outgoing device"))
+			line("    fullnat by %s, from %s", n.Backend, cmp.Or(strings.Trim(fmt.Sprint(n.Local), "[]"), "the address of the outgoing device"))
 		}
 		for _, s := range v.Servers {
-			say("    %s", serverText(s, now))
+			line("    %s", serverText(s, now))
 		}
 	}
 	for _, e := range st.Events {
-		say("  %s %s", e.Time.UTC().Format(time.DateTime), e.Text)
+		line("  %s %s", e.Time.UTC().Format(time.DateTime), e.Text)
 	}
 	return b.String()
 }

@@ -59,15 +59,15 @@ func Weights(root *cib.Element, now time.Time) []Weight {
 	var ws []Weight
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; n.Kind != status.Guest {
-			ws = append(ws, weigh(s, n))
+			ws = append(ws, weightOf(s, n))
 		}
 	}
 	slices.SortFunc(ws, func(a, b Weight) int { return strings.Compare(a.Node, b.Node) })
 	return ws
 }
 
-func weigh(s *status.Status, n *status.Node) Weight {
-	w := Weight{Node: n.Name, Why: drained(s, n)}
+func weightOf(s *status.Status, n *status.Node) Weight {
+	w := Weight{Node: n.Name, Why: drainReason(s, n)}
 	if w.Drain = w.Why != ""; w.Drain {
 		return w
 	}
@@ -82,8 +82,8 @@ func weigh(s *status.Status, n *status.Node) Weight {
 	return w
 }
 
-// drained says why a node gets no new connections, "" when it does.
-func drained(s *status.Status, n *status.Node) string {
+// drainReason says why a node gets no new connections, "" when it does.
+func drainReason(s *status.Status, n *status.Node) string {
 	switch {
 	case isTrue(n.Attributes[AttrDrain]):
 		return AttrDrain + " is set"
@@ -108,7 +108,7 @@ func drained(s *status.Status, n *status.Node) string {
 			if isTrue(n.Attributes[realserver.DrainAttribute+r.BaseID]) {
 				return r.BaseID + " is stopping"
 			}
-		} else if recorded(n, r) {
+		} else if hasHistory(n, r) {
 			known = r.BaseID
 		}
 	}
@@ -123,8 +123,8 @@ func isTrue(text string) bool {
 	return err == nil && b
 }
 
-// recorded tells whether the node's history names the resource: it was looked for there.
-func recorded(n *status.Node, r *status.Resource) bool {
+// hasHistory tells whether the node's history names the resource: it was looked for there.
+func hasHistory(n *status.Node, r *status.Resource) bool {
 	if n.State == nil {
 		return false
 	}

@@ -15,81 +15,81 @@ import (
 
 // This file has the closing text of a template. It reports the conditions of the site's service, and judges nothing.
 
-// servesWithin gives a server time to listen, because its unit may be active before that. Its address is asked again
+// servingTimeout gives a server time to listen, because its unit may be active before that. Its address is asked again
 // in that time.
-const servesWithin = 15 * time.Second
+const servingTimeout = 15 * time.Second
 
-// conclude prints the closing text for a site that has just been loaded. Its standby counts once it is prepared.
-func (s *setup) conclude(ctx context.Context, site template.Site, allPrepared bool) {
+// printSummary prints the closing text for a site that has just been loaded. Its standby counts once it is prepared.
+func (s *session) printSummary(ctx context.Context, site template.Site, allPrepared bool) {
 	if allPrepared {
 		s.AskStandbys(ctx)
 	}
-	s.tellOutcome(site, s.awaitServing(ctx, site), allPrepared)
+	s.printOutcome(site, s.awaitServing(ctx, site), allPrepared)
 }
 
-func (s *setup) tellOutcome(site template.Site, c forecast.Conditions, allPrepared bool) {
+func (s *session) printOutcome(site template.Site, c forecast.Conditions, allPrepared bool) {
 	switch c.Serving.Status {
 	case forecast.ConditionTrue:
 		s.IO.Printf("%s (%s).\n", site.Serving, c.Serving.Evidence)
 	case forecast.ConditionNotChecked:
 		s.IO.Printf("%s is up. Whether clients are served was not checked: %s.\n", site.Address, c.Serving.Evidence)
 	default:
-		s.tellNotServing(c)
+		s.printNotServing(c)
 	}
 	s.IO.Printf("%s", site.Afterwards)
-	if allPrepared && !isOpen(c.Serving) {
-		s.tellNotReady(c)
+	if allPrepared && !isUnmet(c.Serving) {
+		s.printNotReady(c)
 	}
 	s.IO.Printf("%s%s", site.FirewallAdvice(s.Cluster), site.AlertAdvice(s.Cluster))
 }
 
-// concludeLoaded is for a machine that has just been prepared for a site that was running already.
-func (s *setup) concludeLoaded(ctx context.Context, site template.Site) {
+// printJoinSummary is for a machine that has just been prepared for a site that was running already.
+func (s *session) printJoinSummary(ctx context.Context, site template.Site) {
 	s.AskStandbys(ctx)
 	c := s.awaitServing(ctx, site)
 	switch {
-	case isOpen(c.Serving):
-		s.tellNotServing(c)
-	case isOpen(c.Ready):
-		s.tellNotReady(c)
+	case isUnmet(c.Serving):
+		s.printNotServing(c)
+	case isUnmet(c.Ready):
+		s.printNotReady(c)
 	default:
-		s.tellDone()
+		s.printDone()
 	}
 	s.IO.Printf("%s", site.FirewallAdvice(s.Cluster))
 }
 
-// isOpen says that a condition is false or unknown.
-func isOpen(c forecast.Condition) bool {
+// isUnmet says that a condition is false or unknown.
+func isUnmet(c forecast.Condition) bool {
 	return c.Status != forecast.ConditionTrue && c.Status != forecast.ConditionNotChecked
 }
 
-func (s *setup) tellDone() {
+func (s *session) printDone() {
 	s.IO.Printf("The %s is running; there is nothing left to do.\n", s.template.Noun)
 }
 
-func (s *setup) tellNotServing(c forecast.Conditions) {
+func (s *session) printNotServing(c forecast.Conditions) {
 	s.IO.Printf("WARNING: the %s is running, but has not been seen to serve clients: %s; see crm health\n",
 		s.template.Noun, c.Serving.Evidence)
 }
 
-func (s *setup) tellNotReady(c forecast.Conditions) {
-	if isOpen(c.Ready) {
+func (s *session) printNotReady(c forecast.Conditions) {
+	if isUnmet(c.Ready) {
 		s.IO.Printf("The %s is running, but a failover may not work yet: %s; see crm health\n",
 			s.template.Noun, c.Ready.Evidence)
 	}
 }
 
-func (s *setup) awaitServing(ctx context.Context, site template.Site) (c forecast.Conditions) {
-	waiting, cancel := context.WithTimeout(ctx, servesWithin)
+func (s *session) awaitServing(ctx context.Context, site template.Site) (c forecast.Conditions) {
+	waiting, cancel := context.WithTimeout(ctx, servingTimeout)
 	defer cancel()
 	wake.Until(waiting, 500*time.Millisecond, func() bool {
 		c = s.conditionsOf(ctx, site)
-		return !isOpen(c.Serving)
+		return !isUnmet(c.Serving)
 	})
 	return c
 }
 
-func (s *setup) conditionsOf(ctx context.Context, site template.Site) forecast.Conditions {
+func (s *session) conditionsOf(ctx context.Context, site template.Site) forecast.Conditions {
 	service, _, _ := s.serviceOf(ctx, site)
 	f, err := s.client.Failover(ctx, false)
 	if i := slices.IndexFunc(f.Conditions, func(c forecast.Conditions) bool { return c.Service == service.Name }); i >= 0 {
@@ -103,7 +103,7 @@ func (s *setup) conditionsOf(ctx context.Context, site template.Site) forecast.C
 }
 
 // serviceOf finds a loaded site by its virtual IP; false if the CIB cannot be read, or the owner has renamed that.
-func (s *setup) serviceOf(ctx context.Context, site template.Site) (catalog.Service, *status.Status, bool) {
+func (s *session) serviceOf(ctx context.Context, site template.Site) (catalog.Service, *status.Status, bool) {
 	doc, err := s.Source.Read(ctx)
 	if err != nil {
 		return catalog.Service{}, nil, false
@@ -113,8 +113,8 @@ func (s *setup) serviceOf(ctx context.Context, site template.Site) (catalog.Serv
 	return v, now, found
 }
 
-// tellDrill prints the command that tests the site's failover. No drill moves an address that follows a primary.
-func (s *setup) tellDrill(ctx context.Context, site template.Site) {
+// printDrillHint prints the command that tests the site's failover. No drill moves an address that follows a primary.
+func (s *session) printDrillHint(ctx context.Context, site template.Site) {
 	v, now, found := s.serviceOf(ctx, site)
 	if !found {
 		return

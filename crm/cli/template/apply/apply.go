@@ -28,28 +28,28 @@ import (
 // This file sets up a site for two machines in a running cluster: it carries out the steps of the machine on which
 // it runs, and loads the configuration when the plan says so. crm/cli/template decides what the steps are.
 
-// widestValue keeps one long list from pushing a whole column off the screen.
-const widestValue = 48
+// maxColumnWidth keeps one long list from pushing a whole column off the screen.
+const maxColumnWidth = 48
 
-// tellValues prints the site's values, and where they came from.
-func (s *setup) tellValues() {
+// printValues prints the site's values, and where they came from.
+func (s *session) printValues() {
 	fmt.Fprintln(s.IO.Err, "Values (to change one, add NAME=VALUE to the command):")
 	table := tabwriter.NewWriter(s.IO.Err, 0, 0, 2, ' ', 0)
 	for _, c := range s.choices {
 		gap := "\t"
-		if len(c.Value) > widestValue {
+		if len(c.Value) > maxColumnWidth {
 			gap = "  "
 		}
 		if slices.Contains(s.asked, c.Name) { // the first answers come before the other values are chosen
-			c.Origin = form.FromPerson
+			c.Origin = form.FromUser
 		}
 		fmt.Fprintf(table, "  %s=%s%s%s\n", c.Name, redact.Text(c.Value), gap, c.Origin)
 	}
 	table.Flush()
 }
 
-// tellAnswers spares a person the same questions after a refusal.
-func (s *setup) tellAnswers() {
+// printAnswers spares a person the same questions after a refusal.
+func (s *session) printAnswers() {
 	var words []string
 	for _, c := range s.choices {
 		if slices.Contains(s.asked, c.Name) {
@@ -61,9 +61,9 @@ func (s *setup) tellAnswers() {
 	}
 }
 
-// tell prints all that a person is asked to agree to.
-func (s *setup) tell(site template.Site, plan template.Plan) {
-	s.tellValues()
+// printPlan prints all that a person is asked to agree to.
+func (s *session) printPlan(site template.Site, plan template.Plan) {
+	s.printValues()
 	if args := site.FencingSetup(s.Cluster); args != nil {
 		fmt.Fprintf(s.IO.Err, "To do first: crm cluster fencing setup %s\n", strings.Join(args, " "))
 	}
@@ -74,11 +74,11 @@ func (s *setup) tell(site template.Site, plan template.Plan) {
 		summary = h.Data
 	}
 	for _, node := range slices.Sorted(maps.Keys(steps)) {
-		s.tellSteps("To do on "+node, steps[node])
+		s.printSteps("To do on "+node, steps[node])
 	}
-	s.tellSteps("To do with the configuration", plan.Properties)
+	s.printSteps("To do with the configuration", plan.Properties)
 	if !plan.Loaded {
-		fmt.Fprintf(s.IO.Err, "%s\n%s\n", summary, site.Price(s.Cluster))
+		fmt.Fprintf(s.IO.Err, "%s\n%s\n", summary, site.FailoverSummary(s.Cluster))
 		for _, warning := range site.Warnings(s.Cluster) {
 			s.Warn("%s", warning)
 		}
@@ -86,18 +86,18 @@ func (s *setup) tell(site template.Site, plan template.Plan) {
 }
 
 // apply prepares this machine, and loads the site if the plan then says so.
-func (s *setup) apply(ctx context.Context, site template.Site, plan template.Plan, secrets []string) (err error) {
+func (s *session) apply(ctx context.Context, site template.Site, plan template.Plan, secrets []string) (err error) {
 	here := s.status.Node
 	prepared := plan.Steps[here] == nil
 	script := site.Script()
 	switch {
 	case s.DryRun():
-		s.tell(site, plan)
+		s.printPlan(site, plan)
 		return nil
 	case !slices.Contains(site.Members(), here) && plan.Steps[here] == nil && len(plan.Steps) > 0:
 		return exit.Errorf(exit.Usage, "%s is not part of the site; run this command on %s", here, site.Nodes)
 	case plan.Steps[here] != nil || plan.LoadsOn(here):
-		s.tell(site, plan)
+		s.printPlan(site, plan)
 		if script, err = s.agreedScript(ctx, site, plan); err != nil {
 			return err
 		}
@@ -134,23 +134,23 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 	switch {
 	case loads:
 	case len(plan.Pending()) > 0:
-		s.tellNext(plan.Pending()...)
+		s.printNext(plan.Pending()...)
 		return nil
 	case plan.Loaded:
-		if s.running(ctx, site) != nil { // the other machine may have loaded it a moment ago
+		if s.checkRunning(ctx, site) != nil { // the other machine may have loaded it a moment ago
 			if err := s.Idle(ctx); err != nil {
 				return err
 			}
 		}
-		if err := s.running(ctx, site); err != nil {
+		if err := s.checkRunning(ctx, site); err != nil {
 			return err
 		}
 		if prepared {
-			s.tellDone()
+			s.printDone()
 		} else {
-			s.concludeLoaded(ctx, site)
+			s.printJoinSummary(ctx, site)
 		}
-		s.tellDrill(ctx, site)
+		s.printDrillHint(ctx, site)
 		return nil
 	}
 	if err := s.setSecrets(ctx, site, secrets, true); err != nil {
@@ -159,32 +159,32 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 	if err := s.load(ctx, site, plan, script); err != nil {
 		return err
 	}
-	s.conclude(ctx, site, len(plan.Steps) == 0)
-	s.tellNext(slices.Sorted(maps.Keys(plan.Steps))...)
-	s.tellDrill(ctx, site)
+	s.printSummary(ctx, site, len(plan.Steps) == 0)
+	s.printNext(slices.Sorted(maps.Keys(plan.Steps))...)
+	s.printDrillHint(ctx, site)
 	return nil
 }
 
-// tellNext names the nodes on which the same command is still to be run.
-func (s *setup) tellNext(nodes ...string) {
-	if where := template.And(nodes); where != "" {
+// printNext names the nodes on which the same command is still to be run.
+func (s *session) printNext(nodes ...string) {
+	if where := template.JoinAnd(nodes); where != "" {
 		s.IO.Printf("Next, on %s: %s\n", where, s.template.Names().Command("--"+string(s.task)))
 	}
 }
 
 // agreedScript returns the configuration to load. Only a person can accept a risk: after --yes, crm health warns of it.
-func (s *setup) agreedScript(ctx context.Context, site template.Site, plan template.Plan) (string, error) {
+func (s *session) agreedScript(ctx context.Context, site template.Site, plan template.Plan) (string, error) {
 	risk := site.Acceptance
 	unattended, _ := s.Flags.GetBool("yes")
 	if risk.Question == "" || unattended || plan.Loaded {
 		return site.Script(), nil
 	}
-	return site.Dated(risk.Configuration), s.Confirm(ctx, risk.Question+" (y/n)? ")
+	return site.WithDate(risk.Configuration), s.Confirm(ctx, risk.Question+" (y/n)? ")
 }
 
 // prepare carries out the steps to which a person has agreed, and returns what is left. The questions may have waited for hours,
 // so it first checks that the steps are still the right ones.
-func (s *setup) prepare(ctx context.Context, site template.Site, steps []template.Step) (template.Plan, error) {
+func (s *session) prepare(ctx context.Context, site template.Site, steps []template.Step) (template.Plan, error) {
 	plan, err := s.plan(ctx, site)
 	if err == nil && !slices.EqualFunc(plan.Steps[s.status.Node], steps, template.Step.Equal) {
 		err = exit.Errorf(exit.Old, "the state of the machines has changed in the meantime; run the command again")
@@ -192,14 +192,14 @@ func (s *setup) prepare(ctx context.Context, site template.Site, steps []templat
 	if err != nil {
 		return plan, fmt.Errorf("%w\nnothing was changed", err)
 	}
-	if err := s.work(ctx, template.Work{Before: steps}, nil); err != nil {
+	if err := s.runWork(ctx, template.Work{Before: steps}, nil); err != nil {
 		return plan, err
 	}
 	return s.plan(ctx, site)
 }
 
 // setSecrets sets those that the cluster does not have yet. It asks for the passwords of the BMCs, and may generate the others.
-func (s *setup) setSecrets(ctx context.Context, site template.Site, secrets []string, generate bool) error {
+func (s *session) setSecrets(ctx context.Context, site template.Site, secrets []string, generate bool) error {
 	vault := secret.Admin{API: s.client}
 	fromFile := sync.OnceValues(func() (cluster.Secret, error) { // standard input can be read only once
 		return clustercmd.PasswordFromFile(s.Call)
@@ -230,7 +230,7 @@ func (s *setup) setSecrets(ctx context.Context, site template.Site, secrets []st
 	return nil
 }
 
-func (s *setup) askPassword(ctx context.Context, device string) (typed []byte, err error) {
+func (s *session) askPassword(ctx context.Context, device string) (typed []byte, err error) {
 	if !s.OnTerminal() {
 		return nil, exit.Errorf(exit.NoInput, "cannot prompt for a password without a terminal; set the password first: crm resource secret set %s password -C", device)
 	}
@@ -243,7 +243,7 @@ func (s *setup) askPassword(ctx context.Context, device string) (typed []byte, e
 }
 
 // load commits the configuration and waits until the site runs.
-func (s *setup) load(ctx context.Context, site template.Site, plan template.Plan, script string) error {
+func (s *session) load(ctx context.Context, site template.Site, plan template.Plan, script string) error {
 	var work template.Work
 	if plan.Handover != nil {
 		work = plan.Handover.Work
@@ -253,13 +253,13 @@ func (s *setup) load(ctx context.Context, site template.Site, plan template.Plan
 		s.IO.Printf("Loading the configuration, and waiting for the %s to start.\n", s.template.Noun)
 		return s.RunScript(ctx, shell.Script{Name: "site.crm", Text: script})
 	}
-	switch err := s.work(ctx, work, commit); {
+	switch err := s.runWork(ctx, work, commit); {
 	case err == nil:
 	case plan.Handover != nil:
 		return err
 	default:
-		plan, differs := s.plan(ctx, site)
-		if differs != nil || !plan.Loaded {
+		plan, planErr := s.plan(ctx, site)
+		if planErr != nil || !plan.Loaded {
 			return err
 		}
 		s.IO.Println("The other machine has just loaded the same configuration.")
@@ -267,17 +267,17 @@ func (s *setup) load(ctx context.Context, site template.Site, plan template.Plan
 	if err := s.Idle(ctx); err != nil {
 		return err
 	}
-	return s.running(ctx, site)
+	return s.checkRunning(ctx, site)
 }
 
-// running returns an error unless each resource of the site, and each of its fence devices, runs somewhere.
-func (s *setup) running(ctx context.Context, site template.Site) error {
+// checkRunning returns an error unless each resource of the site, and each of its fence devices, runs somewhere.
+func (s *session) checkRunning(ctx context.Context, site template.Site) error {
 	doc, err := s.Source.Read(ctx)
 	if err != nil {
 		return err
 	}
 	now := status.Unpack(doc.Root(), s.Now())
-	somewhere, here := site.Awaited(s.Here)
+	somewhere, here := site.RequiredResources(s.Here)
 	stopped := slices.DeleteFunc(slices.Concat(somewhere, here), func(id string) bool { // the administrator may have deleted or renamed some
 		return !slices.ContainsFunc(now.Resources, func(r status.Resource) bool { return r.BaseID == id })
 	})

@@ -11,8 +11,8 @@ import (
 
 func TestPlanMasksPasswords(t *testing.T) {
 	var out strings.Builder
-	s := setup{Call: &shell.Call{Shell: &shell.Shell{IO: &cli.IO{Err: &out}}}, choices: []form.Choice{{Name: "check", Value: "/up?token=Zq7x"}}}
-	s.tellValues()
+	s := session{Call: &shell.Call{Shell: &shell.Shell{IO: &cli.IO{Err: &out}}}, choices: []form.Choice{{Name: "check", Value: "/up?token=Zq7x"}}}
+	s.printValues()
 	if !strings.Contains(out.String(), "check=/up?token=******") {
 		t.Errorf("the plan has:\n%s", &out)
 	}

@@ -33,10 +33,10 @@ func Commands() []*shell.Command {
 		names = append(names, c.Name)
 	}
 	return append([]*shell.Command{
-		{Name: "list", Short: "List the templates", Shows: shell.Shows(templateList, tellTemplates)},
+		{Name: "list", Short: "List the templates", Shows: shell.Shows(templateList, printTemplates)},
 		{
 			Name: "show", Args: "TEMPLATE", Short: "Show a template's variables, with their defaults and descriptions",
-			Min: 1, Max: 1, Shows: shell.Shows(templateShow, tellTemplate),
+			Min: 1, Max: 1, Shows: shell.Shows(templateShow, printTemplate),
 			Complete: shell.InTurn(shell.Words(names...), shell.Words()), Example: "crm template show ha-lamp",
 		},
 	}, each...)
@@ -78,7 +78,7 @@ func templateCommand(t *template.Template) *shell.Command {
 		"Repeating the command on a machine that is already set up changes nothing. " +
 		"Without --apply, the command only prints the configuration and the steps that it would take."
 	c.Example = cmp.Or(t.Example, "crm template "+name+" --apply address=192.0.2.10")
-	if t.Removes() {
+	if t.SupportsRemove() {
 		c.Args = "[NAME=VALUE]… [--apply | --update | --remove | --output FILE|DIR/|-] [--yes]"
 	}
 	c.Run = func(ctx context.Context, c *shell.Call) error { return runTemplate(ctx, c, t) }
@@ -91,7 +91,7 @@ func taskFlags(fs *pflag.FlagSet, t *template.Template) {
 	fs.Bool("apply", false, "prepare this machine, and load the configuration as soon as that is possible")
 	update := "bring a running " + t.Noun + " up to date, or change its " + strings.Join(t.Changeable(), ", ")
 	fs.Bool("update", false, update+"; shows the differences and keeps your edits")
-	if t.Removes() {
+	if t.SupportsRemove() {
 		fs.Bool("remove", false,
 			"take the "+t.Noun+" out of the cluster, and run it on this machine alone with its current data")
 		fs.Bool("keep-storage", false, "with --remove, mount the storage from /etc/fstab instead of copying the data back")
@@ -142,7 +142,7 @@ func writeExample(ctx context.Context, c *shell.Call, e *examples.Example) error
 	if err != nil {
 		return err
 	}
-	if _, err := form.Choose(e.Variables(), answers, form.Sources{Person: asker(ctx, c)}); err != nil {
+	if _, err := form.Choose(e.Variables(), answers, form.Sources{Prompt: prompter(ctx, c)}); err != nil {
 		return err
 	}
 	site, err := e.Render(answers)
@@ -169,7 +169,7 @@ func runTemplate(ctx context.Context, c *shell.Call, t *template.Template) error
 	if err != nil {
 		return err
 	}
-	s, err := newSetup(ctx, c, t, task, answers)
+	s, err := newSession(ctx, c, t, task, answers)
 	switch {
 	case err != nil:
 		return err
@@ -182,8 +182,8 @@ func runTemplate(ctx context.Context, c *shell.Call, t *template.Template) error
 }
 
 // setUp makes the site, and then applies or writes it.
-func (s *setup) setUp(ctx context.Context, answers form.Answers) (err error) {
-	if s.choices, err = s.template.Choose(answers, s.Cluster, s.asker(ctx)); err != nil {
+func (s *session) setUp(ctx context.Context, answers form.Answers) (err error) {
+	if s.choices, err = s.template.Choose(answers, s.Cluster, s.recordingPrompter(ctx)); err != nil {
 		return err
 	}
 	site, err := s.template.Render(answers, s.Cluster, s.Now().Format(time.DateOnly))
@@ -192,7 +192,7 @@ func (s *setup) setUp(ctx context.Context, answers form.Answers) (err error) {
 	}
 	secrets, found, err := verifySite(ctx, s.Call, site.Output())
 	if s.task == printSite { // the commit has them too
-		s.WarnOfFindings(holdingIn(s.Cluster, found))
+		s.WarnOfFindings(relevantFindings(s.Cluster, found))
 	}
 	if err != nil {
 		return err
@@ -202,14 +202,14 @@ func (s *setup) setUp(ctx context.Context, answers form.Answers) (err error) {
 	}
 	plan, err := s.plan(ctx, site)
 	if err != nil {
-		s.tellValues()
-		s.tellAnswers()
+		s.printValues()
+		s.printAnswers()
 		return fmt.Errorf("%w\nnothing was changed", err)
 	}
 	if s.task != printSite {
 		return s.apply(ctx, site, plan, secrets)
 	}
-	s.tell(site, plan)
+	s.printPlan(site, plan)
 	if plan.Loaded {
 		s.Warn("do not load this script: the site already runs, and the script lacks all later changes, " +
 			"such as fencing; see crm configure show")
@@ -217,9 +217,9 @@ func (s *setup) setUp(ctx context.Context, answers form.Answers) (err error) {
 	return writeOutput(s.Call, site.Output(), secrets)
 }
 
-// asker also notes what was asked.
-func (s *setup) asker(ctx context.Context) form.Question {
-	ask := asker(ctx, s.Call)
+// recordingPrompter also notes what was asked.
+func (s *session) recordingPrompter(ctx context.Context) form.Prompter {
+	ask := prompter(ctx, s.Call)
 	if ask == nil {
 		return nil
 	}
@@ -229,8 +229,8 @@ func (s *setup) asker(ctx context.Context) form.Question {
 	}
 }
 
-// asker asks for variables; it is nil if nobody is to be asked.
-func asker(ctx context.Context, c *shell.Call) form.Question {
+// prompter asks for variables; it is nil if nobody is to be asked.
+func prompter(ctx context.Context, c *shell.Call) form.Prompter {
 	prompt := c.Prompt(ctx)
 	if yes, _ := c.Flags.GetBool("yes"); yes || prompt == nil {
 		return nil
@@ -240,7 +240,7 @@ func asker(ctx context.Context, c *shell.Call) form.Question {
 			c.Complain(wrong)
 		} else {
 			fmt.Fprintf(c.IO.Err, "%s: %s (%s)\n", v.Name, v.Meaning, v.Kind())
-			for _, price := range v.Prices {
+			for _, price := range v.Tradeoffs {
 				fmt.Fprintln(c.IO.Err, "  "+price)
 			}
 		}

@@ -114,7 +114,7 @@ func TestTemplateWithoutAnswer(t *testing.T) {
 	}
 }
 
-// A site that does not verify is not written, and the secrets it needs are told.
+// A site that does not verify is not written, and the secrets it needs are listed.
 func TestTemplateVerifies(t *testing.T) {
 	c, _ := newCall(t)
 	for script, want := range map[string]string{
@@ -139,7 +139,7 @@ func TestPreviewWarnsOnlyOfWhatHolds(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, devices := range []bool{true, false} {
-		warnings := fmt.Sprint(holdingIn(template.Cluster{Devices: devices}, found))
+		warnings := fmt.Sprint(relevantFindings(template.Cluster{HasFenceDevices: devices}, found))
 		missesDevice := strings.Contains(warnings, "there is no fence device")
 		if missesDevice == devices || !strings.Contains(warnings, `there is no node "nowhere"`) {
 			t.Errorf("fence devices %v: %s", devices, warnings)
@@ -165,10 +165,10 @@ func TestClosingTextClaimsOnlyWhatWasSeen(t *testing.T) {
 		var out strings.Builder
 		c, _ := newCall(t)
 		c.IO.Out = &out
-		s := setup{Call: c, template: lvs.Template}
+		s := session{Call: c, template: lvs.Template}
 		condition := forecast.Condition{Status: status, Evidence: "evidence"}
 		unfinished := forecast.Condition{Status: forecast.ConditionUnknown, Evidence: "b has not answered"}
-		s.tellOutcome(site, forecast.Conditions{Serving: condition, Ready: unfinished}, true)
+		s.printOutcome(site, forecast.Conditions{Serving: condition, Ready: unfinished}, true)
 		text := out.String()
 		if status == forecast.ConditionTrue && !strings.Contains(text, "a failover may not work yet: b has not answered") {
 			t.Errorf("the unfinished check is missing in\n%s", text)
@@ -181,15 +181,15 @@ func TestClosingTextClaimsOnlyWhatWasSeen(t *testing.T) {
 }
 
 func TestRefusalKeepsTheAnswers(t *testing.T) {
-	c, said := newCall(t)
-	s := setup{Call: c, asked: []string{"name"}, choices: []form.Choice{
+	c, output := newCall(t)
+	s := session{Call: c, asked: []string{"name"}, choices: []form.Choice{
 		{Name: "name", Value: "mail", Origin: "command line"}, {Name: "port", Value: "143", Origin: "detected"},
 	}}
-	s.tellValues()
-	s.tellAnswers()
+	s.printValues()
+	s.printAnswers()
 	for _, want := range []string{"name=mail  your answer\n", "next time, add: name=mail\n"} {
-		if !strings.Contains(said.String(), want) {
-			t.Errorf("%q lacks %q", said, want)
+		if !strings.Contains(output.String(), want) {
+			t.Errorf("%q lacks %q", output, want)
 		}
 	}
 }

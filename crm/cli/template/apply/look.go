@@ -21,9 +21,9 @@ import (
 
 // This file inspects a running cluster for a template. It changes nothing.
 
-// setup is one run of a template in a running cluster. The command gets it from [newSetup], and calls one of setUp,
+// session is one run of a template in a running cluster. The command gets it from [newSetup], and calls one of setUp,
 // update and remove; look refreshes what it knows of the cluster.
-type setup struct {
+type session struct {
 	*shell.Call
 	client   *api.Client
 	status   api.Status
@@ -34,9 +34,9 @@ type setup struct {
 	template.Cluster
 }
 
-// newSetup inspects the cluster for a template. Where no daemon answers, the site is made on paper unless it is to be
+// newSession inspects the cluster for a template. Where no daemon answers, the site is made on paper unless it is to be
 // applied, and the setup has no client.
-func newSetup(ctx context.Context, c *shell.Call, t *template.Template, task templateTask, answers form.Answers) (*setup, error) {
+func newSession(ctx context.Context, c *shell.Call, t *template.Template, task templateTask, answers form.Answers) (*session, error) {
 	client, err := c.Source.Client()
 	if err == nil {
 		_, err = client.Status(ctx)
@@ -48,10 +48,10 @@ func newSetup(ctx context.Context, c *shell.Call, t *template.Template, task tem
 		return nil, fmt.Errorf("%w\nthis command needs a running cluster: run crm cluster init --start on one machine, and crm cluster join --start on each other one", source.Coded(err))
 	case err != nil:
 		c.Info("no cluster is running here, so the machines were not checked, and any variables that you did not set have example values")
-		return &setup{Call: c, template: t, task: task}, nil
+		return &session{Call: c, template: t, task: task}, nil
 	}
-	s := &setup{Call: c, client: client, task: task}
-	if err := s.look(ctx, t.Questions()); err != nil {
+	s := &session{Call: c, client: client, task: task}
+	if err := s.inspectCluster(ctx, t.Questions()); err != nil {
 		return nil, err
 	}
 	if len(s.Machines) < 2 && task != removeSite && !t.FitsOneMachine(answers, s.Cluster) {
@@ -59,27 +59,27 @@ func newSetup(ctx context.Context, c *shell.Call, t *template.Template, task tem
 			"run crm cluster token here, and crm cluster join on the second machine")
 	}
 	if task == updateSite || task == removeSite {
-		if err := t.Existing(s.Cluster, answers); err != nil {
+		if err := t.CheckExists(s.Cluster, answers); err != nil {
 			return nil, err
 		}
 	}
-	look := func(q inspect.Questions) (template.Cluster, error) {
-		err := s.look(ctx, q)
+	reinspect := func(q inspect.Questions) (template.Cluster, error) {
+		err := s.inspectCluster(ctx, q)
 		return s.Cluster, err
 	}
-	if s.template, err = t.For(answers, s.Cluster, s.asker(ctx), look); err != nil || s.template == t {
+	if s.template, err = t.ForSite(answers, s.Cluster, s.recordingPrompter(ctx), reinspect); err != nil || s.template == t {
 		return s, err
 	}
-	return s, s.look(ctx, s.template.Questions())
+	return s, s.inspectCluster(ctx, s.template.Questions())
 }
 
-// look inspects the cluster and all its machines.
-func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
+// inspectCluster inspects the cluster and all its machines.
+func (s *session) inspectCluster(ctx context.Context, q inspect.Questions) (err error) {
 	s.Cluster = template.Cluster{Addresses: map[string]netip.Addr{}, Attributes: map[string]map[string]string{}}
-	if s.Machines, err = s.steadyMachines(ctx, q); err != nil {
+	if s.Machines, err = s.inspectWhenIdle(ctx, q); err != nil {
 		return source.Coded(err)
 	}
-	if err := s.bothAnswer(); err != nil && s.task != removeSite {
+	if err := s.checkPairResponds(); err != nil && s.task != removeSite {
 		return err
 	}
 	// The configuration is read last. If the other machine has loaded the site meanwhile, its address must not seem to be somebody else's.
@@ -108,7 +108,7 @@ func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
 	return nil
 }
 
-func (s *setup) bothAnswer() error {
+func (s *session) checkPairResponds() error {
 	if i := slices.IndexFunc(s.Machines, func(m inspect.Machine) bool { return m.Error != "" }); i >= 0 && len(s.Machines) == 2 {
 		return exit.Errorf(exit.Unavailable, "%s cannot be checked: %s; crm cluster status shows whether it is online", s.Machines[i].Node, s.Machines[i].Error)
 	}
@@ -117,32 +117,32 @@ func (s *setup) bothAnswer() error {
 
 // How long a template waits for another machine.
 const (
-	busyWithin   = 15 * time.Minute // it may be formatting a large disk
-	answerWithin = 10 * time.Second // its daemon may just be starting, or reloading for the watchdog
+	busyTimeout     = 15 * time.Minute // it may be formatting a large disk
+	responseTimeout = 10 * time.Second // its daemon may just be starting, or reloading for the watchdog
 )
 
-// steadyMachines inspects the machines at a time when no template is changing any of them.
-func (s *setup) steadyMachines(ctx context.Context, q inspect.Questions) ([]inspect.Machine, error) {
+// inspectWhenIdle inspects the machines at a time when no template is changing any of them.
+func (s *session) inspectWhenIdle(ctx context.Context, q inspect.Questions) ([]inspect.Machine, error) {
 	began := time.Now()
-	heard := began
-	told := false
+	lastResponse := began
+	notified := false
 	for {
 		machines, err := inspect.Cluster(ctx, s.client, q)
 		busy := slices.IndexFunc(machines, func(m inspect.Machine) bool { return m.Busy })
-		silent := len(machines) == 2 && slices.ContainsFunc(machines, func(m inspect.Machine) bool { return m.Error != "" })
-		if !silent {
-			heard = time.Now()
+		unresponsive := len(machines) == 2 && slices.ContainsFunc(machines, func(m inspect.Machine) bool { return m.Error != "" })
+		if !unresponsive {
+			lastResponse = time.Now()
 		}
-		mayAnswer := silent && time.Since(heard) < answerWithin
+		mayAnswer := unresponsive && time.Since(lastResponse) < responseTimeout
 		switch {
 		case err != nil || busy < 0 && !mayAnswer:
 			return machines, err
 		case busy < 0:
-		case time.Since(began) > busyWithin:
+		case time.Since(began) > busyTimeout:
 			return nil, exit.Errorf(exit.Timeout, "crm template is still running on %s; try again when it has finished", machines[busy].Node)
-		case !told:
+		case !notified:
 			s.Info("waiting for crm template on %s", machines[busy].Node)
-			told = true
+			notified = true
 		}
 		select {
 		case <-ctx.Done():
@@ -153,8 +153,8 @@ func (s *setup) steadyMachines(ctx context.Context, q inspect.Questions) ([]insp
 }
 
 // plan inspects the machines for what a site needs.
-func (s *setup) plan(ctx context.Context, site template.Site) (template.Plan, error) {
-	if err := s.look(ctx, site.Questions(s.Cluster)); err != nil {
+func (s *session) plan(ctx context.Context, site template.Site) (template.Plan, error) {
+	if err := s.inspectCluster(ctx, site.Questions(s.Cluster)); err != nil {
 		return template.Plan{}, err
 	}
 	return site.Plan(s.Cluster)

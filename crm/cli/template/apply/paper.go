@@ -19,34 +19,34 @@ import (
 
 // This file verifies a site on paper, before anything is written or changed.
 
-// elsewhere is what this machine knows of agents. Those of others need not be
+// offlineAgents is what this machine knows of agents. Those of others need not be
 // installed where a site is only written.
-type elsewhere struct{ *ra.Agents }
+type offlineAgents struct{ *ra.Agents }
 
-func (elsewhere) Elsewhere(_ context.Context, id resources.AgentID) bool {
+func (offlineAgents) Elsewhere(_ context.Context, id resources.AgentID) bool {
 	return id.Provider != "systole"
 }
 
 // verifySite loads a site into a cluster of its nodes, on paper, and verifies it
 // as configure verify does. It returns the secrets the configuration refers to.
 func verifySite(ctx context.Context, c *shell.Call, site template.Output) (secrets []string, found []verify.Finding, err error) {
-	base, err := onPaper(ctx, c, site)
+	base, err := loadOffline(ctx, c, site)
 	if err != nil {
 		return nil, nil, err
 	}
-	found = verify.Check(ctx, base.Root(), elsewhere{c.Agents})
+	found = verify.Check(ctx, base.Root(), offlineAgents{c.Agents})
 	return secretsOf(effective.Read(base.Root(), c.Now())), found, verify.Error(found)
 }
 
-// holdingIn returns those of verifySite's findings that are also true of a real cluster. On paper it lacks its fence devices, so
+// relevantFindings returns those of verifySite's findings that are also true of a real cluster. On paper it lacks its fence devices, so
 // its failover is misjudged.
-func holdingIn(cluster template.Cluster, found []verify.Finding) []verify.Finding {
-	misjudged := func(f verify.Finding) bool { return cluster.Devices && f.Rank == verify.AboutFailover }
+func relevantFindings(cluster template.Cluster, found []verify.Finding) []verify.Finding {
+	misjudged := func(f verify.Finding) bool { return cluster.HasFenceDevices && f.Rank == verify.AboutFailover }
 	return slices.DeleteFunc(slices.Clone(found), misjudged)
 }
 
-// onPaper loads a site into an empty configuration.
-func onPaper(ctx context.Context, c *shell.Call, site template.Output) (*cib.CIB, error) {
+// loadOffline loads a site into an empty configuration.
+func loadOffline(ctx context.Context, c *shell.Call, site template.Output) (*cib.CIB, error) {
 	nodes := "configure\nnode " + strings.Join(site.Nodes, "\nnode ") + "\n" + site.Assumed
 	return c.OnPaper(ctx, shell.Script{Name: "nodes", Text: nodes}, shell.Script{Name: "script", Text: "up\n" + site.Script()})
 }

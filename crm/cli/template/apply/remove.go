@@ -12,39 +12,39 @@ import (
 
 // This file carries out crm template service --remove on one machine. It also works while the other machine is away.
 
-func (s *setup) remove(ctx context.Context, answers form.Answers) error {
+func (s *session) remove(ctx context.Context, answers form.Answers) error {
 	if len(answers) > 1 {
 		return exit.Errorf(exit.Usage, "--remove takes only name=NAME; run it on the machine that is to keep the service")
 	}
-	site, err := s.template.ToRemove(s.Cluster)
+	site, err := s.template.SiteToRemove(s.Cluster)
 	if err != nil {
 		return err
 	}
-	agreed, err := s.removal(ctx, site)
+	agreed, err := s.planRemoval(ctx, site)
 	if err != nil {
 		return fmt.Errorf("%w\nnothing was changed", err)
 	}
-	s.tellSteps("To do on "+s.Here, slices.Concat(agreed.Before, agreed.After))
+	s.printSteps("To do on "+s.Here, slices.Concat(agreed.Before, agreed.After))
 	if s.DryRun() {
 		return nil
 	}
 	if err := s.Confirm(ctx, "Run these steps on "+s.Here+" now (y/n)? "); err != nil {
 		return err
 	}
-	r, err := s.removal(ctx, site)
+	r, err := s.planRemoval(ctx, site)
 	if err != nil || !slices.EqualFunc(r.Before, agreed.Before, template.Step.Equal) {
 		return exit.Errorf(exit.Old, "nothing was changed: the state of the machines has changed in the meantime; run the command again")
 	}
-	if err := s.work(ctx, r.Work, nil); err != nil {
+	if err := s.runWork(ctx, r.Work, nil); err != nil {
 		return err
 	}
 	s.IO.Printf("%s", r.Outcome)
-	s.tellNext(r.Next)
+	s.printNext(r.Next)
 	return nil
 }
 
-func (s *setup) removal(ctx context.Context, site template.Site) (template.Removal, error) {
-	if err := s.look(ctx, site.Questions(s.Cluster)); err != nil {
+func (s *session) planRemoval(ctx context.Context, site template.Site) (template.Removal, error) {
+	if err := s.inspectCluster(ctx, site.Questions(s.Cluster)); err != nil {
 		return template.Removal{}, err
 	}
 	if keep, _ := s.Flags.GetBool("keep-storage"); keep {

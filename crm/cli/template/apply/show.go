@@ -36,7 +36,7 @@ type siteVariable struct {
 func describe(name, short string, variables []form.Variable) siteTemplate {
 	t := siteTemplate{Name: name, Short: short}
 	for _, v := range form.Settable(variables) {
-		t.Variables = append(t.Variables, siteVariable{v.Name, v.Default, v.Meaning, v.Kind(), v.When.Text, v.Example()})
+		t.Variables = append(t.Variables, siteVariable{v.Name, v.Default, v.Meaning, v.Kind(), v.When.Text, v.DefaultIsExample()})
 	}
 	return t
 }
@@ -53,7 +53,7 @@ func describeAll() (all []siteTemplate) {
 
 func templateList(context.Context, *shell.Call) ([]siteTemplate, error) { return describeAll(), nil }
 
-func tellTemplates(c *shell.Call, all []siteTemplate) error {
+func printTemplates(c *shell.Call, all []siteTemplate) error {
 	for _, t := range all {
 		c.IO.Printf("%-20s %s\n", t.Name, t.Short)
 	}
@@ -72,7 +72,7 @@ func templateShow(_ context.Context, c *shell.Call) (siteTemplate, error) {
 		c.Args[0], strings.Join(names, ", "))
 }
 
-func tellTemplate(c *shell.Call, t siteTemplate) error {
+func printTemplate(c *shell.Call, t siteTemplate) error {
 	c.IO.Printf("%s.\n", t.Short)
 	for _, v := range t.Variables {
 		c.IO.Printf("\n%s=%s\n    %s (%s)\n", v.Name, v.Default, v.Meaning, v.Kind)

@@ -27,10 +27,10 @@ import (
 
 // This file carries out crm template --update on one machine. It changes nothing before the differences have been shown and agreed to.
 
-// replacedFiles keeps the files that updates have changed, where no server reads them.
-const replacedFiles = "/var/backups/systole"
+// backupDir keeps the files that updates have changed, where no server reads them.
+const backupDir = "/var/backups/systole"
 
-func (s *setup) update(ctx context.Context, changes form.Answers) error {
+func (s *session) update(ctx context.Context, changes form.Answers) error {
 	u, err := s.template.Update(s.Cluster, changes, s.Now().Format(time.DateOnly))
 	if err != nil {
 		return err
@@ -43,14 +43,14 @@ func (s *setup) update(ctx context.Context, changes form.Answers) error {
 	for _, warning := range u.To.VoteWarnings(s.Cluster) {
 		s.Warn("%s", warning)
 	}
-	switch newcomers := u.Newcomers(s.Cluster); {
+	switch newcomers := u.UnpreparedNodes(s.Cluster); {
 	case u.NextIsOlder:
 		s.IO.Printf("Next, on %s: upgrade Systole, and run %s\n", u.Next, s.template.Names().Command("--update"))
 	case u.Next != "":
-		s.tellNext(u.Next)
+		s.printNext(u.Next)
 	case len(newcomers) > 0:
 		s.task = applySite
-		s.tellNext(newcomers...)
+		s.printNext(newcomers...)
 	default:
 		s.IO.Printf("The %s is up to date.\n", s.template.Noun)
 	}
@@ -77,17 +77,17 @@ type application interface {
 	beforeCommit(context.Context) error
 }
 
-// untouched is an application that an update does not change.
-type untouched struct{}
+// noApplication is an application that an update does not change.
+type noApplication struct{}
 
-func (untouched) check([]template.Revision) error    { return nil }
-func (untouched) describe() (first, last []string)   { return nil, nil }
-func (untouched) beforeFiles(context.Context) error  { return nil }
-func (untouched) afterFiles() error                  { return nil }
-func (untouched) beforeCommit(context.Context) error { return nil }
+func (noApplication) check([]template.Revision) error    { return nil }
+func (noApplication) describe() (first, last []string)   { return nil, nil }
+func (noApplication) beforeFiles(context.Context) error  { return nil }
+func (noApplication) afterFiles() error                  { return nil }
+func (noApplication) beforeCommit(context.Context) error { return nil }
 
-func (s *setup) updateHere(ctx context.Context, update template.Update) (err error) {
-	if err := s.look(ctx, update.To.Questions(s.Cluster)); err != nil {
+func (s *session) updateHere(ctx context.Context, update template.Update) (err error) {
+	if err := s.inspectCluster(ctx, update.To.Questions(s.Cluster)); err != nil {
 		return err
 	}
 	u := plannedUpdate{Update: update, app: s.applicationOf(update)}
@@ -107,13 +107,13 @@ func (s *setup) updateHere(ctx context.Context, update template.Update) (err err
 		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 		defer signal.Reset(syscall.SIGHUP, syscall.SIGPIPE)
 	}
-	return s.carryOutUpdate(ctx, u)
+	return s.runUpdate(ctx, u)
 }
 
-func (s *setup) previewUpdate(ctx context.Context, u plannedUpdate) error {
+func (s *session) previewUpdate(ctx context.Context, u plannedUpdate) error {
 	for _, r := range u.revisions {
 		s.IO.Printf("%s", udiff.Unified(r.Path, r.Path, r.Before, r.After))
-		s.tellSkipped(r.Path, r.Skipped)
+		s.printSkipped(r.Path, r.Skipped)
 	}
 	if u.Active {
 		if err := s.previewConfiguration(ctx, u); err != nil {
@@ -139,28 +139,28 @@ func (s *setup) previewUpdate(ctx context.Context, u plannedUpdate) error {
 	return nil
 }
 
-func (s *setup) carryOutUpdate(ctx context.Context, u plannedUpdate) error {
+func (s *session) runUpdate(ctx context.Context, u plannedUpdate) error {
 	if err := u.app.beforeFiles(ctx); err != nil {
 		return err
 	}
-	if err := s.revise(ctx, u.revisions); err != nil {
+	if err := s.applyRevisions(ctx, u.revisions); err != nil {
 		return err
 	}
 	if err := u.app.afterFiles(); err != nil {
 		return err
 	}
-	if err := s.work(ctx, u.Work, func() error { return s.updateShared(ctx, u) }); err != nil {
+	if err := s.runWork(ctx, u.Work, func() error { return s.updateShared(ctx, u) }); err != nil {
 		return err
 	}
 	if err := errors.Join(local.CarryOut(ctx, s.Source, u.Finish()), s.Idle(ctx)); err != nil {
 		return err
 	}
 	s.IO.Printf("%s", u.Afterwards)
-	return s.running(ctx, u.To)
+	return s.checkRunning(ctx, u.To)
 }
 
 // updateShared lets the active machine change what both have in common.
-func (s *setup) updateShared(ctx context.Context, u plannedUpdate) error {
+func (s *session) updateShared(ctx context.Context, u plannedUpdate) error {
 	if !u.Active {
 		return nil
 	}
@@ -174,16 +174,16 @@ func (s *setup) updateShared(ctx context.Context, u plannedUpdate) error {
 	return nil
 }
 
-func (s *setup) tellSkipped(where string, skipped []string) {
+func (s *session) printSkipped(where string, skipped []string) {
 	if skipped != nil {
 		s.Warn("your edits in %s are kept in place of:\n    %s", where, strings.Join(skipped, "\n    "))
 	}
 }
 
 // draftConfiguration returns the updated configuration, which is not committed yet.
-func (s *setup) draftConfiguration(ctx context.Context, u plannedUpdate) (d *shell.Draft, skipped []string, err error) {
-	original, err1 := onPaper(ctx, s.Call, u.From.OutputOf(u.Base))
-	wanted, err2 := onPaper(ctx, s.Call, u.To.OutputOf(u.Wanted))
+func (s *session) draftConfiguration(ctx context.Context, u plannedUpdate) (d *shell.Draft, skipped []string, err error) {
+	original, err1 := loadOffline(ctx, s.Call, u.From.OutputOf(u.Base))
+	wanted, err2 := loadOffline(ctx, s.Call, u.To.OutputOf(u.Wanted))
 	d, err3 := s.NewDraft(ctx)
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return nil, nil, err
@@ -193,14 +193,14 @@ func (s *setup) draftConfiguration(ctx context.Context, u plannedUpdate) (d *she
 		return nil, nil, err
 	}
 	d.Objects.Replace(merged)
-	for _, node := range u.Nodes() {
+	for _, node := range u.NewNodeStatements() {
 		err = errors.Join(err, d.Objects.Define(node, clitext.Create))
 	}
 	return d, skipped, err
 }
 
 // commitConfiguration drafts again, because the steps since the preview have stopped and started resources.
-func (s *setup) commitConfiguration(ctx context.Context, u plannedUpdate) error {
+func (s *session) commitConfiguration(ctx context.Context, u plannedUpdate) error {
 	d, _, err := s.draftConfiguration(ctx, u)
 	if err != nil {
 		return err
@@ -208,7 +208,7 @@ func (s *setup) commitConfiguration(ctx context.Context, u plannedUpdate) error 
 	return d.Commit(ctx)
 }
 
-func (s *setup) previewConfiguration(ctx context.Context, u plannedUpdate) error {
+func (s *session) previewConfiguration(ctx context.Context, u plannedUpdate) error {
 	d, skipped, err := s.draftConfiguration(ctx, u)
 	if err != nil {
 		return err
@@ -219,16 +219,16 @@ func (s *setup) previewConfiguration(ctx context.Context, u plannedUpdate) error
 		s.IO.Printf("The cluster configuration changes as follows. %s\n%s", cmp.Or(u.Effect, effect), differences)
 		err = d.Verify(ctx)
 	}
-	s.tellSkipped("the cluster configuration", skipped)
+	s.printSkipped("the cluster configuration", skipped)
 	return err
 }
 
-// revise writes the files, and puts all of them back if a server refuses one.
-func (s *setup) revise(ctx context.Context, revisions []template.Revision) error {
+// applyRevisions writes the files, and puts all of them back if a server refuses one.
+func (s *session) applyRevisions(ctx context.Context, revisions []template.Revision) error {
 	if revisions == nil {
 		return nil
 	}
-	kept := filepath.Join(replacedFiles, s.Now().Format("20060102-150405"))
+	kept := filepath.Join(backupDir, s.Now().Format("20060102-150405"))
 	for _, r := range revisions {
 		if current, err := local.Read(r.Path); err != nil || current != r.Before {
 			return exit.Errorf(exit.Old, "nothing was changed: %s has been edited in the meantime; run the command again", r.Path)

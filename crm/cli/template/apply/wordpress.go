@@ -34,7 +34,7 @@ func archiveOf(steps []template.Step) (archive string) {
 	return archive
 }
 
-func (s *setup) stageNewSite(ctx context.Context, planned template.Site, archive string) error {
+func (s *session) stageNewSite(ctx context.Context, planned template.Site, archive string) error {
 	core, err := s.fetchCore(ctx, archive)
 	if err != nil {
 		return err
@@ -44,31 +44,33 @@ func (s *setup) stageNewSite(ctx context.Context, planned template.Site, archive
 	return staged.Create(ctx, core, "http://"+setup.Names[0])
 }
 
-func (s *setup) fetchCore(ctx context.Context, archive string) (site.Core, error) {
+func (s *session) fetchCore(ctx context.Context, archive string) (site.Core, error) {
 	s.IO.Printf("Reading %s.\n", archive)
 	return site.FetchCore(ctx, archive, lamp.Staging)
 }
 
 // webApplication is that of lamp-pair.
 type webApplication struct {
-	s *setup
-	u lamp.Change
+	s      *session
+	change lamp.Change
 }
 
-func (s *setup) applicationOf(update template.Update) application {
+func (s *session) applicationOf(update template.Update) application {
 	if u, isWebSite := lamp.ChangeOf(update, s.Cluster); isWebSite {
 		return webApplication{s, u}
 	}
-	return untouched{}
+	return noApplication{}
 }
 
-func (a webApplication) check(revisions []template.Revision) error { return a.u.CheckRoot(revisions) }
+func (a webApplication) check(revisions []template.Revision) error {
+	return a.change.CheckRoot(revisions)
+}
 
 func (a webApplication) describe() (first, last []string) {
-	if conversion, converts := a.u.Conversion(); converts {
+	if conversion, converts := a.change.Conversion(); converts {
 		first = []string{conversion.String()}
 	}
-	if a.u.Active && a.u.Setup().OwnApp {
+	if a.change.Active && a.change.Setup().OwnApp {
 		last = []string{"close the files that hold the database password to this machine's other users"}
 	}
 	return first, last
@@ -76,7 +78,7 @@ func (a webApplication) describe() (first, last []string) {
 
 // beforeFiles converts the site. That leaves it running, and the web server's configuration as it is.
 func (a webApplication) beforeFiles(ctx context.Context) error {
-	s, u := a.s, a.u
+	s, u := a.s, a.change
 	how, converts := u.Conversion()
 	if !converts {
 		return nil
@@ -92,7 +94,7 @@ func (a webApplication) beforeFiles(ctx context.Context) error {
 	}
 	defer unlock()
 	defer os.RemoveAll(lamp.Staging)
-	c := site.Conversion{URL: u.URL(), Keep: filepath.Join(replacedFiles, s.Now().Format("20060102-150405"))}
+	c := site.Conversion{URL: u.URL(), Keep: filepath.Join(backupDir, s.Now().Format("20060102-150405"))}
 	if !u.Renames() { // the owner may have edited the resource's
 		c.URL = cmp.Or(strings.TrimSuffix(lamp.URLIn(s.Cluster), "/"), c.URL)
 	}
@@ -109,25 +111,25 @@ func (a webApplication) beforeFiles(ctx context.Context) error {
 	return running.Convert(ctx, c)
 }
 
-func (a webApplication) files() site.Site { return site.Site{Setup: a.u.Setup(), Dir: site.Dir} }
+func (a webApplication) files() site.Site { return site.Site{Setup: a.change.Setup(), Dir: site.Dir} }
 
 // afterFiles comes before the servers are reloaded, which makes PHP read wp-config.php again.
 func (a webApplication) afterFiles() error {
-	if !a.u.Active || !a.u.Renames() {
+	if !a.change.Active || !a.change.Renames() {
 		return nil
 	}
-	return a.files().SetAddress(a.u.URL())
+	return a.files().SetAddress(a.change.URL())
 }
 
 func (a webApplication) beforeCommit(ctx context.Context) error {
-	if !a.u.Setup().OwnApp {
+	if !a.change.Setup().OwnApp {
 		return nil
 	}
 	return a.files().HidePasswords(ctx)
 }
 
 // packagedSite reads the parameters of the resource wordpress, which its owner may have changed.
-func (s *setup) packagedSite(ctx context.Context) (core site.Core, settings string, err error) {
+func (s *session) packagedSite(ctx context.Context) (core site.Core, settings string, err error) {
 	doc, err := s.Source.Read(ctx)
 	if err != nil {
 		return site.Core{}, "", err

@@ -17,9 +17,9 @@ import (
 
 // This file carries out a template's steps on this machine.
 
-const undoWithin = 5 * time.Minute
+const undoTimeout = 5 * time.Minute
 
-func (s *setup) tellSteps(heading string, steps []template.Step) {
+func (s *session) printSteps(heading string, steps []template.Step) {
 	if len(steps) > 0 {
 		fmt.Fprintf(s.IO.Err, "%s:\n", heading)
 	}
@@ -28,30 +28,30 @@ func (s *setup) tellSteps(heading string, steps []template.Step) {
 	}
 }
 
-// work carries out the steps around a commit, which may be nil. Meanwhile the machine counts as busy.
-func (s *setup) work(ctx context.Context, w template.Work, commit func() error) error {
+// runWork carries out the steps around a commit, which may be nil. Meanwhile the machine counts as busy.
+func (s *session) runWork(ctx context.Context, w template.Work, commit func() error) error {
 	busy, err := inspect.MarkBusy(ctx, inspect.AnswersDir)
 	if err != nil {
 		return source.Coded(err)
 	}
 	defer busy.Close()
-	err = s.carryOutAll(ctx, w.Before)
+	err = s.runSteps(ctx, w.Before)
 	if err == nil && commit != nil {
 		err = commit()
 	}
 	if err != nil {
 		return errors.Join(err, s.undo(ctx, w.Undo))
 	}
-	return s.carryOutAll(ctx, w.After)
+	return s.runSteps(ctx, w.After)
 }
 
 // undo also runs after an interrupt. It does nothing unless the site is known to have the same resources as before: a commit that
 // seems to have failed may have taken effect.
-func (s *setup) undo(ctx context.Context, steps []template.Step) error {
+func (s *session) undo(ctx context.Context, steps []template.Step) error {
 	if steps == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 	defer cancel()
 	doc, err := s.Source.Read(ctx)
 	if err != nil {
@@ -61,13 +61,13 @@ func (s *setup) undo(ctx context.Context, steps []template.Step) error {
 	for _, r := range effective.Read(doc.Root(), s.Now()).Resources() {
 		ids = append(ids, r.ID)
 	}
-	if !slices.Equal(s.template.Own(ids), s.template.Own(s.Resources)) {
+	if !slices.Equal(s.template.OwnResources(ids), s.template.OwnResources(s.Resources)) {
 		return nil
 	}
-	return s.carryOutAll(ctx, steps)
+	return s.runSteps(ctx, steps)
 }
 
-func (s *setup) carryOutAll(ctx context.Context, steps []template.Step) error {
+func (s *session) runSteps(ctx context.Context, steps []template.Step) error {
 	for _, step := range steps {
 		switch err := local.CarryOut(ctx, s.Source, step); {
 		case err != nil && ctx.Err() != nil:

@@ -54,7 +54,7 @@ func TestClusterWithoutAlertIsNamed(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.configure(c.configured)
-		cluster := w.look("a", inspect.Questions{})
+		cluster := w.snapshot("a", inspect.Questions{})
 		site, _, err := planned(&cluster, "vip address=192.0.2.10 service=none check=none"+c.answer)
 		if advice := site.AlertAdvice(cluster); err != nil || (advice != "") != c.named {
 			t.Errorf("%+v: got %q, %v", c, advice, err)

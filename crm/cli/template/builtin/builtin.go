@@ -17,7 +17,7 @@ var Templates = []*template.Template{vip.Template, service.Template, lvs.Templat
 
 // Configured returns a cluster with what its configuration and its sites say.
 func Configured(c template.Cluster, root *cib.Element, view *effective.View) template.Cluster {
-	c = c.Configured(root, view)
+	c = c.WithConfiguration(root, view)
 	c.Displaced = lamp.Displaced(c)
 	return c
 }

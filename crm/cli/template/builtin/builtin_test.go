@@ -44,15 +44,15 @@ func TestVariablesAreComplete(t *testing.T) {
 				t.Errorf("%s: the variable %q needs a name of its own", tmpl.Name, v.Name)
 			case v.Kind() == "":
 				t.Errorf("%s: %s needs a Value", tmpl.Name, v.Name)
-			case v.Default == "" || v.Meaning == "" && !v.Recorded:
+			case v.Default == "" || v.Meaning == "" && !v.Internal:
 				t.Errorf("%s: %s needs a Default and a Meaning", tmpl.Name, v.Name)
 			case (v.When.Text == "") != (v.When.Holds == nil):
 				t.Errorf("%s: the condition of %s needs both Text and Holds", tmpl.Name, v.Name)
-			case len(template.Without(v.Beside, all)) > 0:
+			case len(template.Without(v.AllowedWith, all)) > 0:
 				t.Errorf("%s: %s is beside a variable that does not exist", tmpl.Name, v.Name)
-			case slices.Index(all, v.Follows) >= i:
-				t.Errorf("%s: %s follows %s, which comes later", tmpl.Name, v.Name, v.Follows)
-			case i > 0 && v.Leads && !tmpl.Variables()[i-1].Leads:
+			case slices.Index(all, v.DependsOn) >= i:
+				t.Errorf("%s: %s follows %s, which comes later", tmpl.Name, v.Name, v.DependsOn)
+			case i > 0 && v.Leading && !tmpl.Variables()[i-1].Leading:
 				t.Errorf("%s: %s leads, so it must come before the variables that do not", tmpl.Name, v.Name)
 			}
 		}

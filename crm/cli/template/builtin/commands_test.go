@@ -40,21 +40,21 @@ func (s *story) command(node, name string, args []string) error {
 	if option("paper") {
 		return s.onPaper(t, answers)
 	}
-	var question form.Question
+	var question form.Prompter
 	if option("asks") {
 		question = s.ask
 	}
-	c := s.look(node, t.Questions())
+	c := s.snapshot(node, t.Questions())
 	if option("update") || option("remove") {
-		if err := t.Existing(c, answers); err != nil {
+		if err := t.CheckExists(c, answers); err != nil {
 			return err
 		}
 	}
-	look := func(q inspect.Questions) (Cluster, error) { return s.look(node, q), nil }
-	if t, err = t.For(answers, c, question, look); err != nil {
+	reinspect := func(q inspect.Questions) (Cluster, error) { return s.snapshot(node, q), nil }
+	if t, err = t.ForSite(answers, c, question, reinspect); err != nil {
 		return err
 	}
-	c = s.look(node, t.Questions())
+	c = s.snapshot(node, t.Questions())
 	switch {
 	case option("update") && t.Updatable(c, answers):
 		return s.update(t, c, answers)
@@ -69,8 +69,8 @@ func (s *story) command(node, name string, args []string) error {
 func (s *story) show(short string, variables []form.Variable) {
 	s.out.say("%s", short)
 	for _, v := range form.Settable(variables) {
-		s.out.say("%s=%s (%s); example: %v; only with: %s", v.Name, v.Default, v.Kind(), v.Example(), v.When.Text)
-		s.out.quote(strings.Join(append([]string{v.Meaning}, v.Prices...), "\n"))
+		s.out.say("%s=%s (%s); example: %v; only with: %s", v.Name, v.Default, v.Kind(), v.DefaultIsExample(), v.When.Text)
+		s.out.quote(strings.Join(append([]string{v.Meaning}, v.Tradeoffs...), "\n"))
 	}
 }
 
@@ -98,7 +98,7 @@ func (s *story) onPaper(t *Template, answers form.Answers) error {
 	return nil
 }
 
-func (s *story) apply(t *Template, c Cluster, answers form.Answers, question form.Question) error {
+func (s *story) apply(t *Template, c Cluster, answers form.Answers, question form.Prompter) error {
 	choices, err := t.Choose(answers, c, question)
 	if err != nil {
 		return err
@@ -114,29 +114,29 @@ func (s *story) apply(t *Template, c Cluster, answers form.Answers, question for
 		return err
 	}
 	s.last = placeOf(site.Answers)
-	c = s.look(c.Here, site.Questions(c))
+	c = s.snapshot(c.Here, site.Questions(c))
 	plan, err := site.Plan(c)
 	if err != nil {
 		return err
 	}
-	s.tell(site, plan, c)
+	s.printPlan(site, plan, c)
 	if site.FencingSetup(c) != nil {
 		s.configure("primitive fence-all stonith:fence_dummy")
 	}
 	s.carryOut(s.machine(c.Here), s.last, plan.Steps[c.Here]...)
-	c = s.look(c.Here, site.Questions(c))
+	c = s.snapshot(c.Here, site.Questions(c))
 	if plan, err = site.Plan(c); err != nil {
 		return err
 	}
 	if plan.LoadsOn(c.Here) {
 		s.load(site, plan, c)
 	}
-	somewhere, here := site.Awaited(c.Here)
+	somewhere, here := site.RequiredResources(c.Here)
 	s.out.say("pending: %s; awaited: %s, here %s", plan.Pending(), somewhere, here)
 	return nil
 }
 
-func (s *story) tell(site Site, plan Plan, c Cluster) {
+func (s *story) printPlan(site Site, plan Plan, c Cluster) {
 	if args := site.FencingSetup(c); args != nil {
 		s.out.say("first: fencing setup %s", args)
 	}
@@ -152,7 +152,7 @@ func (s *story) tell(site Site, plan Plan, c Cluster) {
 	}
 	if !plan.Loaded {
 		s.out.say("creator: %s; price:", plan.Creator)
-		s.out.text("price", site.Price(c))
+		s.out.text("price", site.FailoverSummary(c))
 		s.warn(site.Warnings(c))
 	}
 }
@@ -174,7 +174,7 @@ func (s *story) load(site Site, plan Plan, c Cluster) {
 		s.out.text("site.crm", site.Script())
 		if risk := site.Acceptance; risk.Question != "" {
 			s.out.say("or, accepting that %s has separate data:", strings.Fields(risk.Question)[1])
-			s.out.text("site.crm", site.Dated(risk.Configuration))
+			s.out.text("site.crm", site.WithDate(risk.Configuration))
 		}
 		s.out.quote(site.Assumed)
 		s.configure(site.Script())
@@ -199,7 +199,7 @@ func (s *story) checkCatalog(site Site) {
 			}
 		}
 	}
-	for _, id := range template.Without(site.Named("primitive"), known) {
+	for _, id := range template.Without(site.IDs("primitive"), known) {
 		if !strings.HasPrefix(id, "fence-") {
 			s.t.Errorf("the daemon does not count %s as a part of %s", id, site.Names().Key())
 		}
@@ -223,13 +223,13 @@ func (s *story) update(t *Template, c Cluster, changes form.Answers) error {
 	}
 	s.last = placeOf(u.To.Answers)
 	if !u.Done() {
-		c = s.look(c.Here, u.To.Questions(c))
+		c = s.snapshot(c.Here, u.To.Questions(c))
 		if err := s.updateHere(u, c); err != nil {
 			return err
 		}
 	}
 	s.warn(u.To.VoteWarnings(c))
-	s.out.say("next: %q; to be applied on: %s", u.Next, u.Newcomers(c))
+	s.out.say("next: %q; to be applied on: %s", u.Next, u.UnpreparedNodes(c))
 	if u.NextIsOlder {
 		s.out.say("it must be upgraded first")
 	}
@@ -274,7 +274,7 @@ func (s *story) updateHere(u Update, c Cluster) error {
 func (s *story) merge(u Update, plan template.UpdatePlan) error {
 	parsed := func(script string) *cib.Element {
 		draft := clitext.NewDraft(cib.Empty().Configuration())
-		if err := draft.Load(draftable(u.To.Dated(script)), clitext.LoadUpdate); err != nil {
+		if err := draft.Load(draftable(u.To.WithDate(script)), clitext.LoadUpdate); err != nil {
 			s.t.Fatal(err)
 		}
 		return draft.Configuration()
@@ -285,7 +285,7 @@ func (s *story) merge(u Update, plan template.UpdatePlan) error {
 		return err
 	}
 	s.draft.Replace(merged)
-	for _, node := range u.Nodes() {
+	for _, node := range u.NewNodeStatements() {
 		s.configure("node " + strings.Join(node.Args(), " "))
 	}
 	s.out.say("commit; skipped: %q", skipped)
@@ -293,13 +293,13 @@ func (s *story) merge(u Update, plan template.UpdatePlan) error {
 	return nil
 }
 
-func (s *story) remove(t *Template, c Cluster, by template.Return) error {
-	site, err := t.ToRemove(c)
+func (s *story) remove(t *Template, c Cluster, by template.RemovalMode) error {
+	site, err := t.SiteToRemove(c)
 	if err != nil {
 		return err
 	}
 	s.last = placeOf(site.Answers)
-	r, err := site.Removal(s.look(c.Here, site.Questions(c)), by)
+	r, err := site.Removal(s.snapshot(c.Here, site.Questions(c)), by)
 	if err != nil {
 		return err
 	}

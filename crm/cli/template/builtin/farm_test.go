@@ -127,7 +127,7 @@ func TestDirectorsStopBeforeTheyAreDeleted(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Machines[0].Answers, c.Machines[1].Answers = grown.To.Answers.Text, grown.To.Answers.Text
-	c.Resources = grown.To.Named("primitive", "clone")
+	c.Resources = grown.To.IDs("primitive", "clone")
 	for changes, want := range map[string]string{"directors=none": "stop directors site-real\n", "directors=none webs=none": "stop directors reals share-routes\n"} {
 		_, scripts, _ := farmUpdate(c, changes)
 		wantInOrder(t, scripts, want)

@@ -156,7 +156,7 @@ func TestUpdateOfAReleasedFarmRestartsNoServer(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			old, known := released.Last.Render(catalog.LampTemplate, u.To.Answers.Text)
+			old, known := released.Release12.Render(catalog.LampTemplate, u.To.Answers.Text)
 			if !known {
 				t.Fatal("the last release does not know the answers")
 			}
@@ -195,7 +195,7 @@ func TestEveryWebMachineGetsVisitors(t *testing.T) {
 		}
 	}
 	s := status.Unpack(root, cases.Now)
-	directing, serving := lvs.Directing(s), lvs.Serving(s)
+	directing, serving := lvs.DirectorNodes(s), lvs.RealServerNodes(s)
 	if !slices.Equal(directing, []string{"a"}) || !slices.Equal(serving, []string{"b", "c"}) || !lvs.Runs(s, "data") {
 		t.Errorf("orders go to the directors %v and the real servers %v", directing, serving)
 	}

@@ -29,7 +29,7 @@ func TestAfterCrash(t *testing.T) {
 		site, _, err := planned(c, usualLamp+" "+answers)
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = strings.Join(strings.Fields(site.Script()+site.Price(*c)), " ")
+			got = strings.Join(strings.Fields(site.Script()+site.FailoverSummary(*c)), " ")
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("%q: want %q in %s", answers, want, got)
@@ -65,7 +65,7 @@ func TestFencingIsSetUpOnce(t *testing.T) {
 	const command = "lamp-pair fencing=proxmox fence-options=ip=pve"
 	expect(command, "proxmox ip=pve")
 	prepare(t, c, 0, command)
-	c.Devices, c.Options = true, optionsOf()
+	c.HasFenceDevices, c.Options = true, optionsOf()
 	expect("lamp-pair", "")
 	expect("lamp-pair fencing=vmware", "vmware")
 }

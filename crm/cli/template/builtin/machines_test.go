@@ -33,8 +33,8 @@ type world struct {
 // machine is all that could be known of one machine.
 type machine struct {
 	inspect.Machine
-	texts map[string]string // of the files that steps or their owner have written
-	tried inspect.Tried     // how its trials end; they pass if it is zero
+	texts map[string]string   // of the files that steps or their owner have written
+	tried inspect.TrialResult // how its trials end; they pass if it is zero
 }
 
 // installed are the files of all packages that any template needs.
@@ -136,9 +136,9 @@ func (h *machine) answer(q inspect.Questions) inspect.Machine {
 	if !slices.Contains(q.Files, inspect.PHPProgram) {
 		m.PHP = inspect.PHPs{}
 	}
-	m.Taken = among(m.Taken, q.Addresses)
-	m.Silent = among(m.Silent, q.Hosts)
-	m.Answers, m.Answered = m.Sites[q.Template].Text, m.Sites[q.Template].Written
+	m.AddressesInUse = among(m.AddressesInUse, q.Addresses)
+	m.Unreachable = among(m.Unreachable, q.Hosts)
+	m.Answers, m.AnswersSaved = m.Sites[q.Template].Text, m.Sites[q.Template].Written
 	if m.Rendered != nil {
 		m.Rendered = new(h.texts[path.Join(inspect.RenderedDir, q.Template)])
 		m.Trials = h.try(q.Trials, m.Units)
@@ -146,19 +146,19 @@ func (h *machine) answer(q inspect.Questions) inspect.Machine {
 	return m
 }
 
-func (h *machine) try(trials []inspect.Trial, units map[string]inspect.Unit) (all []inspect.Tried) {
+func (h *machine) try(trials []inspect.Trial, units map[string]inspect.Unit) (all []inspect.TrialResult) {
 	for _, t := range trials {
-		result := inspect.Tried{Trial: t, Outcome: cmp.Or(h.tried.Outcome, inspect.Passed), Answer: h.tried.Answer}
+		result := inspect.TrialResult{Trial: t, Outcome: cmp.Or(h.tried.Outcome, inspect.Passed), Answer: h.tried.Answer}
 		if t.Unit != "" && !units[t.Unit].Active {
-			result = inspect.Tried{Trial: t, Outcome: inspect.Idle}
+			result = inspect.TrialResult{Trial: t, Outcome: inspect.Idle}
 		}
 		all = append(all, result)
 	}
 	return all
 }
 
-// look is the cluster as a command on one node finds it.
-func (w *world) look(here string, q inspect.Questions) Cluster {
+// snapshot is the cluster as a command on one node finds it.
+func (w *world) snapshot(here string, q inspect.Questions) Cluster {
 	c := Cluster{Here: here, Voters: w.voters, Attributes: w.attributes, Addresses: map[string]netip.Addr{}}
 	for _, h := range w.machines {
 		c.Machines = append(c.Machines, h.answer(q))
@@ -306,7 +306,7 @@ func (w *world) format(h *machine, p place, s Step) {
 }
 
 func (w *world) deleteResources(p place) {
-	ids := w.look("a", inspect.Questions{}).Resources
+	ids := w.snapshot("a", inspect.Questions{}).Resources
 	for _, id := range ids {
 		if w.draft.Has(id) && strings.HasPrefix(id+"-", p.name+"-") {
 			if _, err := w.draft.Delete(id); err != nil {
@@ -353,15 +353,15 @@ func (w *world) change(h *machine, how string, args []string) {
 	case "listens":
 		h.Ports[80] = args
 	case "sees":
-		h.Taken = append(h.Taken, netip.MustParseAddr(arg))
+		h.AddressesInUse = append(h.AddressesInUse, netip.MustParseAddr(arg))
 	case "tries": // with an outcome and an answer
-		h.tried = inspect.Tried{Outcome: inspect.Outcome(args[0]), Answer: strings.Join(args[1:], " ")}
+		h.tried = inspect.TrialResult{Outcome: inspect.Outcome(args[0]), Answer: strings.Join(args[1:], " ")}
 	case "starts":
 		h.Units[arg] = inspect.Unit{Name: arg, Active: true}
 	case "serves": // DNS
 		h.Ports[53] = args
 	case "misses":
-		h.Silent = append(h.Silent, arg)
+		h.Unreachable = append(h.Unreachable, arg)
 	case "exports":
 		h.Exports = args
 	case "mirrors":

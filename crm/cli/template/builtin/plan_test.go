@@ -69,7 +69,7 @@ func planned(c *Cluster, command string) (Site, Plan, error) {
 	answers, err := parse(t, words[1:])
 	c.Displaced = lamp.Displaced(*c)
 	if err == nil {
-		t, err = t.For(answers, *c, nil, func(inspect.Questions) (Cluster, error) { return *c, nil })
+		t, err = t.ForSite(answers, *c, nil, func(inspect.Questions) (Cluster, error) { return *c, nil })
 	}
 	if err == nil {
 		_, err = t.Choose(answers, *c, nil)
@@ -86,7 +86,7 @@ func planned(c *Cluster, command string) (Site, Plan, error) {
 }
 
 // prepare runs a template for a machine, and changes the machine as its steps would. It returns what they say.
-func prepare(t *testing.T, c *Cluster, side int, command string) (said string) {
+func prepare(t *testing.T, c *Cluster, side int, command string) (output string) {
 	t.Helper()
 	_, plan, err := planned(c, command)
 	if err != nil {
@@ -94,11 +94,11 @@ func prepare(t *testing.T, c *Cluster, side int, command string) (said string) {
 	}
 	m := &c.Machines[side]
 	for _, s := range plan.Steps[m.Node] {
-		said += s.What + "\n"
+		output += s.What + "\n"
 		switch words := strings.Fields(s.Script); {
 		case strings.HasPrefix(s.File.Path, inspect.AnswersDir):
 			m.Rendered = &s.Record.Text
-			m.Answers, m.Answered = s.File.Text, slices.MaxFunc([]time.Time{c.Machines[0].Answered, c.Machines[1].Answered}, time.Time.Compare).Add(time.Second)
+			m.Answers, m.AnswersSaved = s.File.Text, slices.MaxFunc([]time.Time{c.Machines[0].AnswersSaved, c.Machines[1].AnswersSaved}, time.Time.Compare).Add(time.Second)
 		case s.File.Path != "":
 			m.Files[s.File.Path] = inspect.File{Path: s.File.Path, Checksum: inspect.Checksum(s.File.Text)}
 		case strings.HasPrefix(s.Script, "crm node attribute"):
@@ -115,7 +115,7 @@ func prepare(t *testing.T, c *Cluster, side int, command string) (said string) {
 			m.Watchdog = true
 		}
 	}
-	return said
+	return output
 }
 
 // markBy is the mark that a step leaves.
@@ -167,7 +167,7 @@ func TestFoundValues(t *testing.T) {
 		want    string
 	}{
 		{usualLamp, func(*Cluster) {}, "interface=ens3 storage=/dev/disk/by-id/a,/dev/disk/by-id/b mirror=192.0.2.11,192.0.2.12 hostnames=a.example.org,b.example.org web=apache fencing=none tiebreaker=192.0.2.1"},
-		{usualLamp, func(c *Cluster) { c.Devices = true }, "fencing=configured"},
+		{usualLamp, func(c *Cluster) { c.HasFenceDevices = true }, "fencing=configured"},
 		{usualLamp, func(c *Cluster) { c.Voters = 3 }, "fencing=watchdog"},
 		{usualLamp, func(c *Cluster) { c.Machines[1].Nets[0].Device, c.Machines[1].Gateways = "eth0", nil }, "interface=auto tiebreaker=none"},
 		{"vip address=192.0.2.10", func(c *Cluster) { c.Machines[0].Units["haproxy"], c.Voters = inspect.Unit{}, 3 }, "service=apache2 fencing=none"},
@@ -192,9 +192,9 @@ func TestSecondRunChangesNothing(t *testing.T) {
 	for _, first := range []int{0, 1} {
 		c := debianPair()
 		c.Voters = 3
-		said := prepare(t, c, first, usualLamp) + prepare(t, c, 1-first, "lamp-pair")
-		if strings.Count(said, "create the database") != 1 || strings.Count(said, "format the blank disk") != 2 || strings.Count(said, "feed the watchdog") != 2 {
-			t.Errorf("the steps were:\n%s", said)
+		output := prepare(t, c, first, usualLamp) + prepare(t, c, 1-first, "lamp-pair")
+		if strings.Count(output, "create the database") != 1 || strings.Count(output, "format the blank disk") != 2 || strings.Count(output, "feed the watchdog") != 2 {
+			t.Errorf("the steps were:\n%s", output)
 		}
 		for _, resources := range [][]string{nil, {"vip", "wordpress"}} {
 			c.Resources = resources
@@ -248,16 +248,16 @@ func TestMarkOfTheStorage(t *testing.T) {
 		t.Errorf("b has the data, and %s is to create it: %v", plan.Creator, err)
 	}
 	c.Machines[1].Disks[2].Use = ""
-	if said := prepare(t, c, 1, usualLamp); !strings.Contains(said, "format the blank disk") {
-		t.Errorf("an erased disk counts as prepared:\n%s", said)
+	if output := prepare(t, c, 1, usualLamp); !strings.Contains(output, "format the blank disk") {
+		t.Errorf("an erased disk counts as prepared:\n%s", output)
 	}
 
 	c = debianPair()
 	const onNFS = usualLamp + " storage=nas:/site"
 	for mark, want := range map[string]bool{"": true, "data nas:/site\n": false} {
 		c.Machines[0].Files[storageMark] = inspect.File{Checksum: inspect.Checksum(mark)}
-		if said := prepare(t, c, 0, onNFS); strings.Contains(said, "create the database") != want {
-			t.Errorf("with the mark %q the steps are:\n%s", mark, said)
+		if output := prepare(t, c, 0, onNFS); strings.Contains(output, "create the database") != want {
+			t.Errorf("with the mark %q the steps are:\n%s", mark, output)
 		}
 	}
 }
@@ -265,9 +265,9 @@ func TestMarkOfTheStorage(t *testing.T) {
 // A wrong BMC or a failed format must not leave the machine's running servers stopped.
 func TestServersAreStoppedLast(t *testing.T) {
 	c := debianPair()
-	said := prepare(t, c, 0, usualLamp+" bmc=10.9.0.1,10.9.0.2")
-	if !regexp.MustCompile(`(?s)^ask the BMC of b.*format the blank disk.*stop and disable`).MatchString(said) {
-		t.Errorf("the steps are:\n%s", said)
+	output := prepare(t, c, 0, usualLamp+" bmc=10.9.0.1,10.9.0.2")
+	if !regexp.MustCompile(`(?s)^ask the BMC of b.*format the blank disk.*stop and disable`).MatchString(output) {
+		t.Errorf("the steps are:\n%s", output)
 	}
 }
 
@@ -290,14 +290,14 @@ func TestLoadedSite(t *testing.T) {
 	c.Resources = []string{"vip", "wordpress"}
 	c.Machines[1].Files["/etc/systole/site/my.cnf"] = inspect.File{Checksum: "edited"}
 	c.Machines[0] = debianPair().Machines[0]
-	c.Machines[0].Taken = []netip.Addr{netip.MustParseAddr("192.0.2.10")}
+	c.Machines[0].AddressesInUse = []netip.Addr{netip.MustParseAddr("192.0.2.10")}
 	delete(c.Attributes, "a")
 	want := regexp.MustCompile(`(?s)my.cnf.*copy from b: /etc/apache2.*the second half of the mirror.*stop and disable.*let the cluster use a for the site\n$`)
-	if said := prepare(t, c, 0, "lamp-pair"); strings.Contains(said, "create") || !want.MatchString(said) {
-		t.Errorf("the new machine's steps:\n%s", said)
+	if output := prepare(t, c, 0, "lamp-pair"); strings.Contains(output, "create") || !want.MatchString(output) {
+		t.Errorf("the new machine's steps:\n%s", output)
 	}
-	if said := prepare(t, c, 1, "lamp-pair"); said != "" {
-		t.Errorf("the old machine's steps:\n%s", said)
+	if output := prepare(t, c, 1, "lamp-pair"); output != "" {
+		t.Errorf("the old machine's steps:\n%s", output)
 	}
 	if _, _, err := planned(c, "lamp-pair address=192.0.2.20"); err == nil || !strings.Contains(err.Error(), "crm configure edit") {
 		t.Errorf("another address: %v", err)
@@ -311,8 +311,8 @@ func TestLoadedSite(t *testing.T) {
 func TestCorrectedAnswer(t *testing.T) {
 	c := debianPair()
 	prepare(t, c, 0, usualLamp)
-	if said := prepare(t, c, 0, "lamp-pair address=192.0.2.20"); strings.Contains(said, "format") {
-		t.Errorf("the steps were:\n%s", said)
+	if output := prepare(t, c, 0, "lamp-pair address=192.0.2.20"); strings.Contains(output, "format") {
+		t.Errorf("the steps were:\n%s", output)
 	}
 	if site, _, err := planned(c, "lamp-pair"); err != nil || !strings.Contains(site.Script(), `url="http://192.0.2.20"`) {
 		t.Errorf("%v\n%s", err, site.Script())
@@ -343,15 +343,17 @@ func TestRefusals(t *testing.T) {
 		{usualLamp, func(_ *Cluster, b *inspect.Machine) { b.Users["mysql"] = "107" }, "mysql has UID 104 on a but 107 on b"},
 		{usualLamp, func(_ *Cluster, b *inspect.Machine) { b.Ports[80] = []string{"haproxy"} }, "haproxy is using port 80 on b"},
 		{usualLamp, func(_ *Cluster, b *inspect.Machine) { clear(b.Units) }, "apache2 is using port 80 on b"},
-		{usualLamp, func(_ *Cluster, b *inspect.Machine) { b.Taken = []netip.Addr{netip.MustParseAddr("192.0.2.10")} }, "b found another machine already using 192.0.2.10"},
-		{usualLamp, func(_ *Cluster, b *inspect.Machine) { b.Silent = []string{"192.0.2.1"} }, "b got no response from 192.0.2.1"},
+		{usualLamp, func(_ *Cluster, b *inspect.Machine) {
+			b.AddressesInUse = []netip.Addr{netip.MustParseAddr("192.0.2.10")}
+		}, "b found another machine already using 192.0.2.10"},
+		{usualLamp, func(_ *Cluster, b *inspect.Machine) { b.Unreachable = []string{"192.0.2.1"} }, "b got no response from 192.0.2.1"},
 		{usualLamp, func(c *Cluster, _ *inspect.Machine) { c.Resources = []string{"db"} }, "the site needs the resource name db"},
 		{usualLamp + " mirror=192.0.2.12,192.0.2.11", nil, "a does not have the address 192.0.2.12"},
 		{usualLamp + " fencing=watchdog", nil, "needs a third voter"},
 		{usualLamp + " fencing=configured", nil, "the cluster has no fence device"},
-		{usualLamp + " fencing=none", func(c *Cluster, _ *inspect.Machine) { c.Devices = true }, "the cluster has fence devices"},
+		{usualLamp + " fencing=none", func(c *Cluster, _ *inspect.Machine) { c.HasFenceDevices = true }, "the cluster has fence devices"},
 		{usualLamp, func(_ *Cluster, b *inspect.Machine) { b.Files["/etc/wordpress/config-default.php"] = inspect.File{} }, "which the cluster must write itself"},
-		{"vip address=192.0.2.10", func(c *Cluster, _ *inspect.Machine) { c.Runs = true }, "crm configure property two-node-takeover=addresses"},
+		{"vip address=192.0.2.10", func(c *Cluster, _ *inspect.Machine) { c.HasResources = true }, "crm configure property two-node-takeover=addresses"},
 		{"vip address=192.0.2.10 bmc=10.9.0.1,10.9.0.2", func(c *Cluster, _ *inspect.Machine) { c.Options = optionsOf("stonith-enabled=no") }, "crm configure property stonith-enabled=true"},
 		{"vip address=192.0.2.10 tiebreaker=192.0.2.12", nil, "must not be one of the nodes (b)"},
 		{"vip address=192.0.2.10/24", nil, "omit the prefix length"},
@@ -402,7 +404,7 @@ func TestAllVariantsRender(t *testing.T) {
 			if err == nil {
 				_, err = clitext.Statements(site.Script())
 			}
-			if err != nil || site.Serving == "" || !strings.HasSuffix(site.Price(Cluster{Voters: 2}), ".") || !strings.HasSuffix(site.Price(Cluster{Voters: 3}), ".") {
+			if err != nil || site.Serving == "" || !strings.HasSuffix(site.FailoverSummary(Cluster{Voters: 2}), ".") || !strings.HasSuffix(site.FailoverSummary(Cluster{Voters: 3}), ".") {
 				t.Fatalf("%s %s: %v", tmpl.Name, chosen, err)
 			}
 		})

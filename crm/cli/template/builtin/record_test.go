@@ -33,11 +33,11 @@ func (s *story) plays(lines ...string) string {
 
 func (s *story) succeeds(lines ...string) string {
 	s.t.Helper()
-	said := s.plays(lines...)
-	if strings.Contains(said, "exit status") {
-		s.t.Fatal(said)
+	output := s.plays(lines...)
+	if strings.Contains(output, "exit status") {
+		s.t.Fatal(output)
 	}
-	return said
+	return output
 }
 
 func (s *story) has(what, text string, parts ...string) {
@@ -57,8 +57,8 @@ func (s *story) fileHas(node, path string, parts ...string) {
 func (s *story) isUpToDate(command string) {
 	s.t.Helper()
 	for _, node := range []string{"a", "b"} {
-		if said := s.succeeds(node + ": " + command); strings.Contains(said, "last:") || !strings.Contains(said, `next: ""`) {
-			s.t.Errorf("%s is not up to date:\n%s", node, said)
+		if output := s.succeeds(node + ": " + command); strings.Contains(output, "last:") || !strings.Contains(output, `next: ""`) {
+			s.t.Errorf("%s is not up to date:\n%s", node, output)
 		}
 	}
 }

@@ -40,8 +40,8 @@ func postgresPair() *Cluster {
 }
 
 func save(m *inspect.Machine, answers string) {
-	m.Answers, m.Answered = answers, m.Answered.Add(time.Second)
-	m.Sites["service-pg"] = inspect.Saved{Text: m.Answers, Written: m.Answered}
+	m.Answers, m.AnswersSaved = answers, m.AnswersSaved.Add(time.Second)
+	m.Sites["service-pg"] = inspect.Saved{Text: m.Answers, Written: m.AnswersSaved}
 }
 
 // formattedPair is as it is when the copy begins, with another mark if wanted.
@@ -65,7 +65,7 @@ func loadedPair(t *testing.T) *Cluster {
 	c := formattedPair(t, datastep.HasData)
 	members := []string{"pg-data", "pg-dir-var-lib-postgresql", "pg-unit-postgresql-15-main", "pg-vip"}
 	c.Resources, c.Groups = append([]string{"pg", "pg-disk", "pg-disks"}, members...), map[string][]string{"pg": members}
-	c.Mounts, c.Units = map[string]string{pgData: members[1]}, map[string]template.Managed{pgUnit: {ID: members[2]}}
+	c.Mounts, c.Units = map[string]string{pgData: members[1]}, map[string]template.UnitResource{pgUnit: {ID: members[2]}}
 	c.Machines[0].Files["/srv/systole/pg/files"] = inspect.File{}
 	save(&c.Machines[1], c.Machines[0].Answers)
 	return c
@@ -77,7 +77,7 @@ func stopUnits(c *Cluster) {
 	}
 }
 
-func said(steps ...[]Step) (all string) {
+func stepTexts(steps ...[]Step) (all string) {
 	for _, s := range slices.Concat(steps...) {
 		all += s.What + "\n"
 	}
@@ -96,11 +96,11 @@ func TestServiceIsFoundAndHandedOver(t *testing.T) {
 			t.Errorf("%s is missing in\n%s", want, site.Answers.Text)
 		}
 	}
-	if strings.Contains(said(plan.Steps["a"]), "stop") || plan.LoadsOn("a") || !strings.Contains(plan.Handover.Data, "data of a (90.0 MiB)") {
-		t.Errorf("%s%s", said(plan.Steps["a"]), plan.Handover.Data)
+	if strings.Contains(stepTexts(plan.Steps["a"]), "stop") || plan.LoadsOn("a") || !strings.Contains(plan.Handover.Data, "data of a (90.0 MiB)") {
+		t.Errorf("%s%s", stepTexts(plan.Steps["a"]), plan.Handover.Data)
 	}
 	if _, plan, err = planned(formattedPair(t, datastep.Formatted), "service"); err != nil || !plan.LoadsOn("a") || plan.LoadsOn("b") {
-		t.Errorf("a does not go ahead without b: %v\n%s", err, said(plan.Steps["a"]))
+		t.Errorf("a does not go ahead without b: %v\n%s", err, stepTexts(plan.Steps["a"]))
 	}
 }
 
@@ -123,7 +123,7 @@ func TestUsedStorageIsNeverFilledAgain(t *testing.T) {
 		_, plan, err := planned(c, pg)
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = said(plan.Handover.Before) + plan.Handover.Data
+			got = stepTexts(plan.Handover.Before) + plan.Handover.Data
 		}
 		if !strings.Contains(got, story.want) {
 			t.Errorf("%s: want %q, got %s", story.mark, story.want, got)
@@ -150,9 +150,9 @@ func TestServiceRefusals(t *testing.T) {
 		{"", func(_ *Cluster, b *inspect.Machine) { clear(b.Users) }, "useradd -g postgres -u 105 postgres"},
 		{"", func(_ *Cluster, b *inspect.Machine) { clear(b.Units) }, "b has no systemd unit " + pgUnit},
 		{"", func(_ *Cluster, b *inspect.Machine) { b.Sites = nil }, "b runs an earlier release"},
-		{"", func(_ *Cluster, b *inspect.Machine) { b.Dirs[pgData] = inspect.Dir{Obstacle: "is a mount point"} }, "on b is a mount point"},
+		{"", func(_ *Cluster, b *inspect.Machine) { b.Dirs[pgData] = inspect.Dir{Blocker: "is a mount point"} }, "on b is a mount point"},
 		{"", func(c *Cluster, _ *inspect.Machine) { c.Mounts = map[string]string{pgData + "/15": "fs"} }, "the resource fs mounts"},
-		{"", func(c *Cluster, _ *inspect.Machine) { c.Units = map[string]template.Managed{pgUnit: {ID: "old"}} }, "as the resource old"},
+		{"", func(c *Cluster, _ *inspect.Machine) { c.Units = map[string]template.UnitResource{pgUnit: {ID: "old"}} }, "as the resource old"},
 		{disks, func(_ *Cluster, b *inspect.Machine) { b.Disks[2].Size = 64 << 20 }, "does not fit"},
 		{" storage=shared:/dev/disk/by-id/a,/dev/disk/by-id/b", func(_ *Cluster, b *inspect.Machine) { b.Disks[2].Size++ }, "are not the same disk"},
 		{" exports=" + pgData, func(c *Cluster, _ *inspect.Machine) { c.NFSServer = "nfs" }, "only one NFS server"},
@@ -234,12 +234,12 @@ func TestSitesBesideEachOther(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", command, err)
 		}
-		c.Resources = append(c.Resources, site.Named("primitive", "group", "clone", "order", "colocation", "location")...)
-		c.Runs, c.Options = true, optionsOf("stonith-enabled=false", "accept-unfenced-data="+today)
+		c.Resources = append(c.Resources, site.IDs("primitive", "group", "clone", "order", "colocation", "location")...)
+		c.HasResources, c.Options = true, optionsOf("stonith-enabled=false", "accept-unfenced-data="+today)
 		if slices.Contains(c.Resources, "one-service") {
-			c.Units = map[string]template.Managed{"haproxy": {ID: "one-service", Clone: "one-services"}}
+			c.Units = map[string]template.UnitResource{"haproxy": {ID: "one-service", Clone: "one-services"}}
 		}
-		properties = said(plan.Properties)
+		properties = stepTexts(plan.Properties)
 	}
 	if len(template.Union(c.Resources)) != len(c.Resources) || slices.Contains(c.Resources, "two-service") || !strings.Contains(properties, "two-node-takeover=addresses") {
 		t.Errorf("%s\n%s", c.Resources, properties)
@@ -249,14 +249,14 @@ func TestSitesBesideEachOther(t *testing.T) {
 func TestDataKeepsWaitingWhenAThirdNodeJoins(t *testing.T) {
 	for command, waits := range map[string]bool{usualLamp: true, pg: true, pg + " after-crash=takeover": false} {
 		_, plan, err := planned(postgresPair(), command)
-		if got := said(plan.Properties); err != nil || strings.Contains(got, "unfenced-takeover=confirm") != waits {
+		if got := stepTexts(plan.Properties); err != nil || strings.Contains(got, "unfenced-takeover=confirm") != waits {
 			t.Errorf("%s: %v\n%s", command, err, got)
 		}
 	}
 }
 
 func namedService(t *testing.T, c *Cluster) *Template {
-	tmpl, err := find("service").For(map[string]string{"name": "pg"}, *c, nil, nil)
+	tmpl, err := find("service").ForSite(map[string]string{"name": "pg"}, *c, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -271,8 +271,8 @@ func TestRepeatedUpdateCopiesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		w, err := u.Plan(*c)
-		if err != nil || strings.Contains(said(w.Before), "copy /etc/postgresql of a") != copies {
-			t.Errorf("%v\n%s", err, said(w.Before))
+		if err != nil || strings.Contains(stepTexts(w.Before), "copy /etc/postgresql of a") != copies {
+			t.Errorf("%v\n%s", err, stepTexts(w.Before))
 		}
 		c.Mounts["/etc/postgresql"] = "pg-dir-etc-postgresql"
 		c.Groups["pg"] = append(c.Groups["pg"], "pg-dir-etc-postgresql")
@@ -319,7 +319,7 @@ func TestUpdateComparesAnAddedDirectory(t *testing.T) {
 		}
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = said(w.Before)
+			got = stepTexts(w.Before)
 		}
 		if !strings.Contains(got, story.want) {
 			t.Errorf("%+v: got %s", story, got)
@@ -343,20 +343,20 @@ func TestOnlyTheMachineWithTheDataStarts(t *testing.T) {
 		{loadedPair(t), true}, {idle(formattedPair(t, datastep.Returned), "a"), true}, {idle(formattedPair(t, datastep.Formatted), "a"), true},
 		{idle(formattedPair(t, datastep.Returned), "b"), false}, {idle(formattedPair(t, datastep.HasData), "a"), false}, {replaced, false},
 	} {
-		site, err := namedService(t, story.Cluster).ToRemove(*story.Cluster)
+		site, err := namedService(t, story.Cluster).SiteToRemove(*story.Cluster)
 		if err != nil {
 			t.Fatal(err)
 		}
 		r, err := site.Removal(*story.Cluster, template.ByCopy)
-		if err != nil || strings.Contains(said(r.After), "enable and start") != story.starts {
-			t.Errorf("%d: %v\n%s", i, err, said(r.After))
+		if err != nil || strings.Contains(stepTexts(r.After), "enable and start") != story.starts {
+			t.Errorf("%d: %v\n%s", i, err, stepTexts(r.After))
 		}
 	}
 }
 
 func TestReturnedServiceDoesNotStartTwice(t *testing.T) {
 	c := formattedPair(t, datastep.Returned)
-	site, _ := namedService(t, c).ToRemove(*c)
+	site, _ := namedService(t, c).SiteToRemove(*c)
 	if _, err := site.Removal(*c, template.ByCopy); !strings.Contains(fmt.Sprint(err), "running on b") {
 		t.Errorf("got %v", err)
 	}

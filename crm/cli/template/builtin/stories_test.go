@@ -163,8 +163,8 @@ func (o *transcript) steps(heading string, steps []Step) {
 func lint(t *testing.T, scripts []string) {
 	var all strings.Builder
 	for i, script := range scripts {
-		if said, err := exec.Command("sh", "-n", "-c", script).CombinedOutput(); err != nil {
-			t.Errorf("%s in:\n%s", said, script)
+		if output, err := exec.Command("sh", "-n", "-c", script).CombinedOutput(); err != nil {
+			t.Errorf("%s in:\n%s", output, script)
 		}
 		fmt.Fprintf(&all, "step%d() (\n:\n%s\n)\n", i, script)
 	}
@@ -173,7 +173,7 @@ func lint(t *testing.T, scripts []string) {
 	}
 	check := exec.Command("shellcheck", "--shell=sh", "--severity=error", "-")
 	check.Stdin = strings.NewReader(all.String())
-	if said, err := check.CombinedOutput(); err != nil {
-		t.Errorf("%v: %s", err, said)
+	if output, err := check.CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, output)
 	}
 }

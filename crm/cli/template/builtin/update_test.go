@@ -131,7 +131,7 @@ func TestEditsOfTheConfigurationAreKept(t *testing.T) {
 		u, _ := update(cluster, "a", c.change)
 		plan := updatePlan(t, u, cluster)
 		edited := configuration(t, strings.ReplaceAll(u.From.Script(), c.from, c.to))
-		merged, skipped := merge.Configuration(configuration(t, u.To.Dated(plan.Base)), edited, configuration(t, u.To.Dated(plan.Wanted)))
+		merged, skipped := merge.Configuration(configuration(t, u.To.WithDate(plan.Base)), edited, configuration(t, u.To.WithDate(plan.Wanted)))
 		got, err := clitext.NewDraft(merged).Show(nil, nil, clitext.ShowOptions{})
 		got += fmt.Sprint(skipped)
 		for _, want := range c.want {

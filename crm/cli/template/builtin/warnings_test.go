@@ -54,7 +54,7 @@ func TestAdvice(t *testing.T) {
 		c := debianPair()
 		row.change(c)
 		site, _, err := planned(c, row.command)
-		got := fmt.Sprintln(err, site.Price(*c), "warnings:", site.Warnings(*c))
+		got := fmt.Sprintln(err, site.FailoverSummary(*c), "warnings:", site.Warnings(*c))
 		if !strings.Contains(got, row.want) {
 			t.Errorf("%s: want %q in: %s", row.command, row.want, got)
 		}

@@ -30,7 +30,7 @@ func (c CopyIn) copyOrDiscard(ctx context.Context, h Host) error {
 	if err == nil {
 		return nil
 	}
-	return errors.Join(err, h.regardless(ctx, removeTree(c.Service.onStorage(incomingDir))))
+	return errors.Join(err, h.uninterrupted(ctx, removeTree(c.Service.onStorage(incomingDir))))
 }
 
 func (c CopyIn) checkLocal(ctx context.Context, h Host) error {
@@ -42,25 +42,25 @@ func (c CopyIn) checkLocal(ctx context.Context, h Host) error {
 }
 
 // copyAll names extended attributes on their own, which makes one that cannot be copied an error.
-func copyAll(args ...string) part {
+func copyAll(args ...string) operation {
 	return program(append([]string{"cp", "--archive", "--preserve=xattr"}, args...)...)
 }
 
-func (s Service) copyIn(dirs []string) part {
+func (s Service) copyIn(dirs []string) operation {
 	incoming := s.onStorage(incomingDir)
-	parts := []part{whileUnchanged(dirs,
+	ops := []operation{whileUnchanged(dirs,
 		removeTree(incoming),
 		s.makeDirs,
 		copyAll(slices.Concat([]string{"--parents"}, dirs, []string{incoming})...), // one cp keeps all hard links
 	)}
 	for _, dir := range dirs {
-		parts = append(parts, s.putInPlace(dir))
+		ops = append(ops, s.putInPlace(dir))
 	}
-	parts = append(parts, removeTree(incoming), syncing(s.Storage.Mount))
-	return func(ctx context.Context, h Host) error { return h.inOrder(ctx, parts...) }
+	ops = append(ops, removeTree(incoming), syncOp(s.Storage.Mount))
+	return func(ctx context.Context, h Host) error { return h.inOrder(ctx, ops...) }
 }
 
-func syncing(dir string) part {
+func syncOp(dir string) operation {
 	return func(context.Context, Host) error { return syncFileSystem(dir) }
 }
 
@@ -72,7 +72,7 @@ func (s Service) makeDirs(context.Context, Host) error {
 }
 
 // whileUnchanged runs parts, and fails if anything may have written to the directories meanwhile.
-func whileUnchanged(dirs []string, parts ...part) part {
+func whileUnchanged(dirs []string, ops ...operation) operation {
 	return func(ctx context.Context, h Host) error {
 		if err := refuseWriters(dirs); err != nil {
 			return err
@@ -81,7 +81,7 @@ func whileUnchanged(dirs []string, parts ...part) part {
 		if err != nil {
 			return err
 		}
-		if err := h.inOrder(ctx, parts...); err != nil {
+		if err := h.inOrder(ctx, ops...); err != nil {
 			return err
 		}
 		if err := refuseWriters(dirs); err != nil {
@@ -96,7 +96,7 @@ func whileUnchanged(dirs []string, parts ...part) part {
 	}
 }
 
-func (s Service) putInPlace(dir string) part {
+func (s Service) putInPlace(dir string) operation {
 	return func(context.Context, Host) error {
 		target := s.onStorage(filesDir, dir)
 		if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {

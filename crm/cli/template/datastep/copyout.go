@@ -12,13 +12,13 @@ import (
 
 // This file copies directories from a service's storage back to this machine. The storage is only read.
 
-// unfinished is where the copy of a directory is until all copies are complete.
-func unfinished(dir string) string { return dir + ".systole-new" }
+// tempCopyOf is where the copy of a directory is until all copies are complete.
+func tempCopyOf(dir string) string { return dir + ".systole-new" }
 
-func removeUnfinished(dirs []string) part {
+func removeTempCopies(dirs []string) operation {
 	return func(ctx context.Context, h Host) (err error) {
 		for _, dir := range dirs {
-			err = errors.Join(err, removeTree(unfinished(dir))(ctx, h))
+			err = errors.Join(err, removeTree(tempCopyOf(dir))(ctx, h))
 		}
 		return err
 	}
@@ -32,7 +32,7 @@ type CheckRoom struct {
 
 // Run implements [Action].
 func (c CheckRoom) Run(ctx context.Context, h Host) error {
-	return c.Service.locked(ctx, h, c.Service.checkMounted, removeUnfinished(c.Dirs), c.compare)
+	return c.Service.locked(ctx, h, c.Service.checkMounted, removeTempCopies(c.Dirs), c.compare)
 }
 
 func (c CheckRoom) compare(ctx context.Context, _ Host) error {
@@ -89,21 +89,21 @@ func (c CopyOut) Run(ctx context.Context, h Host) error {
 }
 
 func (c CopyOut) copyAndReplace(ctx context.Context, h Host) error {
-	parts := []part{removeUnfinished(c.Dirs)} // cp would merge with them
+	ops := []operation{removeTempCopies(c.Dirs)} // cp would merge with them
 	for _, dir := range c.Dirs {
-		copied := unfinished(dir)
-		parts = append(parts, copyAll("-T", c.Service.onStorage(filesDir, dir), copied), syncing(copied))
+		copied := tempCopyOf(dir)
+		ops = append(ops, copyAll("-T", c.Service.onStorage(filesDir, dir), copied), syncOp(copied))
 	}
-	parts = append(parts, c.Service.checkMounted) // or else the service has moved, and the copies may be incomplete
+	ops = append(ops, c.Service.checkMounted) // or else the service has moved, and the copies may be incomplete
 	for _, dir := range c.Dirs {
-		parts = append(parts, func(ctx context.Context, h Host) error { return h.regardless(ctx, c.replace(dir)) })
+		ops = append(ops, func(ctx context.Context, h Host) error { return h.uninterrupted(ctx, c.replace(dir)) })
 	}
-	err := h.inOrder(ctx, parts...)
-	return errors.Join(err, h.regardless(ctx, removeUnfinished(c.Dirs)))
+	err := h.inOrder(ctx, ops...)
+	return errors.Join(err, h.uninterrupted(ctx, removeTempCopies(c.Dirs)))
 }
 
 // replace uses mv, which can also move a directory of an overlay file system.
-func (c CopyOut) replace(dir string) part {
+func (c CopyOut) replace(dir string) operation {
 	return func(ctx context.Context, h Host) error {
 		found, err := exists(dir)
 		if found {
@@ -112,6 +112,6 @@ func (c CopyOut) replace(dir string) part {
 		if err != nil {
 			return err
 		}
-		return h.run(ctx, "mv", "-T", unfinished(dir), dir)
+		return h.run(ctx, "mv", "-T", tempCopyOf(dir), dir)
 	}
 }

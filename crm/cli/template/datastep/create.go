@@ -38,11 +38,11 @@ func (c CreateSite) Run(ctx context.Context, h Host) error {
 
 // onExport unmounts only what it has mounted: the owner may have a file system of their own there.
 func (c CreateSite) onExport(ctx context.Context, h Host) error {
-	if err := h.regardless(ctx, c.Storage.mount); err != nil {
+	if err := h.uninterrupted(ctx, c.Storage.mount); err != nil {
 		return err
 	}
 	err := h.inOrder(ctx, c.checkExport, c.populate)
-	_ = h.regardless(ctx, c.Storage.unmount) // the cluster takes over a mount that is left
+	_ = h.uninterrupted(ctx, c.Storage.unmount) // the cluster takes over a mount that is left
 	return err
 }
 
@@ -57,12 +57,12 @@ func (c CreateSite) onMirror(ctx context.Context, h Host) error {
 		program("mkfs.ext4", "-q", "-E", "nodiscard", s.DRBD.device()),
 		program("mount", s.DRBD.device(), s.Mount),
 		c.populate)
-	cleanup := []part{s.unmount, s.DRBD.adm("secondary")} // the cluster takes the mirror over as a secondary
+	cleanup := []operation{s.unmount, s.DRBD.adm("secondary")} // the cluster takes the mirror over as a secondary
 	if err != nil {
 		cleanup = append(cleanup, s.DRBD.adm("down"), program("wipefs", "--quiet", "--all", s.Source))
 	}
 	for _, p := range cleanup {
-		_ = h.regardless(ctx, p) // some have nothing to undo, and the next plan finds what is left
+		_ = h.uninterrupted(ctx, p) // some have nothing to undo, and the next plan finds what is left
 	}
 	return err
 }
@@ -94,29 +94,29 @@ func (c CreateSite) isUpstream() bool { return c.Upstream != Upstream{} }
 func (c CreateSite) newDatabase() string { return c.Layout.path(databaseDir + newSuffix) }
 
 func (c CreateSite) populate(ctx context.Context, h Host) error {
-	parts := []part{removeTree(c.newDatabase()), c.createDatabase}
+	ops := []operation{removeTree(c.newDatabase()), c.createDatabase}
 	if c.isUpstream() {
-		parts = append(parts, c.installWordPress)
+		ops = append(ops, c.installWordPress)
 	}
-	finish := func(ctx context.Context, h Host) error { return h.regardless(ctx, c.finish) }
-	return h.inOrder(ctx, append(parts, finish)...)
+	finish := func(ctx context.Context, h Host) error { return h.uninterrupted(ctx, c.finish) }
+	return h.inOrder(ctx, append(ops, finish)...)
 }
 
 // finish gives the directories their names. It is not interrupted, because the next run would refuse an export that has
 // one of them.
 func (c CreateSite) finish(ctx context.Context, h Host) error {
-	var parts []part
+	var ops []operation
 	if c.isUpstream() {
-		parts = append(parts,
+		ops = append(ops,
 			program("cp", "-a", filepath.Join(c.Upstream.Staged, accountFile), c.Layout.Dir),
-			renaming(c.newFiles(), c.Layout.path(ownDir)))
+			renameOp(c.newFiles(), c.Layout.path(ownDir)))
 	}
-	parts = append(parts,
+	ops = append(ops,
 		c.Layout.Run,
-		renaming(c.newDatabase(), c.Layout.path(databaseDir)),
-		syncing(c.Layout.Dir),
+		renameOp(c.newDatabase(), c.Layout.path(databaseDir)),
+		syncOp(c.Layout.Dir),
 		c.Storage.mark(HasData))
-	return h.inOrder(ctx, parts...)
+	return h.inOrder(ctx, ops...)
 }
 
 func (c CreateSite) createDatabase(ctx context.Context, h Host) error {
@@ -129,9 +129,9 @@ func (c CreateSite) createDatabase(ctx context.Context, h Host) error {
 		return fmt.Errorf("root cannot write to the storage; an NFS export needs no_root_squash\n%w", err)
 	}
 	if c.Layout.Server == MySQL {
-		return masked(c.initializeMySQL(ctx, h, sql), passwords...)
+		return redactPasswords(c.initializeMySQL(ctx, h, sql), passwords...)
 	}
-	return masked(c.initializeMariaDB(ctx, h, sql), passwords...)
+	return redactPasswords(c.initializeMariaDB(ctx, h, sql), passwords...)
 }
 
 // firstStatements returns the SQL that sets up the accounts, and the passwords in it.
@@ -162,8 +162,8 @@ func (c CreateSite) firstStatements(ctx context.Context, h Host) (sql string, pa
 
 var sqlEscaper = strings.NewReplacer(`\`, `\\`, `'`, `''`)
 
-// masked takes passwords out of an error, since a server may quote the statement that has failed.
-func masked(err error, passwords ...string) error {
+// redactPasswords takes passwords out of an error, since a server may quote the statement that has failed.
+func redactPasswords(err error, passwords ...string) error {
 	if err == nil {
 		return nil
 	}

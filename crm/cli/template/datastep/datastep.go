@@ -70,12 +70,12 @@ func Do(ctx context.Context, a Action, h Host) error {
 	return a.Run(ctx, h)
 }
 
-// part is a piece of a step.
-type part func(context.Context, Host) error
+// operation is a piece of a step.
+type operation func(context.Context, Host) error
 
 // inOrder runs parts until one fails or ctx ends.
-func (h Host) inOrder(ctx context.Context, parts ...part) error {
-	for _, p := range parts {
+func (h Host) inOrder(ctx context.Context, ops ...operation) error {
+	for _, p := range ops {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -86,16 +86,16 @@ func (h Host) inOrder(ctx context.Context, parts ...part) error {
 	return nil
 }
 
-// finishWithin bounds what goes on after an interrupt, in case the cluster or a file server does not answer.
-const finishWithin = 5 * time.Minute
+// cleanupTimeout bounds what goes on after an interrupt, in case the cluster or a file server does not answer.
+const cleanupTimeout = 5 * time.Minute
 
-// regardless runs a part even if ctx has ended. It is for cleaning up, and for what must not be left half done.
-func (h Host) regardless(ctx context.Context, p part) error {
+// uninterrupted runs a part even if ctx has ended. It is for cleaning up, and for what must not be left half done.
+func (h Host) uninterrupted(ctx context.Context, p operation) error {
 	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() {
 		select {
-		case <-time.After(finishWithin):
+		case <-time.After(cleanupTimeout):
 			cancel()
 		case <-lasting.Done():
 		}

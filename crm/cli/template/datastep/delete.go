@@ -20,7 +20,7 @@ type Delete struct {
 	KeepMounted []string
 }
 
-// fstabFile has the lines that [Settle] adds to /etc/fstab. It exists only if the storage is kept.
+// fstabFile has the lines that [Detach] adds to /etc/fstab. It exists only if the storage is kept.
 func (s Storage) fstabFile() string { return s.MarkFile + ".fstab" }
 
 // Run implements [Action].
@@ -71,10 +71,10 @@ func (d Delete) handBack(ctx context.Context, h Host) error {
 	if err := d.Service.Storage.mark(Returned)(ctx, h); err != nil {
 		return err
 	}
-	stop := func(ctx context.Context, h Host) error { return h.Cluster.Stop(ctx, d.Service.outermost()) }
+	stop := func(ctx context.Context, h Host) error { return h.Cluster.Stop(ctx, d.Service.topLevelResources()) }
 	remove := func(ctx context.Context, h Host) error { return h.Cluster.Delete(ctx, d.Resources) }
 	if err := h.inOrder(ctx, stop, d.checkUnmounted, remove); err != nil {
-		return errors.Join(err, h.regardless(ctx, d.takeBack))
+		return errors.Join(err, h.uninterrupted(ctx, d.rollBack))
 	}
 	return nil
 }
@@ -87,10 +87,10 @@ func (d Delete) checkUnmounted(ctx context.Context, h Host) error {
 	return fmt.Errorf("the storage of %s is still mounted; see crm explain %s", s.Name, s.Volume)
 }
 
-// takeBack leaves the mark alone unless the resources are known to exist: a commit that seems to have failed may have
+// rollBack leaves the mark alone unless the resources are known to exist: a commit that seems to have failed may have
 // taken effect.
-func (d Delete) takeBack(ctx context.Context, h Host) error {
-	if err := h.Cluster.RequestStart(ctx, d.Service.outermost()); err != nil {
+func (d Delete) rollBack(ctx context.Context, h Host) error {
+	if err := h.Cluster.RequestStart(ctx, d.Service.topLevelResources()); err != nil {
 		return err
 	}
 	return d.Service.Storage.mark(HasData)(ctx, h)

@@ -105,12 +105,12 @@ func (f Fill) takeMirrorDown(ctx context.Context, h Host) error {
 // startMirror makes this disk the mirror's source. The cluster takes it over as a secondary.
 func (f Fill) startMirror(ctx context.Context, h Host) error {
 	s := f.Service.Storage
-	parts := []part{s.createMetadata, s.DRBD.adm("up"), s.DRBD.adm("primary", "--force")}
+	ops := []operation{s.createMetadata, s.DRBD.adm("up"), s.DRBD.adm("primary", "--force")}
 	if f.ShrinkToKiB > 0 {
 		size := fmt.Sprint("--size=", f.ShrinkToKiB, "K")
-		parts = append(parts, program("drbdsetup", "resize", strconv.Itoa(s.DRBD.Minor), size))
+		ops = append(ops, program("drbdsetup", "resize", strconv.Itoa(s.DRBD.Minor), size))
 	}
-	return h.inOrder(ctx, append(parts, awaitUdev, s.DRBD.adm("secondary"))...)
+	return h.inOrder(ctx, append(ops, awaitUdev, s.DRBD.adm("secondary"))...)
 }
 
 // awaitUdev gives udev time to close a new device. It may not be installed or running.

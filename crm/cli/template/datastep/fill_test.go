@@ -69,7 +69,7 @@ func TestFillRefusesStorageThatMayHaveBeenUsed(t *testing.T) {
 		change func(*machine)
 		want   string
 	}{
-		"sealed":          {func(m *machine) { must(m.T, m.do(Seal{m.Storage})) }, inUse},
+		"sealed":          {func(m *machine) { must(m.T, m.do(MarkInUse{m.Storage})) }, inUse},
 		"returned":        {func(m *machine) { m.setMark(Returned) }, inUse},
 		"no mark":         {func(m *machine) { os.Remove(m.Storage.MarkFile) }, inUse},
 		"another disk":    {func(m *machine) { m.write(m.Storage.MarkFile, "new /dev/other\n") }, inUse},
@@ -234,7 +234,7 @@ func TestFormatChecksAnExport(t *testing.T) {
 func (m *machine) need(programs ...string) {
 	m.Helper()
 	for _, name := range programs {
-		if !(Installed{}).Has(name) {
+		if !(SystemPrograms{}).Has(name) {
 			m.Skipf("needs %s", name)
 		}
 	}
@@ -250,7 +250,7 @@ func TestOnlyTheCheckedBlankDiskIsFormatted(t *testing.T) {
 		"does not name":   func(m *machine) { m.answers["drbdadm sh-ll-dev"] = "/dev/other" },
 		"is the sbd disk": func(m *machine) { m.answers["sbd"] = "Header version: 2.1" },
 		"blkid was killed": func(m *machine) {
-			m.on("blkid", func(context.Context, func() error) error { return &Failure{Program: "blkid", Status: -1} })
+			m.on("blkid", func(context.Context, func() error) error { return &ExitError{Program: "blkid", Status: -1} })
 		},
 	} {
 		for _, step := range []func(*machine) Action{

@@ -53,29 +53,29 @@ func (l Layout) path(names ...string) string { return filepath.Join(l.Dir, filep
 
 // Run implements [Action].
 func (l Layout) Run(ctx context.Context, h Host) error {
-	parts := []part{
+	ops := []operation{
 		l.refuseLinks,
 		program("install", "-d", "-m", "700", "-o", l.WebUser, "-g", l.WebUser, l.path("sessions"), l.path("opcache")),
 	}
 	if l.Server == MariaDB {
-		parts = append(parts, l.addDatabaseKey)
+		ops = append(ops, l.addDatabaseKey)
 	}
 	if l.Package == "" {
 		ownTree := program("install", "-d", "-o", l.WebUser, "-g", l.WebUser, l.path(ownDir))
-		parts = append(parts, unlessExists(l.path(ownDir), ownTree), l.addPlaceholder)
+		ops = append(ops, unlessExists(l.path(ownDir), ownTree), l.addPlaceholder)
 	} else {
-		parts = append(parts,
+		ops = append(ops,
 			unlessExists(l.path(contentDir), l.copyContent),
 			unlessExists(l.path(".htaccess"), l.copyHtaccess),
 			unlessExists(l.path("settings.php"), l.addSettings))
 	}
 	if l.FarmContent != "" {
-		parts = append(parts, Share{Dir: l.Dir, Content: l.FarmContent}.Run)
+		ops = append(ops, Share{Dir: l.Dir, Content: l.FarmContent}.Run)
 	}
-	return h.inOrder(ctx, parts...)
+	return h.inOrder(ctx, ops...)
 }
 
-func unlessExists(path string, p part) part {
+func unlessExists(path string, p operation) operation {
 	return func(ctx context.Context, h Host) error {
 		if found, err := exists(path); found || err != nil {
 			return err
@@ -112,16 +112,16 @@ func (l Layout) addDatabaseKey(ctx context.Context, h Host) error {
 		return err
 	}
 	owner := account{databaseUser, databaseUser}
-	pem, err := h.Programs.Run(ctx, Command{SecretOutput: true, Args: owner.runs("openssl", "req", "-x509",
+	pem, err := h.Programs.Run(ctx, Command{SecretOutput: true, Args: owner.command("openssl", "req", "-x509",
 		"-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "36500", "-subj", "/CN=localhost",
 		"-keyout", "-")})
 	if err != nil {
 		return err
 	}
 	return h.inOrder(ctx,
-		owner.writes(name+".pem", pem, 0o600),
-		owner.writes(name+newSuffix, "[mysqld]\nssl-cert = "+l.path(databaseDir, "systole-tls.pem")+"\n", 0o600),
-		program(owner.runs("mv", name+newSuffix, name+".cnf")...))
+		owner.writeOp(name+".pem", pem, 0o600),
+		owner.writeOp(name+newSuffix, "[mysqld]\nssl-cert = "+l.path(databaseDir, "systole-tls.pem")+"\n", 0o600),
+		program(owner.command("mv", name+newSuffix, name+".cnf")...))
 }
 
 // addPlaceholder gives an empty document root a page.
@@ -136,8 +136,8 @@ func (l Layout) addPlaceholder(ctx context.Context, h Host) error {
 		return err
 	}
 	return h.inOrder(ctx,
-		program(owner.runs("mkdir", "-p", l.Docroot)...),
-		owner.writes(filepath.Join(l.Docroot, "index.php"), Placeholder, 0o644))
+		program(owner.command("mkdir", "-p", l.Docroot)...),
+		owner.writeOp(filepath.Join(l.Docroot, "index.php"), Placeholder, 0o644))
 }
 
 func (l Layout) copyContent(ctx context.Context, h Host) error {
@@ -147,10 +147,10 @@ func (l Layout) copyContent(ctx context.Context, h Host) error {
 		program("cp", "-RL", filepath.Join(l.Package, contentDir), copied),
 		program("mkdir", "-p", filepath.Join(copied, "uploads")),
 		program("chown", "-R", l.WebUser+":"+l.WebUser, copied),
-		renaming(copied, l.path(contentDir)))
+		renameOp(copied, l.path(contentDir)))
 }
 
-func renaming(from, to string) part {
+func renameOp(from, to string) operation {
 	return func(context.Context, Host) error { return os.Rename(from, to) }
 }
 
@@ -182,7 +182,7 @@ func (l Layout) addFile(ctx context.Context, h Host, name, text string, perm fs.
 	if err := errors.Join(err, f.Chmod(perm), f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return h.inOrder(ctx, program("chown", "--no-dereference", owner, f.Name()), renaming(f.Name(), l.path(name)))
+	return h.inOrder(ctx, program("chown", "--no-dereference", owner, f.Name()), renameOp(f.Name(), l.path(name)))
 }
 
 // Share adds what the directory of a site needs in a farm.
@@ -211,8 +211,8 @@ func (s Share) Run(ctx context.Context, h Host) error {
 	}
 	plugins := filepath.Join(s.Content, "mu-plugins")
 	return h.inOrder(ctx,
-		program(owner.runs("mkdir", "-p", plugins)...),
-		owner.writes(filepath.Join(plugins, "systole-farm.php"), farmPlugin, 0o644))
+		program(owner.command("mkdir", "-p", plugins)...),
+		owner.writeOp(filepath.Join(plugins, "systole-farm.php"), farmPlugin, 0o644))
 }
 
 // account is a user and a group, by name or by number.
@@ -227,17 +227,17 @@ func ownerOf(path string) (account, error) {
 	return account{fmt.Sprint(stat.Uid), fmt.Sprint(stat.Gid)}, nil
 }
 
-// runs returns a command line that has only the account's rights.
-func (a account) runs(args ...string) []string {
+// command returns a command line that has only the account's rights.
+func (a account) command(args ...string) []string {
 	return slices.Concat([]string{"setpriv", "--reuid=" + a.user, "--regid=" + a.group, "--clear-groups"}, args)
 }
 
-// writes writes and syncs a file with only the account's rights. perm is for a file that does not exist yet.
-func (a account) writes(path, text string, perm fs.FileMode) part {
+// writeOp writes and syncs a file with only the account's rights. perm is for a file that does not exist yet.
+func (a account) writeOp(path, text string, perm fs.FileMode) operation {
 	umask := fmt.Sprintf("%03o", 0o666&^perm)
 	const script = `umask "$1"; cat >"$2"; sync "$2"`
 	return func(ctx context.Context, h Host) error {
-		_, err := h.Programs.Run(ctx, Command{Args: a.runs("sh", "-ec", script, "sh", umask, path), Stdin: text})
+		_, err := h.Programs.Run(ctx, Command{Args: a.command("sh", "-ec", script, "sh", umask, path), Stdin: text})
 		return err
 	}
 }

@@ -271,18 +271,18 @@ func (m *machine) Run(ctx context.Context, c Command) (out string, err error) {
 func (m *machine) standIn(ctx context.Context, c Command) (string, error) {
 	name, last := c.Args[0], c.Args[len(c.Args)-1]
 	if slices.Contains(m.real, name) {
-		return Installed{}.Run(ctx, c)
+		return SystemPrograms{}.Run(ctx, c)
 	}
 	switch name {
 	case "modprobe", "drbdadm", "drbdsetup", "udevadm", "systemctl", "mkfs.ext4", "wipefs":
 		return "", nil
 	case "blkid", "sbd":
-		return "", &Failure{Program: name, Status: 2}
+		return "", &ExitError{Program: name, Status: 2}
 	case "mountpoint": // the real one would take most of the tests' time
 		if m.isMounted(last) {
 			return "", nil
 		}
-		return "", &Failure{Program: name, Status: 32}
+		return "", &ExitError{Program: name, Status: 32}
 	case "umount":
 		return "", unix.Unmount(last, 0)
 	case "mount":
@@ -291,7 +291,7 @@ func (m *machine) standIn(ctx context.Context, c Command) (string, error) {
 		}
 		return "", bind(m.onStorage(filesDir, last), last)
 	}
-	return Installed{}.Run(ctx, c)
+	return SystemPrograms{}.Run(ctx, c)
 }
 
 // converge mounts and unmounts as the cluster would.
@@ -475,7 +475,7 @@ const (
 // attempt carries out steps on a machine where they are bound to meet a mishap.
 type attempt func(actions ...Action) error
 
-// atEachCall tells a story for each mishap at each call that its attempt makes.
+// atEachCall runs a scenario for each mishap at each call that its attempt makes.
 func atEachCall(t *testing.T, kind Kind, mishaps []mishap, story func(*machine, mishap, attempt)) {
 	for _, how := range mishaps {
 		for n, happened := 1, true; happened; n++ {

@@ -16,7 +16,7 @@ import (
 
 // This file runs the programs that steps need.
 
-// Programs are those of a machine. [Installed] is the real thing.
+// Programs are those of a machine. [SystemPrograms] is the real thing.
 type Programs interface {
 	// Run returns a program's standard output. When ctx ends, it sends SIGTERM, and still waits for the program.
 	Run(ctx context.Context, c Command) (string, error)
@@ -31,8 +31,8 @@ type Command struct {
 	Dir   string   // the default is /, which keeps no file system busy
 	// Lock stays held until the program exits, even if the caller is killed.
 	Lock *os.File
-	// Tethered sends the program SIGTERM if the caller is killed.
-	Tethered bool
+	// DieWithParent sends the program SIGTERM if the caller is killed.
+	DieWithParent bool
 	// Untrusted keeps the program from the caller's terminal.
 	Untrusted bool
 	// SecretOutput keeps the standard output out of a [Failure].
@@ -45,23 +45,23 @@ func (c Command) name() string {
 	return c.Args[max(0, slices.IndexFunc(c.Args, isProgram))]
 }
 
-// Failure is the error of a program that has run.
-type Failure struct {
+// ExitError is the error of a program that has run.
+type ExitError struct {
 	Program string
 	Status  int // -1 after a signal
-	Said    string
+	Output  string
 }
 
-func (f *Failure) Error() string {
+func (f *ExitError) Error() string {
 	result := fmt.Sprintf("%s exited with status %d", f.Program, f.Status)
 	if f.Status < 0 {
 		result = f.Program + " was killed"
 	}
-	return strings.TrimSpace(result + "\n" + f.Said)
+	return strings.TrimSpace(result + "\n" + f.Output)
 }
 
-// Installed runs the programs in PATH, /usr/sbin and /sbin.
-type Installed struct{}
+// SystemPrograms runs the programs in PATH, /usr/sbin and /sbin.
+type SystemPrograms struct{}
 
 func searchPath() string { return os.Getenv("PATH") + ":/usr/sbin:/sbin" }
 
@@ -78,13 +78,13 @@ func locate(program string) (string, error) {
 }
 
 // Has implements [Programs].
-func (Installed) Has(program string) bool {
+func (SystemPrograms) Has(program string) bool {
 	_, err := locate(program)
 	return err == nil
 }
 
 // Run implements [Programs].
-func (Installed) Run(ctx context.Context, c Command) (string, error) {
+func (SystemPrograms) Run(ctx context.Context, c Command) (string, error) {
 	path, err := locate(c.Args[0])
 	if err != nil {
 		return "", err
@@ -104,23 +104,23 @@ func (Installed) Run(ctx context.Context, c Command) (string, error) {
 	if err := cmd.Start(); err != nil {
 		return "", err
 	}
-	if c.Tethered {
-		defer tether(cmd.Process.Pid)()
+	if c.DieWithParent {
+		defer killOnParentExit(cmd.Process.Pid)()
 	}
 	err = cmd.Wait()
 	if exited, ok := errors.AsType[*exec.ExitError](err); ok {
-		said := stderr.String()
+		output := stderr.String()
 		if !c.SecretOutput {
-			said = stdout.String() + said
+			output = stdout.String() + output
 		}
-		err = &Failure{Program: c.name(), Status: exited.ExitCode(), Said: strings.TrimSpace(said)}
+		err = &ExitError{Program: c.name(), Status: exited.ExitCode(), Output: strings.TrimSpace(output)}
 	}
 	return stdout.String(), err
 }
 
-// tether has a shell wait for the end of this process, and then terminate another. The kernel's parent-death signal
+// killOnParentExit has a shell wait for the end of this process, and then terminate another. The kernel's parent-death signal
 // would not do: a server loses it when its user or its profile changes. If the shell cannot start, the program runs untethered.
-func tether(pid int) (release func()) {
+func killOnParentExit(pid int) (release func()) {
 	sh := exec.Command("/bin/sh", "-c", `read -r _; kill "$0"`, strconv.Itoa(pid))
 	sh.Dir = "/"
 	if _, err := sh.StdinPipe(); err != nil || sh.Start() != nil {
@@ -143,18 +143,18 @@ func (h Host) run(ctx context.Context, args ...string) error {
 }
 
 // program makes a command a part of a step.
-func program(args ...string) part {
+func program(args ...string) operation {
 	return func(ctx context.Context, h Host) error { return h.run(ctx, args...) }
 }
 
 // succeeds runs a program that answers with its exit status. One that is missing or was killed has not answered.
 func (h Host) succeeds(ctx context.Context, args ...string) (bool, error) {
 	err := h.run(ctx, args...)
-	if f, ok := errors.AsType[*Failure](err); ok && f.Status > 0 {
+	if f, ok := errors.AsType[*ExitError](err); ok && f.Status > 0 {
 		return false, ctx.Err()
 	}
 	return err == nil, err
 }
 
 // removeTree leaves the work to rm, which can be interrupted.
-func removeTree(path string) part { return program("rm", "-rf", "--", path) }
+func removeTree(path string) operation { return program("rm", "-rf", "--", path) }

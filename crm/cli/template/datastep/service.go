@@ -35,8 +35,8 @@ func (s Service) onStorage(names ...string) string {
 	return filepath.Join(s.Storage.Mount, filepath.Join(names...))
 }
 
-// outermost are the resources that start or stop all of the service.
-func (s Service) outermost() []string {
+// topLevelResources are the resources that start or stop all of the service.
+func (s Service) topLevelResources() []string {
 	if s.Storage.Kind == Mirrored {
 		return []string{s.Group, s.Disks}
 	}
@@ -48,7 +48,7 @@ const lockPoll = 50 * time.Millisecond
 
 // locked runs parts under the service's lock. A command that was killed may have left a cp behind, or a whole script of
 // release 1.2, which takes the same lock.
-func (s Service) locked(ctx context.Context, h Host, parts ...part) error {
+func (s Service) locked(ctx context.Context, h Host, ops ...operation) error {
 	lock, err := os.OpenFile(h.systemPath("run", "systole-"+s.Attribute+".lock"), os.O_WRONLY|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func (s Service) locked(ctx context.Context, h Host, parts ...part) error {
 		err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		if err == nil {
 			h.lock = lock
-			return h.inOrder(ctx, parts...)
+			return h.inOrder(ctx, ops...)
 		}
 		if !errors.Is(err, unix.EWOULDBLOCK) {
 			return &os.PathError{Op: "lock", Path: lock.Name(), Err: err}
@@ -90,15 +90,15 @@ func (h Host) firstMounted(ctx context.Context, dirs ...string) (string, error) 
 	return "", nil
 }
 
-// Fetch starts a service, and moves it to this machine. It leaves no constraint behind.
-type Fetch struct{ Service Service }
+// MoveHere starts a service, and moves it to this machine. It leaves no constraint behind.
+type MoveHere struct{ Service Service }
 
 // Run implements [Action].
-func (f Fetch) Run(ctx context.Context, h Host) error { return f.Service.locked(ctx, h, f.fetch) }
+func (f MoveHere) Run(ctx context.Context, h Host) error { return f.Service.locked(ctx, h, f.fetch) }
 
-func (f Fetch) fetch(ctx context.Context, h Host) error {
+func (f MoveHere) fetch(ctx context.Context, h Host) error {
 	s := f.Service
-	if err := h.Cluster.Start(ctx, s.outermost()); err != nil {
+	if err := h.Cluster.Start(ctx, s.topLevelResources()); err != nil {
 		return err
 	}
 	if mounted, err := h.isMounted(ctx, s.Storage.Mount); mounted || err != nil {
@@ -107,7 +107,7 @@ func (f Fetch) fetch(ctx context.Context, h Host) error {
 	move := func(ctx context.Context, h Host) error { return h.Cluster.Move(ctx, s.Group, s.Node) }
 	clearMove := func(ctx context.Context, h Host) error { return h.Cluster.ClearMove(ctx, s.Group) }
 	err := h.inOrder(ctx, move, s.checkMounted)
-	return errors.Join(err, h.regardless(ctx, clearMove))
+	return errors.Join(err, h.uninterrupted(ctx, clearMove))
 }
 
 // Pause stops all of a service except for its storage, which must be mounted on this machine. [Resume] ends that.

@@ -12,8 +12,8 @@ import (
 
 // This file gives a machine what the cluster did for a service that has been deleted: its mounts and its exports.
 
-// Settle follows a [Delete]. If that has kept the storage, /etc/fstab mounts it from now on.
-type Settle struct {
+// Detach follows a [Delete]. If that has kept the storage, /etc/fstab mounts it from now on.
+type Detach struct {
 	Service Service
 	Units   []string
 	Dirs    []string
@@ -29,27 +29,27 @@ type Export struct {
 }
 
 // Run implements [Action].
-func (s Settle) Run(ctx context.Context, h Host) error {
+func (s Detach) Run(ctx context.Context, h Host) error {
 	return s.Service.locked(ctx, h, s.keepStorage, s.export)
 }
 
-func (s Settle) keepStorage(ctx context.Context, h Host) error {
+func (s Detach) keepStorage(ctx context.Context, h Host) error {
 	entries, err := linesOf(s.Service.Storage.fstabFile())
 	if entries == nil {
 		return err
 	}
-	parts := []part{s.leaveMirror}
+	ops := []operation{s.leaveMirror}
 	for _, unit := range s.Units {
-		parts = append(parts, s.requireMounts(unit))
+		ops = append(ops, s.requireMounts(unit))
 	}
 	for _, entry := range entries {
-		parts = append(parts, mountForGood(entry))
+		ops = append(ops, mountPermanently(entry))
 	}
-	return h.inOrder(ctx, parts...)
+	return h.inOrder(ctx, ops...)
 }
 
 // leaveMirror turns half of a mirror into an ordinary disk.
-func (s Settle) leaveMirror(ctx context.Context, h Host) error {
+func (s Detach) leaveMirror(ctx context.Context, h Host) error {
 	disk := s.Service.Storage
 	if disk.Kind != Mirrored {
 		return nil
@@ -63,7 +63,7 @@ func (s Settle) leaveMirror(ctx context.Context, h Host) error {
 }
 
 // requireMounts keeps a unit from starting on the outdated originals beneath the mount points.
-func (s Settle) requireMounts(unit string) part {
+func (s Detach) requireMounts(unit string) operation {
 	return func(ctx context.Context, h Host) error {
 		id, err := h.output(ctx, "systemctl", "show", "--value", "--property=Id", unit)
 		if err != nil {
@@ -74,8 +74,8 @@ func (s Settle) requireMounts(unit string) part {
 	}
 }
 
-// mountForGood adds a line to /etc/fstab, and mounts it.
-func mountForGood(entry string) part {
+// mountPermanently adds a line to /etc/fstab, and mounts it.
+func mountPermanently(entry string) operation {
 	return func(ctx context.Context, h Host) error {
 		fields := strings.Fields(entry)
 		if len(fields) < 2 {
@@ -94,7 +94,7 @@ func mountForGood(entry string) part {
 }
 
 // export leaves out the directories that the owner has in /etc/exports.
-func (s Settle) export(_ context.Context, h Host) error {
+func (s Detach) export(_ context.Context, h Host) error {
 	if len(s.Exports) == 0 {
 		return nil
 	}

@@ -32,18 +32,18 @@ func (w waiting) Run(ctx context.Context, h Host) error {
 		args := []string{"sh", "-c", `exec cat <"$0/in" 4>"$0/alive"`, w.dir}
 		var err error
 		if w.tethered {
-			_, err = h.Programs.Run(ctx, Command{Args: args, Tethered: true})
+			_, err = h.Programs.Run(ctx, Command{Args: args, DieWithParent: true})
 		} else {
 			err = h.run(ctx, args...)
 		}
-		return errors.Join(err, h.regardless(ctx, program("touch", w.dir+"/cleaned")))
+		return errors.Join(err, h.uninterrupted(ctx, program("touch", w.dir+"/cleaned")))
 	})
 }
 
 func runChild(role, dir string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	if err := Do(ctx, waiting{dir, role == "tethered"}, Host{Programs: Installed{}, Root: dir}); err != nil {
+	if err := Do(ctx, waiting{dir, role == "tethered"}, Host{Programs: SystemPrograms{}, Root: dir}); err != nil {
 		fmt.Println(err)
 		return 1
 	}
@@ -133,11 +133,11 @@ func childrenOf(pid int) (n int) {
 	return n
 }
 
-func TestFailureHasWhatTheProgramSaid(t *testing.T) {
+func TestExitErrorHasTheOutput(t *testing.T) {
 	noisy := Command{Args: []string{"sh", "-c", "cat; echo complaint >&2; exit 3"}, Stdin: "key\n"}
-	_, err := Installed{}.Run(t.Context(), noisy)
+	_, err := SystemPrograms{}.Run(t.Context(), noisy)
 	wantError(t, err, "sh exited with status 3\nkey\ncomplaint")
 	noisy.SecretOutput = true
-	_, err = Installed{}.Run(t.Context(), noisy)
+	_, err = SystemPrograms{}.Run(t.Context(), noisy)
 	wantError(t, err, "sh exited with status 3\ncomplaint")
 }

@@ -89,8 +89,8 @@ func (m *machine) wantFile(name string, uid, gid uint32, perm os.FileMode, text 
 
 func (m *machine) wantNoTraces(err error) {
 	m.Helper()
-	if said := fmt.Sprint(m.calls, err); strings.Contains(said, "canary") {
-		m.Errorf("a password is in %s", said)
+	if output := fmt.Sprint(m.calls, err); strings.Contains(output, "canary") {
+		m.Errorf("a password is in %s", output)
 	}
 	if left, _ := os.ReadDir(m.root + "/run"); len(left) > 0 {
 		m.Errorf("/run has %s", left[0].Name())

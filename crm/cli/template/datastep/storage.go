@@ -46,7 +46,7 @@ type DRBD struct {
 func (d DRBD) device() string { return "/dev/drbd" + strconv.Itoa(d.Minor) }
 
 // adm is a command of drbdadm for this mirror.
-func (d DRBD) adm(args ...string) part {
+func (d DRBD) adm(args ...string) operation {
 	return program(append(append([]string{"drbdadm"}, args...), d.Resource)...)
 }
 
@@ -64,7 +64,7 @@ const (
 // Text is the content of the mark's file, for a [Storage.Source].
 func (m Mark) Text(source string) string { return string(m) + " " + source + "\n" }
 
-func (s Storage) mark(m Mark) part {
+func (s Storage) mark(m Mark) operation {
 	return func(context.Context, Host) error { return writeDurably(s.MarkFile, m.Text(s.Source)) }
 }
 
@@ -105,7 +105,7 @@ func (s Storage) checkBlank(ctx context.Context, h Host) error {
 	if err == nil {
 		return fmt.Errorf("%s is not blank\n%s", s.Source, found)
 	}
-	if f, ok := errors.AsType[*Failure](err); !ok || f.Status != nothingFound {
+	if f, ok := errors.AsType[*ExitError](err); !ok || f.Status != nothingFound {
 		return fmt.Errorf("%s is not blank\n%w", s.Source, err)
 	}
 	if !s.BesideSBD || !h.Programs.Has("sbd") {
@@ -120,7 +120,7 @@ func (s Storage) checkBlank(ctx context.Context, h Host) error {
 
 // createMetadata is not interrupted, because half of it would leave a disk that is neither blank nor usable.
 func (s Storage) createMetadata(ctx context.Context, h Host) error {
-	return h.regardless(ctx, s.DRBD.adm("create-md", "--force"))
+	return h.uninterrupted(ctx, s.DRBD.adm("create-md", "--force"))
 }
 
 func (h Host) isMounted(ctx context.Context, dir string) (bool, error) {
@@ -144,7 +144,7 @@ func (s Storage) unmount(ctx context.Context, h Host) error {
 }
 
 // whileMounted runs parts on a storage that the cluster does not use. An earlier run may have left it mounted.
-func (s Storage) whileMounted(parts ...part) part {
+func (s Storage) whileMounted(ops ...operation) operation {
 	return func(ctx context.Context, h Host) error {
 		if err := os.MkdirAll(s.Mount, 0o755); err != nil {
 			return err
@@ -152,8 +152,8 @@ func (s Storage) whileMounted(parts ...part) part {
 		if err := s.unmount(ctx, h); err != nil {
 			return err
 		}
-		err := h.inOrder(ctx, append([]part{s.mount}, parts...)...)
-		return errors.Join(err, h.regardless(ctx, s.unmount))
+		err := h.inOrder(ctx, append([]operation{s.mount}, ops...)...)
+		return errors.Join(err, h.uninterrupted(ctx, s.unmount))
 	}
 }
 
@@ -166,8 +166,8 @@ func (j JoinMirror) Run(ctx context.Context, h Host) error {
 	return h.inOrder(ctx, s.checkBlank, s.mark(SecondHalf), s.createMetadata)
 }
 
-// Seal records that the storage has the data that counts. From then on, [Fill] refuses it.
-type Seal struct{ Storage Storage }
+// MarkInUse records that the storage has the data that counts. From then on, [Fill] refuses it.
+type MarkInUse struct{ Storage Storage }
 
 // Run implements [Action].
-func (s Seal) Run(ctx context.Context, h Host) error { return s.Storage.mark(HasData)(ctx, h) }
+func (s MarkInUse) Run(ctx context.Context, h Host) error { return s.Storage.mark(HasData)(ctx, h) }

@@ -66,7 +66,7 @@ func (c CreateSite) installWordPress(ctx context.Context, h Host) error {
 const socketPoll = 100 * time.Millisecond
 
 // whileServing starts the database server for a part, and returns when the server has shut down.
-func (c CreateSite) whileServing(socket string, p part) part {
+func (c CreateSite) whileServing(socket string, p operation) operation {
 	pidFile := filepath.Join(filepath.Dir(socket), "pid")
 	return func(ctx context.Context, h Host) error {
 		server := c.command(ctx, h, c.Database, "--skip-networking", "--socket="+socket, "--pid-file="+pidFile)
@@ -75,7 +75,7 @@ func (c CreateSite) whileServing(socket string, p part) part {
 		var failure error
 		go func() {
 			defer close(exited)
-			_, failure = h.Programs.Run(serving, Command{Args: server, Tethered: true})
+			_, failure = h.Programs.Run(serving, Command{Args: server, DieWithParent: true})
 		}()
 		defer func() {
 			stop()
@@ -113,15 +113,15 @@ echo is_blog_installed() ? "\ninstalled" : '';
 // lastLines is how much an error shows of WordPress's output, which may be a whole page.
 const lastLines = 20
 
-func (c CreateSite) runInstaller(web account, socket string) part {
+func (c CreateSite) runInstaller(web account, socket string) operation {
 	return func(ctx context.Context, h Host) error {
 		u := c.Upstream
 		password, err := h.Cluster.Secret(ctx, "wordpress", "admin_password")
 		if err != nil {
 			return err
 		}
-		said, err := h.Programs.Run(ctx, Command{
-			Args:  web.runs("php", "-d", "mysqli.default_socket="+socket),
+		output, err := h.Programs.Run(ctx, Command{
+			Args:  web.command("php", "-d", "mysqli.default_socket="+socket),
 			Dir:   filepath.Join(c.newFiles(), u.Webroot),
 			Stdin: installer,
 			Env: []string{
@@ -130,11 +130,11 @@ func (c CreateSite) runInstaller(web account, socket string) part {
 			},
 			Untrusted: true, SecretOutput: true,
 		})
-		lines := strings.Split(strings.TrimSpace(said), "\n")
+		lines := strings.Split(strings.TrimSpace(output), "\n")
 		if err == nil && lines[len(lines)-1] == "installed" {
 			return nil
 		}
 		tail := strings.Join(lines[max(0, len(lines)-lastLines):], "\n")
-		return masked(errors.Join(fmt.Errorf("WordPress could not be installed: %s", tail), err), password)
+		return redactPasswords(errors.Join(fmt.Errorf("WordPress could not be installed: %s", tail), err), password)
 	}
 }

@@ -33,11 +33,11 @@ type variable struct {
 	// example is its text; {name} in it is another variable's value, and {name.part} a part of that.
 	example string
 	kind    kind
-	// forms are where the value stands: {} for all of it, and {part} for one of the parts that its kind has. None is {}
+	// patterns are where the value stands: {} for all of it, and {part} for one of the parts that its kind has. None is {}
 	// alone. The nodes of a list stand by their fields.
-	forms []string
-	// in names the network that must contain the address, or the nodes' addresses.
-	in string
+	patterns []string
+	// network names the network that must contain the address, or the nodes' addresses.
+	network string
 }
 
 // settings are the values of a site, by variable.
@@ -49,8 +49,8 @@ func (e *Example) bind() (all []form.Variable, s settings) {
 	for _, v := range e.variables {
 		s[v.name] = &value{}
 		k := v.kind
-		if v.in != "" {
-			k = inNetwork(k, v.in, s[v.in])
+		if v.network != "" {
+			k = inNetwork(k, v.network, s[v.network])
 		}
 		bound := form.Variable{Name: v.name, Meaning: v.meaning, Default: v.example, Value: form.Bind(s[v.name], k)}
 		if strings.Contains(v.example, "{") {
@@ -78,7 +78,7 @@ func (e *Example) Variables() []form.Variable {
 	return all
 }
 
-func (e *Example) settle(answers form.Answers) (settings, error) {
+func (e *Example) resolve(answers form.Answers) (settings, error) {
 	variables, s := e.bind()
 	_, err := form.Fill(variables, answers)
 	return s, err
@@ -86,7 +86,7 @@ func (e *Example) settle(answers form.Answers) (settings, error) {
 
 // Render makes the site of some answers. What is not answered has its default, and all wrong values are reported.
 func (e *Example) Render(answers form.Answers) (site template.Output, err error) {
-	mine, err := e.settle(answers)
+	mine, err := e.resolve(answers)
 	if err != nil {
 		return site, err
 	}
@@ -101,13 +101,13 @@ func (e *Example) Render(answers form.Answers) (site template.Output, err error)
 	return site, nil
 }
 
-func (e *Example) adapt(mine settings) ([]template.File, error) {
-	example, err := e.settle(nil)
+func (e *Example) adapt(site settings) ([]template.File, error) {
+	example, err := e.resolve(nil)
 	if err != nil {
 		return nil, err
 	}
 	files, err := e.read()
-	literals := e.literals(example, mine)
+	literals := e.literals(example, site)
 	for i := 0; i < len(files) && err == nil; i++ {
 		files[i].Text, err = render(files[i], literals)
 	}

@@ -24,8 +24,8 @@ func parse(e *Example, assignments []string) (form.Answers, error) {
 	return form.Parse(e.Name, e.Variables(), assignments)
 }
 
-func complete(e *Example, answers form.Answers, person form.Question) error {
-	_, err := form.Choose(e.Variables(), answers, form.Sources{Person: person})
+func complete(e *Example, answers form.Answers, person form.Prompter) error {
+	_, err := form.Choose(e.Variables(), answers, form.Sources{Prompt: person})
 	return err
 }
 
@@ -83,7 +83,7 @@ func TestDefaultsAreTheExamples(t *testing.T) {
 // nothing. And no literal belongs to two variables.
 func TestEveryLiteralOccurs(t *testing.T) {
 	for _, tmpl := range All {
-		example, err := tmpl.settle(nil)
+		example, err := tmpl.resolve(nil)
 		if err != nil {
 			t.Fatal(tmpl.Name, err)
 		}
@@ -235,8 +235,8 @@ func TestWrongValues(t *testing.T) {
 	}
 }
 
-// What a wrong value is the reason of is not told as well, all else is.
-func TestAllWrongValuesAreTold(t *testing.T) {
+// Errors that only follow from another wrong value are left out; all others are reported.
+func TestAllWrongValuesAreReported(t *testing.T) {
 	tmpl := find("ha-lamp")
 	_, err := tmpl.Render(map[string]string{"address": "x", "disk": "y", "network": "z"})
 	if err == nil || strings.Count(err.Error(), "\n") != 2 {

@@ -24,8 +24,8 @@ type value struct {
 	parts map[string]string
 	// nodes has the fields of each node of a list: its name, its address, its BMC.
 	nodes [][]string
-	// reachedAt has the address itself, or the first of each node.
-	reachedAt []netip.Addr
+	// addresses has the address itself, or the first of each node.
+	addresses []netip.Addr
 	// claims are the nodes and addresses that no other variable may have.
 	claims  []string
 	network netip.Prefix
@@ -74,7 +74,7 @@ func address(k form.Kind[netip.Addr]) kind {
 	return kindOf(k.What, func(s string) (value, error) {
 		a, err := k.Parse(s)
 		parts := map[string]string{"next": a.Next().String()}
-		return value{text: a.String(), parts: parts, reachedAt: []netip.Addr{a}, claims: []string{a.String()}}, err
+		return value{text: a.String(), parts: parts, addresses: []netip.Addr{a}, claims: []string{a.String()}}, err
 	})
 }
 
@@ -94,16 +94,16 @@ func parseNetwork(s string) (value, error) {
 }
 
 // nodes is a list of so many machines, or of any number for 0. shape is NODE, NODE/ADDRESS or NODE/ADDRESS/BMC.
-func nodes(many int, shape string, address kind) kind {
+func nodes(length int, shape string, address kind) kind {
 	plural := strings.TrimSuffix("nodes, each "+shape, ", each NODE")
 	node := kindOf(shape, func(s string) (value, error) { return parseNode(s, shape, address) })
-	list := form.ListOf(many, plural, node)
+	list := form.ListOf(length, plural, node)
 	return kindOf(list.What, func(s string) (value, error) {
 		each, err := list.Parse(s)
 		all := value{text: list.Format(each), claims: list.Claims(each)}
 		for _, v := range each {
 			all.nodes = append(all.nodes, v.nodes...)
-			all.reachedAt = append(all.reachedAt, v.reachedAt...)
+			all.addresses = append(all.addresses, v.addresses...)
 		}
 		return all, err
 	})
@@ -125,7 +125,7 @@ func parseNode(s, shape string, address kind) (value, error) {
 		}
 		fields[i] = a.text
 		if i == 1 {
-			v.reachedAt = a.reachedAt
+			v.addresses = a.addresses
 		}
 	}
 	v.nodes, v.claims = [][]string{fields}, slices.Clone(fields)
@@ -141,7 +141,7 @@ func inNetwork(k kind, name string, network *value) kind {
 			return v, err
 		}
 		var wrong []error
-		for _, a := range v.reachedAt {
+		for _, a := range v.addresses {
 			switch {
 			case !n.Contains(a):
 				wrong = append(wrong, fmt.Errorf("%s is not in the network %s (set by the variable %s)", a, n, name))

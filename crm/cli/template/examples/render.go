@@ -15,21 +15,21 @@ type literal struct {
 	value string
 	// A node's field instead of a value: of which list, which node of the
 	// example's, which field.
-	list        *list
+	list        *nodeMapping
 	node, field int
 }
 
-// list are the nodes of the example and of the site.
-type list struct {
+// nodeMapping are the nodes of the example and of the site.
+type nodeMapping struct {
 	example, site [][]string
 }
 
 // resized tells whether lines must be added or left out.
-func (l *list) resized() bool { return l != nil && len(l.example) != len(l.site) }
+func (l *nodeMapping) resized() bool { return l != nil && len(l.example) != len(l.site) }
 
-// copies are the site's nodes that get the lines of a node of the example. The
+// targetRange are the site's nodes that get the lines of a node of the example. The
 // last node keeps the last line, which may end differently (a list's quote).
-func (l *list) copies(node int) (from, to int) {
+func (l *nodeMapping) targetRange(node int) (from, to int) {
 	more := len(l.site) - len(l.example)
 	if node == 0 {
 		return 0, max(0, more+1)
@@ -43,7 +43,7 @@ func (e *Example) literals(example, site settings) []literal {
 	for _, v := range e.variables {
 		was, is := example[v.name], site[v.name]
 		if was.nodes != nil {
-			l := &list{was.nodes, is.nodes}
+			l := &nodeMapping{was.nodes, is.nodes}
 			for i, n := range was.nodes {
 				for j, text := range n {
 					all = append(all, literal{text: text, list: l, node: i, field: j})
@@ -51,25 +51,25 @@ func (e *Example) literals(example, site settings) []literal {
 			}
 			continue
 		}
-		forms := v.forms
+		forms := v.patterns
 		if forms == nil {
 			forms = []string{"{}"}
 		}
 		for _, f := range forms {
-			all = append(all, literal{text: was.in(f), value: is.in(f)})
+			all = append(all, literal{text: was.substitute(f), value: is.substitute(f)})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b literal) int { return cmp.Compare(len(b.text), len(a.text)) })
 	return all
 }
 
-// in puts the value into a form.
-func (v value) in(form string) string {
-	form = strings.ReplaceAll(form, "{}", v.text)
+// substitute puts the value into a form.
+func (v value) substitute(pattern string) string {
+	pattern = strings.ReplaceAll(pattern, "{}", v.text)
 	for name, part := range v.parts {
-		form = strings.ReplaceAll(form, "{"+name+"}", part)
+		pattern = strings.ReplaceAll(pattern, "{"+name+"}", part)
 	}
-	return form
+	return pattern
 }
 
 // token is a literal found in a line.
@@ -86,7 +86,7 @@ next:
 	for i := 0; i < len(line); {
 		for _, l := range literals {
 			end := i + len(l.text)
-			if strings.HasPrefix(line[i:], l.text) && !(i > 0 && wordy(line[i-1]) && wordy(line[i])) && !(end < len(line) && wordy(line[end])) {
+			if strings.HasPrefix(line[i:], l.text) && !(i > 0 && isAlphanumeric(line[i-1]) && isAlphanumeric(line[i])) && !(end < len(line) && isAlphanumeric(line[end])) {
 				found = append(found, token{l, i, end})
 				i = end
 				continue next
@@ -97,7 +97,7 @@ next:
 	return found
 }
 
-func wordy(c byte) bool {
+func isAlphanumeric(c byte) bool {
 	return '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
 }
 
@@ -109,13 +109,13 @@ func render(f template.File, literals []literal) (string, error) {
 	number := 0
 	for line := range strings.Lines(f.Text) {
 		number++
-		tokens := joined(line, scan(line, literals))
+		tokens := mergeEnumerations(line, scan(line, literals))
 		nodes := resizedNodes(tokens)
 		switch {
-		case len(nodes) == 0 || prose(f, line):
+		case len(nodes) == 0 || isProse(f, line):
 			b.WriteString(replace(line, tokens, nearest))
 		case len(nodes) == 1:
-			for i, to := nodes[0].list.copies(nodes[0].node); i < to; i++ {
+			for i, to := nodes[0].list.targetRange(nodes[0].node); i < to; i++ {
 				b.WriteString(replace(line, tokens, func(t token) int {
 					if t.list.resized() {
 						return i
@@ -130,8 +130,8 @@ func render(f template.File, literals []literal) (string, error) {
 	return b.String(), nil
 }
 
-// prose tells a text for people: a comment, or a page.
-func prose(f template.File, line string) bool {
+// isProse tells a text for people: a comment, or a page.
+func isProse(f template.File, line string) bool {
 	line = strings.TrimSpace(line)
 	return strings.HasSuffix(f.Path, ".md") || strings.HasPrefix(line, "#") || strings.HasPrefix(line, ";") || strings.HasPrefix(line, "//")
 }
@@ -166,14 +166,14 @@ func replace(line string, tokens []token, node func(token) int) string {
 	return b.String()
 }
 
-// joined takes the nodes of a resized list that stand one after the other, from
+// mergeEnumerations takes the nodes of a resized list that stand one after the other, from
 // the first to the last, as one token; what is between the last two is put
 // between all.
-func joined(line string, tokens []token) []token {
+func mergeEnumerations(line string, tokens []token) []token {
 	var out []token
 	for i := 0; i < len(tokens); i++ {
 		t := tokens[i]
-		if run := run(tokens[i:]); run != nil {
+		if run := enumeration(tokens[i:]); run != nil {
 			last := run[len(run)-1]
 			between := line[run[len(run)-2].end:last.start]
 			var texts []string
@@ -188,8 +188,8 @@ func joined(line string, tokens []token) []token {
 	return out
 }
 
-// run are the tokens that begin here and name every node of a resized list in turn.
-func run(tokens []token) []token {
+// enumeration are the tokens that begin here and name every node of a resized list in turn.
+func enumeration(tokens []token) []token {
 	first := tokens[0]
 	if !first.list.resized() || len(first.list.example) < 2 || len(tokens) < len(first.list.example) {
 		return nil

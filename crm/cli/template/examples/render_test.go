@@ -45,7 +45,7 @@ web-11 is another, as my-web-1x
 rule #uname ne a and #uname ne b and #uname ne c
 `},
 	} {
-		l := &list{example: [][]string{{"web-1", "10.0.0.1"}, {"web-2", "10.0.0.2"}}, site: c.site}
+		l := &nodeMapping{example: [][]string{{"web-1", "10.0.0.1"}, {"web-2", "10.0.0.2"}}, site: c.site}
 		literals := []literal{{text: "port=80", value: "port=81"}, {text: ":80", value: ":81"}, {text: "eth0", value: "eth1"}, {text: "eth1", value: "eth0"}}
 		for i, n := range l.example {
 			for j, text := range n {

@@ -13,35 +13,35 @@ import (
 
 // Fill gives each variable its answer or its default, and returns the text to save. It reports all wrong values.
 func Fill(variables []Variable, answers Answers) (saved string, err error) {
-	f := newFilling()
-	var wrong []error
+	f := newState()
+	var errs []error
 	for _, v := range variables {
 		text, given := answers[v.Name]
 		if !v.isUsed() {
-			if given && wrong == nil {
+			if given && errs == nil {
 				const unused = "%s does not apply to this site: it is only used with %s"
-				wrong = append(wrong, fmt.Errorf(unused, v.Name, v.When.Text))
+				errs = append(errs, fmt.Errorf(unused, v.Name, v.When.Text))
 			}
 			continue
 		}
 		if !given {
-			text = v.usual()
+			text = v.defaultText()
 		}
 		err := f.set(v, text)
-		mayBuildOnWrong := !given && v.Derive != nil && wrong != nil
+		mayBuildOnWrong := !given && v.Derive != nil && errs != nil
 		if err != nil && !mayBuildOnWrong {
-			wrong = append(wrong, err)
+			errs = append(errs, err)
 		}
-		if !v.Implicit || f.texts[v.Name] != v.usual() {
+		if !v.Implicit || f.texts[v.Name] != v.defaultText() {
 			saved += v.Name + "=" + f.texts[v.Name] + "\n"
 		}
 	}
-	return saved, exit.With(exit.DataErr, errors.Join(wrong...))
+	return saved, exit.With(exit.DataErr, errors.Join(errs...))
 }
 
-// Question asks a person for a variable. It gets the default, and what was wrong with the last answer. An empty answer
+// Prompter asks a person for a variable. It gets the default, and what was wrong with the last answer. An empty answer
 // is the default.
-type Question func(v Variable, def string, wrong error) (string, error)
+type Prompter func(v Variable, def string, wrong error) (string, error)
 
 // Sources are where [Choose] looks for a missing answer, in this order.
 type Sources struct {
@@ -49,7 +49,7 @@ type Sources struct {
 	SavedIn string // for people
 	// Cluster says that there is a running one. Values are then found in it, and examples do not count.
 	Cluster bool
-	Person  Question // nil if there is nobody to ask
+	Prompt  Prompter // nil if there is nobody to ask
 }
 
 // Choice is the value of a variable, and where it came from.
@@ -57,20 +57,20 @@ type Choice struct {
 	Name, Value, Origin string
 }
 
-// FromPerson is the origin of a value for which a person was asked.
-const FromPerson = "your answer"
+// FromUser is the origin of a value for which a person was asked.
+const FromUser = "your answer"
 
 // Choose adds the missing answers, and returns all values that a person can set. A person is asked again while an
 // answer will not do.
 func Choose(variables []Variable, answers Answers, from Sources) (choices []Choice, err error) {
-	f := newFilling()
+	f := newState()
 	for _, v := range variables {
 		if !v.isUsed() {
 			continue
 		}
 		choice, known := f.lookUp(v, answers, from)
-		def := v.usual()
-		if from.Cluster && v.Example() {
+		def := v.defaultText()
+		if from.Cluster && v.DefaultIsExample() {
 			def = ""
 		}
 		guess := ""
@@ -80,9 +80,9 @@ func Choose(variables []Variable, answers Answers, from Sources) (choices []Choi
 		keptDefault := len(from.Saved) > 0 && v.Implicit
 		switch {
 		case known:
-		case from.Person != nil && v.Asked != Never && !keptDefault:
-			choice.Origin = FromPerson
-			if choice.Value, err = f.ask(v, cmp.Or(guess, def), from.Person); err != nil {
+		case from.Prompt != nil && v.Asked != Never && !keptDefault:
+			choice.Origin = FromUser
+			if choice.Value, err = f.ask(v, cmp.Or(guess, def), from.Prompt); err != nil {
 				return nil, err
 			}
 		case guess != "":
@@ -95,30 +95,30 @@ func Choose(variables []Variable, answers Answers, from Sources) (choices []Choi
 			choice.Value, choice.Origin = def, "default"
 		}
 		answers[v.Name] = choice.Value
-		if choice.Origin != FromPerson && f.set(v, choice.Value) != nil {
+		if choice.Origin != FromUser && f.set(v, choice.Value) != nil {
 			_, err := Fill(variables, answers) // which reports all wrong values
 			return nil, err
 		}
-		if !v.Recorded {
+		if !v.Internal {
 			choices = append(choices, choice)
 		}
 	}
 	return choices, nil
 }
 
-// filling is what has been set so far.
-type filling struct {
+// state is what has been set so far.
+type state struct {
 	texts Answers           // in their usual spelling
 	taken map[string]string // by address or node: the variable that has it
 }
 
-func newFilling() filling { return filling{texts: Answers{}, taken: map[string]string{}} }
+func newState() state { return state{texts: Answers{}, taken: map[string]string{}} }
 
-func (f filling) lookUp(v Variable, answers Answers, from Sources) (c Choice, known bool) {
+func (f state) lookUp(v Variable, answers Answers, from Sources) (c Choice, known bool) {
 	if text, given := answers[v.Name]; given {
 		return Choice{v.Name, text, "command line"}, true
 	}
-	if text, saved := from.Saved[v.Name]; saved && from.Saved[v.Follows] == f.texts[v.Follows] {
+	if text, saved := from.Saved[v.Name]; saved && from.Saved[v.DependsOn] == f.texts[v.DependsOn] {
 		return Choice{v.Name, text, from.SavedIn}, true
 	}
 	if v.Infer != nil {
@@ -126,7 +126,7 @@ func (f filling) lookUp(v Variable, answers Answers, from Sources) (c Choice, kn
 			return Choice{v.Name, text, "follows from the other values"}, true
 		}
 	}
-	c = Choice{Name: v.Name, Origin: cmp.Or(v.Found, "detected")}
+	c = Choice{Name: v.Name, Origin: cmp.Or(v.FoundBy, "detected")}
 	if from.Cluster && v.Find != nil {
 		c.Value = v.Find()
 	}
@@ -134,7 +134,7 @@ func (f filling) lookUp(v Variable, answers Answers, from Sources) (c Choice, kn
 }
 
 // ask sets a variable to the first answer that will do.
-func (f filling) ask(v Variable, def string, question Question) (string, error) {
+func (f state) ask(v Variable, def string, question Prompter) (string, error) {
 	for wrong := error(nil); ; {
 		text, err := question(v, def, wrong)
 		if err != nil {
@@ -149,26 +149,26 @@ func (f filling) ask(v Variable, def string, question Question) (string, error) 
 }
 
 // set reads a value and holds it against those before it. An error changes nothing.
-func (f filling) set(v Variable, text string) error {
+func (f state) set(v Variable, text string) error {
 	value, err := v.Value.parse(strings.TrimSpace(text))
 	if err != nil {
 		return fmt.Errorf("%s: %w", v.Name, err)
 	}
-	var wrong []error
-	mine := map[string]bool{}
+	var errs []error
+	seen := map[string]bool{}
 	for _, c := range value.claims {
 		if by := f.taken[c]; by != "" {
 			const taken = "%s: %s is already used by the variable %s; each machine and address can be used only once"
-			wrong = append(wrong, fmt.Errorf(taken, v.Name, c, by))
-		} else if mine[c] {
-			wrong = append(wrong, fmt.Errorf("%s: %s is listed twice", v.Name, c))
+			errs = append(errs, fmt.Errorf(taken, v.Name, c, by))
+		} else if seen[c] {
+			errs = append(errs, fmt.Errorf("%s: %s is listed twice", v.Name, c))
 		}
-		mine[c] = true
+		seen[c] = true
 	}
-	if wrong != nil {
-		return errors.Join(wrong...)
+	if errs != nil {
+		return errors.Join(errs...)
 	}
-	for c := range mine {
+	for c := range seen {
 		f.taken[c] = v.Name
 	}
 	f.texts[v.Name] = value.text

@@ -24,10 +24,10 @@ type Answers map[string]string
 // Variable is something of which each site has its own. It needs a Name, a Value and a Default, and a Meaning unless it
 // is Recorded.
 type Variable struct {
-	Name    string
-	Meaning string
-	Prices  []string // a line for each value, if a person must weigh them
-	Value   Value
+	Name      string
+	Meaning   string
+	Tradeoffs []string // a line for each value, if a person must weigh them
+	Value     Value
 
 	// Default is what the example has. With Derive it is only shown, and {name} in it stands for another variable.
 	Default string
@@ -38,23 +38,23 @@ type Variable struct {
 	// Infer takes the value from the answer to another variable, which may come later. It may return "".
 	Infer func(Answers) string
 	// Find looks for the value in a cluster. It returns "" rather than a guess, and only then may a person be asked.
-	Find  func() string
-	Found string // where Find takes the value from, for people
+	Find    func() string
+	FoundBy string // where Find takes the value from, for people
 	// Suggest returns a guess, or "". A person may take it, but a script must give the value. The machines are inspected
 	// for it once the variables before it are known.
 	Suggest func() string
-	Asked   Asking
-	// Follows names the variable from which it is found. When that is corrected, the saved value no longer counts.
-	Follows string
+	Asked   PromptMode
+	// DependsOn names the variable from which it is found. When that is corrected, the saved value no longer counts.
+	DependsOn string
 
 	Update Update
-	// Beside names variables with which an update accepts this one, for that run only.
-	Beside []string
+	// AllowedWith names variables with which an update accepts this one, for that run only.
+	AllowedWith []string
 
-	// Recorded says that it is saved with the answers, but that nobody can set it.
-	Recorded bool
-	// Leads says that the machines can only be inspected once its value is known. Such variables come first.
-	Leads bool
+	// Internal says that it is saved with the answers, but that nobody can set it.
+	Internal bool
+	// Leading says that the machines can only be inspected once its value is known. Such variables come first.
+	Leading bool
 	// Provisional says that its saved value counts only once the site is loaded.
 	Provisional bool
 	// Implicit says that it is not saved while it has its default. Package template sets this.
@@ -67,14 +67,14 @@ type Condition struct {
 	Holds func() bool
 }
 
-// Asking says what happens to a variable that is neither given nor found.
-type Asking int
+// PromptMode says what happens to a variable that is neither given nor found.
+type PromptMode int
 
 // The ways to ask.
 const (
-	Offered  Asking = iota // a person is asked, and may take the default
-	Never                  // it has its default
-	Required               // the default is only an example: a real cluster needs an answer
+	Offered  PromptMode = iota // a person is asked, and may take the default
+	Never                      // it has its default
+	Required                   // the default is only an example: a real cluster needs an answer
 )
 
 // Update says whether a running site can get another value.
@@ -89,12 +89,12 @@ const (
 // Kind says what a value is, as a noun with its article.
 func (v Variable) Kind() string { return v.Value.what }
 
-// Example says that the default is only an example, which is never used in a running cluster.
-func (v Variable) Example() bool { return v.Asked == Required }
+// DefaultIsExample says that the default is only an example, which is never used in a running cluster.
+func (v Variable) DefaultIsExample() bool { return v.Asked == Required }
 
 func (v Variable) isUsed() bool { return v.When.Holds == nil || v.When.Holds() }
 
-func (v Variable) usual() string {
+func (v Variable) defaultText() string {
 	if v.Derive != nil {
 		return v.Derive()
 	}
@@ -113,34 +113,34 @@ func Names(variables []Variable, fits func(Variable) bool) (names []string) {
 
 // Settable returns the variables that a person can set.
 func Settable(variables []Variable) []Variable {
-	return slices.DeleteFunc(slices.Clone(variables), func(v Variable) bool { return v.Recorded })
+	return slices.DeleteFunc(slices.Clone(variables), func(v Variable) bool { return v.Internal })
 }
 
 // Parse reads a command's assignments, each NAME=VALUE, for the variables of a template.
 func Parse(template string, variables []Variable, assignments []string) (Answers, error) {
 	answers := Answers{}
-	names := Names(variables, func(v Variable) bool { return !v.Recorded })
-	var wrong []error
+	names := Names(variables, func(v Variable) bool { return !v.Internal })
+	var errs []error
 	for _, a := range assignments {
 		name, value, ok := strings.Cut(a, "=")
 		_, twice := answers[name]
 		switch {
 		case !ok:
-			wrong = append(wrong, fmt.Errorf("%q has no value: expected NAME=VALUE", a))
+			errs = append(errs, fmt.Errorf("%q has no value: expected NAME=VALUE", a))
 		case !slices.Contains(names, name):
 			hint := "its variables are " + strings.Join(names, ", ")
 			if near := clitext.Nearest(name, names); near != "" {
 				hint = "did you mean " + near + "?"
 			}
-			wrong = append(wrong, fmt.Errorf("%s has no variable %q; %s", template, name, hint))
+			errs = append(errs, fmt.Errorf("%s has no variable %q; %s", template, name, hint))
 		case twice:
-			wrong = append(wrong, fmt.Errorf("%s is given twice", name))
+			errs = append(errs, fmt.Errorf("%s is given twice", name))
 		default:
 			answers[name] = value
 		}
 	}
-	if wrong != nil {
-		return nil, exit.With(exit.Usage, errors.Join(wrong...))
+	if errs != nil {
+		return nil, exit.With(exit.Usage, errors.Join(errs...))
 	}
 	return answers, nil
 }

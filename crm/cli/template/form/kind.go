@@ -116,21 +116,21 @@ func Or[T any](word string, k Kind[T]) Kind[T] {
 	return ZeroAs(word, k)
 }
 
-// mostItems bounds a list: the members of a cluster as the project tests it.
-const mostItems = 64
+// maxItems bounds a list: the members of a cluster as the project tests it.
+const maxItems = 64
 
 // List is one or more items with commas between them.
 func List[T any](plural string, item Kind[T]) Kind[[]T] { return ListOf(0, plural, item) }
 
 // ListOf is a [List] of exactly so many items, or of any number for 0.
-func ListOf[T any](many int, plural string, item Kind[T]) Kind[[]T] {
+func ListOf[T any](length int, plural string, item Kind[T]) Kind[[]T] {
 	k := Kind[[]T]{What: plural + ", separated by commas"}
-	if many > 0 {
-		k.What = fmt.Sprint(many, " ", k.What)
+	if length > 0 {
+		k.What = fmt.Sprint(length, " ", k.What)
 	}
 	k.Parse = func(s string) (all []T, err error) {
 		texts := strings.Split(s, ",")
-		if many != 0 && len(texts) != many || len(texts) > mostItems {
+		if length != 0 && len(texts) != length || len(texts) > maxItems {
 			return nil, fmt.Errorf("%q has the wrong number of items (%d): expected %s", s, len(texts), k.What)
 		}
 		for _, text := range texts {

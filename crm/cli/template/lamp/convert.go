@@ -33,7 +33,7 @@ func (c Conversion) String() string {
 // Conversion returns the one that this machine has to make before its files are revised.
 func (u Change) Conversion() (Conversion, bool) {
 	switch {
-	case !u.Active, u.Follows, u.LeavesPackage() && isConverted(u.c):
+	case !u.Active, u.PeerUpdated, u.LeavesPackage() && isConverted(u.cluster):
 		return Conversion{}, false
 	case u.getsArchive():
 		return Conversion{Archive: u.to.Archive}, true
@@ -83,10 +83,10 @@ func (u Change) CheckRoot(revisions []template.Revision) error {
 // filesOfPeer sorts the files without which the other machine cannot serve a converted site: those that this machine's
 // may replace, and those in which it has edits of its own.
 func (u Change) filesOfPeer() (replaceable, edited []string) {
-	if !u.LeavesPackage() || !u.Active || u.Follows || u.Next == "" {
+	if !u.LeavesPackage() || !u.Active || u.PeerUpdated || u.Next == "" {
 		return nil, nil
 	}
-	here, peer := u.c.Machine(u.c.Here), u.c.Machine(u.Next)
+	here, peer := u.cluster.Machine(u.cluster.Here), u.cluster.Machine(u.Next)
 	for _, f := range append([]siteFile{databaseFile}, stacks[u.to.Web].files...) {
 		switch peer.Files[f.path].Checksum {
 		case here.Files[f.path].Checksum, inspect.Checksum(u.From.Rendered.Text(f.path)):
@@ -98,8 +98,8 @@ func (u Change) filesOfPeer() (replaceable, edited []string) {
 	return replaceable, edited
 }
 
-// handToPeer lets the site fail over before the other machine has been updated.
-func (u Change) handToPeer() []template.Step {
+// copyToPeer lets the site fail over before the other machine has been updated.
+func (u Change) copyToPeer() []template.Step {
 	paths, _ := u.filesOfPeer()
 	if paths == nil {
 		return nil

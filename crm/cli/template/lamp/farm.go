@@ -44,58 +44,58 @@ var (
 	})
 )
 
-// Place is where a machine is in the network of the virtual IP.
-type Place struct {
+// NodeAddress is where a machine is in the network of the virtual IP.
+type NodeAddress struct {
 	Node    string
 	Address netip.Addr
 	NIC     string
 }
 
-func (p Place) String() string { return p.Node + "/" + p.Address.String() + "/" + p.NIC }
+func (p NodeAddress) String() string { return p.Node + "/" + p.Address.String() + "/" + p.NIC }
 
-var placeList = form.List("NODE/ADDRESS/NIC", form.Kind[Place]{Parse: parsePlace, Format: Place.String})
+var nodeAddressList = form.List("NODE/ADDRESS/NIC", form.Kind[NodeAddress]{Parse: parseNodeAddress, Format: NodeAddress.String})
 
-func parsePlace(s string) (Place, error) {
+func parseNodeAddress(s string) (NodeAddress, error) {
 	node, rest, _ := strings.Cut(s, "/")
 	text, nic, _ := strings.Cut(rest, "/")
 	if nic == "" {
-		return Place{}, fmt.Errorf("%q is not NODE/ADDRESS/NIC, such as c/192.0.2.13/eth0", s)
+		return NodeAddress{}, fmt.Errorf("%q is not NODE/ADDRESS/NIC, such as c/192.0.2.13/eth0", s)
 	}
 	address, wrongAddress := form.Address.Parse(text)
 	_, wrongNIC := form.Device.Parse(nic)
-	return Place{node, address, nic}, cmp.Or(cluster.CheckName(node), wrongAddress, wrongNIC)
+	return NodeAddress{node, address, nic}, cmp.Or(cluster.CheckName(node), wrongAddress, wrongNIC)
 }
 
-func (p Place) fits(m inspect.Machine) bool {
+func (p NodeAddress) isOn(m inspect.Machine) bool {
 	isThere := func(n inspect.Net) bool { return n.Device == p.NIC && n.Address.Addr() == p.Address }
 	return slices.ContainsFunc(m.Nets, isThere)
 }
 
-func placesOf(nodes NodeSet, all []Place) []Place {
-	return slices.DeleteFunc(slices.Clone(all), func(p Place) bool { return !slices.Contains(nodes, p.Node) })
+func addressesOf(nodes NodeSet, all []NodeAddress) []NodeAddress {
+	return slices.DeleteFunc(slices.Clone(all), func(p NodeAddress) bool { return !slices.Contains(nodes, p.Node) })
 }
 
 // Places returns those that are known of some machines.
-func (v *Values) Places(nodes NodeSet) []Place { return placesOf(nodes, v.Machines) }
+func (v *Values) Places(nodes NodeSet) []NodeAddress { return addressesOf(nodes, v.Machines) }
 
-// findPlaces keeps what was saved of a machine, unless that machine now says otherwise.
-func (v *Values) findPlaces(c template.Cluster) string {
-	known, _ := placeList.Parse(form.Read(c.LastPrepared().Answers)[machinesVariable]) // a pair has saved none
+// findAddresses keeps what was saved of a machine, unless that machine now says otherwise.
+func (v *Values) findAddresses(c template.Cluster) string {
+	known, _ := nodeAddressList.Parse(form.Read(c.LastPrepared().Answers)[machinesVariable]) // a pair has saved none
 	virtual := slices.Collect(maps.Values(c.VirtualIPs))
 	isVirtual := func(n inspect.Net) bool { return slices.Contains(virtual, n.Address.Addr()) }
-	var found []Place
-	for _, node := range v.everyone() {
+	var found []NodeAddress
+	for _, node := range v.farmNodes() {
 		m := c.Machine(node)
 		m.Nets = slices.DeleteFunc(slices.Clone(m.Nets), isVirtual)
-		saved := placesOf(NodeSet{node}, known)
+		saved := addressesOf(NodeSet{node}, known)
 		switch own := template.NetOf(m, v.Address); {
-		case len(saved) > 0 && (m.Nets == nil || saved[0].fits(m)):
+		case len(saved) > 0 && (m.Nets == nil || saved[0].isOn(m)):
 			found = append(found, saved[0])
 		case own.Device != "":
-			found = append(found, Place{node, own.Address.Addr(), own.Device})
+			found = append(found, NodeAddress{node, own.Address.Addr(), own.Device})
 		}
 	}
-	return placeList.Format(found)
+	return nodeAddressList.Format(found)
 }
 
 // IsFarm says that several machines serve the site.
@@ -104,16 +104,16 @@ func (v *Values) IsFarm() bool { return union(v.Webs, v.PHP, v.Directors) != nil
 // PairNodes are the machines with the storage.
 func (v *Values) PairNodes() NodeSet { return union(v.Nodes.List()) }
 
-// everyone is empty unless the site is a farm.
-func (v *Values) everyone() NodeSet {
+// farmNodes is empty unless the site is a farm.
+func (v *Values) farmNodes() NodeSet {
 	if !v.IsFarm() {
 		return nil
 	}
 	return union(v.PairNodes(), v.Webs, v.PHP, v.Directors)
 }
 
-// further are the machines of a farm besides the pair.
-func (v *Values) further() []string { return template.Without(v.everyone(), v.PairNodes()) }
+// extraNodes are the machines of a farm besides the pair.
+func (v *Values) extraNodes() []string { return template.Without(v.farmNodes(), v.PairNodes()) }
 
 // WebNodes serve visitors.
 func (v *Values) WebNodes() NodeSet {
@@ -148,7 +148,7 @@ func (v *Values) UsualNIC() string { return v.Places(NodeSet{v.Nodes.First})[0].
 
 // DirectorNIC is the one for the virtual IP. It is empty if each director must find its own.
 func (v *Values) DirectorNIC() string {
-	if slices.ContainsFunc(v.Places(v.Directors), func(p Place) bool { return p.NIC != v.NIC }) {
+	if slices.ContainsFunc(v.Places(v.Directors), func(p NodeAddress) bool { return p.NIC != v.NIC }) {
 		return ""
 	}
 	return v.NIC
@@ -210,17 +210,17 @@ func (v *Values) checkFarm() error {
 	case v.ShareAddress.IsValid() && form.AsHost(v.ShareAddress) == v.Storage.Server:
 		return errors.New("share-address is the address of the NFS server; specify a free one")
 	}
-	return v.checkPlaces()
+	return v.checkAddresses()
 }
 
-func (v *Values) checkPlaces() error {
+func (v *Values) checkAddresses() error {
 	taken := []netip.Addr{v.Address, v.ShareAddress}
-	for _, node := range v.everyone() {
+	for _, node := range v.farmNodes() {
 		at := v.Places(NodeSet{node})
 		switch {
 		case len(at) != 1 || at[0].Address.Is6() != v.Address.Is6():
 			return fmt.Errorf("no address of %s is known in the network of %s; join it to the cluster and start it, "+
-				"or list all of %s once in machines=NODE/ADDRESS/NIC,…", node, v.Address, v.everyone())
+				"or list all of %s once in machines=NODE/ADDRESS/NIC,…", node, v.Address, v.farmNodes())
 		case slices.Contains(taken, at[0].Address):
 			return fmt.Errorf("%s is the address of %s, and is also used for something else; "+
 				"correct machines=, address= or share-address=", at[0].Address, node)

@@ -31,8 +31,8 @@ func (r role) giveTo(node string) template.Step {
 	return template.Step{What: what, Script: template.SetAttribute(node, r.attribute, "prepared")}
 }
 
-// has says whether a machine is to have a role.
-func (v *Values) has(node string, r role) bool {
+// hasRole says whether a machine is to have a role.
+func (v *Values) hasRole(node string, r role) bool {
 	machines := map[role]NodeSet{shareRole: v.PairNodes(), webRole: v.WebNodes(), phpRole: v.PHPNodes()}
 	return v.IsFarm() && slices.Contains(machines[r], node)
 }
@@ -50,45 +50,45 @@ func (v *Values) addFarm(d *template.Design) {
 	d.Addresses = []netip.Addr{v.Share()}
 	d.Grows = true
 	d.Routed = d.Addresses
-	d.Dispensable = []string{"farm-db"}
+	d.OptionalResources = []string{"farm-db"}
 	for _, r := range []catalog.Resource{
 		catalog.FarmFiles, catalog.FarmGate, catalog.FarmPHP, catalog.FarmWeb, catalog.RealServer, catalog.ShareRoute,
 	} {
-		d.Dispensable = append(d.Dispensable, v.Names().ID(r))
+		d.OptionalResources = append(d.OptionalResources, v.Names().ID(r))
 	}
-	for _, node := range v.further() {
-		f := template.Further{Node: node}
-		if v.has(node, phpRole) {
+	for _, node := range v.extraNodes() {
+		f := template.ExtraMachine{Node: node}
+		if v.hasRole(node, phpRole) {
 			f.Roles = append(f.Roles, phpRole.attribute)
 			f.Runs = append(f.Runs, v.Names().ID(catalog.FarmPHP))
 		}
-		if v.has(node, webRole) {
+		if v.hasRole(node, webRole) {
 			f.Roles = append(f.Roles, webRole.attribute)
 			f.Runs = append(f.Runs, v.Names().ID(catalog.FarmWeb))
 		}
-		d.Further = append(d.Further, f)
+		d.ExtraMachines = append(d.ExtraMachines, f)
 	}
 }
 
 // roleNeeds are what a farm asks of one machine.
 func (v *Values) roleNeeds(node string) template.Needs {
 	n := template.Needs{AppArmor: v.appArmorRules()}
-	if v.has(node, shareRole) && v.Storage.IsMirrored() {
+	if v.hasRole(node, shareRole) && v.Storage.IsMirrored() {
 		n.Packages = append(n.Packages, template.NFSServer)
 		n.Modules = append(n.Modules, "nfsd")
 	}
-	directsWhenActive := v.has(node, shareRole) && v.Directors == nil
+	directsWhenActive := v.hasRole(node, shareRole) && v.Directors == nil
 	if directsWhenActive || slices.Contains(v.Directors, node) {
 		n.Modules = append(n.Modules, "ip_vs")
 	}
-	if v.has(node, webRole) {
+	if v.hasRole(node, webRole) {
 		n.Packages = append(n.Packages, stacks[v.Web].server)
 		n.Stopped = webUnits
 	}
-	if v.has(node, phpRole) || v.has(node, webRole) && v.Web == Apache {
+	if v.hasRole(node, phpRole) || v.hasRole(node, webRole) && v.Web == Apache {
 		n.Packages = append(n.Packages, stacks[v.Web].interpreter, mysqlDriver)
 	}
-	if v.has(node, webRole) || v.has(node, phpRole) {
+	if v.hasRole(node, webRole) || v.hasRole(node, phpRole) {
 		n.Packages = append(n.Packages, template.NFSClient)
 		n.Users = []string{v.WebUser}
 		n.Stopped = slices.Concat(n.Stopped, databaseUnits)
@@ -105,13 +105,13 @@ func (p planner) prepareFarm() {
 		p.Refuse("a farm needs the kernel's NFS server, which the resource %s runs; "+
 			"a cluster can have only one of the two", r)
 	}
-	for _, at := range p.v.Places(p.v.everyone()) {
+	for _, at := range p.v.Places(p.v.farmNodes()) {
 		switch m := p.Cluster.Machine(at.Node); {
 		case !p.Cluster.IsMember(at.Node):
 			p.Refuse("%s is not a cluster member that runs resources; "+
 				"join it, or leave it out of webs=, php= and directors=", at.Node)
 		case m.Error != "": // the others do without it
-		case !at.fits(m):
+		case !at.isOn(m):
 			p.Refuse("%s does not have the address %s on %s; run %s on the active machine, or correct machines=",
 				at.Node, at.Address, at.NIC, p.Names().Command("--update"))
 		case m.Groups == nil: // as up to release 1.1.0
@@ -125,10 +125,10 @@ func (p planner) prepareFarm() {
 func (p planner) prepareRoles(m inspect.Machine) {
 	p.CheckSoftware(m, p.v.roleNeeds(m.Node))
 	lacking := slices.DeleteFunc(slices.Clone(roles), func(r role) bool {
-		return !p.v.has(m.Node, r) || p.Cluster.HasAttribute(m.Node, r.attribute)
+		return !p.v.hasRole(m.Node, r) || p.Cluster.HasAttribute(m.Node, r.attribute)
 	})
-	if slices.Contains(p.v.further(), m.Node) {
-		p.prepareFurther(m, lacking)
+	if slices.Contains(p.v.extraNodes(), m.Node) {
+		p.prepareExtraMachine(m, lacking)
 	}
 	if slices.Contains(lacking, shareRole) && p.Storage.IsMirrored() {
 		const what = "stop and mask nfs-server, which the cluster will run instead"
@@ -143,9 +143,9 @@ func (p planner) prepareRoles(m inspect.Machine) {
 	}
 }
 
-func (p planner) prepareFurther(m inspect.Machine, lacking []role) {
+func (p planner) prepareExtraMachine(m inspect.Machine, lacking []role) {
 	if p.Loaded {
-		for _, step := range p.Cluster.Dispense(m.Node) {
+		for _, step := range p.Cluster.SkipFencingSteps(m.Node) {
 			p.Add(m.Node, step)
 		}
 	}

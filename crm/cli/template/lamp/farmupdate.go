@@ -17,7 +17,7 @@ import (
 func refreshFarm(c template.Cluster, answers, changes form.Answers) {
 	var next Values
 	_, _ = form.Fill(next.Variables(c), answers) // a wrong value is reported when the site is rendered
-	answers[machinesVariable] = cmp.Or(changes[machinesVariable], next.findPlaces(c), "none")
+	answers[machinesVariable] = cmp.Or(changes[machinesVariable], next.findAddresses(c), "none")
 	if !next.IsFarm() && changes[shareVariable] == "" {
 		delete(answers, shareVariable)
 	}
@@ -26,9 +26,9 @@ func refreshFarm(c template.Cluster, answers, changes form.Answers) {
 // planFarm adds the steps of this machine to those that it has as one of the pair, and checks the other machines.
 func (u Change) planFarm(p planner, w *template.Work) {
 	p.prepareFarm()
-	w.Before = slices.Concat(p.Steps[u.c.Here], w.Before)
+	w.Before = slices.Concat(p.Steps[u.cluster.Here], w.Before)
 	if u.from.IsFarm() && !u.to.IsFarm() {
-		w.After = append(w.After, u.endOfFarm()...)
+		w.After = append(w.After, u.dismantleFarm()...)
 	}
 	if !u.Active {
 		return
@@ -36,11 +36,11 @@ func (u Change) planFarm(p planner, w *template.Work) {
 	if u.to.IsFarm() {
 		u.checkGrowth(p)
 	}
-	waits := u.to.Fencing.AfterCrash == template.Wait && !u.c.Options.Fencing() && !u.c.TakesOverEverything()
+	waits := u.to.Fencing.AfterCrash == template.Wait && !u.cluster.Options.Fencing() && !u.cluster.TakesOverEverything()
 	withdrawals := u.withdrawals()
-	w.Before = slices.Concat(u.To.CrashSettings(u.c, waits), w.Before, u.handToFarm(), withdrawals.Before)
+	w.Before = slices.Concat(u.To.CrashSettings(u.cluster, waits), w.Before, u.copyToFarm(), withdrawals.Before)
 	w.Undo = slices.Concat(withdrawals.Undo, w.Undo)
-	if list := strings.Join(u.retired(), " "); list != "" {
+	if list := strings.Join(u.obsoleteResources(), " "); list != "" {
 		what := "stop " + list + "; the site may be down until the new configuration is loaded"
 		w.Before = append(w.Before, template.Step{What: what, Script: "crm -w resource stop " + list})
 		what = "start " + list + " again"
@@ -53,41 +53,41 @@ func (u Change) checkGrowth(p planner) {
 		p.Refuse("convert the site before it grows: run %s on both machines first",
 			u.to.Names().Command("--update app=upstream"))
 	}
-	for _, node := range u.to.everyone() {
-		if slices.Contains(u.c.Outdated, node) {
+	for _, node := range u.to.farmNodes() {
+		if slices.Contains(u.cluster.Outdated, node) {
 			p.Refuse("%s runs a release of Systole that lacks some of a farm's agents; upgrade it first", node)
 		}
 	}
 	shareIP := catalog.Lamp.ID(catalog.ShareIP)
-	if !u.c.Has(shareIP) {
+	if !u.cluster.Has(shareIP) {
 		kinds := []string{"primitive", "group", "clone"}
-		for _, id := range template.Without(u.To.Named(kinds...), u.From.Named(kinds...)) {
-			if u.c.Has(id) {
+		for _, id := range template.Without(u.To.IDs(kinds...), u.From.IDs(kinds...)) {
+			if u.cluster.Has(id) {
 				p.Refuse("a farm needs the resource name %s, which is already in use; "+
 					"rename the existing resource with crm configure rename", id)
 			}
 		}
 	}
-	here, share := u.c.Machine(u.c.Here), u.to.Share()
-	inUse := template.HasAddress(here, share) || slices.Contains(here.Taken, share)
-	if inUse && u.c.VirtualIPs[shareIP] != share {
+	here, share := u.cluster.Machine(u.cluster.Here), u.to.Share()
+	inUse := template.HasAddress(here, share) || slices.Contains(here.AddressesInUse, share)
+	if inUse && u.cluster.VirtualIPs[shareIP] != share {
 		p.Refuse("%s is already in use; specify a free share-address", share)
 	}
 }
 
-// handToFarm gives changed files to the machines that are serving.
-func (u Change) handToFarm() (steps []template.Step) {
+// copyToFarm gives changed files to the machines that are serving.
+func (u Change) copyToFarm() (steps []template.Step) {
 	for _, f := range stacks[u.to.Web].files {
 		r := webRole
 		if f == phpFile {
 			r = phpRole
 		}
-		for _, m := range u.c.Machines {
-			keepsRole := u.c.HasAttribute(m.Node, r.attribute) && u.to.has(m.Node, r)
-			if m.Node != u.c.Here && m.Error == "" && keepsRole && u.Changes(f.path) {
+		for _, m := range u.cluster.Machines {
+			keepsRole := u.cluster.HasAttribute(m.Node, r.attribute) && u.to.hasRole(m.Node, r)
+			if m.Node != u.cluster.Here && m.Error == "" && keepsRole && u.Changes(f.path) {
 				steps = append(steps, template.Step{
 					What:   "copy " + f.path + " to " + m.Node,
-					Script: "crm cluster copy --yes --from " + u.c.Here + " --to " + m.Node + " " + f.path,
+					Script: "crm cluster copy --yes --from " + u.cluster.Here + " --to " + m.Node + " " + f.path,
 				})
 			}
 		}
@@ -98,10 +98,10 @@ func (u Change) handToFarm() (steps []template.Step) {
 // withdrawals drain and stop what a machine is to give up, while the export still admits it. The active machine comes
 // last.
 func (u Change) withdrawals() (w template.Work) {
-	others := template.Without(slices.Sorted(maps.Keys(u.c.Attributes)), []string{u.c.Here})
-	for _, node := range append(others, u.c.Here) {
+	others := template.Without(slices.Sorted(maps.Keys(u.cluster.Attributes)), []string{u.cluster.Here})
+	for _, node := range append(others, u.cluster.Here) {
 		for _, r := range roles {
-			if !u.c.HasAttribute(node, r.attribute) || u.to.has(node, r) {
+			if !u.cluster.HasAttribute(node, r.attribute) || u.to.hasRole(node, r) {
 				continue
 			}
 			w.Before = append(w.Before, template.Step{
@@ -114,10 +114,10 @@ func (u Change) withdrawals() (w template.Work) {
 	return w
 }
 
-// retired are the resources that go away or change their kind, and that no withdrawal stops.
-func (u Change) retired() (ids []string) {
+// obsoleteResources are the resources that go away or change their kind, and that no withdrawal stops.
+func (u Change) obsoleteResources() (ids []string) {
 	wereApart, areApart := u.from.Directors != nil, u.to.Directors != nil
-	committed := u.c.Has("directors") == areApart
+	committed := u.cluster.Has("directors") == areApart
 	switch {
 	case wereApart == areApart, committed:
 	case areApart:
@@ -127,10 +127,10 @@ func (u Change) retired() (ids []string) {
 	default:
 		ids = []string{"directors", "reals", "share-routes"}
 	}
-	return slices.DeleteFunc(ids, func(id string) bool { return !u.c.Has(id) })
+	return slices.DeleteFunc(ids, func(id string) bool { return !u.cluster.Has(id) })
 }
 
-func (u Change) endOfFarm() (steps []template.Step) {
+func (u Change) dismantleFarm() (steps []template.Step) {
 	if u.from.Storage.IsMirrored() {
 		const what = "unmask nfs-server, and leave it disabled"
 		steps = append(steps, template.Step{What: what, Script: texts.Render("releasenfs.sh", u.from)})
@@ -150,15 +150,15 @@ func (u Change) farmWarnings() (all []string) {
 		all = append(all, "/srv/site will be mounted on every web machine; "+
 			"a cron job that must run only once has to test for /run/systole-website/app instead")
 	}
-	if u.to.IsFarm() && u.To.Voters(u.c) > 2 && u.c.TakesOverEverything() && !u.c.Options.Fencing() {
+	if u.to.IsFarm() && u.To.Voters(u.cluster) > 2 && u.cluster.TakesOverEverything() && !u.cluster.Options.Fencing() {
 		all = append(all, "takeover-deadline has no effect with more than two voters, so a takeover waits for "+
 			"minutes; to shorten that, run crm cluster fencing setup witness")
 	}
 	for _, node := range template.Without(u.From.Members(), u.To.Members()) {
 		switch {
-		case slices.Contains(u.c.Auxiliaries, node):
+		case slices.Contains(u.cluster.Auxiliaries, node):
 			all = append(all, node+" stays in the cluster; before you retire it, run crm cluster leave there")
-		case u.c.IsMember(node):
+		case u.cluster.IsMember(node):
 			all = append(all, node+" keeps its vote; before you switch it off, run crm cluster leave there")
 		}
 	}

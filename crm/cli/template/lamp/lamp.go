@@ -30,11 +30,11 @@ var Template = &template.Template{
 	Name: catalog.LampTemplate,
 	Short: "Two machines: WordPress or another PHP site, with Apache or nginx and MariaDB or MySQL, " +
 		"on a mirrored disk or an NFS server; can grow into a farm behind LVS",
-	Noun:  "site",
-	Main:  []catalog.Resource{catalog.WordPress, catalog.App},
-	New:   func() template.Values { return &Values{} },
-	Imply: imply,
-	Amend: amend,
+	Noun:           "site",
+	Main:           []catalog.Resource{catalog.WordPress, catalog.App},
+	New:            func() template.Values { return &Values{} },
+	Imply:          imply,
+	UpgradeAnswers: upgradeAnswers,
 }
 
 const (
@@ -55,7 +55,7 @@ const (
 var SubstituteSign = substitute.ClaimFile(substitute.DefaultDir, catalog.Lamp.ID(catalog.Data))
 
 // Stake implements [template.Values].
-func (v *Values) Stake() template.Stake { return template.DataStake }
+func (v *Values) Stake() template.Workload { return template.StatefulWorkload }
 
 // IsActive implements [template.Updater].
 func (v *Values) IsActive(m inspect.Machine) bool {
@@ -111,7 +111,7 @@ func URLIn(c template.Cluster) string {
 
 // Displaced returns the units whose servers a loaded site runs in their place, as [template.Cluster] has them.
 func Displaced(c template.Cluster) map[string]catalog.Template {
-	answers := c.About(catalog.Lamp).LastPrepared().Answers
+	answers := c.ForSite(catalog.Lamp).LastPrepared().Answers
 	if answers == "" || URLIn(c) == "" {
 		return nil
 	}
@@ -132,25 +132,25 @@ func (v *Values) Questions(template.Cluster) inspect.Questions {
 	q.Files = []string{catalog.LampDatabaseDir, SubstituteSign, debianWordPress + versionFile, v.archiveFile()}
 	q.Files = append(q.Files, inspect.PHPProgram)
 	q.Files = slices.Concat(q.Files, servers.MySQL.Programs, stacks[Apache].server.Files, stacks[Nginx].server.Files)
-	for _, node := range v.everyone() {
-		v.roleNeeds(node).Ask(&q)
+	for _, node := range v.farmNodes() {
+		v.roleNeeds(node).AddQuestions(&q)
 	}
 	return q
 }
 
-// start is how the members of the site's group start.
-type start string
+// startOrder is how the members of the site's group start.
+type startOrder string
 
 const (
-	sideBySide start = "parallel"
-	inTurn     start = "serial"
+	startParallel startOrder = "parallel"
+	startSerial   startOrder = "serial"
 )
 
-func (v *Values) configuration(s start) string {
+func (v *Values) configuration(s startOrder) string {
 	return texts.Render("lamp-pair.crm", struct {
 		*Values
 		Parallel bool
-	}{v, s == sideBySide})
+	}{v, s == startParallel})
 }
 
 // Design implements [template.Values].
@@ -163,7 +163,7 @@ func (v *Values) Design() (template.Design, error) {
 		return template.Design{}, exit.With(exit.DataErr, err)
 	}
 	d := template.Design{
-		Configuration: v.configuration(sideBySide), Afterwards: texts.Render("lamp-pair.txt", v),
+		Configuration: v.configuration(startParallel), Afterwards: texts.Render("lamp-pair.txt", v),
 		SameFiles: v.SameFiles(), Secrets: v.secrets(), Needs: v.needs(),
 		Volume: v.Volume(), SmallestDisk: template.SmallestDisk,
 		ClientPorts: []template.ClientPort{"80/tcp", "443/tcp"},
@@ -178,7 +178,7 @@ func (v *Values) Design() (template.Design, error) {
 	}
 	if v.Edition != firstEdition {
 		d.Attribute = v.Names().Attribute()
-		d.Enable = []template.Step{v.enable()}
+		d.Enable = []template.Step{v.enableStep()}
 	}
 	if v.IsFarm() {
 		v.addFarm(&d)
@@ -186,7 +186,7 @@ func (v *Values) Design() (template.Design, error) {
 	return d, nil
 }
 
-func (v *Values) enable() template.Step {
+func (v *Values) enableStep() template.Step {
 	const what = "enable the site's timers, and what the web server needs"
 	return template.Step{What: what, Script: texts.Render("enable.sh", v)}
 }

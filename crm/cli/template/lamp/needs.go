@@ -126,9 +126,9 @@ func (v *Values) needs() template.Needs {
 	n.Packages = append(n.Packages,
 		template.Package{Name: "wordpress", Files: []string{v.WordPress + versionFile}},
 		template.Package{Name: "wordpress-theme-twentytwentythree", Files: []string{theme}})
-	n.Foreign = v.WordPress + "/wp-config.php"
+	n.AgentFile = v.WordPress + "/wp-config.php"
 	if v.WordPress == debianWordPress {
-		n.Foreign = "/etc/wordpress/config-default.php"
+		n.AgentFile = "/etc/wordpress/config-default.php"
 	}
 	return n
 }

@@ -38,7 +38,7 @@ func (v *Values) findPHPSettings(c template.Cluster) string {
 		matches, _ := path.Match(usualPHPSettings, path.Dir(file)) // the pattern is valid
 		return matches || file == ""
 	}
-	return v.Agreed(c, func(m inspect.Machine) string {
+	return v.CommonValue(c, func(m inspect.Machine) string {
 		return strings.Join(slices.DeleteFunc([]string{m.PHP.FPM.File, m.PHP.FPM.Dir}, isUsual), ",")
 	})
 }

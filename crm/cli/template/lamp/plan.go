@@ -48,7 +48,7 @@ func (p planner) prepareStorage(s template.Side) {
 	name := s.Storage.Source
 	switch creates := s.Node == p.Creator && s.Mark != datastep.HasData; {
 	case !creates:
-		p.SecondSide(s)
+		p.PlanSecondSide(s)
 	case p.Storage.IsNFS():
 		p.createData(s, create+" in "+name)
 	case s.Mark == datastep.SecondHalf:

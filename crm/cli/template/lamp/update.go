@@ -19,9 +19,9 @@ var unusedWith = map[App][]string{
 	Own:      {ArchiveVariable, wordPressVariable, titleVariable, adminVariable, adminEmailVariable},
 }
 
-// Changed implements [template.Updater].
-func (v *Values) Changed(t *template.Template, c template.Cluster, changes form.Answers) (form.Answers, error) {
-	answers := t.Latest(c)
+// UpdatedAnswers implements [template.Updater].
+func (v *Values) UpdatedAnswers(t *template.Template, c template.Cluster, changes form.Answers) (form.Answers, error) {
+	answers := t.LatestAnswers(c)
 	before := App(answers[appVariable])
 	maps.Copy(answers, changes)
 	answers[editionVariable] = string(lastEdition)
@@ -39,7 +39,7 @@ func (v *Values) Changed(t *template.Template, c template.Cluster, changes form.
 type Change struct {
 	template.Update
 	from, to *Values
-	c        template.Cluster
+	cluster  template.Cluster
 }
 
 // ChangeOf says whether an update is one of this template. c is the cluster as it is now.
@@ -51,7 +51,7 @@ func ChangeOf(u template.Update, c template.Cluster) (Change, bool) {
 
 // scheme is what has become of the site since it was made: crm site https changes the configuration.
 func (u Change) scheme() string {
-	if strings.HasPrefix(URLIn(u.c), "https:") {
+	if strings.HasPrefix(URLIn(u.cluster), "https:") {
 		return "https"
 	}
 	return "http"
@@ -69,8 +69,8 @@ func (u Change) Setup() Setup { return setupOf(u.to, u.To.Rendered) }
 // PlanUpdate implements [template.Updater].
 func (v *Values) PlanUpdate(common *template.Planner, update template.Update, plan *template.UpdatePlan) {
 	u, _ := ChangeOf(update, common.Cluster)
-	if u.mustStartInTurn() {
-		plan.Wanted = v.configuration(inTurn)
+	if u.mustStartSerially() {
+		plan.Wanted = v.configuration(startSerial)
 	}
 	asRun := strings.NewReplacer(`url="http://`, `url="`+u.scheme()+`://`)
 	plan.Base, plan.Wanted = asRun.Replace(plan.Base), asRun.Replace(plan.Wanted)
@@ -82,14 +82,16 @@ func (v *Values) PlanUpdate(common *template.Planner, update template.Update, pl
 	u.planFarm(planner{common, v}, &plan.Work)
 }
 
-// mustStartInTurn says that the owner has changed the members of a group that has always started one after the other.
-func (u Change) mustStartInTurn() bool {
+// mustStartSerially says that the owner has changed the members of a group that has always started one after the other.
+func (u Change) mustStartSerially() bool {
 	made := u.From.Statements("group")[0]
 	members := made[1:slices.Index(made, "meta")]
-	return u.from.Edition == firstEdition && !slices.Equal(u.c.Groups[catalog.Lamp.Group()], members)
+	return u.from.Edition == firstEdition && !slices.Equal(u.cluster.Groups[catalog.Lamp.Group()], members)
 }
 
-func (u Change) stopsWordPress() bool { return u.Active && u.LeavesPackage() && !isConverted(u.c) }
+func (u Change) stopsWordPress() bool {
+	return u.Active && u.LeavesPackage() && !isConverted(u.cluster)
+}
 
 // applyMirrorTimeouts runs one part of "drbdadm adjust"; the others would start a mirror that is down or disconnected
 // on purpose. "drbdadm net-options" does not read the options from the file.
@@ -103,15 +105,15 @@ func (u Change) steps() (steps []template.Step) {
 		steps = append(steps, template.Step{What: "apply DRBD's new timeouts", Script: applyMirrorTimeouts})
 	}
 	if !u.Active {
-		return append(steps, u.to.enable())
+		return append(steps, u.to.enableStep())
 	}
-	steps = append(steps, template.Step{What: "add what /srv/site lacks", Action: u.to.layout()}, u.to.enable())
+	steps = append(steps, template.Step{What: "add what /srv/site lacks", Action: u.to.layout()}, u.to.enableStep())
 	for _, f := range stacks[u.to.Web].files {
 		if outdated := u.Changes(f.path) || u.getsArchive() || u.Renames(); outdated && f.activate != "" {
 			steps = append(steps, f.activation())
 		}
 	}
-	steps = append(steps, u.handToPeer()...)
+	steps = append(steps, u.copyToPeer()...)
 	if u.stopsWordPress() {
 		const what = "stop the resource wordpress, which app replaces"
 		steps = append(steps, template.Step{What: what, Script: "crm -w resource stop wordpress"})

@@ -41,7 +41,7 @@ type Values struct {
 	Directors NodeSet
 	// Only in a farm.
 	ShareAddress netip.Addr // zero if it is derived from the virtual IP
-	Machines     []Place
+	Machines     []NodeAddress
 }
 
 // App is where the site's application comes from. Upstream's WordPress is an own site that the template has filled.
@@ -108,12 +108,12 @@ var (
 	subdirectory = form.Matching[string]("a subdirectory", `^(\.|\w[\w.-]*(/\w[\w.-]*)*)$`, "public")
 )
 
-func (v *Values) with(text string, apps ...App) form.Condition {
+func (v *Values) onlyWith(text string, apps ...App) form.Condition {
 	return form.Condition{Text: text, Holds: func() bool { return slices.Contains(apps, v.App) }}
 }
 
 func (v *Values) appVariables(c template.Cluster) []form.Variable {
-	installed := v.with("app=wordpress or app=upstream", Packaged, Upstream)
+	installed := v.onlyWith("app=wordpress or app=upstream", Packaged, Upstream)
 	return []form.Variable{{
 		Name: "host", Value: form.Bind(&v.Host, form.Host),
 		Meaning: "the host name or address in the site's URL",
@@ -128,18 +128,18 @@ func (v *Values) appVariables(c template.Cluster) []form.Variable {
 			"wordpress; or your own site, which crm site import brings in. " +
 			"Machines without that package get upstream's",
 		Default: string(Packaged), Asked: form.Never, Update: form.Changeable,
-		Find:  func() string { return string(findApp(c)) },
-		Found: "detected: whether the package wordpress is installed",
+		Find:    func() string { return string(findApp(c)) },
+		FoundBy: "detected: whether the package wordpress is installed",
 	}, {
 		Name: ArchiveVariable, Value: form.Bind(&v.Archive, archiveKind),
 		Meaning: "upstream's WordPress, as a tar.gz, tar.xz or zip archive",
 		Default: "https://wordpress.org/latest.tar.gz", Asked: form.Never, Update: form.Changeable,
-		When: v.with("app=upstream", Upstream),
+		When: v.onlyWith("app=upstream", Upstream),
 	}, {
 		Name: webrootVariable, Value: form.Bind(&v.Webroot, subdirectory),
 		Meaning: `the subdirectory of your own site that visitors may see, such as public; "." is the whole site`,
 		Default: ".", Asked: form.Never, Update: form.Changeable,
-		When: v.with("app=own or app=upstream", Own, Upstream),
+		When: v.onlyWith("app=own or app=upstream", Own, Upstream),
 	}, {
 		Name: titleVariable, Value: form.Bind(&v.Title, form.Title),
 		Meaning: "the title of the new site",
@@ -166,23 +166,23 @@ func (v *Values) serverVariables(c template.Cluster) []form.Variable {
 		Default: string(Apache), Asked: form.Required, Find: func() string { return string(findWeb(c)) },
 	}, {
 		Name: "php-settings", Value: form.Bind(&v.PHPSettings, form.Or("none", form.List("paths", form.File))),
-		Default: "none", Asked: form.Never, Recorded: true, Find: func() string { return v.findPHPSettings(c) },
+		Default: "none", Asked: form.Never, Internal: true, Find: func() string { return v.findPHPSettings(c) },
 		When: form.Condition{Text: "web=nginx", Holds: func() bool { return v.Web == Nginx }},
 	}, {
 		Name: "web-user", Value: form.Bind(&v.WebUser, form.User),
 		Meaning: "the user that PHP runs as",
-		Default: webUsers[0], Asked: form.Never, Find: func() string { return v.Agreed(c, webUser) },
+		Default: webUsers[0], Asked: form.Never, Find: func() string { return v.CommonValue(c, webUser) },
 	}, {
 		Name: "database", Value: form.Bind(&v.Database, form.File),
 		Meaning: "the database server binary: mariadbd, or MySQL's mysqld",
-		Default: servers.MySQL.Programs[0], Asked: form.Never, Find: func() string { return v.Agreed(c, database) },
+		Default: servers.MySQL.Programs[0], Asked: form.Never, Find: func() string { return v.CommonValue(c, database) },
 	}, {
 		Name: wordPressVariable, Value: form.Bind(&v.WordPress, form.File),
 		Meaning: "where WordPress is installed on both machines",
-		Default: debianWordPress, Asked: form.Never, When: v.with("app=wordpress", Packaged),
+		Default: debianWordPress, Asked: form.Never, When: v.onlyWith("app=wordpress", Packaged),
 	}, {
 		Name: editionVariable, Value: form.Bind(&v.Edition, form.OneOf(firstEdition, secondEdition, lastEdition)),
-		Default: string(lastEdition), Asked: form.Never, Update: form.Changeable, Recorded: true, Provisional: true,
+		Default: string(lastEdition), Asked: form.Never, Update: form.Changeable, Internal: true, Provisional: true,
 	}}
 }
 
@@ -204,10 +204,10 @@ func (v *Values) farmVariables(c template.Cluster) []form.Variable {
 		Meaning: `a free address at which a farm reaches the active machine; "auto" is one that no router forwards`,
 		Default: "auto", Asked: form.Never, Update: form.Changeable,
 	}, {
-		Name: machinesVariable, Value: form.Bind(&v.Machines, form.Or("none", placeList)),
+		Name: machinesVariable, Value: form.Bind(&v.Machines, form.Or("none", nodeAddressList)),
 		Meaning: "the addresses and NICs of a farm's machines, in the network of the virtual IP",
 		Default: "none", Asked: form.Never, Update: form.Changeable, Provisional: true,
-		Find: func() string { return v.findPlaces(c) }, Found: "detected: the machines' networks",
+		Find: func() string { return v.findAddresses(c) }, FoundBy: "detected: the machines' networks",
 	}}
 }
 
@@ -222,8 +222,8 @@ func imply(answers form.Answers) {
 	}
 }
 
-// amend adds what releases 1.0.0 and 1.1.0 did not save.
-func amend(saved form.Answers) {
+// upgradeAnswers adds what releases 1.0.0 and 1.1.0 did not save.
+func upgradeAnswers(saved form.Answers) {
 	if saved[editionVariable] == "" {
 		saved[editionVariable] = string(firstEdition)
 	}
@@ -247,9 +247,9 @@ func findApp(c template.Cluster) App {
 // lists the packages.
 func findWeb(c template.Cluster) WebServer {
 	switch {
-	case !c.Any(stacks[Nginx].server.IsOn):
+	case !c.Any(stacks[Nginx].server.InstalledOn):
 		return Apache
-	case !c.Any(stacks[Apache].server.IsOn):
+	case !c.Any(stacks[Apache].server.InstalledOn):
 		return Nginx
 	}
 	return ""

@@ -39,8 +39,8 @@ func CarryOut(ctx context.Context, cluster *source.Source, step template.Step) e
 	sh := exec.CommandContext(ctx, "/bin/sh", "-ec", step.Script)
 	sh.Env = append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
 	sh.Cancel = func() error { return sh.Process.Signal(syscall.SIGTERM) } // so that it can clean up
-	if said, err := sh.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w\n%s", err, strings.TrimSpace(string(said)))
+	if output, err := sh.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w\n%s", err, strings.TrimSpace(string(output)))
 	}
 	return nil
 }

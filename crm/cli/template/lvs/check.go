@@ -11,13 +11,13 @@ import (
 
 // This file turns the variable check into the line that the director gets.
 
-// timing holds unless the check has its own.
-const timing = "interval=1s timeout=1s"
+// defaultTiming holds unless the check has its own.
+const defaultTiming = "interval=1s timeout=1s"
 
 var checkKind = form.Text("a health check", func(text string) (template.Check, error) {
 	_, err := template.ParseCheck(withScheme(text))
 	if err == nil {
-		_, err = timed(text)
+		_, err = parseWithTiming(text)
 	}
 	return template.Check(text), err
 })
@@ -30,14 +30,14 @@ func withScheme(text string) string {
 	return text
 }
 
-func timed(text string) (check.Spec, error) {
-	defaults, _ := check.ParseDefaults(timing) // it is valid
+func parseWithTiming(text string) (check.Spec, error) {
+	defaults, _ := check.ParseDefaults(defaultTiming) // it is valid
 	return defaults.Parse(withScheme(text))
 }
 
 // Checked is the check of the real servers.
 func (v *Values) Checked() template.Check {
-	spec, _ := timed(string(v.Check)) // its variable has accepted it
+	spec, _ := parseWithTiming(string(v.Check)) // its variable has accepted it
 	text := spec.String()
 	if spec.Kind == check.HTTP && spec.Path == "/" { // the owner sees where to put another page
 		text = "http path=/" + strings.TrimPrefix(text, "http")

@@ -21,12 +21,12 @@ var texts = template.NewTexts(files)
 
 // Template is crm template lvs-pair.
 var Template = &template.Template{
-	Name:  catalog.LVSTemplate,
-	Short: "Two machines: LVS directors for real servers that need not be members of the cluster",
-	Noun:  "site",
-	Main:  []catalog.Resource{"directors"},
-	New:   func() template.Values { return &Values{} },
-	Carry: carryServices,
+	Name:      catalog.LVSTemplate,
+	Short:     "Two machines: LVS directors for real servers that need not be members of the cluster",
+	Noun:      "site",
+	Main:      []catalog.Resource{"directors"},
+	New:       func() template.Values { return &Values{} },
+	CarryOver: carryServices,
 }
 
 // Values are those of one site.
@@ -68,8 +68,8 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 	}, {
 		Name: "forward", Value: form.Bind(&v.Forward, form.OneOf(Direct, NAT, Tunnel)),
 		Meaning: "how packets reach the real servers: by direct routing, NAT or a tunnel",
-		Default: string(Direct), Asked: form.Required, Follows: serversVariable,
-		Find: func() string { return v.Agreed(c, v.forwardFrom) }, Found: "detected: the real servers' network",
+		Default: string(Direct), Asked: form.Required, DependsOn: serversVariable,
+		Find: func() string { return v.CommonValue(c, v.detectForward) }, FoundBy: "detected: the real servers' network",
 	}, {
 		Name: "gateway", Value: form.Bind(&v.Gateway, form.Exclusive(form.Address)),
 		Meaning: "the real servers' default gateway: a free address in their network; " +
@@ -80,7 +80,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 		Name: template.CheckVariable, Value: form.Bind(&v.Check, checkKind),
 		Meaning: `a page such as /health or https:/readyz, which must return status 200, or any other health check; ` +
 			`"tcp" tests only the connection`,
-		Default: "tcp", Asked: form.Never, Find: v.findPage, Follows: template.PortVariable, Update: form.Changeable,
+		Default: "tcp", Asked: form.Never, Find: v.findPage, DependsOn: template.PortVariable, Update: form.Changeable,
 	}, {
 		Name: schedulerVariable, Value: form.Bind(&v.Scheduler, form.Scheduler),
 		Meaning: "the scheduling algorithm that selects a real server",
@@ -88,8 +88,8 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 	}}, v.FencingVariables(c, v.Stake))
 }
 
-// forwardFrom goes by where all real servers are: in the network of the virtual IP, or in another of the director's.
-func (v *Values) forwardFrom(m inspect.Machine) string {
+// detectForward goes by where all real servers are: in the network of the virtual IP, or in another of the director's.
+func (v *Values) detectForward(m inspect.Machine) string {
 	theirs := template.NetOf(m, v.Servers[0])
 	elsewhere := func(server netip.Addr) bool { return template.NetOf(m, server) != theirs }
 	switch {
@@ -116,7 +116,7 @@ func (v *Values) Questions(template.Cluster) inspect.Questions {
 func (v *Values) schedulerModule() string { return "ip_vs_" + string(v.Scheduler) }
 
 // Stake implements [template.Values].
-func (v *Values) Stake() template.Stake { return template.NoStake }
+func (v *Values) Stake() template.Workload { return template.StatelessWorkload }
 
 // Design implements [template.Values].
 func (v *Values) Design() (template.Design, error) {

@@ -15,48 +15,48 @@ import (
 // This file writes new values into the parameter services as the cluster has it, and keeps the owner's other edits.
 
 const (
-	// director is the ID of the resource that has the parameter.
-	director = "lvs"
+	// directorID is the ID of the resource that has the parameter.
+	directorID = "lvs"
 	// drainTimeout lets downloads and kept connections of a removed server end. nginx keeps one for an hour at most.
 	drainTimeout = "1h"
 )
 
-// revise returns a configuration in which the site's virtual services have the given variables.
-func (v *Values) revise(e *cib.Element, given form.Answers) (*cib.Element, error) {
+// editServicesParam returns a configuration in which the site's virtual services have the given variables.
+func (v *Values) editServicesParam(e *cib.Element, given form.Answers) (*cib.Element, error) {
 	path := []func(*cib.Element) bool{
 		func(e *cib.Element) bool { return e.Name() == "resources" },
-		func(e *cib.Element) bool { return e.Find(director) != nil },
-		func(e *cib.Element) bool { return e.ID() == director },
+		func(e *cib.Element) bool { return e.Find(directorID) != nil },
+		func(e *cib.Element) bool { return e.ID() == directorID },
 		func(e *cib.Element) bool { return e.IndexFunc(isServices) >= 0 },
 		isServices,
 	}
-	return v.reviseAt(e, path, given)
+	return v.editAt(e, path, given)
 }
 
 func isServices(e *cib.Element) bool { return e.Name() == "nvpair" && e.Get("name") == "services" }
 
-func (v *Values) reviseAt(e *cib.Element, path []func(*cib.Element) bool, given form.Answers) (*cib.Element, error) {
+func (v *Values) editAt(e *cib.Element, path []func(*cib.Element) bool, given form.Answers) (*cib.Element, error) {
 	if len(path) == 0 {
-		text, err := v.reviseServices(e.Get("value"), given)
+		text, err := v.editServices(e.Get("value"), given)
 		return e.With("value", text), err
 	}
 	i := e.IndexFunc(path[0])
 	if i < 0 {
-		return nil, v.noService()
+		return nil, v.errNoService()
 	}
-	child, err := v.reviseAt(e.Children()[i], path[1:], given)
+	child, err := v.editAt(e.Children()[i], path[1:], given)
 	if err != nil {
 		return nil, err
 	}
 	return e.ReplaceChild(i, child), nil
 }
 
-func (v *Values) noService() error {
+func (v *Values) errNoService() error {
 	return exit.Errorf(exit.Unsatisfied, "the resource %s no longer has the virtual service %s in its parameter "+
-		"services; use crm configure edit", director, netip.AddrPortFrom(v.Address, v.Port))
+		"services; use crm configure edit", directorID, netip.AddrPortFrom(v.Address, v.Port))
 }
 
-func (v *Values) reviseServices(text string, given form.Answers) (_ string, err error) {
+func (v *Values) editServices(text string, given form.Answers) (_ string, err error) {
 	found := false
 	services := splitBefore(statements(text), func(s string) bool { return word(s, 0) == "virtual" })
 	for i, service := range services {
@@ -64,12 +64,12 @@ func (v *Values) reviseServices(text string, given form.Answers) (_ string, err 
 			continue
 		}
 		found = true
-		if services[i], err = v.reviseService(service, given); err != nil {
+		if services[i], err = v.editService(service, given); err != nil {
 			return "", err
 		}
 	}
 	if !found {
-		return "", v.noService()
+		return "", v.errNoService()
 	}
 	separator := ";"
 	if strings.Contains(text, "\n") || strings.Contains(text, " #") { // a comment would swallow a semicolon
@@ -78,8 +78,8 @@ func (v *Values) reviseServices(text string, given form.Answers) (_ string, err 
 	return strings.Join(slices.Concat(services...), separator), nil
 }
 
-// reviseService changes the statements of one virtual service.
-func (v *Values) reviseService(service []string, given form.Answers) ([]string, error) {
+// editService changes the statements of one virtual service.
+func (v *Values) editService(service []string, given form.Answers) ([]string, error) {
 	// A check after a real server belongs to that server.
 	parts := splitBefore(service, func(s string) bool { return word(s, 0) != "check" && word(s, 0) != "" })
 	head := parts[0]

@@ -34,7 +34,7 @@ func TestEditsOfTheServicesAreKept(t *testing.T) {
 		virtual + " persistent=50; real 192.0.2.22",
 		virtual + " scheduler=rr persistent=50; real 192.0.2.22",
 	}} {
-		got, err := v.reviseServices(c.text, form.Answers{c.variable: "given"})
+		got, err := v.editServices(c.text, form.Answers{c.variable: "given"})
 		if err != nil || got != c.want {
 			t.Errorf("%s: %v\ngot  %q\nwant %q", c.name, err, got, c.want)
 		}

@@ -18,9 +18,9 @@ import (
 // IsActive implements [template.Updater]. Either director may change the configuration.
 func (v *Values) IsActive(inspect.Machine) bool { return true }
 
-// Changed implements [template.Updater].
-func (v *Values) Changed(t *template.Template, c template.Cluster, changes form.Answers) (form.Answers, error) {
-	answers := t.Latest(c)
+// UpdatedAnswers implements [template.Updater].
+func (v *Values) UpdatedAnswers(t *template.Template, c template.Cluster, changes form.Answers) (form.Answers, error) {
+	answers := t.LatestAnswers(c)
 	maps.Copy(answers, changes)
 	return answers, nil
 }
@@ -42,14 +42,16 @@ func (v *Values) PlanUpdate(p *template.Planner, u template.Update, plan *templa
 	}
 	// A merge would keep the whole parameter as it is if the owner has edited any part of it.
 	plan.Wanted = plan.Base
-	plan.Revise = func(configuration *cib.Element) (*cib.Element, error) { return v.revise(configuration, u.Given) }
+	plan.Revise = func(configuration *cib.Element) (*cib.Element, error) {
+		return v.editServicesParam(configuration, u.Given)
+	}
 	plan.Effect = "The directors reload it and keep forwarding."
 	plan.Warnings = v.Warnings(p.Cluster)
 
 	from, plain := u.From.Values.(*Values), v.Names().Command("--update")
 	switch {
 	case !slices.Equal(from.Protocols(), v.Protocols()):
-		p.Refuse("check: this check would change whether the directors balance UDP; use crm configure edit %s", director)
+		p.Refuse("check: this check would change whether the directors balance UDP; use crm configure edit %s", directorID)
 	case len(v.Protocols()) > 1 && !strings.Contains(plan.Base, "virtual udp"):
 		p.Refuse("this site does not balance UDP yet; run %s without variables first", plain)
 	case u.To.Rendered.Configuration != u.To.Configuration:
@@ -80,6 +82,6 @@ func (v *Values) PlanUpdate(p *template.Planner, u template.Update, plan *templa
 		}
 		_, preparation, _ := strings.Cut(strings.TrimSpace(plan.Afterwards), "\n")
 		plan.Warnings = append(plan.Warnings, fmt.Sprintf("prepare %s first: a server gets connections as soon as it "+
-			"passes its check, and an unprepared one loses them\n%s", template.And(added), preparation))
+			"passes its check, and an unprepared one loses them\n%s", template.JoinAnd(added), preparation))
 	}
 }

@@ -70,7 +70,7 @@ func (m *merger) children(original, current, wanted *cib.Element) []*cib.Element
 			next++
 		}
 	}
-	if wanted.Name() == "group" && !slices.IsSortedFunc(known(original.Children(), wanted), inOrderOf(wanted)) {
+	if wanted.Name() == "group" && !slices.IsSortedFunc(alsoIn(original.Children(), wanted), inOrderOf(wanted)) {
 		reorder(children, wanted)
 	}
 	return children
@@ -78,7 +78,7 @@ func (m *merger) children(original, current, wanted *cib.Element) []*cib.Element
 
 // reorder sorts the children that wanted has too. The others keep their places.
 func reorder(children []*cib.Element, wanted *cib.Element) {
-	sorted := slices.SortedFunc(slices.Values(known(children, wanted)), inOrderOf(wanted))
+	sorted := slices.SortedFunc(slices.Values(alsoIn(children, wanted)), inOrderOf(wanted))
 	for i, c := range children {
 		if wanted.IndexFunc(sameAs(c)) >= 0 {
 			children[i], sorted = sorted[0], sorted[1:]
@@ -86,7 +86,7 @@ func reorder(children []*cib.Element, wanted *cib.Element) {
 	}
 }
 
-func known(children []*cib.Element, to *cib.Element) []*cib.Element {
+func alsoIn(children []*cib.Element, to *cib.Element) []*cib.Element {
 	return slices.DeleteFunc(slices.Clone(children), func(c *cib.Element) bool { return to.IndexFunc(sameAs(c)) < 0 })
 }
 

@@ -25,10 +25,10 @@ type Release string
 
 // The releases.
 const (
-	first  Release = "1.0"
-	Second Release = "1.1"
-	// Last is the last release that remembered no texts.
-	Last Release = "1.2"
+	release10 Release = "1.0"
+	Release11 Release = "1.1"
+	// Release12 is the last release that remembered no texts.
+	Release12 Release = "1.2"
 )
 
 // Of returns the release that has saved some answers, as far as they tell. Only those of lamp-pair always do.
@@ -36,28 +36,28 @@ func Of(template catalog.Template, answers string) Release {
 	saved := read(answers)
 	switch {
 	case template == catalog.LampTemplate && saved["edition"] == "2":
-		return Second
+		return Release11
 	case template == catalog.LampTemplate && saved["edition"] != "3":
-		return first
+		return release10
 	case template == catalog.VIPTemplate && saved["check"] == "":
-		return first
+		return release10
 	}
-	return Last
+	return Release12
 }
 
 const (
-	ofAll = "address nodes interface fencing fence-options bmc bmc-user bmc-options watchdog tiebreaker notify " +
+	commonVariables = "address nodes interface fencing fence-options bmc bmc-user bmc-options watchdog tiebreaker notify " +
 		"mail-server "
-	ofStorage = "storage mirror drbd nfs-options after-crash takeover-deadline "
+	storageVariables = "storage mirror drbd nfs-options after-crash takeover-deadline "
 )
 
 // alwaysSaved are the variables that these releases saved even with their defaults.
 var alwaysSaved = map[catalog.Template]string{
-	catalog.VIPTemplate: ofAll + "service runs port check",
-	catalog.LVSTemplate: ofAll + "servers port forward gateway check scheduler",
-	catalog.ServiceTemplate: ofAll + ofStorage +
+	catalog.VIPTemplate: commonVariables + "service runs port check",
+	catalog.LVSTemplate: commonVariables + "servers port forward gateway check scheduler",
+	catalog.ServiceTemplate: commonVariables + storageVariables +
 		"name exports units dirs from members clients export-options address-first port check mount-options minor",
-	catalog.LampTemplate: ofAll + ofStorage +
+	catalog.LampTemplate: commonVariables + storageVariables +
 		"aliases app archive webroot title admin admin-email web web-user database wordpress edition",
 }
 
@@ -134,7 +134,7 @@ func read(answers string) map[string]string {
 
 func (r Release) parse() *text.Template {
 	all := text.New("").Option("missingkey=error").Funcs(functions)
-	for _, layer := range []Release{Last, Second, first} {
+	for _, layer := range []Release{Release12, Release11, release10} {
 		if layer >= r {
 			own, _ := fs.Sub(texts, string(layer)) // the name is valid
 			all = text.Must(all.ParseFS(own, "*"))
@@ -163,14 +163,14 @@ func (r Release) lampFiles(web string) []source {
 	} else {
 		all = append(all, source{"apache.conf", "/etc/apache2/sites-enabled/systole-site.conf"})
 	}
-	if r == first {
+	if r == release10 {
 		return all
 	}
 	if web != "nginx" {
 		all = append(all, source{"apache-tls.conf", "/etc/apache2/sites-enabled/systole-site-tls.conf"})
 	}
 	units := []string{"cron.service", "cron.timer", "renew.service", "renew.timer"}
-	if r == Last {
+	if r == Release12 {
 		units = append(units, "backup.service", "backup.timer")
 	}
 	for _, unit := range units {

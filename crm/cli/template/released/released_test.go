@@ -17,7 +17,7 @@ func sum(name, text string) string {
 }
 
 func TestTextsAreThoseOfTheReleasedPrograms(t *testing.T) {
-	for _, release := range []Release{first, Second, Last} {
+	for _, release := range []Release{release10, Release11, Release12} {
 		recorded, err := os.ReadFile("testdata/" + string(release))
 		if err != nil {
 			t.Fatal(err)
@@ -32,7 +32,7 @@ func TestTextsAreThoseOfTheReleasedPrograms(t *testing.T) {
 				got = append(got, sum(f.Path, f.Text))
 			}
 			want := lines[1:]
-			if release == Second && template == catalog.VIPTemplate { // 1.2.0 added a comment
+			if release == Release11 && template == catalog.VIPTemplate { // 1.2.0 added a comment
 				got[0] = sum("configuration", strings.Replace(site.Configuration, addedComment, "", 1))
 			}
 			slices.Sort(got)
@@ -47,7 +47,7 @@ func TestTextsAreThoseOfTheReleasedPrograms(t *testing.T) {
 const addedComment = "# No data is copied between the machines.\n"
 
 func TestLaterVariableIsNotIgnored(t *testing.T) {
-	if _, known := Last.Render(catalog.VIPTemplate, "address=192.0.2.10\nlater=yes\n"); known {
+	if _, known := Release12.Render(catalog.VIPTemplate, "address=192.0.2.10\nlater=yes\n"); known {
 		t.Error("a site is rendered without one of its answers")
 	}
 }

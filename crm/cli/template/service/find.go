@@ -15,9 +15,9 @@ import (
 // Questions implements [template.Values].
 func (v *Values) Questions(c template.Cluster) inspect.Questions {
 	q := inspect.Questions{Services: v.Units, Dirs: v.Mounted(), Units: v.Taken()}
-	q.Files = append(usualDirs(), v.activeSign(), v.fstabMark())
+	q.Files = append(usualDirs(), v.activeMarker(), v.fstabMark())
 	if v.Units != nil {
-		q.Writes = &inspect.WritesQuestion{Except: v.Except, Source: v.sourceIn(c).Node}
+		q.Writes = &inspect.WritesQuestion{Except: v.Except, Source: v.dataSource(c).Node}
 	}
 	q.Users, q.Groups = v.accounts(c)
 	if v.Storage.OnDisks() {
@@ -26,8 +26,8 @@ func (v *Values) Questions(c template.Cluster) inspect.Questions {
 	return q
 }
 
-// sourceIn is the machine that has the data.
-func (v *Values) sourceIn(c template.Cluster) inspect.Machine {
+// dataSource is the machine that has the data.
+func (v *Values) dataSource(c template.Cluster) inspect.Machine {
 	if i := slices.IndexFunc(c.Machines, v.IsActive); i >= 0 {
 		return c.Machines[i]
 	}
@@ -55,7 +55,7 @@ func (v *Values) servicesOn(m inspect.Machine) (all []inspect.Service) {
 
 // accounts are those that own the files or run the units. Files that are only exported belong to the clients' accounts.
 func (v *Values) accounts(c template.Cluster) (users, groups []string) {
-	source := v.sourceIn(c)
+	source := v.dataSource(c)
 	for _, dir := range v.Dirs {
 		users = template.Union(users, source.Dirs[dir].Users)
 		groups = template.Union(groups, source.Dirs[dir].Groups)
@@ -122,7 +122,7 @@ func countOn(m inspect.Machine, dirs []string) (n int) {
 	return n
 }
 
-func amount(d inspect.Dir) string {
+func formatSize(d inspect.Dir) string {
 	size := fmt.Sprintf("%d KiB", (d.Bytes+1023)>>10)
 	if d.Bytes >= 1<<20 {
 		size = fmt.Sprintf("%.1f MiB", float64(d.Bytes)/(1<<20))
@@ -138,7 +138,7 @@ func amount(d inspect.Dir) string {
 
 func (f finder) members() string {
 	var all []Member
-	for _, s := range f.servicesOn(f.sourceIn(f.c)) {
+	for _, s := range f.servicesOn(f.dataSource(f.c)) {
 		all = append(all, Member{s.Name, s.Umbrella})
 	}
 	return memberList.Format(all)
@@ -146,7 +146,7 @@ func (f finder) members() string {
 
 // clients never widens an export that exists.
 func (f finder) clients() string {
-	source := f.sourceIn(f.c)
+	source := f.dataSource(f.c)
 	network := template.NetOf(source, f.Address).Address
 	if !network.IsValid() || source.Exports != nil {
 		return ""
@@ -156,7 +156,7 @@ func (f finder) clients() string {
 
 // listens is where the last unit listens now.
 func (f finder) listens() []netip.AddrPort {
-	all := f.servicesOn(f.sourceIn(f.c))
+	all := f.servicesOn(f.dataSource(f.c))
 	if all == nil {
 		return nil
 	}

@@ -28,7 +28,7 @@ func (v *Values) Plan(common *template.Planner) {
 
 func (p planner) checkAccounts() {
 	users, groups := p.v.accounts(p.Cluster)
-	p.CheckAccounts(p.v.sourceIn(p.Cluster), users, groups)
+	p.CheckAccounts(p.v.dataSource(p.Cluster), users, groups)
 }
 
 // wasLoaded says that the storage may have writes which the local directories lack.
@@ -47,26 +47,26 @@ func (p planner) prepareStorage(s template.Side) {
 	isSource := s.Node == p.Creator
 	switch {
 	case p.Loaded && (s.Mark == datastep.Formatted || s.Mark == datastep.Returned):
-		p.Add(s.Node, seal(s))
+		p.Add(s.Node, markInUseStep(s))
 	case isSource:
-		p.firstSide(s)
+		p.planSourceSide(s)
 	case s.Mark == datastep.Formatted:
 		p.Refuse("the storage was set up for the data of %s; specify from=%[1]s, or start again with %s",
 			s.Node, p.Names().Command("--remove"))
 	case p.Storage.Kind == datastep.Shared:
-		p.checkSameDisk(s, p.Opposite(s))
+		p.checkSameDisk(s, p.PeerSide(s))
 	default:
-		p.SecondSide(s)
+		p.PlanSecondSide(s)
 	}
 	if !isSource && !p.Admits(s.Node) {
 		const what = "stop and disable %s; the files of this machine stay, but are no longer used"
-		p.Add(s.Node, p.v.take(p.v.Taken(), what))
+		p.Add(s.Node, p.v.takeOverUnits(p.v.Taken(), what))
 	}
 }
 
-func seal(s template.Side) template.Step {
+func markInUseStep(s template.Side) template.Step {
 	const what = "record that the data now lives on the storage"
-	return template.Step{What: what, Action: datastep.Seal{Storage: s.Storage}}
+	return template.Step{What: what, Action: datastep.MarkInUse{Storage: s.Storage}}
 }
 
 // volumeSize fits on both sides.
@@ -74,8 +74,8 @@ func (p planner) volumeSize() int64 {
 	return min(p.Side(p.Nodes.First).Capacity(), p.Side(p.Nodes.Second).Capacity())
 }
 
-func (p planner) firstSide(s template.Side) {
-	name, format := s.Storage.Source, datastep.Format{Service: p.on(s)}
+func (p planner) planSourceSide(s template.Side) {
+	name, format := s.Storage.Source, datastep.Format{Service: p.serviceOn(s)}
 	switch {
 	case s.Mark == datastep.Formatted || p.wasLoaded():
 	case s.Mark == datastep.SecondHalf:
@@ -104,7 +104,7 @@ func (p planner) checkSameDisk(s, first template.Side) {
 
 func (p planner) handOver() {
 	source := p.Side(p.Creator)
-	p.Handover = &template.Handover{Work: template.Work{After: []template.Step{seal(source)}}}
+	p.Handover = &template.Handover{Work: template.Work{After: []template.Step{markInUseStep(source)}}}
 	for _, m := range p.Cluster.Machines {
 		wouldRunUnprepared := p.LacksWatchdog(m) || p.Admits(m.Node) && p.Steps[m.Node] != nil
 		if m.Node != source.Node && wouldRunUnprepared {
@@ -114,15 +114,15 @@ func (p planner) handOver() {
 	p.checkNFSServer()
 	if p.wasLoaded() {
 		p.Handover.Data = "The service keeps the data that is on the storage already. Nothing is copied."
-		p.checkUnusedSince(source, p.Opposite(source))
+		p.checkUnusedSince(source, p.PeerSide(source))
 		return
 	}
-	p.fill(source, p.Opposite(source))
+	p.fill(source, p.PeerSide(source))
 }
 
 // fill copies the source's directories to the storage.
 func (p planner) fill(source, peer template.Side) {
-	if p.Cluster.Here == source.Node && p.Template.Saved(peer.Machine)[fromVariable] == peer.Node {
+	if p.Cluster.Here == source.Node && p.Template.SavedAnswers(peer.Machine)[fromVariable] == peer.Node {
 		p.Refuse("both machines are set to use their own data; on %s, run %s from=%s first",
 			peer.Node, p.Names().Command("--apply"), source.Node)
 	}
@@ -131,21 +131,21 @@ func (p planner) fill(source, peer template.Side) {
 	data, size := dataOn(source.Machine, dirs), p.volumeSize()
 	if size > 0 && data.Bytes > size/10*9 {
 		p.Refuse("%s has %s of data, which does not fit on a disk of %d MiB; specify a larger one with storage=",
-			source.Node, amount(data), size>>20)
+			source.Node, formatSize(data), size>>20)
 	}
-	fill := datastep.Fill{Service: p.on(source), Units: units, Dirs: dirs}
+	fill := datastep.Fill{Service: p.serviceOn(source), Units: units, Dirs: dirs}
 	if p.Storage.IsMirrored() && peer.Disk.Size < source.Disk.Size {
 		fill.ShrinkToKiB = size >> 10
 	}
 	h := p.Handover
 	h.Data = fmt.Sprintf("The service keeps the data of %s (%s), and not that of %s (%s). "+
 		"It is down while the data is copied. The originals stay on both machines.",
-		source.Node, amount(data), peer.Node, amount(dataOn(peer.Machine, dirs)))
+		source.Node, formatSize(data), peer.Node, formatSize(dataOn(peer.Machine, dirs)))
 	h.Before = []template.Step{
-		{What: "stop " + list(units) + ", and copy " + list(dirs) + " to the storage", Action: fill},
-		p.v.take(nil, "disable %s, which the cluster starts from now on"),
+		{What: "stop " + commaList(units) + ", and copy " + commaList(dirs) + " to the storage", Action: fill},
+		p.v.takeOverUnits(nil, "disable %s, which the cluster starts from now on"),
 	}
-	h.Undo = []template.Step{release{Values: p.v, Freed: units, Whole: true}.restore(source.Machine)}
+	h.Undo = []template.Step{unitRelease{Values: p.v, Freed: units, Whole: true}.restore(source.Machine)}
 }
 
 // runsOn says that systemd runs one of the service's units on a machine.
@@ -172,7 +172,7 @@ func (p planner) checkNFSServer() {
 
 // checkMovable checks directories that are to go to the storage. Those in leaving are mounted now, but not then.
 func (p planner) checkMovable(dirs, leaving []string) {
-	source := p.v.sourceIn(p.Cluster)
+	source := p.v.dataSource(p.Cluster)
 	staying := template.Without(slices.Sorted(maps.Keys(p.Cluster.Mounts)), leaving)
 	for _, dir := range dirs {
 		for _, mounted := range staying {
@@ -186,8 +186,8 @@ func (p planner) checkMovable(dirs, leaving []string) {
 				source.Node, dir)
 		}
 		for _, node := range p.Nodes.List() {
-			if obstacle := p.Cluster.Machine(node).Dirs[dir].Obstacle; obstacle != "" && !overlapsAny(dir, leaving) {
-				p.Refuse("%s on %s %s", dir, node, obstacle)
+			if blocker := p.Cluster.Machine(node).Dirs[dir].Blocker; blocker != "" && !overlapsAny(dir, leaving) {
+				p.Refuse("%s on %s %s", dir, node, blocker)
 			}
 		}
 	}

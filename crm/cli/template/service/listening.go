@@ -16,8 +16,8 @@ func clientPort(listens []netip.AddrPort) uint16 {
 	return listens[max(0, public)].Port()
 }
 
-// unreachable warns if no unit would listen at the virtual IP. own is the machine's address in the same network.
-func (v *Values) unreachable(units []inspect.Service, own netip.Addr) []string {
+// listenWarnings warns if no unit would listen at the virtual IP. own is the machine's address in the same network.
+func (v *Values) listenWarnings(units []inspect.Service, own netip.Addr) []string {
 	var listens []netip.AddrPort
 	for _, unit := range units {
 		for _, at := range unit.Listens {

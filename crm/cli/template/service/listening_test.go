@@ -26,7 +26,7 @@ func TestWhereAServiceListens(t *testing.T) {
 		for at := range strings.FieldsSeq(c.listens) {
 			unit.Listens = append(unit.Listens, netip.MustParseAddrPort(at))
 		}
-		warnings := v.unreachable([]inspect.Service{unit}, netip.MustParseAddr("192.0.2.11"))
+		warnings := v.listenWarnings([]inspect.Service{unit}, netip.MustParseAddr("192.0.2.11"))
 		if port := clientPort(unit.Listens); port != c.port || (warnings != nil) != c.warns {
 			t.Errorf("%+v: port %d, warnings %q", c, port, warnings)
 		}

@@ -24,25 +24,25 @@ const (
 func (v *Values) fstabMark() string { return v.Volume().MarkFile + ".fstab" }
 
 // PlanRemoval implements [template.Remover].
-func (v *Values) PlanRemoval(common *template.Planner, by template.Return) (r template.Removal) {
+func (v *Values) PlanRemoval(common *template.Planner, by template.RemovalMode) (r template.Removal) {
 	p := planner{common, v}
 	here := p.Side(p.Cluster.Here)
-	peer := p.Opposite(here)
+	peer := p.PeerSide(here)
 	if p.Loaded {
-		r.Work = p.giveBack(here, by)
+		r.Work = p.planHandBack(here, by)
 	} else if here.Mark == datastep.Returned && p.runsOn(peer) {
 		p.Refuse("%s has got the data of %s, but its units are running on %s; "+
 			"stop them there, and run this command again", here.Node, v.Name, peer.Node)
 	}
 	if p.getsData(here) {
-		r.After = append(r.After, p.settle(here))
+		r.After = append(r.After, p.detachStep(here))
 	}
 	left := p.outcomeOn(here, by)
-	freeing := release{Values: v, Freed: v.Taken(), Whole: true}
-	what := "leave " + list(v.Taken()) + " to systemd, without starting anything"
+	freeing := unitRelease{Values: v, Freed: v.Taken(), Whole: true}
+	what := "leave " + commaList(v.Taken()) + " to systemd, without starting anything"
 	if left != idle {
 		freeing.Enabled, freeing.Started = v.Taken(), v.Taken()
-		what = "enable and start " + list(v.Taken())
+		what = "enable and start " + commaList(v.Taken())
 	}
 	removed := struct {
 		*Values
@@ -58,7 +58,7 @@ func (v *Values) PlanRemoval(common *template.Planner, by template.Return) (r te
 
 func (p planner) getsData(s template.Side) bool { return p.Loaded || s.Mark == datastep.Returned }
 
-func (p planner) outcomeOn(s template.Side, by template.Return) outcome {
+func (p planner) outcomeOn(s template.Side, by template.RemovalMode) outcome {
 	keepsStorage := template.HasFile(s.Machine, p.v.fstabMark()) // as an interrupted run has chosen
 	if p.Loaded {
 		keepsStorage = by == template.ByMount
@@ -73,13 +73,13 @@ func (p planner) outcomeOn(s template.Side, by template.Return) outcome {
 	return idle
 }
 
-func (p planner) giveBack(here template.Side, by template.Return) (w template.Work) {
+func (p planner) planHandBack(here template.Side, by template.RemovalMode) (w template.Work) {
 	group := p.Names().Group()
-	made := p.Template.Own(p.Named("group", "clone", "primitive"))
+	made := p.Template.OwnResources(p.IDs("group", "clone", "primitive"))
 	ids := slices.DeleteFunc(made, func(id string) bool { return !p.Cluster.Has(id) })
 	if foreign := template.Without(p.Cluster.Groups[group], ids); len(foreign) > 0 {
 		p.Refuse("the group %s has members that the template has not made (%s); stop and delete them first",
-			group, list(foreign))
+			group, commaList(foreign))
 	}
 	mounted := p.mountedNow()
 	if !slices.Equal(template.Union(mounted), p.v.Mounted()) {
@@ -88,11 +88,11 @@ func (p planner) giveBack(here template.Side, by template.Return) (w template.Wo
 		return w
 	}
 	slices.Reverse(ids) // a group before its members
-	deletion := datastep.Delete{Service: p.on(here), Resources: ids}
+	deletion := datastep.Delete{Service: p.serviceOn(here), Resources: ids}
 	pause, resume := p.pause(here, mounted)
 	w.Undo = []template.Step{resume}
 	if !p.v.IsActive(here.Machine) {
-		fetch := datastep.Fetch{Service: p.on(here)}
+		fetch := datastep.MoveHere{Service: p.serviceOn(here)}
 		w.Before = append(w.Before, template.Step{What: "move " + p.Name + " to " + here.Node, Action: fetch})
 	}
 	if by == template.ByCopy {
@@ -106,9 +106,9 @@ func (p planner) giveBack(here template.Side, by template.Return) (w template.Wo
 	return w
 }
 
-func (p planner) settle(here template.Side) template.Step {
+func (p planner) detachStep(here template.Side) template.Step {
 	v := p.v
-	settle := datastep.Settle{Service: p.on(here), Units: v.Taken(), Dirs: v.Mounted()}
+	settle := datastep.Detach{Service: p.serviceOn(here), Units: v.Taken(), Dirs: v.Mounted()}
 	for _, dir := range v.Exports {
 		settle.Exports = append(settle.Exports, datastep.Export{
 			Dir: dir, Clients: v.Clients, Options: v.ExportOptions, FSID: template.UUID(v.Name, dir, "returned"),

@@ -37,9 +37,9 @@ var Template = &template.Template{
 }
 
 const (
-	// mounts has the mount point of each service's storage, and marks the mark of each.
-	mounts = "/srv/systole"
-	marks  = "/etc/systole/services"
+	// mountRoot has the mount point of each service's storage, and marks the mark of each.
+	mountRoot = "/srv/systole"
+	markDir   = "/etc/systole/services"
 	// smallestVolume has room for ext4's journal.
 	smallestVolume = 32 << 20
 
@@ -49,18 +49,18 @@ const (
 )
 
 // Stake implements [template.Values].
-func (v *Values) Stake() template.Stake { return template.DataStake }
+func (v *Values) Stake() template.Workload { return template.StatefulWorkload }
 
 // Volume is the service's file system.
 func (v *Values) Volume() template.Volume {
-	return v.NewVolume(mounts+"/"+v.Name, marks+"/"+v.Name, v.MountOptions)
+	return v.NewVolume(mountRoot+"/"+v.Name, markDir+"/"+v.Name, v.MountOptions)
 }
 
-// activeSign exists only on the machine that has the storage mounted.
-func (v *Values) activeSign() string { return v.Volume().Mount + "/files" }
+// activeMarker exists only on the machine that has the storage mounted.
+func (v *Values) activeMarker() string { return v.Volume().Mount + "/files" }
 
 // IsActive implements [template.Updater].
-func (v *Values) IsActive(m inspect.Machine) bool { return template.HasFile(m, v.activeSign()) }
+func (v *Values) IsActive(m inspect.Machine) bool { return template.HasFile(m, v.activeMarker()) }
 
 func (v *Values) memberUnits() (units []string) {
 	for _, m := range v.Members {
@@ -134,7 +134,7 @@ func (v *Values) Checked() template.Check {
 	if v.CheckedUnit() == "" {
 		return template.NoCheck
 	}
-	return v.Check.Of(v.CheckedUnit())
+	return v.Check.ForUnit(v.CheckedUnit())
 }
 
 // Design implements [template.Values].
@@ -164,7 +164,7 @@ func (v *Values) Design() (template.Design, error) {
 	if v.Port != 0 {
 		d.ClientPorts = append(d.ClientPorts, template.ClientPorts(v.Port, v.Check)...)
 		at := netip.AddrPortFrom(v.Address, v.Port)
-		d.Trials = template.Trial{Check: v.Checked(), At: at, Unit: v.CheckedUnit(), DataOn: v.From}.OfUnit()
+		d.Trials = template.Trial{Check: v.Checked(), At: at, Unit: v.CheckedUnit(), DataOn: v.From}.IfChecked()
 	}
 	return d, nil
 }
@@ -173,7 +173,7 @@ func (v *Values) Design() (template.Design, error) {
 var (
 	machineTrees = []string{
 		"/boot", "/dev", "/proc", "/run", "/sys", "/etc/drbd.d", "/etc/systemd", "/etc/systole", "/var/lib/dpkg",
-		"/var/lib/nfs", "/var/lib/systole", mounts,
+		"/var/lib/nfs", "/var/lib/systole", mountRoot,
 	}
 	machineDirs = []string{
 		"/bin", "/lib", "/root", "/sbin", "/tmp", "/usr/bin", "/usr/lib", "/usr/sbin", "/usr/share", "/var/log",

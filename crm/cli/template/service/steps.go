@@ -18,10 +18,10 @@ type planner struct {
 	v *Values
 }
 
-func list(names []string) string { return strings.Join(names, ", ") }
+func commaList(names []string) string { return strings.Join(names, ", ") }
 
-// on is the service as the steps on one machine know it.
-func (p planner) on(s template.Side) datastep.Service {
+// serviceOn is the service as the steps on one machine know it.
+func (p planner) serviceOn(s template.Side) datastep.Service {
 	names := p.Names()
 	service := datastep.Service{
 		Name: p.Name, Node: s.Node, Attribute: string(p.Attribute),
@@ -45,17 +45,17 @@ func (p planner) mountedNow() (dirs []string) {
 	return dirs
 }
 
-// take stops some units, and leaves all of the service's to the cluster. what has a %s for the latter.
-func (v *Values) take(stopped []string, what string) template.Step {
+// takeOverUnits stops some units, and leaves all of the service's to the cluster. what has a %s for the latter.
+func (v *Values) takeOverUnits(stopped []string, what string) template.Step {
 	script := texts.Render("take.sh", struct {
 		*Values
 		Stopped []string
 	}{v, stopped})
-	return template.Step{What: fmt.Sprintf(what, list(v.Taken())), Script: script}
+	return template.Step{What: fmt.Sprintf(what, commaList(v.Taken())), Script: script}
 }
 
-// release gives units back to systemd.
-type release struct {
+// unitRelease gives units back to systemd.
+type unitRelease struct {
 	*Values
 	Freed, Enabled, Started []string
 	// Whole says that the service leaves no drop-in behind.
@@ -63,7 +63,7 @@ type release struct {
 }
 
 // restore enables and starts the freed units as far as a machine has them so now.
-func (r release) restore(m inspect.Machine) template.Step {
+func (r unitRelease) restore(m inspect.Machine) template.Step {
 	for _, unit := range r.Freed {
 		if m.Units[unit].Enabled {
 			r.Enabled = append(r.Enabled, unit)
@@ -72,7 +72,7 @@ func (r release) restore(m inspect.Machine) template.Step {
 			r.Started = append(r.Started, unit)
 		}
 	}
-	what := "after an error, put " + list(r.Freed) + " back as before, on the machine's own files"
+	what := "after an error, put " + commaList(r.Freed) + " back as before, on the machine's own files"
 	return template.Step{What: what, Script: texts.Render("release.sh", r)}
 }
 
@@ -83,7 +83,7 @@ func (p planner) pause(s template.Side, mounted []string) (pause, resume templat
 		ids = append(ids, p.v.DirID(dir))
 	}
 	pause.What = "stop " + p.Name + ", and keep its storage mounted here"
-	pause.Action = datastep.Pause{Service: p.on(s), First: ids[0], Dirs: mounted}
+	pause.Action = datastep.Pause{Service: p.serviceOn(s), First: ids[0], Dirs: mounted}
 	resume.What = "let " + p.Name + " start again"
 	resume.Action = datastep.Resume{Mounts: ids}
 	return pause, resume
@@ -92,12 +92,12 @@ func (p planner) pause(s template.Side, mounted []string) (pause, resume templat
 // copyOut pauses the service, and gives a machine the current files of some directories.
 func (p planner) copyOut(s template.Side, dirs []string, pause template.Step) []template.Step {
 	room := template.Step{
-		What:   "check that " + s.Node + " has room for " + list(dirs),
-		Action: datastep.CheckRoom{Service: p.on(s), Dirs: dirs},
+		What:   "check that " + s.Node + " has room for " + commaList(dirs),
+		Action: datastep.CheckRoom{Service: p.serviceOn(s), Dirs: dirs},
 	}
 	return []template.Step{room, pause, {
-		What: "copy " + list(dirs) + " back to " + s.Node +
+		What: "copy " + commaList(dirs) + " back to " + s.Node +
 			"; each old directory is kept as DIRECTORY.before-" + p.Name,
-		Action: datastep.CopyOut{Service: p.on(s), Dirs: dirs},
+		Action: datastep.CopyOut{Service: p.serviceOn(s), Dirs: dirs},
 	}}
 }

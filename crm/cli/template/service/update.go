@@ -14,8 +14,8 @@ import (
 // This file has a service's part of an update. What must be copied follows from the cluster's configuration and never
 // from the saved answers, so an update that is repeated cannot put old files over a directory that is in use.
 
-// Changed implements [template.Updater].
-func (v *Values) Changed(t *template.Template, c template.Cluster, changes form.Answers) (form.Answers, error) {
+// UpdatedAnswers implements [template.Updater].
+func (v *Values) UpdatedAnswers(t *template.Template, c template.Cluster, changes form.Answers) (form.Answers, error) {
 	answers := maps.Clone(changes)
 	answers[template.NameVariable] = v.Name
 	members := finder{v, c}.members()
@@ -30,13 +30,13 @@ func (v *Values) Changed(t *template.Template, c template.Cluster, changes form.
 func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *template.UpdatePlan) {
 	p, from := planner{common, v}, u.From.Values.(*Values)
 	plan.Warnings = v.Warnings(p.Cluster)
-	take := v.take(nil, "leave %s to the cluster")
+	take := v.takeOverUnits(nil, "leave %s to the cluster")
 	if gone := template.Without(from.Taken(), v.Taken()); len(gone) > 0 {
-		take.What += "; " + list(gone) + " will stay stopped and disabled"
-		take.Script += texts.Render("unmask", release{Freed: gone})
+		take.What += "; " + commaList(gone) + " will stay stopped and disabled"
+		take.Script += texts.Render("unmask", unitRelease{Freed: gone})
 	}
 	plan.After = []template.Step{take}
-	if u.Follows { // the other machine has done the rest
+	if u.PeerUpdated { // the other machine has done the rest
 		return
 	}
 
@@ -44,13 +44,13 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	added, dropped := template.Without(v.Mounted(), mounted), template.Without(mounted, v.Mounted())
 	p.checkUpdate(from, units)
 	p.checkMovable(added, dropped)
-	p.compareAdded(added, mounted, u.Once[fromVariable])
+	p.checkAddedDirs(added, mounted, u.Once[fromVariable])
 	if mounted == nil {
 		p.Refuse("the group %s has none of the template's directories left; use crm configure edit", v.Names().Group())
 		return
 	}
 	pause, resume := p.pause(here, mounted)
-	needsPause := !slices.Equal(u.From.Named("primitive"), u.To.Named("primitive"))
+	needsPause := !slices.Equal(u.From.IDs("primitive"), u.To.IDs("primitive"))
 	if !needsPause {
 		resume.What = "make sure that no earlier update has left " + p.Name + " stopped"
 	}
@@ -64,20 +64,20 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 		plan.Before = p.copyOut(here, dropped, pause)
 	}
 	if len(units) > 0 {
-		plan.Before = append(plan.Before, v.take(units, "stop and disable %s"))
-		plan.Undo = append(plan.Undo, release{Values: v, Freed: units}.restore(here.Machine))
+		plan.Before = append(plan.Before, v.takeOverUnits(units, "stop and disable %s"))
+		plan.Undo = append(plan.Undo, unitRelease{Values: v, Freed: units}.restore(here.Machine))
 	}
 	if len(added) > 0 {
 		plan.Before = append(plan.Before, template.Step{
-			What:   "copy " + list(added) + " of " + here.Node + " to the storage; the originals stay",
-			Action: datastep.CopyIn{Service: p.on(here), Dirs: added},
+			What:   "copy " + commaList(added) + " of " + here.Node + " to the storage; the originals stay",
+			Action: datastep.CopyIn{Service: p.serviceOn(here), Dirs: added},
 		})
 	}
 }
 
-// compareAdded refuses to copy a directory from this machine if its data seems to be on the other, unless the owner
+// checkAddedDirs refuses to copy a directory from this machine if its data seems to be on the other, unless the owner
 // has chosen this one.
-func (p planner) compareAdded(added, mounted []string, chosen string) {
+func (p planner) checkAddedDirs(added, mounted []string, chosen string) {
 	here := p.Cluster.Machine(p.Cluster.Here)
 	peer := p.Cluster.Machine(p.PeerOf(here.Node))
 	usePeers := fmt.Sprintf("to use the files of %s, run crm -w resource move %s %[1]s and crm resource clear %[2]s, "+
@@ -94,7 +94,7 @@ func (p planner) compareAdded(added, mounted []string, chosen string) {
 			isOnStorage := withinAny(dir, mounted) // the peer has only an outdated original
 			if !isOnStorage && likelySource(here, peer, dirs) != here.Node {
 				p.Refuse("%s has %s on %s, but %s on %s; %s; to use those of %[5]s, add from=%[5]s",
-					dir, amount(dataOn(peer, dirs)), peer.Node, amount(dataOn(here, dirs)), here.Node, usePeers)
+					dir, formatSize(dataOn(peer, dirs)), peer.Node, formatSize(dataOn(here, dirs)), here.Node, usePeers)
 			}
 		}
 	default:

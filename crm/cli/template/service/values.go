@@ -58,25 +58,25 @@ func (v *Values) subjectVariables(f finder) []form.Variable {
 	return []form.Variable{{
 		Name: template.NameVariable, Value: form.Bind(&v.Name, template.SiteName),
 		Meaning: "what the cluster calls the service",
-		Default: "app", Asked: form.Required, Leads: true,
+		Default: "app", Asked: form.Required, Leading: true,
 	}, {
 		Name: exportsVariable, Value: form.Bind(&v.Exports, directories),
 		Meaning: "the directories to serve by NFS",
-		Default: "none", Asked: form.Never, Leads: true, Update: form.Changeable,
+		Default: "none", Asked: form.Never, Leading: true, Update: form.Changeable,
 	}, {
 		Name: unitsVariable, Value: form.Bind(&v.Units, form.Or("none", form.List("units", form.Unit))),
 		Meaning: "the service's systemd units, in the order in which they start",
-		Default: "app", Asked: form.Required, Leads: true, Update: form.Changeable,
-		Find: f.noUnits, Found: "default",
+		Default: "app", Asked: form.Required, Leading: true, Update: form.Changeable,
+		Find: f.noUnits, FoundBy: "default",
 	}, {
 		Name: dirsVariable, Value: form.Bind(&v.Dirs, directories),
 		Meaning: "the directories that fail over with the units",
-		Default: "/var/lib/app", Asked: form.Required, Leads: true, Update: form.Changeable,
-		Find: f.dirs, Found: "detected: where such units keep their data and configuration", Suggest: f.writtenDirs,
+		Default: "/var/lib/app", Asked: form.Required, Leading: true, Update: form.Changeable,
+		Find: f.dirs, FoundBy: "detected: where such units keep their data and configuration", Suggest: f.writtenDirs,
 	}, {
 		Name: "except", Value: form.Bind(&v.Except, form.Or("none", form.List("paths or patterns", pattern))),
 		Meaning: "what the units write on each machine, and need not take along",
-		Default: "none", Asked: form.Never, Leads: true, Update: form.Changeable,
+		Default: "none", Asked: form.Never, Leading: true, Update: form.Changeable,
 	}}
 }
 
@@ -87,17 +87,17 @@ func (v *Values) serverVariables(f finder) []form.Variable {
 		Meaning: "the machine whose data the service keeps; " +
 			"you must choose if the other machine has more than this one",
 		Default: "{nodes.1}", Derive: func() string { return v.Nodes.First }, Asked: form.Required,
-		Find: f.source, Found: "detected: the other machine has no more data",
-		Beside: []string{dirsVariable, exportsVariable},
+		Find: f.source, FoundBy: "detected: the other machine has no more data",
+		AllowedWith: []string{dirsVariable, exportsVariable},
 	}, {
 		Name: membersVariable, Value: form.Bind(&v.Members, members),
-		Default: "{units}", Derive: v.unitList, Asked: form.Never, Recorded: true,
-		Find: f.members, Follows: unitsVariable,
+		Default: "{units}", Derive: v.unitList, Asked: form.Never, Internal: true,
+		Find: f.members, DependsOn: unitsVariable,
 	}, {
 		Name: "clients", Value: form.Bind(&v.Clients, form.List("networks or hosts", client)),
 		Meaning: "who may mount the exports",
 		Default: "10.77.0.0/24", Asked: form.Required, When: withExports, Update: form.Changeable,
-		Find: f.clients, Found: "detected: the network of the address",
+		Find: f.clients, FoundBy: "detected: the network of the address",
 	}, {
 		Name: "export-options", Value: form.Bind(&v.ExportOptions, form.MountOptions),
 		Meaning: "the options of the exports, as in exports(5)",
@@ -109,7 +109,7 @@ func (v *Values) serverVariables(f finder) []form.Variable {
 	}, {
 		Name: template.PortVariable, Value: form.Bind(&v.Port, form.Or("none", form.Port)),
 		Meaning: "the port to which clients connect, and on which the last unit is checked",
-		Default: "none", Asked: form.Never, Update: form.Changeable, Follows: unitsVariable,
+		Default: "none", Asked: form.Never, Update: form.Changeable, DependsOn: unitsVariable,
 		Infer: f.usualPort, Find: f.port,
 	},
 		v.Check.Variable(f.check, form.Changeable),

@@ -11,10 +11,10 @@ import (
 // Warnings name data that would stay behind, and servers that clients could not reach.
 func (v *Values) Warnings(c template.Cluster) (warnings []string) {
 	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
-	source, dirs := v.sourceIn(c), v.Mounted()
+	source, dirs := v.dataSource(c), v.Mounted()
 	warnings = v.dataWarnings(source)
 	own := template.NetOf(source, v.Address).Address.Addr()
-	warnings = append(warnings, v.unreachable(v.servicesOn(source), own)...)
+	warnings = append(warnings, v.listenWarnings(v.servicesOn(source), own)...)
 	for _, dir := range dirs {
 		links := source.Dirs[dir].Links
 		for _, link := range slices.Sorted(maps.Keys(links)) {

@@ -58,8 +58,8 @@ func (f finder) clone() string {
 	return r.Clone
 }
 
-// avoids says that the server of a new site is running, but not on a port.
-func (f finder) avoids(port uint16) bool {
+// missesPort says that the server of a new site is running, but not on a port.
+func (f finder) missesPort(port uint16) bool {
 	if f.Unit == "" {
 		return !f.c.Any(func(m inspect.Machine) bool { return len(m.Ports[port]) > 0 })
 	}
@@ -86,7 +86,7 @@ func (f finder) inferPort(answers form.Answers) string {
 	given := answers[template.CheckVariable]
 	switch spec := template.Check(given).Spec(); {
 	case spec.Port == 0:
-	case asksForPrimary(given):
+	case isPrimaryCheck(given):
 		return fmt.Sprint(check.PgSQL.WellKnownPort())
 	case f.Unit == "" && spec.AsksTarget():
 		return fmt.Sprint(spec.Port)
@@ -98,7 +98,7 @@ func (f finder) port() string {
 	if f.servesDNS() {
 		return fmt.Sprint(template.DNSPort)
 	}
-	if f.avoids(httpPort) && !f.avoids(httpsPort) {
+	if f.missesPort(httpPort) && !f.missesPort(httpsPort) {
 		return fmt.Sprint(httpsPort)
 	}
 	return ""
@@ -108,14 +108,14 @@ func (f finder) check() string {
 	if f.Port == template.DNSPort && f.servesDNS() {
 		return string(template.AliveCheck)
 	}
-	if f.Port == httpPort && f.avoids(httpPort) {
+	if f.Port == httpPort && f.missesPort(httpPort) {
 		return string(template.NoCheck)
 	}
 	return ""
 }
 
 func (f finder) follow() string {
-	if asksForPrimary(string(f.Check)) {
+	if isPrimaryCheck(string(f.Check)) {
 		return string(Primary)
 	}
 	return string(AnyServer)

@@ -28,7 +28,7 @@ const (
 // a page that is added here would change the sites that have it.
 var primaryPages = []string{"/primary", "/master", "/leader", "/read-write", "/standby-leader"}
 
-func asksForPrimary(text string) bool {
+func isPrimaryCheck(text string) bool {
 	spec, err := check.Parse(text)
 	path, _, _ := strings.Cut(spec.Path, "?")
 	return err == nil && spec.AsksTarget() && slices.Contains(primaryPages, path)
@@ -37,7 +37,7 @@ func asksForPrimary(text string) bool {
 // FollowsPrimary says that the check passes on one machine by design.
 func (v *Values) FollowsPrimary() bool { return v.Follow == Primary }
 
-func (v *Values) foreignDesign() (template.Design, error) {
+func (v *Values) unmanagedDesign() (template.Design, error) {
 	unchecked := v.Checked() == template.NoCheck
 	if v.FollowsPrimary() && (unchecked || v.Check == template.AutoCheck) {
 		const missing = `follow=primary needs a check that passes only on the primary, such as check="/primary port=8008"`
@@ -52,9 +52,9 @@ func (v *Values) foreignDesign() (template.Design, error) {
 			*Values
 			Interval, Timeout string
 		}{v, fmt.Sprint(spec.Interval.Milliseconds(), "ms"), fmt.Sprint(int(spec.Timeout.Seconds())+20, "s")}),
-		Serving: "The server answers at " + v.Address.String(),
-		Caveat:  "The cluster only moves the address. It starts and stops no server, and copies no data.",
-		IsNew:   true,
+		Serving:         "The server answers at " + v.Address.String(),
+		Caveat:          "The cluster only moves the address. It starts and stops no server, and copies no data.",
+		NeedsNewRelease: true,
 	}
 	d.Programs = v.Claim.programs()
 	d.ClientPorts = v.clientPorts()
@@ -63,9 +63,9 @@ func (v *Values) foreignDesign() (template.Design, error) {
 	case unchecked:
 	case v.FollowsPrimary():
 		d.Afterwards = v.Address.String() + " is on the primary, and will follow it.\n"
-		d.Trials = []template.Trial{{Check: v.Check, At: at, Foreign: inspect.ForeignPrimary}}
+		d.Trials = []template.Trial{{Check: v.Check, At: at, Unmanaged: inspect.UnmanagedPrimary}}
 	default:
-		d.Trials = []template.Trial{{Check: v.Checked(), At: at, Foreign: inspect.ForeignServer}}
+		d.Trials = []template.Trial{{Check: v.Checked(), At: at, Unmanaged: inspect.UnmanagedServer}}
 	}
 	return d, nil
 }

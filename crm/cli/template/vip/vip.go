@@ -68,7 +68,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 	name := []form.Variable{{
 		Name: template.NameVariable, Value: form.Bind(&v.Name, template.SiteName),
 		Meaning: "a name that tells this virtual IP from the cluster's other sites",
-		Default: "none", Asked: form.Never, Leads: true,
+		Default: "none", Asked: form.Never, Leading: true,
 	}}
 	f := finder{v, c}
 	return slices.Concat(name, v.AddressVariables(c, form.Fixed), []form.Variable{{
@@ -76,7 +76,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 		Meaning: `the systemd unit that serves clients on the virtual IP; with "none", the cluster starts and stops ` +
 			`no server, and the check decides where the virtual IP may be`,
 		Default: "nginx", Asked: form.Required,
-		Find: f.unit, Found: "detected: the only web server here; for a container, use none",
+		Find: f.unit, FoundBy: "detected: the only web server here; for a container, use none",
 	}, {
 		Name: "runs", Value: form.Bind(&v.Runs, form.OneOf(OnBoth, Once)),
 		Meaning: `where the unit runs: "both" runs it on all machines, so that only the virtual IP moves; ` +
@@ -85,19 +85,19 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 		When: form.Condition{Text: "a unit as service", Holds: func() bool { return v.Unit != "" }},
 	}, {
 		Name: "clone", Value: form.Bind(&v.Clone, cloneKind),
-		Default: "new", Asked: form.Never, Recorded: true, Find: f.clone, Follows: unitVariable,
+		Default: "new", Asked: form.Never, Internal: true, Find: f.clone, DependsOn: unitVariable,
 	}, {
 		Name: template.PortVariable, Value: form.Bind(&v.Port, form.Port),
 		Meaning: "the port to which clients connect; the check asks it too, unless it has a port of its own",
 		Default: "80", Asked: form.Never, Infer: f.inferPort, Find: f.port,
-		Follows: unitVariable, Update: form.Changeable,
+		DependsOn: unitVariable, Update: form.Changeable,
 	},
 		v.Check.Variable(f.check, form.Changeable),
 		{
 			Name: followVariable, Value: form.Bind(&v.Follow, form.OneOf(AnyServer, Primary)),
 			Meaning: `"primary" if the check passes on only one machine by design; ` +
 				`that is the default for Patroni's pages, such as /primary`,
-			Default: string(AnyServer), Derive: f.follow, Asked: form.Never, Follows: template.CheckVariable,
+			Default: string(AnyServer), Derive: f.follow, Asked: form.Never, DependsOn: template.CheckVariable,
 			Update: form.Changeable,
 			When:   form.Condition{Text: "service=none", Holds: func() bool { return v.Unit == "" }},
 		},
@@ -106,11 +106,11 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 }
 
 // Stake implements [template.Values].
-func (v *Values) Stake() template.Stake {
+func (v *Values) Stake() template.Workload {
 	if v.Runs == Once {
-		return template.UnitStake
+		return template.SingleInstanceWorkload
 	}
-	return template.NoStake
+	return template.StatelessWorkload
 }
 
 // Checked is the check that the server gets.
@@ -118,7 +118,7 @@ func (v *Values) Checked() template.Check {
 	if v.Unit == "" && v.Check == template.AutoCheck {
 		return template.AliveCheck
 	}
-	return v.Check.Of(v.Unit)
+	return v.Check.ForUnit(v.Unit)
 }
 
 // AddressMeta tells the cluster of a port that the owner has chosen, and that it cannot learn from the check.
@@ -152,14 +152,14 @@ func (v *Values) configuration(meta string) string {
 // Design implements [template.Values].
 func (v *Values) Design() (template.Design, error) {
 	if v.Unit == "" {
-		return v.foreignDesign()
+		return v.unmanagedDesign()
 	}
 	d := template.Design{
 		Configuration: v.configuration(""),
 		Serving:       v.Unit + " answers at " + v.Address.String(),
 		Caveat: "This template copies no data: whatever " + v.Unit +
 			" stores on one machine is missing on the other after a failover.",
-		IsNew: len(v.Nodes.List()) != 2,
+		NeedsNewRelease: len(v.Nodes.List()) != 2,
 	}
 	d.Programs = v.Claim.programs()
 	d.ClientPorts = v.clientPorts()
@@ -170,7 +170,7 @@ func (v *Values) Design() (template.Design, error) {
 		d.Assumed = texts.Render("assumed.crm", v)
 	}
 	if v.Clone == "" {
-		d.Trials = template.Trial{Check: v.Checked(), At: netip.AddrPortFrom(v.Address, v.Port), Unit: v.Unit}.OfUnit()
+		d.Trials = template.Trial{Check: v.Checked(), At: netip.AddrPortFrom(v.Address, v.Port), Unit: v.Unit}.IfChecked()
 	}
 	if v.isSeparateDatabase() {
 		d.Acceptance = template.Acceptance{

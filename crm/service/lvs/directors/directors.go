@@ -22,11 +22,11 @@ import (
 
 // Bounds of one answer.
 const (
-	processPatience = time.Second     // of one process
-	nodePatience    = 2 * time.Second // of one node: its processes are asked at once
-	maxProcesses    = 32              // on one node; a usual director has one
-	maxAnswer       = 16 << 20        // bytes from one node: a status of 1000 servers has some 400 kB
-	maxRounds       = 4               // at once on one node, so that many who look on do not wear out the directors
+	processTimeout = time.Second     // of one process
+	nodeTimeout    = 2 * time.Second // of one node: its processes are asked at once
+	maxProcesses   = 32              // on one node; a usual director has one
+	maxAnswer      = 16 << 20        // bytes from one node: a status of 1000 servers has some 400 kB
+	maxConcurrent  = 4               // at once on one node, so that many who look on do not wear out the directors
 )
 
 // Look asks the directors' processes on this node; dir is where their sockets are.
@@ -41,7 +41,7 @@ func Look(ctx context.Context, dir string) (answer api.NodeDirectors) {
 			continue
 		}
 		wait.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, processPatience)
+			ctx, cancel := context.WithTimeout(ctx, processTimeout)
 			defer cancel()
 			found[i], errs[i] = control.Ask(ctx, control.Socket(dir, name), control.Request{Do: control.Show})
 		})
@@ -70,14 +70,14 @@ type ServerOptions struct {
 
 // Server answers other nodes, and asks them.
 type Server struct {
-	o      ServerOptions
-	looks  chan struct{} // held by who asks the processes of this node
-	rounds chan struct{} // held by who asks the cluster
+	o            ServerOptions
+	localSlots   chan struct{} // held by who asks the processes of this node
+	clusterSlots chan struct{} // held by who asks the cluster
 }
 
 // NewServer makes a Server; mount its handler.
 func NewServer(o ServerOptions) *Server {
-	return &Server{o: o, looks: make(chan struct{}, maxRounds), rounds: make(chan struct{}, maxRounds)}
+	return &Server{o: o, localSlots: make(chan struct{}, maxConcurrent), clusterSlots: make(chan struct{}, maxConcurrent)}
 }
 
 // PeerPath is where other nodes ask.
@@ -86,27 +86,27 @@ const PeerPath = cluster.PeerPrefix + "lvs/directors"
 // PeerHandler answers other nodes at PeerPath.
 func (s *Server) PeerHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+PeerPath, api.Endpoint(1<<10, func(ctx context.Context, _ struct{}) (api.NodeDirectors, error) { return s.here(ctx) }))
+	mux.Handle("POST "+PeerPath, api.Endpoint(1<<10, func(ctx context.Context, _ struct{}) (api.NodeDirectors, error) { return s.queryLocal(ctx) }))
 	return mux
 }
 
-// here asks this node's processes, when it is this asker's turn.
-func (s *Server) here(ctx context.Context) (api.NodeDirectors, error) {
-	leave, err := enter(ctx, s.looks)
+// queryLocal asks this node's processes, when it is this asker's turn.
+func (s *Server) queryLocal(ctx context.Context) (api.NodeDirectors, error) {
+	release, err := acquire(ctx, s.localSlots)
 	if err != nil {
 		return api.NodeDirectors{}, err
 	}
-	defer leave()
+	defer release()
 	return Look(ctx, s.o.Dir), nil
 }
 
-// enter waits for a place, for a while.
-func enter(ctx context.Context, places chan struct{}) (leave func(), err error) {
-	ctx, cancel := context.WithTimeout(ctx, nodePatience)
+// acquire waits for a place, for a while.
+func acquire(ctx context.Context, slots chan struct{}) (release func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	select {
-	case places <- struct{}{}:
-		return func() { <-places }, nil
+	case slots <- struct{}{}:
+		return func() { <-slots }, nil
 	case <-ctx.Done():
 		return nil, fmt.Errorf("too many concurrent requests for the directors' status: %w", context.Cause(ctx))
 	}
@@ -114,12 +114,12 @@ func enter(ctx context.Context, places chan struct{}) (leave func(), err error) 
 
 // Everywhere asks all nodes at once, this one first in the answer and the others by name. A witness runs nothing.
 func (s *Server) Everywhere(ctx context.Context) ([]api.NodeDirectors, error) {
-	leave, err := enter(ctx, s.rounds)
+	release, err := acquire(ctx, s.clusterSlots)
 	if err != nil {
 		return nil, err
 	}
-	defer leave()
-	ctx, cancel := context.WithTimeout(ctx, nodePatience)
+	defer release()
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	names := []string{s.o.Node}
 	for _, m := range s.o.Members() {
@@ -128,19 +128,19 @@ func (s *Server) Everywhere(ctx context.Context) ([]api.NodeDirectors, error) {
 		}
 	}
 	slices.Sort(names[1:])
-	return api.FromAll(names, func(node string) api.NodeDirectors { return s.node(ctx, node) }), nil
+	return api.FromAll(names, func(node string) api.NodeDirectors { return s.queryNode(ctx, node) }), nil
 }
 
-// node asks one node.
-func (s *Server) node(ctx context.Context, node string) (answer api.NodeDirectors) {
+// queryNode asks one node.
+func (s *Server) queryNode(ctx context.Context, node string) (answer api.NodeDirectors) {
 	var err error
 	if node == s.o.Node {
-		answer, err = s.here(ctx)
+		answer, err = s.queryLocal(ctx)
 	} else {
 		err = api.AskNode(ctx, s.o.Peers, node, PeerPath, maxAnswer, struct{}{}, &answer)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("timed out after %v", nodePatience)
+		err = fmt.Errorf("timed out after %v", nodeTimeout)
 	}
 	if err != nil {
 		answer = api.NodeDirectors{Error: err.Error(), Directors: []control.Status{}}

@@ -31,7 +31,7 @@ func pretend(t *testing.T, dir, resource string, answer func(control.Request) co
 func status(t *testing.T, role control.Role) func(control.Request) control.Answer {
 	return func(r control.Request) control.Answer {
 		if r.Do != control.Show {
-			t.Errorf("the director was told to %s", r.Do)
+			t.Errorf("the director was asked to %s", r.Do)
 		}
 		return control.Answer{Status: &control.Status{Resource: "lvs", Role: role}}
 	}
@@ -93,12 +93,12 @@ func TestAllNodesAreAsked(t *testing.T) {
 	}
 }
 
-// A node without power holds up an answer for a bounded time. Who finds too many others waiting is told
+// A node without power holds up an answer for a bounded time. A caller that finds too many others waiting is notified
 // so, and the places are free again after.
 func TestWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewServer(ServerOptions{Node: "a", Dir: t.TempDir(), Peers: &http.Client{Transport: wire{"gone": dark}}, Members: func() []cluster.Member { return []cluster.Member{{Name: "gone"}} }})
-		refusals := make(chan error, 5*maxRounds)
+		refusals := make(chan error, 5*maxConcurrent)
 		for range cap(refusals) {
 			go func() {
 				_, err := s.Everywhere(t.Context())
@@ -119,7 +119,7 @@ func TestWaiting(t *testing.T) {
 		}
 		start := time.Now()
 		all, err := s.Everywhere(t.Context())
-		if err != nil || len(all) != 2 || !strings.Contains(all[1].Error, "timed out after") || time.Since(start) != nodePatience {
+		if err != nil || len(all) != 2 || !strings.Contains(all[1].Error, "timed out after") || time.Since(start) != nodeTimeout {
 			t.Errorf("afterwards, in %v: %+v, %v", time.Since(start), all, err)
 		}
 	})

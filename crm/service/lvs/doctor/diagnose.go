@@ -53,29 +53,29 @@ type Site struct {
 	Directors []string
 }
 
-// Outside are addresses no site has (RFC 2544 and RFC 5180, for benchmarks): the way to them
+// externalAddrs are addresses no site has (RFC 2544 and RFC 5180, for benchmarks): the way to them
 // is the way to clients from elsewhere.
-var Outside = []netip.Addr{netip.MustParseAddr("198.18.0.1"), netip.MustParseAddr("2001:2::1")}
+var externalAddrs = []netip.Addr{netip.MustParseAddr("198.18.0.1"), netip.MustParseAddr("2001:2::1")}
 
 // Diagnose compares the nodes with what the tables of the active directors need.
 func Diagnose(s Site) []Finding {
 	d := diagnosis{Site: s}
 	for _, n := range s.Nodes {
 		if n.Error != "" {
-			d.find(NodeUnknown, n.Node, "the node could not be examined: "+n.Error, "for details, run crm lvs doctor --local on "+n.Node)
+			d.report(NodeUnknown, n.Node, "the node could not be examined: "+n.Error, "for details, run crm lvs doctor --local on "+n.Node)
 		}
 	}
 	for _, name := range s.Directors {
 		if n := d.node(name); n != nil && n.Modules["ip_vs"] == "missing" {
-			d.find(ModuleMissing, name, "this director's kernel has no IPVS support", "install the kernel module ip_vs (modprobe ip_vs must work), or boot a kernel that has it")
+			d.report(ModuleMissing, name, "this director's kernel has no IPVS support", "install the kernel module ip_vs (modprobe ip_vs must work), or boot a kernel that has it")
 		}
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		d.sync(n)
+		d.checkSync(n)
 		for _, v := range n.Services {
-			if n.speaksFor(v) {
-				d.service(n, v)
+			if n.isActiveDirector(v) {
+				d.checkService(n, v)
 			}
 		}
 	}
@@ -90,7 +90,7 @@ type diagnosis struct {
 	findings []Finding
 }
 
-func (d *diagnosis) find(f Fault, node, what, remedy string) {
+func (d *diagnosis) report(f Fault, node, what, remedy string) {
 	d.findings = append(d.findings, Finding{f, node, what, remedy})
 }
 
@@ -101,54 +101,54 @@ func (d *diagnosis) node(name string) *Facts {
 	return nil
 }
 
-// owner is the node that has the address, nil for a machine outside the cluster.
-func (d *diagnosis) owner(ip netip.Addr) *Facts {
+// nodeWithIP is the node that has the address, nil for a machine outside the cluster.
+func (d *diagnosis) nodeWithIP(ip netip.Addr) *Facts {
 	for i := range d.Nodes {
-		if len(d.Nodes[i].devices(ip)) > 0 {
+		if len(d.Nodes[i].devicesWith(ip)) > 0 {
 			return &d.Nodes[i]
 		}
 	}
 	return nil
 }
 
-// service looks at everything one service of an active director needs.
-func (d *diagnosis) service(director *Facts, s Service) {
+// checkService looks at everything one service of an active director needs.
+func (d *diagnosis) checkService(director *Facts, s Service) {
 	before := len(d.findings)
 	vip := s.Addr.Addr()
-	d.claims(director, vip)
+	d.checkARPClaims(director, vip)
 	for _, server := range s.Down {
-		d.find(ServerDown, director.Node, "a real server of "+s.Service+" fails its check: "+server, "repair the server or its check")
+		d.report(ServerDown, director.Node, "a real server of "+s.Service+" fails its check: "+server, "repair the server or its check")
 	}
 	if !slices.ContainsFunc(s.Servers, func(r RealServer) bool { return r.Weight > 0 }) {
-		d.find(NoServer, director.Node, s.Service+" has no server that takes connections", "repair or undrain a real server; crm lvs status lists them")
+		d.report(NoServer, director.Node, s.Service+" has no server that takes connections", "repair or undrain a real server; crm lvs status lists them")
 	}
 	if s.FullNAT != nil {
-		d.fullNAT(director, s)
+		d.checkFullNAT(director, s)
 	}
 	for _, r := range s.Servers {
-		n := d.owner(r.Addr.Addr())
+		n := d.nodeWithIP(r.Addr.Addr())
 		if n == nil || n == director || s.translates(r) { // not ours to look at, served here, or it needs nothing
 			continue
 		}
 		switch r.Forward {
 		case table.DirectRouting:
-			d.holdsVIP(n, vip, "lo")
+			d.checkVIP(n, vip, "lo")
 		case table.Tunneling:
-			d.tunnel(director, n, r, vip)
+			d.checkTunnel(director, n, r, vip)
 		case table.Masquerade:
-			d.masquerade(director, n, r, s)
+			d.checkMasquerade(director, n, r, s)
 		}
 	}
 	if len(d.findings) == before {
-		d.path(director, s)
+		d.checkTrials(director, s)
 	}
 	if !slices.ContainsFunc(d.findings[before:], func(f Finding) bool { return f.Fault == NATReplies }) { // it has the same remedy
-		d.fins(director, s)
+		d.checkFINs(director, s)
 	}
 }
 
-// claims looks for stations that answer for the address and are not the director.
-func (d *diagnosis) claims(director *Facts, vip netip.Addr) {
+// checkARPClaims looks for stations that answer for the address and are not the director.
+func (d *diagnosis) checkARPClaims(director *Facts, vip netip.Addr) {
 	if !vip.IsValid() {
 		return
 	}
@@ -163,17 +163,17 @@ func (d *diagnosis) claims(director *Facts, vip netip.Addr) {
 				continue
 			}
 			seen[c.Hardware] = true
-			if n := d.station(c.Hardware); n != nil {
-				d.find(AnswersARP, n.Node, fmt.Sprintf("this node answers ARP or neighbour requests for %v (with the MAC address %s), but only the director, %s, should answer them", vip, c.Hardware, director.Node),
+			if n := d.nodeWithMAC(c.Hardware); n != nil {
+				d.report(AnswersARP, n.Node, fmt.Sprintf("this node answers ARP or neighbour requests for %v (with the MAC address %s), but only the director, %s, should answer them", vip, c.Hardware, director.Node),
 					"run ocf:systole:realserver on this node, or set net.ipv4.conf.all.arp_ignore=1 and arp_announce=2 and keep the virtual IP only on lo; then flush the routers' ARP caches")
 			} else {
-				d.find(AnswersARP, "", fmt.Sprintf("a machine outside this cluster (MAC address %s) answers ARP or neighbour requests for %v", c.Hardware, vip), "locate that machine in your switches' MAC address tables, and remove the virtual IP from the machine")
+				d.report(AnswersARP, "", fmt.Sprintf("a machine outside this cluster (MAC address %s) answers ARP or neighbour requests for %v", c.Hardware, vip), "locate that machine in your switches' MAC address tables, and remove the virtual IP from the machine")
 			}
 		}
 	}
 }
 
-func (d *diagnosis) station(hardware string) *Facts {
+func (d *diagnosis) nodeWithMAC(hardware string) *Facts {
 	for i := range d.Nodes {
 		if slices.ContainsFunc(d.Nodes[i].Links, func(l survey.Link) bool { return l.Hardware == hardware }) {
 			return &d.Nodes[i]
@@ -182,13 +182,13 @@ func (d *diagnosis) station(hardware string) *Facts {
 	return nil
 }
 
-// holdsVIP looks whether a real server has the address, and keeps quiet about it.
-func (d *diagnosis) holdsVIP(n *Facts, vip netip.Addr, device string) {
+// checkVIP looks whether a real server has the address, and keeps quiet about it.
+func (d *diagnosis) checkVIP(n *Facts, vip netip.Addr, device string) {
 	if !vip.IsValid() { // a firewall mark does not say which address its packets have
 		return
 	}
-	if len(n.devices(vip)) == 0 {
-		d.find(VIPMissing, n.Node, fmt.Sprintf("this node is a real server for %v but does not have that address configured, so it drops the packets that the director forwards", vip),
+	if len(n.devicesWith(vip)) == 0 {
+		d.report(VIPMissing, n.Node, fmt.Sprintf("this node is a real server for %v but does not have that address configured, so it drops the packets that the director forwards", vip),
 			fmt.Sprintf("run ocf:systole:realserver on this node with vip=%v, or run ip address add %v/%d dev %s", vip, vip, vip.BitLen(), device))
 	}
 	if vip.Is6() {
@@ -199,15 +199,15 @@ func (d *diagnosis) holdsVIP(n *Facts, vip netip.Addr, device string) {
 		if !l.Up || l.Hardware == "" {
 			continue
 		}
-		if v := n.effective("arp_ignore", l.Name); v != 1 && v != 2 && v != 8 {
+		if v := n.effectiveSysctl("arp_ignore", l.Name); v != 1 && v != 2 && v != 8 {
 			wrong = append(wrong, fmt.Sprintf("arp_ignore on %s is %d, not 1", l.Name, v))
 		}
-		if v := n.effective("arp_announce", l.Name); v < 2 {
+		if v := n.effectiveSysctl("arp_announce", l.Name); v < 2 {
 			wrong = append(wrong, fmt.Sprintf("arp_announce on %s is %d, not 2", l.Name, v))
 		}
 	}
 	if len(wrong) > 0 {
-		d.find(ARPSettings, n.Node, "this node would answer ARP requests for a virtual address: "+strings.Join(wrong, ", "),
+		d.report(ARPSettings, n.Node, "this node would answer ARP requests for a virtual address: "+strings.Join(wrong, ", "),
 			"run ocf:systole:realserver on this node, or run sysctl -w net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2 (a higher value on an interface overrides conf.all)")
 	}
 }
@@ -231,34 +231,34 @@ func tunnelOf(r RealServer, v4 bool) (device, module string, overhead int) {
 	return "tunl0", "ipip", header
 }
 
-func (d *diagnosis) tunnel(director, n *Facts, r RealServer, vip netip.Addr) {
+func (d *diagnosis) checkTunnel(director, n *Facts, r RealServer, vip netip.Addr) {
 	device, module, overhead := tunnelOf(r, vip.Is4() || !vip.IsValid())
 	if n.Modules[module] == "missing" {
-		d.find(ModuleMissing, n.Node, fmt.Sprintf("the director forwards through a tunnel, but the kernel has no module %s", module), "install the kernel module "+module+" (modprobe "+module+" must work)")
+		d.report(ModuleMissing, n.Node, fmt.Sprintf("the director forwards through a tunnel, but the kernel has no module %s", module), "install the kernel module "+module+" (modprobe "+module+" must work)")
 		return
 	}
-	d.holdsVIP(n, vip, cmp.Or(device, "lo"))
+	d.checkVIP(n, vip, cmp.Or(device, "lo"))
 	if device != "" {
 		i := slices.IndexFunc(n.Links, func(l survey.Link) bool { return l.Name == device })
 		switch {
 		case i < 0:
-			d.find(ModuleMissing, n.Node, fmt.Sprintf("the director forwards through a tunnel, but there is no device %s to receive the packets: the module %s is not loaded", device, module), "run modprobe "+module+" and ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
+			d.report(ModuleMissing, n.Node, fmt.Sprintf("the director forwards through a tunnel, but there is no device %s to receive the packets: the module %s is not loaded", device, module), "run modprobe "+module+" and ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
 		case !n.Links[i].Up:
-			d.find(ModuleMissing, n.Node, fmt.Sprintf("the device %s, which receives the director's tunneled packets, is down", device), "run ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
+			d.report(ModuleMissing, n.Node, fmt.Sprintf("the device %s, which receives the director's tunneled packets, is down", device), "run ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
 		}
-		if v := n.effective("rp_filter", device); i >= 0 && vip.Is4() && v == 1 {
-			d.find(ReversePath, n.Node, fmt.Sprintf("rp_filter on %s is 1, so packets from the tunnel are dropped (their return route uses another interface)", device),
+		if v := n.effectiveSysctl("rp_filter", device); i >= 0 && vip.Is4() && v == 1 {
+			d.report(ReversePath, n.Node, fmt.Sprintf("rp_filter on %s is 1, so packets from the tunnel are dropped (their return route uses another interface)", device),
 				"run ocf:systole:realserver with mode=tun, or run sysctl -w net.ipv4.conf."+device+".rp_filter=2")
 		}
 	}
-	d.tunnelMTU(director, n, r, overhead)
+	d.checkTunnelMTU(director, n, r, overhead)
 }
 
-// tunnelMTU compares the largest packet clients will send, by the MSS that the
+// checkTunnelMTU compares the largest packet clients will send, by the MSS that the
 // real server tells them, with what fits through the tunnel.
-func (d *diagnosis) tunnelMTU(director, n *Facts, r RealServer, overhead int) {
+func (d *diagnosis) checkTunnelMTU(director, n *Facts, r RealServer, overhead int) {
 	inner, ok := director.route(r.Addr.Addr())
-	outside, known := n.outside(r.Addr.Addr().Is4())
+	outside, known := n.externalRoute(r.Addr.Addr().Is4())
 	if !ok || !known || inner.MTU == 0 || outside.MTU == 0 {
 		return
 	}
@@ -271,101 +271,101 @@ func (d *diagnosis) tunnelMTU(director, n *Facts, r RealServer, overhead int) {
 		largest = min(largest, outside.MSS+headers)
 	}
 	if fits := inner.MTU - overhead; largest > fits {
-		d.find(TunnelMTU, n.Node, fmt.Sprintf("clients may send packets of %d bytes, but only %d bytes fit through the tunnel from %s, so uploads will hang if ICMP is filtered", largest, fits, director.Node),
+		d.report(TunnelMTU, n.Node, fmt.Sprintf("clients may send packets of %d bytes, but only %d bytes fit through the tunnel from %s, so uploads will hang if ICMP is filtered", largest, fits, director.Node),
 			fmt.Sprintf("raise the MTU between director and real servers by %d, or run this on %s: ip route change default via … advmss %d", overhead, n.Node, fits-headers))
 	}
 }
 
-// forwards looks whether a director routes the replies of a service.
-func (d *diagnosis) forwards(director *Facts, s Service, v4 bool) {
+// checkForwarding looks whether a director routes the replies of a service.
+func (d *diagnosis) checkForwarding(director *Facts, s Service, v4 bool) {
 	key, remedy := "net.ipv4.ip_forward", "run sysctl -w net.ipv4.ip_forward=1, or use ocf:systole:ipvs, which sets it for you"
 	if !v4 {
 		key = "net.ipv6.conf.all.forwarding"
 		remedy = "use ocf:systole:ipvs, which enables forwarding for you. If you enable forwarding manually instead, first set accept_ra=2 on any interface that gets its default route from router advertisements; otherwise that route will be lost"
 	}
 	if director.Settings[key] == "0" {
-		d.find(IPForward, director.Node, fmt.Sprintf("this node uses masquerading for %s but does not forward packets: %s is 0", s.Service, key), remedy)
+		d.report(IPForward, director.Node, fmt.Sprintf("this node uses masquerading for %s but does not forward packets: %s is 0", s.Service, key), remedy)
 	}
 }
 
-func (d *diagnosis) masquerade(director, n *Facts, r RealServer, s Service) {
+func (d *diagnosis) checkMasquerade(director, n *Facts, r RealServer, s Service) {
 	v4 := r.Addr.Addr().Is4()
-	d.forwards(director, s, v4)
+	d.checkForwarding(director, s, v4)
 	for _, rule := range n.Replies {
-		if rule.Port == r.Addr.Port() && len(director.devices(rule.Gateway)) > 0 {
+		if rule.Port == r.Addr.Port() && len(director.devicesWith(rule.Gateway)) > 0 {
 			return
 		}
 	}
-	outside, known := n.outside(v4)
-	if !known || len(director.devices(outside.Gateway)) > 0 {
+	outside, known := n.externalRoute(v4)
+	if !known || len(director.devicesWith(outside.Gateway)) > 0 {
 		return
 	}
 	gateway := "none"
 	if outside.Gateway.IsValid() {
 		gateway = outside.Gateway.String()
 	}
-	d.find(NATGateway, n.Node, fmt.Sprintf("this node's replies for %s must pass through the director %s, but this node's gateway is %s", s.Service, director.Node, gateway),
+	d.report(NATGateway, n.Node, fmt.Sprintf("this node's replies for %s must pass through the director %s, but this node's gateway is %s", s.Service, director.Node, gateway),
 		"run ocf:systole:realserver on this node with mode=nat; set the agent's ports parameter, and set its gateway parameter to an address that moves with the director")
 }
 
-// path looks at connections that were tried where nothing explains a failure.
-func (d *diagnosis) path(director *Facts, s Service) {
+// checkTrials looks at connections that were tried where nothing explains a failure.
+func (d *diagnosis) checkTrials(director *Facts, s Service) {
 	for i := range d.Nodes {
 		n := &d.Nodes[i]
-		if d.besides(n, s) {
+		if d.bypassesDirector(n, s) {
 			continue
 		}
-		for _, t := range n.Tried {
+		for _, t := range n.Trials {
 			switch arrived := director.stateOf(t) != ""; {
 			case t.To != s.Addr:
 			case t.Failed > 0 && t.Failed == t.Times && arrived && s.masqueraded() != nil && s.FullNAT == nil:
-				d.find(NATReplies, director.Node, fmt.Sprintf("connections from %s to %s reach this director, but all fail (%s)", n.Node, s.Service, t.Error),
+				d.report(NATReplies, director.Node, fmt.Sprintf("connections from %s to %s reach this director, but all fail (%s)", n.Node, s.Service, t.Error),
 					"check that the real servers' gateway is the director, and let each director's firewall forward their replies"+director.commandsFor(s))
-			case t.Times == 0 && t.Client.IsValid() && director.Followed != nil && !arrived:
-				d.find(PathDead, director.Node, fmt.Sprintf("a connection from %s to %s has not reached this director's table", n.Node, s.Service),
+			case t.Times == 0 && t.Client.IsValid() && director.Traced != nil && !arrived:
+				d.report(PathDead, director.Node, fmt.Sprintf("a connection from %s to %s has not reached this director's table", n.Node, s.Service),
 					"open the port in this node's firewall")
 			case t.Failed > 0:
-				d.find(PathDead, director.Node, fmt.Sprintf("out of %d connections from %s to %s, %d failed (%s), even though some real servers are passing their health checks", t.Times, n.Node, s.Service, t.Failed, t.Error),
+				d.report(PathDead, director.Node, fmt.Sprintf("out of %d connections from %s to %s, %d failed (%s), even though some real servers are passing their health checks", t.Times, n.Node, s.Service, t.Failed, t.Error),
 					"check the director for a firewall that closes the port, and the real servers for a firewall, a service that does not listen on the virtual address, or a missing route to the clients (ss -ltn, ip route get); to see which server does not answer, run crm lvs list -c on the director")
 			}
 		}
 	}
 }
 
-// besides tells whether the trials of a node say nothing about clients: because a
+// bypassesDirector tells whether the trials of a node say nothing about clients: because a
 // masqueraded server would answer it past the director, as it asks from the server's network,
 // or because it is one of them and would be sent to itself.
-func (d *diagnosis) besides(n *Facts, s Service) bool {
+func (d *diagnosis) bypassesDirector(n *Facts, s Service) bool {
 	return slices.ContainsFunc(s.Servers, func(r RealServer) bool {
 		if r.Forward != table.Masquerade || s.translates(r) {
 			return false
 		}
-		server := d.owner(r.Addr.Addr())
+		server := d.nodeWithIP(r.Addr.Addr())
 		if server == n {
 			return true
 		}
 		if server != nil && slices.ContainsFunc(server.Replies, func(p survey.Reply) bool { return p.Port == r.Addr.Port() }) {
 			return false
 		}
-		way, ok := n.route(r.Addr.Addr())
-		front, known := n.route(s.Addr.Addr())
-		return ok && way.Device != "" && !way.Gateway.IsValid() && (!known || front.Device == way.Device)
+		toServer, ok := n.route(r.Addr.Addr())
+		toVIP, known := n.route(s.Addr.Addr())
+		return ok && toServer.Device != "" && !toServer.Gateway.IsValid() && (!known || toVIP.Device == toServer.Device)
 	})
 }
 
-// speaksFor tells whether the node is the active director of a service: it has
+// isActiveDirector tells whether the node is the active director of a service: it has
 // the address on a NIC, and not on lo as a real server or a standby has it.
-func (f *Facts) speaksFor(s Service) bool {
+func (f *Facts) isActiveDirector(s Service) bool {
 	if !s.Addr.IsValid() {
 		return true
 	}
-	return slices.ContainsFunc(f.devices(s.Addr.Addr()), func(device string) bool {
+	return slices.ContainsFunc(f.devicesWith(s.Addr.Addr()), func(device string) bool {
 		return slices.ContainsFunc(f.Links, func(l survey.Link) bool { return l.Name == device && l.Hardware != "" })
 	})
 }
 
-// devices are those that have the address.
-func (f *Facts) devices(ip netip.Addr) (devices []string) {
+// devicesWith are those that have the address.
+func (f *Facts) devicesWith(ip netip.Addr) (devices []string) {
 	for _, a := range f.Addresses {
 		if a.IP == ip && ip.IsValid() && !ip.IsLoopback() {
 			devices = append(devices, a.Device)
@@ -374,8 +374,8 @@ func (f *Facts) devices(ip netip.Addr) (devices []string) {
 	return devices
 }
 
-// effective is the value of an IPv4 setting on a device: the larger of all and its own.
-func (f *Facts) effective(setting, device string) int {
+// effectiveSysctl is the value of an IPv4 setting on a device: the larger of all and its own.
+func (f *Facts) effectiveSysctl(setting, device string) int {
 	value := 0
 	for _, d := range []string{"all", device} {
 		var n int
@@ -394,10 +394,10 @@ func (f *Facts) route(to netip.Addr) (survey.Route, bool) {
 	return f.Routes[i], true
 }
 
-// outside is the node's way to clients from elsewhere; known says that it was asked for.
-func (f *Facts) outside(v4 bool) (r survey.Route, known bool) {
+// externalRoute is the node's way to clients from elsewhere; known says that it was asked for.
+func (f *Facts) externalRoute(v4 bool) (r survey.Route, known bool) {
 	if v4 {
-		return f.route(Outside[0])
+		return f.route(externalAddrs[0])
 	}
-	return f.route(Outside[1])
+	return f.route(externalAddrs[1])
 }

@@ -24,7 +24,7 @@ func healthy(f table.Forward) Site {
 		x.Links = []survey.Link{{Name: "lo", Up: true, MTU: 65536}, {Name: "eth0", Up: true, MTU: 1500, Hardware: fmt.Sprintf("02:00:00:00:00:%02x", n)}}
 		x.Settings = map[string]string{"net.ipv4.ip_forward": "0", "net.ipv4.conf.all.arp_ignore": "0", "net.ipv4.conf.all.rp_filter": "0"}
 		x.Modules = map[string]string{"ip_vs": "there", "ipip": "there"}
-		x.Routes = []survey.Route{{To: Outside[0], Device: "eth0", Gateway: addr("10.0.0.254"), MTU: 1500}, {To: addr("10.0.0.11"), Device: "eth0", MTU: 1500}, {To: addr("10.0.0.12"), Device: "eth0", MTU: 1500}}
+		x.Routes = []survey.Route{{To: externalAddrs[0], Device: "eth0", Gateway: addr("10.0.0.254"), MTU: 1500}, {To: addr("10.0.0.11"), Device: "eth0", MTU: 1500}, {To: addr("10.0.0.12"), Device: "eth0", MTU: 1500}}
 		return x
 	}
 	s := Site{Nodes: []Facts{node("dir-1", 1), node("dir-2", 2), node("store", 3), node("web-1", 11), node("web-2", 12)}, Directors: []string{"dir-1", "dir-2"}}
@@ -39,7 +39,7 @@ func healthy(f table.Forward) Site {
 	for _, n := range []string{"dir-2", "store"} {
 		n := s.of(n)
 		n.Claims = []survey.Claim{{VIP: addr("192.0.2.10"), Hardware: "02:00:00:00:00:01", Device: "eth0"}}
-		n.Tried = []Tried{{To: end("192.0.2.10:80"), Times: 4}}
+		n.Trials = []TrialResult{{To: end("192.0.2.10:80"), Times: 4}}
 	}
 	for _, web := range []string{"web-1", "web-2"} {
 		n := s.of(web)
@@ -109,7 +109,7 @@ func TestFaults(t *testing.T) {
 			s.of("web-1").Settings["net.ipv4.conf.tunl0.rp_filter"], s.of("web-1").Settings["net.ipv4.conf.all.rp_filter"] = "0", "1"
 		}, []string{"web-1: rp-filter"}},
 		{"gateway", masq, func(s Site) { s.of("web-1").Routes[0].Gateway = addr("10.0.0.254") }, []string{"web-1: nat-gateway"}},
-		{"no gateway", masq, func(s Site) { s.of("web-1").Routes[0] = survey.Route{To: Outside[0]} }, []string{"web-1: nat-gateway"}},
+		{"no gateway", masq, func(s Site) { s.of("web-1").Routes[0] = survey.Route{To: externalAddrs[0]} }, []string{"web-1: nat-gateway"}},
 		{"another gateway, but a rule for the port", masq, func(s Site) {
 			s.of("web-1").Routes[0].Gateway = addr("10.0.0.254")
 			s.of("web-1").Replies = []survey.Reply{{Port: 80, Gateway: addr("10.0.0.9")}}
@@ -123,13 +123,13 @@ func TestFaults(t *testing.T) {
 		{"no module ipip", tun, func(s Site) { s.of("web-1").Modules["ipip"] = "missing" }, []string{"web-1: module-missing"}},
 		{"no tunnel", tun, func(s Site) { n := s.of("web-1"); n.Links = n.Links[:2]; n.Modules["ipip"] = "there" }, []string{"web-1: module-missing"}},
 		{"tunnel down", tun, func(s Site) { s.of("web-1").link("tunl0").Up = false }, []string{"web-1: module-missing"}},
-		{"path dead", dr, func(s Site) { s.of("store").Tried[0].Failed = 2 }, []string{"dir-1: path-dead"}},
+		{"path dead", dr, func(s Site) { s.of("store").Trials[0].Failed = 2 }, []string{"dir-1: path-dead"}},
 		{"path dead, with a reason", dr, func(s Site) {
-			s.of("store").Tried[0].Failed = 2
+			s.of("store").Trials[0].Failed = 2
 			s.of("web-2").lose("192.0.2.10")
 		}, []string{"web-2: vip-missing"}},
 		{"no healthy server", dr, func(s Site) {
-			s.of("store").Tried[0].Failed = 4
+			s.of("store").Trials[0].Failed = 4
 			for i := range s.of("dir-1").Services[0].Servers {
 				s.of("dir-1").Services[0].Servers[i].Weight = 0
 			}
@@ -137,18 +137,18 @@ func TestFaults(t *testing.T) {
 		{"a failed check", dr, func(s Site) {
 			s.of("dir-1").Services[0].Down = []string{"10.0.0.11:80 (connection refused)"}
 		}, []string{"dir-1: server-down"}},
-		{"tried from beside masqueraded servers", masq, func(s Site) { s.of("store").Tried[0].Failed = 4 }, nil},
+		{"tried from beside masqueraded servers", masq, func(s Site) { s.of("store").Trials[0].Failed = 4 }, nil},
 		{"tried from a masqueraded server with rules", masq, func(s Site) {
 			for _, web := range []string{"web-1", "web-2"} {
 				s.of(web).Replies = []survey.Reply{{Port: 80, Gateway: addr("10.0.0.9")}}
 			}
-			s.of("web-1").Tried = []Tried{{To: end("192.0.2.10:80"), Times: 4, Failed: 2}}
+			s.of("web-1").Trials = []TrialResult{{To: end("192.0.2.10:80"), Times: 4, Failed: 2}}
 		}, nil},
 		{"a masqueraded path dead", masq, func(s Site) {
 			for _, web := range []string{"web-1", "web-2"} {
 				s.of(web).Replies = []survey.Reply{{Port: 80, Gateway: addr("10.0.0.9")}}
 			}
-			s.of("store").Tried[0].Failed = 4
+			s.of("store").Trials[0].Failed = 4
 		}, []string{"dir-1: path-dead"}},
 		{"a node that cannot be asked", dr, func(s Site) { s.of("store").Error = "no route" }, []string{"store: node-unknown"}},
 		// A standby has the table and the address on lo: it speaks for nobody.
@@ -175,15 +175,15 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-func TestEnsue(t *testing.T) {
-	q := Ensue(healthy(table.DirectRouting).Nodes)
+func TestFollowUpQuestions(t *testing.T) {
+	q := FollowUpQuestions(healthy(table.DirectRouting).Nodes)
 	if want := []netip.Addr{addr("192.0.2.10")}; !slices.Equal(q.VIPs, want) {
 		t.Errorf("virtual addresses: %v", q.VIPs)
 	}
 	if want := []Trial{{To: end("192.0.2.10:80"), Times: 4}}; !slices.Equal(q.Connect, want) {
 		t.Errorf("trials: %v", q.Connect)
 	}
-	if !slices.Contains(q.Toward, addr("10.0.0.11")) || !slices.Contains(q.Toward, Outside[0]) || len(q.Toward) != 5 {
+	if !slices.Contains(q.Toward, addr("10.0.0.11")) || !slices.Contains(q.Toward, externalAddrs[0]) || len(q.Toward) != 5 {
 		t.Errorf("ways: %v", q.Toward)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // one that runs nowhere, the nodes where it was looked for.
 func Directors(root *cib.Element, now time.Time) []string {
 	s := status.Unpack(root, now)
-	var active, looked []string
+	var active, probed []string
 	for i := range s.Resources {
 		r := &s.Resources[i]
 		if c := r.Config; c == nil || r.Orphan || !(c.Provider == "systole" && c.Type == "ipvs" || c.Type == "ldirectord") {
@@ -24,12 +24,12 @@ func Directors(root *cib.Element, now time.Time) []string {
 			if slices.Contains(r.Active, n.Index) {
 				active = append(active, n.Name)
 			} else if n.Online && recorded(n, r.BaseID) {
-				looked = append(looked, n.Name)
+				probed = append(probed, n.Name)
 			}
 		}
 	}
 	if len(active) == 0 {
-		active = looked
+		active = probed
 	}
 	slices.Sort(active)
 	return slices.Compact(active)

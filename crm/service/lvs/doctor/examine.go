@@ -21,19 +21,19 @@ func Examine(ctx context.Context, ask Ask, directors []string) ([]Finding, error
 	if err != nil {
 		return nil, err
 	}
-	q := Ensue(first)
+	q := FollowUpQuestions(first)
 	second, err := ask(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	third, err := ask(ctx, Questions{Follow: toFollow(second)})
+	third, err := ask(ctx, Questions{Follow: traceRequest(second)})
 	if err != nil {
 		return nil, err
 	}
 	for i := range second {
 		n := &second[i]
 		if k := slices.IndexFunc(third, func(f Facts) bool { return f.Node == n.Node }); k >= 0 && n.Services != nil {
-			n.Followed = third[k].Followed
+			n.Traced = third[k].Traced
 			if strings.Contains(third[k].Error, `unknown field "follow"`) {
 				third[k].Error = "it runs an earlier release, so its firewall and the copy of the connection table were not checked"
 			}
@@ -43,15 +43,15 @@ func Examine(ctx context.Context, ask Ask, directors []string) ([]Finding, error
 	return Diagnose(Site{Nodes: second, Directors: directors}), nil
 }
 
-// Ensue are the questions that follow from the tables: who else has the
+// FollowUpQuestions are the questions that follow from the tables: who else has the
 // virtual addresses, how the real servers and the outside are reached, and whether
 // each service answers.
-func Ensue(nodes []Facts) Questions {
+func FollowUpQuestions(nodes []Facts) Questions {
 	q := Questions{}
-	q.Toward = append(q.Toward, Outside...)
+	q.Toward = append(q.Toward, externalAddrs...)
 	for i := range nodes {
 		for _, s := range nodes[i].Services {
-			if s.Addr.IsValid() && nodes[i].speaksFor(s) {
+			if s.Addr.IsValid() && nodes[i].isActiveDirector(s) {
 				q.VIPs, q.Toward = append(q.VIPs, s.Addr.Addr()), append(q.Toward, s.Addr.Addr())
 				if s.TCP && s.Addr.Port() != 0 {
 					q.Connect = append(q.Connect, Trial{To: s.Addr, Times: 2 * len(s.Servers)})

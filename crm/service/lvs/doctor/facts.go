@@ -27,8 +27,8 @@ type Questions struct {
 	survey.Questions
 	// Connect are services to be tried, as a client of theirs.
 	Connect []Trial `json:"connect,omitempty"`
-	// Follow is refused by releases up to 1.3.0.
-	Follow *Follow `json:"follow,omitempty"`
+	// Trace is refused by releases up to 1.3.0.
+	Follow *TraceRequest `json:"follow,omitempty"`
 }
 
 // Trial is a TCP service to be tried a number of times.
@@ -43,9 +43,9 @@ type Facts struct {
 	Error string `json:"error,omitempty"` // why it is not, or not wholly, known
 	survey.Facts
 	Services []Service     `json:"services,omitempty"` // of its IPVS table
-	Tried    []Tried       `json:"tried,omitempty"`
+	Trials   []TrialResult `json:"tried,omitempty"`
 	Sync     *table.Daemon `json:"sync,omitempty"`
-	Followed *Followed     `json:"followed,omitempty"`
+	Traced   *TraceResult  `json:"followed,omitempty"`
 }
 
 // Service is a virtual service of a table.
@@ -67,8 +67,8 @@ type RealServer struct {
 	Weight  int              `json:"weight"`
 }
 
-// Tried is what came of a trial.
-type Tried struct {
+// TrialResult is what came of a trial.
+type TrialResult struct {
 	To     netip.AddrPort `json:"to"`
 	Times  int            `json:"times"`
 	Failed int            `json:"failed"`
@@ -77,8 +77,8 @@ type Tried struct {
 	Client netip.AddrPort `json:"client,omitzero"`
 }
 
-// Look finds out the facts of this node.
-func Look(ctx context.Context, node string, q Questions) Facts {
+// Collect finds out the facts of this node.
+func Collect(ctx context.Context, node string, q Questions) Facts {
 	f := Facts{Node: node}
 	var err error
 	if f.Facts, err = survey.Look(ctx, q.Questions); err != nil {
@@ -96,21 +96,21 @@ func Look(ctx context.Context, node string, q Questions) Facts {
 			f.Sync = &daemons[0]
 		}
 		if q.Follow != nil {
-			if err := f.follow(ctx, *q.Follow); err != nil {
+			if err := f.trace(ctx, *q.Follow); err != nil {
 				f.Error = err.Error()
 			}
 		}
 		running := directors.Look(ctx, control.DefaultDir).Directors
 		f.addDown(running)
-		if err := f.lookAtFullNAT(running); err != nil {
+		if err := f.collectFullNAT(running); err != nil {
 			f.Error = err.Error()
 		}
 	}
 	for _, t := range q.Connect {
-		if len(f.devices(t.To.Addr())) > 0 {
+		if len(f.devicesWith(t.To.Addr())) > 0 {
 			t.Times = 0 // to an address of its own a node connects past the link, or not at all
 		}
-		f.Tried = append(f.Tried, try(ctx, t))
+		f.Trials = append(f.Trials, runTrial(ctx, t))
 	}
 	return f
 }
@@ -150,12 +150,12 @@ func services() ([]Service, error) {
 	return all, nil
 }
 
-// tryMost bounds the connections to one service.
-const tryMost = 16
+// maxConnections bounds the connections to one service.
+const maxConnections = 16
 
-// try connects as often as asked, at once. The servers notice nothing.
-func try(ctx context.Context, t Trial) Tried {
-	r := Tried{To: t.To, Times: min(t.Times, tryMost)}
+// runTrial connects as often as asked, at once. The servers notice nothing.
+func runTrial(ctx context.Context, t Trial) TrialResult {
+	r := TrialResult{To: t.To, Times: min(t.Times, maxConnections)}
 	r.Client, _ = client.OpenAndClose(t.To) // the active director cannot, nor a real server in another network
 	var mu sync.Mutex
 	var wait sync.WaitGroup

@@ -16,16 +16,16 @@ import (
 
 // This file finds a harmful firewall on a director by its effect. It reads no rules.
 
-// Follow asks the directors what has reached them.
-type Follow struct {
+// TraceRequest asks the directors what has reached them.
+type TraceRequest struct {
 	// Clients are the ends of the connections that the nodes have opened and closed.
 	Clients []netip.AddrPort `json:"clients,omitempty"`
-	// Partners has, for each node with a sync daemon, the other nodes whose daemons have its ID.
-	Partners map[string][]string `json:"partners,omitempty"`
+	// SyncPeers has, for each node with a sync daemon, the other nodes whose daemons have its ID.
+	SyncPeers map[string][]string `json:"partners,omitempty"`
 }
 
-// Followed is a director's answer to [Follow].
-type Followed struct {
+// TraceResult is a director's answer to [TraceRequest].
+type TraceResult struct {
 	// States are those of the connections in its table, by client.
 	States map[netip.AddrPort]string `json:"states,omitempty"`
 	// Unsynced says that no probe of a partner has arrived.
@@ -33,49 +33,49 @@ type Followed struct {
 	Firewall inspect.Firewall `json:"firewall,omitempty"`
 }
 
-// toFollow is the question that follows from the trials and the sync daemons.
-func toFollow(nodes []Facts) *Follow {
-	q := &Follow{Partners: map[string][]string{}}
+// traceRequest is the question that follows from the trials and the sync daemons.
+func traceRequest(nodes []Facts) *TraceRequest {
+	q := &TraceRequest{SyncPeers: map[string][]string{}}
 	for _, n := range nodes {
-		for _, t := range n.Tried {
+		for _, t := range n.Trials {
 			if t.Client.IsValid() {
 				q.Clients = append(q.Clients, t.Client)
 			}
 		}
 		for _, other := range nodes {
 			if n.Sync != nil && other.Sync != nil && other.Node != n.Node && other.Sync.ID == n.Sync.ID {
-				q.Partners[n.Node] = append(q.Partners[n.Node], other.Node)
+				q.SyncPeers[n.Node] = append(q.SyncPeers[n.Node], other.Node)
 			}
 		}
 	}
 	return q
 }
 
-// follow tests the sync in both directions, because the directors may change roles. All nodes run it at the same time.
-func (f *Facts) follow(ctx context.Context, q Follow) (err error) {
-	var got Followed
-	if partners := q.Partners[f.Node]; partners != nil && f.Sync != nil {
+// trace tests the sync in both directions, because the directors may change roles. All nodes run it at the same time.
+func (f *Facts) trace(ctx context.Context, q TraceRequest) (err error) {
+	var got TraceResult
+	if peers := q.SyncPeers[f.Node]; peers != nil && f.Sync != nil {
 		socket, err := syncprobe.Open(*f.Sync)
 		if err != nil {
 			return err
 		}
 		time.AfterFunc(syncprobe.Within, func() { socket.Close() })
 		go socket.Send(f.Node)
-		got.Unsynced = !socket.Receives(partners...)
+		got.Unsynced = !socket.Receives(peers...)
 	}
-	if slices.ContainsFunc(f.Services, f.speaksFor) {
+	if slices.ContainsFunc(f.Services, f.isActiveDirector) {
 		if got.States, err = kernel.States(ctx, q.Clients); err != nil {
 			return err
 		}
 	}
 	got.Firewall = inspect.ActiveFirewall(ctx)
-	f.Followed = &got
+	f.Traced = &got
 	return nil
 }
 
-// sync looks whether a director would get a copy of the connection table.
-func (d *diagnosis) sync(n *Facts) {
-	if n.Followed == nil || !n.Followed.Unsynced {
+// checkSync looks whether a director would get a copy of the connection table.
+func (d *diagnosis) checkSync(n *Facts) {
+	if n.Traced == nil || !n.Traced.Unsynced {
 		return
 	}
 	effect := "so a failover to it breaks all open connections"
@@ -83,19 +83,19 @@ func (d *diagnosis) sync(n *Facts) {
 		effect = "so it will get no copy of the connection table when it is the standby"
 	}
 	port := fmt.Sprint(n.Sync.Port, "/udp")
-	d.find(SyncBlocked, n.Node, fmt.Sprintf("no sync message of another director arrives on %s, %s", n.Sync.Interface, effect),
+	d.report(SyncBlocked, n.Node, fmt.Sprintf("no sync message of another director arrives on %s, %s", n.Sync.Interface, effect),
 		fmt.Sprintf("check that the network delivers multicast for %s, and open %s in this node's firewall", n.Sync.Group, port)+
-			asLines(n.Followed.Firewall.OpenCommands([]string{port}, netip.AddrPort{})))
+			asLines(n.Traced.Firewall.OpenCommands([]string{port}, netip.AddrPort{})))
 }
 
-// fins looks whether the director has seen the end of the connections that it has seen begin.
-func (d *diagnosis) fins(director *Facts, s Service) {
+// checkFINs looks whether the director has seen the end of the connections that it has seen begin.
+func (d *diagnosis) checkFINs(director *Facts, s Service) {
 	if s.masqueraded() != nil && director.Settings[conntrack] == "1" {
 		return // connection tracking then knows the real connections, and rightly drops the FIN of a trial
 	}
 	for _, n := range d.Nodes {
-		if slices.ContainsFunc(n.Tried, func(t Tried) bool { return t.To == s.Addr && director.stateOf(t) == "SYN_RECV" }) {
-			d.find(FINDropped, director.Node, fmt.Sprintf("a connection from %s to %s has opened, but its FIN was dropped, "+
+		if slices.ContainsFunc(n.Trials, func(t TrialResult) bool { return t.To == s.Addr && director.stateOf(t) == "SYN_RECV" }) {
+			d.report(FINDropped, director.Node, fmt.Sprintf("a connection from %s to %s has opened, but its FIN was dropped, "+
 				"so closed connections count as open, and the servers get uneven shares", n.Node, s.Service),
 				"let each director's firewall accept the packets for this service that connection tracking takes for invalid"+
 					director.commandsFor(s))
@@ -105,20 +105,20 @@ func (d *diagnosis) fins(director *Facts, s Service) {
 }
 
 // stateOf is "" unless the connection of a trial was found in the node's table.
-func (f *Facts) stateOf(t Tried) string {
-	if f.Followed == nil {
+func (f *Facts) stateOf(t TrialResult) string {
+	if f.Traced == nil {
 		return ""
 	}
-	return f.Followed.States[t.Client]
+	return f.Traced.States[t.Client]
 }
 
 // commandsFor continues a remedy with all that the node's firewall needs for a service.
 func (f *Facts) commandsFor(s Service) string {
-	if f.Followed == nil {
+	if f.Traced == nil {
 		return ""
 	}
 	service := inspect.VirtualService{Protocol: "tcp", Address: s.Addr, Masqueraded: s.masqueraded()}
-	return asLines(f.Followed.Firewall.DirectorCommands(service))
+	return asLines(f.Traced.Firewall.DirectorCommands(service))
 }
 
 func asLines(commands []string) string {

@@ -14,9 +14,9 @@ import (
 
 func TestFirewallIsFoundByItsEffect(t *testing.T) {
 	dr, masq, client := table.DirectRouting, table.Masquerade, end("192.0.2.2:61000")
-	stuck := func(s Site) { s.of("dir-1").Followed.States[client] = "SYN_RECV" }
-	unanswered := func(s Site) { s.of("dir-2").Tried[0].Failed = 4 }
-	lost := func(s Site) { clear(s.of("dir-1").Followed.States) }
+	stuck := func(s Site) { s.of("dir-1").Traced.States[client] = "SYN_RECV" }
+	unanswered := func(s Site) { s.of("dir-2").Trials[0].Failed = 4 }
+	lost := func(s Site) { clear(s.of("dir-1").Traced.States) }
 	type changes []func(Site)
 	for name, row := range map[string]struct {
 		forward      table.Forward
@@ -28,15 +28,15 @@ func TestFirewallIsFoundByItsEffect(t *testing.T) {
 		"tracked NAT":     {forward: masq, changes: changes{stuck, func(s Site) { s.of("dir-1").Settings[conntrack] = "1" }}},
 		"replies dropped": {masq, changes{unanswered, stuck}, "dir-1: nat-replies", "ufw route allow proto tcp from 10.0.0.12 port 80"},
 		"port closed":     {masq, changes{unanswered, lost}, "dir-1: path-dead", "closes the port"},
-		"port closed, and only a real server asks": {dr, changes{lost, func(s Site) { s.of("dir-2").Tried[0].Times = 0 }},
+		"port closed, and only a real server asks": {dr, changes{lost, func(s Site) { s.of("dir-2").Trials[0].Times = 0 }},
 			"dir-1: path-dead", "open the port"},
-		"sync port closed": {dr, changes{func(s Site) { s.of("dir-2").Followed.Unsynced = true }},
+		"sync port closed": {dr, changes{func(s Site) { s.of("dir-2").Traced.Unsynced = true }},
 			"dir-2: sync-blocked", "firewall-cmd --permanent --add-port=8848/udp"},
 	} {
 		s := healthy(row.forward)
 		active, standby := s.of("dir-1"), s.of("dir-2")
-		active.Followed = &Followed{States: map[netip.AddrPort]string{client: "TIME_WAIT"}, Firewall: inspect.UFW}
-		standby.Followed, standby.Tried[0].Client = &Followed{Firewall: inspect.Firewalld}, client
+		active.Traced = &TraceResult{States: map[netip.AddrPort]string{client: "TIME_WAIT"}, Firewall: inspect.UFW}
+		standby.Traced, standby.Trials[0].Client = &TraceResult{Firewall: inspect.Firewalld}, client
 		standby.Sync = &table.Daemon{State: table.Backup, Port: 8848}
 		standby.Routes = append(standby.Routes, survey.Route{To: addr("192.0.2.10"), Device: "front"})
 		for _, change := range row.changes {
@@ -50,9 +50,9 @@ func TestFirewallIsFoundByItsEffect(t *testing.T) {
 	}
 }
 
-func TestOnlyDaemonsWithOneIDArePartners(t *testing.T) {
-	got := toFollow([]Facts{{Node: "a", Sync: &table.Daemon{ID: 1}}, {Node: "b", Sync: &table.Daemon{ID: 1}},
-		{Node: "alone", Sync: &table.Daemon{ID: 2}}, {Node: "off"}}).Partners
+func TestOnlyDaemonsWithOneIDArePeers(t *testing.T) {
+	got := traceRequest([]Facts{{Node: "a", Sync: &table.Daemon{ID: 1}}, {Node: "b", Sync: &table.Daemon{ID: 1}},
+		{Node: "alone", Sync: &table.Daemon{ID: 2}}, {Node: "off"}}).SyncPeers
 	if len(got) != 2 || !slices.Equal(got["a"], []string{"b"}) || !slices.Equal(got["b"], []string{"a"}) {
 		t.Errorf("got %v", got)
 	}

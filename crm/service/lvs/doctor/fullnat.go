@@ -30,8 +30,8 @@ const (
 	conntrackMax   = "net.netfilter.nf_conntrack_max"
 )
 
-// lookAtFullNAT compares what the directors of this node mean to translate with the kernel's rules.
-func (f *Facts) lookAtFullNAT(running []control.Status) error {
+// collectFullNAT compares what the directors of this node mean to translate with the kernel's rules.
+func (f *Facts) collectFullNAT(running []control.Status) error {
 	read := map[fullnat.Firewall][]string{}
 	for _, st := range running {
 		for _, v := range st.Services {
@@ -59,17 +59,17 @@ func (f *Facts) lookAtFullNAT(running []control.Status) error {
 }
 
 // translationOf sorts the servers of a table. Of a sorry server, and of one that is leaving, only the rule tells.
-func translationOf(s Service, said director.Virtual, rules []string) *FullNAT {
-	n := &FullNAT{Local: said.FullNAT.Local}
+func translationOf(s Service, reported director.Virtual, rules []string) *FullNAT {
+	n := &FullNAT{Local: reported.FullNAT.Local}
 	for _, r := range s.Servers {
-		ruled := fullnat.Has(rules, s.Service, r.Addr)
-		meant := slices.ContainsFunc(said.Servers, func(o director.Server) bool {
+		hasRule := fullnat.Has(rules, s.Service, r.Addr)
+		isConfigured := slices.ContainsFunc(reported.Servers, func(o director.Server) bool {
 			return o.Server == r.Addr.String() && o.Forward == table.FullNAT.String()
 		})
-		if ruled || meant {
+		if hasRule || isConfigured {
 			n.Servers = append(n.Servers, r.Addr)
 		}
-		if meant && !ruled {
+		if isConfigured && !hasRule {
 			n.Missing = append(n.Missing, r.Addr)
 		}
 	}
@@ -91,32 +91,32 @@ func (s Service) translates(r RealServer) bool {
 	return s.FullNAT != nil && slices.Contains(s.FullNAT.Servers, r.Addr)
 }
 
-// fullNAT looks at what the translation of a service needs. Most of it is on the director, so it does not matter
+// checkFullNAT looks at what the translation of a service needs. Most of it is on the director, so it does not matter
 // whether the servers are nodes.
-func (d *diagnosis) fullNAT(director *Facts, s Service) {
+func (d *diagnosis) checkFullNAT(director *Facts, s Service) {
 	const repairs = "the director repairs this within seconds; if the problem persists, look for the cause in crm lvs status, and check whether another program keeps undoing the repair"
-	d.forwards(director, s, s.family() == table.IPv4)
+	d.checkForwarding(director, s, s.family() == table.IPv4)
 	for _, server := range s.FullNAT.Missing {
-		d.find(FullNATRules, director.Node, fmt.Sprintf("the firewall has no source NAT rule for connections that the service %s forwards to the real server %v", s.Service, server), repairs)
+		d.report(FullNATRules, director.Node, fmt.Sprintf("the firewall has no source NAT rule for connections that the service %s forwards to the real server %v", s.Service, server), repairs)
 	}
 	if director.Settings[conntrack] == "0" {
-		d.find(FullNATRules, director.Node, conntrack+" is 0, so the firewall does not translate the source address of packets that IPVS forwards", repairs)
+		d.report(FullNATRules, director.Node, conntrack+" is 0, so the firewall does not translate the source address of packets that IPVS forwards", repairs)
 	}
 	count, _ := strconv.Atoi(director.Settings[conntrackCount])
 	if most, _ := strconv.Atoi(director.Settings[conntrackMax]); most > 0 && count >= most/10*9 {
-		d.find(ConntrackFull, director.Node, fmt.Sprintf("connection tracking is using %d of %d entries; when its table is full, new connections will be dropped", count, most),
+		d.report(ConntrackFull, director.Node, fmt.Sprintf("connection tracking is using %d of %d entries; when its table is full, new connections will be dropped", count, most),
 			fmt.Sprintf("add this line to the director's services parameter or config file: sysctl %s=%d", conntrackMax, 2*most))
 	}
 	for _, local := range s.FullNAT.Local {
-		if len(director.devices(local)) == 0 {
-			d.find(FullNATLocal, director.Node, fmt.Sprintf("this node forwards connections for %s using the source address %v, but does not have that address, so the replies cannot reach this node", s.Service, local),
+		if len(director.devicesWith(local)) == 0 {
+			d.report(FullNATLocal, director.Node, fmt.Sprintf("this node forwards connections for %s using the source address %v, but does not have that address, so the replies cannot reach this node", s.Service, local),
 				"give each director an address from the local= pool, or add an ocf:systole:IPaddr2 resource for this source address to the group that contains the virtual IP")
 			continue
 		}
 		for _, server := range s.FullNAT.Servers {
-			if n := d.owner(server.Addr()); n != nil {
+			if n := d.nodeWithIP(server.Addr()); n != nil {
 				if way, asked := n.route(local); asked && way.Device == "" {
-					d.find(FullNATLocal, n.Node, fmt.Sprintf("connections for %s arrive with the source address %v, but this node has no route back to that address", s.Service, local),
+					d.report(FullNATLocal, n.Node, fmt.Sprintf("connections for %s arrive with the source address %v, but this node has no route back to that address", s.Service, local),
 						"add a route to that address, or choose addresses for local= from a network that the real servers can reach")
 				}
 			}

@@ -15,9 +15,9 @@ func translated(rules ...string) Site {
 	s := healthy(table.Masquerade)
 	d := s.of("dir-1")
 	d.Settings[conntrack], d.Settings[conntrackCount], d.Settings[conntrackMax] = "1", "100", "1000"
-	said := director.Virtual{FullNAT: &director.FullNAT{Local: []netip.Addr{addr("10.0.0.9")}},
+	reported := director.Virtual{FullNAT: &director.FullNAT{Local: []netip.Addr{addr("10.0.0.9")}},
 		Servers: []director.Server{{Server: "10.0.0.11:80", Forward: "fullnat"}}} // the other one is leaving
-	d.Services[0].FullNAT = translationOf(d.Services[0], said, rules)
+	d.Services[0].FullNAT = translationOf(d.Services[0], reported, rules)
 	for _, web := range []string{"web-1", "web-2"} {
 		n := s.of(web)
 		n.Routes[0].Gateway = addr("10.0.0.254")
@@ -41,7 +41,7 @@ func TestFullNAT(t *testing.T) {
 		"no local address":  {func(s Site) { s.of("dir-1").lose("10.0.0.9") }, []string{"dir-1: fullnat-local"}},
 		"no route back":     {func(s Site) { s.of("web-2").Routes[3].Device = "" }, []string{"web-2: fullnat-local"}},
 		// With NAT alone, a neighbour of the servers would be no witness.
-		"path dead": {func(s Site) { s.of("store").Tried[0].Failed = 2 }, []string{"dir-1: path-dead"}},
+		"path dead": {func(s Site) { s.of("store").Trials[0].Failed = 2 }, []string{"dir-1: path-dead"}},
 	} {
 		s := translated(rules...)
 		c.broken(s)
@@ -53,7 +53,7 @@ func TestFullNAT(t *testing.T) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
-	if q := Ensue(translated(rules...).Nodes); !slices.Contains(q.Toward, addr("10.0.0.9")) {
+	if q := FollowUpQuestions(translated(rules...).Nodes); !slices.Contains(q.Toward, addr("10.0.0.9")) {
 		t.Errorf("nobody is asked for the way to the local address: %v", q.Toward)
 	}
 }

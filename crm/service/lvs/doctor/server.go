@@ -43,19 +43,19 @@ const (
 // PeerHandler answers other nodes below PeerPrefix.
 func (s *Server) PeerHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+PeerPrefix+pathFacts, api.Endpoint(maxBody, func(ctx context.Context, q Questions) (Facts, error) { return Look(ctx, s.o.Node, q), nil }))
+	mux.Handle("POST "+PeerPrefix+pathFacts, api.Endpoint(maxBody, func(ctx context.Context, q Questions) (Facts, error) { return Collect(ctx, s.o.Node, q), nil }))
 	return mux
 }
 
 // AdminHandler answers [Client] below AdminPrefix, to root only: a survey sends packets.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+AdminPrefix+pathFacts, api.RootOnly("survey the nodes", api.Endpoint(maxBody, s.everyone)))
+	mux.Handle("POST "+AdminPrefix+pathFacts, api.RootOnly("survey the nodes", api.Endpoint(maxBody, s.collectAll)))
 	return mux
 }
 
-// everyone asks all nodes; a witness runs nothing.
-func (s *Server) everyone(ctx context.Context, q Questions) ([]Facts, error) {
+// collectAll asks all nodes; a witness runs nothing.
+func (s *Server) collectAll(ctx context.Context, q Questions) ([]Facts, error) {
 	var names []string
 	for _, m := range s.o.Members() {
 		if !m.Witness {
@@ -66,7 +66,7 @@ func (s *Server) everyone(ctx context.Context, q Questions) ([]Facts, error) {
 		ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 		defer cancel()
 		if node == s.o.Node {
-			return Look(ctx, node, q), nil
+			return Collect(ctx, node, q), nil
 		}
 		return s.peer(ctx, node, q)
 	}), nil

@@ -50,7 +50,7 @@ func TestEveryNodeIsAsked(t *testing.T) {
 	if got := ask(0, "{}"); got.Code != http.StatusOK || !strings.Contains(got.Body.String(), `"settings"`) {
 		t.Errorf("facts: %d %s", got.Code, got.Body)
 	}
-	all, err := server("a").everyone(t.Context(), Questions{})
+	all, err := server("a").collectAll(t.Context(), Questions{})
 	if err != nil || len(all) != 4 {
 		t.Fatalf("%d nodes, %v", len(all), err)
 	}

@@ -23,8 +23,8 @@ import (
 const PeerPath = cluster.PeerPrefix + "lvs/visitors"
 
 const (
-	// travel is what an order gets beyond its own time, for the way and for the last resets.
-	travel = 700 * time.Millisecond
+	// transitMargin is what an order gets beyond its own time, for the way and for the last resets.
+	transitMargin = 700 * time.Millisecond
 	// maxMessage bounds an order and its answer, in bytes.
 	maxMessage = 1 << 10
 )
@@ -51,9 +51,9 @@ func (s Server) PeerHandler() http.Handler {
 
 // Send gives an order to all nodes that it concerns at once, and waits for them.
 func (s Server) Send(ctx context.Context, o entrance.Order) error {
-	ctx, cancel := context.WithTimeout(ctx, o.Within+travel)
+	ctx, cancel := context.WithTimeout(ctx, o.Within+transitMargin)
 	defer cancel()
-	return errors.Join(api.FromAll(s.concerned(o.Step), func(node string) error {
+	return errors.Join(api.FromAll(s.recipients(o.Step), func(node string) error {
 		if err := s.sendTo(ctx, node, o); err != nil {
 			return fmt.Errorf("%s on %s: %w", o.Step, node, err)
 		}
@@ -61,11 +61,11 @@ func (s Server) Send(ctx context.Context, o entrance.Order) error {
 	})...)
 }
 
-func (s Server) concerned(step entrance.Step) []string {
+func (s Server) recipients(step entrance.Step) []string {
 	if step != entrance.Finish {
-		return lvs.Directing(s.Status())
+		return lvs.DirectorNodes(s.Status())
 	}
-	nodes := lvs.Serving(s.Status())
+	nodes := lvs.RealServerNodes(s.Status())
 	if !slices.Contains(nodes, s.Node) {
 		nodes = append(nodes, s.Node)
 	}

@@ -82,7 +82,7 @@ func TestOrdersReachTheNodesThatTheyConcern(t *testing.T) {
 			if got := strings.Join(slices.Sorted(slices.Values(n.obeyed)), ", "); got != c.want {
 				t.Errorf("%s: got %q, want %q", c.step, got, c.want)
 			}
-			if took := time.Since(began); (err != nil) != (c.hung != "") || took > time.Second+travel {
+			if took := time.Since(began); (err != nil) != (c.hung != "") || took > time.Second+transitMargin {
 				t.Errorf("%s while %q hangs: %v after %v", c.step, c.hung, err, took)
 			}
 		})

@@ -19,7 +19,7 @@ import (
 
 // Host returns this machine, as a member of the cluster that src reaches.
 func Host(src *source.Source) datastep.Host {
-	programs := datastep.Installed{}
+	programs := datastep.SystemPrograms{}
 	return datastep.Host{Cluster: cluster{src, programs}, Programs: programs}
 }
 
@@ -81,7 +81,7 @@ func (c cluster) crm(ctx context.Context, args ...string) error {
 	if place := c.src.Place(); place.Kind == source.Live && place.Path != "" {
 		command = append(command, "--socket", place.Path)
 	}
-	_, err := c.programs.Run(ctx, datastep.Command{Args: append(command, args...), Tethered: true})
+	_, err := c.programs.Run(ctx, datastep.Command{Args: append(command, args...), DieWithParent: true})
 	return err
 }
 

@@ -74,7 +74,7 @@ func TestClearTargetRoleLeavesNoTrace(t *testing.T) {
 
 // recorder runs nothing.
 type recorder struct {
-	datastep.Installed
+	datastep.SystemPrograms
 	lines []string
 }
 
