@@ -2,7 +2,7 @@ package lvscmd
 
 import "systole/crm/cli/shell"
 
-// Commands are those of the level lvs.
+// Commands returns the subcommands of crm lvs.
 func Commands() []*shell.Command {
 	return []*shell.Command{
 		{Name: "list", Args: "[-n] [--stats|--rate|-c|--timeout|--daemon|--thresholds] [-o json]", Short: "List this node's IPVS table, connections or timeouts", Flags: lvsListFlags, Shows: shell.ShowsBeside(lvsList, lvsTable),

@@ -20,12 +20,12 @@ func lvsDoctorFlags(fs *pflag.FlagSet) {
 	fs.String("questions", "", "with --local, also run the checks requested in the JSON file `FILE` (- for standard input)")
 }
 
-// doctorShows are the faults of the site, or with --local what this node is, always as JSON.
+// doctorShows prints the findings of crm lvs doctor or, with --local, this node's facts as JSON.
 func doctorShows() *shell.Showing {
 	return shell.ShowsJSONWith("local", lvsLocal, shell.Shows(lvsFindings, printFindings))
 }
 
-// lvsFindings asks all nodes what is wrong. It ends with [exit.Unsatisfied] when something is.
+// lvsFindings diagnoses all nodes. It returns [exit.Unsatisfied] with the findings if there are any.
 func lvsFindings(ctx context.Context, c *shell.Call) ([]doctor.Finding, error) {
 	client, err := c.Source.Client()
 	if err != nil {
@@ -50,7 +50,7 @@ func printFindings(c *shell.Call, findings []doctor.Finding) error {
 	return nil
 }
 
-// lvsLocal are this node's facts.
+// lvsLocal collects this node's facts, for --local.
 func lvsLocal(ctx context.Context, c *shell.Call) (f doctor.Facts, err error) {
 	var q doctor.Questions
 	if file, _ := c.Flags.GetString("questions"); file != "" {

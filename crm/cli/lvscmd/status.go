@@ -21,10 +21,10 @@ type directorStatus struct {
 	here bool
 }
 
-// directorTimeout bounds one question to a director's process.
+// directorTimeout limits one query to a director's process.
 const directorTimeout = 5 * time.Second
 
-// lvsStatus asks the director of a name on this node, or all of the cluster.
+// lvsStatus implements crm lvs status: it queries the named director on this node, or all directors of the cluster.
 func lvsStatus(ctx context.Context, c *shell.Call) ([]directorStatus, error) {
 	if len(c.Args) == 0 {
 		return clusterDirectors(ctx, c)
@@ -38,8 +38,8 @@ func lvsStatus(ctx context.Context, c *shell.Call) ([]directorStatus, error) {
 	return []directorStatus{{Status: st, here: true}}, nil
 }
 
-// clusterDirectors are the directors of the cluster, those on this node first. Without a daemon that can
-// ask the others these are all. Who does not answer is named; on this node that is a failure.
+// clusterDirectors returns all directors, those on this node first; without a daemon, only those. It warns of each node
+// or director that does not respond. If that is a local director, the command also fails.
 func clusterDirectors(ctx context.Context, c *shell.Call) ([]directorStatus, error) {
 	nodes, alone, err := c.Directors(ctx)
 	if err != nil {

@@ -12,13 +12,13 @@ import (
 	"systole/crm/exit"
 )
 
-// This file has the commands for this node's IPVS table, which ipvsadm carries out.
+// This file has the commands for this node's IPVS table. They translate their options for the built-in ipvsadm.
 
 func numericFlag(fs *pflag.FlagSet) {
 	fs.BoolP("numeric", "n", false, "print numeric addresses and ports instead of names")
 }
 
-// lvsViews are the views of list, by ipvsadm's long options.
+// lvsViews are the options of crm lvs list, which have the same names as ipvsadm's.
 var lvsViews = []struct{ name, short, help string }{
 	{"stats", "", "show traffic counters"}, {"rate", "", "show traffic rates per second"}, {"connection", "c", "list the connections"}, {"timeout", "", "show the connection timeouts"},
 	{"daemon", "", "show the connection sync daemons"}, {"thresholds", "", "show the connection thresholds of the real servers"},
@@ -47,7 +47,7 @@ func lvsList(ctx context.Context, c *shell.Call) error {
 	return runIPVSAdm(ctx, c, c.IO.In, args...)
 }
 
-// runIPVSAdm runs the program with its exit status made one of crm's.
+// runIPVSAdm runs the built-in ipvsadm, and maps its exit status to one of crm's.
 func runIPVSAdm(ctx context.Context, c *shell.Call, in io.Reader, args ...string) error {
 	stdio := *c.IO
 	stdio.Name, stdio.In = "crm lvs", in

@@ -13,7 +13,7 @@ import (
 	"systole/crm/service/alerts"
 )
 
-// lvsNotify hands on what a director on this node reports about its servers.
+// lvsNotify implements crm lvs tell: it passes a director's reports about real servers from stdin to the alerts.
 func lvsNotify(ctx context.Context, c *shell.Call) error {
 	client, err := c.Source.Client()
 	if err != nil {
@@ -37,5 +37,5 @@ func lvsNotify(ctx context.Context, c *shell.Call) error {
 	}
 }
 
-// maxInputBytes bounds what is read: changes have some 300 bytes.
+// maxInputBytes limits the input. One change has about 300 bytes.
 const maxInputBytes = 1 << 20

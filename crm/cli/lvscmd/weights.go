@@ -14,7 +14,7 @@ import (
 
 // This file has the commands for the weights that the cluster gives to nodes.
 
-// lvsNodes are the weights the cluster gives to nodes.
+// lvsNodes returns the weights of all nodes, from this node's copy of the CIB.
 func lvsNodes(ctx context.Context, c *shell.Call) ([]lvs.Weight, error) {
 	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
@@ -34,7 +34,7 @@ func lvsDrain(ctx context.Context, c *shell.Call) error {
 	return c.SetOnNodes(ctx, lvs.AttrDrain, "true")
 }
 
-// lvsUndrain takes away what drain set, permanent and until the next reboot.
+// lvsUndrain clears the drain attribute, both the permanent and the transient one.
 func lvsUndrain(ctx context.Context, c *shell.Call) error { return c.ClearOnNodes(ctx, lvs.AttrDrain) }
 
 func lvsWeight(ctx context.Context, c *shell.Call) error {
@@ -50,11 +50,10 @@ func lvsWeight(ctx context.Context, c *shell.Call) error {
 	return c.SetOnNodes(ctx, lvs.AttrWeight, text)
 }
 
-// feedInterval is the least time between two looks at the CIB: a busy cluster commits more often.
+// feedInterval is the minimum time between two reads of the CIB, because a busy cluster commits more often.
 const feedInterval = 100 * time.Millisecond
 
-// lvsFeed prints the table of weights, and again whenever it has changed. On a
-// file it prints it once.
+// lvsFeed prints the table of weights, and again whenever it changes. For a CIB file, it prints the table once.
 func lvsFeed(ctx context.Context, c *shell.Call) error {
 	var printed string
 	printIfChanged := func() error {
@@ -84,11 +83,9 @@ func lvsFeed(ctx context.Context, c *shell.Call) error {
 		if err := printIfChanged(); err != nil {
 			return err
 		}
-		rest := time.NewTimer(feedInterval)
 		select {
-		case <-rest.C:
+		case <-time.After(feedInterval):
 		case <-ctx.Done():
-			rest.Stop()
 			return context.Cause(ctx)
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file compares users and groups. A file stores its owner as a number, which must mean the same on both machines.
+// This file checks that users and groups have the same numeric IDs on both machines, because files store only those.
 
-// accountKind has the words for users, or those for groups.
+// accountKind lets one check serve both users and groups. Its strings appear in the error messages.
 type accountKind struct {
 	noun, number, option string
 	idsOn                func(inspect.Machine) map[string]string
@@ -19,7 +19,8 @@ var (
 	groupKind = accountKind{"group", "GID", "-g", func(m inspect.Machine) map[string]string { return m.Groups }}
 )
 
-// CheckAccounts refuses a peer on which they have other numbers than on the source of the data.
+// CheckAccounts refuses the site if the peer lacks one of the accounts, or has another ID for it than the data's
+// source.
 func (p *Planner) CheckAccounts(source inspect.Machine, users, groups []string) {
 	p.checkSameIDs(source, Union(groups), groupKind)
 	p.checkSameIDs(source, Union(users), userKind)
@@ -29,7 +30,7 @@ func (p *Planner) checkSameIDs(source inspect.Machine, names []string, k account
 	peer := p.Cluster.Machine(p.PeerOf(source.Node))
 	for _, name := range names {
 		want, has := k.idsOn(source)[name], k.idsOn(peer)[name]
-		fromPackage := slices.Contains(p.Users, name) // see [Planner.CheckSoftware]
+		fromPackage := slices.Contains(p.Users, name) // CheckSoftware reports those that a package creates
 		switch {
 		case want == "" || want == has:
 		case has != "":

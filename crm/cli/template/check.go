@@ -11,7 +11,7 @@ import (
 	"systole/resources/servers"
 )
 
-// Check is how the cluster asks whether a server answers: [AutoCheck], or a text in the language of package check.
+// Check is the value of the variable check: [AutoCheck], or a health check in the syntax of package check.
 type Check string
 
 // The checks that templates treat specially.
@@ -51,7 +51,7 @@ var checkKind = form.Text("a health check, auto or none", func(text string) (Che
 	return ParseCheck(text)
 })
 
-// Variable binds the check. find may be nil.
+// Variable returns the variable check, bound to c. find detects a value in the cluster, and may be nil.
 func (c *Check) Variable(find func() string, update form.Update) form.Variable {
 	return form.Variable{
 		Name: CheckVariable, Value: form.Bind(c, checkKind),
@@ -62,8 +62,9 @@ func (c *Check) Variable(find func() string, update form.Update) form.Variable {
 	}
 }
 
-// UsualPort is the clients' port that the check among some answers suggests, or "". A bare page suggests none, because
-// it is requested with or without TLS. Neither does a web page on a port of its own, which is often a manager's.
+// UsualPort returns the client port that the check among the answers implies, such as 5432 for pgsql, or "". A bare
+// path implies none, because it may be HTTP or HTTPS. Nor does a web check with its own port, often that of a
+// management API.
 func UsualPort(answers form.Answers) string {
 	spec := Check(answers[CheckVariable]).Spec()
 	isWeb := spec.Kind == check.HTTP || spec.Kind == check.HTTPS
@@ -74,7 +75,7 @@ func UsualPort(answers form.Answers) string {
 	return fmt.Sprint(cmp.Or(spec.Port, usual))
 }
 
-// ForUnit returns the check of a unit, which is never [AutoCheck].
+// ForUnit resolves [AutoCheck] for a unit: a well-known web server gets [AliveCheck], and any other unit [NoCheck].
 func (c Check) ForUnit(unit string) Check {
 	switch {
 	case c != AutoCheck:
@@ -85,14 +86,14 @@ func (c Check) ForUnit(unit string) Check {
 	return NoCheck
 }
 
-// IsDNSServer says whether a unit is a well-known one. A new site gives it [AliveCheck], which asks for no name: a
-// resolver that has lost its upstream servers would fail any query, on all machines.
+// IsDNSServer reports whether a unit is a well-known DNS server. A new site gives it [AliveCheck], which resolves no
+// name: a resolver that has lost its upstream servers would fail any query, on all machines.
 func IsDNSServer(unit string) bool {
 	server, _ := servers.Lookup(unit)
 	return server.Kind == servers.DNS
 }
 
-// Spec is what the check means. It is zero for [AutoCheck].
+// Spec returns the parsed check. It is zero for [AutoCheck].
 func (c Check) Spec() check.Spec {
 	spec, _ := check.Parse(string(c)) // its variable has accepted it
 	return spec

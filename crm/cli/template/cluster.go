@@ -16,28 +16,28 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// Cluster is what is known of the cluster for which a site is made. The zero value is none: the site is made on paper.
-// A command fills in the first fields from the daemons, and the rest with [Cluster.WithConfiguration].
+// Cluster is the snapshot of the cluster from which a template plans. It is zero if the site is rendered offline.
+// Package apply fills in the first fields from the daemons, and [Cluster.WithConfiguration] the rest from the CIB.
 type Cluster struct {
 	Here       string                       // the node on which the template runs
 	Machines   []inspect.Machine            // all members except witnesses
-	Addresses  map[string]netip.Addr        // at which the members reach each other
+	Addresses  map[string]netip.Addr        // each member's cluster address
 	Attributes map[string]map[string]string // of each node
 	Voters     int                          // how many vote now; [Site.Voters] says how many will
 	// Auxiliaries are the members that voting-nodes=data has left without a vote.
 	Auxiliaries []string
-	// Outdated are the members whose release does not know that option.
+	// Outdated are the members whose release is too old to know voting-nodes.
 	Outdated []string
-	// Displaced are the units in whose place a site runs servers of its own, each with that site's template.
+	// Displaced maps each unit that another site has replaced with a server of its own to that site's template.
 	Displaced map[string]catalog.Template
 
 	Options         options.Options
-	HasFenceDevices bool                    // it has fence devices
-	HasAlert        bool                    // it has an alert
-	HasResources    bool                    // it has other resources
-	Resources       []string                // the IDs of all that it has
-	Constraints     []string                // likewise
-	Groups          map[string][]string     // their members
+	HasFenceDevices bool
+	HasAlert        bool
+	HasResources    bool                    // other than fence devices
+	Resources       []string                // IDs
+	Constraints     []string                // IDs
+	Groups          map[string][]string     // the members' IDs, by group
 	Units           map[string]UnitResource // the units that are resources, without ".service"
 	Mounts          map[string]string       // by directory: the resource that mounts it
 	NFSServer       string                  // the resource that runs the kernel's NFS server
@@ -45,13 +45,13 @@ type Cluster struct {
 	URLs            map[string]string       // by resource, for those that have one
 }
 
-// UnitResource is the resource of a unit.
+// UnitResource identifies the resource that runs a systemd unit.
 type UnitResource struct {
 	ID    string
 	Clone string // the clone around it, if any
 }
 
-// WithConfiguration returns the cluster with what its configuration says.
+// WithConfiguration returns a copy of c with the fields that come from the CIB.
 func (c Cluster) WithConfiguration(root *cib.Element, view *effective.View) Cluster {
 	c.HasResources, c.HasFenceDevices = verify.InUse(root)
 	c.HasAlert = root.Path("configuration", "alerts", "alert") != nil
@@ -84,7 +84,7 @@ func (c *Cluster) addPrimitive(r effective.Resource, params map[string]string) {
 	case agent.Type == "nfsserver":
 		c.NFSServer = r.ID
 	case agent.Type == "IPaddr2":
-		c.VirtualIPs[r.ID], _ = netip.ParseAddr(params["ip"]) // a wrong one equals no other
+		c.VirtualIPs[r.ID], _ = netip.ParseAddr(params["ip"]) // an invalid address matches nothing
 	case slices.Contains([]string{"systemd", "service", "lsb"}, string(agent.Class)):
 		unit := UnitResource{ID: r.ID}
 		if r.Outermost().Kind == model.Clone {
@@ -99,7 +99,7 @@ func (c *Cluster) addPrimitive(r effective.Resource, params map[string]string) {
 // UnitName is a unit's name as [Cluster.Units] has it.
 func UnitName(unit string) string { return strings.TrimSuffix(unit, ".service") }
 
-// Has says whether there is a resource with an ID.
+// Has reports whether the cluster has a resource with this ID.
 func (c Cluster) Has(id string) bool { return slices.Contains(c.Resources, id) }
 
 // HasAttribute says whether a node has some value for an attribute.
@@ -112,7 +112,7 @@ func (c Cluster) IsMember(node string) bool {
 	return slices.ContainsFunc(c.Machines, func(m inspect.Machine) bool { return m.Node == node })
 }
 
-// Machine has nothing but its name unless the node is a member.
+// Machine returns the inspection result of a node. For a non-member, only its Node is set.
 func (c Cluster) Machine(node string) inspect.Machine {
 	if i := slices.IndexFunc(c.Machines, func(m inspect.Machine) bool { return m.Node == node }); i >= 0 {
 		return c.Machines[i]
@@ -120,12 +120,12 @@ func (c Cluster) Machine(node string) inspect.Machine {
 	return inspect.Machine{Node: node}
 }
 
-// Any says whether something holds for one of the machines.
+// Any reports whether a condition holds for at least one machine.
 func (c Cluster) Any(holds func(inspect.Machine) bool) bool {
 	return slices.ContainsFunc(c.Machines, holds)
 }
 
-// LastPrepared is the machine that has saved the site's answers last.
+// LastPrepared returns the machine with the newest saved answers for the site.
 func (c Cluster) LastPrepared() inspect.Machine {
 	if len(c.Machines) == 0 {
 		return inspect.Machine{}
@@ -133,7 +133,7 @@ func (c Cluster) LastPrepared() inspect.Machine {
 	return slices.MaxFunc(c.Machines, func(a, b inspect.Machine) int { return a.AnswersSaved.Compare(b.AnswersSaved) })
 }
 
-// siteKeys are the keys of all sites for which a machine has saved answers.
+// siteKeys returns the keys of all sites for which a machine has saved answers.
 func (c Cluster) siteKeys() []string {
 	all := map[string]inspect.Saved{}
 	for _, m := range c.Machines {
@@ -142,7 +142,7 @@ func (c Cluster) siteKeys() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// ForSite returns the cluster with the answers of another site.
+// ForSite returns a copy of c in which each machine's Answers are those of the given site.
 func (c Cluster) ForSite(site catalog.Site) Cluster {
 	c.Machines = slices.Clone(c.Machines)
 	for i, m := range c.Machines {
@@ -152,7 +152,7 @@ func (c Cluster) ForSite(site catalog.Site) Cluster {
 	return c
 }
 
-// TakesOverEverything says that the survivor of a pair takes over data without proof.
+// TakesOverEverything reports whether the survivor of a pair takes over data without proof that its peer is off.
 func (c Cluster) TakesOverEverything() bool {
 	return c.Options.Text("two-node-takeover") == "everything"
 }

@@ -7,23 +7,23 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// Design is what a template says about one site. It needs a Configuration and a Serving; the rest may be zero. What
-// follows from the [Pair], such as the files and packages of the storage, is added to it.
+// Design is a template's description of one site: its CIB configuration, its files, and what it needs of the machines.
+// [Values.Design] returns it, with at least Configuration and Serving. [newSite] adds what storage and fencing need.
 type Design struct {
 	// Configuration is the text for crm -f.
 	Configuration string
-	// Assumed has statements for the resources that the configuration refers to, and that the cluster has already.
+	// Assumed defines the existing resources that Configuration refers to, so that it can be verified offline.
 	Assumed string
 	Files   []SiteFile
-	// SameFiles are patterns of the files that a replacement copies from its peer.
+	// SameFiles are patterns of the files that a replacement machine copies from its peer.
 	SameFiles []string
-	// Secrets are passwords that nobody has to choose, each "RESOURCE PARAMETER".
+	// Secrets are the passwords to generate, each named as "RESOURCE PARAMETER".
 	Secrets []string
 
 	Needs
 	// Enable are the steps that come before the distribution's servers are stopped.
 	Enable []Step
-	// Attribute is the node attribute without which the cluster leaves a machine alone.
+	// Attribute is the node attribute that marks a machine as prepared. The cluster runs the site only on those.
 	Attribute catalog.Attribute
 
 	Volume       Volume
@@ -31,49 +31,49 @@ type Design struct {
 	// MayShareDisk says that the template also takes one disk that both machines see.
 	MayShareDisk bool
 
-	// Grows says that the site is meant to get further machines, whose votes must not change what a crash does.
+	// Grows is true for a farm, whose extra machines must not change the outcome of a crash by their votes.
 	Grows bool
 	// ExtraMachines are the site's machines besides the pair. They hold no data, and save no answers.
 	ExtraMachines []ExtraMachine
-	// OptionalResources are primitives that may run nowhere although the site works.
+	// OptionalResources are primitives that need not run anywhere for the site to work.
 	OptionalResources []string
 
-	// NeedsNewRelease says that release 1.2.0 would misread the answers, although it knows all their variables.
+	// NeedsNewRelease is true if release 1.2.0 would misread the answers, although it knows all their variables.
 	NeedsNewRelease bool
 
-	// Caveat is the first line of [Site.Price].
+	// Caveat is a limitation of the site. It is printed first in [Site.FailoverSummary].
 	Caveat     string
 	Acceptance Acceptance
-	// Serving says who answers where. It is printed only if the condition of that name is true.
+	// Serving is the success message, such as "nginx answers at 192.0.2.10". It is printed only if clients are served.
 	Serving string
-	// Afterwards says what a person does when the site is loaded. It claims nothing.
+	// Afterwards tells the owner what to do once the site is loaded. It must not claim that anything works.
 	Afterwards string
-	// ClientPorts is empty if they are not known.
+	// ClientPorts are the ports to open in the firewall. It is empty if they are not known.
 	ClientPorts []ClientPort
 	// Directors is zero for a site without LVS.
 	Directors Directors
-	// Trials are the checks in the configuration.
+	// Trials are the configuration's health checks, which are tested before anything is changed.
 	Trials []Trial
 }
 
-// Needs are what a site asks of a machine.
+// Needs are a site's requirements for one machine.
 type Needs struct {
 	Packages  []Package
-	Programs  []string // the owner's own, by path
-	Modules   []string
+	Programs  []string            // the owner's own programs, by path
+	Modules   []string            // kernel modules
 	Users     []string            // that packages create
 	Ports     []Port              // on which the site listens
-	Addresses []netip.Addr        // that the cluster will have
-	Routed    []netip.Addr        // those of the addresses that need not be in a network of the machine
+	Addresses []netip.Addr        // virtual IPs, which must be unused
+	Routed    []netip.Addr        // the Addresses that may be outside the machine's subnets
 	Hosts     []string            // that must answer, as in inspect.Questions
 	Units     []string            // that the cluster runs
 	Stopped   []string            // units whose servers the cluster runs in their place
 	Disabled  []string            // units that must not start at boot
-	AppArmor  map[string][]string // the rules that a program needs if it is confined
-	AgentFile string              // a file that an agent will write, and does not overwrite
+	AppArmor  map[string][]string // by program: the rules that it needs if it is confined
+	AgentFile string              // must not exist, because an agent will create it
 }
 
-// Package is one of Debian's. It is installed if one of the patterns matches a file, whatever the distribution.
+// Package is a Debian package. On any distribution, it counts as installed if one of the patterns in Files matches.
 type Package struct {
 	Name  string
 	Files []string
@@ -82,13 +82,13 @@ type Package struct {
 // InstalledOn says whether a machine has the package.
 func (p Package) InstalledOn(m inspect.Machine) bool { return First(p.Files, m.Files) != "" }
 
-// HasFile says whether a machine has a file that it was asked for.
+// HasFile reports whether a machine has a file. The path must have been in the inspection's questions.
 func HasFile(m inspect.Machine, path string) bool {
 	_, has := m.Files[path]
 	return has
 }
 
-// Port is a TCP port.
+// Port is a TCP port that must be free for the site.
 type Port struct {
 	Number uint16
 	// Units may listen there before the site is loaded, because a step stops them.
@@ -107,21 +107,21 @@ type SiteFile struct {
 	Check string // a script that fails if the file is not valid
 }
 
-// ExtraMachine is a machine that adds capacity.
+// ExtraMachine is a member of a farm besides the pair.
 type ExtraMachine struct {
 	Node string
-	// Roles are the attributes that it has once it is prepared, and Runs the primitives that it then runs.
+	// Roles are the node attributes that it gets when it is prepared, and Runs the primitives that it then runs.
 	Roles []catalog.Attribute
 	Runs  []string
 }
 
-// Acceptance is a risk that only a person at a terminal can accept. It is zero if there is none.
+// Acceptance is a risk that the owner can accept only interactively. It is zero if the site has none.
 type Acceptance struct {
 	Question      string
-	Configuration string // for a person who agrees
+	Configuration string // loaded instead of Design.Configuration if the owner agrees
 }
 
-// AddQuestions adds the questions by which it is known whether a machine meets the needs.
+// AddQuestions extends an inspection, so that its result shows whether a machine meets the needs.
 func (n Needs) AddQuestions(q *inspect.Questions) {
 	for _, p := range n.Packages {
 		q.Files = append(q.Files, p.Files...)

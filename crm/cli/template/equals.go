@@ -7,10 +7,11 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file plans the update of a site whose machines are equals, because it has no storage and no files.
-// The first machine on which the command runs changes the configuration; the others only save the answers.
+// This file plans --update for a site without storage or files (vip and lvs-pair), which has no active machine. The
+// first machine on which the command runs changes the CIB; the others only save the new answers.
 
-// withoutStorage completes an update whose sites are known.
+// withoutStorage completes u, whose From and To are set. It decides whether this machine changes the CIB (Active), and
+// which machines still have to run the update (Next).
 func (u Update) withoutStorage(c Cluster) (Update, error) {
 	t := u.To.Template
 	isCurrent := func(m inspect.Machine) bool {
@@ -58,7 +59,7 @@ func errOfflineOrOlder(node string) error {
 		"%s is offline or runs an earlier release of Systole; start or upgrade it first", node)
 }
 
-// unprepared are the machines of such a site that have no answers yet.
+// unprepared returns the reachable machines of an AnyNumber site that have not saved answers yet.
 func (s Site) unprepared(c Cluster) []string {
 	if !s.Template.AnyNumber {
 		return nil
@@ -69,7 +70,7 @@ func (s Site) unprepared(c Cluster) []string {
 	})
 }
 
-// IsNewlyAdded says that an update elsewhere has added this machine, so that --apply is all that it needs.
+// IsNewlyAdded reports whether an update on another machine has added this one, so that it only needs --apply.
 func (t *Template) IsNewlyAdded(c Cluster) bool {
 	s, err := t.render(t.LatestAnswers(c))
 	return err == nil && t.Loaded(c) && slices.Contains(s.unprepared(c), c.Here)

@@ -14,8 +14,8 @@ import (
 	"systole/resources"
 )
 
-// Fencing says what happens after a crash. A template configures BMCs and watchdogs by itself, and leaves the other
-// devices to crm cluster fencing setup.
+// Fencing holds the values that decide what happens after a crash. A template configures BMCs and watchdogs itself, and
+// leaves other fence devices to crm cluster fencing setup.
 type Fencing struct {
 	AfterCrash AfterCrash    // empty for a site without data
 	Deadline   time.Duration // only with [TakeOver]
@@ -30,23 +30,23 @@ type Fencing struct {
 
 	Watchdog string // the device; only with [ByWatchdog]
 
-	bmcGiven bool // BMC is set only after Way, which it helps to find
+	bmcGiven bool // bmc= is among the answers; findMethod needs this before BMC is set
 }
 
 // AfterCrash is what happens to a site with data when the active machine crashes.
 type AfterCrash string
 
-// The choices.
+// The standby waits for the owner's confirmation, fences its peer, or takes over unfenced after a deadline.
 const (
 	Wait     AfterCrash = "wait"
 	Fence    AfterCrash = "fence"
 	TakeOver AfterCrash = "takeover"
 )
 
-// FenceMethod is one of these constants, or another name that crm cluster fencing setup knows.
+// FenceMethod is the value of the variable fencing: a constant below, or a name that crm cluster fencing setup knows.
 type FenceMethod string
 
-// The ways to fence.
+// The fence methods that templates treat specially.
 const (
 	ByIPMI     FenceMethod = "ipmi"
 	BySBD      FenceMethod = "sbd"
@@ -55,10 +55,10 @@ const (
 	Unfenced   FenceMethod = "none"
 )
 
-// Fences says that there is a way.
+// Fences reports whether the site uses fencing.
 func (f Fencing) Fences() bool { return f.Way != Unfenced }
 
-// BySetup says that crm cluster fencing setup makes the device.
+// BySetup reports whether crm cluster fencing setup, and not the template, creates the fence device.
 func (f Fencing) BySetup() bool {
 	return !slices.Contains([]FenceMethod{"", ByIPMI, ByWatchdog, Configured, Unfenced}, f.Way)
 }
@@ -74,7 +74,7 @@ const (
 	bmcVariable        = "bmc"
 )
 
-// CrashVariables are those of a site with data. They come before [Pair.FencingVariables].
+// CrashVariables returns the variables that only a site with data has. They precede [Pair.FencingVariables].
 func (f *Fencing) CrashVariables(c Cluster) []form.Variable {
 	return []form.Variable{{
 		Name: afterCrashVariable, Value: form.Bind(&f.AfterCrash, form.OneOf(Wait, Fence, TakeOver)),
@@ -101,7 +101,7 @@ func (f *Fencing) CrashVariables(c Cluster) []form.Variable {
 func (f *Fencing) variables(c Cluster, workload func() Workload) []form.Variable {
 	asked := form.Offered
 	if workload().Stores() {
-		asked = form.Required // whoever has chosen to fence has no use for the default
+		asked = form.Required // after-crash=fence rules out the default, none
 	}
 	with := func(way FenceMethod) form.Condition {
 		return form.Condition{Text: "fencing=" + string(way), Holds: func() bool { return f.Way == way }}
@@ -183,7 +183,7 @@ func parseFenceOptions(s string) (string, error) {
 	return fenceSettings.Parse(s)
 }
 
-// findAfterCrash also keeps the choice of an earlier site, because it holds for the whole cluster.
+// findAfterCrash detects after-crash, or returns "". An earlier site's choice is kept, because it is cluster-wide.
 func (c Cluster) findAfterCrash() AfterCrash {
 	_, waived := c.Options.Lookup(risk.Waiver)
 	switch {
@@ -213,12 +213,12 @@ func (f *Fencing) findMethod(c Cluster, workload Workload) FenceMethod {
 	case c.Voters < 3:
 		return ""
 	case workload.Stateless():
-		return Unfenced // an address falls silent with its lease, long before a watchdog would act
+		return Unfenced // the address's lease expires long before a watchdog would act
 	}
 	return ByWatchdog
 }
 
-// implyAfterCrash adds the answer that follows from the others.
+// implyAfterCrash adds after-crash to the answers if it is missing and the other fencing answers determine it.
 func implyAfterCrash(answers form.Answers) {
 	switch _, given := answers[afterCrashVariable]; {
 	case given:

@@ -10,12 +10,12 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file tells the owner which ports to open. No template changes a firewall.
+// This file prints advice on which ports to open. No template changes a firewall.
 
 // ClientPort is a port with its protocol, as ufw and firewalld write it: 80/tcp.
 type ClientPort string
 
-// ClientPorts are those of a server on a port. Its check tells whether it takes datagrams.
+// ClientPorts returns the ports to open for a server. The kind of its health check shows whether it uses UDP.
 func ClientPorts(port uint16, c Check) []ClientPort {
 	tcp, udp := ClientPort(fmt.Sprint(port, "/tcp")), ClientPort(fmt.Sprint(port, "/udp"))
 	switch kind := c.Spec().Kind; {
@@ -27,7 +27,7 @@ func ClientPorts(port uint16, c Check) []ClientPort {
 	return []ClientPort{tcp}
 }
 
-// Directors are those of a site.
+// Directors describes a site's LVS directors, for the firewall advice.
 type Directors struct {
 	Nodes    []string
 	Services []inspect.VirtualService

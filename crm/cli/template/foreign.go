@@ -8,10 +8,10 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file judges the trial of a server that the cluster does not run. Nothing would be stopped for its check, so what
-// counts is where the address could go: all machines are judged together.
+// This file evaluates the trial of an unmanaged server, one that the cluster does not run (vip with service=none). The
+// check only decides where the virtual IP may go, so the results of all machines are evaluated together.
 
-// unmanagedTrials are those that the cluster does not yet run on exactly the site's machines.
+// unmanagedTrials returns the trials of unmanaged servers, except those that already run on the same set of machines.
 func (s Site) unmanagedTrials(c Cluster) []Trial {
 	var running Site
 	if s.Template.Loaded(c) {
@@ -23,9 +23,11 @@ func (s Site) unmanagedTrials(c Cluster) []Trial {
 	})
 }
 
+// evaluateUnmanaged requires a primary's check to pass on exactly one node. Any other check must pass somewhere, and
+// get a wrong answer nowhere. A server that is merely down causes a warning.
 func (f *trialReport) evaluateUnmanaged(t Trial, c Cluster, nodes []string) {
 	var passing []string
-	var wrong, down []string // the answers of the others
+	var wrong, down []string // the responses of the nodes that do not pass
 	var remedy string
 	for _, node := range nodes {
 		r := resultOf(c.Machine(node), t.question())

@@ -2,9 +2,7 @@ package template
 
 import "slices"
 
-// This file has what the templates do with lists of names.
-
-// Without returns those of all that are not in some.
+// Without returns the names in all that are not in some.
 func Without(all, some []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(some, s) })
 }
@@ -14,7 +12,7 @@ func Union(lists ...[]string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
 }
 
-// Single is the only candidate that fits, or "".
+// Single returns the candidate that fits, or "" unless there is exactly one.
 func Single(candidates []string, fits func(string) bool) string {
 	fitting := slices.DeleteFunc(slices.Clone(candidates), func(s string) bool { return !fits(s) })
 	if len(fitting) != 1 {
@@ -23,7 +21,7 @@ func Single(candidates []string, fits func(string) bool) string {
 	return fitting[0]
 }
 
-// First is the first candidate that a machine has, or "".
+// First returns the first candidate that is a key of has, or "".
 func First[V any](candidates []string, has map[string]V) string {
 	for _, c := range candidates {
 		if _, ok := has[c]; ok {

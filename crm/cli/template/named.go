@@ -12,8 +12,8 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file tells several sites of one template apart. A site's name prefixes its resources, and is part of the names
-// of its files.
+// This file handles templates that can be applied several times, such as service with name=pg and name=files. A site's
+// name prefixes the IDs of its resources, and is part of the names of its files.
 
 // NameVariable is the first variable of a template that can be applied several times.
 const NameVariable = "name"
@@ -21,7 +21,7 @@ const NameVariable = "name"
 var plainName = form.Matching[string]("a name of up to 24 letters, digits, hyphens and underscores",
 	`^[A-Za-z][\w-]{0,23}$`, "shop")
 
-// SiteName is the kind of [Pair.Name].
+// SiteName parses the variable name.
 var SiteName = form.ZeroAs("none", form.Text("a name", func(s string) (string, error) {
 	if s == catalog.UnnamedGroup || s == "fence" || s == "all" { // drbdadm takes the last for every mirror
 		return "", errors.New(s + " is reserved; choose another name")
@@ -37,17 +37,18 @@ func (t *Template) withName(site string) *Template {
 	return &one
 }
 
-// OwnResources returns those of some resources that have the site's name.
+// OwnResources returns those of the resource IDs that belong to the named site.
 func (t *Template) OwnResources(ids []string) []string {
 	foreign := func(id string) bool { return id != t.site && !strings.HasPrefix(id, t.Names().Prefix()) }
 	return slices.DeleteFunc(slices.Clone(ids), foreign)
 }
 
-// InspectFunc inspects the machines.
+// InspectFunc inspects the machines again, and returns a new snapshot.
 type InspectFunc func(inspect.Questions) (Cluster, error)
 
-// ForSite returns the template for the one site that is meant. If that is another than t, the machines must be asked its
-// [Template.Questions]. What a person answers is added to answers.
+// ForSite returns a copy of t for the one site that the command is about, or t itself if that site has no name. It may
+// prompt for the leading variables, and adds the replies to answers. After getting a copy, the caller must inspect the
+// machines again with the copy's [Template.Questions].
 func (t *Template) ForSite(answers form.Answers, c Cluster, question form.Prompter, reinspect InspectFunc) (*Template, error) {
 	if !t.allowsSeveralSites() || c.Machines == nil {
 		return t, nil
@@ -76,7 +77,8 @@ func (t *Template) ForSite(answers form.Answers, c Cluster, question form.Prompt
 	return one, err
 }
 
-// inspectForSuggestion inspects the machines for a variable that has no answer yet, and can suggest one.
+// inspectForSuggestion inspects the machines again if an unanswered variable has a Suggest function. For example, dirs
+// can only be suggested once units is known, because the machines search for what those units write.
 func (t *Template) inspectForSuggestion(answers form.Answers, c Cluster, question form.Prompter, reinspect InspectFunc) (Cluster, error) {
 	all := t.Variables()
 	i := slices.IndexFunc(all, func(v form.Variable) bool { return v.Suggest != nil })
@@ -96,7 +98,7 @@ func errOlderRelease(m inspect.Machine) error {
 	return exit.Errorf(exit.Unsatisfied, "%s runs an earlier release of Systole; upgrade it first", m.Node)
 }
 
-// chooseLeading sets the first variables.
+// chooseLeading returns values in which only the variables selected by leads are set. It adds replies to answers.
 func (t *Template) chooseLeading(
 	leads func(form.Variable) bool, answers form.Answers, c Cluster, question form.Prompter,
 ) (Values, error) {
@@ -111,7 +113,7 @@ func (t *Template) chooseLeading(
 	return v, err
 }
 
-// siteNames are the names under which the template has been applied, with "none" for no name.
+// siteNames returns the names under which the template has been applied, with "none" for no name.
 func (t *Template) siteNames(c Cluster) (names []string) {
 	unnamed := t.withName("").Names().Key()
 	for _, key := range c.siteKeys() {
@@ -125,7 +127,7 @@ func (t *Template) siteNames(c Cluster) (names []string) {
 	return names
 }
 
-// CheckExists refuses a name under which no machine has a site.
+// CheckExists returns an error if the answers name a site that no machine has.
 func (t *Template) CheckExists(c Cluster, answers form.Answers) error {
 	name := answers[NameVariable]
 	if name == "" || slices.Contains(t.siteNames(c), name) {

@@ -11,9 +11,9 @@ import (
 	"systole/crm/options"
 )
 
-// This file fits a new site to what the cluster has already: its options, its fencing and its other resources.
+// This file checks a new site against what the cluster already has: properties, fence devices and other resources.
 
-// CheckCluster refuses a site that does not fit. One that is loaded always does.
+// CheckCluster refuses a new site that conflicts with the cluster's configuration. A loaded site is not checked.
 func (p *Planner) CheckCluster() {
 	if p.Loaded {
 		return
@@ -50,8 +50,9 @@ func (p *Planner) checkFencing() {
 	}
 }
 
-// checkOptions refuses a cluster that would keep other options than the site sets, because a failure would then not go
-// as promised.
+// checkOptions compares the properties in the site's configuration with the cluster's. If a cluster that is in use
+// would keep another value, failover would not work as promised, so the site is refused, or a step sets a harmless
+// property.
 func (p *Planner) checkOptions() {
 	c := p.Cluster
 	for _, pair := range slices.Concat(p.Statements("property")...) {
@@ -83,7 +84,7 @@ func (p *Planner) checkOptions() {
 	}
 }
 
-// sharesCluster says that the site is meant to share the cluster with other sites.
+// sharesCluster reports whether the site has a name, or the cluster already has another site.
 func (p *Planner) sharesCluster() bool {
 	return p.Name != "" || len(Without(p.Cluster.siteKeys(), []string{p.Names().Key()})) > 0
 }
@@ -114,7 +115,8 @@ func (p *Planner) CheckUnits(units []string) {
 	}
 }
 
-// CrashSettings keep further votes from changing what a crash does. waits says that the data is to wait for a person.
+// CrashSettings returns the steps that keep additional voters from changing what happens after a crash. waits is true
+// if a takeover of the data must wait for the owner's confirmation.
 func (s Site) CrashSettings(c Cluster, waits bool) (steps []Step) {
 	chosen := c.Options.UnfencedTakeover() != options.TakeoverUnchosen
 	if waits && !chosen && (c.Voters <= 2 || s.Grows) {
@@ -130,7 +132,7 @@ func (s Site) CrashSettings(c Cluster, waits bool) (steps []Step) {
 	return steps
 }
 
-// SkipFencingSteps lets the cluster do without fencing a further machine, unless somebody has decided that already.
+// SkipFencingSteps exempts a machine without data from fencing, unless its attribute for that is already set.
 func (c Cluster) SkipFencingSteps(node string) []Step {
 	if c.Attributes[node][controller.NeedsFencing] != "" {
 		return nil

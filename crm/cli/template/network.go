@@ -24,6 +24,7 @@ func HasAddress(m inspect.Machine, a netip.Addr) bool {
 	return slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Address.Addr() == a })
 }
 
+// checkNetwork refuses a machine that lacks its DRBD address and, for a new site, one with address or port conflicts.
 func (p *Planner) checkNetwork(m inspect.Machine) {
 	if own := valueFor(p.Pair, p.Storage.Mirror, m.Node); own.IsValid() && !HasAddress(m, own) {
 		p.Refuse("%s does not have the address %s; specify mirror=ADDRESS,ADDRESS with one address for each machine, "+
@@ -49,7 +50,7 @@ func (p *Planner) checkNetwork(m inspect.Machine) {
 	}
 }
 
-// CheckAddresses refuses those of the site that are in use, or that a machine cannot have.
+// CheckAddresses refuses the site's virtual IPs if they are in use, or if the machine cannot have them.
 func (p *Planner) CheckAddresses(m inspect.Machine) {
 	for _, a := range p.Addresses {
 		switch {
@@ -63,7 +64,7 @@ func (p *Planner) CheckAddresses(m inspect.Machine) {
 	p.CheckNetworks(m)
 }
 
-// CheckNetworks refuses those of the site's addresses that a machine cannot have.
+// CheckNetworks refuses a virtual IP that does not fit the machine's subnets or the chosen NIC.
 func (p *Planner) CheckNetworks(m inspect.Machine) {
 	hasNIC := slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Device == p.NIC })
 	for _, a := range p.Addresses {

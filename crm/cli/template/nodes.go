@@ -7,9 +7,7 @@ import (
 	"systole/crm/cli/template/form"
 )
 
-// This file has the machines of a site.
-
-// NodesVariable names them.
+// NodesVariable is the variable that lists a site's machines.
 const NodesVariable = "nodes"
 
 // Nodes are the machines that can have a site's address. They are two, unless the template is [Template.AnyNumber].
@@ -18,13 +16,13 @@ type Nodes struct {
 	More              []string
 }
 
-// List returns all of them in their order.
+// List returns the node names in the order in which they were given.
 func (n Nodes) List() []string { return Without(slices.Concat(n.Both.List(), n.More), []string{""}) }
 
 // String is "a and b", or "a, b and c".
 func (n Nodes) String() string { return JoinAnd(n.List()) }
 
-// JoinAnd lists names as people do.
+// JoinAnd joins names for a message: "a, b and c".
 func JoinAnd(names []string) string {
 	last := len(names) - 1
 	if last < 1 {
@@ -33,7 +31,7 @@ func JoinAnd(names []string) string {
 	return strings.Join(names[:last], ", ") + " and " + names[last]
 }
 
-// nodesKind reads exactly so many nodes, or any number for 0.
+// nodesKind parses a list of exactly many nodes, or of any length if many is 0.
 func nodesKind(many int) form.Kind[Nodes] {
 	list := form.ListOf(many, "nodes", form.Exclusive(form.Node))
 	return form.Kind[Nodes]{
@@ -79,7 +77,7 @@ func (p *Pair) findNodes(c Cluster) string {
 	return strings.Join(all, ",")
 }
 
-// FitsOneMachine says that a site is meant for a cluster of one. Otherwise its second machine has yet to join.
+// FitsOneMachine reports whether the site may be set up in a one-node cluster. If not, its peer has yet to join.
 func (t *Template) FitsOneMachine(given form.Answers, c Cluster) bool {
 	return t.AnyNumber && (given[NodesVariable] == c.Here || t.siteNames(c) != nil)
 }

@@ -10,10 +10,10 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// Pair has the values that all templates have. Each embeds it in its own, and lists [Pair.AddressVariables] and
-// [Pair.FencingVariables] among its variables.
+// Pair holds the values that all templates share. Each template embeds it in its [Values], and includes
+// [Pair.AddressVariables] and [Pair.FencingVariables] in its variables.
 type Pair struct {
-	Name    string // empty unless it tells the site from others of its template
+	Name    string // distinguishes several sites of one template; may be empty
 	Address netip.Addr
 	Nodes   Nodes
 	NIC     string // empty if each machine takes the one on the network of the address
@@ -21,7 +21,7 @@ type Pair struct {
 	Storage Storage // zero for a site without data
 	Fencing Fencing
 
-	Tiebreaker netip.Addr // may be zero
+	Tiebreaker netip.Addr // a host to ping before a takeover; may be zero
 	Notify     string     // a mail address; may be empty
 	MailServer string
 
@@ -30,26 +30,26 @@ type Pair struct {
 	anyNumber bool
 }
 
-// Workload is what fails over with a site's address. It decides what a takeover must wait for.
+// Workload is the kind of state that fails over with a site's virtual IP. It decides what a takeover must wait for.
 type Workload int
 
-// The stakes.
+// The workloads.
 const (
 	StatelessWorkload      Workload = iota // the address need not wait for fencing
 	SingleInstanceWorkload                 // a unit that runs on one machine at a time
-	StatefulWorkload
+	StatefulWorkload                       // a service with data on the site's storage
 )
 
-// Stateless says that no data is tied to the address.
+// Stateless reports whether only the address moves.
 func (s Workload) Stateless() bool { return s == StatelessWorkload }
 
-// Stores says that the site has storage.
+// Stores reports whether the site has storage.
 func (s Workload) Stores() bool { return s == StatefulWorkload }
 
 // Common implements [Values].
 func (p *Pair) Common() *Pair { return p }
 
-// Names spells the names of what the site has.
+// Names returns the naming scheme of the site's resources, files and commands.
 func (p *Pair) Names() catalog.Site { return catalog.Site{Template: p.template, Name: p.Name} }
 
 // Noun is what messages call the site.
@@ -63,15 +63,15 @@ func (p *Pair) PeerOf(node string) string {
 	return p.Nodes.First
 }
 
-// NodeList is the machines as a person types them.
+// NodeList returns the value of the variable nodes, such as "a,b".
 func (p *Pair) NodeList() string { return strings.Join(p.Nodes.List(), ",") }
 
 const addressVariable = "address"
 
-// AddressParams are further parameters of the virtual IP, each after a space. A template may override it.
+// AddressParams returns extra parameters for the virtual IP resource, each after a space. Templates may override it.
 func (Pair) AddressParams() string { return "" }
 
-// AddressVariables say where the site runs. address says whether a running site can get another virtual IP.
+// AddressVariables returns address, nodes and interface. The argument says whether --update can change the address.
 func (p *Pair) AddressVariables(c Cluster, address form.Update) []form.Variable {
 	return []form.Variable{{
 		Name: addressVariable, Value: form.Bind(&p.Address, form.Exclusive(form.Address)),
@@ -92,8 +92,8 @@ var (
 		`^[A-Za-z0-9][A-Za-z0-9.-]*(:[1-9][0-9]{0,4})?$`, "mail.example.org")
 )
 
-// FencingVariables say what happens when a machine fails, and who is notified. They come after the variables on which
-// stake depends.
+// FencingVariables returns the variables for fencing and notification. They must come after the variables that workload
+// reads.
 func (p *Pair) FencingVariables(c Cluster, workload func() Workload) []form.Variable {
 	return append(p.Fencing.variables(c, workload), form.Variable{
 		Name: "tiebreaker", Value: form.Bind(&p.Tiebreaker, form.Or("none", form.Address)),
@@ -112,7 +112,7 @@ func (p *Pair) FencingVariables(c Cluster, workload func() Workload) []form.Vari
 	})
 }
 
-// valuesOf asks all machines. There are none unless each has one.
+// valuesOf returns a value for each of the site's machines, or nil if the value is empty for any of them.
 func (p *Pair) valuesOf(c Cluster, ask func(inspect.Machine) string) (all []string) {
 	for _, node := range p.Nodes.List() {
 		all = append(all, ask(c.Machine(node)))
@@ -123,12 +123,12 @@ func (p *Pair) valuesOf(c Cluster, ask func(inspect.Machine) string) (all []stri
 	return all
 }
 
-// joinedValues returns those answers with commas between them.
+// joinedValues returns [Pair.valuesOf] as a comma-separated list.
 func (p *Pair) joinedValues(c Cluster, ask func(inspect.Machine) string) string {
 	return strings.Join(p.valuesOf(c, ask), ",")
 }
 
-// CommonValue is the answer that all machines give, or "".
+// CommonValue returns the value that all of the site's machines have, or "" if they differ.
 func (p *Pair) CommonValue(c Cluster, ask func(inspect.Machine) string) string {
 	if different := Union(p.valuesOf(c, ask)); len(different) == 1 {
 		return different[0]
@@ -155,7 +155,7 @@ func (p *Pair) findTiebreaker(c Cluster) string {
 	})
 }
 
-// valueFor returns the one of two things that belongs to a node.
+// valueFor returns the element of both that belongs to a node of the pair.
 func valueFor[T any](p *Pair, both form.Both[T], node string) T {
 	if node == p.Nodes.First {
 		return both.First

@@ -9,8 +9,8 @@ import (
 	"systole/crm/exit"
 )
 
-// This file compares what a site needs with what the machines have. A machine that has everything gets no step, so a
-// second run changes nothing.
+// This file computes the plan for --apply, by comparing what a site needs with what the machines have. A machine that
+// has everything gets no step, so a second run changes nothing.
 
 // Plan is what is left to do for a site.
 type Plan struct {
@@ -18,22 +18,23 @@ type Plan struct {
 	Loaded bool              // the cluster has the site's configuration
 	// Creator is the node that creates the passwords and the data. There is none once the site is loaded.
 	Creator string
-	// Properties are set just before the configuration is loaded.
+	// Properties are the steps that set cluster properties, just before the configuration is loaded.
 	Properties []Step
 	// Handover is nil unless a running service passes to the cluster.
 	Handover *Handover
 }
 
-// Handover takes a service from the plan's creator, which then loads the configuration without waiting for its peer.
+// Handover is the work that moves a running service into the cluster (crm template service). It runs on [Plan.Creator],
+// which loads the configuration without waiting for its peer.
 type Handover struct {
 	Work
-	// Data says whose data will be used.
+	// Data is the message that tells the owner which machine's data will be used.
 	Data string
 	// Awaits are the nodes that must be prepared first.
 	Awaits []string
 }
 
-// Pending are the nodes on which the template has yet to run, apart from one that [Plan.LoadsOn].
+// Pending returns the nodes on which the command must run next. It applies if [Plan.LoadsOn] is false.
 func (p Plan) Pending() []string {
 	if p.Handover == nil {
 		return slices.Sorted(maps.Keys(p.Steps))
@@ -52,7 +53,7 @@ func (p Plan) LoadsOn(node string) bool {
 	return node == p.Creator && p.Steps[node] == nil && p.Handover.Awaits == nil
 }
 
-// Planner collects the steps for a site, and the reasons against it. A template's [Values.Plan] calls
+// Planner collects the steps for a site, and the errors that prevent it. A template's [Values.Plan] calls
 // [Planner.CheckCluster] and [Planner.PrepareMachines], and adds its own with [Planner.Add] and [Planner.Refuse].
 type Planner struct {
 	Site
@@ -88,12 +89,12 @@ func (s Site) Plan(c Cluster) (Plan, error) {
 
 func (p *Planner) err() error { return exit.With(exit.Unsatisfied, errors.Join(p.problems...)) }
 
-// Refuse adds a reason against the site. Planning goes on, so that a person learns all reasons at once.
+// Refuse records an error that prevents the site. Planning continues, so that the owner sees all errors at once.
 func (p *Planner) Refuse(format string, args ...any) {
 	p.problems = append(p.problems, fmt.Errorf(format, args...))
 }
 
-// Add gives a node a step, unless it has that one.
+// Add appends a step for a node, unless the node already has an equal step.
 func (p *Planner) Add(node string, s Step) {
 	if !slices.ContainsFunc(p.Steps[node], s.Equal) {
 		p.Steps[node] = append(p.Steps[node], s)

@@ -10,10 +10,10 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file plans the steps that prepare one machine.
+// This file plans the steps of --apply that prepare each machine, and checks that it has the required software.
 
-// PrepareMachines plans for all members. storage plans one side of the storage and what depends on it, and is nil for a
-// site without data.
+// PrepareMachines plans the steps for all members. The callback storage plans one machine's side of the storage; it is
+// nil for a site without data.
 func (p *Planner) PrepareMachines(storage func(Side)) {
 	for _, m := range p.Cluster.Machines {
 		inPair := slices.Contains(p.Nodes.List(), m.Node)
@@ -28,7 +28,7 @@ func (p *Planner) PrepareMachines(storage func(Side)) {
 	}
 }
 
-// prepare puts what may still fail before what stops a server.
+// prepare plans for one of the site's machines. Steps that may fail come before those that stop a server.
 func (p *Planner) prepare(m inspect.Machine, storage func(Side)) {
 	if p.isHalfUpdated(m) {
 		p.Refuse("%s has yet to be updated; run %s there", m.Node, p.Names().Command("--update"))
@@ -74,21 +74,22 @@ func (p *Planner) enableWatchdog(m inspect.Machine) {
 	p.Add(m.Node, Step{What: what, Script: commonTexts.Render("watchdog.sh", p.Fencing)})
 }
 
-// needsAnswersSaved says that a machine is being prepared. One of a loaded site that needs nothing else keeps its answers.
+// needsAnswersSaved reports whether the machine's saved answers differ and must be replaced. A machine of a loaded site
+// that has no other steps keeps its answers.
 func (p *Planner) needsAnswersSaved(m inspect.Machine) bool {
 	settled := p.Loaded && m.Answers != "" && p.Steps[m.Node] == nil
 	return m.Answers != p.Answers.Text && !settled
 }
 
-// SaveAnswers adds that step if the machine needs it. It comes last, unless a template calls this earlier.
+// SaveAnswers adds the step that saves the answers, if needed. [Planner.prepare] calls it after the other steps.
 func (p *Planner) SaveAnswers(m inspect.Machine) {
 	if p.needsAnswersSaved(m) {
 		p.Add(m.Node, p.saveAnswersStep(p.Rendered))
 	}
 }
 
-// isHalfUpdated says that only the other machine has been updated. New answers on this one would make its old files
-// look like the owner's edits.
+// isHalfUpdated reports whether only the other machine has run --update. Saving new answers on this one would make a
+// later update mistake its old files for the owner's edits.
 func (p *Planner) isHalfUpdated(m inspect.Machine) bool {
 	if !p.Loaded || m.Answers == "" || p.Template.AnyNumber { // without files, nothing is mistaken
 		return false
@@ -98,13 +99,13 @@ func (p *Planner) isHalfUpdated(m inspect.Machine) bool {
 	return slices.ContainsFunc(p.Template.Variables(), differs)
 }
 
-// needsAttribute says that a machine lacks the site's attribute, and will not get it with the configuration.
+// needsAttribute reports whether a machine lacks [Design.Attribute], and will not get it from the configuration.
 func (p *Planner) needsAttribute(m inspect.Machine) bool {
 	getsIt := !p.Loaded && slices.Contains(p.IDs("node"), m.Node)
 	return p.Attribute != "" && !p.Admits(m.Node) && !getsIt
 }
 
-// Admits says that the cluster may run the site on a node.
+// Admits reports whether a node has [Design.Attribute], so that the cluster may run the site there.
 func (p *Planner) Admits(node string) bool { return p.Cluster.HasAttribute(node, p.Attribute) }
 
 // writeFiles writes the site's files. Once it is loaded they are the owner's, and only missing ones are written.
@@ -116,7 +117,8 @@ func (p *Planner) writeFiles(m inspect.Machine) {
 	}
 }
 
-// copyFromPeer gives a replacement the files as they are today. If it has another disk, it keeps its own DRBD file.
+// copyFromPeer makes a replacement machine copy its peer's current files. The DRBD file is copied only if the owner has
+// edited it, and the disks have the same names as before.
 func (p *Planner) copyFromPeer(m inspect.Machine) {
 	if !p.needsAttribute(m) || !p.Loaded {
 		return
@@ -137,7 +139,7 @@ func (p *Planner) copyFromPeer(m inspect.Machine) {
 	})
 }
 
-// testBMC asks the peer's BMC while the answers can still be corrected.
+// testBMC adds a step that queries the peer's BMC, so that a wrong address is found before the answers are saved.
 func (p *Planner) testBMC(m inspect.Machine) {
 	if p.Fencing.Way != ByIPMI || p.Loaded || m.Answers == p.Answers.Text {
 		return
@@ -194,7 +196,7 @@ func (p *Planner) CheckSoftware(m inspect.Machine, n Needs) {
 	}
 }
 
-// moduleRemedy says where a machine gets a kernel module that it lacks.
+// moduleRemedy returns advice on how to get a missing kernel module.
 func moduleRemedy(m inspect.Machine) string {
 	if m.Distribution == "ubuntu" {
 		return "run apt install linux-modules-extra-$(uname -r) there, and do the same for each new kernel"
@@ -202,7 +204,7 @@ func moduleRemedy(m inspect.Machine) string {
 	return "install a kernel that has it (kernels for clouds have fewer modules)"
 }
 
-// StopUnits keeps systemd from running what the cluster is to run.
+// StopUnits adds the steps that stop and disable the units which the cluster will run or replace.
 func (p *Planner) StopUnits(m inspect.Machine, n Needs) {
 	var stop []string
 	for _, name := range n.Stopped {
@@ -227,7 +229,7 @@ func (p *Planner) StopUnits(m inspect.Machine, n Needs) {
 	}
 }
 
-// disable returns a script that disables units. systemctl also runs update-rc.d, which fails for an init script without start links.
+// disable returns a script that disables units. It retries without update-rc.d, which fails for some init scripts.
 func disable(arguments string) string {
 	command := "systemctl --quiet disable " + arguments
 	return command + " || SYSTEMCTL_SKIP_SYSV=1 " + command

@@ -2,16 +2,14 @@ package template
 
 import "slices"
 
-// This file has the common part of crm template --remove.
-
-// Remover is implemented by the [Values] of a template that can give a site back to one machine.
+// Remover is implemented by the [Values] of a template that supports --remove, which hands a site back to one machine.
 type Remover interface {
 	Values
-	// PlanRemoval plans for this machine, which is one of the pair, and refuses through p.
+	// PlanRemoval plans for this machine, which is one of the pair. It reports errors with p.Refuse.
 	PlanRemoval(p *Planner, by RemovalMode) Removal
 }
 
-// SupportsRemove says whether the template can give a site back.
+// SupportsRemove reports whether the template's values implement [Remover].
 func (t *Template) SupportsRemove() bool {
 	_, removes := t.New().(Remover)
 	return removes
@@ -26,14 +24,14 @@ const (
 	ByMount
 )
 
-// Removal takes a site out of the cluster, or clears up after that. Before deletes the resources.
+// Removal is the plan of --remove for one machine. Work.Before deletes the resources, and Work.After cleans up.
 type Removal struct {
 	Work
-	Outcome string
-	Next    string // the other machine, if it has yet to clear up
+	Outcome string // the closing message
+	Next    string // the other machine, if it has yet to run --remove
 }
 
-// SiteToRemove returns the site with its latest answers, if this machine was prepared for it.
+// SiteToRemove returns the site with its latest answers, or an error if this machine was never prepared for it.
 func (t *Template) SiteToRemove(c Cluster) (Site, error) {
 	if c.Machine(c.Here).Answers == "" {
 		return Site{}, t.errNoSuchSite(c)
@@ -41,7 +39,7 @@ func (t *Template) SiteToRemove(c Cluster) (Site, error) {
 	return t.SiteOn(c.LastPrepared())
 }
 
-// Removal plans for this machine. c has the answers to the site's questions.
+// Removal plans --remove for this machine. c must have been inspected with [Site.Questions].
 func (s Site) Removal(c Cluster, by RemovalMode) (Removal, error) {
 	if !slices.Contains(s.Nodes.List(), c.Here) {
 		return Removal{}, s.Template.errNoSuchSite(c)

@@ -10,14 +10,14 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file remembers what a template has rendered for a machine, because that is the base against which an update
-// tells the owner's edits from the template's changes. The past is never computed from today's texts.
+// This file saves and loads the record of what a template has rendered for a machine. --update uses that record as the
+// base of its three-way merge, to separate the owner's edits from the template's changes.
 //
-// A base may be older than a machine's files: the merge then finds changes that are made already. It must never be
-// newer, because the merge would take what is missing for the owner's deletions.
+// A base may be older than a machine's files: the merge then finds some changes already made. It must never be newer,
+// because the merge would mistake the missing lines for the owner's deletions.
 
-// datePlaceholder stands in a configuration for the day on which the owner accepts a risk. So two machines that are prepared on
-// different days have the same [Rendering].
+// datePlaceholder stands for the day on which the owner accepts a risk, until [Site.WithDate] fills it in. Thus two
+// machines that are prepared on different days have the same [Rendering].
 const datePlaceholder = "accept-unfenced-data=TODAY"
 
 // Rendering is a site's configuration and files, before any edit of their owner.
@@ -26,7 +26,7 @@ type Rendering struct {
 	Files         []File `json:"files"`
 }
 
-// Text returns that of a file, or "" if the site has no such file.
+// Text returns the content of a file, or "" if the site has no such file.
 func (r Rendering) Text(path string) string {
 	if i := slices.IndexFunc(r.Files, func(f File) bool { return f.Path == path }); i >= 0 {
 		return r.Files[i].Text
@@ -40,15 +40,15 @@ func (r Rendering) equal(other Rendering) bool {
 
 // record is the file that a machine saves with its answers.
 type record struct {
-	// Answers tie it to them. A release that saves no record may have changed the site since.
+	// Answers must equal the saved answers, or the record is stale: an old release may have changed the site since.
 	Answers string `json:"answers"`
 	Rendering
 }
 
-// RecordFile is where a machine remembers what was rendered for it.
+// RecordFile returns the path at which a machine saves its [Rendering].
 func (t *Template) RecordFile() string { return path.Join(inspect.RenderedDir, t.Names().Key()) }
 
-// saveAnswersStep is the step that ends the preparation or the update of a machine.
+// saveAnswersStep returns the step that saves the answers and r. It ends a machine's preparation or update.
 func (s Site) saveAnswersStep(r Rendering) Step {
 	text, _ := json.MarshalIndent(record{s.Answers.Text, r}, "", "\t") // it has nothing but strings
 	return Step{
@@ -57,7 +57,7 @@ func (s Site) saveAnswersStep(r Rendering) Step {
 	}
 }
 
-// savesRecords says that a machine runs a release that saves records.
+// savesRecords reports whether a machine runs a release after 1.2.0, which saves a record beside the answers.
 func savesRecords(m inspect.Machine) bool { return m.Rendered != nil }
 
 // SiteOn returns the site as a machine was prepared for it, with the texts of that time.
@@ -75,7 +75,7 @@ func (t *Template) SiteOn(m inspect.Machine) (Site, error) {
 	return s, nil
 }
 
-// renderedBy returns what a release that saved no record made of the site's answers, if it knew all of them.
+// renderedBy returns what an old release rendered from the site's answers. known is false if it cannot read them.
 func (s Site) renderedBy(release released.Release) (r Rendering, known bool) {
 	if s.NeedsNewRelease {
 		return Rendering{}, false
@@ -88,8 +88,8 @@ func (s Site) renderedBy(release released.Release) (r Rendering, known bool) {
 	return r, known
 }
 
-// mergeBase returns the text from which a machine's file has been edited. Release 1.2.0 left the units of 1.1.0 as they
-// were when it updated a site, so one that is exactly as 1.1.0 wrote it has no edits.
+// mergeBase returns the original text of a file, before the owner's edits. That is normally the recorded text. But
+// release 1.2.0 did not update the unit files of 1.1.0, so one that is exactly as 1.1.0 wrote it counts as unedited.
 func (s Site) mergeBase(file, current string) string {
 	if path.Ext(file) == ".service" && current != "" {
 		if second, _ := s.renderedBy(released.Release11); current == second.Text(file) {
@@ -99,7 +99,8 @@ func (s Site) mergeBase(file, current string) string {
 	return s.Rendered.Text(file)
 }
 
-// renderedFor returns the texts with which the site is set up in a cluster. Both machines must get the same.
+// renderedFor returns the texts that this machine must get to match its peer: a loaded site's recorded texts, those of
+// release 1.2.0 if a member still runs an old release, and otherwise today's.
 func (s Site) renderedFor(c Cluster) (Rendering, error) {
 	if s.Template.Loaded(c) {
 		return s.inheritedFrom(c.LastPrepared()), nil
@@ -117,8 +118,8 @@ func (s Site) renderedFor(c Cluster) (Rendering, error) {
 	return s.Rendered, nil
 }
 
-// inheritedFrom returns the texts of a running site, for a machine that replaces another. Its answers may differ a
-// little, such as in the name of its disk.
+// inheritedFrom returns the recorded texts of m, for a replacement machine. Differences in the answers, such as the
+// name of the disk, are merged into them.
 func (s Site) inheritedFrom(m inspect.Machine) Rendering {
 	running, err := s.Template.SiteOn(m)
 	if err != nil { // the plan refuses that

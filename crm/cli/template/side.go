@@ -11,21 +11,21 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file plans for the two sides of the storage. Only a blank disk may be formatted, and only one machine may ever
-// create a site's data.
+// This file plans each machine's side of the storage: its half of a DRBD mirror, or its view of a shared disk or NFS
+// export. Only a blank disk may be formatted, and only one machine may ever create a site's data.
 
 // Unmarked is the mark of a side that no step has touched, or whose disk has been replaced since.
 const Unmarked datastep.Mark = ""
 
-// Side is the storage as one machine of the pair has it. Get one from [Planner.Side].
+// Side is the state of the storage on one machine of the pair. Get one from [Planner.Side].
 type Side struct {
 	inspect.Machine
 	Storage datastep.Storage
-	Disk    inspect.Disk // zero if there is none of that name, and for NFS
-	Mark    datastep.Mark
+	Disk    inspect.Disk  // zero if there is none of that name, and for NFS
+	Mark    datastep.Mark // what earlier steps have done with it
 }
 
-// Side returns that of one of the two nodes.
+// Side returns the state of the storage on a node of the pair.
 func (p *Planner) Side(node string) Side {
 	s := Side{Machine: p.Cluster.Machine(node), Storage: datastep.Storage{
 		Kind: p.Storage.Kind, Source: p.Storage.Text, Mount: p.Volume.Mount, Options: p.Volume.Options,
@@ -53,7 +53,7 @@ func (p *Planner) Side(node string) Side {
 	return s
 }
 
-// PeerSide returns the other side.
+// PeerSide returns the side of the other machine.
 func (p *Planner) PeerSide(s Side) Side { return p.Side(p.PeerOf(s.Node)) }
 
 // HasVolume says that the disk has the file system with the site's UUID.
@@ -61,7 +61,7 @@ func (s Side) HasVolume() bool {
 	return s.Volumes[s.Storage.Source].ID == strings.ReplaceAll(s.Storage.UUID, "-", "")
 }
 
-// Capacity is what is left of the disk beside DRBD's metadata, with a margin.
+// Capacity returns the bytes that the disk has for a file system, after DRBD's metadata and a margin.
 func (s Side) Capacity() int64 {
 	const mebibyte = 1 << 20
 	return (s.Disk.Size - s.Disk.Size/16384 - mebibyte) / mebibyte * mebibyte
@@ -73,7 +73,7 @@ func (s Side) hasRoomFor(other Side) bool {
 	return s.Disk.Size >= other.Disk.Size || known && s.Capacity() >= volume.Size
 }
 
-// PlanSecondSide plans for a machine that does not create the data.
+// PlanSecondSide makes the disk of the machine that does not create the data the empty half of the mirror.
 func (p *Planner) PlanSecondSide(s Side) {
 	if p.Storage.IsMirrored() && s.Mark == Unmarked && p.MayFormat(s) {
 		what := "format the blank disk " + s.Storage.Source + " as the second half of the mirror"
@@ -81,7 +81,7 @@ func (p *Planner) PlanSecondSide(s Side) {
 	}
 }
 
-// MayFormat refuses a disk unless it is blank and fit for the site.
+// MayFormat reports whether the side's disk is blank and suits the site. If not, it also refuses the site.
 func (p *Planner) MayFormat(s Side) bool {
 	name, other := s.Storage.Source, p.PeerSide(s)
 	remedy := "the machine has no blank disk: add one, or specify " + p.unmirroredOptions()
@@ -115,7 +115,7 @@ func (p *Planner) MayFormat(s Side) bool {
 	return false
 }
 
-// unmirroredOptions are the answers for storage that needs no disk in each machine.
+// unmirroredOptions returns the values of storage that need no DRBD, as advice in an error message.
 func (p *Planner) unmirroredOptions() string {
 	if p.MayShareDisk && p.Storage.IsMirrored() {
 		return "storage=shared:DISK or storage=SERVER:/EXPORT"

@@ -11,16 +11,16 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// Site is what a template makes of some answers. A command gets it from [Template.Render], inspects the machines with
+// Site is a template with all its variables set. A command gets it from [Template.Render], inspects the machines with
 // [Site.Questions], and carries out [Site.Plan].
 type Site struct {
 	Template *Template // for this one site
 	Values   Values
 	*Pair
-	// Design has today's texts. Those that count are in Rendered.
+	// Design has this release's texts. Rendered has those that are installed, which may come from an earlier release.
 	Design
 	Rendered Rendering
-	// Answers is the file from which the second machine learns them.
+	// Answers is the file in which the variables are saved, and from which the second machine learns them.
 	Answers File
 
 	today string
@@ -53,8 +53,8 @@ func newSite(t *Template, v Values, answers string) (Site, error) {
 	return s, nil
 }
 
-// Render makes the site of some answers, as it is to be set up in a cluster. What is not answered has its default, and
-// all wrong values are reported together. today is the date on which a risk is accepted, if the site has one.
+// Render returns the site for some answers. Unanswered variables get their defaults, and all invalid values are
+// reported together. today is the date to record if the owner accepts a risk.
 func (t *Template) Render(answers form.Answers, c Cluster, today string) (Site, error) {
 	s, err := t.render(answers)
 	if err != nil {
@@ -65,7 +65,7 @@ func (t *Template) Render(answers form.Answers, c Cluster, today string) (Site, 
 	return s, err
 }
 
-// WithDate completes a configuration of the site with the day of the command.
+// WithDate replaces [datePlaceholder] in a configuration with the date of this run.
 func (s Site) WithDate(configuration string) string {
 	return strings.Replace(configuration, datePlaceholder, strings.TrimSuffix(datePlaceholder, "TODAY")+s.today, 1)
 }
@@ -84,11 +84,11 @@ func (d Design) ExtraNodes() (nodes []string) {
 	return nodes
 }
 
-// Output is a site on paper.
+// Output is a site as files, for --output and for offline verification.
 type Output struct {
 	// Files have paths below the site's directory. The scripts come first, in the order in which they are loaded.
 	Files []File
-	Nodes []string // whom the cluster consists of
+	Nodes []string // the site's machines
 	// Assumed is as in [Design].
 	Assumed string
 }
@@ -107,7 +107,7 @@ func (s Site) OutputOf(configuration string) Output {
 	return Output{Files: []File{{"site.crm", s.WithDate(configuration)}}, Nodes: s.Members(), Assumed: s.Assumed}
 }
 
-// Script is all scripts as one.
+// Script concatenates the crm scripts among the files.
 func (o Output) Script() string {
 	var all []string
 	for _, f := range o.Files {
@@ -118,7 +118,7 @@ func (o Output) Script() string {
 	return strings.Join(all, "up\n\n")
 }
 
-// Questions are what must be known of the machines for [Site.Plan]. c has the answers to the template's questions.
+// Questions returns the inspection that [Site.Plan] needs. c is the result of inspecting with [Template.Questions].
 func (s Site) Questions(c Cluster) inspect.Questions {
 	q := s.Values.Questions(c)
 	q.Template = s.Names().Key()
@@ -144,7 +144,7 @@ func (s Site) Statements(keywords ...string) (found [][]string) {
 	return found
 }
 
-// IDs returns the IDs of what the configuration defines with some keywords, such as primitive.
+// IDs returns the IDs of the objects that the configuration defines with some keywords, such as primitive.
 func (s Site) IDs(keywords ...string) (ids []string) {
 	for _, args := range s.Statements(keywords...) {
 		ids = append(ids, args[0])
@@ -152,7 +152,7 @@ func (s Site) IDs(keywords ...string) (ids []string) {
 	return ids
 }
 
-// RequiredResources are the primitives that must run once a node is prepared: somewhere, and on that node.
+// RequiredResources returns the primitives that must run once a node is prepared: on any node, and on that node.
 func (s Site) RequiredResources(node string) (somewhere, there []string) {
 	if i := slices.Index(s.ExtraNodes(), node); i >= 0 {
 		there = s.ExtraMachines[i].Runs

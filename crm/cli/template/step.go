@@ -6,17 +6,17 @@ import (
 	"systole/crm/cli/template/datastep"
 )
 
-// Step is one change of a machine, as data. It writes a file, runs a script with sh -e, or carries out an action. A
-// plan shows What, and package apply does the rest. Each step can be repeated.
+// Step is one change to a machine. It writes File, runs Script with sh -e, or carries out Action. A plan lists steps as
+// plain data, and package local executes them. Each step can safely be repeated.
 type Step struct {
-	What string // for people
+	What string // the description that the owner sees
 	File File   // with an absolute path
 	// Record is written before File, if it has a path.
 	Record File
 	// Script is a short list of commands. Whatever copies, moves or deletes data is an Action.
 	Script string
 	Action datastep.Action
-	// Archive is the WordPress that must be unpacked for the action first.
+	// Archive names a WordPress archive that must be unpacked before Action runs.
 	Archive string
 
 	_ [0]func() // forbids ==, which would panic on an action that has a list
@@ -25,10 +25,10 @@ type Step struct {
 // Equal says whether two steps do the same.
 func (s Step) Equal(other Step) bool { return reflect.DeepEqual(s, other) }
 
-// Work surrounds one change of the cluster's configuration.
+// Work lists the steps before and after one commit to the CIB.
 type Work struct {
 	Before []Step
-	// Undo lets the site run as it did, after a failure that has left the configuration unchanged.
+	// Undo restores the previous state. It runs after a failure, if the CIB is unchanged.
 	Undo  []Step
 	After []Step
 }

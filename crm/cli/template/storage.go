@@ -13,8 +13,8 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// Storage is where a site has its data: on a mirror, a shared disk or an NFS export. A template lists those of the
-// variables in this file that it offers, and describes its use of the storage as a [Volume].
+// Storage says where a site keeps its data: on a DRBD mirror, a shared disk or an NFS export. Each template picks from
+// the variables in this file, and describes the file system on the storage as a [Volume].
 type Storage struct {
 	Source
 
@@ -45,7 +45,7 @@ func (s Source) IsNFS() bool { return s.Kind == datastep.NFS }
 // OnDisks says that the storage is a mirror or a shared disk.
 func (s Source) OnDisks() bool { return s.IsMirrored() || s.Kind == datastep.Shared }
 
-// The kinds of [Source].
+// MirrorOrNFS and AnySource parse the variable storage. Only AnySource accepts a shared disk.
 var (
 	MirrorOrNFS = form.Kind[Source]{What: "DISK, DISK,DISK or SERVER:/EXPORT", Parse: parseSource, Format: Source.text}
 	AnySource   = form.Kind[Source]{
@@ -86,7 +86,7 @@ func parseAnySource(s string) (Source, error) {
 
 const storageVariable = "storage"
 
-// StorageVariable says where the data is.
+// StorageVariable returns the variable storage. kind is [MirrorOrNFS] or [AnySource].
 func (p *Pair) StorageVariable(c Cluster, kind form.Kind[Source], meaning string) form.Variable {
 	return form.Variable{
 		Name: storageVariable, Value: form.Bind(&p.Storage.Source, kind), Meaning: meaning,
@@ -101,7 +101,7 @@ func (p *Pair) withMirror() form.Condition {
 
 var hostname = form.Matching[string]("a host name", `^[A-Za-z0-9][A-Za-z0-9._-]*$`, "a.example.org")
 
-// MirrorVariables are what DRBD must know of the machines.
+// MirrorVariables returns the variables for DRBD's resource file: addresses, host names and version.
 func (p *Pair) MirrorVariables(c Cluster) []form.Variable {
 	clusterAddress := func(m inspect.Machine) string {
 		if a := c.Addresses[m.Node]; a.IsGlobalUnicast() {
@@ -141,7 +141,7 @@ var (
 	}}
 )
 
-// MinorVariable tells several mirrors apart. A template without it has the device 0.
+// MinorVariable returns the variable for DRBD's device number. A template without it uses /dev/drbd0.
 func (p *Pair) MinorVariable(c Cluster) form.Variable {
 	return form.Variable{
 		Name: "minor", Value: form.Bind(&p.Storage.Minor, minorKind),
@@ -151,7 +151,7 @@ func (p *Pair) MinorVariable(c Cluster) form.Variable {
 	}
 }
 
-// NFSVariable says how an export is mounted.
+// NFSVariable returns the variable for the mount options of an export.
 func (p *Pair) NFSVariable() form.Variable {
 	return form.Variable{
 		Name: "nfs-options", Value: form.Bind(&p.Storage.NFSOptions, form.MountOptions),
@@ -188,8 +188,8 @@ const (
 // MirrorPort is the TCP port of DRBD's traffic.
 func (s Storage) MirrorPort() uint16 { return uint16(firstMirrorPort + s.Minor) }
 
-// kernelDevice exists while the kernel has the mirror's device; its file in /dev may exist without that. It is "" for
-// other storage.
+// kernelDevice returns a path in /sys that exists only while the DRBD device is configured, unlike its file in /dev. It
+// returns "" for other storage.
 func (s Storage) kernelDevice() string {
 	if !s.IsMirrored() {
 		return ""
@@ -238,7 +238,7 @@ func (p *Pair) NewVolume(mount, markFile, diskOptions string) Volume {
 	return v
 }
 
-// UUID makes one that is the same on both machines.
+// UUID derives a UUID from some names, so that both machines compute the same one.
 func UUID(names ...string) string {
 	sum := sha256.Sum256([]byte(strings.Join(names, "\n")))
 	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
@@ -253,7 +253,7 @@ var (
 	NFSServer = Package{"nfs-kernel-server", []string{"/usr/sbin/rpc.nfsd"}}
 )
 
-// addStorage adds what the storage needs.
+// addStorage adds the packages, modules, ports and files that the kind of storage needs.
 func (d *Design) addStorage(v Values) {
 	p := v.Common()
 	mkfs := Package{"e2fsprogs", []string{"/sbin/mkfs.ext4"}}

@@ -1,9 +1,8 @@
-// Package template has what all sites for two machines have in common: the questions, the storage, the fencing, the
-// steps, and the update. The templates themselves are in the packages below it, and package apply carries out their
-// plans. DESIGN.md shows how they fit together.
+// Package template plans the ready-made cluster setups of crm template. A template, such as vip or lamp-pair, turns
+// answers (NAME=VALUE) into a site: a CIB configuration, files, and steps for each machine. This package has what all
+// templates share. The templates are in the packages below it, and package apply runs their plans; see DESIGN.md.
 //
-// Everything here is a function of what crm/service/inspect reports: nothing is asked, opened or written. It never
-// asks which template it is working for.
+// Everything here is a pure function of what crm/service/inspect reports, and none of it is specific to one template.
 package template
 
 import (
@@ -25,25 +24,25 @@ type Values interface {
 	Updater
 	// Common returns the embedded Pair.
 	Common() *Pair
-	// Variables binds the fields. c is where they may be found.
+	// Variables binds each variable to a field. Their Find functions detect values in c.
 	Variables(c Cluster) []form.Variable
-	// Questions say what the template's own code reads of the machines. c has the answers to earlier questions.
+	// Questions returns what the template needs from an inspection. c is the result of the previous inspection.
 	Questions(c Cluster) inspect.Questions
-	// Stake says what fails over with the address.
+	// Stake returns the kind of workload that fails over with the address.
 	Stake() Workload
 	// Design describes the site, or refuses values that do not fit together.
 	Design() (Design, error)
-	// Plan adds the steps of --apply, and the reasons against them.
+	// Plan adds the steps of --apply to p, and reports errors with p.Refuse.
 	Plan(p *Planner)
 	// Warnings are what a person should know before the site is loaded.
 	Warnings(c Cluster) []string
 }
 
-// Template makes sites of one kind. It is immutable. A command gets the one for its site from [Template.ForSite], completes
-// the answers with [Template.Choose], and passes them to [Template.Render].
+// Template describes one kind of site. It is immutable. A command narrows it to one site with [Template.ForSite],
+// completes the answers with [Template.Choose], and passes them to [Template.Render].
 type Template struct {
 	Name  catalog.Template
-	Short string // what comes of it, in one line
+	Short string // a one-line description
 	Noun  string // what messages call its sites
 	// Example has command lines for the help. It may be empty.
 	Example string
@@ -53,20 +52,19 @@ type Template struct {
 	AnyNumber bool
 	// New returns empty values. They may also be a [Remover].
 	New func() Values
-	// Imply adds answers that follow from the others. It may be nil.
+	// Imply adds the answers that other answers determine. It may be nil.
 	Imply func(form.Answers)
 	// UpgradeAnswers adds to saved answers what an earlier release did not save. It may be nil.
 	UpgradeAnswers func(form.Answers)
-	// CarryOver returns a running site's configuration with only those lines of a new one that have changeable variables.
-	// With it, an update that changes variables leaves the rest of today's texts to one that changes none. It may be
-	// nil, and must be for a site with storage.
+	// CarryOver copies the lines with changeable variables from a new configuration into the running one. If it is set,
+	// an update with variables changes only those lines. It must be nil for a site with storage.
 	CarryOver func(running, changed string) string
 
-	site    string // the name of one of several such sites
-	leading Values // with its leading variables, if it has a name
+	site    string // the site's name, set by ForSite
+	leading Values // has only the leading variables set; nil for a site without a name
 }
 
-// Names spells the names of the site's resources, and the commands for it.
+// Names returns the naming scheme of the site's resources, files and commands.
 func (t *Template) Names() catalog.Site { return catalog.Site{Template: t.Name, Name: t.site} }
 
 func (t *Template) newValues() Values {
@@ -76,7 +74,7 @@ func (t *Template) newValues() Values {
 	return v
 }
 
-// variables leaves the default of a new variable unsaved, so that earlier releases still find the same answers.
+// variables binds v. Variables added after release 1.2.0 become Implicit, so that it can still read the answers.
 func (t *Template) variables(v Values, c Cluster) []form.Variable {
 	all := v.Variables(c)
 	for i := range all {
@@ -85,10 +83,10 @@ func (t *Template) variables(v Values, c Cluster) []form.Variable {
 	return all
 }
 
-// Variables describe the template.
+// Variables returns the template's variables, for help and for parsing the command line.
 func (t *Template) Variables() []form.Variable { return t.variables(t.newValues(), Cluster{}) }
 
-// Questions are what must be known of the machines to find values.
+// Questions returns the inspection that is needed to detect the values of variables.
 func (t *Template) Questions() inspect.Questions {
 	q := t.leadingValues().Questions(Cluster{})
 	q.Template = t.Names().Key()
@@ -102,8 +100,8 @@ func (t *Template) leadingValues() Values {
 	return t.leading
 }
 
-// Choose adds the missing answers: those with which a machine was prepared, those that can be found in the cluster, and
-// those of a person. Without a person, question is nil.
+// Choose adds the missing answers, from those saved on a machine, from detection, or by prompting. question is nil in a
+// non-interactive run.
 func (t *Template) Choose(answers form.Answers, c Cluster, question form.Prompter) ([]form.Choice, error) {
 	v := t.newValues()
 	return t.choose(v, t.variables(v, c), answers, c, question)
@@ -138,7 +136,7 @@ func (t *Template) imply(answers form.Answers) {
 // AnswersFile is where a machine saves the answers with which it was prepared.
 func (t *Template) AnswersFile() string { return path.Join(inspect.AnswersDir, t.Names().Key()) }
 
-// SavedAnswers reads the answers with which a machine was prepared.
+// SavedAnswers returns the answers with which a machine was prepared, plus those that its release did not save.
 func (t *Template) SavedAnswers(m inspect.Machine) form.Answers {
 	answers := form.Read(m.Answers)
 	if m.Answers != "" && t.UpgradeAnswers != nil {
@@ -148,16 +146,16 @@ func (t *Template) SavedAnswers(m inspect.Machine) form.Answers {
 	return answers
 }
 
-// LatestAnswers are the answers with which a machine was prepared last.
+// LatestAnswers returns the newest saved answers of any machine.
 func (t *Template) LatestAnswers(c Cluster) form.Answers { return t.SavedAnswers(c.LastPrepared()) }
 
-// normalizedAnswers are a machine's answers as this release would save them. There are none if they are not valid.
+// normalizedAnswers returns a machine's answers as this release would save them, or none if they are invalid.
 func (t *Template) normalizedAnswers(m inspect.Machine) form.Answers {
 	s, _ := t.render(t.SavedAnswers(m))
 	return form.Read(s.Answers.Text)
 }
 
-// Loaded says whether the cluster has a site that was made with this template.
+// Loaded reports whether the site is in the CIB: a machine has saved answers, and its resources exist.
 func (t *Template) Loaded(c Cluster) bool {
 	has := func(r catalog.Resource) bool { return c.Has(t.Names().ID(r)) }
 	placedAlone := slices.Contains(c.Constraints, t.Names().ConstraintID(catalog.VIPOnNodes))

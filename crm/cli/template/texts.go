@@ -16,11 +16,11 @@ var commonFiles embed.FS
 
 var commonTexts = NewTexts(commonFiles)
 
-// Texts are Go templates. A package makes them once, from its directory texts; they may use the definitions in this
-// package's. A change to any of them reaches existing sites with their next update.
+// Texts is a set of text/template files: a template package's directory texts, plus this package's shared definitions.
+// A change to any of them reaches existing sites with their next update.
 type Texts struct{ parsed func() *text.Template }
 
-// NewTexts parses nothing yet, because every tool starts with this package in it.
+// NewTexts returns the texts in own. It parses them on first use, to keep the startup of every tool fast.
 func NewTexts(own fs.FS) Texts {
 	return Texts{sync.OnceValue(func() *text.Template {
 		all := text.New("").Funcs(text.FuncMap{

@@ -13,24 +13,23 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file tries a site's checks before anything is changed, because the cluster stops a server that fails its check.
+// This file evaluates trials. A trial runs one of the site's health checks during the inspection, before anything is
+// changed, because the cluster would stop a server that fails its check.
 
-// Trial is a check that the site's configuration has.
+// Trial is a health check of the site, with its target.
 type Trial struct {
 	Check Check
-	// At is the site's address and port if there is a Unit or a Foreign, and otherwise a server that the site's
-	// machines ask.
+	// At is the site's virtual IP and port. If neither Unit nor Unmanaged is set, it is a real server behind LVS.
 	At netip.AddrPort
-	// Unit is asked on each machine where it is active.
+	// Unit is the unit to check, on each machine where it is active.
 	Unit string
-	// DataOn is the machine whose data the unit will have everywhere, if the site moves data. Elsewhere it may fail
-	// for the lack of that.
+	// DataOn is the machine that has the unit's data. On another machine, a failed check is only a warning.
 	DataOn string
-	// Unmanaged is set in place of Unit for a server that the cluster does not run. It is asked on each machine.
+	// Unmanaged is set instead of Unit for a server that the cluster does not run. It is checked on each machine.
 	Unmanaged inspect.UnmanagedRole
 }
 
-// IfChecked returns the trials of a unit's check: one, or none if it is not checked.
+// IfChecked returns t as a list, which is empty for [NoCheck].
 func (t Trial) IfChecked() []Trial {
 	if t.Check == NoCheck {
 		return nil
@@ -42,12 +41,13 @@ func (t Trial) question() inspect.Trial {
 	return inspect.Trial{Check: string(t.Check), At: t.At, Unit: t.Unit, Unmanaged: t.Unmanaged}
 }
 
-// remoteQuestion is the question for a machine of an earlier release, which runs no trials: the others ask its server.
+// remoteQuestion checks a node's server over the network, for a node whose release is too old to run trials.
 func (t Trial) remoteQuestion(c Cluster, node string) inspect.Trial {
 	return inspect.Trial{Check: string(t.Check), At: netip.AddrPortFrom(c.Addresses[node], t.At.Port())}
 }
 
-// trialsOn leaves out what the cluster runs on a machine already, and the [Site.foreignTrials].
+// trialsOn returns the trials to evaluate for one machine, without [Site.unmanagedTrials]. For a loaded site, those are
+// only the checks of units that the cluster does not run there yet.
 func (s Site) trialsOn(c Cluster, m inspect.Machine) (left []Trial) {
 	if !s.Template.Loaded(c) {
 		return slices.DeleteFunc(slices.Clone(s.Trials), func(t Trial) bool { return t.Unmanaged != "" })
@@ -89,10 +89,10 @@ func (s Site) addTrialQuestions(c Cluster, q *inspect.Questions) {
 	}
 }
 
-// RunsOldRelease says that a machine has answered, and runs release 1.2.0 or an earlier one.
+// RunsOldRelease reports whether a machine is reachable, and runs release 1.2.0 or an earlier one.
 func RunsOldRelease(m inspect.Machine) bool { return m.Error == "" && !savesRecords(m) }
 
-// checkTrials refuses a check that fails, or that a machine could not run.
+// checkTrials refuses the site if a trial has failed, or if a machine's release cannot parse the check.
 func (p *Planner) checkTrials() {
 	p.problems = append(p.problems, p.evaluateTrials(p.Cluster).refusals...)
 	if released.ReadsCheck(p.Template.Name, p.Answers.Text) {
@@ -105,7 +105,7 @@ func (p *Planner) checkTrials() {
 	}
 }
 
-// trialReport are what the trials have shown.
+// trialReport collects the errors and warnings of the trials, with passwords redacted.
 type trialReport struct {
 	refusals []error
 	warnings []string
@@ -139,7 +139,7 @@ func (s Site) evaluateTrials(c Cluster) (f trialReport) {
 	return f
 }
 
-// resultOf has no outcome if the machine has not run the trial.
+// resultOf returns a machine's result for a trial. It is zero if the machine has not run the trial.
 func resultOf(m inspect.Machine, question inspect.Trial) inspect.TrialResult {
 	if i := slices.IndexFunc(m.Trials, func(r inspect.TrialResult) bool { return r.Trial == question }); i >= 0 {
 		return m.Trials[i]
@@ -162,7 +162,7 @@ func (f *trialReport) evaluateUnit(t Trial, node string, r inspect.TrialResult) 
 	}
 }
 
-// evaluateOldRelease goes by what a client sees, which may be less than the machine's own check would.
+// evaluateOldRelease evaluates a [Trial.remoteQuestion]. Only a wrong answer is an error: the port may be firewalled.
 func (f *trialReport) evaluateOldRelease(t Trial, node string, r inspect.TrialResult) {
 	switch {
 	case r.Outcome == inspect.Passed:
@@ -174,7 +174,7 @@ func (f *trialReport) evaluateOldRelease(t Trial, node string, r inspect.TrialRe
 	}
 }
 
-// evaluateRealServer lets a server be down: that is what its check is for.
+// evaluateRealServer refuses a wrong answer. A real server that is down is only a warning, since LVS copes with that.
 func (f *trialReport) evaluateRealServer(t Trial, node string, r inspect.TrialResult) {
 	switch r.Outcome {
 	case inspect.Failed:
@@ -188,7 +188,7 @@ func (f *trialReport) evaluateRealServer(t Trial, node string, r inspect.TrialRe
 func (t Trial) remedy(r inspect.TrialResult) string {
 	spec := t.Check.Spec()
 	isPlain := spec.Kind == check.HTTP || spec.Kind == check.Page && t.At.Port() != 443
-	// A port that speaks TLS says 400, or something that is not HTTP.
+	// A TLS port answers plain HTTP with status 400, or with something that is not HTTP.
 	hasStatus := strings.HasPrefix(r.Answer, "HTTP status") && !strings.HasPrefix(r.Answer, "HTTP status 400")
 	switch {
 	case r.Outcome == inspect.Closed:

@@ -18,11 +18,11 @@ import (
 
 // Updater is the part of [Values] that updates a running site.
 type Updater interface {
-	// IsActive says that a machine runs the site.
+	// IsActive reports whether the site currently runs on a machine.
 	IsActive(m inspect.Machine) bool
-	// UpdatedAnswers returns all answers of the updated site. It is called with only the leading variables set.
+	// UpdatedAnswers applies changes to the saved answers. It is called with only the leading variables set.
 	UpdatedAnswers(t *Template, c Cluster, changes form.Answers) (form.Answers, error)
-	// PlanUpdate is called on the new values. It completes the plan for this machine, and refuses through p.
+	// PlanUpdate is called on the new values. It completes plan for this machine, and reports errors with p.Refuse.
 	PlanUpdate(p *Planner, u Update, plan *UpdatePlan)
 }
 
@@ -31,30 +31,30 @@ func (t *Template) Changeable() []string {
 	return form.Names(form.Settable(t.Variables()), func(v form.Variable) bool { return v.Update == form.Changeable })
 }
 
-// Update takes one machine from the site that it has to the one that it is to have. Unless it is [Update.Done], a
-// command writes the [Update.Revisions], carries out the [Update.Plan], and ends with [Update.Finish].
+// Update takes this machine from the site From to the site To. The owner runs it on the active machine first. Unless it
+// is [Update.Done], the command writes the [Update.Revisions], runs the [Update.Plan], and then [Update.Finish].
 type Update struct {
 	From, To Site
-	// Active says that this machine runs the site. It then also updates the storage and the cluster's configuration.
+	// Active is true if this machine runs the site. It then also updates the storage and the CIB.
 	Active bool
-	// PeerUpdated says that the other machine has made the update already.
+	// PeerUpdated is true if the other machine has already made the update.
 	PeerUpdated bool
 	// Next is the other machine, if it has yet to be updated.
 	Next string
-	// NextIsOlder says that it needs a newer release for that.
+	// NextIsOlder is true if Next must first upgrade Systole.
 	NextIsOlder bool
-	// Given are the answers that the owner has given to change the site, and Once those that hold for this run only.
+	// Given are the changes on the command line. Once are the answers there that apply to this run only.
 	Given, Once form.Answers
 
-	// nextRecord is what this machine remembers afterwards.
+	// nextRecord is what this machine saves as the base for the next update.
 	nextRecord Rendering
-	// removesVotes says that further machines have yet to lose their votes, which either machine of the pair can see to.
+	// removesVotes is true if voting-nodes=data has yet to be set, which either machine of the pair can do.
 	removesVotes bool
-	// overrides says that the given values replace the cluster's, which may differ although the answers are the same.
+	// overrides is true if Given must be written to the CIB even with unchanged answers, to replace the owner's edits.
 	overrides bool
 }
 
-// Update plans for this machine. changes are what the owner has given; the second machine learns them from the first.
+// Update returns the update for this machine. changes is the command line; the second machine learns it from the first.
 func (t *Template) Update(c Cluster, changes form.Answers, today string) (u Update, err error) {
 	if u.Given, u.Once, err = t.splitAnswers(changes); err != nil {
 		return Update{}, err
@@ -113,17 +113,18 @@ func (t *Template) splitAnswers(given form.Answers) (changes, once form.Answers,
 	return changes, once, err
 }
 
-// Updatable says that --update has something to merge on this machine. Otherwise it does what --apply does.
+// Updatable reports whether --update has something to merge on this machine. If not, it does what --apply does.
 func (t *Template) Updatable(c Cluster, changes form.Answers) bool {
 	return !t.IsNewlyAdded(c) && (len(changes) > 0 || !t.IsExtraMachine(c))
 }
 
-// IsExtraMachine says that this machine has no files of its own to update, so that --apply is all that it needs.
+// IsExtraMachine reports whether this machine is in a farm but not in its pair, so that it only needs --apply.
 func (t *Template) IsExtraMachine(c Cluster) bool {
 	s, err := t.render(t.LatestAnswers(c))
 	return err == nil && slices.Contains(s.ExtraNodes(), c.Here)
 }
 
+// compareWith sets the fields that depend on whether the peer has been updated.
 func (u *Update) compareWith(peer inspect.Machine) {
 	theirs := u.From.Rendered
 	if s, err := u.To.Template.SiteOn(peer); err == nil && peer.Answers != "" {
@@ -142,6 +143,7 @@ func (u *Update) compareWith(peer inspect.Machine) {
 	}
 }
 
+// blocker returns an error if the peer is offline, or if the active machine has to be updated first.
 func (u Update) blocker(peer inspect.Machine) error {
 	switch {
 	case u.Done():
@@ -160,7 +162,7 @@ func (u Update) Done() bool {
 	return u.From.Answers == u.To.Answers && u.From.Rendered.equal(u.nextRecord) && !u.removesVotes && !u.overrides
 }
 
-// Changes says whether the template has another text for a file than before.
+// Changes reports whether the update changes the template's text for a file.
 func (u Update) Changes(path string) bool {
 	return u.From.Rendered.Text(path) != u.To.Rendered.Text(path)
 }
@@ -169,7 +171,7 @@ func (u Update) Changes(path string) bool {
 type Revision struct {
 	Path          string
 	Before, After string
-	Skipped       []string // the template's lines, where the owner's stay
+	Skipped       []string // the template's lines that conflict with the owner's edits, which win
 	Check         string   // a script that fails if the file is not valid, or ""
 }
 
@@ -195,16 +197,16 @@ func (u Update) Revisions(read func(path string) (string, error)) ([]Revision, e
 	return all, nil
 }
 
-// UpdatePlan is what follows the revisions on one machine.
+// UpdatePlan is the part of an update that runs after the files have been revised.
 type UpdatePlan struct {
 	Work
-	// The active machine changes the cluster's configuration as Base differs from Wanted.
+	// Base and Wanted are the old and new crm scripts. The active machine merges their difference into the CIB.
 	Base, Wanted string
 	// Warnings are what a person should know before agreeing.
 	Warnings []string
 	// Revise makes a further change to the merged configuration, or refuses the update. It may be nil.
 	Revise func(configuration *cib.Element) (*cib.Element, error)
-	// Effect says what the new configuration does to the site. If it is empty, resources restart.
+	// Effect tells the owner how the change affects the running site. The default message says that resources restart.
 	Effect string
 	// Afterwards is printed when this machine has been updated.
 	Afterwards string
@@ -219,7 +221,7 @@ func (p UpdatePlan) Merge(base, current, wanted *cib.Element) (merged *cib.Eleme
 	return merged, skipped, err
 }
 
-// Plan returns the work, or why the update is not possible. c has the answers to the questions of u.To.
+// Plan returns the steps, or all errors that prevent the update. c must have been inspected with u.To.Questions.
 func (u Update) Plan(c Cluster) (UpdatePlan, error) {
 	p := u.To.planner(c)
 	plan := UpdatePlan{Base: u.From.Rendered.Configuration, Wanted: u.To.Rendered.Configuration}
@@ -230,7 +232,7 @@ func (u Update) Plan(c Cluster) (UpdatePlan, error) {
 	return plan, p.err()
 }
 
-// NewNodeStatements are the statements for the nodes that the site did not define before. A merge leaves nodes alone.
+// NewNodeStatements returns the node statements that only u.To has, because the merge ignores nodes.
 func (u Update) NewNodeStatements() (all []clitext.Statement) {
 	for _, args := range u.To.Statements("node") {
 		if !slices.Contains(u.From.IDs("node"), args[0]) {
@@ -243,7 +245,7 @@ func (u Update) NewNodeStatements() (all []clitext.Statement) {
 // Finish is the last step. Until it is done, the update starts over when it is run again.
 func (u Update) Finish() Step { return u.To.saveAnswersStep(u.nextRecord) }
 
-// UnpreparedNodes are the further machines on which the template has yet to be applied.
+// UnpreparedNodes returns the machines that the update adds, and on which --apply has yet to run.
 func (u Update) UnpreparedNodes(c Cluster) (nodes []string) {
 	for _, f := range u.To.ExtraMachines {
 		for _, role := range f.Roles {

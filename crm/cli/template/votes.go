@@ -10,7 +10,8 @@ import (
 	"systole/crm/options"
 )
 
-// This file takes the votes from a site's further machines, so that its two machines with data remain a pair.
+// This file decides whether a farm sets voting-nodes=data. That takes the votes from the machines without data, so that
+// the quorum depends only on the pair and on witnesses. The exception is watchdog fencing, which needs three voters.
 
 // Voters is how many machines vote once the site is set up.
 func (s Site) Voters(c Cluster) int {
@@ -24,7 +25,7 @@ func (s Site) Voters(c Cluster) int {
 	return c.Voters
 }
 
-// splitVoters divides the members into those that vote in any case, and those that voting-nodes=data leaves out.
+// splitVoters divides the members into those that always vote, and the spare ones that voting-nodes=data leaves out.
 func (s Site) splitVoters(c Cluster) (essential, spare []string) {
 	for node, attributes := range c.Attributes {
 		dispensed := slices.Contains(s.ExtraNodes(), node) && c.SkipFencingSteps(node) != nil
@@ -38,7 +39,7 @@ func (s Site) splitVoters(c Cluster) (essential, spare []string) {
 	return essential, spare
 }
 
-// needsSpareVotes says that watchdog fencing would lack its third voter without them.
+// needsSpareVotes reports whether watchdog fencing would lack its third voter without the spare votes.
 func (s Site) needsSpareVotes(c Cluster) bool {
 	byWatchdog := c.Options.Fencing() && c.Options.ReliesOnWatchdog()
 	if !s.Template.Loaded(c) {
@@ -48,7 +49,7 @@ func (s Site) needsSpareVotes(c Cluster) bool {
 	return byWatchdog && len(essential) < pair.WatchdogVoters
 }
 
-// hasSpareVotes says that machines without data vote, and that the owner has not asked for it.
+// hasSpareVotes reports whether machines without data vote in a farm whose owner has not set voting-nodes.
 func (s Site) hasSpareVotes(c Cluster) bool {
 	_, chosen := c.Options.Lookup("voting-nodes")
 	_, spare := s.splitVoters(c)

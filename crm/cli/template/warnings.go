@@ -10,9 +10,7 @@ import (
 	"systole/crm/options"
 )
 
-// This file has the advice about machines on which a site can run, but perhaps not as its owner expects.
-
-// Warnings are what a person should know before the site is loaded.
+// Warnings lists what may surprise the owner about a site that can be loaded.
 func (s Site) Warnings(c Cluster) (warnings []string) {
 	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	for _, node := range s.Nodes.List() {
@@ -28,7 +26,7 @@ func (s Site) Warnings(c Cluster) (warnings []string) {
 	return slices.Concat(warnings, s.VoteWarnings(c), s.evaluateTrials(c).warnings, s.Values.Warnings(c))
 }
 
-// AlertAdvice is "" unless the cluster will have no alert when the site is loaded.
+// AlertAdvice says how to get mail about failures. It is "" if the cluster has an alert, or the site adds one.
 func (s Site) AlertAdvice(c Cluster) string {
 	if c.HasAlert || s.Notify != "" {
 		return ""
@@ -37,7 +35,7 @@ func (s Site) AlertAdvice(c Cluster) string {
 		"    crm configure alert people mail attributes server=localhost select problems to ADDRESS\n"
 }
 
-// effectiveTiebreaker is the one that the cluster will have when the site is loaded, or "".
+// effectiveTiebreaker returns the tie-breaker that the cluster will have once the site is loaded, or "".
 func (s Site) effectiveTiebreaker(c Cluster) string {
 	if own, set := c.Options.Lookup("two-node-tiebreaker"); set || c.HasResources {
 		return own
@@ -45,7 +43,7 @@ func (s Site) effectiveTiebreaker(c Cluster) string {
 	return form.Address.Format(s.Tiebreaker)
 }
 
-// FailoverSummary says what happens when a machine fails, and what that may cost.
+// FailoverSummary tells the owner what happens when a machine fails, and which risks remain.
 func (s Site) FailoverSummary(c Cluster) string {
 	policy := c.Options.UnfencedTakeover()
 	if policy == options.TakeoverUnchosen && s.Grows {

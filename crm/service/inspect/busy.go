@@ -11,12 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file keeps inspections and a template's steps apart. To the other machine, a disk that is being formatted would look like one with
-// somebody's data. Steps hold a lock alone, and inspections share it. The lock ends with its process.
+// This file has the lock between inspections and a template's steps; otherwise the peer could mistake a disk that is
+// being formatted for one with data. Steps take it exclusively, and inspections shared. It is released on process exit.
 
 const lockFile = ".lock"
 
-// MarkBusy waits for inspections and for other steps. Until the result is closed, the machine is reported as busy. dir is [AnswersDir].
+// MarkBusy takes the lock in dir ([AnswersDir]) exclusively. Inspections report Busy until the result is closed.
 func MarkBusy(ctx context.Context, dir string) (io.Closer, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -41,14 +41,14 @@ func MarkBusy(ctx context.Context, dir string) (io.Closer, error) {
 	}
 }
 
-// withSharedLock calls look, and says whether no step ran meanwhile.
+// withSharedLock always calls collect, under the shared lock if it is free. It returns false if a step may have run.
 func withSharedLock(dir string, collect func()) bool {
 	path := filepath.Join(dir, lockFile)
 	f, err := os.Open(path)
 	if err != nil {
 		collect()
-		_, missing := os.Stat(path)
-		created := errors.Is(err, os.ErrNotExist) && missing == nil
+		_, statErr := os.Stat(path)
+		created := errors.Is(err, os.ErrNotExist) && statErr == nil // the first step has begun meanwhile
 		return !created
 	}
 	defer f.Close()

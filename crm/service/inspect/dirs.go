@@ -16,7 +16,7 @@ import (
 
 // This file surveys the directories that a service is to take to shared storage. It reads no file's contents.
 
-// Dir is a directory and what is in it.
+// Dir summarizes the contents of a directory.
 type Dir struct {
 	// Blocker says why nothing can be mounted in its place, such as "is a mount point".
 	Blocker string `json:"obstacle,omitempty"`
@@ -26,7 +26,7 @@ type Dir struct {
 	// Users and Groups own files or appear in their ACLs. Numbers without a local name are left out.
 	Users  []string `json:"users"`
 	Groups []string `json:"groups"`
-	// Links are the first symbolic links to directories outside, with their targets.
+	// Links maps up to maxLinks symbolic links to their targets, which are directories outside this one.
 	Links map[string]string `json:"links"`
 }
 
@@ -81,7 +81,7 @@ func surveyDir(top string, end time.Time) Dir {
 	return s.Dir
 }
 
-// visit returns the obstacle as an error.
+// visit is the [fs.WalkDirFunc]. An error ends the walk, and becomes [Dir.Blocker].
 func (s *dirSurvey) visit(path string, entry fs.DirEntry, err error) error {
 	var st unix.Statx_t
 	if err != nil || unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BASIC_STATS, &st) != nil {
@@ -140,7 +140,7 @@ func (s *dirSurvey) noteACLs(path string) {
 	}
 }
 
-// addACLEntries reads the named users and groups of an ACL, in the kernel's format.
+// addACLEntries adds the named users and groups of a POSIX ACL, in the kernel's xattr format, to uids and gids.
 func addACLEntries(acl []byte, uids, gids map[uint32]bool) {
 	const header, entry, namedUser, namedGroup = 4, 8, 0x02, 0x08
 	for at := header; at+entry <= len(acl); at += entry {

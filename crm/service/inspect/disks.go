@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -20,9 +21,9 @@ import (
 // Disk is a block device: a whole disk, a partition or a logical volume.
 type Disk struct {
 	Path string `json:"path"` // the kernel's name, which may change with a boot
-	Name string `json:"name"` // one that does not change, if it has one; else Path
+	Name string `json:"name"` // a persistent name, or else Path
 	Size int64  `json:"size"` // bytes
-	// Use says why it is not blank, such as "is in use". Only a disk for which it is empty may be written to.
+	// Use says why the disk is not blank, such as "is in use". A disk may be written to only if Use is empty.
 	Use string `json:"use"`
 }
 
@@ -40,23 +41,21 @@ func disks(ctx context.Context, sys, dev string) (all []Disk, err error) {
 			continue
 		}
 		d := Disk{Path: filepath.Join(dev, e.Name()), Size: sectors * 512}
-		if d.Name = stable[d.Path]; d.Name == "" {
-			d.Name = d.Path
-		}
+		d.Name = cmp.Or(stable[d.Path], d.Path)
 		d.Use = diskUse(ctx, d.Path)
 		all = append(all, d)
 	}
 	return all, err
 }
 
-// notDisks are block devices that do not keep data, or must not be opened: DRBD 9 promotes a device when it is.
+// notDisks are prefixes of devices that keep no data, or must not be opened: opening a DRBD 9 device promotes it.
 var notDisks = []string{"ram", "zram", "sr", "fd", "drbd"}
 
-// stableNames returns, by the kernel's name of a disk, a link to it that needs no quoting.
+// stableNames maps each disk's kernel name to a persistent link, such as one in /dev/disk/by-id, that needs no quoting.
 func stableNames(dev string) map[string]string {
 	plain := regexp.MustCompile(`^[A-Za-z0-9._+/-]+$`)
 	names := map[string]string{}
-	for _, dir := range []string{"disk/by-partuuid", "disk/by-id", "mapper"} { // the later the better
+	for _, dir := range []string{"disk/by-partuuid", "disk/by-id", "mapper"} { // later ones win
 		links, _ := filepath.Glob(filepath.Join(dev, dir, "*"))
 		for _, link := range links {
 			if path, err := filepath.EvalSymlinks(link); err == nil && plain.MatchString(link) {
@@ -67,7 +66,7 @@ func stableNames(dev string) map[string]string {
 	return names
 }
 
-// diskUse is [Disk.Use]. A disk of which anything is unknown is not blank.
+// diskUse returns [Disk.Use]. A disk that cannot be read or examined never counts as blank.
 func diskUse(ctx context.Context, path string) string {
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_EXCL, 0) // fails if it or one of its partitions is mounted or held by a driver
 	if errors.Is(err, unix.EBUSY) {

@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// Firewall is the program that manages a machine's rules. It is "" unless one of the following is active.
+// Firewall is a machine's active firewall manager, or "". Its methods return commands to print, and never run them.
 type Firewall string
 
 // The firewalls for which commands are printed.
@@ -16,7 +16,7 @@ const (
 	Firewalld Firewall = "firewalld"
 )
 
-// ActiveFirewall returns that of this machine.
+// ActiveFirewall detects the firewall manager of this machine.
 func ActiveFirewall(ctx context.Context) Firewall {
 	if _, err := os.Stat("/usr/sbin/ufw"); err == nil && setting("ENABLED", "/etc/ufw/ufw.conf") == "yes" {
 		return UFW
@@ -27,7 +27,8 @@ func ActiveFirewall(ctx context.Context) Firewall {
 	return ""
 }
 
-// OpenCommands admit anybody on some ports. DRBD has no password, so its port admits only the address in mirror, if any.
+// OpenCommands returns the commands that open ports to anyone. DRBD has no password, so its port is opened only for the
+// address in mirror, which may be zero.
 func (f Firewall) OpenCommands(ports []string, mirror netip.AddrPort) (commands []string) {
 	switch f {
 	case UFW:
@@ -56,7 +57,7 @@ func (f Firewall) OpenCommands(ports []string, mirror netip.AddrPort) (commands 
 // SyncPort is where a standby director receives its copy of the connection table.
 const SyncPort = "8848/udp"
 
-// VirtualService is one of a director.
+// VirtualService is an IPVS service, as far as a director's firewall must know it.
 type VirtualService struct {
 	Protocol string
 	Address  netip.AddrPort
@@ -64,8 +65,8 @@ type VirtualService struct {
 	Masqueraded []netip.AddrPort
 }
 
-// DirectorCommands admit what an open port does not. Connection tracking keeps no entry for a connection that IPVS
-// forwards, so it takes the client's FIN and a masqueraded server's replies for invalid.
+// DirectorCommands returns the rules that a director needs besides open ports. Connection tracking keeps no entry for a
+// connection that IPVS forwards, so it treats the client's FIN and a masqueraded server's replies as invalid.
 func (f Firewall) DirectorCommands(services ...VirtualService) (commands []string) {
 	for _, s := range services {
 		switch f {

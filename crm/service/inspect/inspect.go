@@ -36,10 +36,10 @@ const (
 	RenderedDir = AnswersDir + "/rendered"
 )
 
-// Questions say what to look for.
+// Questions says which files, units, accounts and so on an inspection is to report in [Machine].
 type Questions struct {
-	Template  string       `json:"template"`
-	Files     []string     `json:"files"` // paths or shell patterns
+	Template  string       `json:"template"` // the site's file name in AnswersDir
+	Files     []string     `json:"files"`    // paths or shell patterns
 	Units     []string     `json:"units"`
 	Users     []string     `json:"users"`
 	Modules   []string     `json:"modules"`
@@ -49,17 +49,17 @@ type Questions struct {
 
 	Groups   []string `json:"groups,omitempty"`
 	Dirs     []string `json:"dirs,omitempty"`
-	Services []string `json:"services,omitempty"` // units, to be described with those behind them
+	Services []string `json:"services,omitempty"` // units to expand to those that really run
 	Volumes  []string `json:"volumes,omitempty"`  // disks
 
 	Trials []Trial         `json:"trials,omitempty"`
 	Writes *WritesQuestion `json:"writes,omitempty"`
 }
 
-// Machine is what one machine answers. What it does not have is missing from the maps.
+// Machine is the result of inspecting one machine. What was asked for but does not exist is missing from the maps.
 type Machine struct {
 	Node  string `json:"node"`
-	Error string `json:"error,omitempty"` // why nothing else is known
+	Error string `json:"error,omitempty"` // why the machine could not be inspected
 	Busy  bool   `json:"busy,omitempty"`  // a template is changing the machine, so the answers may show half a step
 
 	Release  string       `json:"release"` // of Systole; empty up to 1.0.0
@@ -80,15 +80,15 @@ type Machine struct {
 
 	Files          map[string]File     `json:"files"`
 	Units          map[string]Unit     `json:"units"`
-	Users          map[string]string   `json:"users"` // their numbers
+	Users          map[string]string   `json:"users"` // UID by name
 	Modules        map[string]bool     `json:"modules"`
 	Ports          map[uint16][]string `json:"ports"`  // the programs that listen there
-	AddressesInUse []netip.Addr        `json:"taken"`  // those of the addresses for which another station answers
-	Unreachable    []string            `json:"silent"` // those of the hosts that do not answer
+	AddressesInUse []netip.Addr        `json:"taken"`  // the Addresses that another host has
+	Unreachable    []string            `json:"silent"` // the Hosts that do not answer
 
 	// Sites are all files in AnswersDir. Releases up to 1.1.0 report neither these nor the following.
 	Sites    map[string]Saved     `json:"sites"`
-	Groups   map[string]string    `json:"groups"` // their numbers
+	Groups   map[string]string    `json:"groups"` // GID by name
 	Dirs     map[string]Dir       `json:"dirs"`
 	Services map[string][]Service `json:"services"`
 	Volumes  map[string]Volume    `json:"volumes"`
@@ -111,13 +111,13 @@ type Saved struct {
 	Written time.Time `json:"written"`
 }
 
-// Net is an address of the machine, with the length of its network.
+// Net is an address of the machine, with its prefix length.
 type Net struct {
 	Device  string       `json:"device"`
 	Address netip.Prefix `json:"address"`
 }
 
-// File is the first match of a pattern.
+// File describes the first match of a pattern in [Questions.Files].
 type File struct {
 	Path     string `json:"path"`     // without symbolic links
 	Checksum string `json:"checksum"` // of a small regular file
@@ -125,22 +125,22 @@ type File struct {
 
 // Unit is a unit of systemd.
 type Unit struct {
-	Name    string `json:"name"` // its own, where it was asked for by an alias
+	Name    string `json:"name"` // the real name, even if an alias was asked for
 	Enabled bool   `json:"enabled"`
 	Active  bool   `json:"active"`
 }
 
-// Checksum is what [File] has for a text.
+// Checksum returns the [File.Checksum] of a file with this content.
 func Checksum(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
-// Wire asks the networks of this machine.
+// Wire sends probes on the networks of this machine.
 type Wire interface {
-	// Claimed says whether another station answers for the address in the parameter ip.
+	// Claimed reports whether another host answers ARP or neighbour requests for the address in the parameter ip.
 	Claimed(ctx context.Context, params map[string]string) (bool, error)
 	Ping(ctx context.Context, host string) bool
 }
 
-// Local is the machine of this daemon.
+// Local inspects the machine on which this daemon runs.
 type Local struct {
 	Node     string
 	Watchdog bool
@@ -148,7 +148,7 @@ type Local struct {
 	Data     *datasearch.Searcher
 }
 
-// Inspect inspects this machine.
+// Inspect answers the questions for this machine.
 func (l Local) Inspect(ctx context.Context, q Questions) (m Machine, err error) {
 	steady := withSharedLock(AnswersDir, func() { m, err = l.collect(ctx, q) })
 	m.Busy = !steady
@@ -179,7 +179,7 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 	m.Trials = runTrials(ctx, q.Trials, m.Units)
 	m.Installer = LocalInstaller()
 	m.Firewall = ActiveFirewall(ctx)
-	if slices.Contains(q.Files, PHPProgram) { // an earlier release would refuse a question of its own
+	if slices.Contains(q.Files, PHPProgram) { // a new field in Questions would break older daemons
 		m.PHP = phps(ctx)
 	}
 
@@ -200,7 +200,7 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 		m.Ports[port] = survey.Listeners(port)
 	}
 	for _, a := range q.Addresses {
-		if taken, _ := l.Wire.Claimed(ctx, map[string]string{"ip": a.String()}); taken { // on no link of this machine, nobody can be asked
+		if taken, _ := l.Wire.Claimed(ctx, map[string]string{"ip": a.String()}); taken { // an error means that it is off-link
 			m.AddressesInUse = append(m.AddressesInUse, a)
 		}
 	}
@@ -244,7 +244,7 @@ func groups(names []string) map[string]string {
 // hostTimeout is how long a host may take to answer.
 const hostTimeout = 2 * time.Second
 
-// unreachableHosts asks all hosts at once, and returns those that do not answer.
+// unreachableHosts probes all hosts at once. Its result has each host that does not answer, and "" for the others.
 func (l Local) unreachableHosts(ctx context.Context, hosts []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
@@ -264,7 +264,7 @@ func (l Local) unreachableHosts(ctx context.Context, hosts []string) []string {
 func nets() (all []Net, err error) {
 	devices, err := net.Interfaces()
 	for _, d := range devices {
-		own, _ := netquery.Addresses(d.Index, netquery.Both) // the device has just gone
+		own, _ := netquery.Addresses(d.Index, netquery.Both) // fails only if the device was just removed
 		for _, a := range own {
 			if a.IP.IsGlobalUnicast() {
 				all = append(all, Net{d.Name, netip.PrefixFrom(a.IP, a.Bits)})
@@ -316,7 +316,7 @@ func readSmallFile(path string) (text string, info os.FileInfo) {
 	return string(content), info
 }
 
-// units asks systemd, if it runs.
+// units returns the state of those units that are loaded. It returns none on a machine without systemd.
 func units(ctx context.Context, names []string) (map[string]Unit, error) {
 	all := map[string]Unit{}
 	if _, err := os.Stat("/run/systemd/system"); err != nil || len(names) == 0 {
@@ -346,7 +346,7 @@ func output(ctx context.Context, path string, args ...string) (string, error) {
 	return strings.TrimSpace(string(exit.Stdout)), err
 }
 
-// setting is the last value that some files of KEY=VALUE lines give to a key.
+// setting returns the last value of a key in some files of KEY=VALUE lines.
 func setting(key string, files ...string) string {
 	var all strings.Builder
 	for _, file := range files {

@@ -7,7 +7,7 @@ type Installer string
 
 const apt Installer = "apt"
 
-// LocalInstaller is that of this machine.
+// LocalInstaller detects the package manager of this machine.
 func LocalInstaller() Installer {
 	for _, name := range []Installer{apt, "dnf", "zypper"} {
 		if _, err := os.Stat("/usr/bin/" + string(name)); err == nil {
@@ -17,7 +17,7 @@ func LocalInstaller() Installer {
 	return ""
 }
 
-// Advice tells a person to install some packages, which are named as in Debian.
+// Advice returns the instruction to install some packages, which are named as in Debian.
 func (i Installer) Advice(packages string) string {
 	switch i {
 	case apt:

@@ -9,9 +9,9 @@ import (
 	"systole/resources/servers"
 )
 
-// This file asks a machine's PHP for what distributions compile in differently.
+// This file reads the paths in a machine's PHP configuration that differ between distributions.
 
-// PHP is how the interpreter is configured for one way of running it.
+// PHP is the configuration of one SAPI: the command line, php-fpm or Apache's module.
 type PHP struct {
 	// Socket is where the database at "localhost" is. It is "" without a driver for MySQL.
 	Socket string `json:"socket"`
@@ -20,7 +20,7 @@ type PHP struct {
 	Dir  string `json:"dir"`
 }
 
-// PHPs has a zero value for each that is not installed, or does not answer.
+// PHPs has the configuration of each SAPI. It is zero for one that is not installed, or fails to run.
 type PHPs struct {
 	CLI    PHP `json:"cli"`
 	FPM    PHP `json:"fpm"`
@@ -35,7 +35,7 @@ func phps(ctx context.Context) (all PHPs) {
 	if fpm, found := findFile(servers.PHPFPM.Programs[0]); found {
 		all.FPM = askPHP(ctx, fpm.Path)
 	}
-	// Apache's module cannot be run, so the command line gets its settings.
+	// Apache's module cannot be run alone, so the command line interpreter is run with its configuration.
 	if ini, found := findFile(path.Join(all.CLI.File, "../../apache2/php.ini")); found {
 		dir := path.Join(path.Dir(ini.Path), "conf.d")
 		all.Apache = askPHP(ctx, "/usr/bin/env", "PHP_INI_SCAN_DIR="+dir, PHPProgram, "-c", ini.Path)

@@ -11,7 +11,7 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// Server inspects this machine, and asks the other daemons on behalf of a tool. It has no state.
+// Server serves inspections over HTTP: of this machine for other daemons, and of all machines for crm. It has no state.
 type Server struct {
 	Local
 	Members func() []cluster.Member

@@ -12,16 +12,16 @@ import (
 	"systole/agents/systemd"
 )
 
-// This file describes the units that really run when a person names a service.
+// This file expands a unit name to the units that really run, such as postgresql to postgresql@15-main.
 
-// Service is a unit that does work of its own.
+// Service is a unit that runs processes or listens on a socket, as opposed to an umbrella that only starts others.
 type Service struct {
 	Name     string           `json:"name"`
-	Umbrella string           `json:"umbrella,omitempty"` // the unit behind which it was found
+	Umbrella string           `json:"umbrella,omitempty"` // the unit that was expanded to this one
 	Users    []string         `json:"users"`
 	Groups   []string         `json:"groups"`
-	Listens  []netip.AddrPort `json:"listens"` // where its processes do, the main one first
-	// FollowsAddresses says that it notices when the machine gets another address.
+	Listens  []netip.AddrPort `json:"listens"` // the main process's sockets first
+	// FollowsAddresses is true if the server watches for new addresses of the machine.
 	FollowsAddresses bool `json:"follows_addresses,omitempty"`
 
 	after []string
@@ -62,13 +62,15 @@ func inStartOrder(left []Service) (ordered []Service) {
 		})
 	}
 	for len(left) > 0 {
-		i := max(0, slices.IndexFunc(left, isNext)) // in a cycle, none is
+		i := max(0, slices.IndexFunc(left, isNext)) // -1 in a dependency cycle
 		ordered = append(ordered, left[i])
 		left = slices.Delete(left, i, i+1)
 	}
 	return ordered
 }
 
+// describe completes s from systemctl show. The result also has the sockets that activate s, or the service that s
+// does.
 func describe(ctx context.Context, s Service) (withSockets []Service, err error) {
 	shown, err := output(ctx, "/bin/systemctl", "show", "--property=Id,User,Group,SupplementaryGroups,MainPID,TriggeredBy,Triggers,After", "--", s.Name)
 	if err != nil {

@@ -12,33 +12,33 @@ import (
 	"systole/agents/check/probe"
 )
 
-// This file runs the checks that a site is about to get, as its resources will.
+// This file runs trials: the health checks of a planned site, with the same code that its monitors will use.
 
-// Trial is a check to run.
+// Trial is a health check to run once. Without Unit or Unmanaged, it checks the remote server At.
 type Trial struct {
 	Check string         `json:"check"` // in the language of package check
 	At    netip.AddrPort `json:"at"`
-	// Unit is set for a server on the machine itself, which clients will reach at At. It is asked only if the unit is
-	// active, so the unit must be among the questions too.
+	// Unit is set for a local server, which clients will reach at At. It is checked only if the unit is active, so the
+	// unit must be in [Questions.Units] too.
 	Unit string `json:"unit,omitempty"`
-	// Unmanaged is set instead for such a server that the cluster does not run.
+	// Unmanaged is set instead of Unit for a local server that the cluster does not run.
 	Unmanaged UnmanagedRole `json:"foreign,omitempty"`
 }
 
-// UnmanagedRole says what the check of a server that the cluster does not run looks for.
+// UnmanagedRole says what the check of a server that the cluster does not run must prove.
 type UnmanagedRole string
 
-// It looks for any server that works, or for the primary.
+// The check passes on any working server, or only on the primary.
 const (
 	UnmanagedServer  UnmanagedRole = "server"
 	UnmanagedPrimary UnmanagedRole = "primary"
 )
 
-// TrialResult is the result of a trial.
+// TrialResult is a trial with its outcome.
 type TrialResult struct {
 	Trial
 	Outcome Outcome `json:"outcome"`
-	Answer  string  `json:"answer,omitempty"` // for people, unless the check has passed
+	Answer  string  `json:"answer,omitempty"` // the error message, if there is one
 }
 
 // Outcome is how a trial has ended.
@@ -62,7 +62,7 @@ const (
 	// retryPeriod is how long the monitor of a unit repeats a check that fails.
 	retryPeriod   = 4 * time.Second
 	retryInterval = 250 * time.Millisecond
-	// trialsTimeout leaves the inspection time to answer, whatever the timeout of a check.
+	// trialsTimeout limits all trials, so that the inspection returns in time whatever the timeout of a check.
 	trialsTimeout = inspectTimeout / 2
 )
 

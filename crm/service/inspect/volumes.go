@@ -12,7 +12,7 @@ import (
 
 // This file finds the storage that a machine has already: ext4 file systems, DRBD's numbers, and NFS exports.
 
-// Volume is an ext4 file system. It is also recognised on a disk that is in use, or has DRBD's metadata behind it.
+// Volume is an ext4 file system. It is read from the superblock, which also works for a disk that DRBD is using.
 type Volume struct {
 	ID   string `json:"id"` // its UUID, without hyphens
 	Size int64  `json:"size"`
@@ -48,7 +48,7 @@ func parseSuperblock(superblock [superblockSize]byte) (v Volume, isExt4 bool) {
 	return v, binary.LittleEndian.Uint16(superblock[magic:]) == 0xef53
 }
 
-// Mirrors are the numbers that DRBD's configuration has given away.
+// Mirrors lists the device numbers and TCP ports that DRBD's configuration already uses.
 type Mirrors struct {
 	Minors []int `json:"minors"`
 	Ports  []int `json:"ports"`

@@ -10,7 +10,7 @@ import (
 
 // This file finds where the units in [Questions.Services] write, outside of [Questions.Dirs].
 
-// WritesQuestion asks for that search.
+// WritesQuestion requests the search for writes. Except has the patterns of paths to ignore.
 type WritesQuestion struct {
 	Except []string `json:"except,omitempty"`
 	// Source is the machine that has the service's data, if that is known. Then it alone searches, and it remembers the
@@ -18,7 +18,7 @@ type WritesQuestion struct {
 	Source string `json:"source,omitempty"`
 }
 
-// Writes is the answer.
+// Writes is the result of the search.
 type Writes struct {
 	leftbehind.Report
 	Error string `json:"error,omitempty"`
@@ -40,7 +40,7 @@ func (l Local) writes(ctx context.Context, q Questions, services map[string][]Se
 	}
 	w.Report = reports[0]
 	if q.Writes.Source == l.Node {
-		_ = l.Data.Add(w.Traces) // the plan names them anyway
+		_ = l.Data.Add(w.Traces) // if this fails, the plan still warns of them
 	}
 	return w
 }

@@ -11,9 +11,8 @@ import (
 	"systole/resources"
 )
 
-// This file says in one line who does what in a farm, as far as the CIB tells. Only a director knows its own checks.
-
-// FarmText is "Visitors: a b c; files and database: b", or "" if the cluster has no farm.
+// FarmText summarizes the roles in a lamp-pair farm, such as "Visitors: a b c; files and database: b". It uses only the
+// CIB, and not the directors' health checks. It returns "" if the cluster has no farm.
 func FarmText(s *status.Status) string {
 	farm, isFarm := catalog.FarmOf(s)
 	if !isFarm {
@@ -47,6 +46,7 @@ func hasAddress(s *status.Status) bool {
 	return !found || vip.IsActive()
 }
 
+// isCutOff reports whether a node's last monitor found that it cannot reach the active machine.
 func isCutOff(n *status.Node) bool {
 	for op := range command.ReadRecord(n.State).History(catalog.Lamp.ID(catalog.FarmGate)).Monitors() {
 		if op.Degraded() && op.Impact() == resources.ImpactCutOff {

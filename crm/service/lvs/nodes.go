@@ -6,17 +6,15 @@ import (
 	"systole/crm/status"
 )
 
-// This file says on which working nodes the parts of a site are active.
-
-// DirectorNodes returns the nodes with a director, also a standby.
+// DirectorNodes returns the online nodes that run a director, active or standby.
 func DirectorNodes(s *status.Status) []string {
 	return nodesWith(s, func(r *status.Resource) bool { return isOfType(r, "ipvs") })
 }
 
-// RealServerNodes returns the nodes with a real server.
+// RealServerNodes returns the online nodes that run ocf:systole:realserver.
 func RealServerNodes(s *status.Status) []string { return nodesWith(s, isRealServer) }
 
-// Runs says whether any node has the primitive.
+// Runs reports whether a primitive is active on an online node.
 func Runs(s *status.Status, id string) bool {
 	return nodesWith(s, func(r *status.Resource) bool { return r.BaseID == id }) != nil
 }

@@ -16,13 +16,13 @@ import (
 // MaxWeight is the largest weight of a real server.
 const MaxWeight = table.MaxWeight
 
-// ValidWeight tells whether a text is a weight.
+// ValidWeight reports whether text is a number from 0 to [MaxWeight].
 func ValidWeight(text string) bool {
 	n, err := strconv.Atoi(text)
 	return err == nil && n >= 0 && n <= MaxWeight
 }
 
-// StatusText is what a director's process says of itself, for people. What checks and agents said stays on its line.
+// StatusText formats a director's status for crm lvs status. Output of checks and agents is folded into one line.
 func StatusText(st control.Status, now time.Time) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { b.WriteString(display.OneLine(fmt.Sprintf(format, args...)) + "\n") }
@@ -82,7 +82,6 @@ func serverText(s director.Server, now time.Time) string {
 	return text
 }
 
-// age is how long ago something was, in words short enough for a line.
 func age(t, now time.Time) string {
 	return now.Sub(t).Round(time.Second).String() + " ago"
 }

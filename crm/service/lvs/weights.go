@@ -1,6 +1,5 @@
-// Package lvs is what the CRM knows of LVS: how much of the load each node is to
-// take, by what people say and by what the cluster is doing to it. The package
-// ipvsadm beside it is the program of that name, doctor finds what breaks a site.
+// Package lvs derives from the CIB what LVS directors and crm lvs need: each node's weight or drain state, and the
+// nodes that run directors and real servers. It only reads. Package doctor below it diagnoses faults.
 package lvs
 
 import (
@@ -19,8 +18,7 @@ import (
 	"systole/resources"
 )
 
-// Node attributes by which people say what a node takes. They are permanent
-// unless set until the next reboot; drain stands above weight.
+// The node attributes that crm lvs drain and crm lvs weight set. Drain takes precedence over weight.
 const (
 	AttrDrain  = "lvs-drain"  // true: no new connections
 	AttrWeight = "lvs-weight" // a number, instead of the configured one
@@ -49,11 +47,9 @@ func (w Weight) String() string {
 	return "-"
 }
 
-// Weights are those of all nodes, sorted by name. A node is drained when a
-// person says so, when it is in standby or maintenance or shuts down, when one of
-// its real servers is stopping, and when none of them runs: a real server that
-// is not started has no virtual address, however healthy its web server is.
-// An entrance stands for a real server, because its node has the address itself.
+// Weights returns the weights of all nodes, sorted by name. A node is drained by [AttrDrain], in standby, maintenance
+// or shutdown, while one of its realserver resources is stopping, and when none of them runs, because it then lacks the
+// virtual IP. An active entrance resource counts as a realserver, because its node has the address itself.
 func Weights(root *cib.Element, now time.Time) []Weight {
 	s := status.Unpack(root, now)
 	var ws []Weight
@@ -82,7 +78,7 @@ func weightOf(s *status.Status, n *status.Node) Weight {
 	return w
 }
 
-// drainReason says why a node gets no new connections, "" when it does.
+// drainReason returns why a node gets no new connections, or "" if it is not drained.
 func drainReason(s *status.Status, n *status.Node) string {
 	switch {
 	case isTrue(n.Attributes[AttrDrain]):
@@ -108,7 +104,7 @@ func drainReason(s *status.Status, n *status.Node) string {
 			if isTrue(n.Attributes[realserver.DrainAttribute+r.BaseID]) {
 				return r.BaseID + " is stopping"
 			}
-		} else if hasHistory(n, r) {
+		} else if HasHistory(n, r) {
 			known = r.BaseID
 		}
 	}
@@ -123,8 +119,8 @@ func isTrue(text string) bool {
 	return err == nil && b
 }
 
-// hasHistory tells whether the node's history names the resource: it was looked for there.
-func hasHistory(n *status.Node, r *status.Resource) bool {
+// HasHistory reports whether a node has an operation history for a resource, which means that it was probed there.
+func HasHistory(n *status.Node, r *status.Resource) bool {
 	if n.State == nil {
 		return false
 	}
@@ -137,8 +133,7 @@ func hasHistory(n *status.Node, r *status.Resource) bool {
 	return false
 }
 
-// WriteTable prints a complete table of the feed: lines NODE WEIGHT, then an
-// empty one.
+// WriteTable writes one update of crm lvs feed: a line NODE WEIGHT for each node, and then an empty line.
 func WriteTable(w io.Writer, ws []Weight) error {
 	out := bufio.NewWriter(w)
 	for _, x := range ws {

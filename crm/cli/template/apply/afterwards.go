@@ -13,13 +13,13 @@ import (
 	"systole/crm/status"
 )
 
-// This file has the closing text of a template. It reports the conditions of the site's service, and judges nothing.
+// This file prints the closing messages of --apply. They report the daemon's conditions Serving (clients get answers)
+// and Ready (a failover would work); the command makes no checks of its own.
 
-// servingTimeout gives a server time to listen, because its unit may be active before that. Its address is asked again
-// in that time.
+// servingTimeout is how long to wait for Serving, because a unit may be active before its server listens.
 const servingTimeout = 15 * time.Second
 
-// printSummary prints the closing text for a site that has just been loaded. Its standby counts once it is prepared.
+// printSummary reports on a site that has just been loaded. It reports Ready only if all machines are prepared.
 func (s *session) printSummary(ctx context.Context, site template.Site, allPrepared bool) {
 	if allPrepared {
 		s.AskStandbys(ctx)
@@ -43,7 +43,7 @@ func (s *session) printOutcome(site template.Site, c forecast.Conditions, allPre
 	s.IO.Printf("%s%s", site.FirewallAdvice(s.Cluster), site.AlertAdvice(s.Cluster))
 }
 
-// printJoinSummary is for a machine that has just been prepared for a site that was running already.
+// printJoinSummary reports on a site that was already running when this machine was prepared for it.
 func (s *session) printJoinSummary(ctx context.Context, site template.Site) {
 	s.AskStandbys(ctx)
 	c := s.awaitServing(ctx, site)
@@ -58,7 +58,7 @@ func (s *session) printJoinSummary(ctx context.Context, site template.Site) {
 	s.IO.Printf("%s", site.FirewallAdvice(s.Cluster))
 }
 
-// isUnmet says that a condition is false or unknown.
+// isUnmet reports whether a condition is false or unknown.
 func isUnmet(c forecast.Condition) bool {
 	return c.Status != forecast.ConditionTrue && c.Status != forecast.ConditionNotChecked
 }
@@ -102,7 +102,7 @@ func (s *session) conditionsOf(ctx context.Context, site template.Site) forecast
 	return forecast.Conditions{Serving: missing, Ready: missing}
 }
 
-// serviceOf finds a loaded site by its virtual IP; false if the CIB cannot be read, or the owner has renamed that.
+// serviceOf finds a loaded site by its virtual IP resource. It returns false if that or the CIB is not available.
 func (s *session) serviceOf(ctx context.Context, site template.Site) (catalog.Service, *status.Status, bool) {
 	doc, err := s.Source.Read(ctx)
 	if err != nil {
@@ -113,7 +113,7 @@ func (s *session) serviceOf(ctx context.Context, site template.Site) (catalog.Se
 	return v, now, found
 }
 
-// printDrillHint prints the command that tests the site's failover. No drill moves an address that follows a primary.
+// printDrillHint says how to test a failover. crm cluster drill cannot move an address that follows a primary.
 func (s *session) printDrillHint(ctx context.Context, site template.Site) {
 	v, now, found := s.serviceOf(ctx, site)
 	if !found {

@@ -25,8 +25,8 @@ import (
 	"systole/crm/status"
 )
 
-// This file sets up a site for two machines in a running cluster: it carries out the steps of the machine on which
-// it runs, and loads the configuration when the plan says so. crm/cli/template decides what the steps are.
+// This file carries out crm template --apply. The owner runs it on each machine. It executes that machine's steps, and
+// loads the configuration into the CIB once the plan allows it. Package template decides what the steps are.
 
 // maxColumnWidth keeps one long list from pushing a whole column off the screen.
 const maxColumnWidth = 48
@@ -48,7 +48,7 @@ func (s *session) printValues() {
 	table.Flush()
 }
 
-// printAnswers spares a person the same questions after a refusal.
+// printAnswers prints the replies to prompts as arguments, so that the owner need not retype them after an error.
 func (s *session) printAnswers() {
 	var words []string
 	for _, c := range s.choices {
@@ -61,7 +61,7 @@ func (s *session) printAnswers() {
 	}
 }
 
-// printPlan prints all that a person is asked to agree to.
+// printPlan prints everything that the owner is asked to confirm.
 func (s *session) printPlan(site template.Site, plan template.Plan) {
 	s.printValues()
 	if args := site.FencingSetup(s.Cluster); args != nil {
@@ -85,18 +85,18 @@ func (s *session) printPlan(site template.Site, plan template.Plan) {
 	}
 }
 
-// apply prepares this machine, and loads the site if the plan then says so.
+// apply prepares this machine, and loads the site if it is then ready. secrets are the passwords that the site needs.
 func (s *session) apply(ctx context.Context, site template.Site, plan template.Plan, secrets []string) (err error) {
 	here := s.status.Node
-	prepared := plan.Steps[here] == nil
+	prepared := plan.Steps[here] == nil // before this run
 	script := site.Script()
 	switch {
 	case s.DryRun():
 		s.printPlan(site, plan)
 		return nil
-	case !slices.Contains(site.Members(), here) && plan.Steps[here] == nil && len(plan.Steps) > 0:
+	case !slices.Contains(site.Members(), here) && prepared && len(plan.Steps) > 0:
 		return exit.Errorf(exit.Usage, "%s is not part of the site; run this command on %s", here, site.Nodes)
-	case plan.Steps[here] != nil || plan.LoadsOn(here):
+	case !prepared || plan.LoadsOn(here):
 		s.printPlan(site, plan)
 		if script, err = s.agreedScript(ctx, site, plan); err != nil {
 			return err
@@ -172,7 +172,8 @@ func (s *session) printNext(nodes ...string) {
 	}
 }
 
-// agreedScript returns the configuration to load. Only a person can accept a risk: after --yes, crm health warns of it.
+// agreedScript returns the configuration to load. It asks the owner to accept the site's risk, if there is one. With
+// --yes the risk is not accepted, so crm health warns of it.
 func (s *session) agreedScript(ctx context.Context, site template.Site, plan template.Plan) (string, error) {
 	risk := site.Acceptance
 	unattended, _ := s.Flags.GetBool("yes")
@@ -182,8 +183,8 @@ func (s *session) agreedScript(ctx context.Context, site template.Site, plan tem
 	return site.WithDate(risk.Configuration), s.Confirm(ctx, risk.Question+" (y/n)? ")
 }
 
-// prepare carries out the steps to which a person has agreed, and returns what is left. The questions may have waited for hours,
-// so it first checks that the steps are still the right ones.
+// prepare runs the confirmed steps, and returns the remaining plan. The prompt may have waited for hours, so it first
+// plans again, and fails if the steps have changed.
 func (s *session) prepare(ctx context.Context, site template.Site, steps []template.Step) (template.Plan, error) {
 	plan, err := s.plan(ctx, site)
 	if err == nil && !slices.EqualFunc(plan.Steps[s.status.Node], steps, template.Step.Equal) {
@@ -198,7 +199,7 @@ func (s *session) prepare(ctx context.Context, site template.Site, steps []templ
 	return s.plan(ctx, site)
 }
 
-// setSecrets sets those that the cluster does not have yet. It asks for the passwords of the BMCs, and may generate the others.
+// setSecrets stores the missing secrets. It prompts for BMC passwords, and creates the others if generate is true.
 func (s *session) setSecrets(ctx context.Context, site template.Site, secrets []string, generate bool) error {
 	vault := secret.Admin{API: s.client}
 	fromFile := sync.OnceValues(func() (cluster.Secret, error) { // standard input can be read only once
@@ -278,7 +279,7 @@ func (s *session) checkRunning(ctx context.Context, site template.Site) error {
 	}
 	now := status.Unpack(doc.Root(), s.Now())
 	somewhere, here := site.RequiredResources(s.Here)
-	stopped := slices.DeleteFunc(slices.Concat(somewhere, here), func(id string) bool { // the administrator may have deleted or renamed some
+	stopped := slices.DeleteFunc(slices.Concat(somewhere, here), func(id string) bool { // skip deleted resources
 		return !slices.ContainsFunc(now.Resources, func(r status.Resource) bool { return r.BaseID == id })
 	})
 	for _, n := range now.Nodes {

@@ -19,7 +19,7 @@ import (
 	"systole/crm/exit"
 )
 
-// Commands are those of the level template: one for each template and each example.
+// Commands returns the subcommands of crm template: list, show, and one for each template and each example.
 func Commands() []*shell.Command {
 	var each []*shell.Command
 	for _, t := range builtin.Templates {
@@ -105,7 +105,7 @@ func templateFlags(fs *pflag.FlagSet) {
 	fs.Bool("force", false, "overwrite existing files")
 }
 
-// templateTask is what a template is asked to do, by the name of its option.
+// templateTask is the mode of a template's command. Its value is the name of the option.
 type templateTask string
 
 const (
@@ -181,7 +181,7 @@ func runTemplate(ctx context.Context, c *shell.Call, t *template.Template) error
 	return s.setUp(ctx, answers)
 }
 
-// setUp makes the site, and then applies or writes it.
+// setUp chooses the values and renders the site. It then applies the site, or writes it to --output.
 func (s *session) setUp(ctx context.Context, answers form.Answers) (err error) {
 	if s.choices, err = s.template.Choose(answers, s.Cluster, s.recordingPrompter(ctx)); err != nil {
 		return err
@@ -191,7 +191,7 @@ func (s *session) setUp(ctx context.Context, answers form.Answers) (err error) {
 		return err
 	}
 	secrets, found, err := verifySite(ctx, s.Call, site.Output())
-	if s.task == printSite { // the commit has them too
+	if s.task == printSite { // with --apply, the commit prints the findings
 		s.WarnOfFindings(relevantFindings(s.Cluster, found))
 	}
 	if err != nil {
@@ -217,7 +217,7 @@ func (s *session) setUp(ctx context.Context, answers form.Answers) (err error) {
 	return writeOutput(s.Call, site.Output(), secrets)
 }
 
-// recordingPrompter also notes what was asked.
+// recordingPrompter is [prompter], but also records the variables in s.asked.
 func (s *session) recordingPrompter(ctx context.Context) form.Prompter {
 	ask := prompter(ctx, s.Call)
 	if ask == nil {
@@ -229,7 +229,7 @@ func (s *session) recordingPrompter(ctx context.Context) form.Prompter {
 	}
 }
 
-// prompter asks for variables; it is nil if nobody is to be asked.
+// prompter returns the function that prompts for a variable, or nil with --yes or without a terminal.
 func prompter(ctx context.Context, c *shell.Call) form.Prompter {
 	prompt := c.Prompt(ctx)
 	if yes, _ := c.Flags.GetBool("yes"); yes || prompt == nil {

@@ -19,10 +19,10 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file inspects a running cluster for a template. It changes nothing.
+// This file inspects the running cluster for a template. It changes nothing.
 
-// session is one run of a template in a running cluster. The command gets it from [newSetup], and calls one of setUp,
-// update and remove; look refreshes what it knows of the cluster.
+// session is one run of a template's command. The command gets it from [newSession], and calls setUp, update or remove.
+// The embedded Cluster is the latest snapshot, which inspectCluster refreshes.
 type session struct {
 	*shell.Call
 	client   *api.Client
@@ -34,8 +34,7 @@ type session struct {
 	template.Cluster
 }
 
-// newSession inspects the cluster for a template. Where no daemon answers, the site is made on paper unless it is to be
-// applied, and the setup has no client.
+// newSession inspects the cluster for a template. If no daemon answers, only --output works, and client is nil.
 func newSession(ctx context.Context, c *shell.Call, t *template.Template, task templateTask, answers form.Answers) (*session, error) {
 	client, err := c.Source.Client()
 	if err == nil {
@@ -73,7 +72,7 @@ func newSession(ctx context.Context, c *shell.Call, t *template.Template, task t
 	return s, s.inspectCluster(ctx, s.template.Questions())
 }
 
-// inspectCluster inspects the cluster and all its machines.
+// inspectCluster replaces s.Cluster with a new snapshot of the machines, the membership and the CIB.
 func (s *session) inspectCluster(ctx context.Context, q inspect.Questions) (err error) {
 	s.Cluster = template.Cluster{Addresses: map[string]netip.Addr{}, Attributes: map[string]map[string]string{}}
 	if s.Machines, err = s.inspectWhenIdle(ctx, q); err != nil {
@@ -82,7 +81,7 @@ func (s *session) inspectCluster(ctx context.Context, q inspect.Questions) (err 
 	if err := s.checkPairResponds(); err != nil && s.task != removeSite {
 		return err
 	}
-	// The configuration is read last. If the other machine has loaded the site meanwhile, its address must not seem to be somebody else's.
+	// The CIB is read last. If the peer has just loaded the site, its virtual IP must not count as a conflict.
 	if s.status, err = s.client.Status(ctx); err != nil {
 		return source.Coded(err)
 	}
@@ -93,7 +92,7 @@ func (s *session) inspectCluster(ctx context.Context, q inspect.Questions) (err 
 	view := effective.Read(doc.Root(), s.Now())
 	s.Here = s.status.Node
 	for _, n := range s.status.Nodes {
-		at, _ := netip.ParseAddrPort(n.Address) // for a name there is none, and the template asks
+		at, _ := netip.ParseAddrPort(n.Address) // zero for a host name; the template then prompts
 		s.Addresses[n.Name] = at.Addr()
 		s.Attributes[n.Name] = view.Node(n.Name)
 		if n.Voter {
@@ -121,7 +120,7 @@ const (
 	responseTimeout = 10 * time.Second // its daemon may just be starting, or reloading for the watchdog
 )
 
-// inspectWhenIdle inspects the machines at a time when no template is changing any of them.
+// inspectWhenIdle repeats the inspection while crm template is changing a machine, or one of a pair does not respond.
 func (s *session) inspectWhenIdle(ctx context.Context, q inspect.Questions) ([]inspect.Machine, error) {
 	began := time.Now()
 	lastResponse := began

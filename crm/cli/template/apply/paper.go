@@ -17,18 +17,17 @@ import (
 	"systole/resources"
 )
 
-// This file verifies a site on paper, before anything is written or changed.
+// This file verifies a site's configuration offline, before anything is written or changed.
 
-// offlineAgents is what this machine knows of agents. Those of others need not be
-// installed where a site is only written.
+// offlineAgents lets verification accept missing third-party agents, since the site may be for other machines.
 type offlineAgents struct{ *ra.Agents }
 
 func (offlineAgents) Elsewhere(_ context.Context, id resources.AgentID) bool {
 	return id.Provider != "systole"
 }
 
-// verifySite loads a site into a cluster of its nodes, on paper, and verifies it
-// as configure verify does. It returns the secrets the configuration refers to.
+// verifySite loads a site into an empty CIB, and verifies it as crm configure verify does. It also returns the secrets
+// that the configuration refers to.
 func verifySite(ctx context.Context, c *shell.Call, site template.Output) (secrets []string, found []verify.Finding, err error) {
 	base, err := loadOffline(ctx, c, site)
 	if err != nil {
@@ -38,20 +37,20 @@ func verifySite(ctx context.Context, c *shell.Call, site template.Output) (secre
 	return secretsOf(effective.Read(base.Root(), c.Now())), found, verify.Error(found)
 }
 
-// relevantFindings returns those of verifySite's findings that are also true of a real cluster. On paper it lacks its fence devices, so
-// its failover is misjudged.
+// relevantFindings drops verifySite's findings about failover if the real cluster has fence devices, which the offline
+// CIB lacks.
 func relevantFindings(cluster template.Cluster, found []verify.Finding) []verify.Finding {
 	misjudged := func(f verify.Finding) bool { return cluster.HasFenceDevices && f.Rank == verify.AboutFailover }
 	return slices.DeleteFunc(slices.Clone(found), misjudged)
 }
 
-// loadOffline loads a site into an empty configuration.
+// loadOffline loads a site into an empty CIB in memory.
 func loadOffline(ctx context.Context, c *shell.Call, site template.Output) (*cib.CIB, error) {
 	nodes := "configure\nnode " + strings.Join(site.Nodes, "\nnode ") + "\n" + site.Assumed
 	return c.OnPaper(ctx, shell.Script{Name: "nodes", Text: nodes}, shell.Script{Name: "script", Text: "up\n" + site.Script()})
 }
 
-// secretsOf are resource and parameter of every reference to a secret.
+// secretsOf returns "RESOURCE PARAMETER" for every reference to a secret.
 func secretsOf(v *effective.View) []string {
 	var found []string
 	for _, r := range v.Resources() {

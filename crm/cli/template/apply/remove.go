@@ -10,8 +10,7 @@ import (
 	"systole/crm/exit"
 )
 
-// This file carries out crm template service --remove on one machine. It also works while the other machine is away.
-
+// remove carries out crm template service --remove on this machine. It also works while the other machine is down.
 func (s *session) remove(ctx context.Context, answers form.Answers) error {
 	if len(answers) > 1 {
 		return exit.Errorf(exit.Usage, "--remove takes only name=NAME; run it on the machine that is to keep the service")

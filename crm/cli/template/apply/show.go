@@ -11,7 +11,7 @@ import (
 	"systole/crm/exit"
 )
 
-// This file has crm template list and crm template show.
+// This file implements crm template list and crm template show.
 
 // siteTemplate is a site template and its variables.
 type siteTemplate struct {

@@ -25,9 +25,9 @@ import (
 	"systole/crm/exit"
 )
 
-// This file carries out crm template --update on one machine. It changes nothing before the differences have been shown and agreed to.
+// This file carries out crm template --update on this machine. Nothing changes before the owner has confirmed the diff.
 
-// backupDir keeps the files that updates have changed, where no server reads them.
+// backupDir receives copies of the files that an update replaces. No server reads it.
 const backupDir = "/var/backups/systole"
 
 func (s *session) update(ctx context.Context, changes form.Answers) error {
@@ -57,7 +57,7 @@ func (s *session) update(ctx context.Context, changes form.Answers) error {
 	return nil
 }
 
-// plannedUpdate is all that a person is asked to agree to.
+// plannedUpdate is everything that the owner is asked to confirm.
 type plannedUpdate struct {
 	template.Update
 	template.UpdatePlan
@@ -65,11 +65,11 @@ type plannedUpdate struct {
 	app       application
 }
 
-// application is what an update does to the application on a site's storage, which the template's steps leave alone.
+// application has the hooks by which an update changes the application on a site's storage. Only lamp-pair has one.
 type application interface {
-	// check refuses revised files with which it would not work.
+	// check returns an error if the application would not work with the revised files.
 	check([]template.Revision) error
-	// describe returns the lines for what comes before and after the template's steps.
+	// describe returns the preview's lines for the work before and after the template's steps.
 	describe() (first, last []string)
 	// beforeFiles, afterFiles and beforeCommit are called in this order.
 	beforeFiles(context.Context) error
@@ -77,7 +77,7 @@ type application interface {
 	beforeCommit(context.Context) error
 }
 
-// noApplication is an application that an update does not change.
+// noApplication implements [application] for all other templates.
 type noApplication struct{}
 
 func (noApplication) check([]template.Revision) error    { return nil }
@@ -159,7 +159,7 @@ func (s *session) runUpdate(ctx context.Context, u plannedUpdate) error {
 	return s.checkRunning(ctx, u.To)
 }
 
-// updateShared lets the active machine change what both have in common.
+// updateShared updates the application and the CIB. Only the active machine does that.
 func (s *session) updateShared(ctx context.Context, u plannedUpdate) error {
 	if !u.Active {
 		return nil
@@ -199,7 +199,7 @@ func (s *session) draftConfiguration(ctx context.Context, u plannedUpdate) (d *s
 	return d, skipped, err
 }
 
-// commitConfiguration drafts again, because the steps since the preview have stopped and started resources.
+// commitConfiguration merges again and commits, because the steps since the preview may have changed the CIB.
 func (s *session) commitConfiguration(ctx context.Context, u plannedUpdate) error {
 	d, _, err := s.draftConfiguration(ctx, u)
 	if err != nil {
@@ -223,7 +223,7 @@ func (s *session) previewConfiguration(ctx context.Context, u plannedUpdate) err
 	return err
 }
 
-// applyRevisions writes the files, and puts all of them back if a server refuses one.
+// applyRevisions backs up and rewrites the files. It restores all of them if one fails its syntax check.
 func (s *session) applyRevisions(ctx context.Context, revisions []template.Revision) error {
 	if revisions == nil {
 		return nil
@@ -261,7 +261,7 @@ func writeRevisions(ctx context.Context, revisions []template.Revision) error {
 	return nil
 }
 
-// rewrite keeps a file's mode, and a symbolic link that leads to it. No text means no file.
+// rewrite replaces a file atomically, keeping its mode and any symbolic link to it. An empty text removes the file.
 func rewrite(path, text string) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target

@@ -17,9 +17,9 @@ import (
 	"systole/crm/exit"
 )
 
-// This file gives lamp-pair the files of WordPress, for a new site or for one that is converted. crm/cli/site does the work.
+// This file installs WordPress's files for lamp-pair, for a new site or during an update. It calls crm/cli/site.
 
-// absoluteArchive completes a relative path, because the daemons look for the file.
+// absoluteArchive makes a relative path in archive= absolute, because the daemons must find the file.
 func absoluteArchive(answers form.Answers) (err error) {
 	if archive := answers[lamp.ArchiveVariable]; archive != "" && !strings.Contains(archive, "://") {
 		answers[lamp.ArchiveVariable], err = filepath.Abs(archive)
@@ -39,7 +39,7 @@ func (s *session) stageNewSite(ctx context.Context, planned template.Site, archi
 	if err != nil {
 		return err
 	}
-	setup, _ := lamp.SetupOf(planned) // only its steps have an archive
+	setup, _ := lamp.SetupOf(planned) // only lamp-pair has steps with an archive
 	staged := site.Site{Setup: setup, Dir: lamp.Staging}
 	return staged.Create(ctx, core, "http://"+setup.Names[0])
 }
@@ -49,7 +49,7 @@ func (s *session) fetchCore(ctx context.Context, archive string) (site.Core, err
 	return site.FetchCore(ctx, archive, lamp.Staging)
 }
 
-// webApplication is that of lamp-pair.
+// webApplication implements [application] for lamp-pair.
 type webApplication struct {
 	s      *session
 	change lamp.Change
@@ -76,7 +76,7 @@ func (a webApplication) describe() (first, last []string) {
 	return first, last
 }
 
-// beforeFiles converts the site. That leaves it running, and the web server's configuration as it is.
+// beforeFiles converts the site to other WordPress files, if the update asks for that. The site keeps running.
 func (a webApplication) beforeFiles(ctx context.Context) error {
 	s, u := a.s, a.change
 	how, converts := u.Conversion()
@@ -95,7 +95,7 @@ func (a webApplication) beforeFiles(ctx context.Context) error {
 	defer unlock()
 	defer os.RemoveAll(lamp.Staging)
 	c := site.Conversion{URL: u.URL(), Keep: filepath.Join(backupDir, s.Now().Format("20060102-150405"))}
-	if !u.Renames() { // the owner may have edited the resource's
+	if !u.Renames() { // the owner may have edited the URL in the CIB
 		c.URL = cmp.Or(strings.TrimSuffix(lamp.URLIn(s.Cluster), "/"), c.URL)
 	}
 	if u.LeavesPackage() {
@@ -113,7 +113,7 @@ func (a webApplication) beforeFiles(ctx context.Context) error {
 
 func (a webApplication) files() site.Site { return site.Site{Setup: a.change.Setup(), Dir: site.Dir} }
 
-// afterFiles comes before the servers are reloaded, which makes PHP read wp-config.php again.
+// afterFiles writes a new host name to wp-config.php. PHP reads it when the servers are reloaded afterwards.
 func (a webApplication) afterFiles() error {
 	if !a.change.Active || !a.change.Renames() {
 		return nil
@@ -128,7 +128,7 @@ func (a webApplication) beforeCommit(ctx context.Context) error {
 	return a.files().HidePasswords(ctx)
 }
 
-// packagedSite reads the parameters of the resource wordpress, which its owner may have changed.
+// packagedSite finds the distribution's WordPress and its settings, from the parameters of the resource wordpress.
 func (s *session) packagedSite(ctx context.Context) (core site.Core, settings string, err error) {
 	doc, err := s.Source.Read(ctx)
 	if err != nil {

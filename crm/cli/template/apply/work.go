@@ -28,7 +28,7 @@ func (s *session) printSteps(heading string, steps []template.Step) {
 	}
 }
 
-// runWork carries out the steps around a commit, which may be nil. Meanwhile the machine counts as busy.
+// runWork runs w.Before, commit (which may be nil) and w.After. Meanwhile, inspections report the machine as busy.
 func (s *session) runWork(ctx context.Context, w template.Work, commit func() error) error {
 	busy, err := inspect.MarkBusy(ctx, inspect.AnswersDir)
 	if err != nil {
@@ -45,8 +45,8 @@ func (s *session) runWork(ctx context.Context, w template.Work, commit func() er
 	return s.runSteps(ctx, w.After)
 }
 
-// undo also runs after an interrupt. It does nothing unless the site is known to have the same resources as before: a commit that
-// seems to have failed may have taken effect.
+// undo runs the steps, even after an interrupt, but only if the site is known to have the same resources as before. A
+// commit that reported an error may still have taken effect.
 func (s *session) undo(ctx context.Context, steps []template.Step) error {
 	if steps == nil {
 		return nil

@@ -14,8 +14,6 @@ import (
 	"systole/crm/exit"
 )
 
-// This file writes a site to --output.
-
 // writeOutput writes a site where --output says, and names the secrets that it needs.
 func writeOutput(c *shell.Call, site template.Output, secrets []string) error {
 	if c.DryRun() {
@@ -33,8 +31,8 @@ func writeOutput(c *shell.Call, site template.Output, secrets []string) error {
 	return nil
 }
 
-// writeSite writes the script to a file or standard output, or all files into a
-// directory. Unless forced it writes nothing where one of them is there already with another text.
+// writeSite writes the script to a file or standard output, or all files into a directory. Without force, it writes
+// nothing if any of the files already exists with other content.
 func writeSite(c *shell.Call, site template.Output, output string, force bool) error {
 	if output == "-" {
 		c.IO.Printf("%s", site.Script())

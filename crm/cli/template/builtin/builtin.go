@@ -1,5 +1,5 @@
-// Package builtin lists the templates for two machines. It is the only package that knows all of them, so the tests
-// that play whole commands, and their golden files, are here.
+// Package builtin lists the templates that can be applied to a cluster. It is the only package that imports all of
+// them, so the tests of whole commands and their golden files are here.
 package builtin
 
 import (
@@ -15,7 +15,7 @@ import (
 // Templates are in the order in which crm template lists them.
 var Templates = []*template.Template{vip.Template, service.Template, lvs.Template, lamp.Template}
 
-// Configured returns a cluster with what its configuration and its sites say.
+// Configured completes a snapshot from the CIB, including the field that only package lamp can compute.
 func Configured(c template.Cluster, root *cib.Element, view *effective.View) template.Cluster {
 	c = c.WithConfiguration(root, view)
 	c.Displaced = lamp.Displaced(c)

@@ -10,10 +10,9 @@ import (
 	"strings"
 )
 
-// This file copies directories of this machine to a service's storage. No write may fall between the two copies.
-
-// CopyIn adds directories to the storage of a service that has been paused on this machine. The originals stay, and
-// what the storage had under the same name is moved to a directory named replaced.*.
+// CopyIn copies local directories to the storage of a service that has been paused on this machine, for --update. The
+// originals stay, and what the storage had under the same name is moved to a directory named replaced.*. The step fails
+// if anything writes to the originals during the copy.
 type CopyIn struct {
 	Service Service
 	Dirs    []string
@@ -24,7 +23,7 @@ func (c CopyIn) Run(ctx context.Context, h Host) error {
 	return c.Service.locked(ctx, h, c.Service.checkMounted, c.checkLocal, c.copyOrDiscard)
 }
 
-// copyOrDiscard leaves no partial copy, which may have filled the storage on which the service is about to start again.
+// copyOrDiscard copies the directories. After a failure it removes the partial copy, which may have filled the storage.
 func (c CopyIn) copyOrDiscard(ctx context.Context, h Host) error {
 	err := c.Service.copyIn(c.Dirs)(ctx, h)
 	if err == nil {
@@ -41,11 +40,12 @@ func (c CopyIn) checkLocal(ctx context.Context, h Host) error {
 	return fmt.Errorf("%s is on the storage by now", dir)
 }
 
-// copyAll names extended attributes on their own, which makes one that cannot be copied an error.
+// copyAll runs cp --archive. The explicit --preserve=xattr makes a lost extended attribute an error.
 func copyAll(args ...string) operation {
 	return program(append([]string{"cp", "--archive", "--preserve=xattr"}, args...)...)
 }
 
+// copyIn copies dirs to incomingDir, and then renames each into filesDir, so that no partial copy is ever in use.
 func (s Service) copyIn(dirs []string) operation {
 	incoming := s.onStorage(incomingDir)
 	ops := []operation{whileUnchanged(dirs,
@@ -71,7 +71,7 @@ func (s Service) makeDirs(context.Context, Host) error {
 	return os.MkdirAll(s.onStorage(filesDir), 0o700)
 }
 
-// whileUnchanged runs parts, and fails if anything may have written to the directories meanwhile.
+// whileUnchanged runs ops, and fails if anything may have written to the directories meanwhile.
 func whileUnchanged(dirs []string, ops ...operation) operation {
 	return func(ctx context.Context, h Host) error {
 		if err := refuseWriters(dirs); err != nil {

@@ -12,7 +12,7 @@ import (
 
 // This file copies directories from a service's storage back to this machine. The storage is only read.
 
-// tempCopyOf is where the copy of a directory is until all copies are complete.
+// tempCopyOf returns where the copy of a directory is kept until all copies are complete.
 func tempCopyOf(dir string) string { return dir + ".systole-new" }
 
 func removeTempCopies(dirs []string) operation {
@@ -89,7 +89,7 @@ func (c CopyOut) Run(ctx context.Context, h Host) error {
 }
 
 func (c CopyOut) copyAndReplace(ctx context.Context, h Host) error {
-	ops := []operation{removeTempCopies(c.Dirs)} // cp would merge with them
+	ops := []operation{removeTempCopies(c.Dirs)} // cp would merge into leftovers
 	for _, dir := range c.Dirs {
 		copied := tempCopyOf(dir)
 		ops = append(ops, copyAll("-T", c.Service.onStorage(filesDir, dir), copied), syncOp(copied))
@@ -102,7 +102,7 @@ func (c CopyOut) copyAndReplace(ctx context.Context, h Host) error {
 	return errors.Join(err, h.uninterrupted(ctx, removeTempCopies(c.Dirs)))
 }
 
-// replace uses mv, which can also move a directory of an overlay file system.
+// replace renames the old directory, and moves the copy into its place. Unlike rename(2), mv works on overlayfs.
 func (c CopyOut) replace(dir string) operation {
 	return func(ctx context.Context, h Host) error {
 		found, err := exists(dir)

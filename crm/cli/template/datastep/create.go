@@ -36,7 +36,7 @@ func (c CreateSite) Run(ctx context.Context, h Host) error {
 	return c.onMirror(ctx, h)
 }
 
-// onExport unmounts only what it has mounted: the owner may have a file system of their own there.
+// onExport creates the site on NFS. It unmounts only after its own mount, because the owner may have another there.
 func (c CreateSite) onExport(ctx context.Context, h Host) error {
 	if err := h.uninterrupted(ctx, c.Storage.mount); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (c CreateSite) checkExport(context.Context, Host) error {
 		if found {
 			return fmt.Errorf(refusal, c.Storage.Source)
 		}
-		if errors.Is(err, os.ErrPermission) { // the first write has the remedy
+		if errors.Is(err, os.ErrPermission) { // createDatabase reports this, with advice
 			return nil
 		}
 		return err
@@ -102,8 +102,8 @@ func (c CreateSite) populate(ctx context.Context, h Host) error {
 	return h.inOrder(ctx, append(ops, finish)...)
 }
 
-// finish gives the directories their names. It is not interrupted, because the next run would refuse an export that has
-// one of them.
+// finish renames the new directories to their final names, and marks the storage. It must not be interrupted, because
+// the next run would refuse an export that has only one of them.
 func (c CreateSite) finish(ctx context.Context, h Host) error {
 	var ops []operation
 	if c.isUpstream() {
@@ -162,7 +162,7 @@ func (c CreateSite) firstStatements(ctx context.Context, h Host) (sql string, pa
 
 var sqlEscaper = strings.NewReplacer(`\`, `\\`, `'`, `''`)
 
-// redactPasswords takes passwords out of an error, since a server may quote the statement that has failed.
+// redactPasswords removes passwords from an error, since a server may quote the statement that has failed.
 func redactPasswords(err error, passwords ...string) error {
 	if err == nil {
 		return nil
@@ -201,8 +201,8 @@ func (c CreateSite) initializeMySQL(ctx context.Context, h Host, sql string) err
 	return h.inOrder(ctx, program("chown", databaseUser, f.Name()), program(initialize...))
 }
 
-// command is a command line for the server or its installer, on the new database. It runs as the server's user, since a
-// security profile may forbid the server to change its user. Only an option file that is closed to that user is left to root.
+// command returns a command line that runs the server or its installer on the new database. It runs as the server's
+// user, whom AppArmor may forbid the server to switch to, or as root if that user cannot read the option file.
 func (c CreateSite) command(ctx context.Context, h Host, program string, args ...string) []string {
 	asUser := []string{"setpriv", "--reuid=" + databaseUser, "--regid=" + databaseUser, "--init-groups"}
 	if isClosed, _ := h.succeeds(ctx, append(asUser, "test", "!", "-r", c.Config)...); isClosed {

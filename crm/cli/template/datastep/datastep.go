@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// Action is a step. Compare two with reflect.DeepEqual, because == panics on their lists.
+// Action is a step. Compare actions with reflect.DeepEqual, because == panics on those that contain slices.
 type Action interface {
 	// Run returns when the step's programs have exited and it has cleaned up, also after ctx has ended.
 	Run(ctx context.Context, h Host) error
@@ -30,10 +30,10 @@ type Host struct {
 	// Root is put before the system's own paths, such as /etc/fstab, but not before those in a step. Only tests set it.
 	Root string
 
-	lock *os.File // while a step holds it, its programs inherit it
+	lock *os.File // the service's lock file, which child processes inherit; may be nil
 }
 
-// Cluster is what steps ask of the cluster. After an error, a change may or may not have been made.
+// Cluster has the cluster operations that steps use. After an error, a change may or may not have been made.
 type Cluster interface {
 	// AnyNodeHas says whether a permanent attribute has this value on some node.
 	AnyNodeHas(ctx context.Context, attribute, value string) (bool, error)
@@ -57,8 +57,8 @@ type Cluster interface {
 	Delete(ctx context.Context, resources []string) error
 }
 
-// Do carries out a step with the umask 022, which it sets for the whole process. A hangup interrupts the step as the
-// end of ctx does, unless the process ignores hangups.
+// Do carries out a step with the umask 022, which it sets for the whole process. SIGHUP cancels the step, unless the
+// process ignores that signal.
 func Do(ctx context.Context, a Action, h Host) error {
 	if !signal.Ignored(syscall.SIGHUP) {
 		var stop context.CancelFunc
@@ -70,10 +70,10 @@ func Do(ctx context.Context, a Action, h Host) error {
 	return a.Run(ctx, h)
 }
 
-// operation is a piece of a step.
+// operation is one part of a step. Steps are built by passing operations to [Host.inOrder].
 type operation func(context.Context, Host) error
 
-// inOrder runs parts until one fails or ctx ends.
+// inOrder runs ops until one fails or ctx is canceled.
 func (h Host) inOrder(ctx context.Context, ops ...operation) error {
 	for _, p := range ops {
 		if err := ctx.Err(); err != nil {
@@ -86,10 +86,10 @@ func (h Host) inOrder(ctx context.Context, ops ...operation) error {
 	return nil
 }
 
-// cleanupTimeout bounds what goes on after an interrupt, in case the cluster or a file server does not answer.
+// cleanupTimeout limits the work after an interrupt, in case the cluster or a file server does not answer.
 const cleanupTimeout = 5 * time.Minute
 
-// uninterrupted runs a part even if ctx has ended. It is for cleaning up, and for what must not be left half done.
+// uninterrupted runs p for up to cleanupTimeout after ctx is canceled. It is for cleanups and for critical sections.
 func (h Host) uninterrupted(ctx context.Context, p operation) error {
 	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -108,7 +108,7 @@ func (h Host) systemPath(names ...string) string {
 	return filepath.Join("/", h.Root, filepath.Join(names...))
 }
 
-// exists also counts a dangling link. A path that cannot be examined is an error, and never taken for absent.
+// exists reports whether a path exists, even as a dangling link. A path that cannot be examined is an error.
 func exists(path string) (bool, error) {
 	_, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -11,16 +11,16 @@ import (
 
 // This file takes a service's resources out of the cluster. It never erases the storage.
 
-// Delete stops and deletes the resources of a service that has been paused on this machine, whose data then counts.
-// If the resources are still there after a failure, they start again, and the storage counts as before.
+// Delete stops and deletes the resources of a service that has been paused on this machine, for --remove. This machine
+// then has the authoritative data. After a failure, resources that still exist start again on the storage.
 type Delete struct {
 	Service   Service
 	Resources []string // a group before its members
-	// KeepMounted are the directories that [Settle] is to mount from the storage. There are none after a [CopyOut].
+	// KeepMounted are the directories that [Detach] is to mount from the storage. There are none after a [CopyOut].
 	KeepMounted []string
 }
 
-// fstabFile has the lines that [Detach] adds to /etc/fstab. It exists only if the storage is kept.
+// fstabFile has the lines that [Detach] adds to /etc/fstab. It exists only with --keep-storage.
 func (s Storage) fstabFile() string { return s.MarkFile + ".fstab" }
 
 // Run implements [Action].
@@ -56,7 +56,7 @@ func (d Delete) recordMounts(ctx context.Context, h Host) error {
 	return writeDurably(s.fstabFile(), lines)
 }
 
-// mirrorUUID refuses a disk that cannot stand on its own: a primary also works with the data of its peer.
+// mirrorUUID returns the file system's UUID. It refuses an outdated disk, which works only while DRBD reads the peer's.
 func (d Delete) mirrorUUID(ctx context.Context, h Host) (string, error) {
 	mirror := d.Service.Storage.DRBD
 	state, err := h.output(ctx, "drbdadm", "dstate", mirror.Resource)
@@ -66,7 +66,8 @@ func (d Delete) mirrorUUID(ctx context.Context, h Host) (string, error) {
 	return h.output(ctx, "blkid", "--probe", "--output", "value", "--match-tag", "UUID", mirror.device())
 }
 
-// handBack sets the mark first, because nothing else tells whose data counts once the resources are gone.
+// handBack deletes the resources. It sets the mark Returned first, because afterwards nothing else shows who has the
+// data.
 func (d Delete) handBack(ctx context.Context, h Host) error {
 	if err := d.Service.Storage.mark(Returned)(ctx, h); err != nil {
 		return err
@@ -87,8 +88,8 @@ func (d Delete) checkUnmounted(ctx context.Context, h Host) error {
 	return fmt.Errorf("the storage of %s is still mounted; see crm explain %s", s.Name, s.Volume)
 }
 
-// rollBack leaves the mark alone unless the resources are known to exist: a commit that seems to have failed may have
-// taken effect.
+// rollBack restarts the resources, and resets the mark only if that shows that they still exist. A commit that reported
+// an error may have taken effect.
 func (d Delete) rollBack(ctx context.Context, h Host) error {
 	if err := h.Cluster.RequestStart(ctx, d.Service.topLevelResources()); err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 
 // This file has the steps that take a service's data to its new storage.
 
-// Origin is the value of [Service.Attribute] that the source of the data gets with the configuration. It outlasts the
-// resources.
+// Origin is the value of the node attribute [Service.Attribute] on the machine that supplied the data. It is committed
+// with the configuration and survives the resources, so it proves that the cluster may have used the storage.
 const Origin = "origin"
 
 // Format prepares a storage for [Fill]. It formats a blank disk, or checks that an export is writable and unused.
@@ -38,7 +38,7 @@ func (f Format) checkExport(ctx context.Context, h Host) error {
 	if used, err := exists(f.Service.onStorage(filesDir)); used {
 		return fmt.Errorf("%s already has a directory named files; "+
 			"each service needs an export, or a subdirectory of one, to itself", export)
-	} else if err != nil && !errors.Is(err, os.ErrPermission) { // for that, the next error has the remedy
+	} else if err != nil && !errors.Is(err, os.ErrPermission) { // the write below reports that, with advice
 		return err
 	}
 	if err := h.run(ctx, "install", "-d", "-m", "700", "-o", "root", f.Service.onStorage(incomingDir)); err != nil {
@@ -67,6 +67,7 @@ func (f Fill) Run(ctx context.Context, h Host) error {
 	return s.locked(ctx, h, f.checkUnused, fill)
 }
 
+// checkUnused fails unless the storage is freshly formatted and no node has [Origin].
 func (f Fill) checkUnused(ctx context.Context, h Host) error {
 	s := f.Service
 	wasLoaded, err := h.Cluster.AnyNodeHas(ctx, s.Attribute, Origin)
@@ -80,7 +81,7 @@ func (f Fill) checkUnused(ctx context.Context, h Host) error {
 	return nil
 }
 
-// stopUnits also stops what a socket, a timer or a path has started, which would go on writing.
+// stopUnits stops the units and the services that their sockets, timers or paths have started, which could still write.
 func (f Fill) stopUnits(ctx context.Context, h Host) error {
 	show := []string{"systemctl", "show", "--value", "--property=Triggers"}
 	triggered, err := h.output(ctx, append(show, f.Units...)...)

@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// This file gives a site of lamp-pair its directories and files. The web server's user and the database's can put
-// symbolic links into theirs, so root never writes there: it acts as their owner.
+// This file creates the directories and files on the storage of a lamp-pair site. The web and database users could
+// plant symbolic links in their directories, so writes there are made as the directory's owner, never as root.
 
 // The names in a site's directory.
 const (
@@ -26,7 +26,7 @@ const (
 // Placeholder is the front page of a site that has no application yet.
 const Placeholder = "This site is not set up yet.\n"
 
-// Layout adds what the directory of a site lacks besides the database. It keeps what is there.
+// Layout is the step that adds a site's missing directories and files, except the database. It overwrites nothing.
 type Layout struct {
 	Dir     string // the mount point of the storage
 	WebUser string
@@ -98,8 +98,8 @@ func (l Layout) refuseLinks(context.Context, Host) error {
 	return nil
 }
 
-// addDatabaseKey saves MariaDB from generating a key at each start. skip-ssl would be as fast, but then the clients of
-// MariaDB 11.8 refuse to connect, even through the socket.
+// addDatabaseKey creates a TLS key, so that MariaDB need not generate one at each start. skip-ssl would be as fast, but
+// then the clients of MariaDB 11.8 refuse to connect, even through the socket.
 func (l Layout) addDatabaseKey(ctx context.Context, h Host) error {
 	data := l.path(databaseDir)
 	if found, err := exists(data); err != nil {
@@ -171,7 +171,7 @@ func (l Layout) addSettings(ctx context.Context, h Host) error {
 	return l.addFile(ctx, h, "settings.php", firstSettings, 0o640, ":"+l.WebUser)
 }
 
-// addFile gives a file its name last, because the next run keeps a file that exists. owner is as chown takes it.
+// addFile creates a file atomically, because the next run keeps any file that exists. owner is chown's argument.
 func (l Layout) addFile(ctx context.Context, h Host, name, text string, perm fs.FileMode, owner string) error {
 	f, err := os.CreateTemp(l.Dir, ".systole-")
 	if err != nil {
@@ -185,7 +185,8 @@ func (l Layout) addFile(ctx context.Context, h Host, name, text string, perm fs.
 	return h.inOrder(ctx, program("chown", "--no-dereference", owner, f.Name()), renameOp(f.Name(), l.path(name)))
 }
 
-// Share adds what the directory of a site needs in a farm.
+// Share is the step that adds what a farm needs on the storage: a directory for ACME challenges, and a WordPress
+// plugin.
 type Share struct {
 	Dir     string // the mount point of the storage
 	Content string // wp-content, which an application other than WordPress lacks
@@ -227,12 +228,12 @@ func ownerOf(path string) (account, error) {
 	return account{fmt.Sprint(stat.Uid), fmt.Sprint(stat.Gid)}, nil
 }
 
-// command returns a command line that has only the account's rights.
+// command returns a command line that runs args with only the account's privileges.
 func (a account) command(args ...string) []string {
 	return slices.Concat([]string{"setpriv", "--reuid=" + a.user, "--regid=" + a.group, "--clear-groups"}, args)
 }
 
-// writeOp writes and syncs a file with only the account's rights. perm is for a file that does not exist yet.
+// writeOp writes and syncs a file with only the account's privileges. perm applies if the file is new.
 func (a account) writeOp(path, text string, perm fs.FileMode) operation {
 	umask := fmt.Sprintf("%03o", 0o666&^perm)
 	const script = `umask "$1"; cat >"$2"; sync "$2"`

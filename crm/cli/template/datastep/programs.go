@@ -14,9 +14,7 @@ import (
 	"syscall"
 )
 
-// This file runs the programs that steps need.
-
-// Programs are those of a machine. [SystemPrograms] is the real thing.
+// Programs runs the external programs of the steps. [SystemPrograms] implements it, and tests replace it.
 type Programs interface {
 	// Run returns a program's standard output. When ctx ends, it sends SIGTERM, and still waits for the program.
 	Run(ctx context.Context, c Command) (string, error)
@@ -33,19 +31,19 @@ type Command struct {
 	Lock *os.File
 	// DieWithParent sends the program SIGTERM if the caller is killed.
 	DieWithParent bool
-	// Untrusted keeps the program from the caller's terminal.
+	// Untrusted runs the program in a new session, without the caller's controlling terminal.
 	Untrusted bool
-	// SecretOutput keeps the standard output out of a [Failure].
+	// SecretOutput keeps the standard output out of an [ExitError].
 	SecretOutput bool
 }
 
-// name is the program that does the work.
+// name returns the program's name for error messages, skipping a setpriv prefix.
 func (c Command) name() string {
 	isProgram := func(arg string) bool { return arg != "setpriv" && !strings.HasPrefix(arg, "--") }
 	return c.Args[max(0, slices.IndexFunc(c.Args, isProgram))]
 }
 
-// ExitError is the error of a program that has run.
+// ExitError is the error of a program that exited with a nonzero status, or was killed.
 type ExitError struct {
 	Program string
 	Status  int // -1 after a signal
@@ -118,8 +116,8 @@ func (SystemPrograms) Run(ctx context.Context, c Command) (string, error) {
 	return stdout.String(), err
 }
 
-// killOnParentExit has a shell wait for the end of this process, and then terminate another. The kernel's parent-death signal
-// would not do: a server loses it when its user or its profile changes. If the shell cannot start, the program runs untethered.
+// killOnParentExit starts a shell that sends pid SIGTERM when this process exits. PR_SET_PDEATHSIG would not do: a
+// server loses it when its user or AppArmor profile changes. If the shell cannot start, the program runs without it.
 func killOnParentExit(pid int) (release func()) {
 	sh := exec.Command("/bin/sh", "-c", `read -r _; kill "$0"`, strconv.Itoa(pid))
 	sh.Dir = "/"
@@ -142,12 +140,12 @@ func (h Host) run(ctx context.Context, args ...string) error {
 	return err
 }
 
-// program makes a command a part of a step.
+// program returns an operation that runs a command line.
 func program(args ...string) operation {
 	return func(ctx context.Context, h Host) error { return h.run(ctx, args...) }
 }
 
-// succeeds runs a program that answers with its exit status. One that is missing or was killed has not answered.
+// succeeds reports whether a program exits with status 0. A program that is missing or was killed is an error.
 func (h Host) succeeds(ctx context.Context, args ...string) (bool, error) {
 	err := h.run(ctx, args...)
 	if f, ok := errors.AsType[*ExitError](err); ok && f.Status > 0 {
@@ -156,5 +154,5 @@ func (h Host) succeeds(ctx context.Context, args ...string) (bool, error) {
 	return err == nil, err
 }
 
-// removeTree leaves the work to rm, which can be interrupted.
+// removeTree runs rm -rf, which can be interrupted, unlike os.RemoveAll.
 func removeTree(path string) operation { return program("rm", "-rf", "--", path) }

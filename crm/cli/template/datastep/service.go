@@ -11,13 +11,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file has what the steps of the template service share, and those that only start, stop or move it.
+// This file has the lock that all steps of crm template service take, and the steps that start, stop or move a service.
 
-// Service is a site of the template service, as this machine has it.
+// Service identifies a site of crm template service for a step on this machine.
 type Service struct {
 	Name string
 	Node string // this machine
-	// Attribute is the node attribute that admits a machine. It also names the lock.
+	// Attribute is the node attribute that marks a machine as prepared. It also names the lock file.
 	Attribute string
 	Group     string
 	Volume    string // the resource that mounts the storage
@@ -35,7 +35,7 @@ func (s Service) onStorage(names ...string) string {
 	return filepath.Join(s.Storage.Mount, filepath.Join(names...))
 }
 
-// topLevelResources are the resources that start or stop all of the service.
+// topLevelResources returns the resources that start or stop the whole service.
 func (s Service) topLevelResources() []string {
 	if s.Storage.Kind == Mirrored {
 		return []string{s.Group, s.Disks}
@@ -46,8 +46,8 @@ func (s Service) topLevelResources() []string {
 // lockPoll is how often a step tries the lock. A blocking flock could not be interrupted.
 const lockPoll = 50 * time.Millisecond
 
-// locked runs parts under the service's lock. A command that was killed may have left a cp behind, or a whole script of
-// release 1.2, which takes the same lock.
+// locked runs ops while holding the service's lock file. This waits for a cp that a killed command has left running, or
+// for a script of release 1.2, which takes the same lock.
 func (s Service) locked(ctx context.Context, h Host, ops ...operation) error {
 	lock, err := os.OpenFile(h.systemPath("run", "systole-"+s.Attribute+".lock"), os.O_WRONLY|os.O_CREATE, 0o644)
 	if err != nil {
@@ -78,7 +78,7 @@ func (s Service) checkMounted(ctx context.Context, h Host) error {
 	return fmt.Errorf("the storage of %s is not mounted on %s; see crm explain %s", s.Name, s.Node, s.Volume)
 }
 
-// firstMounted returns "" if none of the directories is a mount point.
+// firstMounted returns the first of the directories that is a mount point, or "".
 func (h Host) firstMounted(ctx context.Context, dirs ...string) (string, error) {
 	for _, dir := range dirs {
 		if mounted, err := h.isMounted(ctx, dir); err != nil {

@@ -10,9 +10,8 @@ import (
 	"strings"
 )
 
-// This file gives a machine what the cluster did for a service that has been deleted: its mounts and its exports.
-
-// Detach follows a [Delete]. If that has kept the storage, /etc/fstab mounts it from now on.
+// Detach is the step after [Delete] that lets a machine run the service without the cluster. It writes the NFS exports
+// to /etc/exports.d and, with --keep-storage, the mounts to /etc/fstab.
 type Detach struct {
 	Service Service
 	Units   []string
@@ -88,12 +87,12 @@ func mountPermanently(entry string) operation {
 		if mounted, err := h.isMounted(ctx, dir); mounted || err != nil {
 			return err
 		}
-		h.lock = nil // mount may start a daemon, which would keep it
+		h.lock = nil // mount may start a daemon, which would inherit the lock and hold it forever
 		return h.run(ctx, "mount", "--target", dir)
 	}
 }
 
-// export leaves out the directories that the owner has in /etc/exports.
+// export writes the service's exports file, without the directories that are already in /etc/exports.
 func (s Detach) export(_ context.Context, h Host) error {
 	if len(s.Exports) == 0 {
 		return nil
@@ -123,7 +122,7 @@ func (e Export) line() string {
 	return line + "\n"
 }
 
-// linesOf returns none for a file that does not exist.
+// linesOf returns the lines of a file, or nil if it does not exist.
 func linesOf(path string) (lines []string, err error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -135,7 +134,7 @@ func linesOf(path string) (lines []string, err error) {
 	return lines, err
 }
 
-// addLine appends a line unless the file has it. The file's last line may lack its end.
+// addLine appends a line unless the file has it. It starts with a newline, in case the last line lacks one.
 func addLine(path, line string) error {
 	lines, err := linesOf(path)
 	if err != nil || slices.Contains(lines, line) {

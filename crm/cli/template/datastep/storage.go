@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file has what all steps do with a storage: check it, mount it, and mark it.
+// This file has the operations on a site's storage that several steps use: checking, mounting and marking it.
 
 // Kind is a kind of storage.
 type Kind string
@@ -24,7 +24,7 @@ const (
 	NFS      Kind = "nfs"
 )
 
-// Storage is a site's storage as this machine has it.
+// Storage describes a site's storage on this machine.
 type Storage struct {
 	Kind     Kind
 	Source   string // this machine's disk, or SERVER:/EXPORT
@@ -50,12 +50,12 @@ func (d DRBD) adm(args ...string) operation {
 	return program(append(append([]string{"drbdadm"}, args...), d.Resource)...)
 }
 
-// Mark is what a step has done with this machine's side of a storage. Plans read it, also those of earlier releases.
+// Mark records in [Storage.MarkFile] what a step has done with this machine's storage. Earlier releases read it too.
 type Mark string
 
 // The marks.
 const (
-	Formatted  Mark = "new"      // at most, it has a copy of files that are still in use elsewhere
+	Formatted  Mark = "new"      // empty, or a disposable copy of files that are still in use elsewhere
 	HasData    Mark = "data"     // the site's data was created here
 	SecondHalf Mark = "mirror"   // it gets its data from the other side
 	Returned   Mark = "returned" // the data has been given back to this machine
@@ -68,7 +68,7 @@ func (s Storage) mark(m Mark) operation {
 	return func(context.Context, Host) error { return writeDurably(s.MarkFile, m.Text(s.Source)) }
 }
 
-// writeDurably replaces a file in one step, which a power cut does not undo.
+// writeDurably replaces a file atomically, and syncs it so that it survives a power failure.
 func writeDurably(path, text string) error {
 	dir := filepath.Dir(path)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -118,7 +118,7 @@ func (s Storage) checkBlank(ctx context.Context, h Host) error {
 	return err
 }
 
-// createMetadata is not interrupted, because half of it would leave a disk that is neither blank nor usable.
+// createMetadata writes DRBD's metadata. An interrupt is deferred, or the disk would be neither blank nor usable.
 func (s Storage) createMetadata(ctx context.Context, h Host) error {
 	return h.uninterrupted(ctx, s.DRBD.adm("create-md", "--force"))
 }
@@ -127,10 +127,10 @@ func (h Host) isMounted(ctx context.Context, dir string) (bool, error) {
 	return h.succeeds(ctx, "mountpoint", "-q", dir)
 }
 
-// mount mounts the export, or the disk itself and not the mirror on it.
+// mount mounts the NFS export, or the backing disk directly, without DRBD.
 func (s Storage) mount(ctx context.Context, h Host) error {
 	if s.Kind == NFS {
-		h.lock = nil // mount may start a daemon, which would keep it
+		h.lock = nil // mount may start a daemon, which would inherit the lock and hold it forever
 		return h.run(ctx, "mount", "-t", "nfs", "-o", s.Options, s.Source, s.Mount)
 	}
 	return h.run(ctx, "mount", "-t", "ext4", "-o", s.Options+",async", s.Source, s.Mount)
@@ -143,7 +143,7 @@ func (s Storage) unmount(ctx context.Context, h Host) error {
 	return h.run(ctx, "umount", s.Mount)
 }
 
-// whileMounted runs parts on a storage that the cluster does not use. An earlier run may have left it mounted.
+// whileMounted mounts a storage that the cluster does not use, runs ops, and unmounts it. It undoes a leftover mount.
 func (s Storage) whileMounted(ops ...operation) operation {
 	return func(ctx context.Context, h Host) error {
 		if err := os.MkdirAll(s.Mount, 0o755); err != nil {
@@ -166,7 +166,7 @@ func (j JoinMirror) Run(ctx context.Context, h Host) error {
 	return h.inOrder(ctx, s.checkBlank, s.mark(SecondHalf), s.createMetadata)
 }
 
-// MarkInUse records that the storage has the data that counts. From then on, [Fill] refuses it.
+// MarkInUse records that the storage has the authoritative data. From then on, [Fill] refuses it.
 type MarkInUse struct{ Storage Storage }
 
 // Run implements [Action].

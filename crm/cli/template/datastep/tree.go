@@ -12,7 +12,7 @@ import (
 	"syscall"
 )
 
-// This file examines trees of files. It changes nothing, and follows no link in a tree.
+// This file measures directory trees and detects writes to them. It changes nothing, and follows no symbolic links.
 
 // walk visits a directory and everything in it, in a fixed order. It leaves out files that vanish meanwhile.
 func walk(ctx context.Context, dir string, visit func(path string, stat *syscall.Stat_t)) error {
@@ -30,7 +30,7 @@ func walk(ctx context.Context, dir string, visit func(path string, stat *syscall
 	})
 }
 
-// fingerprint changes with any write to the directories. It uses the ctime, which no program can set back.
+// fingerprint returns a hash that changes with any write to the directories. It uses the ctime, which cannot be forged.
 func fingerprint(ctx context.Context, dirs []string) (string, error) {
 	sum := sha256.New()
 	note := func(path string, stat *syscall.Stat_t) {
@@ -44,7 +44,7 @@ func fingerprint(ctx context.Context, dirs []string) (string, error) {
 	return string(sum.Sum(nil)), nil
 }
 
-// diskUsage is the number of bytes that a copy needs. Holes count for nothing, and a file with several names once.
+// diskUsage returns the bytes that a copy needs. Holes are not counted, and hard links are counted once.
 func diskUsage(ctx context.Context, dir string) (bytes uint64, err error) {
 	const blockBytes = 512
 	seen := map[uint64]bool{}
@@ -78,7 +78,7 @@ func refuseWriters(dirs []string) error {
 	return nil
 }
 
-// writesTo is false for a file that has been deleted, and for one that has the same path in a container.
+// writesTo reports whether a /proc/PID/fd link is open for writing on file, and not on a deleted or a container's file.
 func writesTo(fd, file string) bool {
 	const writable = 0o200 // the link's mode is that of the descriptor
 	link, err := os.Lstat(fd)

@@ -13,7 +13,7 @@ import (
 
 // This file is a part of [CreateSite]. It installs WordPress through a database server that has only a private socket.
 
-// Upstream is a WordPress that has been unpacked and configured, but has no tables yet.
+// Upstream is a WordPress from an archive that has been unpacked and configured, but has no database tables yet.
 type Upstream struct {
 	Staged  string // has the files in www, and the database's account in account.json
 	Webroot string // where WordPress is, relative to www
@@ -62,10 +62,10 @@ func (c CreateSite) installWordPress(ctx context.Context, h Host) error {
 		c.whileServing(socket, install))
 }
 
-// socketPoll is how often a starting server's socket is looked for.
+// socketPoll is how often whileServing checks for the server's socket.
 const socketPoll = 100 * time.Millisecond
 
-// whileServing starts the database server for a part, and returns when the server has shut down.
+// whileServing starts the database server, runs p, and returns when the server has shut down.
 func (c CreateSite) whileServing(socket string, p operation) operation {
 	pidFile := filepath.Join(filepath.Dir(socket), "pid")
 	return func(ctx context.Context, h Host) error {
@@ -96,7 +96,7 @@ func (c CreateSite) whileServing(socket string, p operation) operation {
 	}
 }
 
-// installer gets its values from the environment, so none of them is read as code.
+// installer is the PHP script that creates the tables. Its values come from the environment, so none is read as code.
 const installer = `<?php
 $_SERVER['HTTP_HOST'] = $_SERVER['SERVER_NAME'] = getenv('SITE_HOST');
 $_SERVER['REQUEST_URI'] = '/';

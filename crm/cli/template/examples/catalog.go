@@ -67,11 +67,11 @@ const (
 	meansWebs    = "the name and address of each web server; list as many as you like"
 )
 
-// lvs is a template of load balancing; what all of them have in common is added.
+// lvs returns a load balancing example with its own variables, plus those that all such examples have.
 func lvs(name, short, dir, script string, own ...variable) *Example {
 	ports := []string{":{}"}
 	if dir == "lvs-nat" {
-		ports = append(ports, "ports={}") // the rule of routing that takes the answers back
+		ports = append(ports, "ports={}") // in the policy routing rule for replies
 	}
 	return &Example{Name: name, Short: short, dir: dir, files: []string{script}, variables: slices.Concat(own, []variable{
 		{name: "directors", meaning: "the directors", example: "director-a,director-b", kind: nodes(2, "NODE", ipv4)},

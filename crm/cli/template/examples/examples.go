@@ -1,8 +1,7 @@
-// Package examples makes sites from the examples in conf/examples, for crm template. They are only written, never
-// applied.
+// Package examples adapts the configurations in conf/examples for crm template. They are only written, never applied.
 //
-// An example is complete and proven as it is. An [Example] is a table that says which of its literals belong to that one
-// site, and what may take their place. With every variable at its default the files are the example, byte for byte.
+// An example is a complete, tested configuration without placeholders. An [Example] lists the literals in it that are
+// specific to one site, such as 10.77.0.100, and rendering replaces them. The defaults reproduce it byte for byte.
 package examples
 
 import (
@@ -19,31 +18,33 @@ import (
 // Example is one of [All]. It is immutable.
 type Example struct {
 	Name  string
-	Short string // what comes of it, in one line
-	// dir and files are the example's; scripts are in the order in which they are loaded.
+	Short string // a one-line description
+	// dir is the directory in conf/examples, and files the names in it. Scripts are in the order in which they are
+	// loaded.
 	dir       string
 	files     []string
 	variables []variable // later ones may build on earlier ones
 }
 
-// variable is a literal of the example.
+// variable is a literal of the example that the user can replace.
 type variable struct {
 	name    string
 	meaning string
-	// example is its text; {name} in it is another variable's value, and {name.part} a part of that.
+	// example is the literal, and the default. {name} in it is another variable's value, and {name.part} a part of
+	// that.
 	example string
 	kind    kind
-	// patterns are where the value stands: {} for all of it, and {part} for one of the parts that its kind has. None is {}
-	// alone. The nodes of a list stand by their fields.
+	// patterns are the contexts in which the literal is replaced, such as "admin_user={}". {} is the whole value, and
+	// {bits} one of [value.parts]. The default is {} alone. Node lists need none: each field is replaced by itself.
 	patterns []string
-	// network names the network that must contain the address, or the nodes' addresses.
+	// network names the variable whose subnet must contain the address, or the nodes' addresses.
 	network string
 }
 
 // settings are the values of a site, by variable.
 type settings map[string]*value
 
-// bind returns the variables for a new site.
+// bind returns the example's variables, and the settings in which they store their values.
 func (e *Example) bind() (all []form.Variable, s settings) {
 	s = settings{}
 	for _, v := range e.variables {
@@ -84,14 +85,14 @@ func (e *Example) resolve(answers form.Answers) (settings, error) {
 	return s, err
 }
 
-// Render makes the site of some answers. What is not answered has its default, and all wrong values are reported.
+// Render returns the adapted files. Unanswered variables get their defaults, and all invalid values are reported.
 func (e *Example) Render(answers form.Answers) (site template.Output, err error) {
 	mine, err := e.resolve(answers)
 	if err != nil {
 		return site, err
 	}
 	if site.Files, err = e.adapt(mine); err != nil {
-		return site, exit.With(exit.Software, err) // a slip in the table
+		return site, exit.With(exit.Software, err) // a bug in All
 	}
 	for _, v := range e.variables {
 		for _, fields := range mine[v.name].nodes {
@@ -114,7 +115,7 @@ func (e *Example) adapt(site settings) ([]template.File, error) {
 	return files, err
 }
 
-// read gives the example's files.
+// read returns the example's original files.
 func (e *Example) read() (files []template.File, err error) {
 	add := func(p string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

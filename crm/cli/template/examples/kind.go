@@ -13,18 +13,18 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// This file has the kinds of the examples' variables. Each value ends up as text, in place of a literal.
+// This file has the parsers for the examples' variables.
 
 type kind = form.Kind[value]
 
-// value is what a variable stands for.
+// value is a parsed variable.
 type value struct {
-	text string // in its usual spelling
-	// parts are what forms may name besides the whole.
+	text string // in canonical form
+	// parts are derived texts that patterns can refer to, such as the bits of a network.
 	parts map[string]string
 	// nodes has the fields of each node of a list: its name, its address, its BMC.
 	nodes [][]string
-	// addresses has the address itself, or the first of each node.
+	// addresses has the address itself, or the first address of each node.
 	addresses []netip.Addr
 	// claims are the nodes and addresses that no other variable may have.
 	claims  []string
@@ -39,7 +39,7 @@ func kindOf(what string, parse func(string) (value, error)) kind {
 	}
 }
 
-// plain is a kind of which only the text counts.
+// plain adapts a parser whose value is needed only as text.
 func plain[T any](k form.Kind[T]) kind {
 	return kindOf(k.What, func(s string) (value, error) {
 		v, err := k.Parse(s)
@@ -69,7 +69,7 @@ var (
 		"https://www.example.org"))
 )
 
-// address has the part next, which is the address after it.
+// address adapts a parser of IP addresses. The value has the part next, which is the following address.
 func address(k form.Kind[netip.Addr]) kind {
 	return kindOf(k.What, func(s string) (value, error) {
 		a, err := k.Parse(s)
@@ -93,7 +93,7 @@ func parseNetwork(s string) (value, error) {
 	return value{text: p.String(), network: p, parts: parts}, nil
 }
 
-// nodes is a list of so many machines, or of any number for 0. shape is NODE, NODE/ADDRESS or NODE/ADDRESS/BMC.
+// nodes parses a list of length machines, or of any length for 0. shape is NODE, NODE/ADDRESS or NODE/ADDRESS/BMC.
 func nodes(length int, shape string, address kind) kind {
 	plural := strings.TrimSuffix("nodes, each "+shape, ", each NODE")
 	node := kindOf(shape, func(s string) (value, error) { return parseNode(s, shape, address) })
@@ -132,7 +132,7 @@ func parseNode(s, shape string, address kind) (value, error) {
 	return v, nil
 }
 
-// inNetwork refuses addresses outside the network of another variable. One whose own value was refused says nothing.
+// inNetwork makes k refuse addresses outside the subnet in the variable name, unless that subnet is invalid itself.
 func inNetwork(k kind, name string, network *value) kind {
 	return kindOf(k.What, func(s string) (value, error) {
 		v, err := k.Parse(s)

@@ -9,26 +9,26 @@ import (
 	"systole/crm/cli/template"
 )
 
-// literal is a text of the example and its replacement.
+// literal is a text in the example, and its replacement.
 type literal struct {
 	text  string
 	value string
-	// A node's field instead of a value: of which list, which node of the
-	// example's, which field.
+	// If list is set, the text is a field of a node (name, address or BMC), and the replacement comes from list.site.
 	list        *nodeMapping
 	node, field int
 }
 
-// nodeMapping are the nodes of the example and of the site.
+// nodeMapping pairs a node list of the example with the user's list. Each node is a slice of fields.
 type nodeMapping struct {
 	example, site [][]string
 }
 
-// resized tells whether lines must be added or left out.
+// resized reports whether the user's list has another length, so that lines must be added or left out.
 func (l *nodeMapping) resized() bool { return l != nil && len(l.example) != len(l.site) }
 
-// targetRange are the site's nodes that get the lines of a node of the example. The
-// last node keeps the last line, which may end differently (a list's quote).
+// targetRange returns the indexes [from, to) of the user's nodes that get a copy of an example node's lines. The first
+// node absorbs the difference, because the last node's line may end differently, as with a closing quote. From two
+// nodes to four, node 0 maps to [0, 3) and node 1 to [3, 4).
 func (l *nodeMapping) targetRange(node int) (from, to int) {
 	more := len(l.site) - len(l.example)
 	if node == 0 {
@@ -37,7 +37,7 @@ func (l *nodeMapping) targetRange(node int) (from, to int) {
 	return max(0, node+more), max(0, node+more+1)
 }
 
-// literals are what rendering looks for, the longest first.
+// literals returns all replacements, the longest text first.
 func (e *Example) literals(example, site settings) []literal {
 	var all []literal
 	for _, v := range e.variables {
@@ -63,7 +63,7 @@ func (e *Example) literals(example, site settings) []literal {
 	return all
 }
 
-// substitute puts the value into a form.
+// substitute fills in a pattern such as "{base}/{mask}".
 func (v value) substitute(pattern string) string {
 	pattern = strings.ReplaceAll(pattern, "{}", v.text)
 	for name, part := range v.parts {
@@ -78,15 +78,16 @@ type token struct {
 	start, end int
 }
 
-// scan finds the literals of a line. They begin and end where a word does: an
-// address is not found in a longer one.
+// scan finds the literals in a line, as whole words only: 10.77.0.1 is not found in 10.77.0.13.
 func scan(line string, literals []literal) []token {
 	var found []token
 next:
 	for i := 0; i < len(line); {
 		for _, l := range literals {
 			end := i + len(l.text)
-			if strings.HasPrefix(line[i:], l.text) && !(i > 0 && isAlphanumeric(line[i-1]) && isAlphanumeric(line[i])) && !(end < len(line) && isAlphanumeric(line[end])) {
+			startsInWord := i > 0 && isAlphanumeric(line[i-1]) && isAlphanumeric(line[i])
+			endsInWord := end < len(line) && isAlphanumeric(line[end])
+			if strings.HasPrefix(line[i:], l.text) && !startsInWord && !endsInWord {
 				found = append(found, token{l, i, end})
 				i = end
 				continue next
@@ -101,9 +102,8 @@ func isAlphanumeric(c byte) bool {
 	return '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
 }
 
-// render makes a file of the site. Where a list of nodes got longer or shorter,
-// a line that names one of them is there for each, and a line that names all
-// one after the other names all. Prose keeps its lines.
+// render replaces the literals in a file. If a node list has another length than the example's, a line that names one
+// node is repeated or dropped, and an enumeration of all nodes is rewritten. Comments and Markdown keep their lines.
 func render(f template.File, literals []literal) (string, error) {
 	var b strings.Builder
 	number := 0
@@ -130,16 +130,16 @@ func render(f template.File, literals []literal) (string, error) {
 	return b.String(), nil
 }
 
-// isProse tells a text for people: a comment, or a page.
+// isProse reports whether a line is a comment, or part of a Markdown file.
 func isProse(f template.File, line string) bool {
 	line = strings.TrimSpace(line)
 	return strings.HasSuffix(f.Path, ".md") || strings.HasPrefix(line, "#") || strings.HasPrefix(line, ";") || strings.HasPrefix(line, "//")
 }
 
-// nearest is the site's node for one of the example's, where no line is added.
+// nearest returns the user's node that replaces a token's node in a line that is not repeated.
 func nearest(t token) int { return min(t.node, len(t.list.site)-1) }
 
-// resizedNodes are tokens of different nodes of lists that got longer or shorter.
+// resizedNodes returns one token for each distinct node of a resized list.
 func resizedNodes(tokens []token) []token {
 	var nodes []token
 	for _, t := range tokens {
@@ -150,7 +150,7 @@ func resizedNodes(tokens []token) []token {
 	return nodes
 }
 
-// replace writes a line with other texts in the place of its tokens.
+// replace returns the line with its tokens replaced. node selects the user's node for a token of a node list.
 func replace(line string, tokens []token, node func(token) int) string {
 	var b strings.Builder
 	at := 0
@@ -166,9 +166,8 @@ func replace(line string, tokens []token, node func(token) int) string {
 	return b.String()
 }
 
-// mergeEnumerations takes the nodes of a resized list that stand one after the other, from
-// the first to the last, as one token; what is between the last two is put
-// between all.
+// mergeEnumerations turns each enumeration of a resized list into one token that lists the user's nodes, with the same
+// separator. For example, "web-1 web-2" becomes "a b c".
 func mergeEnumerations(line string, tokens []token) []token {
 	var out []token
 	for i := 0; i < len(tokens); i++ {
@@ -188,7 +187,7 @@ func mergeEnumerations(line string, tokens []token) []token {
 	return out
 }
 
-// enumeration are the tokens that begin here and name every node of a resized list in turn.
+// enumeration returns the first tokens if they name the same field of every node of a resized list in order, or nil.
 func enumeration(tokens []token) []token {
 	first := tokens[0]
 	if !first.list.resized() || len(first.list.example) < 2 || len(tokens) < len(first.list.example) {

@@ -9,9 +9,7 @@ import (
 	"systole/crm/exit"
 )
 
-// This file sets the fields of a list of variables.
-
-// Fill gives each variable its answer or its default, and returns the text to save. It reports all wrong values.
+// Fill sets each variable's field from its answer or its default, and returns the text to save. It reports all errors.
 func Fill(variables []Variable, answers Answers) (saved string, err error) {
 	f := newState()
 	var errs []error
@@ -39,17 +37,18 @@ func Fill(variables []Variable, answers Answers) (saved string, err error) {
 	return saved, exit.With(exit.DataErr, errors.Join(errs...))
 }
 
-// Prompter asks a person for a variable. It gets the default, and what was wrong with the last answer. An empty answer
-// is the default.
+// Prompter asks the user for a variable. def is the default, which an empty reply selects, and wrong is the error in
+// the previous reply.
 type Prompter func(v Variable, def string, wrong error) (string, error)
 
-// Sources are where [Choose] looks for a missing answer, in this order.
+// Sources are where [Choose] finds a missing answer, in this order.
 type Sources struct {
 	Saved   Answers
-	SavedIn string // for people
-	// Cluster says that there is a running one. Values are then found in it, and examples do not count.
+	SavedIn string // the origin to show for a saved value
+	// Cluster is true if a cluster is running. Values are then detected, and defaults that are only examples are not
+	// used.
 	Cluster bool
-	Prompt  Prompter // nil if there is nobody to ask
+	Prompt  Prompter // nil in a non-interactive run
 }
 
 // Choice is the value of a variable, and where it came from.
@@ -57,11 +56,11 @@ type Choice struct {
 	Name, Value, Origin string
 }
 
-// FromUser is the origin of a value for which a person was asked.
+// FromUser is the origin of a value that was entered at a prompt.
 const FromUser = "your answer"
 
-// Choose adds the missing answers, and returns all values that a person can set. A person is asked again while an
-// answer will not do.
+// Choose adds the missing answers, sets the fields, and returns the values of all settable variables with their
+// origins. It repeats a prompt until the reply is valid.
 func Choose(variables []Variable, answers Answers, from Sources) (choices []Choice, err error) {
 	f := newState()
 	for _, v := range variables {
@@ -106,14 +105,15 @@ func Choose(variables []Variable, answers Answers, from Sources) (choices []Choi
 	return choices, nil
 }
 
-// state is what has been set so far.
+// state holds the variables that have been set so far.
 type state struct {
-	texts Answers           // in their usual spelling
+	texts Answers           // in canonical form
 	taken map[string]string // by address or node: the variable that has it
 }
 
 func newState() state { return state{texts: Answers{}, taken: map[string]string{}} }
 
+// lookUp finds a value without prompting: on the command line, in the saved answers, by Infer, or by Find.
 func (f state) lookUp(v Variable, answers Answers, from Sources) (c Choice, known bool) {
 	if text, given := answers[v.Name]; given {
 		return Choice{v.Name, text, "command line"}, true
@@ -133,7 +133,7 @@ func (f state) lookUp(v Variable, answers Answers, from Sources) (c Choice, know
 	return c, c.Value != ""
 }
 
-// ask sets a variable to the first answer that will do.
+// ask prompts until the reply is valid, and sets the variable to it.
 func (f state) ask(v Variable, def string, question Prompter) (string, error) {
 	for wrong := error(nil); ; {
 		text, err := question(v, def, wrong)
@@ -148,7 +148,7 @@ func (f state) ask(v Variable, def string, question Prompter) (string, error) {
 	}
 }
 
-// set reads a value and holds it against those before it. An error changes nothing.
+// set parses a value and stores it, unless it uses a node or address twice. An error changes nothing.
 func (f state) set(v Variable, text string) error {
 	value, err := v.Value.parse(strings.TrimSpace(text))
 	if err != nil {

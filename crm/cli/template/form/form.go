@@ -1,11 +1,11 @@
-// Package form turns what people type, and what machines have saved, into the typed values of a template.
+// Package form turns what users type, and what machines have saved, into the typed values of a template.
 //
 // A template lists its variables, each bound to a field of its own struct. [Choose] completes the answers for such a
 // list, and [Fill] reads answers that are complete. Both set the fields in the order of the list, so a variable may
 // depend on the fields before it.
 //
-// Values are held to characters that mean nothing to a shell, crm, nginx, PHP, MariaDB or DRBD, so that none can say
-// more than itself. Only a health check or a command may have others, and is quoted. Secrets are never variables.
+// Values may contain only characters that are not special to a shell, crm, nginx, PHP, MariaDB or DRBD, which prevents
+// injection. Only a health check or a command may have others, and is quoted. Secrets are never variables.
 package form
 
 import (
@@ -21,59 +21,59 @@ import (
 // Answers are values as text, by the name of their variable.
 type Answers map[string]string
 
-// Variable is something of which each site has its own. It needs a Name, a Value and a Default, and a Meaning unless it
-// is Recorded.
+// Variable is one NAME=VALUE setting of a template. It needs Name, Value, Default and, unless it is Internal, Meaning.
 type Variable struct {
 	Name      string
 	Meaning   string
-	Tradeoffs []string // a line for each value, if a person must weigh them
+	Tradeoffs []string // shown at the prompt: one line for each possible value
 	Value     Value
 
-	// Default is what the example has. With Derive it is only shown, and {name} in it stands for another variable.
+	// Default is the default value. If Derive is set, that computes the default, and Default only describes it in help.
 	Default string
 	Derive  func() string
 
-	// When is zero if the variable has a use in every site.
+	// When limits the variable to some sites. It is zero if the variable always applies.
 	When Condition
 	// Infer takes the value from the answer to another variable, which may come later. It may return "".
 	Infer func(Answers) string
-	// Find looks for the value in a cluster. It returns "" rather than a guess, and only then may a person be asked.
+	// Find detects the value in the cluster. It returns "" rather than a guess, and only then may the user be prompted.
 	Find    func() string
-	FoundBy string // where Find takes the value from, for people
-	// Suggest returns a guess, or "". A person may take it, but a script must give the value. The machines are inspected
-	// for it once the variables before it are known.
+	FoundBy string // the origin to show for a detected value
+	// Suggest returns a guess, or "". A prompt offers it as the default, but a script must give the value. The machines
+	// are inspected for it once the variables before it are known.
 	Suggest func() string
 	Asked   PromptMode
-	// DependsOn names the variable from which it is found. When that is corrected, the saved value no longer counts.
+	// DependsOn names the variable from which this one is detected. If that changes, the saved value is ignored.
 	DependsOn string
 
 	Update Update
-	// AllowedWith names variables with which an update accepts this one, for that run only.
+	// AllowedWith names variables. If --update is given one of them, it also accepts this one, for that run only.
 	AllowedWith []string
 
-	// Internal says that it is saved with the answers, but that nobody can set it.
+	// Internal is true if the variable is saved with the answers, but users cannot set it.
 	Internal bool
-	// Leading says that the machines can only be inspected once its value is known. Such variables come first.
+	// Leading is true if the value is needed to inspect the machines, like the names of units. Such variables come
+	// first.
 	Leading bool
-	// Provisional says that its saved value counts only once the site is loaded.
+	// Provisional is true if the saved value is ignored until the site is loaded.
 	Provisional bool
-	// Implicit says that it is not saved while it has its default. Package template sets this.
+	// Implicit is true if the variable is not saved while it has its default. Package template sets this.
 	Implicit bool
 }
 
-// Condition says in which sites a variable has a use.
+// Condition says to which sites a variable applies.
 type Condition struct {
 	Text  string // completes "only used with"
 	Holds func() bool
 }
 
-// PromptMode says what happens to a variable that is neither given nor found.
+// PromptMode says what happens to a variable that is neither given nor detected.
 type PromptMode int
 
-// The ways to ask.
+// The prompt modes.
 const (
-	Offered  PromptMode = iota // a person is asked, and may take the default
-	Never                      // it has its default
+	Offered  PromptMode = iota // prompt, and offer the default
+	Never                      // use the default without a prompt
 	Required                   // the default is only an example: a real cluster needs an answer
 )
 
@@ -86,7 +86,7 @@ const (
 	Changeable
 )
 
-// Kind says what a value is, as a noun with its article.
+// Kind describes the type of the value, such as "an IP address".
 func (v Variable) Kind() string { return v.Value.what }
 
 // DefaultIsExample says that the default is only an example, which is never used in a running cluster.
@@ -101,7 +101,7 @@ func (v Variable) defaultText() string {
 	return v.Default
 }
 
-// Names returns those of the variables that fit.
+// Names returns the names of the variables that fit.
 func Names(variables []Variable, fits func(Variable) bool) (names []string) {
 	for _, v := range variables {
 		if fits(v) {
@@ -145,7 +145,7 @@ func Parse(template string, variables []Variable, assignments []string) (Answers
 	return answers, nil
 }
 
-// Read reads the text that [Fill] has returned.
+// Read parses the NAME=VALUE lines that [Fill] has returned.
 func Read(saved string) Answers {
 	answers := Answers{}
 	for line := range strings.Lines(saved) {

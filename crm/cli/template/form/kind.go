@@ -9,13 +9,11 @@ import (
 	"sync"
 )
 
-// This file has the means to make kinds of values.
-
-// Kind reads and writes the values of one type.
+// Kind parses and formats the values of one type. This file has the functions that build and combine kinds.
 type Kind[T any] struct {
-	What  string // a noun with its article
+	What  string // for help and errors, such as "an IP address"
 	Parse func(string) (T, error)
-	// Format gives the spelling that is saved. Machines compare it, so it must not change between releases.
+	// Format returns the canonical text, which is saved. Machines compare it, so it must not change between releases.
 	Format func(T) string
 	// Claims returns the nodes and addresses in a value that no other variable may have. It may be nil.
 	Claims func(T) []string
@@ -52,7 +50,7 @@ func (k Kind[T]) claims(value T) []string {
 	return k.Claims(value)
 }
 
-// Exclusive is a node or an address that a site can use only once.
+// Exclusive returns k for a node or an address that no other variable of the site may have.
 func Exclusive[T any](k Kind[T]) Kind[T] {
 	k.Claims = func(value T) []string { return []string{k.Format(value)} }
 	return k
@@ -63,9 +61,9 @@ func Text[T ~string](what string, parse func(string) (T, error)) Kind[T] {
 	return Kind[T]{What: what, Parse: parse, Format: func(value T) string { return string(value) }}
 }
 
-// Matching is a kind that a pattern says everything about.
+// Matching returns a kind of string that must match a regular expression.
 func Matching[T ~string](what, pattern, example string) Kind[T] {
-	// Every tool starts with this package in it, so a pattern is compiled only when it is needed.
+	// The pattern is compiled on first use, to keep the startup of every tool fast.
 	re := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 	return Text(what, func(s string) (T, error) {
 		if !re().MatchString(s) {
@@ -91,7 +89,7 @@ func OneOf[T ~string](choices ...T) Kind[T] {
 	})
 }
 
-// ZeroAs lets a word stand for the zero value, which k must format as "".
+// ZeroAs lets a word such as "none" stand for the zero value, which k must format as "".
 func ZeroAs[T any](word string, k Kind[T]) Kind[T] {
 	optional := k
 	optional.Format = func(value T) string { return cmp.Or(k.Format(value), word) }
@@ -116,13 +114,13 @@ func Or[T any](word string, k Kind[T]) Kind[T] {
 	return ZeroAs(word, k)
 }
 
-// maxItems bounds a list: the members of a cluster as the project tests it.
+// maxItems limits the length of a list to the largest cluster that is tested.
 const maxItems = 64
 
 // List is one or more items with commas between them.
 func List[T any](plural string, item Kind[T]) Kind[[]T] { return ListOf(0, plural, item) }
 
-// ListOf is a [List] of exactly so many items, or of any number for 0.
+// ListOf is a [List] of exactly length items, or of any number for 0.
 func ListOf[T any](length int, plural string, item Kind[T]) Kind[[]T] {
 	k := Kind[[]T]{What: plural + ", separated by commas"}
 	if length > 0 {
@@ -158,7 +156,7 @@ func ListOf[T any](length int, plural string, item Kind[T]) Kind[[]T] {
 	return k
 }
 
-// Both is something of which each machine of a pair has one.
+// Both holds one value for each machine of a pair.
 type Both[T any] struct{ First, Second T }
 
 // List returns the two in their order.

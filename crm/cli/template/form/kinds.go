@@ -54,7 +54,7 @@ var YesOrNo = Kind[bool]{
 	Format: func(on bool) string { return map[bool]string{true: "yes", false: "no"}[on] },
 }
 
-// AsHost is an address as it is written before a port.
+// AsHost formats an address for a URL or HOST:PORT, with brackets around IPv6.
 func AsHost(a netip.Addr) string {
 	if a.Is6() {
 		return "[" + a.String() + "]"

@@ -10,9 +10,10 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file plans the way from one source of the application to another.
+// This file plans the conversion of a running site by --update app=… or archive=…: from the distribution's WordPress
+// package to files of its own on the storage, or to another archive. Package apply carries it out.
 
-// Conversion gives a running site the files of WordPress itself. One of its fields is set.
+// Conversion says where a site's new WordPress files come from. Exactly one field is set.
 type Conversion struct {
 	Archive string // a file or a URL
 	Package string // the directory of the distribution's WordPress
@@ -30,7 +31,7 @@ func (c Conversion) String() string {
 	return "download " + c.Archive + ", unpack it" + rest
 }
 
-// Conversion returns the one that this machine has to make before its files are revised.
+// Conversion returns the conversion that this machine must make before it revises its files, or false if there is none.
 func (u Change) Conversion() (Conversion, bool) {
 	switch {
 	case !u.Active, u.PeerUpdated, u.LeavesPackage() && isConverted(u.cluster):
@@ -46,7 +47,7 @@ func (u Change) LeavesPackage() bool { return !u.from.HasOwnFiles() && u.to.HasO
 
 func (u Change) getsArchive() bool { return u.to.Archive != "" && u.to.Archive != u.from.Archive }
 
-// isConverted goes by the cluster's configuration, which is ahead of the saved answers while an update is unfinished.
+// isConverted reports whether the CIB has the converted site. The saved answers lag behind in an unfinished update.
 func isConverted(c template.Cluster) bool {
 	return c.Has(catalog.Lamp.ID(catalog.App)) && !c.Has(catalog.Lamp.ID(catalog.WordPress))
 }
@@ -80,8 +81,8 @@ func (u Change) CheckRoot(revisions []template.Revision) error {
 	return nil
 }
 
-// filesOfPeer sorts the files without which the other machine cannot serve a converted site: those that this machine's
-// may replace, and those in which it has edits of its own.
+// filesOfPeer returns the server configuration files that the peer needs for the converted site. They are replaceable
+// if the peer's copy is unedited or equals this machine's, and edited otherwise.
 func (u Change) filesOfPeer() (replaceable, edited []string) {
 	if !u.LeavesPackage() || !u.Active || u.PeerUpdated || u.Next == "" {
 		return nil, nil
@@ -98,7 +99,7 @@ func (u Change) filesOfPeer() (replaceable, edited []string) {
 	return replaceable, edited
 }
 
-// copyToPeer lets the site fail over before the other machine has been updated.
+// copyToPeer copies the replaceable files, so that the site can fail over before the peer has been updated.
 func (u Change) copyToPeer() []template.Step {
 	paths, _ := u.filesOfPeer()
 	if paths == nil {

@@ -16,7 +16,8 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file has what follows from the variables that turn the pair into a farm. texts/farm.tmpl uses most of it.
+// This file derives the values of a farm: the pair plus web, PHP or director machines behind LVS. The active machine
+// shares its files (NFS) and database with them. texts/farm.tmpl calls most of the exported methods.
 
 // NodeSet has the machines of a role, sorted. A machine can have several roles.
 type NodeSet []string
@@ -30,7 +31,7 @@ func union(sets ...NodeSet) (all NodeSet) {
 
 func (s NodeSet) String() string { return strings.Join(s, ",") }
 
-// Instances is the size of a clone on the machines. It is never 1, which would mean that a second instance does harm.
+// Instances returns clone-max for the set. It is at least 2, because 1 would declare that a second instance does harm.
 func (s NodeSet) Instances() int { return max(2, len(s)) }
 
 var (
@@ -44,7 +45,7 @@ var (
 	})
 )
 
-// NodeAddress is where a machine is in the network of the virtual IP.
+// NodeAddress is a machine's own address and NIC in the subnet of the virtual IP.
 type NodeAddress struct {
 	Node    string
 	Address netip.Addr
@@ -75,10 +76,10 @@ func addressesOf(nodes NodeSet, all []NodeAddress) []NodeAddress {
 	return slices.DeleteFunc(slices.Clone(all), func(p NodeAddress) bool { return !slices.Contains(nodes, p.Node) })
 }
 
-// Places returns those that are known of some machines.
+// Places returns the known addresses of some nodes.
 func (v *Values) Places(nodes NodeSet) []NodeAddress { return addressesOf(nodes, v.Machines) }
 
-// findAddresses keeps what was saved of a machine, unless that machine now says otherwise.
+// findAddresses detects the variable machines. It keeps a saved address unless the machine reports that it is gone.
 func (v *Values) findAddresses(c template.Cluster) string {
 	known, _ := nodeAddressList.Parse(form.Read(c.LastPrepared().Answers)[machinesVariable]) // a pair has saved none
 	virtual := slices.Collect(maps.Values(c.VirtualIPs))
@@ -104,7 +105,7 @@ func (v *Values) IsFarm() bool { return union(v.Webs, v.PHP, v.Directors) != nil
 // PairNodes are the machines with the storage.
 func (v *Values) PairNodes() NodeSet { return union(v.Nodes.List()) }
 
-// farmNodes is empty unless the site is a farm.
+// farmNodes returns all machines of a farm, or nil if the site is only a pair.
 func (v *Values) farmNodes() NodeSet {
 	if !v.IsFarm() {
 		return nil
@@ -115,7 +116,7 @@ func (v *Values) farmNodes() NodeSet {
 // extraNodes are the machines of a farm besides the pair.
 func (v *Values) extraNodes() []string { return template.Without(v.farmNodes(), v.PairNodes()) }
 
-// WebNodes serve visitors.
+// WebNodes returns the machines that run the web server: webs=, or else the pair.
 func (v *Values) WebNodes() NodeSet {
 	if v.Webs == nil {
 		return v.PairNodes()
@@ -134,7 +135,7 @@ func (v *Values) PHPNodes() NodeSet {
 	return v.PHP
 }
 
-// Mounters get the files and the database from the active machine.
+// Mounters returns the machines that get the files and the database from the active machine.
 func (v *Values) Mounters() NodeSet { return union(v.WebNodes(), v.PHPNodes()) }
 
 // PHPClients may connect to php-fpm.
@@ -143,10 +144,10 @@ func (v *Values) PHPClients() NodeSet { return union(v.WebNodes(), v.PairNodes()
 // RouteNodes need a route to [Values.Share].
 func (v *Values) RouteNodes() NodeSet { return union(v.Mounters(), v.Directors) }
 
-// UsualNIC is that of the first machine. The others get a rule if theirs differs.
+// UsualNIC returns the first machine's NIC. The configuration has a rule for each machine with another one.
 func (v *Values) UsualNIC() string { return v.Places(NodeSet{v.Nodes.First})[0].NIC }
 
-// DirectorNIC is the one for the virtual IP. It is empty if each director must find its own.
+// DirectorNIC returns the NIC for the virtual IP, or "" if the directors differ and each must detect its own.
 func (v *Values) DirectorNIC() string {
 	if slices.ContainsFunc(v.Places(v.Directors), func(p NodeAddress) bool { return p.NIC != v.NIC }) {
 		return ""
@@ -154,28 +155,28 @@ func (v *Values) DirectorNIC() string {
 	return v.NIC
 }
 
-// FreshOptions let each machine see at once a file that another has made, and a change after a second.
+// FreshOptions returns NFS mount options with which new files are visible at once, and changes after a second.
 func (v *Values) FreshOptions() string { return "actimeo=1,lookupcache=positive" }
 
-// seed is where a farm's numbers come from, so that two farms in one network differ.
+// seed hashes the virtual IP. The sync ID and share address derive from it, so that farms in one network differ.
 func (v *Values) seed() [sha256.Size]byte { return sha256.Sum256([]byte(v.Address.String())) }
 
-// SyncID tells the directors' connection table from that of other farms.
+// SyncID returns the ID of the IPVS sync daemons, which separates this farm's messages from those of others.
 func (v *Values) SyncID() uint8 { return 2 + v.seed()[0]%250 }
 
-// Share is the address at which the farm reaches the active machine.
+// Share returns the address at which the farm reaches the active machine: share-address=, or a derived private one.
 func (v *Values) Share() netip.Addr {
 	switch seed := v.seed(); {
 	case v.ShareAddress.IsValid():
 		return v.ShareAddress
 	case v.Address.Is6():
 		return netip.AddrFrom16([16]byte{0xfd, seed[1], seed[2], seed[3], seed[4], seed[5], 15: 1})
-	default: // clouds use the ranges above and below
+	default: // clouds use the rest of 169.254.0.0/16
 		return netip.AddrFrom4([4]byte{169, 254, 32 + seed[1]%128, 1 + seed[2]%254})
 	}
 }
 
-// Loopback is in the family of the virtual IP.
+// Loopback returns the loopback address in the family of the virtual IP.
 func (v *Values) Loopback() netip.Addr {
 	if v.Address.Is6() {
 		return netip.IPv6Loopback()
@@ -183,7 +184,7 @@ func (v *Values) Loopback() netip.Addr {
 	return netip.AddrFrom4([4]byte{127, 0, 0, 1})
 }
 
-// Fallback is where the director finds the active machine.
+// Fallback returns the address at which the director reaches the active machine's web server.
 func (v *Values) Fallback() netip.Addr {
 	if v.Directors == nil {
 		return v.Loopback()

@@ -10,9 +10,9 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file prepares the machines of a farm for their roles. A further machine gets copies of the pair's files.
+// This file plans --apply for the machines of a farm. An extra machine gets copies of the pair's configuration files.
 
-// role lets the cluster use a machine for one part of a farm. The machine sets the attribute when it is prepared.
+// role is a node attribute that lets the cluster run one part of a farm on a machine. It is set after the preparation.
 type role struct {
 	attribute catalog.Attribute
 	purpose   string
@@ -31,13 +31,13 @@ func (r role) giveTo(node string) template.Step {
 	return template.Step{What: what, Script: template.SetAttribute(node, r.attribute, "prepared")}
 }
 
-// hasRole says whether a machine is to have a role.
+// hasRole reports whether the answers assign a role to a machine, whether or not its attribute is set yet.
 func (v *Values) hasRole(node string, r role) bool {
 	machines := map[role]NodeSet{shareRole: v.PairNodes(), webRole: v.WebNodes(), phpRole: v.PHPNodes()}
 	return v.IsFarm() && slices.Contains(machines[r], node)
 }
 
-// addFarm adds the further machines and the share's address.
+// addFarm adds the directors, the share address and the extra machines to a design.
 func (v *Values) addFarm(d *template.Design) {
 	d.Directors = template.Directors{Nodes: v.PairNodes()}
 	if v.Directors != nil {
@@ -70,7 +70,7 @@ func (v *Values) addFarm(d *template.Design) {
 	}
 }
 
-// roleNeeds are what a farm asks of one machine.
+// roleNeeds returns what one machine needs for its roles in the farm.
 func (v *Values) roleNeeds(node string) template.Needs {
 	n := template.Needs{AppArmor: v.appArmorRules()}
 	if v.hasRole(node, shareRole) && v.Storage.IsMirrored() {
@@ -96,7 +96,7 @@ func (v *Values) roleNeeds(node string) template.Needs {
 	return n
 }
 
-// prepareFarm plans for all machines, after the steps that they have as a pair.
+// prepareFarm checks each machine of a farm, and adds the steps for its roles after those of the pair.
 func (p planner) prepareFarm() {
 	if !p.v.IsFarm() {
 		return
@@ -110,11 +110,11 @@ func (p planner) prepareFarm() {
 		case !p.Cluster.IsMember(at.Node):
 			p.Refuse("%s is not a cluster member that runs resources; "+
 				"join it, or leave it out of webs=, php= and directors=", at.Node)
-		case m.Error != "": // the others do without it
+		case m.Error != "": // an unreachable machine does not block the others
 		case !at.isOn(m):
 			p.Refuse("%s does not have the address %s on %s; run %s on the active machine, or correct machines=",
 				at.Node, at.Address, at.NIC, p.Names().Command("--update"))
-		case m.Groups == nil: // as up to release 1.1.0
+		case m.Groups == nil: // releases up to 1.1.0 do not report groups
 			p.Refuse("%s runs a release of Systole that cannot be part of a farm; upgrade it first", m.Node)
 		default:
 			p.prepareRoles(m)
@@ -143,6 +143,7 @@ func (p planner) prepareRoles(m inspect.Machine) {
 	}
 }
 
+// prepareExtraMachine plans for a machine outside the pair. lacking are its roles whose attributes are not set yet.
 func (p planner) prepareExtraMachine(m inspect.Machine, lacking []role) {
 	if p.Loaded {
 		for _, step := range p.Cluster.SkipFencingSteps(m.Node) {

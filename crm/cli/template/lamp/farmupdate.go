@@ -11,9 +11,9 @@ import (
 	"systole/crm/control/catalog"
 )
 
-// This file lets a running site grow into a farm, and shrink again.
+// This file plans the part of --update that turns a pair into a farm, changes the roles, or turns it back into a pair.
 
-// refreshFarm brings up to date what the owner has not given.
+// refreshFarm detects machines= again, and drops share-address= if the farm ends, unless the owner has given them.
 func refreshFarm(c template.Cluster, answers, changes form.Answers) {
 	var next Values
 	_, _ = form.Fill(next.Variables(c), answers) // a wrong value is reported when the site is rendered
@@ -23,7 +23,7 @@ func refreshFarm(c template.Cluster, answers, changes form.Answers) {
 	}
 }
 
-// planFarm adds the steps of this machine to those that it has as one of the pair, and checks the other machines.
+// planFarm adds this machine's steps for the farm to w, and checks the other machines.
 func (u Change) planFarm(p planner, w *template.Work) {
 	p.prepareFarm()
 	w.Before = slices.Concat(p.Steps[u.cluster.Here], w.Before)
@@ -75,7 +75,7 @@ func (u Change) checkGrowth(p planner) {
 	}
 }
 
-// copyToFarm gives changed files to the machines that are serving.
+// copyToFarm copies changed configuration files to the other machines that keep their web or PHP role.
 func (u Change) copyToFarm() (steps []template.Step) {
 	for _, f := range stacks[u.to.Web].files {
 		r := webRole
@@ -95,8 +95,8 @@ func (u Change) copyToFarm() (steps []template.Step) {
 	return steps
 }
 
-// withdrawals drain and stop what a machine is to give up, while the export still admits it. The active machine comes
-// last.
+// withdrawals removes the role attributes that machines lose. That drains and stops their servers while they can still
+// reach the NFS export. The active machine comes last.
 func (u Change) withdrawals() (w template.Work) {
 	others := template.Without(slices.Sorted(maps.Keys(u.cluster.Attributes)), []string{u.cluster.Here})
 	for _, node := range append(others, u.cluster.Here) {
@@ -114,13 +114,14 @@ func (u Change) withdrawals() (w template.Work) {
 	return w
 }
 
-// obsoleteResources are the resources that go away or change their kind, and that no withdrawal stops.
+// obsoleteResources returns what must be stopped before the commit, if the directors move to or from their own
+// machines.
 func (u Change) obsoleteResources() (ids []string) {
-	wereApart, areApart := u.from.Directors != nil, u.to.Directors != nil
-	committed := u.cluster.Has("directors") == areApart
+	wereSeparate, areSeparate := u.from.Directors != nil, u.to.Directors != nil
+	committed := u.cluster.Has("directors") == areSeparate
 	switch {
-	case wereApart == areApart, committed:
-	case areApart:
+	case wereSeparate == areSeparate, committed:
+	case areSeparate:
 		ids = []string{catalog.Lamp.ID(catalog.Director)}
 	case u.to.IsFarm():
 		ids = []string{"directors", "site-real"}

@@ -38,11 +38,11 @@ var Template = &template.Template{
 }
 
 const (
-	// ChallengeDir is certbot's web root. It is outside the site, whose .htaccess might refuse the authority.
+	// ChallengeDir is certbot's web root. It is outside the site, whose .htaccess might block the ACME challenges.
 	ChallengeDir = "/var/www/systole-acme"
 	// Staging is where an archive is unpacked, and where datastep.CreateSite finds the files of a new site.
 	Staging = "/var/cache/systole-site"
-	// AdminSecret has the first password of WordPress's administrator, under one name for either source.
+	// AdminSecret names the secret with the initial password of WordPress's administrator, as "RESOURCE PARAMETER".
 	AdminSecret = "wordpress admin_password"
 
 	debianWordPress = "/usr/share/wordpress"
@@ -51,7 +51,7 @@ const (
 	ownDir          = catalog.LampDir + "/www"
 )
 
-// SubstituteSign exists on the machines of a farm that mount the site, but are not active.
+// SubstituteSign is a file that exists on the farm machines which mount the site over NFS, but not on the active one.
 var SubstituteSign = substitute.ClaimFile(substitute.DefaultDir, catalog.Lamp.ID(catalog.Data))
 
 // Stake implements [template.Values].
@@ -65,7 +65,7 @@ func (v *Values) IsActive(m inspect.Machine) bool {
 // HasOwnFiles says that the whole application is on the storage.
 func (v *Values) HasOwnFiles() bool { return v.App != Packaged }
 
-// IsMySQL tells MySQL's server from MariaDB's.
+// IsMySQL reports whether the database server is MySQL rather than MariaDB.
 func (v *Values) IsMySQL() bool { return strings.HasPrefix(path.Base(v.Database), "mysql") }
 
 // Volume is the site's file system. PHP never syncs a file, so a disk is mounted with the option sync.
@@ -96,7 +96,7 @@ func (v *Values) Content() string {
 // Challenges is [ChallengeDir], for the texts.
 func (v *Values) Challenges() string { return ChallengeDir }
 
-// archiveFile is "" unless the archive is a file.
+// archiveFile returns the archive's path, or "" if the archive is a URL.
 func (v *Values) archiveFile() string {
 	if strings.HasPrefix(v.Archive, "/") {
 		return v.Archive
@@ -104,12 +104,12 @@ func (v *Values) archiveFile() string {
 	return ""
 }
 
-// URLIn is the address of the site that a cluster has, or "".
+// URLIn returns the site's URL from the CIB, or "" if the site is not loaded.
 func URLIn(c template.Cluster) string {
 	return cmp.Or(c.URLs[catalog.Lamp.ID(catalog.WordPress)], c.URLs[catalog.Lamp.ID(catalog.App)])
 }
 
-// Displaced returns the units whose servers a loaded site runs in their place, as [template.Cluster] has them.
+// Displaced returns [template.Cluster.Displaced]: the web and database units that a loaded site has replaced.
 func Displaced(c template.Cluster) map[string]catalog.Template {
 	answers := c.ForSite(catalog.Lamp).LastPrepared().Answers
 	if answers == "" || URLIn(c) == "" {
@@ -138,7 +138,7 @@ func (v *Values) Questions(template.Cluster) inspect.Questions {
 	return q
 }
 
-// startOrder is how the members of the site's group start.
+// startOrder says whether the members of the site's group start in parallel or one after the other.
 type startOrder string
 
 const (

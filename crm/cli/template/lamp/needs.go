@@ -39,15 +39,15 @@ var (
 	cronFile = siteFile{name: "cron.php", path: "/etc/systole/site/cron.php"}
 )
 
-// stack is a web server with its way to run PHP.
+// stack is a web server together with its PHP interpreter.
 type stack struct {
 	server, interpreter template.Package
 	files               []siteFile // the first has the virtual host
-	// The patterns of the whole configuration. Apache has none for PHP alone.
+	// webFiles and phpFiles are patterns for all configuration of the web server and of php-fpm, which Apache lacks.
 	webFiles, phpFiles []string
 }
 
-// usualPHPSettings are php-fpm's on Debian. [Values.PHPSettings] has those of other layouts.
+// usualPHPSettings matches php-fpm's configuration on Debian. [Values.PHPSettings] covers other distributions.
 const usualPHPSettings = "/etc/php/*/fpm"
 
 var stacks = map[WebServer]stack{
@@ -76,7 +76,7 @@ var (
 	databaseUnits = slices.Concat([]string{"mariadb.socket"}, servers.MySQL.Units)
 )
 
-// siteFiles are today's. A site of an earlier release gets those that it lacks with an update.
+// siteFiles returns the files of this release. An update adds those that a site of an earlier release lacks.
 func (v *Values) siteFiles() []siteFile {
 	all := slices.Concat([]siteFile{databaseFile}, stacks[v.Web].files, []siteFile{cronFile})
 	for _, task := range []string{"cron", "renew", "backup"} {
@@ -133,7 +133,7 @@ func (v *Values) needs() template.Needs {
 	return n
 }
 
-// appArmorRules are the rules by program. They name only what the site has in other places than a distribution.
+// appArmorRules returns, by program, the rules for the site's paths that the distributions' profiles do not cover.
 func (v *Values) appArmorRules() map[string][]string {
 	database := []string{
 		databaseFile.path + " r,", catalog.LampDatabaseDir + "{,.new}/{,**} rwk,", "/run/systole-site.* r,",

@@ -10,9 +10,9 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file fits a new site to the PHP that its machines have.
+// This file checks and detects the PHP configuration of a new site's machines.
 
-// databaseSocket is that of texts/my.cnf.
+// databaseSocket is the socket that texts/my.cnf configures.
 const databaseSocket = "/run/mysqld/mysqld.sock"
 
 // checkPHP refuses a machine on which pages or scheduled tasks would not find the database.
@@ -29,7 +29,7 @@ func (p planner) checkPHP(m inspect.Machine) {
 	}
 }
 
-// findPHPSettings finds none for a loaded site, so that its answers stay.
+// findPHPSettings detects php-fpm's configuration outside Debian's paths. A loaded site keeps its saved answer.
 func (v *Values) findPHPSettings(c template.Cluster) string {
 	if URLIn(c) != "" {
 		return ""

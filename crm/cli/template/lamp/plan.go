@@ -8,7 +8,7 @@ import (
 
 // This file plans --apply for the pair. Only one machine ever creates the site's data.
 
-// planner plans for the site.
+// planner is the common planner with this template's values.
 type planner struct {
 	*template.Planner
 	v *Values
@@ -28,9 +28,9 @@ func (v *Values) Plan(common *template.Planner) {
 	p.prepareFarm()
 }
 
-// creator is the same whichever machine asks, so that two runs at once do not both create data. If it is still open, it
-// is the one with the smaller disk, because DRBD refuses a second side that cannot hold what the first has. Of equal
-// disks, it is the one on the machine that has the archive.
+// creator chooses the machine that creates the data. Both machines compute the same result, so two runs at once do not
+// both create it. In order of priority: the one that has data, the one with the smaller disk (DRBD refuses a smaller
+// second side), the second if the first is already the empty half or only the second has the archive, and the first.
 func (p planner) creator() string {
 	a, b := p.Side(p.Nodes.First), p.Side(p.Nodes.Second)
 	file := p.v.archiveFile()
@@ -83,7 +83,7 @@ func (p planner) createData(s template.Side, what string) {
 	p.Add(s.Node, template.Step{What: what, Action: create, Archive: v.Archive})
 }
 
-// layout adds what the storage lacks besides the database.
+// layout returns the step that adds the site's directories to the storage.
 func (v *Values) layout() datastep.Layout {
 	layout := datastep.Layout{Dir: catalog.LampDir, WebUser: v.WebUser, Server: datastep.MariaDB, Package: v.WordPress}
 	if v.IsMySQL() {

@@ -1,14 +1,15 @@
 package lamp
 
-// This file names the files that a site's web server refuses. The examples in conf/examples repeat the patterns.
+// This file has the patterns of the URLs that a site's web server denies. The examples in conf/examples repeat them.
 
-// installerPattern matches the scripts with which any visitor could take over a WordPress that lacks its tables or its configuration.
+// installerPattern matches WordPress's setup scripts, with which any visitor could take over an unconfigured site.
 const installerPattern = `(?i)/wp-admin/(install|setup-config)\.php(/|$)`
 
 // InstallerPattern is [installerPattern], for the texts.
 func (v *Values) InstallerPattern() string { return installerPattern }
 
-// PrivatePatterns are PCREs for the path of a file. scripts matches the extensions that the web server hands to PHP.
+// PrivatePatterns returns PCREs for files never to serve: PHP source, backups, dumps, logs and keys. scripts matches
+// the extensions that the web server hands to PHP.
 func (v *Values) PrivatePatterns(scripts string) []string {
 	const assets = `\.css|\.js|\.png|\.jpg|\.jpeg|\.gif|\.svg|\.webp|\.avif|\.pdf`
 	return []string{

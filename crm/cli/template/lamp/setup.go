@@ -15,11 +15,11 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// Setup is what the commands of crm site must know of the site. Get it from [ReadSetup], or from [SetupOf] while a
+// Setup describes an installed site for the commands of crm site. Get it from [ReadSetup], or from [SetupOf] while a
 // template runs.
 type Setup struct {
-	Outdated bool // it is as release 1.0.0 made it
-	OwnApp   bool
+	Outdated bool // release 1.0.0 made the site, and it was never updated
+	OwnApp   bool // the application is on the storage, and not from a package
 	IsFarm   bool
 	Address  string   // as it is written in a URL
 	Names    []string // the host name, which may be the address, and its aliases
@@ -49,7 +49,7 @@ func ReadSetup(read Reader) (s Setup, found bool, err error) {
 	return s, true, err
 }
 
-// SetupOf says whether a site is one of this template.
+// SetupOf returns the Setup of a site, or false if the site belongs to another template.
 func SetupOf(site template.Site) (Setup, bool) {
 	v, ours := site.Values.(*Values)
 	if !ours {
@@ -68,14 +68,13 @@ func setupOf(v *Values, r template.Rendering) Setup {
 	}
 }
 
-// Share is the step that new files need in a farm.
+// Share returns the step that prepares newly imported files for a farm.
 func (s Setup) Share() template.Step {
 	share := datastep.Share{Dir: catalog.LampDir, Content: s.content}
 	return template.Step{What: "prepare the files for the farm", Action: share}
 }
 
-// Served is how the web server publishes an own site today. Its owner may have edited the files, so the saved answers
-// do not tell.
+// Served is read from the web server's current configuration, which the owner may have edited since the template ran.
 type Served struct {
 	// Root and TLSRoot are the document roots for HTTP and HTTPS, relative to the site's directory.
 	Root, TLSRoot string
@@ -120,8 +119,8 @@ func rootIn(config, otherwise string) string {
 	return path.Join(".", path.Clean("/"+m[1]))
 }
 
-// CheckTLSHost refuses to move visitors to Apache's second virtual host while it lacks lines that the owner has added
-// to the first.
+// CheckTLSHost returns an error if the owner has added lines to Apache's HTTP virtual host that its HTTPS host lacks,
+// because they would stop applying when visitors are redirected.
 func (s Setup) CheckTLSHost(read Reader) error {
 	if s.Nginx {
 		return nil

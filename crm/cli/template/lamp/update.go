@@ -10,9 +10,9 @@ import (
 	"systole/crm/control/catalog"
 )
 
-// This file has the pair's part of an update.
+// This file plans --update for the pair. convert.go and farmupdate.go add to that plan.
 
-// unusedWith are the variables that a site loses when it gets another application.
+// unusedWith lists, for each value of app, the variables that do not apply. An update drops their saved answers.
 var unusedWith = map[App][]string{
 	Packaged: {ArchiveVariable, webrootVariable},
 	Upstream: {wordPressVariable},
@@ -35,21 +35,21 @@ func (v *Values) UpdatedAnswers(t *template.Template, c template.Cluster, change
 	return answers, checkDirection(c, before, after)
 }
 
-// Change is an update of the site, on one machine. Get it from [ChangeOf].
+// Change is a [template.Update] with this template's old and new values. Get it from [ChangeOf].
 type Change struct {
 	template.Update
 	from, to *Values
 	cluster  template.Cluster
 }
 
-// ChangeOf says whether an update is one of this template. c is the cluster as it is now.
+// ChangeOf returns the Change for an update, or false if the update belongs to another template.
 func ChangeOf(u template.Update, c template.Cluster) (Change, bool) {
 	from, _ := u.From.Values.(*Values)
 	to, ours := u.To.Values.(*Values)
 	return Change{u, from, to, c}, ours
 }
 
-// scheme is what has become of the site since it was made: crm site https changes the configuration.
+// scheme returns the scheme of the site's URL in the CIB, which crm site https may have changed.
 func (u Change) scheme() string {
 	if strings.HasPrefix(URLIn(u.cluster), "https:") {
 		return "https"
@@ -82,7 +82,7 @@ func (v *Values) PlanUpdate(common *template.Planner, update template.Update, pl
 	u.planFarm(planner{common, v}, &plan.Work)
 }
 
-// mustStartSerially says that the owner has changed the members of a group that has always started one after the other.
+// mustStartSerially reports whether the owner has changed the group of a 1.0.0 site, and may rely on its serial start.
 func (u Change) mustStartSerially() bool {
 	made := u.From.Statements("group")[0]
 	members := made[1:slices.Index(made, "meta")]
@@ -128,7 +128,7 @@ func (f siteFile) activation() template.Step {
 	return template.Step{What: "run " + f.activate, Script: f.activate}
 }
 
-// urgentDatabaseSettings are those that are worth a restart. The TLS key only shortens the next start.
+// urgentDatabaseSettings returns the lines of my.cnf whose change needs a restart: all but comments and the TLS key.
 func urgentDatabaseSettings(s template.Site) []string {
 	return slices.DeleteFunc(strings.Split(s.Rendered.Text(databaseFile.path), "\n"), func(line string) bool {
 		return strings.HasSuffix(line, "/systole-tls.cnf") || strings.HasPrefix(line, "#")

@@ -10,9 +10,9 @@ import (
 	"systole/resources/servers"
 )
 
-// This file is the one place for a variable of the template: a field, and the row that binds it.
+// This file defines the variables of lamp-pair. Each has a field in Values, and an entry that binds it.
 
-// Values are those of the site.
+// Values holds the variables of one site. The Meaning of each entry below explains its field.
 type Values struct {
 	template.Pair
 	Host    string
@@ -44,7 +44,7 @@ type Values struct {
 	Machines     []NodeAddress
 }
 
-// App is where the site's application comes from. Upstream's WordPress is an own site that the template has filled.
+// App says where the application comes from: a WordPress archive, the distribution's package, or the owner's import.
 type App string
 
 // The sources.
@@ -54,7 +54,7 @@ const (
 	Own      App = "own"
 )
 
-// WebServer is also the name of its agent.
+// WebServer names a web server, and its resource agent.
 type WebServer string
 
 // The web servers.
@@ -63,7 +63,7 @@ const (
 	Nginx  WebServer = "nginx"
 )
 
-// Edition tells the sites of the releases that remembered no texts apart. No further one is needed.
+// Edition identifies the release that made a site, for releases that saved no record. No further value is needed.
 type Edition string
 
 // The editions.
@@ -73,7 +73,7 @@ const (
 	lastEdition   Edition = "3"
 )
 
-// ArchiveVariable may name a file, which must have an absolute path.
+// ArchiveVariable is the variable for WordPress's archive: a URL, or a file with an absolute path.
 const ArchiveVariable = "archive"
 
 // The variables that other code refers to.
@@ -211,7 +211,7 @@ func (v *Values) farmVariables(c template.Cluster) []form.Variable {
 	}}
 }
 
-// imply takes app from a variable that only one source has.
+// imply sets a missing app from archive= or wordpress=, each of which applies to only one value of app.
 func imply(answers form.Answers) {
 	switch {
 	case answers[appVariable] != "":
@@ -235,7 +235,7 @@ func upgradeAnswers(saved form.Answers) {
 	}
 }
 
-// findApp takes the distribution's package if somebody has installed it.
+// findApp chooses the distribution's WordPress if any machine has it installed.
 func findApp(c template.Cluster) App {
 	if c.Any(func(m inspect.Machine) bool { return template.HasFile(m, debianWordPress+versionFile) }) {
 		return Packaged
@@ -243,8 +243,7 @@ func findApp(c template.Cluster) App {
 	return Upstream
 }
 
-// findWeb leaves the choice to a person only if both servers are installed. Without any it takes Apache, and the plan
-// lists the packages.
+// findWeb detects the installed web server, or returns "" if both are installed. With neither, it chooses Apache.
 func findWeb(c template.Cluster) WebServer {
 	switch {
 	case !c.Any(stacks[Nginx].server.InstalledOn):

@@ -1,5 +1,5 @@
-// Package local does on this machine what crm/cli/template only describes: it carries out steps, and reads the files
-// that a template asks for. crm template and crm site call it. It decides nothing, and asks nobody.
+// Package local executes a [template.Step] on this machine, and reads files for templates. crm template and crm site
+// call it. It makes no decisions, and never prompts.
 package local
 
 import (
@@ -21,7 +21,8 @@ import (
 	"systole/crm/cli/template/datastep/livecluster"
 )
 
-// CarryOut does a step, and syncs: the machine may be the next one to lose its power. Only an action needs the cluster.
+// CarryOut runs a step and then syncs, in case the machine loses power. cluster may be nil unless the step is an
+// Action.
 func CarryOut(ctx context.Context, cluster *source.Source, step template.Step) error {
 	defer syscall.Sync()
 	if step.Action != nil {
@@ -45,7 +46,7 @@ func CarryOut(ctx context.Context, cluster *source.Source, step template.Step) e
 	return nil
 }
 
-// writePrivate is for the answers and their record, in which a check may have a password.
+// writePrivate writes a file that only root can read, because a health check in the answers may contain a password.
 func writePrivate(f template.File) error {
 	if err := write(f, 0o600); err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 
 // This file turns the variable check into the line that the director gets.
 
-// defaultTiming holds unless the check has its own.
+// defaultTiming applies unless the check has its own interval or timeout.
 const defaultTiming = "interval=1s timeout=1s"
 
 var checkKind = form.Text("a health check", func(text string) (template.Check, error) {
@@ -22,7 +22,7 @@ var checkKind = form.Text("a health check", func(text string) (template.Check, e
 	return template.Check(text), err
 })
 
-// withScheme lets a bare page mean plain HTTP on every port, as it does to the directors of all releases.
+// withScheme expands a bare path to a plain HTTP check, on any port, as the directors of all releases read it.
 func withScheme(text string) string {
 	if strings.HasPrefix(text, "/") {
 		return "http path=" + text
@@ -35,11 +35,11 @@ func parseWithTiming(text string) (check.Spec, error) {
 	return defaults.Parse(withScheme(text))
 }
 
-// Checked is the check of the real servers.
+// Checked returns the real servers' check in the director's syntax, with its timing.
 func (v *Values) Checked() template.Check {
 	spec, _ := parseWithTiming(string(v.Check)) // its variable has accepted it
 	text := spec.String()
-	if spec.Kind == check.HTTP && spec.Path == "/" { // the owner sees where to put another page
+	if spec.Kind == check.HTTP && spec.Path == "/" { // spell out the default path, so that it is easy to edit
 		text = "http path=/" + strings.TrimPrefix(text, "http")
 	}
 	return template.Check(text)

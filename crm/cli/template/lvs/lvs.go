@@ -88,7 +88,8 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 	}}, v.FencingVariables(c, v.Stake))
 }
 
-// detectForward goes by where all real servers are: in the network of the virtual IP, or in another of the director's.
+// detectForward chooses direct routing if all real servers are in the virtual IP's subnet, and NAT if they are in one
+// other subnet of the director. Otherwise it returns "".
 func (v *Values) detectForward(m inspect.Machine) string {
 	theirs := template.NetOf(m, v.Servers[0])
 	elsewhere := func(server netip.Addr) bool { return template.NetOf(m, server) != theirs }

@@ -12,16 +12,19 @@ import (
 	"systole/crm/exit"
 )
 
-// This file writes new values into the parameter services as the cluster has it, and keeps the owner's other edits.
+// This file applies --update to the director's parameter services in the CIB. It edits single statements, so that the
+// owner's other edits and comments survive. The parameter has this form:
+//
+// virtual tcp 192.0.2.10:80 scheduler=wlc; check tcp; real 10.0.0.11:80; real 10.0.0.12:80
 
 const (
-	// directorID is the ID of the resource that has the parameter.
+	// directorID is the resource that has the parameter.
 	directorID = "lvs"
 	// drainTimeout lets downloads and kept connections of a removed server end. nginx keeps one for an hour at most.
 	drainTimeout = "1h"
 )
 
-// editServicesParam returns a configuration in which the site's virtual services have the given variables.
+// editServicesParam returns a copy of the configuration in which the given variables have been applied.
 func (v *Values) editServicesParam(e *cib.Element, given form.Answers) (*cib.Element, error) {
 	path := []func(*cib.Element) bool{
 		func(e *cib.Element) bool { return e.Name() == "resources" },
@@ -78,9 +81,9 @@ func (v *Values) editServices(text string, given form.Answers) (_ string, err er
 	return strings.Join(slices.Concat(services...), separator), nil
 }
 
-// editService changes the statements of one virtual service.
+// editService applies the given variables to the statements of one virtual service.
 func (v *Values) editService(service []string, given form.Answers) ([]string, error) {
-	// A check after a real server belongs to that server.
+	// Each part is a statement with the checks and comments after it, so a server's own check stays with it.
 	parts := splitBefore(service, func(s string) bool { return word(s, 0) != "check" && word(s, 0) != "" })
 	head := parts[0]
 	if _, is := given[schedulerVariable]; is {
@@ -95,7 +98,7 @@ func (v *Values) editService(service []string, given form.Answers) ([]string, er
 		return slices.Concat(parts...), nil
 	}
 	var kept [][]string
-	added, end := slices.Clone(v.Servers), 0
+	added, end := slices.Clone(v.Servers), 0 // end is the index after the last real server in kept
 	for _, part := range parts {
 		switch server, isReal := realServer(part[0]); {
 		case !isReal:
@@ -103,7 +106,7 @@ func (v *Values) editService(service []string, given form.Answers) ([]string, er
 		case slices.Contains(v.Servers, server):
 			kept = append(kept, part)
 			added, end = slices.DeleteFunc(added, func(a netip.Addr) bool { return a == server }), len(kept)
-		case !strings.Contains(head[0], "drain-timeout="):
+		case !strings.Contains(head[0], "drain-timeout="): // the server is removed
 			head[0] = withOption(head[0], "drain-timeout", drainTimeout)
 		}
 	}
@@ -139,7 +142,7 @@ func statements(text string) (all []string) {
 	return append(all, text[start:])
 }
 
-// splitBefore begins a new part with each statement that fits.
+// splitBefore splits a list of statements before each one that fits.
 func splitBefore(all []string, fits func(string) bool) (parts [][]string) {
 	for _, s := range all {
 		if parts == nil || fits(s) {
@@ -163,7 +166,7 @@ func indentOf(statement string) string {
 	return strings.TrimSuffix(statement, strings.TrimLeft(statement, " \t"))
 }
 
-// realServer returns the address in a statement real, which may have a port.
+// realServer returns the address in a "real" statement, without its port. isReal is false for other statements.
 func realServer(statement string) (server netip.Addr, isReal bool) {
 	if at, err := netip.ParseAddrPort(word(statement, 1)); err == nil {
 		server = at.Addr()
@@ -173,7 +176,7 @@ func realServer(statement string) (server netip.Addr, isReal bool) {
 	return server, word(statement, 0) == "real"
 }
 
-// withOption sets an option of a statement virtual.
+// withOption sets NAME=VALUE in a "virtual" statement.
 func withOption(virtual, name, value string) string {
 	for i := 3; word(virtual, i) != ""; i++ {
 		if old := word(virtual, i); strings.HasPrefix(old, name+"=") {

@@ -12,8 +12,8 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file has the template's part of an update. All that can change is in the directors' parameter services, which
-// they reload while they keep forwarding.
+// This file plans --update for lvs-pair. It can change servers, check and scheduler. All are in the parameter services,
+// which the directors reload while they keep forwarding.
 
 // IsActive implements [template.Updater]. Either director may change the configuration.
 func (v *Values) IsActive(inspect.Machine) bool { return true }
@@ -25,7 +25,7 @@ func (v *Values) UpdatedAnswers(t *template.Template, c template.Cluster, change
 	return answers, nil
 }
 
-// carryServices is [template.Template.Carry]. Today's other lines might restart the address.
+// carryServices implements [template.Template.CarryOver]. It copies only services: other lines may restart the address.
 func carryServices(running, changed string) string {
 	services := func(configuration string) string {
 		_, rest, _ := strings.Cut(configuration, `params services="`)
@@ -40,7 +40,7 @@ func (v *Values) PlanUpdate(p *template.Planner, u template.Update, plan *templa
 	if len(u.Given) == 0 {
 		return
 	}
-	// A merge would keep the whole parameter as it is if the owner has edited any part of it.
+	// The three-way merge would skip the whole parameter if the owner has edited it, so Revise replaces the merge.
 	plan.Wanted = plan.Base
 	plan.Revise = func(configuration *cib.Element) (*cib.Element, error) {
 		return v.editServicesParam(configuration, u.Given)

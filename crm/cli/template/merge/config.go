@@ -7,10 +7,8 @@ import (
 	"systole/crm/cib"
 )
 
-// This file applies the template's changes to a cluster configuration that its owner may have edited.
-
-// Configuration changes the resources and constraints of current as original has been changed into wanted. Where the owner has
-// changed the same value, it stays, and the template's is returned as skipped.
+// Configuration applies the changes from original to wanted to the resources and constraints of current: a three-way
+// merge. Where the owner has changed the same value, it stays, and the template's is returned in skipped.
 func Configuration(original, current, wanted *cib.Element) (merged *cib.Element, skipped []string) {
 	var m merger
 	merged = current
@@ -30,7 +28,7 @@ func (m *merger) element(original, current, wanted *cib.Element) *cib.Element {
 		return current
 	case cib.Equal(original, current):
 		return wanted
-	case current.Name() == "rule": // half of one would mean something else
+	case current.Name() == "rule": // a partly merged rule would mean something else
 		m.skipped = append(m.skipped, "a new rule "+wanted.ID())
 		return current
 	}
@@ -50,7 +48,8 @@ func (m *merger) attributes(original, current, wanted *cib.Element) *cib.Element
 	return current
 }
 
-// children puts a new child behind its predecessor in wanted. One that the owner has deleted stays deleted.
+// children merges the child elements. A new one goes after its predecessor in wanted, and one that the owner has
+// deleted stays deleted. A group's members are reordered only if the template has reordered them.
 func (m *merger) children(original, current, wanted *cib.Element) []*cib.Element {
 	children := slices.DeleteFunc(slices.Clone(current.Children()), func(c *cib.Element) bool {
 		return original.IndexFunc(sameAs(c)) >= 0 && wanted.IndexFunc(sameAs(c)) < 0
@@ -76,7 +75,7 @@ func (m *merger) children(original, current, wanted *cib.Element) []*cib.Element
 	return children
 }
 
-// reorder sorts the children that wanted has too. The others keep their places.
+// reorder sorts the children that are also in wanted into its order. The others keep their positions.
 func reorder(children []*cib.Element, wanted *cib.Element) {
 	sorted := slices.SortedFunc(slices.Values(alsoIn(children, wanted)), inOrderOf(wanted))
 	for i, c := range children {
@@ -94,7 +93,7 @@ func inOrderOf(parent *cib.Element) func(a, b *cib.Element) int {
 	return func(a, b *cib.Element) int { return parent.IndexFunc(sameAs(a)) - parent.IndexFunc(sameAs(b)) }
 }
 
-// sameAs recognises a name-value pair by its name, because each tool makes up other IDs.
+// sameAs matches the counterpart of e: by ID, or by name for an nvpair, because each tool generates other IDs.
 func sameAs(e *cib.Element) func(*cib.Element) bool {
 	key := "id"
 	if e.Name() == "nvpair" {

@@ -10,9 +10,6 @@ import (
 	"github.com/aymanbagabas/go-udiff/lcs"
 )
 
-// This file applies the template's changes to a file that its owner may have edited. It never drops a line that the owner has written.
-// Unlike diff3 it accepts changes on neighbouring lines, because the lines of these files are settings that stand for themselves.
-
 // hunk replaces the lines from start up to end of the original.
 type hunk struct {
 	start, end int
@@ -21,8 +18,9 @@ type hunk struct {
 
 func (h hunk) overlaps(other hunk) bool { return h.start < other.end && other.start < h.end }
 
-// Text changes current as original has been changed into wanted. Where the owner has changed the same lines, they stay, and the
-// template's lines are returned as skipped.
+// Text applies the changes from original to wanted to current: a three-way merge. It never drops a line that the owner
+// has written; the template's conflicting lines are returned in skipped. Unlike diff3, it accepts changes on adjacent
+// lines, because each line of these files is an independent setting.
 func Text(original, current, wanted string) (merged string, skipped []string) {
 	before, now := lines(original), lines(current)
 	edits := hunks(before, now)
@@ -32,7 +30,7 @@ func Text(original, current, wanted string) (merged string, skipped []string) {
 		present := occurrences(now, h.lines) > occurrences(before, h.lines)
 		inserts := h.start == h.end
 		switch {
-		case present && (inserts || conflicts):
+		case present && (inserts || conflicts): // current has the change already
 		case conflicts:
 			skipped = append(skipped, trimmed(h.lines)...)
 		default:
@@ -53,7 +51,7 @@ func Text(original, current, wanted string) (merged string, skipped []string) {
 	return strings.Join(result, "\n") + "\n", skipped
 }
 
-// hunks ignores indentation. Lines that are replaced one for one get a hunk each, so that a conflict costs only one of them.
+// hunks returns the diff, ignoring indentation. Lines replaced one for one get a hunk each, to keep conflicts small.
 func hunks(from, to []string) (all []hunk) {
 	for _, d := range lcs.DiffLines(trimmed(from), trimmed(to)) {
 		replacement := to[d.ReplStart:d.ReplEnd]

@@ -20,18 +20,18 @@ import (
 //go:embed 1.0 1.1 1.2
 var texts embed.FS
 
-// Release names a directory of texts. One has only those that differ from the next release's.
+// Release names a directory of texts. Each has only the texts that differ from the next release's.
 type Release string
 
 // The releases.
 const (
 	release10 Release = "1.0"
 	Release11 Release = "1.1"
-	// Release12 is the last release that remembered no texts.
+	// Release12 is the last release that saved no record of its texts.
 	Release12 Release = "1.2"
 )
 
-// Of returns the release that has saved some answers, as far as they tell. Only those of lamp-pair always do.
+// Of infers from saved answers which release wrote them. That is certain only for lamp-pair; the default is 1.2.
 func Of(template catalog.Template, answers string) Release {
 	saved := read(answers)
 	switch {
@@ -61,7 +61,7 @@ var alwaysSaved = map[catalog.Template]string{
 		"aliases app archive webroot title admin admin-email web web-user database wordpress edition",
 }
 
-// sometimesSaved are their other variables.
+// sometimesSaved are the other variables that these releases know.
 var sometimesSaved = map[catalog.Template]string{
 	catalog.VIPTemplate:     "name clone",
 	catalog.ServiceTemplate: "hostnames",
@@ -93,8 +93,8 @@ type Site struct {
 // File is a text and its absolute path.
 type File struct{ Path, Text string }
 
-// Render makes the site of answers that are complete and valid. known is false if they have a later variable, or a
-// later kind of check.
+// Render returns the site for complete, valid answers. known is false if they have a variable or a kind of check from a
+// later release.
 func (r Release) Render(template catalog.Template, answers string) (s Site, known bool) {
 	if !ReadsCheck(template, answers) {
 		return Site{}, false
@@ -132,6 +132,7 @@ func read(answers string) map[string]string {
 	return all
 }
 
+// parse loads the texts of 1.2, and overrides them with those of each earlier release down to r.
 func (r Release) parse() *text.Template {
 	all := text.New("").Option("missingkey=error").Funcs(functions)
 	for _, layer := range []Release{Release12, Release11, release10} {

@@ -14,9 +14,10 @@ import (
 	"systole/crm/control/catalog"
 )
 
-// This file derives what the frozen texts use besides the answers.
+// This file computes the values that the frozen texts use besides the answers. It deliberately duplicates logic of
+// today's templates, so that those can change. Its results must never change.
 
-// values are the answers and what follows from them, by the names that the texts use.
+// values holds the answers and the derived values, by their names in the texts. A boolean is "yes" or "".
 type values map[string]string
 
 var functions = text.FuncMap{

@@ -13,9 +13,9 @@ import (
 	"systole/resources/servers"
 )
 
-// This file helps the owner to list all of a service's directories.
+// This file detects and suggests the variable dirs, and warns of data that a service keeps outside those directories.
 
-// usualDirs are those in which well-known databases keep their data and their configuration.
+// usualDirs returns the directories in which well-known databases keep their data and their configuration.
 func usualDirs() (dirs []string) {
 	for _, unit := range servers.Units(servers.Database) {
 		server, _ := servers.Lookup(unit)
@@ -24,7 +24,7 @@ func usualDirs() (dirs []string) {
 	return dirs
 }
 
-// configDirs leaves out the single files in /etc, which cannot be mounted.
+// configDirs returns a server's configuration directories in /etc. Single files are left out: they cannot be mounted.
 func configDirs(server servers.Server) (dirs []string) {
 	for _, pattern := range server.Config {
 		name, _, _ := strings.Cut(strings.TrimPrefix(pattern, "/etc/"), "/")
@@ -35,7 +35,7 @@ func configDirs(server servers.Server) (dirs []string) {
 	return dirs
 }
 
-// dirs knows only databases. Other servers, such as Samba, also serve directories that they have not written to yet.
+// dirs detects the variable dirs if all units are well-known databases. Others, such as Samba, may serve any directory.
 func (f finder) dirs() string {
 	exists := func(dir string) bool {
 		return f.c.Any(func(m inspect.Machine) bool { return template.HasFile(m, dir) })
@@ -55,8 +55,8 @@ func (f finder) dirs() string {
 	return cmp.Or(strings.Join(dirs, ","), "none")
 }
 
-// writtenDirs are those that the units write to on this machine, with their configuration. A guess counts only
-// if nothing else was found.
+// writtenDirs suggests dirs from where the units write on this machine, plus their configuration. It uses guesses only
+// if no writes were found.
 func (f finder) writtenDirs() string {
 	found := f.c.Machine(f.c.Here).Writes
 	if len(found.Traces) == 0 {

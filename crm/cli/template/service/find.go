@@ -10,7 +10,7 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file reads a service from the machine that has it now: its real units, its accounts and its data.
+// This file detects a service's variables on the machine that runs it now: its real units, accounts, data and port.
 
 // Questions implements [template.Values].
 func (v *Values) Questions(c template.Cluster) inspect.Questions {
@@ -26,7 +26,7 @@ func (v *Values) Questions(c template.Cluster) inspect.Questions {
 	return q
 }
 
-// dataSource is the machine that has the data.
+// dataSource returns the machine that has the data: the active one, or else from=, or else the first.
 func (v *Values) dataSource(c template.Cluster) inspect.Machine {
 	if i := slices.IndexFunc(c.Machines, v.IsActive); i >= 0 {
 		return c.Machines[i]
@@ -37,7 +37,8 @@ func (v *Values) dataSource(c template.Cluster) inspect.Machine {
 	return c.Machine(v.Nodes.First)
 }
 
-// servicesOn are the real units, each once. One that the machine lacks stays as it was named, for the plan to refuse.
+// servicesOn expands units= to the units that really run, such as postgresql@15-main for postgresql. A unit that the
+// machine lacks is kept as it is, so that the plan refuses it.
 func (v *Values) servicesOn(m inspect.Machine) (all []inspect.Service) {
 	for _, unit := range v.Units {
 		real, found := m.Services[unit]
@@ -53,7 +54,8 @@ func (v *Values) servicesOn(m inspect.Machine) (all []inspect.Service) {
 	return all
 }
 
-// accounts are those that own the files or run the units. Files that are only exported belong to the clients' accounts.
+// accounts returns the users and groups that own files in dirs or run the units. Exports belong to the clients'
+// accounts.
 func (v *Values) accounts(c template.Cluster) (users, groups []string) {
 	source := v.dataSource(c)
 	for _, dir := range v.Dirs {
@@ -80,7 +82,7 @@ func (f finder) noUnits() string {
 	return ""
 }
 
-// source takes the machine on which the command was typed, unless the other has more data.
+// source detects the variable from, with [likelySource].
 func (f finder) source() string {
 	here, peer := f.c.Machine(f.Nodes.First), f.c.Machine(f.Nodes.Second)
 	if peer.Node == f.c.Here {
@@ -89,7 +91,8 @@ func (f finder) source() string {
 	return likelySource(here, peer, f.Mounted())
 }
 
-// likelySource compares some directories. It returns "" if a person must choose.
+// likelySource returns the machine whose copy of dirs to keep: here, unless only the peer has files or has more of the
+// directories. It returns "" if the peer may have more data, because the owner must then choose.
 func likelySource(here, peer inspect.Machine, dirs []string) string {
 	const noise = 256 // such as a PID file, in bytes
 	ours, theirs := dataOn(here, dirs), dataOn(peer, dirs)
@@ -144,7 +147,7 @@ func (f finder) members() string {
 	return memberList.Format(all)
 }
 
-// clients never widens an export that exists.
+// clients defaults to the virtual IP's subnet, unless the machine has exports already, whose access it might widen.
 func (f finder) clients() string {
 	source := f.dataSource(f.c)
 	network := template.NetOf(source, f.Address).Address
@@ -163,7 +166,7 @@ func (f finder) listens() []netip.AddrPort {
 	return all[len(all)-1].Listens
 }
 
-// usualPort is that of the check's kind, unless the unit is known to listen only on others.
+// usualPort returns the port that the check implies, unless the unit is known to listen only on other ports.
 func (f finder) usualPort(answers form.Answers) string {
 	usual, listens := template.UsualPort(answers), f.listens()
 	isUsual := func(at netip.AddrPort) bool { return fmt.Sprint(at.Port()) == usual }
@@ -183,7 +186,7 @@ func (f finder) port() string {
 	return ""
 }
 
-// check finds none for a loaded service, so that its answers stay.
+// check chooses alive for a new DNS server. It detects nothing for a loaded service, whose answers must not change.
 func (f finder) check() string {
 	if template.IsDNSServer(f.CheckedUnit()) && f.Port == template.DNSPort && !f.c.Has(f.Names().Group()) {
 		return string(template.AliveCheck)

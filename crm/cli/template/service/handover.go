@@ -9,8 +9,9 @@ import (
 	"systole/crm/cli/template/datastep"
 )
 
-// This file plans how a running service passes to the cluster. Storage that the cluster may have used is never written
-// over.
+// This file plans --apply, which moves a running service and its data into the cluster. The machine from= is the
+// source: it formats the storage and copies its directories there. Storage that the cluster may have used is never
+// overwritten.
 
 // Plan implements [template.Values].
 func (v *Values) Plan(common *template.Planner) {
@@ -31,7 +32,7 @@ func (p planner) checkAccounts() {
 	p.CheckAccounts(p.v.dataSource(p.Cluster), users, groups)
 }
 
-// wasLoaded says that the storage may have writes which the local directories lack.
+// wasLoaded reports whether the service has been in the cluster before, so that the storage may have newer data.
 func (p planner) wasLoaded() bool {
 	return slices.ContainsFunc(p.Nodes.List(), func(node string) bool {
 		mark := p.Side(node).Mark
@@ -69,7 +70,7 @@ func markInUseStep(s template.Side) template.Step {
 	return template.Step{What: what, Action: datastep.MarkInUse{Storage: s.Storage}}
 }
 
-// volumeSize fits on both sides.
+// volumeSize returns the largest file system that fits on both disks, in bytes.
 func (p planner) volumeSize() int64 {
 	return min(p.Side(p.Nodes.First).Capacity(), p.Side(p.Nodes.Second).Capacity())
 }
@@ -89,7 +90,7 @@ func (p planner) planSourceSide(s template.Side) {
 	}
 }
 
-// checkSameDisk refuses two disks that are said to be one.
+// checkSameDisk refuses storage=shared: if the two machines evidently see different disks.
 func (p planner) checkSameDisk(s, first template.Side) {
 	switch {
 	case s.Disk.Path == "":
@@ -120,7 +121,7 @@ func (p planner) handOver() {
 	p.fill(source, p.PeerSide(source))
 }
 
-// fill copies the source's directories to the storage.
+// fill plans the steps that stop the units and copy the source's directories to the storage.
 func (p planner) fill(source, peer template.Side) {
 	if p.Cluster.Here == source.Node && p.Template.SavedAnswers(peer.Machine)[fromVariable] == peer.Node {
 		p.Refuse("both machines are set to use their own data; on %s, run %s from=%s first",
@@ -153,7 +154,7 @@ func (p planner) runsOn(s template.Side) bool {
 	return slices.ContainsFunc(p.Units, func(unit string) bool { return s.Units[unit].Active })
 }
 
-// checkUnusedSince refuses to go back to the storage if the service has gone on without it.
+// checkUnusedSince refuses to reuse the storage of an earlier setup if the service may have run on local files since.
 func (p planner) checkUnusedSince(source, peer template.Side) {
 	wasReturned := source.Mark == datastep.Returned || peer.Mark == datastep.Returned
 	wentOn := p.runsOn(source) || p.runsOn(peer) || wasReturned
@@ -170,7 +171,7 @@ func (p planner) checkNFSServer() {
 	}
 }
 
-// checkMovable checks directories that are to go to the storage. Those in leaving are mounted now, but not then.
+// checkMovable refuses directories that cannot move to the storage. leaving are the mounts that this update removes.
 func (p planner) checkMovable(dirs, leaving []string) {
 	source := p.v.dataSource(p.Cluster)
 	staying := template.Without(slices.Sorted(maps.Keys(p.Cluster.Mounts)), leaving)

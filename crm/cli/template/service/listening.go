@@ -8,15 +8,14 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file judges the addresses at which a service listens.
-
-// clientPort is the first port that other hosts can reach, or else the first. There must be one.
+// clientPort returns the first port that is not on loopback, or else the first. listens must not be empty.
 func clientPort(listens []netip.AddrPort) uint16 {
 	public := slices.IndexFunc(listens, func(at netip.AddrPort) bool { return !at.Addr().IsLoopback() })
 	return listens[max(0, public)].Port()
 }
 
-// listenWarnings warns if no unit would listen at the virtual IP. own is the machine's address in the same network.
+// listenWarnings warns if no unit would listen at the virtual IP. own is the machine's address in the same subnet. A
+// server that binds both own and loopback, and watches for new addresses, is assumed to bind the virtual IP too.
 func (v *Values) listenWarnings(units []inspect.Service, own netip.Addr) []string {
 	var listens []netip.AddrPort
 	for _, unit := range units {

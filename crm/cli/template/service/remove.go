@@ -20,7 +20,7 @@ const (
 	onStorage outcome = "mounted" // the service, on the storage
 )
 
-// fstabMark exists once a removal has chosen to keep the storage.
+// fstabMark returns the path of a file that exists once --remove has run with --keep-storage.
 func (v *Values) fstabMark() string { return v.Volume().MarkFile + ".fstab" }
 
 // PlanRemoval implements [template.Remover].
@@ -56,6 +56,7 @@ func (v *Values) PlanRemoval(common *template.Planner, by template.RemovalMode) 
 	return r
 }
 
+// getsData reports whether a machine receives the service's data in this run, or has received it in an earlier one.
 func (p planner) getsData(s template.Side) bool { return p.Loaded || s.Mark == datastep.Returned }
 
 func (p planner) outcomeOn(s template.Side, by template.RemovalMode) outcome {
@@ -73,6 +74,7 @@ func (p planner) outcomeOn(s template.Side, by template.RemovalMode) outcome {
 	return idle
 }
 
+// planHandBack moves the service here, pauses it, copies the data out unless the storage is kept, and deletes it.
 func (p planner) planHandBack(here template.Side, by template.RemovalMode) (w template.Work) {
 	group := p.Names().Group()
 	made := p.Template.OwnResources(p.IDs("group", "clone", "primitive"))

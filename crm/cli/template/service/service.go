@@ -1,7 +1,7 @@
-// Package service is the template of systemd units with their directories and an address, or of an NFS server.
+// Package service is the template that makes systemd units with their directories, or an NFS server, highly available.
 //
 // It moves the only copy of its owner's data. ../DESIGN.md says how the data gets to the storage and back, and which
-// copy counts at each moment.
+// copy is authoritative at each moment.
 package service
 
 import (
@@ -37,7 +37,7 @@ var Template = &template.Template{
 }
 
 const (
-	// mountRoot has the mount point of each service's storage, and marks the mark of each.
+	// mountRoot has the mount point of each service's storage, and markDir the file with its [datastep.Mark].
 	mountRoot = "/srv/systole"
 	markDir   = "/etc/systole/services"
 	// smallestVolume has room for ext4's journal.
@@ -56,7 +56,7 @@ func (v *Values) Volume() template.Volume {
 	return v.NewVolume(mountRoot+"/"+v.Name, markDir+"/"+v.Name, v.MountOptions)
 }
 
-// activeMarker exists only on the machine that has the storage mounted.
+// activeMarker returns a path that exists only on the machine that has the storage mounted.
 func (v *Values) activeMarker() string { return v.Volume().Mount + "/files" }
 
 // IsActive implements [template.Updater].
@@ -69,7 +69,7 @@ func (v *Values) memberUnits() (units []string) {
 	return units
 }
 
-// Taken are all units that systemd must no longer start by itself.
+// Taken returns the units that the cluster takes over, and that systemd must no longer start by itself.
 func (v *Values) Taken() []string {
 	units := v.memberUnits()
 	for _, m := range v.Members {
@@ -103,7 +103,7 @@ func overlapsAny(path string, dirs []string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool { return within(path, dir) || within(dir, path) })
 }
 
-// id is that of the resource for a unit or a directory.
+// id returns the resource ID for a unit or a directory, such as pg-dir-var-lib-postgresql.
 func (v *Values) id(kind, name string) string {
 	part := strings.NewReplacer("/", "-", "@", "-", "+", "_").Replace(strings.TrimPrefix(name, "/"))
 	return v.Names().Prefix() + kind + "-" + part
@@ -121,7 +121,7 @@ func (v *Values) UnitID(unit string) string { return v.id("unit", unit) }
 // FSID is the number by which NFS clients know an export.
 func (v *Values) FSID(dir string) string { return template.UUID(v.Name, dir) }
 
-// CheckedUnit is the one whose server is checked, or "".
+// CheckedUnit returns the unit that gets the health check: the last one, or "" if no port is known.
 func (v *Values) CheckedUnit() string {
 	if v.Members == nil || v.Port == 0 {
 		return ""
@@ -129,7 +129,7 @@ func (v *Values) CheckedUnit() string {
 	return v.Members[len(v.Members)-1].Unit
 }
 
-// Checked is the check of that unit.
+// Checked returns the health check of [Values.CheckedUnit].
 func (v *Values) Checked() template.Check {
 	if v.CheckedUnit() == "" {
 		return template.NoCheck
@@ -169,7 +169,7 @@ func (v *Values) Design() (template.Design, error) {
 	return d, nil
 }
 
-// Each machine needs its own of these: nothing in the first may fail over, and neither may the second as a whole.
+// These directories belong to one machine. Neither they nor their parents may fail over, nor anything in machineTrees.
 var (
 	machineTrees = []string{
 		"/boot", "/dev", "/proc", "/run", "/sys", "/etc/drbd.d", "/etc/systemd", "/etc/systole", "/var/lib/dpkg",

@@ -10,9 +10,9 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file has the steps that more than one of --apply, --update and --remove take.
+// This file builds the steps that --apply, --update and --remove share.
 
-// planner plans for one service.
+// planner is the common planner with this template's values.
 type planner struct {
 	*template.Planner
 	v *Values
@@ -20,7 +20,7 @@ type planner struct {
 
 func commaList(names []string) string { return strings.Join(names, ", ") }
 
-// serviceOn is the service as the steps on one machine know it.
+// serviceOn describes the service for the steps that run on one machine.
 func (p planner) serviceOn(s template.Side) datastep.Service {
 	names := p.Names()
 	service := datastep.Service{
@@ -45,7 +45,7 @@ func (p planner) mountedNow() (dirs []string) {
 	return dirs
 }
 
-// takeOverUnits stops some units, and leaves all of the service's to the cluster. what has a %s for the latter.
+// takeOverUnits stops the units in stopped, and disables all of [Values.Taken]. what has a %s for the latter.
 func (v *Values) takeOverUnits(stopped []string, what string) template.Step {
 	script := texts.Render("take.sh", struct {
 		*Values
@@ -54,15 +54,15 @@ func (v *Values) takeOverUnits(stopped []string, what string) template.Step {
 	return template.Step{What: fmt.Sprintf(what, commaList(v.Taken())), Script: script}
 }
 
-// unitRelease gives units back to systemd.
+// unitRelease is the data for release.sh, which returns the units in Freed to systemd, and enables or starts some.
 type unitRelease struct {
 	*Values
 	Freed, Enabled, Started []string
-	// Whole says that the service leaves no drop-in behind.
+	// Whole is true if the entire service leaves the cluster, so that its systemd drop-ins are removed too.
 	Whole bool
 }
 
-// restore enables and starts the freed units as far as a machine has them so now.
+// restore returns an undo step that puts the freed units back into the state that they have on m now.
 func (r unitRelease) restore(m inspect.Machine) template.Step {
 	for _, unit := range r.Freed {
 		if m.Units[unit].Enabled {
@@ -76,7 +76,7 @@ func (r unitRelease) restore(m inspect.Machine) template.Step {
 	return template.Step{What: what, Script: texts.Render("release.sh", r)}
 }
 
-// pause stops all of the service except for its storage, and resume ends that.
+// pause returns a step that stops the service except for its storage, and a step that starts it again.
 func (p planner) pause(s template.Side, mounted []string) (pause, resume template.Step) {
 	var ids []string
 	for _, dir := range mounted {

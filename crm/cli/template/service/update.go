@@ -11,15 +11,15 @@ import (
 	"systole/crm/control/catalog"
 )
 
-// This file has a service's part of an update. What must be copied follows from the cluster's configuration and never
-// from the saved answers, so an update that is repeated cannot put old files over a directory that is in use.
+// This file plans --update for a service. What must be copied is derived from the CIB and never from the saved answers,
+// so a repeated update cannot put old files over a directory that is in use.
 
 // UpdatedAnswers implements [template.Updater].
 func (v *Values) UpdatedAnswers(t *template.Template, c template.Cluster, changes form.Answers) (form.Answers, error) {
 	answers := maps.Clone(changes)
 	answers[template.NameVariable] = v.Name
 	members := finder{v, c}.members()
-	if changes[unitsVariable] != "" && members != "" { // an umbrella may have others behind it by now
+	if changes[unitsVariable] != "" && members != "" { // a unit such as postgresql may have new instances
 		answers[membersVariable] = members
 	}
 	_, err := t.Choose(answers, c, nil)
@@ -75,8 +75,8 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	}
 }
 
-// checkAddedDirs refuses to copy a directory from this machine if its data seems to be on the other, unless the owner
-// has chosen this one.
+// checkAddedDirs refuses to copy a new directory from this machine if the peer seems to have its data, unless from=
+// (the argument chosen) names this machine.
 func (p planner) checkAddedDirs(added, mounted []string, chosen string) {
 	here := p.Cluster.Machine(p.Cluster.Here)
 	peer := p.Cluster.Machine(p.PeerOf(here.Node))
@@ -102,7 +102,7 @@ func (p planner) checkAddedDirs(added, mounted []string, chosen string) {
 	}
 }
 
-// newUnits are those that the cluster does not run for this service yet.
+// newUnits returns the units that the cluster does not run for this service yet.
 func (p planner) newUnits() []string {
 	units := slices.DeleteFunc(p.v.memberUnits(), func(unit string) bool {
 		return slices.Contains(p.Cluster.Groups[p.Names().Group()], p.Cluster.Units[unit].ID)

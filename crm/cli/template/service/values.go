@@ -8,9 +8,9 @@ import (
 	"systole/crm/cli/template/form"
 )
 
-// This file is the one place for a variable of the template: a field, and the row that binds it.
+// This file defines the variables of crm template service. Each has a field in Values, and an entry that binds it.
 
-// Values are those of one service.
+// Values holds the variables of one service. The Meaning of each entry below explains its field.
 type Values struct {
 	template.Pair
 	Exports []string
@@ -53,7 +53,7 @@ var (
 	client      = form.Matching[string]("a network, an address or a host name", `^[\w*@:][\w.*:/-]*$`, "192.0.2.0/24")
 )
 
-// subjectVariables say what the machines are to be asked about.
+// subjectVariables returns the leading variables, which the inspection of the machines depends on.
 func (v *Values) subjectVariables(f finder) []form.Variable {
 	return []form.Variable{{
 		Name: template.NameVariable, Value: form.Bind(&v.Name, template.SiteName),
@@ -136,7 +136,7 @@ func (v *Values) unitList() string {
 // Member is a unit that the cluster runs.
 type Member struct {
 	Unit     string
-	Umbrella string // the unit behind which it was found, if any
+	Umbrella string // the unit in units= that stands for it, such as postgresql; may be empty
 }
 
 // String is UNIT, or UNIT/UMBRELLA.

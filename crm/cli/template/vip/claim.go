@@ -12,13 +12,13 @@ import (
 	"systole/crm/cli/verify"
 )
 
-// This file has the variable for rented machines. Unlike others, its value may contain spaces and quotes, so it goes
-// only into the configuration, and only through [Values.AddressParams].
+// This file has the variable for a hosting provider's failover IP. Unlike other values, it may contain spaces and
+// quotes, so it goes only into the configuration, and only through [Values.AddressParams].
 
-// Claim is the command that tells a provider where the address is; "" without one.
+// Claim is the command that makes the provider route the address to this machine, or "".
 type Claim string
 
-// Variable sets the command.
+// Variable returns the variable that is bound to c.
 func (c *Claim) Variable() form.Variable {
 	return form.Variable{
 		Name: agent.ClaimParam, Value: form.Bind(c, form.Or("none", form.Text("a command", parseClaim))),
@@ -27,7 +27,7 @@ func (c *Claim) Variable() form.Variable {
 	}
 }
 
-// parseClaim never quotes the command, in case somebody has put a token into it.
+// parseClaim validates the command. Its errors never include the command, which may contain an API token.
 func parseClaim(s string) (Claim, error) {
 	unusable := func(r rune) bool { return r == '\\' || r == utf8.RuneError || !unicode.IsPrint(r) }
 	if strings.ContainsFunc(s, unusable) {
@@ -40,20 +40,20 @@ func parseClaim(s string) (Claim, error) {
 	return Claim(strings.TrimSpace(s)), err
 }
 
-// check refuses shell syntax. The variable accepts it, because saved answers may have it.
+// check refuses shell syntax in a new command. parseClaim must accept it, because saved answers may have it.
 func (c Claim) check(p *template.Planner) {
 	if err := verify.Command(string(c)); err != nil {
 		p.Refuse("%s: %v", agent.ClaimParam, err)
 	}
 }
 
-// programs has that of the command, if there is one.
+// programs returns the command's program as a list, which is empty without a command.
 func (c Claim) programs() []string {
 	words, _ := agent.ClaimWords(string(c)) // its variable has accepted it
 	return words[:min(1, len(words))]
 }
 
-// AddressParams overrides that of [template.Pair].
+// AddressParams adds the command to the virtual IP resource. It overrides [template.Pair.AddressParams].
 func (v *Values) AddressParams() string {
 	if v.Claim == "" {
 		return ""

@@ -12,7 +12,7 @@ import (
 	"systole/resources/servers"
 )
 
-// This file finds the server, and how to check it. For a loaded site no check is found, so that its answers stay.
+// This file detects the variables service, clone, port, check and follow. A loaded site's answers must not change.
 
 const (
 	httpPort  = 80
@@ -35,7 +35,7 @@ type finder struct {
 	c template.Cluster
 }
 
-// unit takes the one that runs, or else the one that is installed.
+// unit returns the only web server that is running, or else the only one that is installed, or "".
 func (f finder) unit() string {
 	runs := func(name string) bool {
 		return f.c.Any(func(m inspect.Machine) bool { return m.Units[name].Active })
@@ -49,7 +49,7 @@ func (f finder) unit() string {
 	return template.Single(servers.Units(servers.Web), isInstalled)
 }
 
-// clone lets a further address use the unit that another site already runs on both machines.
+// clone returns another site's clone that already runs the unit, so that a second virtual IP can share it.
 func (f finder) clone() string {
 	r := f.c.Units[template.UnitName(f.Unit)]
 	if f.Name == "" || f.Runs != OnBoth || r.ID == f.Names().ID(catalog.Server) {
@@ -58,7 +58,8 @@ func (f finder) clone() string {
 	return r.Clone
 }
 
-// missesPort says that the server of a new site is running, but not on a port.
+// missesPort reports whether a new site's unit is running without listening on a port. Without a unit, it reports
+// whether nothing listens there on any machine.
 func (f finder) missesPort(port uint16) bool {
 	if f.Unit == "" {
 		return !f.c.Any(func(m inspect.Machine) bool { return len(m.Ports[port]) > 0 })
@@ -68,10 +69,10 @@ func (f finder) missesPort(port uint16) bool {
 	return f.isNew() && f.c.Any(elsewhere)
 }
 
-// isNew is also true of a site with a name, which has always saved its port.
+// isNew reports whether detection may run: the site is not loaded, or it has a name, and so has always saved its port.
 func (f finder) isNew() bool { return f.Name != "" || !f.c.Has(f.Names().ID(catalog.Server)) }
 
-// servesDNS is false for a server that runs without its port, as dnsmasq does if it only serves DHCP.
+// servesDNS reports whether a new site's unit is a DNS server, and does not run without port 53, as dnsmasq can.
 func (f finder) servesDNS() bool {
 	lacksPort := func(m inspect.Machine) bool {
 		programs := template.Without(m.Ports[template.DNSPort], []string{"systemd-resolve"})
@@ -80,8 +81,8 @@ func (f finder) servesDNS() bool {
 	return f.isNew() && template.IsDNSServer(f.Unit) && !f.c.Any(lacksPort)
 }
 
-// inferPort knows that the clients of Patroni connect to PostgreSQL. Of a server without a unit, nothing is known but
-// the port of its check.
+// inferPort derives the client port from the check: PostgreSQL's for a Patroni check, the check's own port for a server
+// without a unit, and otherwise [template.UsualPort].
 func (f finder) inferPort(answers form.Answers) string {
 	given := answers[template.CheckVariable]
 	switch spec := template.Check(given).Spec(); {

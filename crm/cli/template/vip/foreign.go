@@ -13,7 +13,7 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file has the site with service=none. Its server is somebody else's: nothing here may start, stop or disable one.
+// This file designs a site with service=none. The server is unmanaged: nothing here may start, stop or disable it.
 
 // Follow says how many machines are meant to pass the check.
 type Follow string
@@ -24,8 +24,8 @@ const (
 	Primary   Follow = "primary"
 )
 
-// primaryPages are those of Patroni that answer with status 200 only on the leader. A default is not saved, so
-// a page that is added here would change the sites that have it.
+// primaryPages are the paths of Patroni's API that return 200 only on the leader. They make follow=primary the default.
+// A default is not saved, so adding a path would change the existing sites that check it.
 var primaryPages = []string{"/primary", "/master", "/leader", "/read-write", "/standby-leader"}
 
 func isPrimaryCheck(text string) bool {

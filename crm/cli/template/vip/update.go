@@ -9,7 +9,8 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file has the template's part of an update, which adds and removes machines, or changes the check.
+// This file plans --update for vip, which adds or removes machines, or changes the port, the check or the claim
+// command.
 
 // IsActive implements [template.Updater]. Any machine may change the configuration.
 func (v *Values) IsActive(inspect.Machine) bool { return true }

@@ -38,11 +38,11 @@ type Values struct {
 	// Unit is empty if the cluster does not run the server.
 	Unit string
 	Runs Runs
-	// Clone is empty unless another site runs the unit on both machines already.
+	// Clone is the ID of another site's clone that already runs the unit, or "".
 	Clone string
 	Port  uint16
 	Check template.Check
-	// Follow is empty unless Unit is.
+	// Follow applies only if Unit is empty.
 	Follow Follow
 	Claim  Claim
 }
@@ -113,7 +113,7 @@ func (v *Values) Stake() template.Workload {
 	return template.StatelessWorkload
 }
 
-// Checked is the check that the server gets.
+// Checked returns the health check, with auto resolved.
 func (v *Values) Checked() template.Check {
 	if v.Unit == "" && v.Check == template.AutoCheck {
 		return template.AliveCheck
@@ -121,7 +121,7 @@ func (v *Values) Checked() template.Check {
 	return v.Check.ForUnit(v.Unit)
 }
 
-// AddressMeta tells the cluster of a port that the owner has chosen, and that it cannot learn from the check.
+// AddressMeta returns the meta attribute client-ports for the virtual IP, or "" if the port is 80 or the check has it.
 func (v *Values) AddressMeta() string {
 	spec := v.Checked().Spec()
 	if v.Port == httpPort || spec.AsksTarget() && spec.Kind != check.Ping {
@@ -130,7 +130,7 @@ func (v *Values) AddressMeta() string {
 	return fmt.Sprintf(" %s=%d", readiness.ClientPorts, v.Port)
 }
 
-// clientPorts is nil if the port is only the default, which no check has confirmed.
+// clientPorts returns the ports to open, or nil if the port is only the default and no check confirms it.
 func (v *Values) clientPorts() []template.ClientPort {
 	if v.Port == httpPort && !v.Checked().Spec().AsksTarget() {
 		return nil
@@ -141,7 +141,7 @@ func (v *Values) clientPorts() []template.ClientPort {
 // isSeparateDatabase says that the site's own unit is a database, whose data it does not copy.
 func (v *Values) isSeparateDatabase() bool { return v.Clone == "" && risk.IsDatabase(v.Unit) }
 
-// configuration gives the unit further meta attributes, each after a space.
+// configuration renders the crm script. meta has extra meta attributes for the unit, each after a space.
 func (v *Values) configuration(meta string) string {
 	return texts.Render("vip.crm", struct {
 		*Values
@@ -166,11 +166,9 @@ func (v *Values) Design() (template.Design, error) {
 	if v.Clone == "" {
 		d.Units = []string{v.Unit}
 		d.Disabled = []string{v.Unit}
+		d.Trials = template.Trial{Check: v.Checked(), At: netip.AddrPortFrom(v.Address, v.Port), Unit: v.Unit}.IfChecked()
 	} else {
 		d.Assumed = texts.Render("assumed.crm", v)
-	}
-	if v.Clone == "" {
-		d.Trials = template.Trial{Check: v.Checked(), At: netip.AddrPortFrom(v.Address, v.Port), Unit: v.Unit}.IfChecked()
 	}
 	if v.isSeparateDatabase() {
 		d.Acceptance = template.Acceptance{

@@ -20,16 +20,16 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// Bounds of one answer.
+// The limits of one query.
 const (
 	processTimeout = time.Second     // of one process
 	nodeTimeout    = 2 * time.Second // of one node: its processes are asked at once
 	maxProcesses   = 32              // on one node; a usual director has one
 	maxAnswer      = 16 << 20        // bytes from one node: a status of 1000 servers has some 400 kB
-	maxConcurrent  = 4               // at once on one node, so that many who look on do not wear out the directors
+	maxConcurrent  = 4               // queries on one node, so that many viewers cannot overload the directors
 )
 
-// Look asks the directors' processes on this node; dir is where their sockets are.
+// QueryLocal returns the status of the directors on this node, whose control sockets are in dir.
 func Look(ctx context.Context, dir string) (answer api.NodeDirectors) {
 	names := control.Resources(dir)
 	found := make([]control.Status, len(names))
@@ -58,7 +58,7 @@ func Look(ctx context.Context, dir string) (answer api.NodeDirectors) {
 	return answer
 }
 
-// ServerOptions of [NewServer].
+// ServerOptions configures [NewServer].
 type ServerOptions struct {
 	// Node is this node's name, Dir where its directors' sockets are.
 	Node, Dir string
@@ -68,11 +68,11 @@ type ServerOptions struct {
 	Peers *http.Client
 }
 
-// Server answers other nodes, and asks them.
+// Server reports the local directors to other nodes, and collects the reports of all nodes.
 type Server struct {
 	o            ServerOptions
-	localSlots   chan struct{} // held by who asks the processes of this node
-	clusterSlots chan struct{} // held by who asks the cluster
+	localSlots   chan struct{} // a semaphore for queries of this node
+	clusterSlots chan struct{} // a semaphore for queries of all nodes
 }
 
 // NewServer makes a Server; mount its handler.
@@ -90,7 +90,7 @@ func (s *Server) PeerHandler() http.Handler {
 	return mux
 }
 
-// queryLocal asks this node's processes, when it is this asker's turn.
+// queryLocal queries this node's directors, once a slot is free.
 func (s *Server) queryLocal(ctx context.Context) (api.NodeDirectors, error) {
 	release, err := acquire(ctx, s.localSlots)
 	if err != nil {
@@ -100,7 +100,7 @@ func (s *Server) queryLocal(ctx context.Context) (api.NodeDirectors, error) {
 	return Look(ctx, s.o.Dir), nil
 }
 
-// acquire waits for a place, for a while.
+// acquire takes a slot of a semaphore, or fails after nodeTimeout.
 func acquire(ctx context.Context, slots chan struct{}) (release func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
@@ -112,7 +112,7 @@ func acquire(ctx context.Context, slots chan struct{}) (release func(), err erro
 	}
 }
 
-// Everywhere asks all nodes at once, this one first in the answer and the others by name. A witness runs nothing.
+// Everywhere queries all nodes except witnesses at once. This node is first in the result, and the others are sorted.
 func (s *Server) Everywhere(ctx context.Context) ([]api.NodeDirectors, error) {
 	release, err := acquire(ctx, s.clusterSlots)
 	if err != nil {
@@ -131,7 +131,7 @@ func (s *Server) Everywhere(ctx context.Context) ([]api.NodeDirectors, error) {
 	return api.FromAll(names, func(node string) api.NodeDirectors { return s.queryNode(ctx, node) }), nil
 }
 
-// queryNode asks one node.
+// queryNode queries one node. A failure is reported in the answer's Error.
 func (s *Server) queryNode(ctx context.Context, node string) (answer api.NodeDirectors) {
 	var err error
 	if node == s.o.Node {

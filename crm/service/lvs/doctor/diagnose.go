@@ -11,14 +11,14 @@ import (
 	"systole/agents/realserver/survey"
 )
 
-// Fault is a kind of fault; the texts are stable.
+// Fault is a kind of fault. The values appear in the output, and must not change.
 type Fault string
 
 // The faults.
 const (
-	AnswersARP    Fault = "answers-arp"    // a real server says on the link that it has the virtual address
-	VIPMissing    Fault = "vip-missing"    // a real server lacks it
-	ARPSettings   Fault = "arp-settings"   // arp_ignore or arp_announce would let it speak
+	AnswersARP    Fault = "answers-arp"    // a real server answers ARP for the virtual IP
+	VIPMissing    Fault = "vip-missing"    // a real server lacks the virtual IP
+	ARPSettings   Fault = "arp-settings"   // arp_ignore or arp_announce would let a real server answer ARP
 	ReversePath   Fault = "rp-filter"      // what comes out of the tunnel is dropped
 	NATGateway    Fault = "nat-gateway"    // replies do not pass the director
 	IPForward     Fault = "ip-forward"     // the director does not route
@@ -26,14 +26,14 @@ const (
 	FullNATLocal  Fault = "fullnat-local"  // replies to the translated source do not reach the director
 	ConntrackFull Fault = "conntrack-full" // there is no room for new translations
 	TunnelMTU     Fault = "tunnel-mtu"     // full packets do not fit through the tunnel
-	ModuleMissing Fault = "module-missing" // the kernel cannot do it
+	ModuleMissing Fault = "module-missing" // the kernel lacks a module or a tunnel device
 	ServerDown    Fault = "server-down"    // a real server fails its checks
 	NoServer      Fault = "no-server"      // the table has no server that takes connections
-	PathDead      Fault = "path-dead"      // healthy by its checks, and no client gets through
+	PathDead      Fault = "path-dead"      // the checks pass, but test connections fail
 	NATReplies    Fault = "nat-replies"    // connections reach the director, and their replies do not leave it
 	FINDropped    Fault = "fin-dropped"    // the director does not see connections end
 	SyncBlocked   Fault = "sync-blocked"   // the connection table does not reach a director
-	NodeUnknown   Fault = "node-unknown"   // it could not be looked at
+	NodeUnknown   Fault = "node-unknown"   // the node could not be examined
 )
 
 // Finding is a load balancing fault found on a node, and how to fix it.
@@ -46,18 +46,16 @@ type Finding struct {
 	Remedy string `json:"remedy"`
 }
 
-// Site is all that is known: the facts of each node, and which nodes should be
-// directors by the cluster's configuration.
+// Site is the input of [Diagnose]: the facts of each node, and the nodes that the CIB makes directors.
 type Site struct {
 	Nodes     []Facts
 	Directors []string
 }
 
-// externalAddrs are addresses no site has (RFC 2544 and RFC 5180, for benchmarks): the way to them
-// is the way to clients from elsewhere.
+// externalAddrs stand for clients on the internet in route lookups. They are reserved by RFC 2544 and RFC 5180.
 var externalAddrs = []netip.Addr{netip.MustParseAddr("198.18.0.1"), netip.MustParseAddr("2001:2::1")}
 
-// Diagnose compares the nodes with what the tables of the active directors need.
+// Diagnose compares each node's facts with what the active directors' IPVS tables require. It does no I/O.
 func Diagnose(s Site) []Finding {
 	d := diagnosis{Site: s}
 	for _, n := range s.Nodes {
@@ -101,7 +99,7 @@ func (d *diagnosis) node(name string) *Facts {
 	return nil
 }
 
-// nodeWithIP is the node that has the address, nil for a machine outside the cluster.
+// nodeWithIP returns the node that has an address, or nil for a machine outside the cluster.
 func (d *diagnosis) nodeWithIP(ip netip.Addr) *Facts {
 	for i := range d.Nodes {
 		if len(d.Nodes[i].devicesWith(ip)) > 0 {
@@ -111,7 +109,7 @@ func (d *diagnosis) nodeWithIP(ip netip.Addr) *Facts {
 	return nil
 }
 
-// checkService looks at everything one service of an active director needs.
+// checkService runs all checks for one virtual service of an active director.
 func (d *diagnosis) checkService(director *Facts, s Service) {
 	before := len(d.findings)
 	vip := s.Addr.Addr()
@@ -127,7 +125,7 @@ func (d *diagnosis) checkService(director *Facts, s Service) {
 	}
 	for _, r := range s.Servers {
 		n := d.nodeWithIP(r.Addr.Addr())
-		if n == nil || n == director || s.translates(r) { // not ours to look at, served here, or it needs nothing
+		if n == nil || n == director || s.translates(r) { // not a member, local, or FULLNAT
 			continue
 		}
 		switch r.Forward {
@@ -142,12 +140,12 @@ func (d *diagnosis) checkService(director *Facts, s Service) {
 	if len(d.findings) == before {
 		d.checkTrials(director, s)
 	}
-	if !slices.ContainsFunc(d.findings[before:], func(f Finding) bool { return f.Fault == NATReplies }) { // it has the same remedy
+	if !slices.ContainsFunc(d.findings[before:], func(f Finding) bool { return f.Fault == NATReplies }) { // same remedy
 		d.checkFINs(director, s)
 	}
 }
 
-// checkARPClaims looks for stations that answer for the address and are not the director.
+// checkARPClaims reports each MAC address other than the director's that answers for the virtual IP.
 func (d *diagnosis) checkARPClaims(director *Facts, vip netip.Addr) {
 	if !vip.IsValid() {
 		return
@@ -182,7 +180,7 @@ func (d *diagnosis) nodeWithMAC(hardware string) *Facts {
 	return nil
 }
 
-// checkVIP looks whether a real server has the address, and keeps quiet about it.
+// checkVIP checks that a real server has the virtual IP, and does not answer ARP for it. device is for the advice.
 func (d *diagnosis) checkVIP(n *Facts, vip netip.Addr, device string) {
 	if !vip.IsValid() { // a firewall mark does not say which address its packets have
 		return
@@ -212,8 +210,7 @@ func (d *diagnosis) checkVIP(n *Facts, vip netip.Addr, device string) {
 	}
 }
 
-// tunnels are the device that takes packets of a tunnel from any peer, its
-// module, and how much the tunnel adds to a packet.
+// tunnelOf returns a tunnel's receiving device, its kernel module, and the bytes that it adds to a packet.
 func tunnelOf(r RealServer, v4 bool) (device, module string, overhead int) {
 	header := 20
 	if !r.Addr.Addr().Is4() {
@@ -254,8 +251,7 @@ func (d *diagnosis) checkTunnel(director, n *Facts, r RealServer, vip netip.Addr
 	d.checkTunnelMTU(director, n, r, overhead)
 }
 
-// checkTunnelMTU compares the largest packet clients will send, by the MSS that the
-// real server tells them, with what fits through the tunnel.
+// checkTunnelMTU checks that the largest packet which the real server's MSS allows fits through the tunnel.
 func (d *diagnosis) checkTunnelMTU(director, n *Facts, r RealServer, overhead int) {
 	inner, ok := director.route(r.Addr.Addr())
 	outside, known := n.externalRoute(r.Addr.Addr().Is4())
@@ -276,7 +272,7 @@ func (d *diagnosis) checkTunnelMTU(director, n *Facts, r RealServer, overhead in
 	}
 }
 
-// checkForwarding looks whether a director routes the replies of a service.
+// checkForwarding checks that a director has IP forwarding enabled, which the replies of NAT need.
 func (d *diagnosis) checkForwarding(director *Facts, s Service, v4 bool) {
 	key, remedy := "net.ipv4.ip_forward", "run sysctl -w net.ipv4.ip_forward=1, or use ocf:systole:ipvs, which sets it for you"
 	if !v4 {
@@ -308,7 +304,7 @@ func (d *diagnosis) checkMasquerade(director, n *Facts, r RealServer, s Service)
 		"run ocf:systole:realserver on this node with mode=nat; set the agent's ports parameter, and set its gateway parameter to an address that moves with the director")
 }
 
-// checkTrials looks at connections that were tried where nothing explains a failure.
+// checkTrials reports failed test connections. It runs only if no other finding explains them.
 func (d *diagnosis) checkTrials(director *Facts, s Service) {
 	for i := range d.Nodes {
 		n := &d.Nodes[i]
@@ -316,12 +312,15 @@ func (d *diagnosis) checkTrials(director *Facts, s Service) {
 			continue
 		}
 		for _, t := range n.Trials {
-			switch arrived := director.stateOf(t) != ""; {
+			arrived := director.stateOf(t) != ""
+			allFailed := t.Failed > 0 && t.Failed == t.Times
+			onlyTraced := t.Times == 0 && t.Client.IsValid() && director.Traced != nil
+			switch {
 			case t.To != s.Addr:
-			case t.Failed > 0 && t.Failed == t.Times && arrived && s.masqueraded() != nil && s.FullNAT == nil:
+			case allFailed && arrived && s.masqueraded() != nil && s.FullNAT == nil:
 				d.report(NATReplies, director.Node, fmt.Sprintf("connections from %s to %s reach this director, but all fail (%s)", n.Node, s.Service, t.Error),
 					"check that the real servers' gateway is the director, and let each director's firewall forward their replies"+director.commandsFor(s))
-			case t.Times == 0 && t.Client.IsValid() && director.Traced != nil && !arrived:
+			case onlyTraced && !arrived:
 				d.report(PathDead, director.Node, fmt.Sprintf("a connection from %s to %s has not reached this director's table", n.Node, s.Service),
 					"open the port in this node's firewall")
 			case t.Failed > 0:
@@ -332,9 +331,8 @@ func (d *diagnosis) checkTrials(director *Facts, s Service) {
 	}
 }
 
-// bypassesDirector tells whether the trials of a node say nothing about clients: because a
-// masqueraded server would answer it past the director, as it asks from the server's network,
-// or because it is one of them and would be sent to itself.
+// bypassesDirector reports whether a node's test connections say nothing about real clients. That is so if the node is
+// a masqueraded server itself, or is on such a server's subnet, so that replies reach it without the director.
 func (d *diagnosis) bypassesDirector(n *Facts, s Service) bool {
 	return slices.ContainsFunc(s.Servers, func(r RealServer) bool {
 		if r.Forward != table.Masquerade || s.translates(r) {
@@ -353,8 +351,8 @@ func (d *diagnosis) bypassesDirector(n *Facts, s Service) bool {
 	})
 }
 
-// isActiveDirector tells whether the node is the active director of a service: it has
-// the address on a NIC, and not on lo as a real server or a standby has it.
+// isActiveDirector reports whether the node has the service's address on a NIC. A real server or a standby has it on
+// lo. A firewall mark service has no address, and always counts as active.
 func (f *Facts) isActiveDirector(s Service) bool {
 	if !s.Addr.IsValid() {
 		return true
@@ -364,7 +362,7 @@ func (f *Facts) isActiveDirector(s Service) bool {
 	})
 }
 
-// devicesWith are those that have the address.
+// devicesWith returns the network devices that have an address.
 func (f *Facts) devicesWith(ip netip.Addr) (devices []string) {
 	for _, a := range f.Addresses {
 		if a.IP == ip && ip.IsValid() && !ip.IsLoopback() {
@@ -374,7 +372,7 @@ func (f *Facts) devicesWith(ip netip.Addr) (devices []string) {
 	return devices
 }
 
-// effectiveSysctl is the value of an IPv4 setting on a device: the larger of all and its own.
+// effectiveSysctl returns the value of an IPv4 sysctl for a device: the larger of conf.all and the device's own.
 func (f *Facts) effectiveSysctl(setting, device string) int {
 	value := 0
 	for _, d := range []string{"all", device} {
@@ -394,7 +392,7 @@ func (f *Facts) route(to netip.Addr) (survey.Route, bool) {
 	return f.Routes[i], true
 }
 
-// externalRoute is the node's way to clients from elsewhere; known says that it was asked for.
+// externalRoute returns the node's route to clients on the internet. known is false if it was not looked up.
 func (f *Facts) externalRoute(v4 bool) (r survey.Route, known bool) {
 	if v4 {
 		return f.route(externalAddrs[0])

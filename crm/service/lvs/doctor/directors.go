@@ -2,15 +2,16 @@ package doctor
 
 import (
 	"slices"
-	"strings"
+
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/service/lvs"
 	"systole/crm/status"
 )
 
-// Directors are the nodes that run a director by the cluster's configuration; of
-// one that runs nowhere, the nodes where it was looked for.
+// Directors returns the nodes on which the CIB shows an active director. If there are none, it returns the online nodes
+// on which one was probed, so that a director which cannot start is diagnosed too.
 func Directors(root *cib.Element, now time.Time) []string {
 	s := status.Unpack(root, now)
 	var active, probed []string
@@ -23,7 +24,7 @@ func Directors(root *cib.Element, now time.Time) []string {
 			n := &s.Nodes[j]
 			if slices.Contains(r.Active, n.Index) {
 				active = append(active, n.Name)
-			} else if n.Online && recorded(n, r.BaseID) {
+			} else if n.Online && lvs.HasHistory(n, r) {
 				probed = append(probed, n.Name)
 			}
 		}
@@ -33,16 +34,4 @@ func Directors(root *cib.Element, now time.Time) []string {
 	}
 	slices.Sort(active)
 	return slices.Compact(active)
-}
-
-func recorded(n *status.Node, resource string) bool {
-	if n.State == nil {
-		return false
-	}
-	for rsc := range n.State.Path("lrm", "lrm_resources").Each("lrm_resource") {
-		if id, _, _ := strings.Cut(rsc.ID(), ":"); id == resource {
-			return true
-		}
-	}
-	return false
 }

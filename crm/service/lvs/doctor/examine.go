@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -10,12 +11,11 @@ import (
 	"systole/crm/api"
 )
 
-// Ask asks every node of a site the same questions; a node that does not
-// answer is among the facts, with its error.
+// Ask sends the same questions to every node. A node that does not answer is in the result, with its Error set.
 type Ask func(ctx context.Context, q Questions) ([]Facts, error)
 
-// Examine asks the nodes what they are, then what only makes sense once the
-// tables are known, then what has reached the directors, and diagnoses.
+// Examine diagnoses a site in three rounds. It reads the IPVS tables, makes the route lookups and test connections that
+// the tables call for, and then asks the directors which test packets have arrived.
 func Examine(ctx context.Context, ask Ask, directors []string) ([]Finding, error) {
 	first, err := ask(ctx, Questions{})
 	if err != nil {
@@ -43,11 +43,10 @@ func Examine(ctx context.Context, ask Ask, directors []string) ([]Finding, error
 	return Diagnose(Site{Nodes: second, Directors: directors}), nil
 }
 
-// FollowUpQuestions are the questions that follow from the tables: who else has the
-// virtual addresses, how the real servers and the outside are reached, and whether
-// each service answers.
+// FollowUpQuestions returns the second round: who answers ARP for the virtual IPs, which routes lead to the real
+// servers and the internet, and whether each TCP service accepts connections.
 func FollowUpQuestions(nodes []Facts) Questions {
-	q := Questions{}
+	var q Questions
 	q.Toward = append(q.Toward, externalAddrs...)
 	for i := range nodes {
 		for _, s := range nodes[i].Services {
@@ -74,7 +73,7 @@ func FollowUpQuestions(nodes []Facts) Questions {
 	return q
 }
 
-// Together asks every node at once by ask, and answers in the order of names.
+// Together calls ask for all nodes concurrently, and returns their facts sorted by name.
 func Together(ctx context.Context, names []string, q Questions, ask func(ctx context.Context, node string, q Questions) (Facts, error)) []Facts {
 	all := api.FromAll(names, func(name string) Facts {
 		f, err := ask(ctx, name, q)
@@ -88,15 +87,11 @@ func Together(ctx context.Context, names []string, q Questions, ask func(ctx con
 	return all
 }
 
-// Text is the findings for people.
+// Text formats findings for the terminal.
 func Text(findings []Finding) string {
 	var b strings.Builder
 	for _, f := range findings {
-		node := f.Node
-		if node == "" {
-			node = "outside"
-		}
-		b.WriteString(node + ": " + string(f.Fault) + ": " + f.What + "\n    remedy: " + f.Remedy + "\n")
+		fmt.Fprintf(&b, "%s: %s: %s\n    remedy: %s\n", cmp.Or(f.Node, "outside"), f.Fault, f.What, f.Remedy)
 	}
 	return b.String()
 }

@@ -1,9 +1,8 @@
-// Package doctor finds what breaks an LVS site: it asks every node what it is
-// (facts), compares that with what the directors' tables say it should be
-// (diagnose, pure), and names each fault with its remedy.
+// Package doctor implements crm lvs doctor. [Collect] gathers the network facts of one node, [Diagnose] compares them
+// with what the directors' IPVS tables require, and [Examine] drives both. Each fault is reported with its remedy.
 //
-// What the site is comes from the kernel's tables, so it need not be the
-// cluster that made them; the directors are asked only about their checks and fullnat. Nothing is changed anywhere.
+// The expected setup comes from the kernel's tables, so the cluster need not have made them. The directors' processes
+// are asked only about health checks and FULLNAT. Nothing is changed anywhere.
 package doctor
 
 import (
@@ -22,16 +21,16 @@ import (
 	"systole/crm/service/lvs/directors"
 )
 
-// Questions are what a node is asked.
+// Questions lists the lookups and tests that a node is to run.
 type Questions struct {
 	survey.Questions
-	// Connect are services to be tried, as a client of theirs.
+	// Connect are the virtual services to which the node makes test connections.
 	Connect []Trial `json:"connect,omitempty"`
-	// Trace is refused by releases up to 1.3.0.
+	// Trace is the third round of [Examine]. Releases up to 1.3.0 refuse it.
 	Follow *TraceRequest `json:"follow,omitempty"`
 }
 
-// Trial is a TCP service to be tried a number of times.
+// Trial requests a number of test connections to a TCP service.
 type Trial struct {
 	To    netip.AddrPort `json:"to"`
 	Times int            `json:"times"`
@@ -40,11 +39,11 @@ type Trial struct {
 // Facts are what one node answers.
 type Facts struct {
 	Node  string `json:"node"`
-	Error string `json:"error,omitempty"` // why it is not, or not wholly, known
+	Error string `json:"error,omitempty"` // why facts are missing
 	survey.Facts
 	Services []Service     `json:"services,omitempty"` // of its IPVS table
 	Trials   []TrialResult `json:"tried,omitempty"`
-	Sync     *table.Daemon `json:"sync,omitempty"`
+	Sync     *table.Daemon `json:"sync,omitempty"` // its IPVS sync daemon, if any
 	Traced   *TraceResult  `json:"followed,omitempty"`
 }
 
@@ -67,28 +66,26 @@ type RealServer struct {
 	Weight  int              `json:"weight"`
 }
 
-// TrialResult is what came of a trial.
+// TrialResult counts the failed connections of a [Trial].
 type TrialResult struct {
 	To     netip.AddrPort `json:"to"`
 	Times  int            `json:"times"`
 	Failed int            `json:"failed"`
 	Error  string         `json:"error,omitempty"` // the last one
-	// Client is the end of a further connection, which was opened and closed for [Follow].
+	// Client is the source address of one more connection, a raw SYN and FIN, which [TraceRequest] looks up.
 	Client netip.AddrPort `json:"client,omitzero"`
 }
 
-// Collect finds out the facts of this node.
+// Collect gathers the facts of this node. A failure is recorded in Facts.Error, and the rest is still collected.
 func Collect(ctx context.Context, node string, q Questions) Facts {
 	f := Facts{Node: node}
 	var err error
 	if f.Facts, err = survey.Look(ctx, q.Questions); err != nil {
 		f.Error = err.Error()
 	}
-	if f.Modules["ip_vs"] == "loaded" { // asking would load it
-		if services, err := services(); err != nil {
+	if f.Modules["ip_vs"] == "loaded" { // a query would load the module
+		if f.Services, err = services(); err != nil {
 			f.Error = err.Error()
-		} else {
-			f.Services = services
 		}
 		if daemons, err := syncprobe.Daemons(); err != nil {
 			f.Error = err.Error()
@@ -108,7 +105,7 @@ func Collect(ctx context.Context, node string, q Questions) Facts {
 	}
 	for _, t := range q.Connect {
 		if len(f.devicesWith(t.To.Addr())) > 0 {
-			t.Times = 0 // to an address of its own a node connects past the link, or not at all
+			t.Times = 0 // a connection to a local address would not cross the network
 		}
 		f.Trials = append(f.Trials, runTrial(ctx, t))
 	}
@@ -150,13 +147,13 @@ func services() ([]Service, error) {
 	return all, nil
 }
 
-// maxConnections bounds the connections to one service.
+// maxConnections limits the test connections to one service.
 const maxConnections = 16
 
-// runTrial connects as often as asked, at once. The servers notice nothing.
+// runTrial makes the test connections concurrently. They complete no handshake, so no server logs them.
 func runTrial(ctx context.Context, t Trial) TrialResult {
 	r := TrialResult{To: t.To, Times: min(t.Times, maxConnections)}
-	r.Client, _ = client.OpenAndClose(t.To) // the active director cannot, nor a real server in another network
+	r.Client, _ = client.OpenAndClose(t.To) // fails on the active director, and in another subnet
 	var mu sync.Mutex
 	var wait sync.WaitGroup
 	for range r.Times {

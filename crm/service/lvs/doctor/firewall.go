@@ -14,26 +14,27 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file finds a harmful firewall on a director by its effect. It reads no rules.
+// This file detects a director's firewall that drops FINs or IPVS sync messages. It reads no rules, but sends test
+// packets and checks which of them have arrived.
 
-// TraceRequest asks the directors what has reached them.
+// TraceRequest asks the directors which test packets have reached them.
 type TraceRequest struct {
-	// Clients are the ends of the connections that the nodes have opened and closed.
+	// Clients are the source addresses of the test connections, as in [TrialResult.Client].
 	Clients []netip.AddrPort `json:"clients,omitempty"`
-	// SyncPeers has, for each node with a sync daemon, the other nodes whose daemons have its ID.
+	// SyncPeers has, for each node with a sync daemon, the other nodes whose daemons have the same ID.
 	SyncPeers map[string][]string `json:"partners,omitempty"`
 }
 
-// TraceResult is a director's answer to [TraceRequest].
+// TraceResult is a director's answer to a [TraceRequest].
 type TraceResult struct {
-	// States are those of the connections in its table, by client.
+	// States has the TCP state of each test connection in the IPVS connection table, by client.
 	States map[netip.AddrPort]string `json:"states,omitempty"`
-	// Unsynced says that no probe of a partner has arrived.
+	// Unsynced is true if no sync probe of a peer has arrived.
 	Unsynced bool             `json:"unsynced,omitempty"`
 	Firewall inspect.Firewall `json:"firewall,omitempty"`
 }
 
-// traceRequest is the question that follows from the trials and the sync daemons.
+// traceRequest builds the request from the results of the second round.
 func traceRequest(nodes []Facts) *TraceRequest {
 	q := &TraceRequest{SyncPeers: map[string][]string{}}
 	for _, n := range nodes {
@@ -51,7 +52,7 @@ func traceRequest(nodes []Facts) *TraceRequest {
 	return q
 }
 
-// trace tests the sync in both directions, because the directors may change roles. All nodes run it at the same time.
+// trace sets f.Traced. All nodes run it at once, and each both sends and awaits sync probes, as roles may change.
 func (f *Facts) trace(ctx context.Context, q TraceRequest) (err error) {
 	var got TraceResult
 	if peers := q.SyncPeers[f.Node]; peers != nil && f.Sync != nil {
@@ -73,7 +74,7 @@ func (f *Facts) trace(ctx context.Context, q TraceRequest) (err error) {
 	return nil
 }
 
-// checkSync looks whether a director would get a copy of the connection table.
+// checkSync reports a director that receives no sync messages, and so would get no copy of the connection table.
 func (d *diagnosis) checkSync(n *Facts) {
 	if n.Traced == nil || !n.Traced.Unsynced {
 		return
@@ -88,7 +89,7 @@ func (d *diagnosis) checkSync(n *Facts) {
 			asLines(n.Traced.Firewall.OpenCommands([]string{port}, netip.AddrPort{})))
 }
 
-// checkFINs looks whether the director has seen the end of the connections that it has seen begin.
+// checkFINs reports a test connection that is stuck in SYN_RECV: its SYN reached the director, but its FIN did not.
 func (d *diagnosis) checkFINs(director *Facts, s Service) {
 	if s.masqueraded() != nil && director.Settings[conntrack] == "1" {
 		return // connection tracking then knows the real connections, and rightly drops the FIN of a trial
@@ -104,7 +105,7 @@ func (d *diagnosis) checkFINs(director *Facts, s Service) {
 	}
 }
 
-// stateOf is "" unless the connection of a trial was found in the node's table.
+// stateOf returns the state of a test connection in the node's connection table, or "" if it is not there.
 func (f *Facts) stateOf(t TrialResult) string {
 	if f.Traced == nil {
 		return ""
@@ -112,7 +113,7 @@ func (f *Facts) stateOf(t TrialResult) string {
 	return f.Traced.States[t.Client]
 }
 
-// commandsFor continues a remedy with all that the node's firewall needs for a service.
+// commandsFor returns the firewall commands that a director needs for a service, as a suffix for a remedy.
 func (f *Facts) commandsFor(s Service) string {
 	if f.Traced == nil {
 		return ""

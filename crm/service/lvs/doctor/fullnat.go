@@ -14,13 +14,13 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// This file finds the facts and the faults of forward=fullnat. It only reads the firewall.
+// This file collects and checks the facts for forward=fullnat, which also translates the client's source address.
 
 // FullNAT is the source translation of a service. To IPVS, and so to an older release, its servers are masqueraded.
 type FullNAT struct {
 	Servers []netip.AddrPort `json:"servers"`           // whose connections are to be translated
 	Missing []netip.AddrPort `json:"missing,omitempty"` // those of them for which the kernel has no rule
-	Local   []netip.Addr     `json:"local,omitempty"`
+	Local   []netip.Addr     `json:"local,omitempty"`   // the source addresses to translate to
 }
 
 // Settings of a director that fullnat depends on.
@@ -30,7 +30,7 @@ const (
 	conntrackMax   = "net.netfilter.nf_conntrack_max"
 )
 
-// collectFullNAT compares what the directors of this node mean to translate with the kernel's rules.
+// collectFullNAT compares the FULLNAT servers of the local directors with the kernel's SNAT rules, which it only reads.
 func (f *Facts) collectFullNAT(running []control.Status) error {
 	read := map[fullnat.Firewall][]string{}
 	for _, st := range running {
@@ -58,7 +58,7 @@ func (f *Facts) collectFullNAT(running []control.Status) error {
 	return nil
 }
 
-// translationOf sorts the servers of a table. Of a sorry server, and of one that is leaving, only the rule tells.
+// translationOf lists the servers that are configured for FULLNAT or have a rule, as sorry and draining servers may.
 func translationOf(s Service, reported director.Virtual, rules []string) *FullNAT {
 	n := &FullNAT{Local: reported.FullNAT.Local}
 	for _, r := range s.Servers {
@@ -76,7 +76,7 @@ func translationOf(s Service, reported director.Virtual, rules []string) *FullNA
 	return n
 }
 
-// family is that of the packets of clients.
+// family returns the address family of the clients' packets. A firewall mark service has it only in its name.
 func (s Service) family() table.Family {
 	if s.Addr.IsValid() {
 		return table.FamilyOf(s.Addr.Addr())
@@ -91,8 +91,7 @@ func (s Service) translates(r RealServer) bool {
 	return s.FullNAT != nil && slices.Contains(s.FullNAT.Servers, r.Addr)
 }
 
-// checkFullNAT looks at what the translation of a service needs. Most of it is on the director, so it does not matter
-// whether the servers are nodes.
+// checkFullNAT checks a FULLNAT service: the director's rules, conntrack and source addresses, and the routes back.
 func (d *diagnosis) checkFullNAT(director *Facts, s Service) {
 	const repairs = "the director repairs this within seconds; if the problem persists, look for the cause in crm lvs status, and check whether another program keeps undoing the repair"
 	d.checkForwarding(director, s, s.family() == table.IPv4)

@@ -9,7 +9,7 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// ServerOptions of [NewServer].
+// ServerOptions configures [NewServer].
 type ServerOptions struct {
 	// Node is this node's name.
 	Node string
@@ -19,13 +19,13 @@ type ServerOptions struct {
 	Peers *http.Client
 }
 
-// Server answers what this node is, and asks the others on behalf of a tool. It has no state.
+// Server serves facts over HTTP: of this node for other daemons, and of all nodes for crm. It has no state.
 type Server struct{ o ServerOptions }
 
 // NewServer makes a Server; mount its handlers.
 func NewServer(o ServerOptions) *Server { return &Server{o} }
 
-// Where the handlers are mounted: inside what crm/service/cluster has.
+// The handlers are mounted below the paths of crm/service/cluster.
 const (
 	PeerPrefix  = cluster.PeerPrefix + "lvs/"
 	AdminPrefix = api.PathCluster + "lvs/"
@@ -47,14 +47,14 @@ func (s *Server) PeerHandler() http.Handler {
 	return mux
 }
 
-// AdminHandler answers [Client] below AdminPrefix, to root only: a survey sends packets.
+// AdminHandler answers [Cluster] below AdminPrefix. Only root may ask, because collecting facts sends packets.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+AdminPrefix+pathFacts, api.RootOnly("survey the nodes", api.Endpoint(maxBody, s.collectAll)))
 	return mux
 }
 
-// collectAll asks all nodes; a witness runs nothing.
+// collectAll collects the facts of all nodes except witnesses.
 func (s *Server) collectAll(ctx context.Context, q Questions) ([]Facts, error) {
 	var names []string
 	for _, m := range s.o.Members() {

@@ -1,7 +1,7 @@
-// Package visitors takes the orders of ocf:systole:entrance to the nodes that they concern.
-// agents/entrance/DESIGN.md has the protocol.
+// Package visitors delivers the orders with which ocf:systole:entrance drains client connections before a farm's site
+// moves. They go to the directors or the real servers; agents/entrance/DESIGN.md has the protocol.
 //
-// It asks only nodes that are online, and never waits for one much longer than the order allows.
+// It contacts only nodes that are online, and never waits for one much longer than the order allows.
 package visitors
 
 import (
@@ -23,7 +23,7 @@ import (
 const PeerPath = cluster.PeerPrefix + "lvs/visitors"
 
 const (
-	// transitMargin is what an order gets beyond its own time, for the way and for the last resets.
+	// transitMargin is added to an order's own timeout, for the network and for the last TCP resets.
 	transitMargin = 700 * time.Millisecond
 	// maxMessage bounds an order and its answer, in bytes.
 	maxMessage = 1 << 10
@@ -49,7 +49,7 @@ func (s Server) PeerHandler() http.Handler {
 	return mux
 }
 
-// Send gives an order to all nodes that it concerns at once, and waits for them.
+// Send delivers an order to all its recipients at once, and waits for them.
 func (s Server) Send(ctx context.Context, o entrance.Order) error {
 	ctx, cancel := context.WithTimeout(ctx, o.Within+transitMargin)
 	defer cancel()
@@ -61,6 +61,7 @@ func (s Server) Send(ctx context.Context, o entrance.Order) error {
 	})...)
 }
 
+// recipients returns the real servers and this node for the step Finish, and the directors for any other step.
 func (s Server) recipients(step entrance.Step) []string {
 	if step != entrance.Finish {
 		return lvs.DirectorNodes(s.Status())

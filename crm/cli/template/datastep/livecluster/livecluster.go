@@ -1,7 +1,7 @@
-// Package livecluster gives the steps of package datastep the running cluster.
+// Package livecluster implements [datastep.Cluster] for the running cluster.
 //
-// It reads the configuration and the secrets from the daemon. To start, stop, move or delete resources, it runs the
-// crm command that a person would type, so that the same safety checks apply. It never forces one.
+// It reads the configuration and the secrets from the daemon. To start, stop, move or delete resources, it runs the crm
+// command that an administrator would type, so that the same safety checks apply. It never forces one.
 package livecluster
 
 import (
@@ -75,7 +75,7 @@ func (c cluster) Delete(ctx context.Context, resources []string) error {
 	return c.crm(ctx, append([]string{"configure", "delete"}, resources...)...)
 }
 
-// crm ends with the caller, because it does not hold the step's lock.
+// crm runs a crm command. That is terminated if this process dies, because it does not hold the step's lock.
 func (c cluster) crm(ctx context.Context, args ...string) error {
 	command := []string{"crm"}
 	if place := c.src.Place(); place.Kind == source.Live && place.Path != "" {
@@ -98,7 +98,7 @@ func (c cluster) ClearTargetRole(ctx context.Context, members []string) error {
 	return err
 }
 
-// withoutTargetRole also drops a set that this leaves empty, which an update would take for the owner's edit.
+// withoutTargetRole removes target-role, and any set left empty, which an update would mistake for the owner's edit.
 func withoutTargetRole(resource *cib.Element) *cib.Element {
 	cleared := change.DeleteAll(resource, change.Attr{Tag: "meta_attributes", Name: "target-role"})
 	if cleared == resource {
