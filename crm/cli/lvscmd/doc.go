@@ -1,2 +1,2 @@
-// Package lvscmd is the level `crm lvs`: this node's IPVS table, the state of the directors, and the weights of nodes.
+// Package lvscmd implements crm lvs: this node's IPVS table, the directors' status, node weights, and the doctor.
 package lvscmd

@@ -14,7 +14,6 @@ import (
 	"systole/crm/service/lvs/doctor"
 )
 
-// lvsDoctorFlags are the options of crm lvs doctor.
 func lvsDoctorFlags(fs *pflag.FlagSet) {
 	fs.Bool("local", false, "print this node's network setup as JSON, without diagnosing it")
 	fs.String("questions", "", "with --local, also run the checks requested in the JSON file `FILE` (- for standard input)")

@@ -19,8 +19,7 @@ var (
 	groupKind = accountKind{"group", "GID", "-g", func(m inspect.Machine) map[string]string { return m.Groups }}
 )
 
-// CheckAccounts refuses the site if the peer lacks one of the accounts, or has another ID for it than the data's
-// source.
+// CheckAccounts refuses the site if an account of source is missing on its peer, or has another ID there.
 func (p *Planner) CheckAccounts(source inspect.Machine, users, groups []string) {
 	p.checkSameIDs(source, Union(groups), groupKind)
 	p.checkSameIDs(source, Union(users), userKind)

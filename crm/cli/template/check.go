@@ -31,9 +31,9 @@ const (
 // DNSPort is where DNS servers listen.
 const DNSPort = 53
 
-// ParseCheck reads any check but [AutoCheck]. It keeps the spelling, because machines compare their answers.
+// ParseCheck validates any check except [AutoCheck]. It keeps the spelling, because machines compare their answers.
 func ParseCheck(text string) (Check, error) {
-	// crm text takes typographic quotation marks for plain ones, and the saved answers have one line each.
+	// The crm parser turns typographic quotes into plain ones, and a saved answer must fit on one line.
 	if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return "", fmt.Errorf("%q has a character that is not printable ASCII", text)
 	}
@@ -63,8 +63,7 @@ func (c *Check) Variable(find func() string, update form.Update) form.Variable {
 }
 
 // UsualPort returns the client port that the check among the answers implies, such as 5432 for pgsql, or "". A bare
-// path implies none, because it may be HTTP or HTTPS. Nor does a web check with its own port, often that of a
-// management API.
+// path implies none, since it may be HTTP or HTTPS. Nor does a web check with its own port, often an admin API's.
 func UsualPort(answers form.Answers) string {
 	spec := Check(answers[CheckVariable]).Spec()
 	isWeb := spec.Kind == check.HTTP || spec.Kind == check.HTTPS

@@ -96,18 +96,18 @@ func (c *Cluster) addPrimitive(r effective.Resource, params map[string]string) {
 	}
 }
 
-// UnitName is a unit's name as [Cluster.Units] has it.
+// UnitName strips ".service", as the keys of [Cluster.Units] do.
 func UnitName(unit string) string { return strings.TrimSuffix(unit, ".service") }
 
 // Has reports whether the cluster has a resource with this ID.
 func (c Cluster) Has(id string) bool { return slices.Contains(c.Resources, id) }
 
-// HasAttribute says whether a node has some value for an attribute.
+// HasAttribute reports whether a node has some value for an attribute.
 func (c Cluster) HasAttribute(node string, a catalog.Attribute) bool {
 	return c.Attributes[node][string(a)] != ""
 }
 
-// IsMember says that a node belongs to the cluster, and is no witness.
+// IsMember reports whether a node belongs to the cluster, and is no witness.
 func (c Cluster) IsMember(node string) bool {
 	return slices.ContainsFunc(c.Machines, func(m inspect.Machine) bool { return m.Node == node })
 }

@@ -28,7 +28,7 @@ type Design struct {
 
 	Volume       Volume
 	SmallestDisk int64 // in bytes
-	// MayShareDisk says that the template also takes one disk that both machines see.
+	// MayShareDisk is true if the template also takes one disk that both machines see.
 	MayShareDisk bool
 
 	// Grows is true for a farm, whose extra machines must not change the outcome of a crash by their votes.
@@ -79,7 +79,7 @@ type Package struct {
 	Files []string
 }
 
-// InstalledOn says whether a machine has the package.
+// InstalledOn reports whether a machine has the package.
 func (p Package) InstalledOn(m inspect.Machine) bool { return First(p.Files, m.Files) != "" }
 
 // HasFile reports whether a machine has a file. The path must have been in the inspection's questions.
@@ -91,7 +91,7 @@ func HasFile(m inspect.Machine, path string) bool {
 // Port is a TCP port that must be free for the site.
 type Port struct {
 	Number uint16
-	// Units may listen there before the site is loaded, because a step stops them.
+	// Units may be listening there before the site is loaded, because a step stops them.
 	Units []string
 }
 

@@ -136,7 +136,7 @@ func (f *Fencing) variables(c Cluster, workload func() Workload) []form.Variable
 	}}
 }
 
-// shortestDeadline leaves an isolated machine a few seconds for its stops, after the default ride-out.
+// shortestDeadline leaves an isolated machine a few seconds to stop its resources after the default ride-out period.
 const shortestDeadline = 10 * time.Second
 
 var deadline = form.Kind[time.Duration]{

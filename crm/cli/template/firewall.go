@@ -31,7 +31,7 @@ func ClientPorts(port uint16, c Check) []ClientPort {
 type Directors struct {
 	Nodes    []string
 	Services []inspect.VirtualService
-	// Sync says that a standby keeps a copy of the connection table.
+	// Sync is true if a standby keeps a copy of the connection table.
 	Sync bool
 }
 

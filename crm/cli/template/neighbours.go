@@ -24,6 +24,7 @@ func (p *Planner) CheckCluster() {
 	p.CheckUnits(slices.Concat(p.Units, p.Stopped))
 }
 
+// checkFencing refuses values of fencing and after-crash that the cluster's devices, voters or options rule out.
 func (p *Planner) checkFencing() {
 	switch f, c := p.Fencing, p.Cluster; {
 	case f.AfterCrash == TakeOver && p.hasSpareVotes(c) && c.Outdated != nil:
@@ -50,9 +51,8 @@ func (p *Planner) checkFencing() {
 	}
 }
 
-// checkOptions compares the properties in the site's configuration with the cluster's. If a cluster that is in use
-// would keep another value, failover would not work as promised, so the site is refused, or a step sets a harmless
-// property.
+// checkOptions compares the site's cluster properties with the cluster's. Loading does not change those of a cluster in
+// use, so a difference refuses the site. Only an unset property that risks no data gets a step instead.
 func (p *Planner) checkOptions() {
 	c := p.Cluster
 	for _, pair := range slices.Concat(p.Statements("property")...) {
@@ -65,9 +65,9 @@ func (p *Planner) checkOptions() {
 		case risk.Waiver:
 			differs = !set
 		case "two-node-takeover":
-			onlySavesTime := p.Fencing.Fences() || p.sharesCluster() && c.TakesOverEverything()
-			differs = differs && !onlySavesTime
-		case "two-node-tiebreaker":
+			isOptional := p.Fencing.Fences() || p.sharesCluster() && c.TakesOverEverything() // it only saves time
+			differs = differs && !isOptional
+		case "two-node-tiebreaker": // Site.Warnings covers it
 			continue
 		}
 		needed := want != "" && differs && (set || c.HasResources)

@@ -19,7 +19,7 @@ func NetOf(m inspect.Machine, a netip.Addr) inspect.Net {
 	return inspect.Net{}
 }
 
-// HasAddress says whether an address is on one of a machine's NICs.
+// HasAddress reports whether an address is on one of a machine's NICs.
 func HasAddress(m inspect.Machine, a netip.Addr) bool {
 	return slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Address.Addr() == a })
 }

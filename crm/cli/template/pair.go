@@ -92,8 +92,7 @@ var (
 		`^[A-Za-z0-9][A-Za-z0-9.-]*(:[1-9][0-9]{0,4})?$`, "mail.example.org")
 )
 
-// FencingVariables returns the variables for fencing and notification. They must come after the variables that workload
-// reads.
+// FencingVariables returns the variables for fencing and notification. List them after those that workload reads.
 func (p *Pair) FencingVariables(c Cluster, workload func() Workload) []form.Variable {
 	return append(p.Fencing.variables(c, workload), form.Variable{
 		Name: "tiebreaker", Value: form.Bind(&p.Tiebreaker, form.Or("none", form.Address)),

@@ -45,7 +45,7 @@ func (p Plan) Pending() []string {
 	return []string{p.Creator}
 }
 
-// LoadsOn says whether a node is to load the configuration now.
+// LoadsOn reports whether a node is to load the configuration now.
 func (p Plan) LoadsOn(node string) bool {
 	if p.Handover == nil {
 		return !p.Loaded && len(p.Steps) == 0

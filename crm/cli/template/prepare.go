@@ -12,8 +12,7 @@ import (
 
 // This file plans the steps of --apply that prepare each machine, and checks that it has the required software.
 
-// PrepareMachines plans the steps for all members. The callback storage plans one machine's side of the storage; it is
-// nil for a site without data.
+// PrepareMachines plans for all members. storage plans one machine's side of the storage, and is nil without data.
 func (p *Planner) PrepareMachines(storage func(Side)) {
 	for _, m := range p.Cluster.Machines {
 		inPair := slices.Contains(p.Nodes.List(), m.Node)
@@ -56,7 +55,7 @@ func (p *Planner) prepare(m inspect.Machine, storage func(Side)) {
 	}
 }
 
-// LacksWatchdog says that a machine does not feed the watchdog on which the site's fencing relies.
+// LacksWatchdog reports whether a machine does not feed the watchdog on which the site's fencing relies.
 func (p *Planner) LacksWatchdog(m inspect.Machine) bool {
 	return p.Fencing.Way == ByWatchdog && !m.Watchdog
 }

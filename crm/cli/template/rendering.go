@@ -133,7 +133,7 @@ func (s Site) inheritedFrom(m inspect.Machine) Rendering {
 	return r
 }
 
-// fileText returns today's text of a file, or "" if the site has no such file.
+// fileText returns this release's text of a file, or "" if the site has no such file.
 func (d Design) fileText(path string) string {
 	if i := slices.IndexFunc(d.Files, func(f SiteFile) bool { return f.Path == path }); i >= 0 {
 		return d.Files[i].Text

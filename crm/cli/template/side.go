@@ -56,7 +56,7 @@ func (p *Planner) Side(node string) Side {
 // PeerSide returns the side of the other machine.
 func (p *Planner) PeerSide(s Side) Side { return p.Side(p.PeerOf(s.Node)) }
 
-// HasVolume says that the disk has the file system with the site's UUID.
+// HasVolume reports whether the disk has the file system with the site's UUID.
 func (s Side) HasVolume() bool {
 	return s.Volumes[s.Storage.Source].ID == strings.ReplaceAll(s.Storage.UUID, "-", "")
 }
@@ -67,7 +67,7 @@ func (s Side) Capacity() int64 {
 	return (s.Disk.Size - s.Disk.Size/16384 - mebibyte) / mebibyte * mebibyte
 }
 
-// hasRoomFor says whether this side's disk is large enough for the data of another.
+// hasRoomFor reports whether this side's disk is large enough for the data of another.
 func (s Side) hasRoomFor(other Side) bool {
 	volume, known := other.Volumes[other.Storage.Source]
 	return s.Disk.Size >= other.Disk.Size || known && s.Capacity() >= volume.Size

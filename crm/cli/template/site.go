@@ -26,6 +26,7 @@ type Site struct {
 	today string
 }
 
+// newSite designs the site for v, and adds what its address, storage and fencing need. answers is the text to save.
 func newSite(t *Template, v Values, answers string) (Site, error) {
 	p := v.Common()
 	if err := p.Fencing.check(); err != nil {

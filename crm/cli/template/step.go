@@ -11,7 +11,7 @@ import (
 type Step struct {
 	What string // the description that the owner sees
 	File File   // with an absolute path
-	// Record is written before File, if it has a path.
+	// Record is the base for the next update, if File is the saved answers. It is written first.
 	Record File
 	// Script is a short list of commands. Whatever copies, moves or deletes data is an Action.
 	Script string
@@ -22,7 +22,7 @@ type Step struct {
 	_ [0]func() // forbids ==, which would panic on an action that has a list
 }
 
-// Equal says whether two steps do the same.
+// Equal reports whether two steps do the same.
 func (s Step) Equal(other Step) bool { return reflect.DeepEqual(s, other) }
 
 // Work lists the steps before and after one commit to the CIB.

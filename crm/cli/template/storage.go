@@ -36,13 +36,13 @@ type Source struct {
 	Text string
 }
 
-// IsMirrored says that each machine has a disk, and DRBD keeps them alike.
+// IsMirrored reports whether each machine has a disk, and DRBD keeps them alike.
 func (s Source) IsMirrored() bool { return s.Kind == datastep.Mirrored }
 
-// IsNFS says that the data is on another server.
+// IsNFS reports whether the data is on another server.
 func (s Source) IsNFS() bool { return s.Kind == datastep.NFS }
 
-// OnDisks says that the storage is a mirror or a shared disk.
+// OnDisks reports whether the storage is a mirror or a shared disk.
 func (s Source) OnDisks() bool { return s.IsMirrored() || s.Kind == datastep.Shared }
 
 // MirrorOrNFS and AnySource parse the variable storage. Only AnySource accepts a shared disk.

@@ -34,7 +34,7 @@ type Values interface {
 	Design() (Design, error)
 	// Plan adds the steps of --apply to p, and reports errors with p.Refuse.
 	Plan(p *Planner)
-	// Warnings are what a person should know before the site is loaded.
+	// Warnings are what the user should know before the site is loaded.
 	Warnings(c Cluster) []string
 }
 
@@ -46,9 +46,9 @@ type Template struct {
 	Noun  string // what messages call its sites
 	// Example has command lines for the help. It may be empty.
 	Example string
-	// Main are resources that only its sites have. A site is loaded if the cluster has one of them.
+	// Main are resources that only this template creates. [Template.Loaded] tests for them.
 	Main []catalog.Resource
-	// AnyNumber says that a site may have any number of machines, which are equals. It then has no storage and no files.
+	// AnyNumber is true if a site may have any number of machines. It then has no storage and no files.
 	AnyNumber bool
 	// New returns empty values. They may also be a [Remover].
 	New func() Values
@@ -100,8 +100,7 @@ func (t *Template) leadingValues() Values {
 	return t.leading
 }
 
-// Choose adds the missing answers, from those saved on a machine, from detection, or by prompting. question is nil in a
-// non-interactive run.
+// Choose adds the missing answers from saved ones, by detection, or by prompting. question is nil in a script.
 func (t *Template) Choose(answers form.Answers, c Cluster, question form.Prompter) ([]form.Choice, error) {
 	v := t.newValues()
 	return t.choose(v, t.variables(v, c), answers, c, question)
@@ -163,7 +162,7 @@ func (t *Template) Loaded(c Cluster) bool {
 	return len(t.LatestAnswers(c)) > 0 && (onlyAddress || slices.ContainsFunc(t.Main, has))
 }
 
-// render makes a site with today's texts. What is not answered has its default.
+// render makes a site with this release's texts. Unanswered variables get their defaults.
 func (t *Template) render(answers form.Answers) (Site, error) {
 	all := form.Answers{}
 	maps.Copy(all, answers)

@@ -68,6 +68,7 @@ func (s Site) trialsOn(c Cluster, m inspect.Machine) (left []Trial) {
 	return left
 }
 
+// addTrialQuestions adds the site's trials, and their units, to an inspection.
 func (s Site) addTrialQuestions(c Cluster, q *inspect.Questions) {
 	for _, t := range s.unmanagedTrials(c) {
 		q.Trials = append(q.Trials, t.question())

@@ -157,7 +157,7 @@ func (u Update) blocker(peer inspect.Machine) error {
 	return nil
 }
 
-// Done says that this machine is up to date.
+// Done reports whether this machine is up to date.
 func (u Update) Done() bool {
 	return u.From.Answers == u.To.Answers && u.From.Rendered.equal(u.nextRecord) && !u.removesVotes && !u.overrides
 }
@@ -202,7 +202,7 @@ type UpdatePlan struct {
 	Work
 	// Base and Wanted are the old and new crm scripts. The active machine merges their difference into the CIB.
 	Base, Wanted string
-	// Warnings are what a person should know before agreeing.
+	// Warnings are what the user should know before agreeing.
 	Warnings []string
 	// Revise makes a further change to the merged configuration, or refuses the update. It may be nil.
 	Revise func(configuration *cib.Element) (*cib.Element, error)

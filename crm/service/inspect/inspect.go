@@ -300,7 +300,7 @@ func findFile(pattern string) (f File, found bool) {
 	return f, false
 }
 
-// maxFile is far more than any configuration file of a template has, and less than most programs.
+// maxFile limits the files that are read. It is far more than a template's configuration files need.
 const maxFile = 64 << 10
 
 // readSmallFile reads a small regular file. For anything else, info is nil.

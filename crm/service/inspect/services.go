@@ -69,8 +69,7 @@ func inStartOrder(left []Service) (ordered []Service) {
 	return ordered
 }
 
-// describe completes s from systemctl show. The result also has the sockets that activate s, or the service that s
-// does.
+// describe completes s from systemctl show. It also returns the sockets that activate s, or the service of a socket.
 func describe(ctx context.Context, s Service) (withSockets []Service, err error) {
 	shown, err := output(ctx, "/bin/systemctl", "show", "--property=Id,User,Group,SupplementaryGroups,MainPID,TriggeredBy,Triggers,After", "--", s.Name)
 	if err != nil {

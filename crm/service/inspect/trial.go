@@ -49,12 +49,12 @@ const (
 	Passed Outcome = "passed"
 	// Failed is a wrong answer, or a check that cannot be run.
 	Failed Outcome = "failed"
-	// Closed says that nothing listens there.
+	// Closed means that nothing listens there.
 	Closed     Outcome = "closed"
 	Unanswered Outcome = "unanswered"
-	// Idle says that the unit is not active.
+	// Idle means that the unit is not active.
 	Idle Outcome = "idle"
-	// OutOfReach says that the server may listen only at an address that the machine does not have yet.
+	// OutOfReach means that the server may listen only at an address that the machine does not have yet.
 	OutOfReach Outcome = "out of reach"
 )
 
@@ -83,6 +83,7 @@ func runTrials(ctx context.Context, trials []Trial, units map[string]Unit) []Tri
 	return all
 }
 
+// run runs the check. A unit's check is retried for retryPeriod, as its monitor would do.
 func (t Trial) run(ctx context.Context) error {
 	spec, err := check.Parse(t.Check)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 // WritesQuestion requests the search for writes. Except has the patterns of paths to ignore.
 type WritesQuestion struct {
 	Except []string `json:"except,omitempty"`
-	// Source is the machine that has the service's data, if that is known. Then it alone searches, and it remembers the
-	// result for the standby check.
+	// Source is the machine that has the service's data, or "". If it is set, only that machine searches, and it stores
+	// the result for the standby check.
 	Source string `json:"source,omitempty"`
 }
 

@@ -3,24 +3,13 @@ package lvs
 import (
 	"cmp"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
-	"systole/agents/ipvs/table"
 	"systole/crm/view/display"
 )
-
-// MaxWeight is the largest weight of a real server.
-const MaxWeight = table.MaxWeight
-
-// ValidWeight reports whether text is a number from 0 to [MaxWeight].
-func ValidWeight(text string) bool {
-	n, err := strconv.Atoi(text)
-	return err == nil && n >= 0 && n <= MaxWeight
-}
 
 // StatusText formats a director's status for crm lvs status. Output of checks and agents is folded into one line.
 func StatusText(st control.Status, now time.Time) string {

@@ -24,6 +24,15 @@ const (
 	AttrWeight = "lvs-weight" // a number, instead of the configured one
 )
 
+// MaxWeight is the largest weight of a real server.
+const MaxWeight = table.MaxWeight
+
+// ValidWeight reports whether text is a number from 0 to [MaxWeight].
+func ValidWeight(text string) bool {
+	n, err := strconv.Atoi(text)
+	return err == nil && n >= 0 && n <= MaxWeight
+}
+
 // Weight is the drain state and weight override of a node.
 type Weight struct {
 	Node  string `json:"node"`
@@ -90,7 +99,7 @@ func drainReason(s *status.Status, n *status.Node) string {
 	case n.Shutdown:
 		return "shutting down"
 	}
-	known, active := "", false
+	stopped, active := "", false // stopped is a realserver that was probed here, and is not active
 	for i := range s.Resources {
 		r := &s.Resources[i]
 		if isOfType(r, "entrance") && slices.Contains(r.Active, n.Index) {
@@ -105,11 +114,11 @@ func drainReason(s *status.Status, n *status.Node) string {
 				return r.BaseID + " is stopping"
 			}
 		} else if HasHistory(n, r) {
-			known = r.BaseID
+			stopped = r.BaseID
 		}
 	}
-	if known != "" && !active {
-		return known + " is not running"
+	if stopped != "" && !active {
+		return stopped + " is not running"
 	}
 	return ""
 }

@@ -50,7 +50,7 @@ func newCommand(name, short string, variables []form.Variable) *shell.Command {
 	return &shell.Command{Name: name, Short: short, Max: -1, Harmless: true, Complete: shell.Words(words...)}
 }
 
-// exampleCommand writes a site that is made from an example.
+// exampleCommand returns the command that writes an adapted example.
 func exampleCommand(e *examples.Example) *shell.Command {
 	variables := e.Variables()
 	c := newCommand(e.Name, e.Short, variables)
@@ -65,7 +65,7 @@ func exampleCommand(e *examples.Example) *shell.Command {
 	return c
 }
 
-// templateCommand sets up, updates or removes a site for two machines.
+// templateCommand returns the command that sets up, updates or removes a template's site.
 func templateCommand(t *template.Template) *shell.Command {
 	name := string(t.Name)
 	c := newCommand(name, t.Short, t.Variables())

@@ -1,4 +1,4 @@
-// Package apply is the level `crm template`: it inspects the cluster, asks, shows a plan, and carries out --apply,
-// --update and --remove on this machine. crm/cli/template decides what a site is and which steps it takes.
-// Nothing is changed before the plan has been agreed to.
+// Package apply implements the commands of crm template. It inspects the cluster, prompts for values, shows the plan,
+// and carries out --apply, --update or --remove on this machine. Package template computes the plan. Nothing is changed
+// before the user has confirmed it.
 package apply

@@ -114,7 +114,7 @@ func (s *session) checkPairResponds() error {
 	return nil
 }
 
-// How long a template waits for another machine.
+// These limit how long the command waits for another machine.
 const (
 	busyTimeout     = 15 * time.Minute // it may be formatting a large disk
 	responseTimeout = 10 * time.Second // its daemon may just be starting, or reloading for the watchdog
@@ -151,7 +151,7 @@ func (s *session) inspectWhenIdle(ctx context.Context, q inspect.Questions) ([]i
 	}
 }
 
-// plan inspects the machines for what a site needs.
+// plan inspects the machines again, and returns the site's plan for their current state.
 func (s *session) plan(ctx context.Context, site template.Site) (template.Plan, error) {
 	if err := s.inspectCluster(ctx, site.Questions(s.Cluster)); err != nil {
 		return template.Plan{}, err

@@ -30,6 +30,7 @@ import (
 // backupDir receives copies of the files that an update replaces. No server reads it.
 const backupDir = "/var/backups/systole"
 
+// update updates this machine if it needs that, and then says what is left to do on the others.
 func (s *session) update(ctx context.Context, changes form.Answers) error {
 	u, err := s.template.Update(s.Cluster, changes, s.Now().Format(time.DateOnly))
 	if err != nil {
@@ -86,6 +87,7 @@ func (noApplication) beforeFiles(context.Context) error  { return nil }
 func (noApplication) afterFiles() error                  { return nil }
 func (noApplication) beforeCommit(context.Context) error { return nil }
 
+// updateHere plans the update, shows it, asks for confirmation, and runs it.
 func (s *session) updateHere(ctx context.Context, update template.Update) (err error) {
 	if err := s.inspectCluster(ctx, update.To.Questions(s.Cluster)); err != nil {
 		return err

@@ -62,9 +62,7 @@ func (s *session) applicationOf(update template.Update) application {
 	return noApplication{}
 }
 
-func (a webApplication) check(revisions []template.Revision) error {
-	return a.change.CheckRoot(revisions)
-}
+func (a webApplication) check(all []template.Revision) error { return a.change.CheckRoot(all) }
 
 func (a webApplication) describe() (first, last []string) {
 	if conversion, converts := a.change.Conversion(); converts {

@@ -15,8 +15,6 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file carries out a template's steps on this machine.
-
 const undoTimeout = 5 * time.Minute
 
 func (s *session) printSteps(heading string, steps []template.Step) {

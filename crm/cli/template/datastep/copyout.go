@@ -35,6 +35,7 @@ func (c CheckRoom) Run(ctx context.Context, h Host) error {
 	return c.Service.locked(ctx, h, c.Service.checkMounted, removeTempCopies(c.Dirs), c.compare)
 }
 
+// compare adds up the directories' sizes for each local file system, and fails if one has less free space.
 func (c CheckRoom) compare(ctx context.Context, _ Host) error {
 	needed := map[string]uint64{} // by mount point
 	for _, dir := range c.Dirs {

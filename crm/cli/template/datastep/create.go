@@ -46,6 +46,7 @@ func (c CreateSite) onExport(ctx context.Context, h Host) error {
 	return err
 }
 
+// onMirror makes the blank disk a DRBD primary, formats it and fills it. After a failure, it wipes the disk again.
 func (c CreateSite) onMirror(ctx context.Context, h Host) error {
 	s := c.Storage
 	if err := h.inOrder(ctx, program("modprobe", "drbd"), s.checkBlank, s.createMetadata); err != nil {
@@ -185,7 +186,7 @@ func (c CreateSite) initializeMariaDB(ctx context.Context, h Host, sql string) e
 	return err
 }
 
-// initializeMySQL passes the statements in a file, which only root and the server can read, and which is not on a disk.
+// initializeMySQL creates the database. The SQL has passwords, so it goes into a private file in /run, a tmpfs.
 func (c CreateSite) initializeMySQL(ctx context.Context, h Host, sql string) error {
 	f, err := os.CreateTemp(h.systemPath("run"), "systole-site.")
 	if err != nil {

@@ -35,7 +35,7 @@ type Host struct {
 
 // Cluster has the cluster operations that steps use. After an error, a change may or may not have been made.
 type Cluster interface {
-	// AnyNodeHas says whether a permanent attribute has this value on some node.
+	// AnyNodeHas reports whether a permanent attribute has this value on some node.
 	AnyNodeHas(ctx context.Context, attribute, value string) (bool, error)
 	Secret(ctx context.Context, resource, parameter string) (string, error)
 

@@ -9,10 +9,8 @@ import (
 	"strings"
 )
 
-// This file takes a service's resources out of the cluster. It never erases the storage.
-
 // Delete stops and deletes the resources of a service that has been paused on this machine, for --remove. This machine
-// then has the authoritative data. After a failure, resources that still exist start again on the storage.
+// then has the authoritative data. The storage is never erased, and a failure restarts the service on it.
 type Delete struct {
 	Service   Service
 	Resources []string // a group before its members
@@ -28,6 +26,7 @@ func (d Delete) Run(ctx context.Context, h Host) error {
 	return d.Service.locked(ctx, h, d.recordMounts, d.handBack)
 }
 
+// recordMounts writes fstabFile for KeepMounted, or removes a stale one.
 func (d Delete) recordMounts(ctx context.Context, h Host) error {
 	s := d.Service.Storage
 	if len(d.KeepMounted) == 0 {
@@ -66,8 +65,7 @@ func (d Delete) mirrorUUID(ctx context.Context, h Host) (string, error) {
 	return h.output(ctx, "blkid", "--probe", "--output", "value", "--match-tag", "UUID", mirror.device())
 }
 
-// handBack deletes the resources. It sets the mark Returned first, because afterwards nothing else shows who has the
-// data.
+// handBack deletes the resources. It first sets the mark Returned, the only evidence afterwards of who has the data.
 func (d Delete) handBack(ctx context.Context, h Host) error {
 	if err := d.Service.Storage.mark(Returned)(ctx, h); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// This file has the steps that take a service's data to its new storage.
+// This file has the steps of crm template service --apply that format the new storage and copy the data to it.
 
 // Origin is the value of the node attribute [Service.Attribute] on the machine that supplied the data. It is committed
 // with the configuration and survives the resources, so it proves that the cluster may have used the storage.
@@ -114,7 +114,7 @@ func (f Fill) startMirror(ctx context.Context, h Host) error {
 	return h.inOrder(ctx, append(ops, awaitUdev, s.DRBD.adm("secondary"))...)
 }
 
-// awaitUdev gives udev time to close a new device. It may not be installed or running.
+// awaitUdev waits until udev has closed a new device. It ignores errors, since udev may not be installed or running.
 func awaitUdev(ctx context.Context, h Host) error {
 	_ = h.run(ctx, "udevadm", "settle", "--timeout=10")
 	return nil

@@ -31,7 +31,7 @@ type Layout struct {
 	Dir     string // the mount point of the storage
 	WebUser string
 	Server  Server
-	// A site has either an application of its own, whose Docroot is in Dir/www, or the distribution's WordPress.
+	// One of these is set: Docroot for an application in Dir/www, or Package for the distribution's WordPress.
 	Docroot string
 	Package string
 	// FarmContent is the wp-content of a farm, for [Share]. A pair has none.
@@ -185,8 +185,7 @@ func (l Layout) addFile(ctx context.Context, h Host, name, text string, perm fs.
 	return h.inOrder(ctx, program("chown", "--no-dereference", owner, f.Name()), renameOp(f.Name(), l.path(name)))
 }
 
-// Share is the step that adds what a farm needs on the storage: a directory for ACME challenges, and a WordPress
-// plugin.
+// Share is the step that adds a farm's directory for ACME challenges, and its WordPress plugin, to the storage.
 type Share struct {
 	Dir     string // the mount point of the storage
 	Content string // wp-content, which an application other than WordPress lacks

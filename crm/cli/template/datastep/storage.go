@@ -33,7 +33,7 @@ type Storage struct {
 	MarkFile string
 	UUID     string // of the file system that [Format] makes on a disk
 	DRBD     DRBD   // only if it is Mirrored
-	// BesideSBD says that the cluster has an sbd disk, which looks blank.
+	// BesideSBD is true if the cluster has an SBD fencing disk, which blkid would report as blank.
 	BesideSBD bool
 }
 
@@ -45,7 +45,7 @@ type DRBD struct {
 
 func (d DRBD) device() string { return "/dev/drbd" + strconv.Itoa(d.Minor) }
 
-// adm is a command of drbdadm for this mirror.
+// adm returns an operation that runs drbdadm for this mirror.
 func (d DRBD) adm(args ...string) operation {
 	return program(append(append([]string{"drbdadm"}, args...), d.Resource)...)
 }

@@ -19,8 +19,7 @@ import (
 type Example struct {
 	Name  string
 	Short string // a one-line description
-	// dir is the directory in conf/examples, and files the names in it. Scripts are in the order in which they are
-	// loaded.
+	// dir is the directory in conf/examples, and files the names in it, with scripts in the order of loading.
 	dir       string
 	files     []string
 	variables []variable // later ones may build on earlier ones
@@ -30,8 +29,7 @@ type Example struct {
 type variable struct {
 	name    string
 	meaning string
-	// example is the literal, and the default. {name} in it is another variable's value, and {name.part} a part of
-	// that.
+	// example is the literal and the default. {name} in it is another variable's value, {name.part} a part of that.
 	example string
 	kind    kind
 	// patterns are the contexts in which the literal is replaced, such as "admin_user={}". {} is the whole value, and

@@ -37,16 +37,14 @@ func Fill(variables []Variable, answers Answers) (saved string, err error) {
 	return saved, exit.With(exit.DataErr, errors.Join(errs...))
 }
 
-// Prompter asks the user for a variable. def is the default, which an empty reply selects, and wrong is the error in
-// the previous reply.
+// Prompter asks the user for a variable. An empty reply selects def. wrong is the error in the previous reply.
 type Prompter func(v Variable, def string, wrong error) (string, error)
 
 // Sources are where [Choose] finds a missing answer, in this order.
 type Sources struct {
 	Saved   Answers
 	SavedIn string // the origin to show for a saved value
-	// Cluster is true if a cluster is running. Values are then detected, and defaults that are only examples are not
-	// used.
+	// Cluster is true if a cluster is running. Values are then detected, and example defaults are not used.
 	Cluster bool
 	Prompt  Prompter // nil in a non-interactive run
 }
@@ -76,7 +74,7 @@ func Choose(variables []Variable, answers Answers, from Sources) (choices []Choi
 		if from.Cluster && v.Suggest != nil {
 			guess = v.Suggest()
 		}
-		keptDefault := len(from.Saved) > 0 && v.Implicit
+		keptDefault := len(from.Saved) > 0 && v.Implicit // an earlier run chose the default, which is not saved
 		switch {
 		case known:
 		case from.Prompt != nil && v.Asked != Never && !keptDefault:

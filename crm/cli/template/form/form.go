@@ -52,8 +52,7 @@ type Variable struct {
 
 	// Internal is true if the variable is saved with the answers, but users cannot set it.
 	Internal bool
-	// Leading is true if the value is needed to inspect the machines, like the names of units. Such variables come
-	// first.
+	// Leading is true if the inspection needs the value, like the names of units. Such variables come first.
 	Leading bool
 	// Provisional is true if the saved value is ignored until the site is loaded.
 	Provisional bool
@@ -89,7 +88,7 @@ const (
 // Kind describes the type of the value, such as "an IP address".
 func (v Variable) Kind() string { return v.Value.what }
 
-// DefaultIsExample says that the default is only an example, which is never used in a running cluster.
+// DefaultIsExample reports whether the default is only an example, which is never used in a running cluster.
 func (v Variable) DefaultIsExample() bool { return v.Asked == Required }
 
 func (v Variable) isUsed() bool { return v.When.Holds == nil || v.When.Holds() }
@@ -111,7 +110,7 @@ func Names(variables []Variable, fits func(Variable) bool) (names []string) {
 	return names
 }
 
-// Settable returns the variables that a person can set.
+// Settable returns the variables that the user can set.
 func Settable(variables []Variable) []Variable {
 	return slices.DeleteFunc(slices.Clone(variables), func(v Variable) bool { return v.Internal })
 }

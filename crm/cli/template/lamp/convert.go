@@ -42,7 +42,7 @@ func (u Change) Conversion() (Conversion, bool) {
 	return Conversion{Package: u.from.WordPress}, u.LeavesPackage()
 }
 
-// LeavesPackage says that the site stops using the distribution's WordPress.
+// LeavesPackage reports whether the site stops using the distribution's WordPress.
 func (u Change) LeavesPackage() bool { return !u.from.HasOwnFiles() && u.to.HasOwnFiles() }
 
 func (u Change) getsArchive() bool { return u.to.Archive != "" && u.to.Archive != u.from.Archive }

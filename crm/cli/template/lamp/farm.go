@@ -99,7 +99,7 @@ func (v *Values) findAddresses(c template.Cluster) string {
 	return nodeAddressList.Format(found)
 }
 
-// IsFarm says that several machines serve the site.
+// IsFarm reports whether several machines serve the site.
 func (v *Values) IsFarm() bool { return union(v.Webs, v.PHP, v.Directors) != nil }
 
 // PairNodes are the machines with the storage.
@@ -124,7 +124,7 @@ func (v *Values) WebNodes() NodeSet {
 	return v.Webs
 }
 
-// PHPNodes run php-fpm.
+// PHPNodes returns the machines that run php-fpm: php=, or else the web machines. Apache needs none.
 func (v *Values) PHPNodes() NodeSet {
 	switch {
 	case v.Web != Nginx:
@@ -138,10 +138,10 @@ func (v *Values) PHPNodes() NodeSet {
 // Mounters returns the machines that get the files and the database from the active machine.
 func (v *Values) Mounters() NodeSet { return union(v.WebNodes(), v.PHPNodes()) }
 
-// PHPClients may connect to php-fpm.
+// PHPClients returns the machines that may connect to php-fpm.
 func (v *Values) PHPClients() NodeSet { return union(v.WebNodes(), v.PairNodes()) }
 
-// RouteNodes need a route to [Values.Share].
+// RouteNodes returns the machines that need a route to [Values.Share].
 func (v *Values) RouteNodes() NodeSet { return union(v.Mounters(), v.Directors) }
 
 // UsualNIC returns the first machine's NIC. The configuration has a rule for each machine with another one.

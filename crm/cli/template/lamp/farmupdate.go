@@ -48,6 +48,7 @@ func (u Change) planFarm(p planner, w *template.Work) {
 	}
 }
 
+// checkGrowth refuses a farm if the site is being converted, a release is too old, or a name or the address is taken.
 func (u Change) checkGrowth(p planner) {
 	if u.LeavesPackage() {
 		p.Refuse("convert the site before it grows: run %s on both machines first",
@@ -114,8 +115,7 @@ func (u Change) withdrawals() (w template.Work) {
 	return w
 }
 
-// obsoleteResources returns what must be stopped before the commit, if the directors move to or from their own
-// machines.
+// obsoleteResources returns what must stop before the commit if the directors move to or from their own machines.
 func (u Change) obsoleteResources() (ids []string) {
 	wereSeparate, areSeparate := u.from.Directors != nil, u.to.Directors != nil
 	committed := u.cluster.Has("directors") == areSeparate

@@ -62,7 +62,7 @@ func (v *Values) IsActive(m inspect.Machine) bool {
 	return template.HasFile(m, catalog.LampDatabaseDir) && !template.HasFile(m, SubstituteSign)
 }
 
-// HasOwnFiles says that the whole application is on the storage.
+// HasOwnFiles reports whether the whole application is on the storage.
 func (v *Values) HasOwnFiles() bool { return v.App != Packaged }
 
 // IsMySQL reports whether the database server is MySQL rather than MariaDB.
@@ -77,7 +77,7 @@ func (v *Values) Volume() template.Volume {
 	return volume
 }
 
-// Docroot is what the web server publishes.
+// Docroot returns the web server's document root.
 func (v *Values) Docroot() string {
 	if v.HasOwnFiles() {
 		return path.Join(ownDir, v.Webroot)
@@ -93,7 +93,7 @@ func (v *Values) Content() string {
 	return catalog.LampDir + "/wp-content"
 }
 
-// Challenges is [ChallengeDir], for the texts.
+// Challenges returns [ChallengeDir] to the text templates.
 func (v *Values) Challenges() string { return ChallengeDir }
 
 // archiveFile returns the archive's path, or "" if the archive is a URL.

@@ -103,7 +103,7 @@ func (v *Values) SameFiles() []string {
 	return all
 }
 
-// HasBackups says that the site has the timer for scheduled backups.
+// HasBackups reports whether the site has the timer for scheduled backups.
 func (v *Values) HasBackups() bool { return v.Edition == lastEdition }
 
 func (v *Values) needs() template.Needs {

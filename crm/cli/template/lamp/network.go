@@ -8,7 +8,7 @@ package lamp
 const sharedFilePattern = `^((?:/[\w-]+)*?)(/[\w-]+)` +
 	`(/(?:wp-(?:admin|content|includes)/|(?:wp-[\w-]+|xmlrpc|index)\.php).*)$`
 
-// SharedFilePattern is [sharedFilePattern], for the texts.
+// SharedFilePattern returns [sharedFilePattern] to the text templates.
 func (v *Values) SharedFilePattern() string { return sharedFilePattern }
 
 // OldUploadPattern is a PCRE for the uploads of a network that began before WordPress 3.5. Its group is the file.

@@ -15,8 +15,7 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// Setup describes an installed site for the commands of crm site. Get it from [ReadSetup], or from [SetupOf] while a
-// template runs.
+// Setup describes an installed site for the commands of crm site. Get it from [ReadSetup] or [SetupOf].
 type Setup struct {
 	Outdated bool // release 1.0.0 made the site, and it was never updated
 	OwnApp   bool // the application is on the storage, and not from a package
@@ -82,10 +81,10 @@ type Served struct {
 	Rules string
 }
 
-// ClosesInstaller says whether the web server refuses WordPress's installer.
+// ClosesInstaller reports whether the web server refuses WordPress's installer.
 func (s Served) ClosesInstaller() bool { return strings.Contains(s.Rules, installerPattern) }
 
-// HasNetworkRules says whether the sites of a WordPress network find their files.
+// HasNetworkRules reports whether the sites of a WordPress network find their files.
 func (s Served) HasNetworkRules() bool { return strings.Contains(s.Rules, sharedFilePattern) }
 
 // Names are the host names in the configuration, which may be wildcards.

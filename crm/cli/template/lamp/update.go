@@ -60,7 +60,7 @@ func (u Change) scheme() string {
 // URL is the site's address after the update.
 func (u Change) URL() string { return u.scheme() + "://" + u.to.Host }
 
-// Renames says that the site gets another host name.
+// Renames reports whether the site gets another host name.
 func (u Change) Renames() bool { return u.from.Host != u.to.Host }
 
 // Setup describes the site after the update.
@@ -100,6 +100,7 @@ const applyMirrorTimeouts = `if drbdadm cstate site >/dev/null 2>&1; then
 	printf '%s\n' "$commands" | sed -n '/ net-options /p' | PATH=$PATH:/lib/drbd sh -e
 fi`
 
+// steps returns what makes the revised files take effect. Only the active machine reloads or restarts servers.
 func (u Change) steps() (steps []template.Step) {
 	if u.Changes(u.to.MirrorFile()) {
 		steps = append(steps, template.Step{What: "apply DRBD's new timeouts", Script: applyMirrorTimeouts})

@@ -23,7 +23,7 @@ type Values struct {
 	WordPress string // only with [Packaged]: its directory
 	Webroot   string // not with [Packaged]
 
-	// Not with [Own].
+	// These apply only to WordPress, not to [Own].
 	Title      string
 	Admin      string
 	AdminEmail string
@@ -47,7 +47,7 @@ type Values struct {
 // App says where the application comes from: a WordPress archive, the distribution's package, or the owner's import.
 type App string
 
-// The sources.
+// The values of app.
 const (
 	Upstream App = "upstream"
 	Packaged App = "wordpress"

@@ -21,8 +21,7 @@ import (
 	"systole/crm/cli/template/datastep/livecluster"
 )
 
-// CarryOut runs a step and then syncs, in case the machine loses power. cluster may be nil unless the step is an
-// Action.
+// CarryOut runs a step and then syncs, in case the machine loses power. Only an Action needs cluster.
 func CarryOut(ctx context.Context, cluster *source.Source, step template.Step) error {
 	defer syscall.Sync()
 	if step.Action != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/cli/change"
 	"systole/crm/cli/template"
 	"systole/crm/cli/template/form"
 	"systole/crm/exit"
@@ -15,20 +16,20 @@ import (
 // This file applies --update to the director's parameter services in the CIB. It edits single statements, so that the
 // owner's other edits and comments survive. The parameter has this form:
 //
-// virtual tcp 192.0.2.10:80 scheduler=wlc; check tcp; real 10.0.0.11:80; real 10.0.0.12:80
+//	virtual tcp 192.0.2.10:80 scheduler=wlc; check tcp; real 10.0.0.11:80; real 10.0.0.12:80
 
 const (
 	// directorID is the resource that has the parameter.
 	directorID = "lvs"
-	// drainTimeout lets downloads and kept connections of a removed server end. nginx keeps one for an hour at most.
+	// drainTimeout lets a removed server's downloads and keep-alive connections end, which nginx limits to an hour.
 	drainTimeout = "1h"
 )
 
 // editServicesParam returns a copy of the configuration in which the given variables have been applied.
-func (v *Values) editServicesParam(e *cib.Element, given form.Answers) (*cib.Element, error) {
+func (v *Values) editServicesParam(config *cib.Element, given form.Answers) (*cib.Element, error) {
 	path := []func(*cib.Element) bool{
 		func(e *cib.Element) bool { return e.Name() == "resources" },
-		func(e *cib.Element) bool { return e.Find(directorID) != nil },
+		func(e *cib.Element) bool { return e.Find(directorID) != nil }, // the clone
 		func(e *cib.Element) bool { return e.ID() == directorID },
 		func(e *cib.Element) bool { return e.IndexFunc(isServices) >= 0 },
 		isServices,
@@ -59,6 +60,7 @@ func (v *Values) errNoService() error {
 		"services; use crm configure edit", directorID, netip.AddrPortFrom(v.Address, v.Port))
 }
 
+// editServices edits each virtual service at the site's address and port (TCP and UDP), and leaves the others alone.
 func (v *Values) editServices(text string, given form.Answers) (_ string, err error) {
 	found := false
 	services := splitBefore(statements(text), func(s string) bool { return word(s, 0) == "virtual" })
@@ -86,15 +88,15 @@ func (v *Values) editService(service []string, given form.Answers) ([]string, er
 	// Each part is a statement with the checks and comments after it, so a server's own check stays with it.
 	parts := splitBefore(service, func(s string) bool { return word(s, 0) != "check" && word(s, 0) != "" })
 	head := parts[0]
-	if _, is := given[schedulerVariable]; is {
+	if _, isGiven := given[schedulerVariable]; isGiven {
 		head[0] = withOption(head[0], "scheduler", string(v.Scheduler))
 	}
-	if _, is := given[template.CheckVariable]; is {
+	if _, isGiven := given[template.CheckVariable]; isGiven {
 		head = slices.DeleteFunc(head, func(s string) bool { return word(s, 0) == "check" })
 		head = slices.Insert(head, 1, indentOf(service[len(service)-1])+"check "+string(v.Checked()))
 	}
 	parts[0] = head
-	if _, is := given[serversVariable]; !is {
+	if _, isGiven := given[serversVariable]; !isGiven {
 		return slices.Concat(parts...), nil
 	}
 	var kept [][]string

@@ -42,21 +42,19 @@ func (v *Values) PlanUpdate(p *template.Planner, u template.Update, plan *templa
 	}
 	// The three-way merge would skip the whole parameter if the owner has edited it, so Revise replaces the merge.
 	plan.Wanted = plan.Base
-	plan.Revise = func(configuration *cib.Element) (*cib.Element, error) {
-		return v.editServicesParam(configuration, u.Given)
-	}
+	plan.Revise = func(e *cib.Element) (*cib.Element, error) { return v.editServicesParam(e, u.Given) }
 	plan.Effect = "The directors reload it and keep forwarding."
 	plan.Warnings = v.Warnings(p.Cluster)
 
-	from, plain := u.From.Values.(*Values), v.Names().Command("--update")
+	from, plainUpdate := u.From.Values.(*Values), v.Names().Command("--update")
 	switch {
 	case !slices.Equal(from.Protocols(), v.Protocols()):
 		p.Refuse("check: this check would change whether the directors balance UDP; use crm configure edit %s", directorID)
 	case len(v.Protocols()) > 1 && !strings.Contains(plan.Base, "virtual udp"):
-		p.Refuse("this site does not balance UDP yet; run %s without variables first", plain)
-	case u.To.Rendered.Configuration != u.To.Configuration:
+		p.Refuse("this site does not balance UDP yet; run %s without variables first", plainUpdate)
+	case u.To.Rendered.Configuration != u.To.Configuration: // carryServices has left something out
 		plan.Warnings = append(plan.Warnings, "what this release does differently is left out, because it may "+
-			"restart the address; once both machines are updated, "+plain+" brings it in")
+			"restart the address; once both machines are updated, "+plainUpdate+" brings it in")
 	}
 	if v.Scheduler != from.Scheduler {
 		for _, node := range v.Nodes.List() {

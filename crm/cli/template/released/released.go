@@ -68,12 +68,12 @@ var sometimesSaved = map[catalog.Template]string{
 	catalog.LampTemplate:    "hostnames host webs php directors share-address machines",
 }
 
-// Saves says whether these releases expect a variable among the saved answers even if it has its default.
+// Saves reports whether these releases expect a variable among the saved answers even if it has its default.
 func Saves(template catalog.Template, variable string) bool {
 	return slices.Contains(strings.Fields(alwaysSaved[template]), variable)
 }
 
-// ReadsCheck says whether these releases accept the check among some answers.
+// ReadsCheck reports whether these releases accept the check among some answers.
 func ReadsCheck(template catalog.Template, answers string) bool {
 	words := []string{"", "tcp", "auto", "none", "alive"}
 	if template == catalog.LVSTemplate {
@@ -93,8 +93,7 @@ type Site struct {
 // File is a text and its absolute path.
 type File struct{ Path, Text string }
 
-// Render returns the site for complete, valid answers. known is false if they have a variable or a kind of check from a
-// later release.
+// Render returns the site for complete, valid answers. known is false if they use a later variable or kind of check.
 func (r Release) Render(template catalog.Template, answers string) (s Site, known bool) {
 	if !ReadsCheck(template, answers) {
 		return Site{}, false

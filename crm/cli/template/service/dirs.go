@@ -55,8 +55,7 @@ func (f finder) dirs() string {
 	return cmp.Or(strings.Join(dirs, ","), "none")
 }
 
-// writtenDirs suggests dirs from where the units write on this machine, plus their configuration. It uses guesses only
-// if no writes were found.
+// writtenDirs suggests dirs from where the units write on this machine (or else from guesses), plus their settings.
 func (f finder) writtenDirs() string {
 	found := f.c.Machine(f.c.Here).Writes
 	if len(found.Traces) == 0 {

@@ -54,8 +54,7 @@ func (v *Values) servicesOn(m inspect.Machine) (all []inspect.Service) {
 	return all
 }
 
-// accounts returns the users and groups that own files in dirs or run the units. Exports belong to the clients'
-// accounts.
+// accounts returns the users and groups that own files in dirs or run the units. Owners of exports do not count.
 func (v *Values) accounts(c template.Cluster) (users, groups []string) {
 	source := v.dataSource(c)
 	for _, dir := range v.Dirs {
@@ -105,7 +104,7 @@ func likelySource(here, peer inspect.Machine, dirs []string) string {
 	return here.Node
 }
 
-// dataOn adds up some directories.
+// dataOn adds up the files and bytes in some directories of a machine.
 func dataOn(m inspect.Machine, dirs []string) (sum inspect.Dir) {
 	for _, dir := range dirs {
 		sum.Files += m.Dirs[dir].Files
@@ -157,7 +156,7 @@ func (f finder) clients() string {
 	return network.Masked().String()
 }
 
-// listens is where the last unit listens now.
+// listens returns the addresses at which the last unit listens now.
 func (f finder) listens() []netip.AddrPort {
 	all := f.servicesOn(f.dataSource(f.c))
 	if all == nil {

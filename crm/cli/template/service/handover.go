@@ -9,9 +9,8 @@ import (
 	"systole/crm/cli/template/datastep"
 )
 
-// This file plans --apply, which moves a running service and its data into the cluster. The machine from= is the
-// source: it formats the storage and copies its directories there. Storage that the cluster may have used is never
-// overwritten.
+// This file plans --apply, which moves a running service and its data into the cluster. The source (from=) formats the
+// storage and copies its directories there. Storage that the cluster may have used is never overwritten.
 
 // Plan implements [template.Values].
 func (v *Values) Plan(common *template.Planner) {
@@ -41,8 +40,9 @@ func (p planner) wasLoaded() bool {
 	})
 }
 
+// prepareStorage plans one machine's side of the storage, and stops the units on the machine that is not the source.
 func (p planner) prepareStorage(s template.Side) {
-	if !p.Loaded { // after the next step, the disk cannot be detected again
+	if !p.Loaded { // save first: a formatted disk is no longer detected as the blank one
 		p.SaveAnswers(s.Machine)
 	}
 	isSource := s.Node == p.Creator
@@ -103,6 +103,7 @@ func (p planner) checkSameDisk(s, first template.Side) {
 	}
 }
 
+// handOver sets [template.Plan.Handover]: which machines the source waits for, and whether it copies its data.
 func (p planner) handOver() {
 	source := p.Side(p.Creator)
 	p.Handover = &template.Handover{Work: template.Work{After: []template.Step{markInUseStep(source)}}}
@@ -149,7 +150,7 @@ func (p planner) fill(source, peer template.Side) {
 	h.Undo = []template.Step{unitRelease{Values: p.v, Freed: units, Whole: true}.restore(source.Machine)}
 }
 
-// runsOn says that systemd runs one of the service's units on a machine.
+// runsOn reports whether systemd runs one of the service's units on a machine.
 func (p planner) runsOn(s template.Side) bool {
 	return slices.ContainsFunc(p.Units, func(unit string) bool { return s.Units[unit].Active })
 }

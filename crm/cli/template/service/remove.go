@@ -8,8 +8,7 @@ import (
 	"systole/crm/cli/template/datastep"
 )
 
-// This file plans crm template service --remove. It never erases the storage, and only the machine that got the data
-// starts the service.
+// This file plans --remove. It never erases the storage, and only the machine that got the data starts the service.
 
 // outcome is what a removal leaves on one machine.
 type outcome string

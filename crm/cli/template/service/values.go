@@ -133,7 +133,7 @@ func (v *Values) unitList() string {
 	return form.ZeroAs("none", form.List("units", form.Unit)).Format(v.Units)
 }
 
-// Member is a unit that the cluster runs.
+// Member is a unit that the cluster runs, after units= has been expanded.
 type Member struct {
 	Unit     string
 	Umbrella string // the unit in units= that stands for it, such as postgresql; may be empty

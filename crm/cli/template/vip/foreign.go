@@ -15,10 +15,10 @@ import (
 
 // This file designs a site with service=none. The server is unmanaged: nothing here may start, stop or disable it.
 
-// Follow says how many machines are meant to pass the check.
+// Follow is the variable follow. It says whether the check passes on any working server, or only on a primary.
 type Follow string
 
-// The address goes to any machine that passes, or to the one primary.
+// The values of follow.
 const (
 	AnyServer Follow = "any"
 	Primary   Follow = "primary"
@@ -34,7 +34,7 @@ func isPrimaryCheck(text string) bool {
 	return err == nil && spec.AsksTarget() && slices.Contains(primaryPages, path)
 }
 
-// FollowsPrimary says that the check passes on one machine by design.
+// FollowsPrimary reports whether the check passes on one machine by design.
 func (v *Values) FollowsPrimary() bool { return v.Follow == Primary }
 
 func (v *Values) unmanagedDesign() (template.Design, error) {

@@ -9,8 +9,7 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file plans --update for vip, which adds or removes machines, or changes the port, the check or the claim
-// command.
+// This file plans --update for vip, which adds or removes machines, or changes the port, check or claim command.
 
 // IsActive implements [template.Updater]. Any machine may change the configuration.
 func (v *Values) IsActive(inspect.Machine) bool { return true }

@@ -138,7 +138,7 @@ func (v *Values) clientPorts() []template.ClientPort {
 	return template.ClientPorts(v.Port, v.Check)
 }
 
-// isSeparateDatabase says that the site's own unit is a database, whose data it does not copy.
+// isSeparateDatabase reports whether the site's own unit is a database, whose data it does not copy.
 func (v *Values) isSeparateDatabase() bool { return v.Clone == "" && risk.IsDatabase(v.Unit) }
 
 // configuration renders the crm script. meta has extra meta attributes for the unit, each after a space.

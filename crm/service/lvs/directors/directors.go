@@ -1,9 +1,7 @@
-// Package directors reports the state of the real servers, as seen by all IPVS directors of a cluster:
-// each node asks its own directors' processes, and a daemon asks the other nodes.
+// Package directors collects the status of all IPVS directors of a cluster, for crm lvs status. Each daemon queries its
+// own directors' control sockets, and one daemon queries the other nodes.
 //
-// It only asks, and never makes a director do anything. Who may see the answer is decided by
-// crm/api. A node or process that does not answer is named, and holds up the others only for
-// a bounded time.
+// It only reads, and crm/api checks access. A node or director that does not answer is reported after a timeout.
 package directors
 
 import (

@@ -284,6 +284,7 @@ func (d *diagnosis) checkForwarding(director *Facts, s Service, v4 bool) {
 	}
 }
 
+// checkMasquerade checks that a NAT server's replies pass through the director, by a policy rule or the default route.
 func (d *diagnosis) checkMasquerade(director, n *Facts, r RealServer, s Service) {
 	v4 := r.Addr.Addr().Is4()
 	d.checkForwarding(director, s, v4)

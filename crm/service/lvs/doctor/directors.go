@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"slices"
-
 	"time"
 
 	"systole/crm/cib"

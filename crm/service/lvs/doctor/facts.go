@@ -36,7 +36,7 @@ type Trial struct {
 	Times int            `json:"times"`
 }
 
-// Facts are what one node answers.
+// Facts are one node's network setup, IPVS table and test results.
 type Facts struct {
 	Node  string `json:"node"`
 	Error string `json:"error,omitempty"` // why facts are missing

@@ -16,7 +16,7 @@ import (
 
 // This file collects and checks the facts for forward=fullnat, which also translates the client's source address.
 
-// FullNAT is the source translation of a service. To IPVS, and so to an older release, its servers are masqueraded.
+// FullNAT describes a service's source NAT. IPVS, and so an older release, sees its servers as masqueraded.
 type FullNAT struct {
 	Servers []netip.AddrPort `json:"servers"`           // whose connections are to be translated
 	Missing []netip.AddrPort `json:"missing,omitempty"` // those of them for which the kernel has no rule
