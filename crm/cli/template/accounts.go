@@ -31,7 +31,7 @@ func (p *Planner) checkSameIDs(source inspect.Machine, names []string, k account
 		want, has := k.idsOn(source)[name], k.idsOn(peer)[name]
 		fromPackage := slices.Contains(p.Users, name) // CheckSoftware reports those that a package creates
 		switch {
-		case want == "" || want == has:
+		case want == "" || want == has: // the source lacks the account, or the IDs agree
 		case has != "":
 			p.Refuse("the %[1]s %[2]s has %[3]s %[4]s on %[5]s but %[6]s on %[7]s; "+
 				"shared files need the same %[3]s on both machines, so stop the service on %[7]s, "+

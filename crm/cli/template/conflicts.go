@@ -38,7 +38,7 @@ func (p *Planner) checkFencing() {
 	case f.Way == ByIPMI && len(p.Nodes.List()) != 2:
 		p.Refuse("bmc= is for two machines; " +
 			"run crm cluster fencing setup ipmi first, and then this command without bmc=")
-	case f.BySetup(): // which makes its own checks
+	case f.BySetup(): // crm cluster fencing setup makes its own checks
 	case f.Way == Configured && !c.HasFenceDevices:
 		p.Refuse("fencing=configured, but the cluster has no fence device; " +
 			"configure one first, or specify bmc=ADDRESS,ADDRESS")
@@ -73,7 +73,7 @@ func (p *Planner) checkOptions() {
 		needed := want != "" && differs && (set || c.HasResources)
 		risksNoData := name == risk.Waiver || pair == "two-node-takeover=addresses"
 		switch {
-		case !needed:
+		case !needed: // the value is right, or loading the site will set it
 		case !set && risksNoData && p.sharesCluster():
 			step := Step{What: "set " + pair + " for the whole cluster", Script: "crm configure property " + pair}
 			p.Properties = append(p.Properties, step)

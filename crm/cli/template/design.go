@@ -46,7 +46,7 @@ type Design struct {
 	Acceptance Acceptance
 	// Serving is the success message, such as "nginx answers at 192.0.2.10". It is printed only if clients are served.
 	Serving string
-	// Afterwards tells the owner what to do once the site is loaded. It must not claim that anything works.
+	// Afterwards has the instructions for the owner once the site is loaded. It must not claim that anything works.
 	Afterwards string
 	// ClientPorts are the ports to open in the firewall. It is empty if they are not known.
 	ClientPorts []ClientPort

@@ -221,7 +221,7 @@ func (f *Fencing) findMethod(c Cluster, workload Workload) FenceMethod {
 // implyAfterCrash adds after-crash to the answers if it is missing and the other fencing answers determine it.
 func implyAfterCrash(answers form.Answers) {
 	switch _, given := answers[afterCrashVariable]; {
-	case given:
+	case given: // the owner's answer stays
 	case answers[deadlineVariable] != "":
 		answers[afterCrashVariable] = string(TakeOver)
 	case answers[fencingVariable] == string(Unfenced):

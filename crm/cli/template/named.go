@@ -23,7 +23,7 @@ var plainName = form.Matching[string]("a name of up to 24 letters, digits, hyphe
 
 // SiteName parses the variable name.
 var SiteName = form.ZeroAs("none", form.Text("a name", func(s string) (string, error) {
-	if s == catalog.UnnamedGroup || s == "fence" || s == "all" { // drbdadm takes the last for every mirror
+	if s == catalog.UnnamedGroup || s == "fence" || s == "all" { // to drbdadm, "all" means every mirror
 		return "", errors.New(s + " is reserved; choose another name")
 	}
 	return plainName.Parse(s)
@@ -49,14 +49,14 @@ type InspectFunc func(inspect.Questions) (Cluster, error)
 // ForSite returns a copy of t for the one site that the command is about, or t itself if that site has no name. It may
 // prompt for the leading variables, and adds the replies to answers. After getting a copy, the caller must inspect the
 // machines again with the copy's [Template.Questions].
-func (t *Template) ForSite(answers form.Answers, c Cluster, question form.Prompter, reinspect InspectFunc) (*Template, error) {
+func (t *Template) ForSite(answers form.Answers, c Cluster, prompt form.Prompter, reinspect InspectFunc) (*Template, error) {
 	if !t.allowsSeveralSites() || c.Machines == nil {
 		return t, nil
 	}
-	if names := t.siteNames(c); len(answers) == 0 && len(names) == 1 && question == nil {
-		answers[NameVariable] = names[0]
+	if names := t.siteNames(c); len(answers) == 0 && len(names) == 1 && prompt == nil {
+		answers[NameVariable] = names[0] // a command without arguments means the only site
 	}
-	first, err := t.chooseLeading(func(v form.Variable) bool { return v.Name == NameVariable }, answers, c, question)
+	first, err := t.chooseLeading(func(v form.Variable) bool { return v.Name == NameVariable }, answers, c, prompt)
 	if err != nil {
 		return nil, err
 	}
@@ -65,29 +65,32 @@ func (t *Template) ForSite(answers form.Answers, c Cluster, question form.Prompt
 		return t, nil
 	}
 	for _, m := range c.Machines {
-		if m.Error == "" && m.Sites == nil {
+		if m.Error == "" && m.Sites == nil { // releases up to 1.1.0 have no named sites
 			return nil, errOlderRelease(m)
 		}
 	}
-	if c, err = one.inspectForSuggestion(answers, c.ForSite(one.Names()), question, reinspect); err != nil {
+	if c, err = one.inspectForSuggestion(answers, c.ForSite(one.Names()), prompt, reinspect); err != nil {
 		return nil, err
 	}
 	leads := func(v form.Variable) bool { return v.Leading }
-	one.leading, err = one.chooseLeading(leads, answers, c, question)
+	one.leading, err = one.chooseLeading(leads, answers, c, prompt)
 	return one, err
 }
 
 // inspectForSuggestion inspects the machines again if an unanswered variable has a Suggest function. For example, dirs
 // can only be suggested once units is known, because the machines search for what those units write.
-func (t *Template) inspectForSuggestion(answers form.Answers, c Cluster, question form.Prompter, reinspect InspectFunc) (Cluster, error) {
+func (t *Template) inspectForSuggestion(
+	answers form.Answers, c Cluster, prompt form.Prompter, reinspect InspectFunc,
+) (Cluster, error) {
 	all := t.Variables()
 	i := slices.IndexFunc(all, func(v form.Variable) bool { return v.Suggest != nil })
 	if i < 0 || answers[all[i].Name] != "" || t.LatestAnswers(c)[all[i].Name] != "" {
 		return c, nil
 	}
 	before := form.Names(all[:i], func(v form.Variable) bool { return v.Leading })
+	isBefore := func(v form.Variable) bool { return slices.Contains(before, v.Name) }
 	var err error
-	t.leading, err = t.chooseLeading(func(v form.Variable) bool { return slices.Contains(before, v.Name) }, answers, c, question)
+	t.leading, err = t.chooseLeading(isBefore, answers, c, prompt)
 	if err != nil {
 		return c, err
 	}
@@ -100,11 +103,11 @@ func errOlderRelease(m inspect.Machine) error {
 
 // chooseLeading returns values in which only the variables selected by leads are set. It adds replies to answers.
 func (t *Template) chooseLeading(
-	leads func(form.Variable) bool, answers form.Answers, c Cluster, question form.Prompter,
+	leads func(form.Variable) bool, answers form.Answers, c Cluster, prompt form.Prompter,
 ) (Values, error) {
 	v := t.newValues()
 	variables := slices.DeleteFunc(t.variables(v, c), func(v form.Variable) bool { return !leads(v) })
-	choices, err := t.choose(v, variables, maps.Clone(answers), c, question)
+	choices, err := t.choose(v, variables, maps.Clone(answers), c, prompt)
 	for _, choice := range choices {
 		if choice.Origin == form.FromUser {
 			answers[choice.Name] = choice.Value

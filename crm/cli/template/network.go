@@ -72,7 +72,7 @@ func (p *Planner) CheckNetworks(m inspect.Machine) {
 		network := own.Address.Masked()
 		onChosenNIC := a == p.Address && p.NIC != ""
 		switch {
-		case slices.Contains(p.Routed, a):
+		case slices.Contains(p.Routed, a): // it may be in any subnet
 		case onChosenNIC && !hasNIC:
 			p.Refuse("%s has no NIC %s with an address; specify another NIC with interface=NAME", m.Node, p.NIC)
 		case onChosenNIC && network.IsValid() && own.Device != p.NIC:

@@ -28,7 +28,7 @@ type Plan struct {
 // which loads the configuration without waiting for its peer.
 type Handover struct {
 	Work
-	// Data is the message that tells the owner which machine's data will be used.
+	// Data is the message that says which machine's data will be used.
 	Data string
 	// Awaits are the nodes that must be prepared first.
 	Awaits []string

@@ -42,12 +42,13 @@ func (p *Planner) Side(node string) Side {
 		}
 	}
 	for _, m := range []datastep.Mark{datastep.Formatted, datastep.HasData, datastep.SecondHalf, datastep.Returned} {
+		// An inspection reports only the checksum of the mark's file.
 		if s.Files[p.Volume.MarkFile].Checksum == inspect.Checksum(m.Text(s.Storage.Source)) {
 			s.Mark = m
 		}
 	}
-	replaced := s.Disk.Use == "" || s.Mark == datastep.Formatted && !s.HasVolume()
-	if p.Storage.OnDisks() && replaced {
+	markIsStale := s.Disk.Use == "" || s.Mark == datastep.Formatted && !s.HasVolume() // the disk was replaced or wiped
+	if p.Storage.OnDisks() && markIsStale {
 		s.Mark = Unmarked
 	}
 	return s
@@ -88,7 +89,7 @@ func (p *Planner) MayFormat(s Side) bool {
 	if blank := blankDisks(s.Machine); blank != nil {
 		remedy = "its blank disks are " + strings.Join(blank, ", ")
 	}
-	configured := p.Storage.IsMirrored() && !HasFile(s.Machine, p.MirrorFile()) && hasMinor(s.Machine, p.Storage.Minor)
+	minorInUse := p.Storage.IsMirrored() && !HasFile(s.Machine, p.MirrorFile()) && hasMinor(s.Machine, p.Storage.Minor)
 	otherHasData := other.Mark == datastep.HasData || other.Mark == datastep.Formatted
 	switch {
 	case s.Disk.Path == "":
@@ -106,7 +107,7 @@ func (p *Planner) MayFormat(s Side) bool {
 	case HasFile(s.Machine, p.Storage.kernelDevice()) && !p.Loaded:
 		p.Refuse("%s is already using the DRBD device %s, which the site needs; "+
 			"take down the DRBD resource that uses this device", s.Node, p.Volume.Device)
-	case configured:
+	case minorInUse:
 		p.Refuse("another DRBD resource on %s has %s or port %d, which the site needs; see drbdadm dump",
 			s.Node, p.Volume.Device, p.Storage.MirrorPort())
 	default:

@@ -23,13 +23,14 @@ func (u Update) withoutStorage(c Cluster) (Update, error) {
 		return Update{}, err
 	}
 	u.overrides = t.CarryOver != nil && len(u.Given) > 0
-	if u.overrides || t.CarryOver != nil && u.From.Answers != u.To.Answers {
+	catchesUp := t.CarryOver != nil && u.From.Answers != u.To.Answers // with a change made on another machine
+	if u.overrides || catchesUp {
 		u.To.Rendered.Configuration = t.CarryOver(latest.Rendered.Configuration, u.To.Configuration)
 	}
 	u.nextRecord = u.To.Rendered
 	u.PeerUpdated = isCurrent(c.LastPrepared()) && !u.overrides
 	u.Active = !u.PeerUpdated
-	if u.Active { // this machine may have missed an update, which would then look like the owner's edit
+	if u.Active { // this machine may have missed an update, which would then be mistaken for the owner's edit
 		latest.today = u.From.today
 		u.From = latest
 	}

@@ -161,7 +161,7 @@ func (p *Pair) NFSVariable() form.Variable {
 	}
 }
 
-// SmallestDisk has room for an empty database. It keeps out the partitions of boot loaders, which look blank too.
+// SmallestDisk has room for an empty database. It keeps out the partitions of boot loaders, which are blank too.
 const SmallestDisk = 400 << 20
 
 func blankDisks(m inspect.Machine) (names []string) {

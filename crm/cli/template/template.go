@@ -100,18 +100,18 @@ func (t *Template) leadingValues() Values {
 	return t.leading
 }
 
-// Choose adds the missing answers from saved ones, by detection, or by prompting. question is nil in a script.
-func (t *Template) Choose(answers form.Answers, c Cluster, question form.Prompter) ([]form.Choice, error) {
+// Choose adds the missing answers from saved ones, by detection, or by prompting. prompt is nil in a script.
+func (t *Template) Choose(answers form.Answers, c Cluster, prompt form.Prompter) ([]form.Choice, error) {
 	v := t.newValues()
-	return t.choose(v, t.variables(v, c), answers, c, question)
+	return t.choose(v, t.variables(v, c), answers, c, prompt)
 }
 
 func (t *Template) choose(
-	v Values, variables []form.Variable, answers form.Answers, c Cluster, question form.Prompter,
+	v Values, variables []form.Variable, answers form.Answers, c Cluster, prompt form.Prompter,
 ) ([]form.Choice, error) {
 	t.imply(answers)
 	v.Common().Fencing.bmcGiven = answers[bmcVariable] != ""
-	from := form.Sources{Saved: t.LatestAnswers(c), Cluster: c.Machines != nil, Prompt: question}
+	from := form.Sources{Saved: t.LatestAnswers(c), Cluster: c.Machines != nil, Prompt: prompt}
 	if from.Cluster {
 		from.SavedIn = "saved on " + c.LastPrepared().Node + " in " + t.AnswersFile()
 	}

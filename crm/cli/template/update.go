@@ -26,7 +26,7 @@ type Updater interface {
 	PlanUpdate(p *Planner, u Update, plan *UpdatePlan)
 }
 
-// Changeable are the variables that an update can change.
+// Changeable returns the variables that an update can change.
 func (t *Template) Changeable() []string {
 	return form.Names(form.Settable(t.Variables()), func(v form.Variable) bool { return v.Update == form.Changeable })
 }
@@ -206,7 +206,7 @@ type UpdatePlan struct {
 	Warnings []string
 	// Revise makes a further change to the merged configuration, or refuses the update. It may be nil.
 	Revise func(configuration *cib.Element) (*cib.Element, error)
-	// Effect tells the owner how the change affects the running site. The default message says that resources restart.
+	// Effect describes how the change affects the running site. The default message says that resources restart.
 	Effect string
 	// Afterwards is printed when this machine has been updated.
 	Afterwards string
@@ -242,7 +242,7 @@ func (u Update) NewNodeStatements() (all []clitext.Statement) {
 	return all
 }
 
-// Finish is the last step. Until it is done, the update starts over when it is run again.
+// Finish returns the last step, which saves the answers. Until that is done, running the update again repeats it.
 func (u Update) Finish() Step { return u.To.saveAnswersStep(u.nextRecord) }
 
 // UnpreparedNodes returns the machines that the update adds, and on which --apply has yet to run.

@@ -43,7 +43,7 @@ func (s Site) effectiveTiebreaker(c Cluster) string {
 	return form.Address.Format(s.Tiebreaker)
 }
 
-// FailoverSummary tells the owner what happens when a machine fails, and which risks remain.
+// FailoverSummary describes what happens when a machine fails, and which risks remain.
 func (s Site) FailoverSummary(c Cluster) string {
 	policy := c.Options.UnfencedTakeover()
 	if policy == options.TakeoverUnchosen && s.Grows {

@@ -132,11 +132,11 @@ func (s *session) apply(ctx context.Context, site template.Site, plan template.P
 		s.IO.Printf("%s is already set up; nothing changed.\n", here)
 	}
 	switch {
-	case loads:
+	case loads: // continues after the switch
 	case len(plan.Pending()) > 0:
 		s.printNext(plan.Pending()...)
 		return nil
-	case plan.Loaded:
+	case plan.Loaded: // this machine has joined a running site, or had nothing to do
 		if s.checkRunning(ctx, site) != nil { // the other machine may have loaded it a moment ago
 			if err := s.Idle(ctx); err != nil {
 				return err
@@ -211,14 +211,14 @@ func (s *session) setSecrets(ctx context.Context, site template.Site, secrets []
 		generated := slices.Contains(site.Secrets, name)
 		_, err := vault.Get(ctx, change.Key)
 		switch {
-		case api.ExitCode(err) != api.CodeNoSuch:
+		case api.ExitCode(err) != api.CodeNoSuch: // the secret exists, or the query has failed
 		case !generated && s.Flags.Changed("password-file"):
 			change.Value, err = fromFile()
 		case !generated:
 			change.Value, err = s.askPassword(ctx, resource)
 		case generate:
 			change.Value, err = cluster.Secret(secret.NewPassword()), nil
-		default:
+		default: // the machine that creates the data generates it
 			continue
 		}
 		if err == nil && change.Value != nil {
@@ -258,7 +258,7 @@ func (s *session) load(ctx context.Context, site template.Site, plan template.Pl
 	case err == nil:
 	case plan.Handover != nil:
 		return err
-	default:
+	default: // both machines may have tried to load it at once
 		plan, planErr := s.plan(ctx, site)
 		if planErr != nil || !plan.Loaded {
 			return err

@@ -136,7 +136,7 @@ func (s *session) inspectWhenIdle(ctx context.Context, q inspect.Questions) ([]i
 		switch {
 		case err != nil || busy < 0 && !mayAnswer:
 			return machines, err
-		case busy < 0:
+		case busy < 0: // an unresponsive machine may still answer
 		case time.Since(began) > busyTimeout:
 			return nil, exit.Errorf(exit.Timeout, "crm template is still running on %s; try again when it has finished", machines[busy].Node)
 		case !notified:

@@ -37,7 +37,7 @@ func (d Delete) recordMounts(ctx context.Context, h Host) error {
 	}
 	source, fsType, late := s.Source, "nfs", ",_netdev"
 	switch s.Kind {
-	case NFS:
+	case NFS: // as initialized
 	case Shared:
 		source, fsType = "UUID="+s.UUID, "ext4"
 	case Mirrored:

@@ -116,7 +116,8 @@ func (f state) lookUp(v Variable, answers Answers, from Sources) (c Choice, know
 	if text, given := answers[v.Name]; given {
 		return Choice{v.Name, text, "command line"}, true
 	}
-	if text, saved := from.Saved[v.Name]; saved && from.Saved[v.DependsOn] == f.texts[v.DependsOn] {
+	sameDependency := from.Saved[v.DependsOn] == f.texts[v.DependsOn]
+	if text, saved := from.Saved[v.Name]; saved && sameDependency {
 		return Choice{v.Name, text, from.SavedIn}, true
 	}
 	if v.Infer != nil {
@@ -132,9 +133,9 @@ func (f state) lookUp(v Variable, answers Answers, from Sources) (c Choice, know
 }
 
 // ask prompts until the reply is valid, and sets the variable to it.
-func (f state) ask(v Variable, def string, question Prompter) (string, error) {
+func (f state) ask(v Variable, def string, prompt Prompter) (string, error) {
 	for wrong := error(nil); ; {
-		text, err := question(v, def, wrong)
+		text, err := prompt(v, def, wrong)
 		if err != nil {
 			return "", err
 		}

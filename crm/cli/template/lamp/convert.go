@@ -55,7 +55,7 @@ func isConverted(c template.Cluster) bool {
 // checkDirection refuses an update to the distribution's WordPress from anything else.
 func checkDirection(c template.Cluster, from, to App) error {
 	switch {
-	case to != Packaged:
+	case to != Packaged: // any other app is allowed
 	case from != Packaged:
 		return exit.Errorf(exit.Unsatisfied, "a site with app=%s cannot go back to the distribution's WordPress; "+
 			"crm site restore accepts its earlier backups", from)

@@ -90,7 +90,7 @@ func (v *Values) findAddresses(c template.Cluster) string {
 		m.Nets = slices.DeleteFunc(slices.Clone(m.Nets), isVirtual)
 		saved := addressesOf(NodeSet{node}, known)
 		switch own := template.NetOf(m, v.Address); {
-		case len(saved) > 0 && (m.Nets == nil || saved[0].isOn(m)):
+		case len(saved) > 0 && (m.Nets == nil || saved[0].isOn(m)): // Nets is nil for an unreachable machine
 			found = append(found, saved[0])
 		case own.Device != "":
 			found = append(found, NodeAddress{node, own.Address.Addr(), own.Device})

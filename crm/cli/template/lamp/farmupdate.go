@@ -118,9 +118,9 @@ func (u Change) withdrawals() (w template.Work) {
 // obsoleteResources returns what must stop before the commit if the directors move to or from their own machines.
 func (u Change) obsoleteResources() (ids []string) {
 	wereSeparate, areSeparate := u.from.Directors != nil, u.to.Directors != nil
-	committed := u.cluster.Has("directors") == areSeparate
+	committed := u.cluster.Has("directors") == areSeparate // the CIB has the new layout
 	switch {
-	case wereSeparate == areSeparate, committed:
+	case wereSeparate == areSeparate, committed: // the directors stay, or an earlier run has moved them
 	case areSeparate:
 		ids = []string{catalog.Lamp.ID(catalog.Director)}
 	case u.to.IsFarm():

@@ -71,7 +71,7 @@ func (p planner) createData(s template.Side, what string) {
 		}
 	}
 	switch file := v.archiveFile(); {
-	case v.Archive == "":
+	case v.Archive == "": // the distribution's WordPress, or an own site
 	case file == "":
 		what += ", with WordPress downloaded from " + v.Archive
 	case template.HasFile(s.Machine, file):

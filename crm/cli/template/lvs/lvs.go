@@ -29,7 +29,7 @@ var Template = &template.Template{
 	CarryOver: carryServices,
 }
 
-// Values are those of one site.
+// Values holds the variables of one site. The Meaning of each entry in Variables explains its field.
 type Values struct {
 	template.Pair
 	Servers   []netip.Addr

@@ -34,26 +34,22 @@ func (v *Values) editServicesParam(config *cib.Element, given form.Answers) (*ci
 		func(e *cib.Element) bool { return e.IndexFunc(isServices) >= 0 },
 		isServices,
 	}
-	return v.editAt(e, path, given)
-}
-
-func isServices(e *cib.Element) bool { return e.Name() == "nvpair" && e.Get("name") == "services" }
-
-func (v *Values) editAt(e *cib.Element, path []func(*cib.Element) bool, given form.Answers) (*cib.Element, error) {
-	if len(path) == 0 {
-		text, err := v.editServices(e.Get("value"), given)
-		return e.With("value", text), err
+	param := config
+	for _, matches := range path {
+		i := param.IndexFunc(matches)
+		if i < 0 {
+			return nil, v.errNoService()
+		}
+		param = param.Children()[i]
 	}
-	i := e.IndexFunc(path[0])
-	if i < 0 {
-		return nil, v.errNoService()
-	}
-	child, err := v.editAt(e.Children()[i], path[1:], given)
+	text, err := v.editServices(param.Get("value"), given)
 	if err != nil {
 		return nil, err
 	}
-	return e.ReplaceChild(i, child), nil
+	return change.With(config, param, param.With("value", text)), nil
 }
+
+func isServices(e *cib.Element) bool { return e.Name() == "nvpair" && e.Get("name") == "services" }
 
 func (v *Values) errNoService() error {
 	return exit.Errorf(exit.Unsatisfied, "the resource %s no longer has the virtual service %s in its parameter "+

@@ -38,8 +38,8 @@ func (m *merger) element(original, current, wanted *cib.Element) *cib.Element {
 func (m *merger) attributes(original, current, wanted *cib.Element) *cib.Element {
 	for _, a := range wanted.AttrList() {
 		switch was, is := original.Get(a.Name), current.Get(a.Name); {
-		case a.Name == "id", a.Value == was, a.Value == is:
-		case is == was:
+		case a.Name == "id", a.Value == was, a.Value == is: // nothing to change
+		case is == was: // the owner has not changed it
 			current = current.With(a.Name, a.Value)
 		default:
 			m.skipped = append(m.skipped, fmt.Sprintf("%s: %s=%q", wanted.ID(), a.Name, a.Value))
@@ -58,13 +58,13 @@ func (m *merger) children(original, current, wanted *cib.Element) []*cib.Element
 	for _, want := range wanted.Children() {
 		was, is := original.IndexFunc(sameAs(want)), slices.IndexFunc(children, sameAs(want))
 		switch {
-		case is >= 0 && was >= 0:
+		case is >= 0 && was >= 0: // all three have it
 			children[is] = m.element(original.Children()[was], children[is], want)
 			next = is + 1
-		case is >= 0:
+		case is >= 0: // both the owner and the template have added it
 			children[is] = m.element(cib.New(want.Name()), children[is], want)
 			next = is + 1
-		case was < 0:
+		case was < 0: // only the template has added it
 			children = slices.Insert(children, next, want)
 			next++
 		}

@@ -93,7 +93,7 @@ func (f finder) source() string {
 // likelySource returns the machine whose copy of dirs to keep: here, unless only the peer has files or has more of the
 // directories. It returns "" if the peer may have more data, because the owner must then choose.
 func likelySource(here, peer inspect.Machine, dirs []string) string {
-	const noise = 256 // such as a PID file, in bytes
+	const noise = 256 // a difference in bytes that is ignored, such as a PID file
 	ours, theirs := dataOn(here, dirs), dataOn(peer, dirs)
 	switch {
 	case ours.Files == 0 && (theirs.Files > 0 || countOn(here, dirs) < countOn(peer, dirs)):

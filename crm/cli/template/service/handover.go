@@ -47,7 +47,7 @@ func (p planner) prepareStorage(s template.Side) {
 	}
 	isSource := s.Node == p.Creator
 	switch {
-	case p.Loaded && (s.Mark == datastep.Formatted || s.Mark == datastep.Returned):
+	case p.Loaded && (s.Mark == datastep.Formatted || s.Mark == datastep.Returned): // an earlier run was interrupted
 		p.Add(s.Node, markInUseStep(s))
 	case isSource:
 		p.planSourceSide(s)
@@ -78,7 +78,7 @@ func (p planner) volumeSize() int64 {
 func (p planner) planSourceSide(s template.Side) {
 	name, format := s.Storage.Source, datastep.Format{Service: p.serviceOn(s)}
 	switch {
-	case s.Mark == datastep.Formatted || p.wasLoaded():
+	case s.Mark == datastep.Formatted || p.wasLoaded(): // never format again
 	case s.Mark == datastep.SecondHalf:
 		p.Refuse("%s on %s was set up as the empty half of the mirror; "+
 			"to use the data of %[2]s, erase that disk with wipefs --all", name, s.Node)
@@ -96,7 +96,7 @@ func (p planner) checkSameDisk(s, first template.Side) {
 	case s.Disk.Path == "":
 		p.Refuse("%s has no disk %s; if it has another name there, specify storage=shared:DISK,DISK",
 			s.Node, s.Storage.Source)
-	case first.Disk.Path == "":
+	case first.Disk.Path == "": // refused for that side already
 	case s.Disk.Size != first.Disk.Size || s.HasVolume() != first.HasVolume():
 		p.Refuse(`%s on %s and %s on %s are not the same disk; to mirror them, leave out "shared:"`,
 			first.Storage.Source, first.Node, s.Storage.Source, s.Node)
@@ -158,8 +158,8 @@ func (p planner) runsOn(s template.Side) bool {
 // checkUnusedSince refuses to reuse the storage of an earlier setup if the service may have run on local files since.
 func (p planner) checkUnusedSince(source, peer template.Side) {
 	wasReturned := source.Mark == datastep.Returned || peer.Mark == datastep.Returned
-	wentOn := p.runsOn(source) || p.runsOn(peer) || wasReturned
-	if wentOn || source.Mark == template.Unmarked || source.Mark == datastep.SecondHalf {
+	ranLocally := p.runsOn(source) || p.runsOn(peer) || wasReturned
+	if ranLocally || source.Mark == template.Unmarked || source.Mark == datastep.SecondHalf {
 		p.Refuse("%s has been in the cluster before, and its storage may differ from the local files; "+
 			"to start again from those, run %s on both machines", p.Name, p.Names().Command("--remove"))
 	}

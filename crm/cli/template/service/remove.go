@@ -36,10 +36,10 @@ func (v *Values) PlanRemoval(common *template.Planner, by template.RemovalMode) 
 	if p.getsData(here) {
 		r.After = append(r.After, p.detachStep(here))
 	}
-	left := p.outcomeOn(here, by)
+	result := p.outcomeOn(here, by)
 	freeing := unitRelease{Values: v, Freed: v.Taken(), Whole: true}
 	what := "leave " + commaList(v.Taken()) + " to systemd, without starting anything"
-	if left != idle {
+	if result != idle {
 		freeing.Enabled, freeing.Started = v.Taken(), v.Taken()
 		what = "enable and start " + commaList(v.Taken())
 	}
@@ -47,7 +47,7 @@ func (v *Values) PlanRemoval(common *template.Planner, by template.RemovalMode) 
 		*Values
 		Here, Disk, Answers, Record string
 		Outcome                     outcome
-	}{v, here.Node, here.Storage.Source, p.Answers.Path, p.Template.RecordFile(), left}
+	}{v, here.Node, here.Storage.Source, p.Answers.Path, p.Template.RecordFile(), result}
 	r.After = append(r.After,
 		template.Step{What: what, Script: texts.Render("release.sh", freeing)},
 		template.Step{What: "remove the template's files", Script: texts.Render("forget.sh", removed)})
@@ -63,7 +63,7 @@ func (p planner) outcomeOn(s template.Side, by template.RemovalMode) outcome {
 	if p.Loaded {
 		keepsStorage = by == template.ByMount
 	}
-	neverLeft := s.Node == p.v.From && !p.wasLoaded() && !p.Admits(s.Node)
+	neverLeft := s.Node == p.v.From && !p.wasLoaded() && !p.Admits(s.Node) // --apply was abandoned before the handover
 	switch {
 	case p.getsData(s) && keepsStorage:
 		return onStorage
@@ -93,8 +93,8 @@ func (p planner) planHandBack(here template.Side, by template.RemovalMode) (w te
 	pause, resume := p.pause(here, mounted)
 	w.Undo = []template.Step{resume}
 	if !p.v.IsActive(here.Machine) {
-		fetch := datastep.MoveHere{Service: p.serviceOn(here)}
-		w.Before = append(w.Before, template.Step{What: "move " + p.Name + " to " + here.Node, Action: fetch})
+		move := datastep.MoveHere{Service: p.serviceOn(here)}
+		w.Before = append(w.Before, template.Step{What: "move " + p.Name + " to " + here.Node, Action: move})
 	}
 	if by == template.ByCopy {
 		w.Before = append(w.Before, p.copyOut(here, mounted, pause)...)
@@ -109,11 +109,11 @@ func (p planner) planHandBack(here template.Side, by template.RemovalMode) (w te
 
 func (p planner) detachStep(here template.Side) template.Step {
 	v := p.v
-	settle := datastep.Detach{Service: p.serviceOn(here), Units: v.Taken(), Dirs: v.Mounted()}
+	detach := datastep.Detach{Service: p.serviceOn(here), Units: v.Taken(), Dirs: v.Mounted()}
 	for _, dir := range v.Exports {
-		settle.Exports = append(settle.Exports, datastep.Export{
+		detach.Exports = append(detach.Exports, datastep.Export{
 			Dir: dir, Clients: v.Clients, Options: v.ExportOptions, FSID: template.UUID(v.Name, dir, "returned"),
 		})
 	}
-	return template.Step{What: "make the directories on " + here.Node + " independent of the cluster", Action: settle}
+	return template.Step{What: "make the directories on " + here.Node + " independent of the cluster", Action: detach}
 }

@@ -83,7 +83,7 @@ func (p planner) checkAddedDirs(added, mounted []string, chosen string) {
 	usePeers := fmt.Sprintf("to use the files of %s, run crm -w resource move %s %[1]s and crm resource clear %[2]s, "+
 		"and repeat this command there", peer.Node, p.Names().Group())
 	switch chosen {
-	case here.Node:
+	case here.Node: // the owner has confirmed this machine's files
 	case peer.Node:
 		if len(added) > 0 {
 			p.Refuse("from: an update copies only from the active machine; %s", usePeers)

@@ -86,7 +86,7 @@ func (f finder) servesDNS() bool {
 func (f finder) inferPort(answers form.Answers) string {
 	given := answers[template.CheckVariable]
 	switch spec := template.Check(given).Spec(); {
-	case spec.Port == 0:
+	case spec.Port == 0: // the check has no port of its own
 	case isPrimaryCheck(given):
 		return fmt.Sprint(check.PgSQL.WellKnownPort())
 	case f.Unit == "" && spec.AsksTarget():

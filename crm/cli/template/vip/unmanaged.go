@@ -60,7 +60,7 @@ func (v *Values) unmanagedDesign() (template.Design, error) {
 	d.ClientPorts = v.clientPorts()
 	at := netip.AddrPortFrom(v.Address, v.Port)
 	switch {
-	case unchecked:
+	case unchecked: // there is nothing to try
 	case v.FollowsPrimary():
 		d.Afterwards = v.Address.String() + " is on the primary, and will follow it.\n"
 		d.Trials = []template.Trial{{Check: v.Check, At: at, Unmanaged: inspect.UnmanagedPrimary}}

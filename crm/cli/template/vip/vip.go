@@ -32,7 +32,7 @@ var Template = &template.Template{
 	AnyNumber: true,
 }
 
-// Values are those of one site.
+// Values holds the variables of one site. The Meaning of each entry in Variables explains its field.
 type Values struct {
 	template.Pair
 	// Unit is empty if the cluster does not run the server.

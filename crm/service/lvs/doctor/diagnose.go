@@ -197,7 +197,7 @@ func (d *diagnosis) checkVIP(n *Facts, vip netip.Addr, device string) {
 		if !l.Up || l.Hardware == "" {
 			continue
 		}
-		if v := n.effectiveSysctl("arp_ignore", l.Name); v != 1 && v != 2 && v != 8 {
+		if v := n.effectiveSysctl("arp_ignore", l.Name); v != 1 && v != 2 && v != 8 { // these ignore addresses on lo
 			wrong = append(wrong, fmt.Sprintf("arp_ignore on %s is %d, not 1", l.Name, v))
 		}
 		if v := n.effectiveSysctl("arp_announce", l.Name); v < 2 {
@@ -317,7 +317,7 @@ func (d *diagnosis) checkTrials(director *Facts, s Service) {
 			allFailed := t.Failed > 0 && t.Failed == t.Times
 			onlyTraced := t.Times == 0 && t.Client.IsValid() && director.Traced != nil
 			switch {
-			case t.To != s.Addr:
+			case t.To != s.Addr: // a trial of another service
 			case allFailed && arrived && s.masqueraded() != nil && s.FullNAT == nil:
 				d.report(NATReplies, director.Node, fmt.Sprintf("connections from %s to %s reach this director, but all fail (%s)", n.Node, s.Service, t.Error),
 					"check that the real servers' gateway is the director, and let each director's firewall forward their replies"+director.commandsFor(s))

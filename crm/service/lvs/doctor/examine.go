@@ -17,30 +17,31 @@ type Ask func(ctx context.Context, q Questions) ([]Facts, error)
 // Examine diagnoses a site in three rounds. It reads the IPVS tables, makes the route lookups and test connections that
 // the tables call for, and then asks the directors which test packets have arrived.
 func Examine(ctx context.Context, ask Ask, directors []string) ([]Finding, error) {
-	first, err := ask(ctx, Questions{})
+	tables, err := ask(ctx, Questions{})
 	if err != nil {
 		return nil, err
 	}
-	q := FollowUpQuestions(first)
-	second, err := ask(ctx, q)
+	nodes, err := ask(ctx, FollowUpQuestions(tables))
 	if err != nil {
 		return nil, err
 	}
-	third, err := ask(ctx, Questions{Follow: traceRequest(second)})
+	traces, err := ask(ctx, Questions{Follow: traceRequest(nodes)})
 	if err != nil {
 		return nil, err
 	}
-	for i := range second {
-		n := &second[i]
-		if k := slices.IndexFunc(third, func(f Facts) bool { return f.Node == n.Node }); k >= 0 && n.Services != nil {
-			n.Traced = third[k].Traced
-			if strings.Contains(third[k].Error, `unknown field "follow"`) {
-				third[k].Error = "it runs an earlier release, so its firewall and the copy of the connection table were not checked"
-			}
-			n.Error = cmp.Or(n.Error, third[k].Error)
+	for i := range nodes {
+		n := &nodes[i]
+		k := slices.IndexFunc(traces, func(f Facts) bool { return f.Node == n.Node })
+		if k < 0 || n.Services == nil { // only a director's trace matters
+			continue
 		}
+		trace := traces[k]
+		if strings.Contains(trace.Error, `unknown field "follow"`) {
+			trace.Error = "it runs an earlier release, so its firewall and the copy of the connection table were not checked"
+		}
+		n.Traced, n.Error = trace.Traced, cmp.Or(n.Error, trace.Error)
 	}
-	return Diagnose(Site{Nodes: second, Directors: directors}), nil
+	return Diagnose(Site{Nodes: nodes, Directors: directors}), nil
 }
 
 // FollowUpQuestions returns the second round: who answers ARP for the virtual IPs, which routes lead to the real
