@@ -51,7 +51,7 @@ const (
 	ownDir          = catalog.LampDir + "/www"
 )
 
-// SubstituteSign is a file that exists on the farm machines which mount the site over NFS, but not on the active one.
+// SubstituteMarker is a file that exists on the farm machines which mount the site over NFS, but not on the active one.
 var SubstituteSign = substitute.ClaimFile(substitute.DefaultDir, catalog.Lamp.ID(catalog.Data))
 
 // Stake implements [template.Values].
