@@ -14,11 +14,11 @@ import (
 type Delete struct {
 	Service   Service
 	Resources []string // a group before its members
-	// KeepMounted are the directories that [Detach] is to mount from the storage. There are none after a [CopyOut].
+	// KeepMounted are the directories that [Settle] is to mount from the storage. There are none after a [CopyOut].
 	KeepMounted []string
 }
 
-// fstabFile has the lines that [Detach] adds to /etc/fstab. It exists only with --keep-storage.
+// fstabFile has the lines that [Settle] adds to /etc/fstab. It exists only with --keep-storage.
 func (s Storage) fstabFile() string { return s.MarkFile + ".fstab" }
 
 // Run implements [Action].

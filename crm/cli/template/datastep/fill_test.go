@@ -69,7 +69,7 @@ func TestFillRefusesStorageThatMayHaveBeenUsed(t *testing.T) {
 		change func(*machine)
 		want   string
 	}{
-		"sealed":          {func(m *machine) { must(m.T, m.do(MarkInUse{m.Storage})) }, inUse},
+		"sealed":          {func(m *machine) { must(m.T, m.do(Seal{m.Storage})) }, inUse},
 		"returned":        {func(m *machine) { m.setMark(Returned) }, inUse},
 		"no mark":         {func(m *machine) { os.Remove(m.Storage.MarkFile) }, inUse},
 		"another disk":    {func(m *machine) { m.write(m.Storage.MarkFile, "new /dev/other\n") }, inUse},

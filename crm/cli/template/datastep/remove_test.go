@@ -32,7 +32,7 @@ func (m *machine) deletion() Delete {
 }
 
 func (m *machine) removal() []Action {
-	return []Action{MoveHere{m.Service}, CheckRoom{m.Service, m.dirs}, m.pause(), CopyOut{m.Service, m.dirs}, m.deletion()}
+	return []Action{Fetch{m.Service}, CheckRoom{m.Service, m.dirs}, m.pause(), CopyOut{m.Service, m.dirs}, m.deletion()}
 }
 
 func (m *machine) wantNoUnfinished() {
@@ -116,7 +116,7 @@ func TestFetchLeavesNoConstraint(t *testing.T) {
 		if stalls {
 			ctx = m.stall("cluster move")
 		}
-		if err := m.doUntil(ctx, MoveHere{m.Service}); (err != nil) != stalls || m.isMoved {
+		if err := m.doUntil(ctx, Fetch{m.Service}); (err != nil) != stalls || m.isMoved {
 			t.Errorf("stalls %t: %v, and the constraint is left: %t", stalls, err, m.isMoved)
 		}
 		m.wantCalls("cluster start app app-disks", "cluster move app a", "cluster clear app")
@@ -174,7 +174,7 @@ func TestKeptStorageIsMountedByFstab(t *testing.T) {
 				m.write(m.root+"/etc/fstab", "# without an end")
 				deletion := m.deletion()
 				deletion.KeepMounted = m.dirs
-				settle := Detach{Service: m.Service, Units: []string{"app"}, Dirs: m.dirs}
+				settle := Settle{Service: m.Service, Units: []string{"app"}, Dirs: m.dirs}
 				must(m.T, m.do(m.pause(), deletion))
 				_ = try(settle)
 				must(m.T, m.do(settle))
@@ -202,7 +202,7 @@ func TestSettleAfterACopyOnlyExports(t *testing.T) {
 	m.inCluster()
 	m.write(m.Storage.fstabFile(), "of an earlier attempt with --keep-storage\n")
 	m.write(m.root+"/etc/exports", "/srv/own\t*(ro)\n/srv/share2 *(ro)\n")
-	settle := Detach{Service: m.Service, Units: []string{"app"}, Dirs: m.dirs, Exports: []Export{
+	settle := Settle{Service: m.Service, Units: []string{"app"}, Dirs: m.dirs, Exports: []Export{
 		{Dir: "/srv/own", Clients: []string{"*"}, Options: "rw", FSID: "1"},
 		{Dir: "/srv/share", Clients: []string{"192.0.2.0/24", "c"}, Options: "rw", FSID: "2"},
 	}}

@@ -90,13 +90,13 @@ func (h Host) firstMounted(ctx context.Context, dirs ...string) (string, error) 
 	return "", nil
 }
 
-// MoveHere starts a service, and moves it to this machine. It leaves no constraint behind.
-type MoveHere struct{ Service Service }
+// Fetch starts a service, and moves it to this machine. It leaves no constraint behind.
+type Fetch struct{ Service Service }
 
 // Run implements [Action].
-func (f MoveHere) Run(ctx context.Context, h Host) error { return f.Service.locked(ctx, h, f.fetch) }
+func (f Fetch) Run(ctx context.Context, h Host) error { return f.Service.locked(ctx, h, f.fetch) }
 
-func (f MoveHere) fetch(ctx context.Context, h Host) error {
+func (f Fetch) fetch(ctx context.Context, h Host) error {
 	s := f.Service
 	if err := h.Cluster.Start(ctx, s.topLevelResources()); err != nil {
 		return err

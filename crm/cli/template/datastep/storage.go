@@ -166,8 +166,8 @@ func (j JoinMirror) Run(ctx context.Context, h Host) error {
 	return h.inOrder(ctx, s.checkBlank, s.mark(SecondHalf), s.createMetadata)
 }
 
-// MarkInUse records that the storage has the authoritative data. From then on, [Fill] refuses it.
-type MarkInUse struct{ Storage Storage }
+// Seal records that the storage has the authoritative data. From then on, [Fill] refuses it.
+type Seal struct{ Storage Storage }
 
 // Run implements [Action].
-func (s MarkInUse) Run(ctx context.Context, h Host) error { return s.Storage.mark(HasData)(ctx, h) }
+func (s Seal) Run(ctx context.Context, h Host) error { return s.Storage.mark(HasData)(ctx, h) }

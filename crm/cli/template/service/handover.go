@@ -48,7 +48,7 @@ func (p planner) prepareStorage(s template.Side) {
 	isSource := s.Node == p.Creator
 	switch {
 	case p.Loaded && (s.Mark == datastep.Formatted || s.Mark == datastep.Returned): // an earlier run was interrupted
-		p.Add(s.Node, markInUseStep(s))
+		p.Add(s.Node, sealStep(s))
 	case isSource:
 		p.planSourceSide(s)
 	case s.Mark == datastep.Formatted:
@@ -65,9 +65,9 @@ func (p planner) prepareStorage(s template.Side) {
 	}
 }
 
-func markInUseStep(s template.Side) template.Step {
+func sealStep(s template.Side) template.Step {
 	const what = "record that the data now lives on the storage"
-	return template.Step{What: what, Action: datastep.MarkInUse{Storage: s.Storage}}
+	return template.Step{What: what, Action: datastep.Seal{Storage: s.Storage}}
 }
 
 // volumeSize returns the largest file system that fits on both disks, in bytes.
@@ -106,7 +106,7 @@ func (p planner) checkSameDisk(s, first template.Side) {
 // handOver sets [template.Plan.Handover]: which machines the source waits for, and whether it copies its data.
 func (p planner) handOver() {
 	source := p.Side(p.Creator)
-	p.Handover = &template.Handover{Work: template.Work{After: []template.Step{markInUseStep(source)}}}
+	p.Handover = &template.Handover{Work: template.Work{After: []template.Step{sealStep(source)}}}
 	for _, m := range p.Cluster.Machines {
 		wouldRunUnprepared := p.LacksWatchdog(m) || p.Admits(m.Node) && p.Steps[m.Node] != nil
 		if m.Node != source.Node && wouldRunUnprepared {

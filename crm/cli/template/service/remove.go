@@ -34,7 +34,7 @@ func (v *Values) PlanRemoval(common *template.Planner, by template.RemovalMode) 
 			"stop them there, and run this command again", here.Node, v.Name, peer.Node)
 	}
 	if p.getsData(here) {
-		r.After = append(r.After, p.detachStep(here))
+		r.After = append(r.After, p.settleStep(here))
 	}
 	result := p.outcomeOn(here, by)
 	freeing := unitRelease{Values: v, Freed: v.Taken(), Whole: true}
@@ -93,8 +93,8 @@ func (p planner) planHandBack(here template.Side, by template.RemovalMode) (w te
 	pause, resume := p.pause(here, mounted)
 	w.Undo = []template.Step{resume}
 	if !p.v.IsActive(here.Machine) {
-		move := datastep.MoveHere{Service: p.serviceOn(here)}
-		w.Before = append(w.Before, template.Step{What: "move " + p.Name + " to " + here.Node, Action: move})
+		fetch := datastep.Fetch{Service: p.serviceOn(here)}
+		w.Before = append(w.Before, template.Step{What: "move " + p.Name + " to " + here.Node, Action: fetch})
 	}
 	if by == template.ByCopy {
 		w.Before = append(w.Before, p.copyOut(here, mounted, pause)...)
@@ -107,13 +107,13 @@ func (p planner) planHandBack(here template.Side, by template.RemovalMode) (w te
 	return w
 }
 
-func (p planner) detachStep(here template.Side) template.Step {
+func (p planner) settleStep(here template.Side) template.Step {
 	v := p.v
-	detach := datastep.Detach{Service: p.serviceOn(here), Units: v.Taken(), Dirs: v.Mounted()}
+	settle := datastep.Settle{Service: p.serviceOn(here), Units: v.Taken(), Dirs: v.Mounted()}
 	for _, dir := range v.Exports {
-		detach.Exports = append(detach.Exports, datastep.Export{
+		settle.Exports = append(settle.Exports, datastep.Export{
 			Dir: dir, Clients: v.Clients, Options: v.ExportOptions, FSID: template.UUID(v.Name, dir, "returned"),
 		})
 	}
-	return template.Step{What: "make the directories on " + here.Node + " independent of the cluster", Action: detach}
+	return template.Step{What: "make the directories on " + here.Node + " independent of the cluster", Action: settle}
 }

@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// Detach is the step after [Delete] that lets a machine run the service without the cluster. It writes the NFS exports
+// Settle is the step after [Delete] that lets a machine run the service without the cluster. It writes the NFS exports
 // to /etc/exports.d and, with --keep-storage, the mounts to /etc/fstab.
-type Detach struct {
+type Settle struct {
 	Service Service
 	Units   []string
 	Dirs    []string
@@ -28,11 +28,11 @@ type Export struct {
 }
 
 // Run implements [Action].
-func (s Detach) Run(ctx context.Context, h Host) error {
+func (s Settle) Run(ctx context.Context, h Host) error {
 	return s.Service.locked(ctx, h, s.keepStorage, s.export)
 }
 
-func (s Detach) keepStorage(ctx context.Context, h Host) error {
+func (s Settle) keepStorage(ctx context.Context, h Host) error {
 	entries, err := linesOf(s.Service.Storage.fstabFile())
 	if entries == nil {
 		return err
@@ -48,7 +48,7 @@ func (s Detach) keepStorage(ctx context.Context, h Host) error {
 }
 
 // leaveMirror turns half of a mirror into an ordinary disk.
-func (s Detach) leaveMirror(ctx context.Context, h Host) error {
+func (s Settle) leaveMirror(ctx context.Context, h Host) error {
 	disk := s.Service.Storage
 	if disk.Kind != Mirrored {
 		return nil
@@ -62,7 +62,7 @@ func (s Detach) leaveMirror(ctx context.Context, h Host) error {
 }
 
 // requireMounts keeps a unit from starting on the outdated originals beneath the mount points.
-func (s Detach) requireMounts(unit string) operation {
+func (s Settle) requireMounts(unit string) operation {
 	return func(ctx context.Context, h Host) error {
 		id, err := h.output(ctx, "systemctl", "show", "--value", "--property=Id", unit)
 		if err != nil {
@@ -93,7 +93,7 @@ func mountPermanently(entry string) operation {
 }
 
 // export writes the service's exports file, without the directories that are already in /etc/exports.
-func (s Detach) export(_ context.Context, h Host) error {
+func (s Settle) export(_ context.Context, h Host) error {
 	if len(s.Exports) == 0 {
 		return nil
 	}
