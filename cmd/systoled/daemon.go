@@ -57,6 +57,7 @@ import (
 	"systole/crm/service/metrics"
 	"systole/crm/service/mountguard"
 	"systole/crm/service/report"
+	"systole/crm/service/rpc"
 	"systole/crm/service/samefiles"
 	"systole/crm/service/secret"
 	"systole/crm/service/standby"
@@ -325,29 +326,29 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Remember: d.node.Remember, Check: d.standby.Everywhere, Clients: d.standby, SameData: d.standby.SameData,
 		Peers: d.peerClient(), Log: d.log.With("part", "drill")}
 	setup := &fencesetup.Server{Node: d.id.Node, CIB: d.node.CIB, Fence: c.Fencer.Fence, Peers: d.peerClient(), Log: d.log.With("part", "fencing")}
-	setupAdmin, setupPeers := setup.Handlers()
 	moveAdmin, movePeers := d.standby.MoveHandlers()
-	members := d.admin.MembersOnly
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}
 	servers := alerts.Servers{Node: d.id.Node, Tell: d.node.Tell}
+	peers := d.admin.PeerMux()
+	for _, service := range []interface{ Mount(*rpc.Mux) }{validator, reporter, d.secrets, d.dlm, databases} {
+		service.Mount(peers)
+	}
+	for path, h := range (routes{
+		directors.PeerPath: balancing.PeerHandler(), doctor.PeerPrefix: lvs.PeerHandler(), inspect.PeerPath: machine.PeerHandler(),
+		samefiles.PeerPrefix: files.PeerHandler(), standby.PeerPath: d.standby.PeerHandler(), standby.ControlPath: d.standby.ControlHandler(),
+		standby.NeedsPath: d.standby.NeedsHandler(), conductor.PeerPath: d.drills.PeerHandler(), standby.MovePeerPath: movePeers,
+		standby.QuestionsPrefix: d.standby.QuestionsHandler(), visitors.PeerPath: d.visitors(late).PeerHandler(),
+	}) {
+		peers.Handle(path, h)
+	}
 	d.node.Mount(node.Administration{
 		Admin: routes{
 			"/": d.admin.AdminHandler(), alerts.AdminPrefix: trial.Handler(), alerts.ServersPath: servers.Handler(), validate.AdminPrefix: validator.AdminHandler(),
 			report.AdminPrefix: reporter.AdminHandler(), doctor.AdminPrefix: lvs.AdminHandler(), secret.AdminPrefix: d.secrets.AdminHandler(), inspect.AdminPath: machine.AdminHandler(),
 			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(), conductor.AdminPrefix: d.drills.AdminHandler(),
-			fencesetup.AdminPrefix: setupAdmin, standby.MoveAdminPath: moveAdmin, database.AdminPath: databases.AdminHandler(),
+			fencesetup.AdminPrefix: setup.Mount(peers), standby.MoveAdminPath: moveAdmin, database.AdminPath: databases.AdminHandler(),
 		}.handler(),
-		Peers: routes{
-			"/": d.admin.PeerHandler(), validate.PeerPrefix: members(validator.PeerHandler()), report.PeerPrefix: members(reporter.PeerHandler()), directors.PeerPath: members(balancing.PeerHandler()),
-			doctor.PeerPrefix: members(lvs.PeerHandler()), secret.PeerPrefix: members(d.secrets.PeerHandler()), inspect.PeerPath: members(machine.PeerHandler()),
-			dlm.PeerPrefix: members(d.dlm.PeerHandler()), samefiles.PeerPrefix: members(files.PeerHandler()),
-			standby.PeerPath: members(d.standby.PeerHandler()), standby.ControlPath: members(d.standby.ControlHandler()),
-			standby.NeedsPath: members(d.standby.NeedsHandler()), conductor.PeerPath: members(d.drills.PeerHandler()),
-			fencesetup.PeerPrefix: members(setupPeers), standby.MovePeerPath: members(movePeers), standby.QuestionsPrefix: members(d.standby.QuestionsHandler()),
-			database.PeerPath: members(databases.PeerHandler()),
-			visitors.PeerPath: members(d.visitors(late).PeerHandler()),
-		}.handler(),
-		Joining: d.admin.JoinHandler(), Prefix: cluster.PeerPrefix,
+		Peers: peers, Joining: d.admin.JoinHandler(),
 	})
 	return nil
 }

@@ -93,7 +93,7 @@ func askPeer(t *testing.T, dial func() (net.Conn, error), verb string, in []secr
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := http.NewRequest(http.MethodPost, "http://n1"+secret.PeerPrefix+verb, bytes.NewReader(body))
+	r, err := http.NewRequest(http.MethodPost, "http://n1/rpc/cluster/secret/"+verb, bytes.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}

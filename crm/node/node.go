@@ -45,6 +45,7 @@ import (
 	"systole/crm/service/alerts"
 	"systole/crm/service/cluster"
 	"systole/crm/service/events"
+	"systole/crm/service/rpc"
 	"systole/resources"
 	"systole/resources/executor"
 )
@@ -157,11 +158,11 @@ type Fencer interface {
 	Fence(ctx context.Context, c fencing.Call) resources.Result
 }
 
-// Administration has the HTTP handlers of crm/service/cluster: Admin for the API, Peers for requests of other nodes below
-// Prefix, Joining for nodes that want to join.
+// Administration has the HTTP handlers of crm/service: Admin for the API, Peers for requests of other nodes below
+// rpc.Prefix, Joining for nodes that want to join.
 type Administration struct {
-	Admin, Peers, Joining http.Handler
-	Prefix                string
+	Admin, Joining http.Handler
+	Peers          *rpc.Mux
 }
 
 // Node is one cluster node. Make it with [New], then call [Node.Run].

@@ -13,7 +13,8 @@ import (
 	"systole/crm/api"
 )
 
-// This file has the form of the requests that nodes send each other, and of their answers.
+// This file has the form of the requests that nodes send each other, and of their answers. The services use
+// crm/service/rpc, whose status codes and error bodies differ. Older releases expect both forms as they are.
 
 // caller sends requests to other nodes.
 type caller struct{ *http.Client }

@@ -11,6 +11,7 @@ import (
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
 	"systole/crm/control/fencing"
+	"systole/crm/service/rpc"
 )
 
 // This file has the HTTP servers of a node: for other nodes, for the API, and for nodes that want to join.
@@ -33,16 +34,16 @@ func (n *Node) servers() []transport.Server {
 	return out
 }
 
-// membersOnly refuses requests of nodes that have a certificate but are not in the cluster yet. They may only ask
-// crm/service/cluster to take them in. Orders always pass: accept checks them, and a new node may get its first order before it knows
-// who is in the cluster.
+// membersOnly refuses requests of nodes that have a certificate but are not in the cluster yet. It leaves the requests of
+// the services to [rpc.Mux], which has its own check. Orders always pass: accept checks them, and a new node may get its
+// first order before it knows who is in the cluster.
 func (n *Node) membersOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		peer := cmp.Or(transport.RequestPeer(r), api.PeerFrom(r.Context()).Node)
 		servers := n.store.Servers()
 		known := len(servers) == 0 || slices.ContainsFunc(servers, func(s store.Server) bool { return s.Node == peer })
-		forAdmin := n.admin.Prefix != "" && strings.HasPrefix(r.URL.Path, n.admin.Prefix)
-		if !known && !slices.Contains(openPaths, r.URL.Path) && !forAdmin {
+		forService := n.admin.Peers != nil && strings.HasPrefix(r.URL.Path, rpc.Prefix)
+		if !known && !slices.Contains(openPaths, r.URL.Path) && !forService {
 			respond(w, http.StatusForbidden, &api.Error{Code: api.CodePrivilege, Message: "node " + peer + " is not in the cluster yet"})
 			return
 		}
@@ -94,7 +95,7 @@ func (n *Node) rpcRoutes() http.Handler {
 	}))
 	mux.Handle("POST "+pathFenceHistory, handle(n.api.fences.takeHistory))
 	if n.admin.Peers != nil {
-		mux.Handle(n.admin.Prefix, n.admin.Peers)
+		mux.Handle(rpc.Prefix, n.admin.Peers)
 	}
 	return mux
 }

@@ -78,7 +78,11 @@ func (s *Server) callBack(ctx context.Context, r joinRequest) (reply callBackRep
 	if r.Issuer == s.o.Dir.Identity().Node {
 		return s.callBackHere(ctx, r)
 	}
-	if CheckName(r.Issuer) != nil || s.callPeer(ctx, r.Issuer, verbCallBack, r, &reply) != nil {
+	if CheckName(r.Issuer) != nil {
+		return reply, errNotKnown
+	}
+	reply, err := askPeer(ctx, s, r.Issuer, callBackRoute, r)
+	if err != nil {
 		return reply, errNotKnown
 	}
 	return reply, nil

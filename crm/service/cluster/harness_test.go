@@ -125,10 +125,8 @@ func (w *world) open(path string) *testNode {
 	}
 	peers := transport.RoundTripper(finding{wire: n.fabric, n: n}, transport.ProtoRPC)
 	n.server = NewServer(ServerOptions{Dir: dir, Host: (*testHost)(n), Reload: n.fabric.Reload, Peers: &http.Client{Transport: peers}, Now: w.now, Log: log})
-	mux := http.NewServeMux()
-	mux.Handle(PeerPrefix, n.server.PeerHandler())
 	quiet := slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
-	rpc := &http.Server{Handler: mux, ConnContext: transport.ConnContext, ErrorLog: quiet}
+	rpc := &http.Server{Handler: n.server.PeerMux(), ConnContext: transport.ConnContext, ErrorLog: quiet}
 	joins := &http.Server{Handler: n.server.JoinHandler(), ErrorLog: quiet}
 	go rpc.Serve(n.fabric.Listener(transport.ProtoRPC))
 	go joins.Serve(n.fabric.Listener(transport.ProtoJoin))

@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"context"
 	"maps"
-	"net/http"
 	"slices"
 	"time"
 
-	"systole/crm/api"
 	"systole/crm/consensus/transport"
 )
 
@@ -88,17 +86,9 @@ func (s *Server) nonMembers(members []Member) []string {
 	})
 }
 
-// MembersOnly passes to next only the requests of members. A certificate alone grants no secrets and no administration.
-func (s *Server) MembersOnly(next http.Handler) http.Handler {
-	refused := api.Endpoint(maxPeerBody, func(ctx context.Context, _ any) (struct{}, error) {
-		return struct{}{}, refuse(api.CodePrivilege, "node %s is not in the cluster yet: start systoled there", requestingNode(ctx))
-	})
-	return withPeer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		members, err := s.knownMembers(r.Context())
-		if m, ok := find(members, requestingNode(r.Context())); err != nil || !ok || m.RaftID == "" {
-			refused.ServeHTTP(w, r)
-			return
-		}
-		next.ServeHTTP(w, r)
-	}))
+// isMember reports whether a node has entered the cluster. It is false if the members are not known.
+func (s *Server) isMember(ctx context.Context, node string) bool {
+	members, err := s.knownMembers(ctx)
+	m, found := find(members, node)
+	return err == nil && found && m.RaftID != ""
 }

@@ -45,8 +45,8 @@ func TestMachineThatJoinedAndNeverStarted(t *testing.T) {
 	defer fabric.Close()
 	peers := &http.Client{Transport: transport.RoundTripper(finding{wire: fabric, n: b}, transport.ProtoRPC)}
 	defer peers.CloseIdleConnections()
-	wantRefusal(t, api.AskNode(t.Context(), peers, "n1", PeerPrefix+verbToken, maxPeerBody, TokenRequest{}, nil), api.CodePrivilege, "n3", "not in the cluster")
-	if err := api.AskNode(t.Context(), peers, "n1", PeerPrefix+verbHello, maxPeerBody, struct{}{}, nil); err != nil {
+	wantRefusal(t, api.AskNode(t.Context(), peers, "n1", tokenRoute.Path, maxPeerBody, TokenRequest{}, nil), api.CodePrivilege, "n3", "not in the cluster")
+	if err := api.AskNode(t.Context(), peers, "n1", helloRoute.Path, maxPeerBody, struct{}{}, nil); err != nil {
 		t.Errorf("a machine that is about to enter is not heard: %v", err)
 	}
 

@@ -259,8 +259,7 @@ func (s *Server) handleJoin(ctx context.Context, r joinRequest) (joinReply, erro
 	if !ok || issuer.Addr == "" {
 		return joinReply{}, errNotKnown
 	}
-	var reply joinReply
-	err = s.callPeer(ctx, issuer.Name, verbWelcome, r, &reply)
+	reply, err := askPeer(ctx, s, issuer.Name, welcomeRoute, r)
 	refusal, refused := errors.AsType[*api.Error](err)
 	switch {
 	case refused && refusal.Code == api.CodeProtocol: // an earlier release: it answers only the new node itself

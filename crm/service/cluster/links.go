@@ -80,8 +80,7 @@ func (s *Server) links(ctx context.Context, _ struct{}) (list LinkList, _ error)
 	defer cancel()
 	var mu sync.Mutex
 	s.eachPeer(ctx, members, func(ctx context.Context, m Member) {
-		var theirs []LinkStatus
-		err := s.callPeer(ctx, m.Name, verbLinks, struct{}{}, &theirs)
+		theirs, err := askPeer(ctx, s, m.Name, linksRoute, struct{}{})
 		mu.Lock()
 		defer mu.Unlock()
 		if list.Links = append(list.Links, theirs...); err != nil {
@@ -150,12 +149,7 @@ func (s *Server) changeLinks(ctx context.Context, r LinkRequest) (report Report,
 		return report, err
 	}
 	for _, node := range slices.Sorted(maps.Keys(r.Addrs)) {
-		if node == self {
-			_, err = s.useLinks(ctx, all[node])
-		} else {
-			err = s.callPeer(ctx, node, verbUseLinks, all[node], nil)
-		}
-		if err != nil {
+		if _, err := askPeer(ctx, s, node, useLinksRoute.Local(self, s.useLinks), all[node]); err != nil {
 			return Report{}, refuse(api.CodeConfig, "%s", strings.Join(append(report.Done, fmt.Sprintf("The links of node %s were not changed: %v", node, err)), " "))
 		}
 		report.Done = append(report.Done, fmt.Sprintf("Node %s is at %s.", node, strings.Join(all[node], ", ")))

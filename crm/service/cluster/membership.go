@@ -10,6 +10,7 @@ import (
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
 	"systole/crm/exit"
+	"systole/crm/service/rpc"
 )
 
 // This file changes the membership: the DC admits a node that has joined, and removes one that leaves or is evicted.
@@ -39,8 +40,7 @@ func (s *Server) Enter(ctx context.Context, e Entrant) error {
 			}
 		}
 		for _, node := range s.peersToAsk(hint) {
-			var r enterReply
-			err := s.callPeer(ctx, node, verbEnter, e, &r)
+			r, err := askPeer(ctx, s, node, enterRoute, e)
 			if refusal, ok := errors.AsType[*api.Error](err); ok && isPermanent(refusal) {
 				return refusal
 			}
@@ -90,7 +90,7 @@ func (s *Server) peersToAsk(first string) []string {
 
 // admit answers a node's [Server.Enter]. It refuses an incompatible release, and a second machine with a member's name.
 func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
-	if from := requestingNode(ctx); from != e.Name {
+	if from := rpc.Sender(ctx); from != e.Name {
 		return enterReply{}, refuse(api.CodeConfig, "node %s asked to join under another name, %s", from, e.Name)
 	}
 	dc, self := s.o.Host.DC()
@@ -187,7 +187,7 @@ func (s *Server) askToDepart(ctx context.Context) error {
 		}
 		errs = nil
 		for _, node := range s.peersToAsk(dc) {
-			err := s.callPeer(ctx, node, verbDepart, struct{}{}, nil)
+			_, err := askPeer(ctx, s, node, departRoute, struct{}{})
 			if err == nil || errors.Is(err, transport.ErrRevoked) {
 				return nil
 			}
@@ -205,12 +205,12 @@ func (s *Server) askToDepart(ctx context.Context) error {
 
 // depart runs on the DC, and removes the requesting node.
 func (s *Server) depart(ctx context.Context, _ struct{}) (Report, error) {
-	return s.removeMember(ctx, requestingNode(ctx))
+	return s.removeMember(ctx, rpc.Sender(ctx))
 }
 
 // remove implements "crm cluster remove" on the DC. It first waits for proof that the node runs no resources.
 func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
-	return onDC(ctx, s, verbRemove, r, func(ctx context.Context, r RemoveRequest) (Report, error) {
+	return onDC(ctx, s, removeRoute, r, func(ctx context.Context, r RemoveRequest) (Report, error) {
 		members, err := s.o.Host.Members(ctx)
 		if err != nil {
 			return Report{}, err

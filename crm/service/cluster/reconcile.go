@@ -11,6 +11,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
+	"systole/crm/service/rpc"
 )
 
 // Run reconciles at startup, and then after 1, 2, 4, … up to 15 seconds. So a new node gets its keys soon, and a node
@@ -108,8 +109,7 @@ func (s *Server) askForCertificate(ctx context.Context, csr []byte) ([]byte, err
 	dc, _ := s.o.Host.DC()
 	var errs []error
 	for _, node := range s.peersToAsk(dc) {
-		var r renewReply
-		err := s.callPeer(ctx, node, verbRenew, renewRequest{csr}, &r)
+		r, err := askPeer(ctx, s, node, renewRoute, renewRequest{csr})
 		if err == nil {
 			return r.Certificate, nil
 		}
@@ -124,7 +124,7 @@ func (s *Server) renewFor(ctx context.Context, r renewRequest) (renewReply, erro
 	if ca == nil {
 		return renewReply{}, refuse(api.CodeUnavailable, "node %s does not hold the CA key", s.o.Dir.Identity().Node)
 	}
-	der, err := s.sign(ca, r.Request, requestingNode(ctx), s.o.Now())
+	der, err := s.sign(ca, r.Request, rpc.Sender(ctx), s.o.Now())
 	return renewReply{der}, err
 }
 
@@ -144,8 +144,7 @@ func (s *Server) fetchCAKey(ctx context.Context) error {
 	dc, _ := s.o.Host.DC()
 	var errs []error
 	for _, node := range s.peersToAsk(dc) {
-		var r caKeyReply
-		err := s.callPeer(ctx, node, verbCAKey, struct{}{}, &r)
+		r, err := askPeer(ctx, s, node, caKeyRoute, struct{}{})
 		if err == nil && len(r.Key) > 0 {
 			err = s.o.Dir.setCAKey(r.Key)
 			if err == nil {
@@ -166,8 +165,8 @@ func (s *Server) giveCAKey(ctx context.Context, _ struct{}) (caKeyReply, error) 
 	if err != nil {
 		return caKeyReply{}, err
 	}
-	if m, ok := find(members, requestingNode(ctx)); !ok || !m.Voter {
-		return caKeyReply{}, refuse(api.CodePrivilege, "node %s is not a voter; only voters hold the CA key", requestingNode(ctx))
+	if m, ok := find(members, rpc.Sender(ctx)); !ok || !m.Voter {
+		return caKeyReply{}, refuse(api.CodePrivilege, "node %s is not a voter; only voters hold the CA key", rpc.Sender(ctx))
 	}
 	key, err := s.o.Dir.caKey()
 	return caKeyReply{key}, err

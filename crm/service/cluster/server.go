@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/consensus/transport"
+	"systole/crm/service/rpc"
 )
 
 // ServerOptions are the arguments of [NewServer].
@@ -72,33 +74,50 @@ func (s *Server) JoinHandler() http.Handler {
 	return mux
 }
 
-// PeerPrefix is where PeerHandler is mounted.
-const PeerPrefix = "/rpc/cluster/"
+// PeerPrefix begins the paths of requests between nodes.
+const PeerPrefix = rpc.Prefix
 
 // maxPeerBody bounds what nodes send each other here: a trust of many CAs and removals.
 const maxPeerBody = 1 << 20
 
-// PeerHandler answers below PeerPrefix on ProtoRPC, to other nodes; serve it
-// with transport.ConnContext.
-func (s *Server) PeerHandler() http.Handler {
-	mux := http.NewServeMux()
-	answer := func(verb string, h http.Handler) { mux.Handle("POST "+PeerPrefix+verb, h) }
-	answer(verbHello, api.Endpoint(maxPeerBody, s.hello))
-	answer(verbTrust, api.Endpoint(maxPeerBody, s.handleTrustPull))
-	answer(verbAdopt, api.Endpoint(maxPeerBody, s.handleTrustPush))
-	answer(verbRenew, api.Endpoint(maxPeerBody, s.renewFor))
-	answer(verbCAKey, api.Endpoint(maxPeerBody, s.giveCAKey))
-	answer(verbEnter, api.Endpoint(maxPeerBody, s.admit))
-	answer(verbDepart, api.Endpoint(maxPeerBody, s.depart))
-	// The remaining requests come from users, and are forwarded by a member.
-	answer(verbToken, s.MembersOnly(api.Endpoint(maxPeerBody, s.token)))
-	answer(verbRemove, s.MembersOnly(api.Endpoint(maxPeerBody, s.remove)))
-	answer(verbRotate, s.MembersOnly(api.Endpoint(maxPeerBody, s.rotate)))
-	answer(verbWelcome, s.MembersOnly(api.Endpoint(maxPeerBody, s.handleJoinAsIssuer)))
-	answer(verbCallBack, s.MembersOnly(api.Endpoint(maxPeerBody, s.callBackHere)))
-	answer(verbLinks, s.MembersOnly(api.Endpoint(maxPeerBody, s.ownLinks)))
-	answer(verbUseLinks, s.MembersOnly(api.Endpoint(maxPeerBody, s.useLinks)))
-	return withPeer(mux)
+// The requests between nodes. A node needs the first group before it is a member; giveCAKey and admit check the sender
+// themselves. The second group comes from users or joining machines, and is forwarded by a member.
+var (
+	helloRoute  = rpc.Route[struct{}, helloReply]{Path: rpc.Prefix + "hello", Limit: maxPeerBody, AllowNonMembers: true}
+	trustRoute  = rpc.Route[trustRequest, trustReply]{Path: rpc.Prefix + "trust", Limit: maxPeerBody, AllowNonMembers: true}
+	adoptRoute  = rpc.Route[json.RawMessage, struct{}]{Path: rpc.Prefix + "adopt", Limit: maxPeerBody, AllowNonMembers: true}
+	renewRoute  = rpc.Route[renewRequest, renewReply]{Path: rpc.Prefix + "renew", Limit: maxPeerBody, AllowNonMembers: true}
+	caKeyRoute  = rpc.Route[struct{}, caKeyReply]{Path: rpc.Prefix + "ca-key", Limit: maxPeerBody, AllowNonMembers: true}
+	enterRoute  = rpc.Route[Entrant, enterReply]{Path: rpc.Prefix + "enter", Limit: maxPeerBody, AllowNonMembers: true}
+	departRoute = rpc.Route[struct{}, Report]{Path: rpc.Prefix + "depart", Limit: maxPeerBody, AllowNonMembers: true}
+
+	tokenRoute    = rpc.Route[TokenRequest, TokenReply]{Path: rpc.Prefix + "token", Limit: maxPeerBody}
+	removeRoute   = rpc.Route[RemoveRequest, Report]{Path: rpc.Prefix + "remove", Limit: maxPeerBody}
+	rotateRoute   = rpc.Route[RotateRequest, Report]{Path: rpc.Prefix + "rotate-keys", Limit: maxPeerBody}
+	welcomeRoute  = rpc.Route[joinRequest, joinReply]{Path: rpc.Prefix + "welcome", Limit: maxPeerBody}
+	callBackRoute = rpc.Route[joinRequest, callBackReply]{Path: rpc.Prefix + "call-back", Limit: maxPeerBody}
+	linksRoute    = rpc.Route[struct{}, []LinkStatus]{Path: rpc.Prefix + "links", Limit: maxPeerBody}
+	useLinksRoute = rpc.Route[[]string, struct{}]{Path: rpc.Prefix + "use-links", Limit: maxPeerBody}
+)
+
+// PeerMux returns a Mux that answers these requests. The other services mount their routes on it.
+func (s *Server) PeerMux() *rpc.Mux {
+	mux := rpc.NewMux(s.isMember)
+	helloRoute.Mount(mux, s.hello)
+	trustRoute.Mount(mux, s.handleTrustPull)
+	adoptRoute.Mount(mux, s.handleTrustPush)
+	renewRoute.Mount(mux, s.renewFor)
+	caKeyRoute.Mount(mux, s.giveCAKey)
+	enterRoute.Mount(mux, s.admit)
+	departRoute.Mount(mux, s.depart)
+	tokenRoute.Mount(mux, s.token)
+	removeRoute.Mount(mux, s.remove)
+	rotateRoute.Mount(mux, s.rotate)
+	welcomeRoute.Mount(mux, s.handleJoinAsIssuer)
+	callBackRoute.Mount(mux, s.callBackHere)
+	linksRoute.Mount(mux, s.ownLinks)
+	useLinksRoute.Mount(mux, s.useLinks)
+	return mux
 }
 
 // AdminHandler serves the requests of [Admin], as api.Handler.Cluster.
@@ -119,50 +138,15 @@ func (s *Server) AdminHandler() http.Handler {
 	return mux
 }
 
-// The verbs of PeerHandler.
-const (
-	verbHello    = "hello"
-	verbTrust    = "trust"
-	verbAdopt    = "adopt"
-	verbRenew    = "renew"
-	verbCAKey    = "ca-key"
-	verbEnter    = "enter"
-	verbDepart   = "depart"
-	verbToken    = "token"
-	verbRemove   = "remove"
-	verbRotate   = "rotate-keys"
-	verbLinks    = "links"
-	verbUseLinks = "use-links"
-	verbWelcome  = "welcome"
-	verbCallBack = "call-back"
-)
-
-type peerName struct{}
-
-// withPeer puts the name the certificate vouches for into the context.
-func withPeer(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), peerName{}, transport.RequestPeer(r))))
-	})
-}
-
-// requestingNode returns the node that has sent the current request to PeerHandler, or "" for any other request.
-func requestingNode(ctx context.Context) string {
-	name, _ := ctx.Value(peerName{}).(string)
-	return name
-}
-
-// callPeer asks another node.
-func (s *Server) callPeer(ctx context.Context, node, verb string, in, out any) error {
-	err := api.AskNode(ctx, s.o.Peers, node, PeerPrefix+verb, maxPeerBody, in, out)
+// askPeer is [rpc.Route.Ask], but also records when a node refuses this one for its old CA.
+func askPeer[In, Out any](ctx context.Context, s *Server, node string, route rpc.Route[In, Out], in In) (Out, error) {
+	out, err := route.Ask(ctx, s.o.Peers, node, in)
 	if errors.Is(err, transport.ErrOldCA) {
 		s.oldCA.Store(new(time.Now()))
 	}
-	return err
+	return out, err
 }
 
-// An election takes well under dcWaitTimeout; whoever asks during one waits, and is
-// not sent away to try again.
 const (
 	// A request that arrives during an election waits for the new DC. An election takes well under dcWaitTimeout.
 	dcWaitTimeout  = 5 * time.Second
@@ -188,16 +172,16 @@ func (s *Server) awaitDC(ctx context.Context) (name string, self bool) {
 }
 
 // onDC calls here if this node is the DC, and otherwise forwards the request to the DC, but never a second time.
-func onDC[In, Out any](ctx context.Context, s *Server, verb string, in In, here func(context.Context, In) (Out, error)) (Out, error) {
+func onDC[In, Out any](ctx context.Context, s *Server, route rpc.Route[In, Out], in In, here func(context.Context, In) (Out, error)) (Out, error) {
 	var out Out
 	dc, self := s.awaitDC(ctx)
 	switch {
 	case self:
 		return here(ctx, in)
-	case dc == "" || dc == s.o.Dir.Identity().Node || requestingNode(ctx) != "": // if it was passed on already, the DC has changed meanwhile
+	case dc == "" || dc == s.o.Dir.Identity().Node || rpc.Sender(ctx) != "": // if it was passed on already, the DC has changed meanwhile
 		return out, cmp.Or(s.o.Host.Waiting(), refuse(api.CodeNoDC, "there is no DC at the moment: try again in a few seconds; if this persists, see \"crm cluster status\""))
 	}
-	return out, s.callPeer(ctx, dc, verb, in, &out)
+	return askPeer(ctx, s, dc, route, in)
 }
 
 // reload passes the current credentials to ServerOptions.Reload.
@@ -210,7 +194,7 @@ func (s *Server) reload() error {
 // auditRequest appends an administrative action to the audit log, with the user or node from ctx.
 func (s *Server) auditRequest(ctx context.Context, action, format string, args ...any) error {
 	user := api.PeerFrom(ctx).User
-	if a := requestingNode(ctx); a != "" {
+	if a := rpc.Sender(ctx); a != "" {
 		user = "someone on " + a
 	}
 	return s.o.Dir.audit(Audit{s.o.Now().UTC(), user, action, fmt.Sprintf(format, args...)})

@@ -29,7 +29,7 @@ func (s *Server) token(ctx context.Context, r TokenRequest) (TokenReply, error) 
 		return TokenReply{}, refuse(api.CodeUsage, "a token can be valid for up to %v, not %v", MaxTokenLife, life)
 	}
 	if _, ca := s.o.Dir.issuer(); ca == nil {
-		return onDC(ctx, s, verbToken, r, func(context.Context, TokenRequest) (TokenReply, error) {
+		return onDC(ctx, s, tokenRoute, r, func(context.Context, TokenRequest) (TokenReply, error) {
 			return TokenReply{}, refuse(api.CodeUnavailable, "the DC does not hold the CA key yet: try again in a minute")
 		})
 	}
@@ -107,7 +107,7 @@ func (s *Server) probeMembers(ctx context.Context, members []Member) (refused bo
 	var mu sync.Mutex
 	alive := map[string]bool{s.o.Dir.Identity().Node: true}
 	s.eachPeer(ctx, members, func(ctx context.Context, m Member) {
-		err := s.callPeer(ctx, m.Name, verbHello, struct{}{}, nil)
+		_, err := askPeer(ctx, s, m.Name, helloRoute, struct{}{})
 		mu.Lock()
 		defer mu.Unlock()
 		if errors.Is(err, transport.ErrDisowned) {

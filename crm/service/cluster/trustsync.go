@@ -42,7 +42,7 @@ func (s *Server) pushTrust(ctx context.Context, t Trust, except string) ([]lateN
 		if m.Name == except {
 			return
 		}
-		if err := s.callPeer(ctx, m.Name, verbAdopt, json.RawMessage(t.encode()), nil); err != nil {
+		if _, err := askPeer(ctx, s, m.Name, adoptRoute, json.RawMessage(t.encode())); err != nil {
 			mu.Lock()
 			defer mu.Unlock()
 			late = append(late, lateNode{m.Name, err})
@@ -118,8 +118,7 @@ func (s *Server) pullTrust(ctx context.Context) error {
 	heard, refused := 0, 0
 	issued := certificates{}
 	s.eachPeer(ctx, s.o.Dir.Members(), func(ctx context.Context, m Member) {
-		var r trustReply
-		err := s.callPeer(ctx, m.Name, verbTrust, question, &r)
+		r, err := askPeer(ctx, s, m.Name, trustRoute, question)
 		mu.Lock()
 		defer mu.Unlock()
 		switch {
@@ -157,7 +156,7 @@ func (s *Server) pullTrust(ctx context.Context) error {
 // rotate replaces the cluster key, and optionally the CA, on the DC. The steps are: install the new key, use it, and remove
 // the old one. All nodes can communicate after each step, so an interrupted rotation can be started again.
 func (s *Server) rotate(ctx context.Context, r RotateRequest) (Report, error) {
-	return onDC(ctx, s, verbRotate, r, func(ctx context.Context, r RotateRequest) (Report, error) {
+	return onDC(ctx, s, rotateRoute, r, func(ctx context.Context, r RotateRequest) (Report, error) {
 		if !s.changing.TryLock() {
 			return Report{}, errChanging
 		}

@@ -19,7 +19,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/consensus/transport"
-	"systole/crm/service/cluster"
+	"systole/crm/service/rpc"
 	"systole/crm/view/readiness"
 	"systole/resources"
 )
@@ -27,7 +27,7 @@ import (
 // Where the handlers are mounted.
 const (
 	AdminPath = api.PathCluster + "database"
-	PeerPath  = cluster.PeerPrefix + "database"
+	peerPath  = rpc.Prefix + "database"
 )
 
 // Command is a task for a node's instance. Without a node, it is for the primary.
@@ -50,7 +50,7 @@ func Opener(peers *http.Client) func(context.Context, string, mysql.Request) (io
 		if q.IsCopy() {
 			open = openStallable
 		}
-		answer, err := open(ctx, peers, node, PeerPath, q)
+		answer, err := open(ctx, peers, node, peerPath, q)
 		if api.ExitCode(err) == api.CodeProtocol {
 			return nil, fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
 		}
@@ -95,16 +95,16 @@ func (s Server) AdminHandler() http.Handler {
 	return api.RootOnly("work on a database", api.Stream(api.MaxBody, s.route))
 }
 
-// PeerHandler answers other daemons.
-func (s Server) PeerHandler() http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+// Mount adds the stream that other nodes ask for.
+func (s Server) Mount(mux *rpc.Mux) {
+	mux.Handle(peerPath, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		api.Stream(api.MaxBody, func(ctx context.Context, q mysql.Request, out io.Writer) error {
 			if q.IsCopy() {
 				transport.TolerateClient(w, r, stallTimeout)
 			}
 			return s.answer(ctx, q, out)
 		}).ServeHTTP(unbuffered{w}, r)
-	})
+	}))
 }
 
 // stallTimeout is how long a stream may make no progress before it is aborted.

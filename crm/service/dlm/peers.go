@@ -5,35 +5,30 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"slices"
 
 	"systole/agents/controld/kernel"
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
-	"systole/crm/service/cluster"
 	"systole/crm/service/lockspace"
+	"systole/crm/service/rpc"
 )
 
 // This file has the two read-only queries between nodes: whether a node has a lockspace, and whether it has a conflicting
 // lock. A missing answer must never count as "no".
 
-// PeerPrefix is where other nodes ask.
-const PeerPrefix = cluster.PeerPrefix + "dlm/"
+const maxMessage = 1 << 10
 
-const (
-	pathHas      = PeerPrefix + "has"
-	pathConflict = PeerPrefix + "conflict"
-	maxMessage   = 1 << 10
+var (
+	hasRoute      = rpc.Route[string, bool]{Path: rpc.Prefix + "dlm/has", Limit: maxMessage}
+	conflictRoute = rpc.Route[lockspace.Lock, conflict]{Path: rpc.Prefix + "dlm/conflict", Limit: maxMessage}
 )
 
-// PeerHandler answers other nodes below PeerPrefix.
-func (s *Service) PeerHandler() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("POST "+pathHas, api.Endpoint(maxMessage, func(_ context.Context, name string) (bool, error) { return hasLockspace(kernel.Space(name)) }))
-	mux.Handle("POST "+pathConflict, api.Endpoint(maxMessage, func(_ context.Context, l lockspace.Lock) (conflict, error) { return s.locks.conflict(l) }))
-	return mux
+// Mount adds the routes that other nodes ask.
+func (s *Service) Mount(mux *rpc.Mux) {
+	hasRoute.Mount(mux, func(_ context.Context, name string) (bool, error) { return hasLockspace(kernel.Space(name)) })
+	conflictRoute.Mount(mux, func(_ context.Context, l lockspace.Lock) (conflict, error) { return s.locks.conflict(l) })
 }
 
 // hasLockspace reports whether this kernel has a lockspace that may hold locks.
@@ -55,8 +50,8 @@ func (s *Service) checkNotMountedElsewhere(ctx context.Context, c *cib.CIB, spac
 	defer cancel()
 	others := slices.DeleteFunc(command.NodeNames(c), func(name string) bool { return name == s.cfg.Name || command.RecordOf(c, name).Silent() })
 	return errors.Join(api.FromAll(others, func(node string) error {
-		var has bool
-		if err := api.AskNode(ctx, s.cfg.Peers, node, pathHas, maxMessage, space, &has); err != nil {
+		has, err := hasRoute.Ask(ctx, s.cfg.Peers, node, space)
+		if err != nil {
 			return fmt.Errorf("cannot determine whether %s has the file system mounted (%w); either power that node off, or bring it online with this release of Systole", node, err)
 		}
 		if has {
@@ -66,9 +61,8 @@ func (s *Service) checkNotMountedElsewhere(ctx context.Context, c *cib.CIB, spac
 	})...)
 }
 
-func (s *Service) askConflict(ctx context.Context, node string, l lockspace.Lock) (c conflict, err error) {
+func (s *Service) askConflict(ctx context.Context, node string, l lockspace.Lock) (conflict, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.PeerTimeout)
 	defer cancel()
-	err = api.AskNode(ctx, s.cfg.Peers, node, pathConflict, maxMessage, l, &c)
-	return c, err
+	return conflictRoute.Ask(ctx, s.cfg.Peers, node, l)
 }

@@ -13,11 +13,13 @@ import (
 
 	"systole/conf"
 	"systole/crm/cib"
+	"systole/crm/service/rpc"
+	"systole/crm/service/rpc/rpctest"
 )
 
 func TestPeersReachOnlyTheSetupsFiles(t *testing.T) {
 	s := &Server{CIB: cib.Empty, Log: slog.New(slog.DiscardHandler)}
-	_, peers := s.Handlers()
+	peers := rpctest.Handler(func(mux *rpc.Mux) { s.Mount(mux) })
 	private := filepath.Join(t.TempDir(), "private.res")
 	if err := os.WriteFile(private, []byte("canary"), 0o600); err != nil {
 		t.Fatal(err)
@@ -26,7 +28,7 @@ func TestPeersReachOnlyTheSetupsFiles(t *testing.T) {
 		for verb, request := range map[string]any{"read": path, "write": rawEdit{Path: path, Before: []byte("canary")}} {
 			body, _ := json.Marshal(request)
 			answer := httptest.NewRecorder()
-			peers.ServeHTTP(answer, httptest.NewRequest(http.MethodPost, PeerPrefix+verb, bytes.NewReader(body)))
+			peers.ServeHTTP(answer, httptest.NewRequest(http.MethodPost, rpc.Prefix+"fencing/"+verb, bytes.NewReader(body)))
 			if !strings.Contains(answer.Body.String(), "not a file of the fencing setup") {
 				t.Errorf("%s %q: got %s, want a refusal", verb, path, answer.Body)
 			}

@@ -11,17 +11,14 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/control/fencing"
-	"systole/crm/service/cluster"
+	"systole/crm/service/rpc"
 	"systole/resources"
 )
 
 // This file takes a request from crm to its own daemon, and from there to the node that it is for.
 
-// Where the handlers are mounted: below the paths of crm/service/cluster.
-const (
-	PeerPrefix  = cluster.PeerPrefix + "fencing/"
-	AdminPrefix = api.PathCluster + "fencing/"
-)
+// AdminPrefix is where the handler that [Server.Mount] returns is mounted.
+const AdminPrefix = api.PathCluster + "fencing/"
 
 // requestTimeout outlasts whatever a daemon does for a request.
 const requestTimeout = scriptTimeout + 10*time.Second
@@ -48,27 +45,23 @@ type addressed[In any] struct {
 	Request In
 }
 
-// Handlers answer [Client], for root only, and other daemons.
-func (s *Server) Handlers() (admin, peers http.Handler) {
-	mux := http.NewServeMux()
-	relayed := http.NewServeMux()
-	mux.Handle("POST "+AdminPrefix+"ask", relay(s, relayed, "ask", s.ask))
-	mux.Handle("POST "+AdminPrefix+"read", relay(s, relayed, "read", s.readAllowed))
-	mux.Handle("POST "+AdminPrefix+"write", relay(s, relayed, "write", s.writeAllowed))
-	mux.Handle("POST "+AdminPrefix+"run", relay(s, relayed, "run", run))
-	mux.Handle("POST "+AdminPrefix+"lock", relay(s, relayed, "lock", s.lock.claim))
-	return api.RootOnly("set up fencing", mux), relayed
+// Mount adds the routes that other nodes ask, and returns the handler that answers [Client], for root only.
+func (s *Server) Mount(peers *rpc.Mux) http.Handler {
+	admin := http.NewServeMux()
+	admin.Handle("POST "+AdminPrefix+"ask", relay(s, peers, "ask", s.ask))
+	admin.Handle("POST "+AdminPrefix+"read", relay(s, peers, "read", s.readAllowed))
+	admin.Handle("POST "+AdminPrefix+"write", relay(s, peers, "write", s.writeAllowed))
+	admin.Handle("POST "+AdminPrefix+"run", relay(s, peers, "run", run))
+	admin.Handle("POST "+AdminPrefix+"lock", relay(s, peers, "lock", s.lock.claim))
+	return api.RootOnly("set up fencing", admin)
 }
 
-// relay offers a function to other daemons, and returns the handler that calls it on any node.
-func relay[In, Out any](s *Server, peers *http.ServeMux, verb string, here func(context.Context, In) (Out, error)) http.Handler {
-	peers.Handle("POST "+PeerPrefix+verb, api.Endpoint(api.MaxBody, here))
-	return api.Endpoint(api.MaxBody, func(ctx context.Context, r addressed[In]) (out Out, err error) {
-		if r.Node == s.Node {
-			return here(ctx, r.Request)
-		}
-		err = api.AskNode(ctx, s.Peers, r.Node, PeerPrefix+verb, api.MaxBody, r.Request, &out)
-		return out, err
+// relay offers the function here to other nodes, and returns the handler that calls it on any node.
+func relay[In, Out any](s *Server, peers *rpc.Mux, verb string, here func(context.Context, In) (Out, error)) http.Handler {
+	route := rpc.Route[In, Out]{Path: rpc.Prefix + "fencing/" + verb}
+	route.Mount(peers, here)
+	return api.Endpoint(api.MaxBody, func(ctx context.Context, r addressed[In]) (Out, error) {
+		return route.Local(s.Node, here).Ask(ctx, s.Peers, r.Node, r.Request)
 	})
 }
 

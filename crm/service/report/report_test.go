@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/service/rpc/rpctest"
 )
 
 const document = `<cib epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config/><nodes/><resources>
@@ -86,7 +87,7 @@ func TestNoSecretLeavesANode(t *testing.T) {
 
 // One node answers, one breaks off, one does not answer: the archive has what there is, and says what is missing.
 func TestReportOfHalfACluster(t *testing.T) {
-	b := httptest.NewServer(NewServer(ServerOptions{Local: local("b")}).PeerHandler())
+	b := httptest.NewServer(rpctest.Handler(NewServer(ServerOptions{Local: local("b")}).Mount))
 	defer b.Close()
 	broken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		p := packer{out: tar.NewWriter(w), at: at}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/service/cluster"
+	"systole/crm/service/rpc"
 )
 
 // ServerOptions are the arguments of [NewServer].
@@ -23,15 +23,11 @@ type Server struct{ o ServerOptions }
 // NewServer makes a Server; mount its handlers.
 func NewServer(o ServerOptions) *Server { return &Server{o} }
 
-// Where the handlers are mounted: inside what crm/service/cluster has.
-const (
-	PeerPrefix  = cluster.PeerPrefix + "report/"
-	AdminPrefix = api.PathCluster + "report/"
-
-	pathPack = "pack"
-)
+// AdminPrefix is where [Server.AdminHandler] is mounted.
+const AdminPrefix = api.PathCluster + "report/"
 
 const (
+	peerPath    = rpc.Prefix + "report/pack"
 	maxQuestion = 1 << 10
 	// packTimeout is how long a node may take to pack and to send.
 	packTimeout = time.Minute
@@ -43,25 +39,23 @@ type Question struct {
 	Node string `json:"node,omitempty"`
 }
 
-// PeerHandler answers other nodes below PeerPrefix.
-func (s *Server) PeerHandler() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("POST "+PeerPrefix+pathPack, api.Stream(maxQuestion, func(ctx context.Context, q Question, w io.Writer) error {
+// Mount adds the stream that other nodes ask for.
+func (s *Server) Mount(mux *rpc.Mux) {
+	mux.Handle(peerPath, api.Stream(maxQuestion, func(ctx context.Context, q Question, w io.Writer) error {
 		return s.o.Pack(ctx, q.Span, w)
 	}))
-	return mux
 }
 
 // AdminHandler answers [Ask] below AdminPrefix. It is for root only, because logs may contain secrets that no redaction knows.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+AdminPrefix+pathPack, api.RootOnly("create a report", api.Stream(maxQuestion, func(ctx context.Context, q Question, w io.Writer) error {
+	mux.Handle("POST "+AdminPrefix+"pack", api.RootOnly("create a report", api.Stream(maxQuestion, func(ctx context.Context, q Question, w io.Writer) error {
 		ctx, cancel := context.WithTimeout(ctx, packTimeout)
 		defer cancel()
 		if q.Node == "" || q.Node == s.o.Node {
 			return s.o.Pack(ctx, q.Span, w)
 		}
-		part, err := api.OpenNode(ctx, s.o.Peers, q.Node, PeerPrefix+pathPack, q)
+		part, err := api.OpenNode(ctx, s.o.Peers, q.Node, peerPath, q)
 		if err != nil {
 			return err
 		}
@@ -74,5 +68,5 @@ func (s *Server) AdminHandler() http.Handler {
 
 // Ask asks a running daemon for the part of a node.
 func Ask(ctx context.Context, c *api.Client, q Question) (io.ReadCloser, error) {
-	return c.Open(ctx, http.MethodPost, AdminPrefix+pathPack, q)
+	return c.Open(ctx, http.MethodPost, AdminPrefix+"pack", q)
 }

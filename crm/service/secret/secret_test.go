@@ -22,6 +22,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/service/cluster"
+	"systole/crm/service/rpc/rpctest"
 	"systole/resources"
 )
 
@@ -183,7 +184,7 @@ func (s *site) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, fmt.Errorf("%s is down", r.URL.Host)
 	}
 	w := httptest.NewRecorder()
-	srv.PeerHandler().ServeHTTP(w, r)
+	rpctest.Handler(srv.Mount).ServeHTTP(w, r)
 	return w.Result(), nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/service/cluster"
+	"systole/crm/service/rpc"
 )
 
 // ServerOptions are the arguments of [NewServer].
@@ -39,14 +40,13 @@ type Server struct {
 // NewServer makes a Server; mount its handlers and call Run.
 func NewServer(o ServerOptions) *Server { return &Server{o} }
 
-// Where the handlers are mounted: inside what crm/service/cluster has.
-const (
-	PeerPrefix  = cluster.PeerPrefix + "secret/"
-	AdminPrefix = api.PathCluster + "secret/"
-)
+// AdminPrefix is where [Server.AdminHandler] is mounted.
+const AdminPrefix = api.PathCluster + "secret/"
 
-// maxBody bounds what nodes send each other here.
-const maxBody = 32 << 20
+var (
+	pullRoute = rpc.Route[[]Entry, []Entry]{Path: rpc.Prefix + "secret/since"} // sends the known versions, and gets newer entries
+	pushRoute = rpc.Route[[]Entry, struct{}]{Path: rpc.Prefix + "secret/take"}
+)
 
 // Run pulls missed changes from the other nodes until ctx is done, at intervals that double up to maxPullInterval.
 func (s *Server) Run(ctx context.Context) error {
@@ -65,78 +65,72 @@ const (
 	peerTimeout = 5 * time.Second
 )
 
-// others returns all other nodes. A witness keeps the secrets too: it may be the survivor.
-func (s *Server) others() []cluster.Member {
-	return slices.DeleteFunc(slices.Clone(s.o.Members()), func(m cluster.Member) bool { return m.Name == s.o.Node })
+// others returns the names of all other nodes. A witness keeps the secrets too: it may be the survivor.
+func (s *Server) others() (names []string) {
+	for _, m := range s.o.Members() {
+		if m.Name != s.o.Node {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }
 
-// each calls f for every other node, at once, and waits.
-func (s *Server) each(ctx context.Context, f func(ctx context.Context, node string)) {
+// pull asks all others for newer entries. One that does not answer is asked again later.
+func (s *Server) pull(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	known := s.o.Vault.snapshot().versions()
 	var wait sync.WaitGroup
-	for _, m := range s.others() {
-		wait.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, peerTimeout)
-			defer cancel()
-			f(ctx, m.Name)
+	for _, node := range s.others() {
+		wait.Go(func() { // not AskAll: a node that is down must not delay the entries of the others
+			newer, err := pullRoute.Ask(ctx, s.o.Peers, node, known)
+			if err == nil && len(newer) > 0 {
+				_, err = s.o.Vault.take(newer)
+			}
+			if err != nil {
+				s.o.Log.Debug("secrets could not be fetched", "peer", node, "err", err)
+			}
 		})
 	}
 	wait.Wait()
 }
 
-// pull asks all others for newer entries. One that does not answer is asked again later.
-func (s *Server) pull(ctx context.Context) {
-	known := s.o.Vault.snapshot().versions()
-	s.each(ctx, func(ctx context.Context, node string) {
-		var newer []Entry
-		err := s.peer(ctx, node, "since", known, &newer)
-		if err == nil && len(newer) > 0 {
-			_, err = s.o.Vault.take(newer)
-		}
-		if err != nil {
-			s.o.Log.Debug("secrets could not be fetched", "peer", node, "err", err)
-		}
-	})
-}
-
 // push sends entries to all others and names those that did not take them.
 func (s *Server) push(ctx context.Context, entries []Entry) (late []string) {
-	var mu sync.Mutex
-	s.each(ctx, func(ctx context.Context, node string) {
-		if err := s.peer(ctx, node, "take", entries, nil); err != nil {
-			mu.Lock()
-			late = append(late, node)
-			mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	for _, reply := range pushRoute.AskAll(ctx, s.o.Peers, s.others(), entries) {
+		if reply.Err != nil {
+			late = append(late, reply.Node)
 		}
-	})
+	}
 	slices.Sort(late)
 	return late
 }
 
-// PeerHandler answers other nodes below PeerPrefix.
-func (s *Server) PeerHandler() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("POST "+PeerPrefix+"since", endpoint(func(_ context.Context, known []Entry) ([]Entry, error) {
+// Mount adds the routes that other nodes ask.
+func (s *Server) Mount(mux *rpc.Mux) {
+	pullRoute.Mount(mux, func(_ context.Context, known []Entry) ([]Entry, error) {
 		return s.o.Vault.snapshot().newerThan(known), nil
-	}))
-	mux.Handle("POST "+PeerPrefix+"take", endpoint(func(_ context.Context, entries []Entry) (struct{}, error) {
+	})
+	pushRoute.Mount(mux, func(_ context.Context, entries []Entry) (struct{}, error) {
 		changed, err := s.o.Vault.take(entries)
 		if changed {
 			s.o.Log.Info("secrets changed", "count", len(entries))
 		}
 		return struct{}{}, err
-	}))
-	return mux
+	})
 }
 
-// AdminHandler answers [Admin] below AdminPrefix, to root only.
+// AdminHandler answers [Admin] below AdminPrefix, to root only: the daemon's group must not read secrets.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+AdminPrefix+"set", rootOnly(endpoint(s.set)))
-	mux.Handle("POST "+AdminPrefix+"get", rootOnly(endpoint(s.get)))
-	mux.Handle("POST "+AdminPrefix+"here", rootOnly(endpoint(s.here)))
-	mux.Handle("POST "+AdminPrefix+"list", rootOnly(endpoint(s.list)))
-	mux.Handle("POST "+AdminPrefix+"sync", rootOnly(endpoint(s.sync)))
-	return mux
+	mux.Handle("POST "+AdminPrefix+"set", api.Endpoint(api.MaxBody, s.set))
+	mux.Handle("POST "+AdminPrefix+"get", api.Endpoint(api.MaxBody, s.get))
+	mux.Handle("POST "+AdminPrefix+"here", api.Endpoint(api.MaxBody, s.here))
+	mux.Handle("POST "+AdminPrefix+"list", api.Endpoint(api.MaxBody, s.list))
+	mux.Handle("POST "+AdminPrefix+"sync", api.Endpoint(api.MaxBody, s.sync))
+	return api.RootOnly("see or change secrets", mux)
 }
 
 // Change asks for a secret to be set or deleted.
@@ -244,19 +238,6 @@ func (s *Server) Sync(ctx context.Context) error {
 func notSet(k Key) error {
 	return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("resource %s has no secret %q: set it with \"crm resource secret set\"", k.Resource, k.Parameter)}
 }
-
-// peer asks another node.
-func (s *Server) peer(ctx context.Context, node, verb string, in, out any) error {
-	return api.AskNode(ctx, s.o.Peers, node, PeerPrefix+verb, maxBody, in, out)
-}
-
-// endpoint answers one request.
-func endpoint[In, Out any](f func(context.Context, In) (Out, error)) http.Handler {
-	return api.Endpoint(maxBody, f)
-}
-
-// rootOnly keeps the members of the daemon's group from reading secrets.
-func rootOnly(next http.Handler) http.Handler { return api.RootOnly("see or change secrets", next) }
 
 // Admin changes secrets through a running daemon; it is a thin client of
 // [Server.AdminHandler].

@@ -7,6 +7,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/service/cluster"
+	"systole/crm/service/rpc"
 )
 
 // ServerOptions are the arguments of [NewServer].
@@ -24,29 +25,24 @@ type Server struct{ o ServerOptions }
 // NewServer makes a Server; mount its handlers.
 func NewServer(o ServerOptions) *Server { return &Server{o} }
 
-// Where the handlers are mounted: inside what crm/service/cluster has.
-const (
-	PeerPrefix  = cluster.PeerPrefix + "validate/"
-	AdminPrefix = api.PathCluster + "validate/"
+// AdminPrefix is where [Server.AdminHandler] is mounted.
+const AdminPrefix = api.PathCluster + "validate/"
 
-	pathAsk = "ask"
-)
+var askRoute = rpc.Route[[]Question, []Answer]{Path: rpc.Prefix + "validate/ask"}
 
-// PeerHandler answers other nodes below PeerPrefix.
-func (s *Server) PeerHandler() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("POST "+PeerPrefix+pathAsk, api.Endpoint(api.MaxBody, func(ctx context.Context, qs []Question) ([]Answer, error) {
+// Mount adds the route that other nodes ask.
+func (s *Server) Mount(mux *rpc.Mux) {
+	askRoute.Mount(mux, func(ctx context.Context, qs []Question) ([]Answer, error) {
 		ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 		defer cancel()
 		return s.o.Ask(ctx, qs), nil
-	}))
-	return mux
+	})
 }
 
 // AdminHandler answers [Cluster] below AdminPrefix.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+AdminPrefix+pathAsk, api.Endpoint(api.MaxBody, s.askCluster))
+	mux.Handle("POST "+AdminPrefix+"ask", api.Endpoint(api.MaxBody, s.askCluster))
 	return mux
 }
 
@@ -78,8 +74,8 @@ func (s *Server) askCluster(ctx context.Context, qs []Question) ([]Answer, error
 	replies := make(chan []Answer, len(others)) // nobody waits for those that come too late
 	for _, node := range others {
 		go func() {
-			var there []Answer
-			if api.AskNode(ctx, s.o.Peers, node, PeerPrefix+pathAsk, api.MaxBody, again, &there) != nil {
+			there, err := askRoute.Ask(ctx, s.o.Peers, node, again)
+			if err != nil {
 				there = nil // it is down, or runs an older release
 			}
 			replies <- there
@@ -112,7 +108,7 @@ var ErrOld = errors.New("the running daemon is from an older release")
 
 // Cluster asks a running daemon to validate the resources, on its own node or on others.
 func Cluster(ctx context.Context, c *api.Client, qs []Question) (answers []Answer, err error) {
-	err = c.Do(ctx, http.MethodPost, AdminPrefix+pathAsk, qs, &answers)
+	err = c.Do(ctx, http.MethodPost, AdminPrefix+"ask", qs, &answers)
 	if e, refused := errors.AsType[*api.Error](err); refused && e.Code == api.CodeSoftware {
 		return nil, ErrOld // its answer is 404
 	}

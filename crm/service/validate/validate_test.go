@@ -13,6 +13,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/service/cluster"
+	"systole/crm/service/rpc/rpctest"
 	"systole/resources"
 )
 
@@ -100,7 +101,7 @@ func TestOtherNodes(t *testing.T) {
 				return []cluster.Member{{Name: "a"}, {Name: "b"}, {Name: "gone"}, {Name: "old"}, {Name: "w", Witness: true}}
 			}})
 		}
-		w["b"] = server("b", map[string]script{"There": {}, "Wrong": {validate: resources.ErrConfigured}}).PeerHandler()
+		w["b"] = rpctest.Handler(server("b", map[string]script{"There": {}, "Wrong": {validate: resources.ErrConfigured}}).Mount)
 		a := server("a", map[string]script{"Here": {}, "Hangs": {validate: -1}, "There": {validate: resources.ErrInstalled}})
 		for typ, want := range map[string]struct {
 			verdict Verdict
