@@ -330,14 +330,13 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}
 	servers := alerts.Servers{Node: d.id.Node, Tell: d.node.Tell}
 	peers := d.admin.PeerMux()
-	for _, service := range []interface{ Mount(*rpc.Mux) }{validator, reporter, d.secrets, d.dlm, databases} {
+	for _, service := range []interface{ Mount(*rpc.Mux) }{validator, reporter, d.secrets, d.dlm, databases, machine, lvs, balancing, d.visitors(late)} {
 		service.Mount(peers)
 	}
 	for path, h := range (routes{
-		directors.PeerPath: balancing.PeerHandler(), doctor.PeerPrefix: lvs.PeerHandler(), inspect.PeerPath: machine.PeerHandler(),
 		samefiles.PeerPrefix: files.PeerHandler(), standby.PeerPath: d.standby.PeerHandler(), standby.ControlPath: d.standby.ControlHandler(),
 		standby.NeedsPath: d.standby.NeedsHandler(), conductor.PeerPath: d.drills.PeerHandler(), standby.MovePeerPath: movePeers,
-		standby.QuestionsPrefix: d.standby.QuestionsHandler(), visitors.PeerPath: d.visitors(late).PeerHandler(),
+		standby.QuestionsPrefix: d.standby.QuestionsHandler(),
 	}) {
 		peers.Handle(path, h)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/service/cluster"
+	"systole/crm/service/rpc"
 )
 
 // Server serves inspections over HTTP: of this machine for other daemons, and of all machines for crm. It has no state.
@@ -19,17 +20,16 @@ type Server struct {
 	Peers *http.Client
 }
 
-// Where the handlers are mounted: below the paths of crm/service/cluster.
-const (
-	PeerPath  = cluster.PeerPrefix + "inspect"
-	AdminPath = api.PathCluster + "inspect"
-)
+// AdminPath is where [Server.AdminHandler] is mounted.
+const AdminPath = api.PathCluster + "inspect"
+
+var inspectRoute = rpc.Route[Questions, Machine]{Path: rpc.Prefix + "inspect"}
 
 // inspectTimeout bounds the inspection of one machine.
 const inspectTimeout = 30 * time.Second
 
-// PeerHandler answers other daemons.
-func (s Server) PeerHandler() http.Handler { return api.Endpoint(api.MaxBody, s.Inspect) }
+// Mount adds the route that other nodes ask.
+func (s Server) Mount(mux *rpc.Mux) { inspectRoute.Mount(mux, s.Inspect) }
 
 // AdminHandler answers [Cluster]. Only root may ask, because an inspection reads any file and sends packets.
 func (s Server) AdminHandler() http.Handler {
@@ -52,7 +52,8 @@ func (s Server) inspectAll(ctx context.Context, q Questions) ([]Machine, error) 
 			m, err = s.Inspect(ctx, q)
 		} else {
 			err = askAnyRelease(q, func(q Questions) error {
-				return api.AskNode(ctx, s.Peers, node, PeerPath, api.MaxBody, q, &m)
+				m, err = inspectRoute.Ask(ctx, s.Peers, node, q)
+				return err
 			})
 		}
 		if err != nil {

@@ -16,6 +16,7 @@ import (
 	"systole/agents/ipvs/control"
 	"systole/crm/api"
 	"systole/crm/service/cluster"
+	"systole/crm/service/rpc"
 )
 
 // The limits of one query.
@@ -78,18 +79,17 @@ func NewServer(o ServerOptions) *Server {
 	return &Server{o: o, localSlots: make(chan struct{}, maxConcurrent), clusterSlots: make(chan struct{}, maxConcurrent)}
 }
 
-// PeerPath is where other nodes ask.
-const PeerPath = cluster.PeerPrefix + "lvs/directors"
+var queryRoute = rpc.Route[struct{}, api.NodeDirectors]{Path: rpc.Prefix + "lvs/directors", Limit: maxAnswer}
 
-// PeerHandler answers other nodes at PeerPath.
-func (s *Server) PeerHandler() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("POST "+PeerPath, api.Endpoint(1<<10, func(ctx context.Context, _ struct{}) (api.NodeDirectors, error) { return s.queryLocal(ctx) }))
-	return mux
+// Mount adds the route that other nodes ask.
+func (s *Server) Mount(mux *rpc.Mux) {
+	route := queryRoute
+	route.Limit = 1 << 10 // only the answer is large
+	route.Mount(mux, s.queryLocal)
 }
 
 // queryLocal queries this node's directors, once a slot is free.
-func (s *Server) queryLocal(ctx context.Context) (api.NodeDirectors, error) {
+func (s *Server) queryLocal(ctx context.Context, _ struct{}) (api.NodeDirectors, error) {
 	release, err := acquire(ctx, s.localSlots)
 	if err != nil {
 		return api.NodeDirectors{}, err
@@ -126,23 +126,17 @@ func (s *Server) Everywhere(ctx context.Context) ([]api.NodeDirectors, error) {
 		}
 	}
 	slices.Sort(names[1:])
-	return api.FromAll(names, func(node string) api.NodeDirectors { return s.queryNode(ctx, node) }), nil
-}
-
-// queryNode queries one node. A failure is reported in the answer's Error.
-func (s *Server) queryNode(ctx context.Context, node string) (answer api.NodeDirectors) {
-	var err error
-	if node == s.o.Node {
-		answer, err = s.queryLocal(ctx)
-	} else {
-		err = api.AskNode(ctx, s.o.Peers, node, PeerPath, maxAnswer, struct{}{}, &answer)
+	var all []api.NodeDirectors
+	for _, reply := range queryRoute.Local(s.o.Node, s.queryLocal).AskAll(ctx, s.o.Peers, names, struct{}{}) {
+		answer, err := reply.Answer, reply.Err
+		if errors.Is(err, context.DeadlineExceeded) {
+			err = fmt.Errorf("timed out after %v", nodeTimeout)
+		}
+		if err != nil {
+			answer = api.NodeDirectors{Error: err.Error(), Directors: []control.Status{}}
+		}
+		answer.Node = reply.Node
+		all = append(all, answer)
 	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("timed out after %v", nodeTimeout)
-	}
-	if err != nil {
-		answer = api.NodeDirectors{Error: err.Error(), Directors: []control.Status{}}
-	}
-	answer.Node = node
-	return answer
+	return all, nil
 }

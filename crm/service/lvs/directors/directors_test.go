@@ -14,6 +14,7 @@ import (
 	"systole/agents/ipvs/control"
 	"systole/crm/api"
 	"systole/crm/service/cluster"
+	"systole/crm/service/rpc/rpctest"
 )
 
 // pretend listens where a director's process would, and answers as it.
@@ -69,7 +70,7 @@ func TestAllNodesAreAsked(t *testing.T) {
 	pretend(t, a, "lvs", status(t, control.Active))
 	pretend(t, b, "lvs", status(t, control.Standby))
 	pretend(t, b, "odd", func(control.Request) control.Answer { return control.Answer{Error: "it is confused"} })
-	nodes["a"], nodes["b"] = server("a", a).PeerHandler(), server("b", b).PeerHandler()
+	nodes["a"], nodes["b"] = rpctest.Handler(server("a", a).Mount), rpctest.Handler(server("b", b).Mount)
 
 	all, err := server("web", t.TempDir()).Everywhere(t.Context())
 	if err != nil || len(all) != 5 {

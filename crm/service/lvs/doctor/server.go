@@ -7,6 +7,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/service/cluster"
+	"systole/crm/service/rpc"
 )
 
 // ServerOptions configures [NewServer].
@@ -25,13 +26,10 @@ type Server struct{ o ServerOptions }
 // NewServer makes a Server; mount its handlers.
 func NewServer(o ServerOptions) *Server { return &Server{o} }
 
-// The handlers are mounted below the paths of crm/service/cluster.
-const (
-	PeerPrefix  = cluster.PeerPrefix + "lvs/"
-	AdminPrefix = api.PathCluster + "lvs/"
+// AdminPrefix is where [Server.AdminHandler] is mounted.
+const AdminPrefix = api.PathCluster + "lvs/"
 
-	pathFacts = "facts"
-)
+var factsRoute = rpc.Route[Questions, Facts]{Path: rpc.Prefix + "lvs/facts", Limit: maxBody}
 
 const (
 	// maxBody bounds questions and facts: a table of a thousand servers has some 100 kB.
@@ -40,17 +38,17 @@ const (
 	peerTimeout = 10 * time.Second
 )
 
-// PeerHandler answers other nodes below PeerPrefix.
-func (s *Server) PeerHandler() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("POST "+PeerPrefix+pathFacts, api.Endpoint(maxBody, func(ctx context.Context, q Questions) (Facts, error) { return Collect(ctx, s.o.Node, q), nil }))
-	return mux
+// Mount adds the route that other nodes ask.
+func (s *Server) Mount(mux *rpc.Mux) { factsRoute.Mount(mux, s.collectLocal) }
+
+func (s *Server) collectLocal(ctx context.Context, q Questions) (Facts, error) {
+	return Collect(ctx, s.o.Node, q), nil
 }
 
 // AdminHandler answers [Cluster] below AdminPrefix. Only root may ask, because collecting facts sends packets.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+AdminPrefix+pathFacts, api.RootOnly("survey the nodes", api.Endpoint(maxBody, s.collectAll)))
+	mux.Handle("POST "+AdminPrefix+"facts", api.RootOnly("survey the nodes", api.Endpoint(maxBody, s.collectAll)))
 	return mux
 }
 
@@ -65,22 +63,14 @@ func (s *Server) collectAll(ctx context.Context, q Questions) ([]Facts, error) {
 	return Together(ctx, names, q, func(ctx context.Context, node string, q Questions) (Facts, error) {
 		ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 		defer cancel()
-		if node == s.o.Node {
-			return Collect(ctx, node, q), nil
-		}
-		return s.peer(ctx, node, q)
+		return factsRoute.Local(s.o.Node, s.collectLocal).Ask(ctx, s.o.Peers, node, q)
 	}), nil
-}
-
-func (s *Server) peer(ctx context.Context, node string, q Questions) (f Facts, err error) {
-	err = api.AskNode(ctx, s.o.Peers, node, PeerPrefix+pathFacts, maxBody, q, &f)
-	return f, err
 }
 
 // Cluster asks all nodes through a running daemon.
 func Cluster(c *api.Client) Ask {
 	return func(ctx context.Context, q Questions) (all []Facts, err error) {
-		err = c.Do(ctx, http.MethodPost, AdminPrefix+pathFacts, q, &all)
+		err = c.Do(ctx, http.MethodPost, AdminPrefix+"facts", q, &all)
 		return all, err
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/service/cluster"
+	"systole/crm/service/rpc/rpctest"
 )
 
 // wire hands requests to a node's handler, as the fabric does.
@@ -34,9 +35,9 @@ func TestEveryNodeIsAsked(t *testing.T) {
 			return []cluster.Member{{Name: "b"}, {Name: "a"}, {Name: "gone"}, {Name: "old"}, {Name: "w", Witness: true}}
 		}})
 	}
-	w.nodes["b"] = server("b").PeerHandler()
+	w.nodes["b"] = rpctest.Handler(server("b").Mount)
 	ask := func(uid int, body string) *httptest.ResponseRecorder {
-		r := httptest.NewRequest(http.MethodPost, AdminPrefix+pathFacts, strings.NewReader(body))
+		r := httptest.NewRequest(http.MethodPost, AdminPrefix+"facts", strings.NewReader(body))
 		rec := httptest.NewRecorder()
 		server("a").AdminHandler().ServeHTTP(rec, r.WithContext(api.WithPeer(r.Context(), api.Peer{UID: uid})))
 		return rec

@@ -14,13 +14,12 @@ import (
 
 	"systole/agents/entrance"
 	"systole/crm/api"
-	"systole/crm/service/cluster"
 	"systole/crm/service/lvs"
+	"systole/crm/service/rpc"
 	"systole/crm/status"
 )
 
-// PeerPath is where other nodes send their orders.
-const PeerPath = cluster.PeerPrefix + "lvs/visitors"
+var orderRoute = rpc.Route[entrance.Order, struct{}]{Path: rpc.Prefix + "lvs/visitors", Limit: maxMessage}
 
 const (
 	// transitMargin is added to an order's own timeout, for the network and for the last TCP resets.
@@ -29,7 +28,7 @@ const (
 	maxMessage = 1 << 10
 )
 
-// Server sends orders, and takes those of other nodes. Mount its handler. It is safe for concurrent use.
+// Server sends orders, and takes those of other nodes. It is safe for concurrent use.
 type Server struct {
 	Node string
 	// Status returns the cluster's state as this node knows it.
@@ -40,13 +39,9 @@ type Server struct {
 	Peers *http.Client
 }
 
-// PeerHandler answers other nodes at [PeerPath].
-func (s Server) PeerHandler() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("POST "+PeerPath, api.Endpoint(maxMessage, func(ctx context.Context, o entrance.Order) (struct{}, error) {
-		return struct{}{}, s.Obey(ctx, o)
-	}))
-	return mux
+// Mount adds the route on which other nodes send their orders.
+func (s Server) Mount(mux *rpc.Mux) {
+	orderRoute.Mount(mux, func(ctx context.Context, o entrance.Order) (struct{}, error) { return struct{}{}, s.Obey(ctx, o) })
 }
 
 // Send delivers an order to all its recipients at once, and waits for them.
@@ -75,7 +70,8 @@ func (s Server) recipients(step entrance.Step) []string {
 
 func (s Server) sendTo(ctx context.Context, node string, o entrance.Order) error {
 	if node != s.Node {
-		return api.AskNode(ctx, s.Peers, node, PeerPath, maxMessage, o, &struct{}{})
+		_, err := orderRoute.Ask(ctx, s.Peers, node, o)
+		return err
 	}
 	if o.Step == entrance.Finish {
 		o.Step = entrance.Leave

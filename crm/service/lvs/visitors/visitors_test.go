@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"systole/agents/entrance"
+	"systole/crm/service/rpc/rpctest"
 	"systole/crm/status"
 	"systole/integration/scheduler/world"
 )
@@ -57,7 +58,7 @@ func (n *network) server(node string) Server {
 
 func (n *network) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
-	n.server(r.URL.Hostname()).PeerHandler().ServeHTTP(w, r)
+	rpctest.Handler(n.server(r.URL.Hostname()).Mount).ServeHTTP(w, r)
 	return w.Result(), nil
 }
 
