@@ -21,8 +21,8 @@ import (
 
 // This file decides whether the cluster is ready for a drill.
 
-// idleWithin lets the cluster finish what the user's last command has begun.
-const idleWithin = 10 * time.Second
+// idleTimeout lets the cluster finish what the user's last command has begun.
+const idleTimeout = 10 * time.Second
 
 func refusal(format string, args ...any) error {
 	return &api.Error{Code: api.CodeUnsafe, Message: "the drill was not started: " + fmt.Sprintf(format, args...)}
@@ -90,7 +90,7 @@ func scopeOf(s *status.Status, r Request, moved []string) catalog.Scope {
 }
 
 func (c *Conductor) refuseUnready(ctx context.Context, r Request, scope catalog.Scope) error {
-	settled, settleErr := c.Backend.Settle(ctx, idleWithin)
+	settled, settleErr := c.Backend.Settle(ctx, idleTimeout)
 	reports := c.Check(ctx)
 	known, err := c.Backend.Problems(ctx)
 	if err != nil {
@@ -100,15 +100,15 @@ func (c *Conductor) refuseUnready(ctx context.Context, r Request, scope catalog.
 	if r.Fence {
 		barring |= problem.BarsFencingDrill
 	}
-	var obstacles []string
+	var blockers []string
 	for _, p := range standby.Update(known, reports) {
 		bars := p.Kind.Traits().Drill.Has(barring) || p.Severity == problem.Critical
 		if bars && scope.Concerns(p) {
-			obstacles = append(obstacles, p.Summary)
+			blockers = append(blockers, p.Summary)
 		}
 	}
-	if obstacles != nil {
-		return refusal("the cluster is not ready: %s; see \"crm health\"", strings.Join(obstacles, "; "))
+	if blockers != nil {
+		return refusal("the cluster is not ready: %s; see \"crm health\"", strings.Join(blockers, "; "))
 	}
 	if settleErr == nil && !settled.Settled {
 		return refusal("the cluster is busy with %s; try again later", strings.Join(settled.Pending, ", "))

@@ -24,20 +24,20 @@ import (
 // Clients has nodes ask virtual IPs; standby.Checker implements it.
 type Clients interface {
 	AddressFindings(ctx context.Context, node, resource string) ([]readiness.Finding, error)
-	TCPPorts(ctx context.Context, f readiness.Front) ([]readiness.Port, error)
+	TCPPorts(ctx context.Context, f readiness.VirtualIP) ([]readiness.Port, error)
 	Visit(ctx context.Context, node, resource string, questions []client.Question) ([]client.Answer, error)
 }
 
-// answersWithin is for a server that opens its port some time after its start. Clients wait meanwhile.
-const answersWithin = 30 * time.Second
+// answerTimeout is for a server that opens its port some time after its start. Clients wait meanwhile.
+const answerTimeout = 30 * time.Second
 
 // address is a virtual IP that is being moved, as it was on the node that it leaves.
 type address struct {
-	readiness.Front
+	readiness.VirtualIP
 	// pages are the answers to HTTP and TLS, which must not get worse.
 	pages []client.Answer
-	// suspicion is what speaks against the ports of its new node.
-	suspicion string
+	// portWarning is what speaks against the ports of its new node.
+	portWarning string
 }
 
 func nodeOf(services drill.Services, primitive string) string {
@@ -49,25 +49,25 @@ func nodeOf(services drill.Services, primitive string) string {
 	return ""
 }
 
-// survey notes how the addresses answer before they move. What cannot be found out is not compared.
-func (r *run) survey(ctx context.Context, to drill.Services) {
+// recordBaseline notes how the addresses answer before they move. What cannot be found out is not compared.
+func (r *run) recordBaseline(ctx context.Context, to drill.Services) {
 	r.addresses = nil
 	_, isFarm := catalog.FarmOf(r.status())
-	for _, f := range readiness.Read(r.CIB().Root(), time.Now()).Fronts() {
+	for _, f := range readiness.Read(r.CIB().Root(), time.Now()).VirtualIPs() {
 		target := nodeOf(to, f.Resource)
 		if target == "" || isFarm && f.Resource == catalog.Lamp.ID(catalog.ShareIP) { // checkFarm asks that
 			continue
 		}
-		a := address{Front: f, pages: r.pages(ctx, f)}
+		a := address{VirtualIP: f, pages: r.pages(ctx, f)}
 		if found, _ := r.finding(ctx, f.Node, readiness.Key{Check: readiness.Ports, Resource: f.Resource}, target); found.Verdict == readiness.Faulty {
-			a.suspicion = found.Detail
+			a.portWarning = found.Detail
 		}
 		r.addresses = append(r.addresses, a)
 	}
 }
 
 // pages also tries HTTP on the ports of unknown servers.
-func (r *run) pages(ctx context.Context, f readiness.Front) []client.Answer {
+func (r *run) pages(ctx context.Context, f readiness.VirtualIP) []client.Answer {
 	ports, _ := r.Clients.TCPPorts(ctx, f)
 	var questions []client.Question
 	for _, p := range ports {
@@ -92,7 +92,7 @@ func (r *run) finding(ctx context.Context, node string, key readiness.Key, peer 
 
 // checkServed checks services with their monitors, and then as their clients.
 func (r *run) checkServed(ctx context.Context, services drill.Services) (detail string, _ error) {
-	if err := r.check(ctx, services); err != nil {
+	if err := r.checkMonitors(ctx, services); err != nil {
 		return "", err
 	}
 	var parts []string
@@ -113,7 +113,7 @@ func (r *run) checkServed(ctx context.Context, services drill.Services) (detail 
 
 // checkAddress returns the evidence that an address is served on a node, or why it cannot be asked.
 func (r *run) checkAddress(ctx context.Context, a address, node string) (evidence string, _ error) {
-	f, err := r.finding(ctx, node, readiness.Key{Check: readiness.Reached, Resource: a.Resource}, "")
+	f, err := r.finding(ctx, node, readiness.Key{Check: readiness.Reachable, Resource: a.Resource}, "")
 	untested := a.Address.String() + " not tested: "
 	switch {
 	case api.ExitCode(err) == api.CodeProtocol:
@@ -127,20 +127,22 @@ func (r *run) checkAddress(ctx context.Context, a address, node string) (evidenc
 	case f.Verdict != readiness.Passed && f.Verdict != readiness.Noted:
 		return "", errors.New(cmp.Or(f.Detail, "it could not be asked"))
 	}
-	if err := r.compare(ctx, node, a.Front, a.pages); err != nil {
+	if err := r.compare(ctx, node, a.VirtualIP, a.pages); err != nil {
 		return "", err
 	}
 	for _, page := range a.pages {
 		f.Detail += "; " + page.String()
 	}
-	if a.suspicion == "" {
+	if a.portWarning == "" {
 		return f.Detail, nil
 	}
-	return f.Detail, r.write(ctx, func(root *cib.Element) (*cib.Element, error) { return drill.Clear(root, a.Resource, a.suspicion), nil })
+	return f.Detail, r.write(ctx, func(root *cib.Element) (*cib.Element, error) {
+		return drill.Clear(root, a.Resource, a.portWarning), nil
+	})
 }
 
 // compare has a node ask an address, and returns an error for the first answer that is worse than before.
-func (r *run) compare(ctx context.Context, from string, f readiness.Front, before []client.Answer) error {
+func (r *run) compare(ctx context.Context, from string, f readiness.VirtualIP, before []client.Answer) error {
 	var questions []client.Question
 	for _, answer := range before {
 		questions = append(questions, answer.Again())
@@ -159,7 +161,7 @@ func (r *run) retry(ctx context.Context, check func() error) error {
 	began := time.Now()
 	return r.watch(ctx, time.Second, func(*status.Status) (bool, error) {
 		err := check()
-		if time.Since(began) > answersWithin {
+		if time.Since(began) > answerTimeout {
 			return true, err
 		}
 		return err == nil, nil

@@ -41,22 +41,22 @@ type Conductor struct {
 	Peers *http.Client
 	Log   *slog.Logger
 
-	conducting atomic.Bool
-	ending     atomic.Bool // the daemon
+	conducting   atomic.Bool
+	shuttingDown atomic.Bool // the daemon
 }
 
 const (
-	sweepEvery = 2 * time.Second
-	// writeWithin outlasts the election of a DC.
-	writeWithin = 30 * time.Second
-	retryEvery  = 250 * time.Millisecond
+	cleanupInterval = 2 * time.Second
+	// writeTimeout outlasts the election of a DC.
+	writeTimeout  = 30 * time.Second
+	retryInterval = 250 * time.Millisecond
 )
 
 // Run removes what an abandoned drill has left behind, until ctx is done.
 func (c *Conductor) Run(ctx context.Context) {
-	defer c.ending.Store(true)
+	defer c.shuttingDown.Store(true)
 	ctx = api.WithPeer(ctx, api.Peer{User: "hacluster"})
-	for wake.Next(ctx, sweepEvery) {
+	for wake.Next(ctx, cleanupInterval) {
 		before := c.CIB()
 		if !c.abandoned(before) {
 			continue
@@ -88,7 +88,7 @@ func (c *Conductor) abandoned(doc *cib.CIB) bool {
 
 // update edits the newest configuration. An error of edit is final.
 func (c *Conductor) update(ctx context.Context, edit func(root *cib.Element) (*cib.Element, error)) error {
-	ctx, cancel := context.WithTimeout(ctx, writeWithin)
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	for {
 		c.CatchUp(ctx)
@@ -98,7 +98,7 @@ func (c *Conductor) update(ctx context.Context, edit func(root *cib.Element) (*c
 			return err
 		}
 		err = c.propose(ctx, before, after)
-		if err == nil || !wake.Sleep(ctx, retryEvery) {
+		if err == nil || !wake.Sleep(ctx, retryInterval) {
 			return err
 		}
 	}
@@ -112,7 +112,7 @@ func (c *Conductor) propose(ctx context.Context, before *cib.CIB, after *cib.Ele
 	}
 	patch.Source = nil
 	patch.Target = nil
-	ctx, cancel := context.WithTimeout(ctx, writeWithin)
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	reply, err := c.Backend.Propose(ctx, api.Proposal{
 		Operations:    []api.CIBOperation{api.OperationOf(cib.Op{Kind: cib.OpPatch, Data: patch.XML()})},

@@ -44,8 +44,8 @@ func (r *run) checkFarm(ctx context.Context, moved drill.Services) (found []stri
 }
 
 // share returns the address of the share, and the ports that must be open.
-func (r *run) share(farm catalog.Farm) (share readiness.Front, open []client.Answer) {
-	for _, f := range readiness.Read(r.CIB().Root(), time.Now()).Fronts() {
+func (r *run) share(farm catalog.Farm) (share readiness.VirtualIP, open []client.Answer) {
+	for _, f := range readiness.Read(r.CIB().Root(), time.Now()).VirtualIPs() {
 		if f.Resource == catalog.Lamp.ID(catalog.ShareIP) {
 			share = f
 		}

@@ -32,12 +32,12 @@ import (
 const PeerPath = cluster.PeerPrefix + "drill/boot"
 
 const (
-	answerWithin = 3 * time.Second
-	syncWithin   = time.Minute
-	// offWithin is how long a node may still answer after its device has reported the reset.
-	offWithin = 10 * time.Second
-	// offPrecision is how often a node is asked while its power is being cut.
-	offPrecision = 100 * time.Millisecond
+	bootIDTimeout = 3 * time.Second
+	syncTimeout   = time.Minute
+	// powerOffTimeout is how long a node may still answer after its device has reported the reset.
+	powerOffTimeout = 10 * time.Second
+	// powerOffPollInterval is how often a node is asked while its power is being cut.
+	powerOffPollInterval = 100 * time.Millisecond
 )
 
 type bootRequest struct {
@@ -61,19 +61,19 @@ func (c *Conductor) PeerHandler() http.Handler {
 	})
 }
 
-func (r *run) bootOf(ctx context.Context, node string, request bootRequest) (token string, err error) {
-	patience := answerWithin
+func (r *run) bootToken(ctx context.Context, node string, request bootRequest) (token string, err error) {
+	timeout := bootIDTimeout
 	if request.Sync {
-		patience = syncWithin
+		timeout = syncTimeout
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err = api.AskNode(ctx, r.Peers, node, PeerPath, api.MaxBody, request, &token)
 	return token, err
 }
 
-// empty stops the clones and replicas on the node.
-func (r *run) empty(ctx context.Context, round drill.Round) error {
+// evacuate stops the clones and replicas on the node.
+func (r *run) evacuate(ctx context.Context, round drill.Round) error {
 	err := r.write(ctx, func(root *cib.Element) (*cib.Element, error) {
 		emptied := drill.Emptied(status.Unpack(root, time.Now()), round)
 		return emptied, drill.Try(emptied, time.Now(), round.Away)
@@ -81,15 +81,15 @@ func (r *run) empty(ctx context.Context, round drill.Round) error {
 	if err != nil {
 		return err
 	}
-	if err := r.watch(ctx, retryEvery, func(*status.Status) (bool, error) { return r.idle(ctx), nil }); err != nil {
+	if err := r.watch(ctx, retryInterval, func(*status.Status) (bool, error) { return r.idle(ctx), nil }); err != nil {
 		return err
 	}
-	r.boot, err = r.bootOf(ctx, round.Node, bootRequest{Sync: true})
+	r.boot, err = r.bootToken(ctx, round.Node, bootRequest{Sync: true})
 	r.CatchUp(ctx)
-	return cmp.Or(err, r.mishap(r.status()), occupied(r.status(), round.Node))
+	return cmp.Or(err, r.newFailure(r.status()), requireEmpty(r.status(), round.Node))
 }
 
-func occupied(s *status.Status, node string) error {
+func requireEmpty(s *status.Status, node string) error {
 	n, known := s.Node(node)
 	if !known {
 		return fmt.Errorf("%s has left the cluster", node)
@@ -107,7 +107,7 @@ func (r *run) timedFence(ctx context.Context, round drill.Round) (detail string,
 	doc := r.CIB()
 	measuring, stop := context.WithCancel(ctx)
 	lasted := make(chan time.Duration)
-	go func() { lasted <- r.lasts(measuring, round.Node) }()
+	go func() { lasted <- r.timeUntilOff(measuring, round.Node) }()
 	err := r.fence(ctx, round)
 	stop()
 	took := <-lasted
@@ -121,15 +121,15 @@ func (r *run) timedFence(ctx context.Context, round drill.Round) (detail string,
 	return fmt.Sprintf("off after %.1f s", took.Seconds()), nil
 }
 
-// lasts asks a node until ctx is done, and returns for how long its present boot has answered.
-func (r *run) lasts(ctx context.Context, node string) (lasted time.Duration) {
+// timeUntilOff asks a node until ctx is done, and returns for how long its present boot has answered.
+func (r *run) timeUntilOff(ctx context.Context, node string) (lasted time.Duration) {
 	began := time.Now()
-	for wake.Sleep(ctx, offPrecision) {
-		if boot, _ := r.bootOf(ctx, node, bootRequest{}); boot == r.boot {
+	for wake.Sleep(ctx, powerOffPollInterval) {
+		if boot, _ := r.bootToken(ctx, node, bootRequest{}); boot == r.boot {
 			lasted = time.Since(began)
 		}
 	}
-	return lasted + offPrecision
+	return lasted + powerOffPollInterval
 }
 
 // fence resets the node, whatever stonith-action is. If the node is the DC, the request dies with it, so only the effect counts.
@@ -138,9 +138,9 @@ func (r *run) fence(ctx context.Context, round drill.Round) error {
 	// A device that is interrupted between off and on would leave the node off.
 	_, refused := r.Backend.Fence(context.WithoutCancel(ctx), api.FenceRequest{Target: round.Node, Action: "reboot", Reason: "crm cluster drill"})
 	began := time.Now()
-	return r.watch(ctx, retryEvery, func(*status.Status) (bool, error) {
-		boot, _ := r.bootOf(ctx, round.Node, bootRequest{}) // a node that is off does not answer
-		if boot == r.boot && time.Since(began) > offWithin {
+	return r.watch(ctx, retryInterval, func(*status.Status) (bool, error) {
+		boot, _ := r.bootToken(ctx, round.Node, bootRequest{}) // a node that is off does not answer
+		if boot == r.boot && time.Since(began) > powerOffTimeout {
 			return false, cmp.Or(refused, notReset(round.Node))
 		}
 		return boot != r.boot, nil
@@ -154,14 +154,14 @@ func notReset(node string) error {
 func (r *run) rejoin(ctx context.Context, round drill.Round) error {
 	began := time.Now()
 	err := r.watch(ctx, time.Second, func(s *status.Status) (bool, error) {
-		boot, silent := r.bootOf(ctx, round.Node, bootRequest{})
+		boot, unreachable := r.bootToken(ctx, round.Node, bootRequest{})
 		switch {
 		case boot == r.boot:
 			return false, notReset(round.Node)
-		case time.Since(began) > returnWithin:
-			return false, fmt.Errorf("%s has not rejoined after %s; check that it boots and starts systoled", round.Node, problem.Length(returnWithin))
+		case time.Since(began) > returnTimeout:
+			return false, fmt.Errorf("%s has not rejoined after %s; check that it boots and starts systoled", round.Node, problem.Length(returnTimeout))
 		}
-		return silent == nil && isOnline(s, round.Node) && r.idle(ctx), nil
+		return unreachable == nil && isOnline(s, round.Node) && r.idle(ctx), nil
 	})
 	if err != nil {
 		return err

@@ -14,15 +14,15 @@ import (
 
 // This file brings the services home from a standby that has failed.
 
-// recoversWithin is how long the cluster may try by itself. It never rests while a monitor fails after each restart.
-const recoversWithin = 5 * time.Second
+// recoveryTimeout is how long the cluster may try by itself. It never rests while a monitor fails after each restart.
+const recoveryTimeout = 5 * time.Second
 
 func triesStandby(s drill.Step) bool {
 	return s.Action == drill.MoveAway || s.Action == drill.CheckAway
 }
 
-// retreat frees the services after a failed step. If their standby was at fault and they stay there, it moves them home.
-func (r *run) retreat(ctx context.Context, failed drill.Step) {
+// rollBack frees the services after a failed step. If their standby was at fault and they stay there, it moves them home.
+func (r *run) rollBack(ctx context.Context, failed drill.Step) {
 	if !triesStandby(failed) {
 		return
 	}
@@ -30,30 +30,30 @@ func (r *run) retreat(ctx context.Context, failed drill.Step) {
 	if err := r.pin(ctx, nil); err != nil {
 		return
 	}
-	_, _ = r.Backend.Settle(ctx, recoversWithin) // the outcome is read from the CIB
+	_, _ = r.Backend.Settle(ctx, recoveryTimeout) // the outcome is read from the CIB
 	r.CatchUp(ctx)
 	if !r.mayReturn(failed) {
-		r.rest(ctx)
+		r.awaitIdle(ctx)
 	}
 	r.report(Progress{Step: "Let the cluster recover", Took: time.Since(began)})
 	if len(failed.Home.Missing(r.status())) == 0 {
 		return
 	}
 	if !r.mayReturn(failed) {
-		r.forgive(ctx, failed)
+		r.cleanUpFailures(ctx, failed)
 	}
-	r.acceptPresent()
-	r.retreatsTo = failed.Node
-	_ = r.timed(ctx, failed.Return()) // it reports its own failure
+	r.tolerateExisting()
+	r.rollbackNode = failed.Node
+	_ = r.runAndReport(ctx, failed.Return()) // it reports its own failure
 }
 
 func (r *run) mayReturn(s drill.Step) bool {
 	return drill.Try(drill.Pinned(r.CIB().Root(), s.Home), time.Now(), s.Home) == nil
 }
 
-// forgive cleans up the failures that this drill has caused on a standby, if they have left a resource stopped. "Not configured"
+// cleanUpFailures cleans up the failures that this drill has caused on a standby, if they have left a resource stopped. "Not configured"
 // and on-fail=stop would keep it from its own node too. The pins come first, or the cluster would try the standby again.
-func (r *run) forgive(ctx context.Context, s drill.Step) {
+func (r *run) cleanUpFailures(ctx context.Context, s drill.Step) {
 	caused := slices.DeleteFunc(failures(r.status()), func(f failure) bool {
 		unrelated := r.tolerated[f] || f.node == s.Node || !r.scope.Covers(f.resource)
 		mayRun := f.action == resources.ActionStop || !r.stopped(f)

@@ -26,16 +26,16 @@ type run struct {
 	record drill.Record
 	report func(Progress)
 
-	seen       *status.Status   // the last CIB that was unpacked
-	tolerated  map[failure]bool // older than the current attempt
-	online     []string         // the nodes that must stay online
-	boot       string           // of the node that is being fenced
-	fenced     []string
-	addresses  []address     // of the current round
-	results    drill.Results // of earlier drills, and of the rounds that have ended
-	tooSlow    string        // a warning about the fence device
-	retreatsTo string        // after a failed step, only failures on this node count
-	longest    time.Duration // of the interruptions
+	lastStatus   *status.Status   // the last CIB that was unpacked
+	tolerated    map[failure]bool // older than the current attempt
+	online       []string         // the nodes that must stay online
+	boot         string           // of the node that is being fenced
+	fenced       []string
+	addresses    []address     // of the current round
+	results      drill.Results // of earlier drills, and of the rounds that have ended
+	tooSlow      string        // a warning about the fence device
+	rollbackNode string        // after a failed step, only failures on this node count
+	longest      time.Duration // of the interruptions
 }
 
 var errCancelled = errors.New("the cluster has cancelled it, because it lost contact with this node or the configuration was replaced")
@@ -58,13 +58,13 @@ func (c *Conductor) conduct(ctx context.Context, request Request, report func(Pr
 	if err := r.begin(ctx); err != nil {
 		return err
 	}
-	report(r.carryOut(ctx))
+	report(r.runSteps(ctx))
 	return nil
 }
 
 func (r *run) begin(ctx context.Context) error {
 	r.record = drill.Record{State: drill.InProgress, Node: r.Node, Began: time.Now().UTC().Truncate(time.Second)}
-	r.acceptPresent()
+	r.tolerateExisting()
 	return r.update(ctx, func(root *cib.Element) (*cib.Element, error) {
 		if drill.Last(root) == r.record { // only the answer to the last attempt was lost
 			return root, nil
@@ -84,7 +84,7 @@ func (r *run) write(ctx context.Context, edit func(root *cib.Element) (*cib.Elem
 	})
 }
 
-func (r *run) carryOut(request context.Context) Progress {
+func (r *run) runSteps(request context.Context) Progress {
 	for _, step := range r.plan.Steps() {
 		ctx := request
 		if triesStandby(step) { // even if the command is killed, the services must not be left on a standby that cannot run them
@@ -93,15 +93,15 @@ func (r *run) carryOut(request context.Context) Progress {
 		if step.Action != drill.CheckAway && request.Err() != nil {
 			return r.finish(ctx, drill.Interrupted, "")
 		}
-		err := r.timed(ctx, step)
-		if ctx.Err() != nil || r.ending.Load() {
+		err := r.runAndReport(ctx, step)
+		if ctx.Err() != nil || r.shuttingDown.Load() {
 			return r.finish(ctx, drill.Interrupted, "")
 		}
 		if err != nil {
-			r.retreat(ctx, step)
+			r.rollBack(ctx, step)
 			r.results.Set(step.Home.IDs(), drill.Result{State: drill.Failed, Detail: step.Title})
 			r.finish(ctx, drill.Failed, step.Title) // if this fails, Conductor.Run cleans up
-			r.rest(ctx)
+			r.awaitIdle(ctx)
 			return Progress{Error: err.Error(), Detail: step.Home.Whereabouts(r.status())}
 		}
 		if step.Action == drill.CheckHome {
@@ -121,9 +121,9 @@ func (r *run) carryOut(request context.Context) Progress {
 	return r.finish(request, drill.Passed, summary)
 }
 
-func (r *run) timed(ctx context.Context, step drill.Step) error {
+func (r *run) runAndReport(ctx context.Context, step drill.Step) error {
 	began := time.Now()
-	detail, err := r.do(ctx, step)
+	detail, err := r.runStep(ctx, step)
 	p := Progress{Step: step.Title, Took: time.Since(began), Detail: detail}
 	if err != nil {
 		p.Error = err.Error()
@@ -132,11 +132,11 @@ func (r *run) timed(ctx context.Context, step drill.Step) error {
 	return err
 }
 
-// restWithin bounds the wait for a recovery. The services are not pinned meanwhile.
-const restWithin = 5 * time.Minute
+// settleTimeout bounds the wait for a recovery. The services are not pinned meanwhile.
+const settleTimeout = 5 * time.Minute
 
-func (r *run) rest(ctx context.Context) {
-	_, _ = r.Backend.Settle(ctx, restWithin) // the caller reads the outcome from the CIB
+func (r *run) awaitIdle(ctx context.Context) {
+	_, _ = r.Backend.Settle(ctx, settleTimeout) // the caller reads the outcome from the CIB
 	r.CatchUp(ctx)
 }
 

@@ -17,22 +17,22 @@ import (
 // This file moves and checks the services.
 
 const (
-	// lookEvery is the precision of an interruption.
-	lookEvery = 20 * time.Millisecond
+	// pollInterval is the precision of an interruption.
+	pollInterval = 20 * time.Millisecond
 	// stuckAfter is how long a pinned service may be missing in an idle cluster: an agent may still have to raise a promotion score.
 	stuckAfter = 15 * time.Second
-	// watchFor catches a service that dies right after its start.
-	watchFor = 3 * time.Second
-	// warmsWithin gives a second monitor to a service that is slow with cold caches.
-	warmsWithin = 45 * time.Second
-	// returnWithin is enough for a server to boot, or for a mirror to catch up with that.
-	returnWithin = 15 * time.Minute
+	// minUptime catches a service that dies right after its start.
+	minUptime = 3 * time.Second
+	// warmUpTimeout gives a second monitor to a service that is slow with cold caches.
+	warmUpTimeout = 45 * time.Second
+	// returnTimeout is enough for a server to boot, or for a mirror to catch up with that.
+	returnTimeout = 15 * time.Minute
 )
 
-func (r *run) do(ctx context.Context, s drill.Step) (detail string, err error) {
+func (r *run) runStep(ctx context.Context, s drill.Step) (detail string, err error) {
 	switch s.Action {
 	case drill.MoveAway:
-		r.survey(ctx, s.Away)
+		r.recordBaseline(ctx, s.Away)
 		return r.move(ctx, s.Away)
 	case drill.CheckAway:
 		detail, err = r.checkServed(ctx, s.Away)
@@ -40,7 +40,7 @@ func (r *run) do(ctx context.Context, s drill.Step) (detail string, err error) {
 			err = r.checkData(ctx, s.Away)
 		}
 	case drill.Empty:
-		err = r.empty(ctx, s.Round)
+		err = r.evacuate(ctx, s.Round)
 	case drill.Fence:
 		return r.timedFence(ctx, s.Round)
 	case drill.Rejoin:
@@ -48,8 +48,8 @@ func (r *run) do(ctx context.Context, s drill.Step) (detail string, err error) {
 	case drill.AwaitReady:
 		err = r.awaitReady(ctx, s.Home)
 	case drill.MoveHome:
-		if r.retreatsTo == "" { // a retreat is urgent, and is not checked
-			r.survey(ctx, s.Home)
+		if r.rollbackNode == "" { // a retreat is urgent, and is not checked
+			r.recordBaseline(ctx, s.Home)
 		}
 		return r.move(ctx, s.Home)
 	case drill.CheckHome:
@@ -78,7 +78,7 @@ func (r *run) move(ctx context.Context, services drill.Services) (string, error)
 	lastBusy := began
 	down := map[string]time.Duration{}
 	missing := services
-	err := r.watch(ctx, lookEvery, func(s *status.Status) (bool, error) {
+	err := r.watch(ctx, pollInterval, func(s *status.Status) (bool, error) {
 		for _, v := range missing {
 			down[v.ID] = time.Since(began)
 		}
@@ -114,12 +114,12 @@ func (r *run) requireUp(ctx context.Context, services drill.Services) error {
 }
 
 func (r *run) idle(ctx context.Context) bool {
-	settled, err := r.Backend.Settle(ctx, 3*lookEvery)
+	settled, err := r.Backend.Settle(ctx, 3*pollInterval)
 	return err == nil && settled.Settled
 }
 
-// check follows a move, whose transition has run each monitor once. A promoted service may be degraded until its replica is back.
-func (r *run) check(ctx context.Context, services drill.Services) error {
+// checkMonitors follows a move, whose transition has run each monitor once. A promoted service may be degraded until its replica is back.
+func (r *run) checkMonitors(ctx context.Context, services drill.Services) error {
 	degrades := func(p problem.Problem) bool {
 		affected := func(v drill.Service) bool { return !v.Promoted && slices.Contains(v.Members, p.Subject) }
 		return p.Kind.Traits().Drill.Has(problem.FailsDrill) && slices.ContainsFunc(services, affected)
@@ -130,11 +130,11 @@ func (r *run) check(ctx context.Context, services drill.Services) error {
 		if len(missing) > 0 {
 			return false, fmt.Errorf("%s did not keep running", missing.Phrase("on"))
 		}
-		complaint := r.firstProblem(ctx, degrades)
-		if time.Since(began) > warmsWithin {
-			return true, complaint
+		fault := r.firstProblem(ctx, degrades)
+		if time.Since(began) > warmUpTimeout {
+			return true, fault
 		}
-		return complaint == nil && time.Since(began) >= watchFor, nil
+		return fault == nil && time.Since(began) >= minUptime, nil
 	})
 }
 
@@ -161,24 +161,24 @@ func (r *run) firstProblem(ctx context.Context, counts func(problem.Problem) boo
 func (r *run) awaitReady(ctx context.Context, services drill.Services) error {
 	began := time.Now()
 	return r.watch(ctx, time.Second, func(*status.Status) (bool, error) {
-		obstacle := r.obstacle(ctx, services)
-		if time.Since(began) > returnWithin {
-			return true, obstacle
+		blocker := r.blocker(ctx, services)
+		if time.Since(began) > returnTimeout {
+			return true, blocker
 		}
-		return obstacle == nil, nil
+		return blocker == nil, nil
 	})
 }
 
-func (r *run) obstacle(ctx context.Context, services drill.Services) error {
+func (r *run) blocker(ctx context.Context, services drill.Services) error {
 	if !r.idle(ctx) {
 		return errors.New("the cluster is still busy")
 	}
 	r.CatchUp(ctx)
-	grave := func(p problem.Problem) bool {
+	blocks := func(p problem.Problem) bool {
 		delays := p.Kind.Traits().Drill.Has(problem.DelaysReturn) || p.Severity == problem.Critical || p.ComingUp()
 		return delays && r.scope.Concerns(p)
 	}
-	if err := r.firstProblem(ctx, grave); err != nil {
+	if err := r.firstProblem(ctx, blocks); err != nil {
 		return err
 	}
 	return drill.Try(drill.Pinned(r.CIB().Root(), services), time.Now(), services)

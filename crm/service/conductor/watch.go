@@ -19,7 +19,7 @@ import (
 func (r *run) watch(ctx context.Context, pause time.Duration, done func(*status.Status) (bool, error)) error {
 	for {
 		s := r.status()
-		if err := r.mishap(s); err != nil {
+		if err := r.newFailure(s); err != nil {
 			return err
 		}
 		if ok, err := done(s); ok || err != nil {
@@ -33,14 +33,14 @@ func (r *run) watch(ctx context.Context, pause time.Duration, done func(*status.
 
 func (r *run) status() *status.Status {
 	root := r.CIB().Root()
-	if r.seen == nil || r.seen.Source != root {
-		r.seen = status.Unpack(root, time.Now())
+	if r.lastStatus == nil || r.lastStatus.Source != root {
+		r.lastStatus = status.Unpack(root, time.Now())
 	}
-	return r.seen
+	return r.lastStatus
 }
 
-// acceptPresent makes the present failures and offline nodes no reason to end a step.
-func (r *run) acceptPresent() {
+// tolerateExisting makes the present failures and offline nodes no reason to end a step.
+func (r *run) tolerateExisting() {
 	s := r.status()
 	r.tolerated = map[failure]bool{}
 	for _, f := range failures(s) {
@@ -54,12 +54,12 @@ func (r *run) acceptPresent() {
 	}
 }
 
-func (r *run) mishap(s *status.Status) error {
-	if drill.Last(s.Source) != r.record || r.ending.Load() {
+func (r *run) newFailure(s *status.Status) error {
+	if drill.Last(s.Source) != r.record || r.shuttingDown.Load() {
 		return errCancelled
 	}
 	for _, f := range failures(s) {
-		counts := r.retreatsTo == "" || f.node == r.retreatsTo
+		counts := r.rollbackNode == "" || f.node == r.rollbackNode
 		if counts && !r.tolerated[f] && r.involves(s, f.resource) {
 			return fmt.Errorf("the %s of %s failed on %s: %s", f.action, f.resource, f.node, f.reason)
 		}

@@ -14,11 +14,11 @@ import (
 
 // accounts are those of /etc/passwd.
 type accounts struct {
-	m       *machine
-	ids     map[string]leftbehind.UID
-	entries map[leftbehind.UID]passwdEntry
-	sudoers []string
-	judged  map[leftbehind.UID]leftbehind.Account
+	m          *machine
+	ids        map[string]leftbehind.UID
+	entries    map[leftbehind.UID]passwdEntry
+	sudoers    []string
+	classified map[leftbehind.UID]leftbehind.Account
 }
 
 type passwdEntry struct{ name, home string }
@@ -43,7 +43,7 @@ func readAccounts(m *machine) *accounts {
 func parseAccounts(passwd, group string) *accounts {
 	a := &accounts{
 		ids: map[string]leftbehind.UID{}, entries: map[leftbehind.UID]passwdEntry{},
-		judged: map[leftbehind.UID]leftbehind.Account{},
+		classified: map[leftbehind.UID]leftbehind.Account{},
 	}
 	for line := range strings.Lines(passwd) {
 		if f := strings.Split(line, ":"); len(f) == 7 {
@@ -70,9 +70,9 @@ func (a *accounts) lookUp(name string) (leftbehind.UID, bool) {
 	return id, known
 }
 
-// namesakes returns the accounts that have the name of a unit.
-func (a *accounts) namesakes(unit string) (ids []leftbehind.UID) {
-	for _, name := range leftbehind.Namesakes(unit, "") {
+// namedAfter returns the accounts that have the name of a unit.
+func (a *accounts) namedAfter(unit string) (ids []leftbehind.UID) {
+	for _, name := range leftbehind.PathsNamedAfter(unit, "") {
 		if id, known := a.ids[name]; known {
 			ids = append(ids, id)
 		}
@@ -81,13 +81,13 @@ func (a *accounts) namesakes(unit string) (ids []leftbehind.UID) {
 }
 
 func (a *accounts) of(id leftbehind.UID) leftbehind.Account {
-	if _, done := a.judged[id]; !done {
-		a.judged[id] = a.judge(id)
+	if _, done := a.classified[id]; !done {
+		a.classified[id] = a.classify(id)
 	}
-	return a.judged[id]
+	return a.classified[id]
 }
 
-func (a *accounts) judge(id leftbehind.UID) (account leftbehind.Account) {
+func (a *accounts) classify(id leftbehind.UID) (account leftbehind.Account) {
 	entry := a.entries[id]
 	if home, isLocal := a.m.resolve(entry.home); isLocal && !leftbehind.IsCommon(home) {
 		account.Home = home

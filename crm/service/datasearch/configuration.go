@@ -19,22 +19,22 @@ import (
 // This file reads a unit's scripts and configuration, also on the service's own storage.
 
 const (
-	mostConfigEntries = 1000      // in one directory tree
-	largestConfig     = 256 << 10 // bytes
+	maxConfigEntries = 1000      // in one directory tree
+	largestConfig    = 256 << 10 // bytes
 )
 
 // readConfiguration reads some files, the service's directories in /etc, and what has one of some names there.
-func (m *machine) readConfiguration(said *leftbehind.Mentions, v Service, files, names []string) {
+func (m *machine) readConfiguration(mentions *leftbehind.Mentions, v Service, files, names []string) {
 	trees := slices.DeleteFunc(slices.Clone(v.Listed), func(dir string) bool { return !readiness.Within(dir, "/etc") })
 	for _, name := range names {
 		server, _ := servers.Lookup(name)
-		for _, pattern := range append(leftbehind.Namesakes(name, "/etc"), server.Config...) {
+		for _, pattern := range append(leftbehind.PathsNamedAfter(name, "/etc"), server.Config...) {
 			matches, _ := filepath.Glob(pattern) // a malformed pattern matches nothing
 			trees = append(trees, matches...)
 			files = append(files, pattern, pattern+".conf")
 		}
 	}
-	foreign := slices.DeleteFunc(slices.Clone(m.closed), func(dir string) bool { return slices.Contains(v.Listed, dir) })
+	foreign := slices.DeleteFunc(slices.Clone(m.excluded), func(dir string) bool { return slices.Contains(v.Listed, dir) })
 	for _, tree := range sorted(trees) {
 		files = append(files, tree)
 		if real, allowed := samefiles.ResolveOutside(tree, foreign); allowed {
@@ -43,7 +43,7 @@ func (m *machine) readConfiguration(said *leftbehind.Mentions, v Service, files,
 	}
 	for _, file := range sorted(files) {
 		if real, allowed := samefiles.ResolveOutside(file, foreign); allowed && leftbehind.MayBeData(real) {
-			said.Add(samefiles.Words(m.text(real)))
+			mentions.Add(samefiles.Words(m.text(real)))
 		}
 	}
 }
@@ -51,7 +51,7 @@ func (m *machine) readConfiguration(said *leftbehind.Mentions, v Service, files,
 // configDirs returns the local directories in /etc that have one of some names.
 func (m *machine) configDirs(names []string) (dirs []string) {
 	for _, name := range names {
-		for _, dir := range leftbehind.Namesakes(name, "/etc") {
+		for _, dir := range leftbehind.PathsNamedAfter(name, "/etc") {
 			if !m.isLocal(dir) {
 				continue
 			}
@@ -65,7 +65,7 @@ func (m *machine) configDirs(names []string) (dirs []string) {
 
 // hasPAMFile says whether PAM has a service with the name of a unit.
 func (m *machine) hasPAMFile(unit string) bool {
-	return slices.ContainsFunc(leftbehind.Namesakes(unit, "/etc/pam.d", "/usr/lib/pam.d"), func(file string) bool {
+	return slices.ContainsFunc(leftbehind.PathsNamedAfter(unit, "/etc/pam.d", "/usr/lib/pam.d"), func(file string) bool {
 		_, exists := m.stat(file)
 		return exists
 	})
@@ -99,7 +99,7 @@ func stateIn(unitFile string) (dirs []string) {
 }
 
 func (m *machine) pathsIn(tree string) (paths []string) {
-	m.descend(tree, mostConfigEntries, func(dir string, entries []fs.DirEntry) []string {
+	m.descend(tree, maxConfigEntries, func(dir string, entries []fs.DirEntry) []string {
 		for _, e := range entries {
 			paths = append(paths, filepath.Join(dir, e.Name()))
 		}

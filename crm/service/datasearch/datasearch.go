@@ -24,8 +24,8 @@ import (
 // ChildName is the value of SYSTOLE_CHILD with which the daemon's program must call [RunChild].
 const ChildName = "data-search"
 
-// answerWithin ends a child that hangs. Any other stops by itself much sooner.
-const answerWithin = 15 * time.Second
+// childTimeout ends a child that hangs. Any other stops by itself much sooner.
+const childTimeout = 15 * time.Second
 
 // Service is what to search for.
 type Service struct {
@@ -43,11 +43,11 @@ type Searcher struct {
 	// Dir is where it keeps its record.
 	Dir string
 
-	changing sync.Mutex // the record
+	mu sync.Mutex // the record
 }
 
-// order is the input of a child. Its output is a report for each service.
-type order struct {
+// request is the input of a child. Its output is a report for each service.
+type request struct {
 	Node     string
 	Services []Service
 	// Known are the findings of earlier searches, which hold while their files exist.
@@ -60,30 +60,30 @@ type order struct {
 }
 
 // Search returns a report for each service, with what the other machines know.
-func (s *Searcher) Search(ctx context.Context, services []Service, peers []Memory) ([]leftbehind.Report, error) {
+func (s *Searcher) Search(ctx context.Context, services []Service, peers []Record) ([]leftbehind.Report, error) {
 	c := readiness.Read(s.CIB().Root(), time.Now())
-	o := order{
-		Node: s.Node, Services: services, Known: s.recorded(),
+	o := request{
+		Node: s.Node, Services: services, Known: s.readRecord(),
 		MountPoints: c.MountPoints(), Except: c.Exceptions(), RootOnly: c.MountsElsewhere(s.Node),
 	}
 	for _, peer := range peers {
 		o.Peers = append(o.Peers, peer.Names...)
 		o.Known.Twins = append(o.Known.Twins, peer.Twins...)
 	}
-	reports, err := o.give(ctx)
+	reports, err := o.runInChild(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("search for data that would not move: %w", err)
 	}
 	for i, v := range services {
 		for _, peer := range peers {
-			reports[i].Traces = append(reports[i].Traces, v.own(peer.Traces, o.Except)...)
+			reports[i].Traces = append(reports[i].Traces, v.leftBehind(peer.Traces, o.Except)...)
 		}
 	}
 	return reports, nil
 }
 
-func (o order) give(ctx context.Context) (reports []leftbehind.Report, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+func (o request) runInChild(ctx context.Context) (reports []leftbehind.Report, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, childTimeout)
 	defer cancel()
 	input, err := json.Marshal(o)
 	if err != nil {
@@ -94,7 +94,7 @@ func (o order) give(ctx context.Context) (reports []leftbehind.Report, _ error) 
 	case err != nil:
 		return nil, err
 	case exit.Killed:
-		return nil, fmt.Errorf("no result within %v", answerWithin)
+		return nil, fmt.Errorf("no result within %v", childTimeout)
 	case exit.Code != 0:
 		return nil, fmt.Errorf("exit status %d: %s", exit.Code, exit.Complaint())
 	default:
@@ -108,15 +108,15 @@ func RunChild() int {
 	const niceness = 5
 	runtime.LockOSThread()                               // a priority belongs to a thread
 	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, niceness) // the search is bounded anyway
-	if err := answer(context.Background()); err != nil {
+	if err := serveRequest(context.Background()); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	return 0
 }
 
-func answer(ctx context.Context) error {
-	var o order
+func serveRequest(ctx context.Context) error {
+	var o request
 	if err := json.NewDecoder(os.Stdin).Decode(&o); err != nil {
 		return err
 	}
@@ -124,9 +124,9 @@ func answer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	subjects, err := m.subjects(ctx)
+	targets, err := m.targets(ctx)
 	if err != nil {
 		return err
 	}
-	return json.NewEncoder(os.Stdout).Encode(m.search(subjects))
+	return json.NewEncoder(os.Stdout).Encode(m.search(targets))
 }

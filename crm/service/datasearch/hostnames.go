@@ -11,10 +11,10 @@ import (
 
 // This file looks for data under the host name, in the directories that move.
 
-// mostStoredEntries reaches the upper levels of a directory, where a server divides its data by host.
-const mostStoredEntries = 4000
+// maxStoredEntries reaches the upper levels of a directory, where a server divides its data by host.
+const maxStoredEntries = 4000
 
-func (m *machine) noteHostNames(s *subject) {
+func (m *machine) findHostNamed(s *target) {
 	own := leftbehind.Spellings(m.hostname)
 	peers := slices.DeleteFunc(leftbehind.Spellings(m.Peers...), func(name string) bool {
 		return name == "" || slices.Contains(own, name)
@@ -27,7 +27,7 @@ func (m *machine) noteHostNames(s *subject) {
 		})
 		for _, name := range names {
 			named, ok := leftbehind.NamedAfter(name, own)
-			if !ok || named.IsOneOfSeries(names, peers) || len(s.report.HostNamed) == mostTraces {
+			if !ok || named.IsOneOfSeries(names, peers) || len(s.report.HostNamed) == maxTraces {
 				further = append(further, name)
 				continue
 			}
@@ -35,31 +35,31 @@ func (m *machine) noteHostNames(s *subject) {
 			s.report.HostNamed = append(s.report.HostNamed, dir)
 			for _, peer := range sorted(peers) {
 				if slices.Contains(names, named.On(peer)) {
-					m.noteTwin(s, dir, filepath.Join(parent, named.On(peer)))
+					m.addTwin(s, dir, filepath.Join(parent, named.On(peer)))
 				}
 			}
 		}
 		return further
 	}
 	for _, top := range s.Listed {
-		m.descend(top, mostStoredEntries, visit)
+		m.descend(top, maxStoredEntries, visit)
 	}
 }
 
-// noteTwin spares a service that keeps something about each machine, and so works in both directories.
-func (m *machine) noteTwin(s *subject, own, other string) {
+// addTwin spares a service that keeps something about each machine, and so works in both directories.
+func (m *machine) addTwin(s *target, own, other string) {
 	twin := leftbehind.Twin{min(own, other), max(own, other)}
 	if !m.worksIn(s, other) && (m.worksIn(s, own) || slices.Contains(m.Known.Twins, twin)) {
 		s.report.Twins = append(s.report.Twins, twin)
 	}
 }
 
-func (m *machine) worksIn(s *subject, dir string) bool {
+func (m *machine) worksIn(s *target, dir string) bool {
 	paths := append(m.pathsIn(dir), dir)
 	return slices.ContainsFunc(s.writers, func(w leftbehind.Writer) bool {
 		return leftbehind.Contains(dir, w.Open) || slices.ContainsFunc(paths, func(name string) bool {
 			f, _ := m.stat(name)
-			return w.Since(f.Modified)
+			return w.AfterStart(f.Modified)
 		})
 	})
 }

@@ -17,13 +17,13 @@ import (
 
 // machine is the state of one child.
 type machine struct {
-	order
+	request
 	// root is put before each path. Only tests have one.
 	root     string
 	hostname string
 	accounts *accounts
 	// disks are the mount points of local file systems. Those in closed are never searched.
-	disks, closed []string
+	disks, excluded []string
 	// storage are the mount points at which storage that moves is mounted now.
 	storage []string
 	// aliases are the other paths to the files of each listed directory.
@@ -33,12 +33,12 @@ type machine struct {
 // localTypes are the file systems that no other machine sees.
 var localTypes = []string{"bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "jfs", "reiserfs", "tmpfs", "xfs", "zfs"}
 
-func openMachine(o order) (*machine, error) {
+func openMachine(o request) (*machine, error) {
 	mounted, err := footprint.Mounts()
 	if err != nil {
 		return nil, err
 	}
-	m := &machine{order: o, closed: slices.Clone(o.MountPoints)}
+	m := &machine{request: o, excluded: slices.Clone(o.MountPoints)}
 	moving := map[string]bool{} // by device
 	for _, mount := range mounted {
 		moving[mount.Device] = moving[mount.Device] || mount.Whole && slices.Contains(o.MountPoints, mount.Point)
@@ -48,7 +48,7 @@ func openMachine(o order) (*machine, error) {
 		if isLocal || mount.Point == "/" {
 			m.disks = append(m.disks, mount.Point)
 		} else {
-			m.closed = append(m.closed, mount.Point)
+			m.excluded = append(m.excluded, mount.Point)
 		}
 		if moving[mount.Device] {
 			m.storage = append(m.storage, mount.Point)
@@ -63,7 +63,7 @@ func openMachine(o order) (*machine, error) {
 	}
 	for _, dir := range o.MountPoints { // the way there may have a link
 		if real, ok := m.resolve(filepath.Dir(dir)); ok {
-			m.closed = append(m.closed, filepath.Join(real, filepath.Base(dir)))
+			m.excluded = append(m.excluded, filepath.Join(real, filepath.Base(dir)))
 		}
 	}
 	m.accounts = readAccounts(m)
@@ -73,12 +73,12 @@ func openMachine(o order) (*machine, error) {
 
 // resolve follows symbolic links; false if they lead into a file system that is closed.
 func (m *machine) resolve(name string) (string, bool) {
-	return samefiles.ResolveOutside(name, m.closed)
+	return samefiles.ResolveOutside(name, m.excluded)
 }
 
 // isLocal says whether a path without symbolic links may be searched.
 func (m *machine) isLocal(name string) bool {
-	return !readiness.Within(name, m.closed...) && !readiness.Covers(m.Except, name)
+	return !readiness.Within(name, m.excluded...) && !readiness.Covers(m.Except, name)
 }
 
 // stat does not follow a symbolic link. Despite its type, the result may be any kind of file.
@@ -109,7 +109,7 @@ func (m *machine) descend(top string, most int, visit func(dir string, entries [
 		entries := m.list(queue[0], share)
 		most -= len(entries) + 1
 		for _, name := range visit(queue[0], entries) {
-			if dir := filepath.Join(queue[0], name); !slices.Contains(m.closed, dir) {
+			if dir := filepath.Join(queue[0], name); !slices.Contains(m.excluded, dir) {
 				queue = append(queue, dir)
 			}
 		}

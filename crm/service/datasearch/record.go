@@ -18,8 +18,8 @@ import (
 
 const recordFile = "left-behind.json"
 
-// recorded is empty if the file is missing or damaged; the next search then begins afresh.
-func (s *Searcher) recorded() (known leftbehind.Report) {
+// readRecord is empty if the file is missing or damaged; the next search then begins afresh.
+func (s *Searcher) readRecord() (known leftbehind.Report) {
 	text, _ := os.ReadFile(filepath.Join(s.Dir, recordFile))
 	_ = json.Unmarshal(text, &known)
 	return known
@@ -32,9 +32,9 @@ func (s *Searcher) Add(traces []leftbehind.Trace) error {
 
 // Remember replaces what this machine knows about a service.
 func (s *Searcher) Remember(v Service, found leftbehind.Report) error {
-	s.changing.Lock()
-	defer s.changing.Unlock()
-	known := s.recorded()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	known := s.readRecord()
 	before, _ := json.Marshal(known) // it has only texts
 	local := slices.DeleteFunc(slices.Clone(found.Traces), func(t leftbehind.Trace) bool { return t.Node != s.Node })
 	known.Traces = replaced(known.Traces, v.hasTrace, local)
@@ -61,23 +61,23 @@ func (v Service) hasTrace(t leftbehind.Trace) bool { return slices.Contains(v.Un
 
 func (v Service) hasTwin(t leftbehind.Twin) bool { return readiness.Within(t[0], v.Listed...) }
 
-// own returns those of some traces that the service still leaves behind.
-func (v Service) own(traces []leftbehind.Trace, except []string) []leftbehind.Trace {
+// leftBehind returns those of some traces that the service still leaves behind.
+func (v Service) leftBehind(traces []leftbehind.Trace, except []string) []leftbehind.Trace {
 	open := leftbehind.Outside(traces, v.Listed, v.Except, except)
 	return slices.DeleteFunc(open, func(t leftbehind.Trace) bool { return !v.hasTrace(t) })
 }
 
-// Memory is what one machine tells the others.
-type Memory struct {
+// Record is what one machine tells the others.
+type Record struct {
 	// Names are those of its node and its host.
 	Names []string `json:"names"`
 	leftbehind.Report
 }
 
-// Recall returns the findings whose files still exist, without a search.
-func (s *Searcher) Recall() Memory {
+// Recorded returns the findings whose files still exist, without a search.
+func (s *Searcher) Recorded() Record {
 	host, _ := os.Hostname() // the node's name is usually the same
-	m := Memory{Names: []string{s.Node, host}, Report: s.recorded()}
+	m := Record{Names: []string{s.Node, host}, Report: s.readRecord()}
 	if m.Traces == nil {
 		return m
 	}

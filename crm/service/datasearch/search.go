@@ -10,11 +10,11 @@ import (
 
 // This file turns files into the traces of services.
 
-// mostTraces bounds the report of one service.
-const mostTraces = 32
+// maxTraces bounds the report of one service.
+const maxTraces = 32
 
-// subject is a service during a search.
-type subject struct {
+// target is a service during a search.
+type target struct {
 	Service
 	writers []leftbehind.Writer
 	// declared are the state directories of its units.
@@ -23,41 +23,41 @@ type subject struct {
 }
 
 // search begins with what costs nothing, so that this is found on any machine.
-func (m *machine) search(subjects []*subject) (reports []leftbehind.Report) {
-	for _, s := range subjects {
-		m.noteDeclared(s)
-		m.noteKnown(s)
-		m.noteOpen(s)
-		m.noteHostNames(s)
+func (m *machine) search(targets []*target) (reports []leftbehind.Report) {
+	for _, s := range targets {
+		m.addDeclared(s)
+		m.addKnown(s)
+		m.addOpen(s)
+		m.findHostNamed(s)
 	}
-	complete := m.walk(subjects, mostEntries)
-	for _, s := range subjects {
+	complete := m.walk(targets, maxEntries)
+	for _, s := range targets {
 		s.report.Partial = !complete
-		s.report.Guesses = slices.DeleteFunc(s.report.Guesses, func(t leftbehind.Trace) bool { return !s.wants(t.File) })
+		s.report.Guesses = slices.DeleteFunc(s.report.Guesses, func(t leftbehind.Trace) bool { return !s.isUnreported(t.File) })
 		reports = append(reports, s.report)
 	}
 	return reports
 }
 
-func (m *machine) noteDeclared(s *subject) {
+func (m *machine) addDeclared(s *target) {
 	for _, t := range s.declared {
-		if m.isLocal(t.Dir) && s.wants(t.Dir) && !m.isDivided(s, t.Dir) {
+		if m.isLocal(t.Dir) && s.isUnreported(t.Dir) && !m.isDivided(s, t.Dir) {
 			s.report.Traces = append(s.report.Traces, t)
 		}
 	}
 }
 
-func (m *machine) noteKnown(s *subject) {
+func (m *machine) addKnown(s *target) {
 	for _, w := range s.writers {
 		for _, t := range m.Known.Traces {
 			if f, ok := m.localFile(t.File); ok && t.Unit == w.Name {
-				m.note(&s.report.Traces, s, w, f)
+				m.addTrace(&s.report.Traces, s, w, f)
 			}
 		}
 	}
 }
 
-func (m *machine) noteOpen(s *subject) {
+func (m *machine) addOpen(s *target) {
 	for _, w := range s.writers {
 		for _, name := range w.Open {
 			if f, ok := m.localFile(name); ok {
@@ -75,20 +75,20 @@ func (m *machine) localFile(name string) (leftbehind.File, bool) {
 	return f, exists && f.Mode.IsRegular()
 }
 
-func (m *machine) judge(s *subject, f leftbehind.File) {
+func (m *machine) judge(s *target, f leftbehind.File) {
 	for _, w := range s.writers {
 		switch w.Wrote(f) {
 		case leftbehind.Strong:
-			m.note(&s.report.Traces, s, w, f)
+			m.addTrace(&s.report.Traces, s, w, f)
 		case leftbehind.OnlyOwner:
-			m.note(&s.report.Guesses, s, w, f)
+			m.addTrace(&s.report.Guesses, s, w, f)
 		}
 	}
 }
 
-// note adds a file to the traces or to the guesses of a service.
-func (m *machine) note(list *[]leftbehind.Trace, s *subject, w leftbehind.Writer, f leftbehind.File) {
-	if !s.wants(f.Path) || !hasRoomFor(*list, f.Path) {
+// addTrace adds a file to the traces or to the guesses of a service.
+func (m *machine) addTrace(list *[]leftbehind.Trace, s *target, w leftbehind.Writer, f leftbehind.File) {
+	if !s.isUnreported(f.Path) || !hasRoomFor(*list, f.Path) {
 		return
 	}
 	t := leftbehind.Trace{Unit: w.Name, Node: m.Node, File: f.Path}
@@ -99,16 +99,16 @@ func (m *machine) note(list *[]leftbehind.Trace, s *subject, w leftbehind.Writer
 	*list = append(*list, t)
 }
 
-// isOriginal recognises a file of a listed directory under another path, such as the source of a bind mount. Once the
+// isAlias recognises a file of a listed directory under another path, such as the source of a bind mount. Once the
 // storage covers that directory, a file that changes there is no longer the one that moves.
-func (m *machine) isOriginal(s *subject, f leftbehind.File) bool {
+func (m *machine) isAlias(s *target, f leftbehind.File) bool {
 	return slices.ContainsFunc(s.Listed, func(dir string) bool {
 		hasDiverged := readiness.Within(dir, m.storage...) && s.changedInThisRun(f)
 		return readiness.Within(f.Path, m.aliases[dir]...) && !hasDiverged
 	})
 }
 
-func (s *subject) changedInThisRun(f leftbehind.File) bool {
+func (s *target) changedInThisRun(f leftbehind.File) bool {
 	var started time.Time
 	for _, w := range s.writers {
 		if w.Started.After(started) {
@@ -118,19 +118,19 @@ func (s *subject) changedInThisRun(f leftbehind.File) bool {
 	return !started.IsZero() && f.Modified.After(started)
 }
 
-func (m *machine) isDivided(s *subject, dir string) bool {
-	return leftbehind.Contains(dir, slices.Concat(s.Listed, s.Except, m.Except, m.disks, m.closed))
+func (m *machine) isDivided(s *target, dir string) bool {
+	return leftbehind.Contains(dir, slices.Concat(s.Listed, s.Except, m.Except, m.disks, m.excluded))
 }
 
-// wants is false for a path that moves, is excepted, or has been named already.
-func (s *subject) wants(name string) bool {
+// isUnreported is false for a path that moves, is excepted, or has been named already.
+func (s *target) isUnreported(name string) bool {
 	isAnswered := readiness.Within(name, s.Listed...) || readiness.Covers(s.Except, name)
 	return !isAnswered && hasRoomFor(s.report.Traces, name)
 }
 
 // hasRoomFor is false for a list that is full, or that has a path already.
 func hasRoomFor(list []leftbehind.Trace, name string) bool {
-	return len(list) < mostTraces && !slices.ContainsFunc(list, func(t leftbehind.Trace) bool {
+	return len(list) < maxTraces && !slices.ContainsFunc(list, func(t leftbehind.Trace) bool {
 		return t.File == name || t.Dir != "" && readiness.Within(name, t.Dir)
 	})
 }

@@ -15,7 +15,7 @@ import (
 
 // host is the machine a, with a peer b. The names of old files begin with "-".
 func host(t *testing.T, files ...string) *machine {
-	m := &machine{order: order{Node: "a", Peers: []string{"b"}}, root: t.TempDir(), hostname: "a"}
+	m := &machine{request: request{Node: "a", Peers: []string{"b"}}, root: t.TempDir(), hostname: "a"}
 	m.accounts = readAccounts(m)
 	for _, name := range files {
 		name, isOld := strings.CutPrefix(name, "-")
@@ -37,17 +37,17 @@ func must(t *testing.T, err error) {
 }
 
 // shop runs as the test's user, and names some places.
-func shop(m *machine, places ...string) []*subject {
+func shop(m *machine, places ...string) []*target {
 	u := leftbehind.Unit{Name: "shop", Started: time.Unix(2, 0), Places: places}
 	u.RunsAs = []leftbehind.UID{leftbehind.UID(os.Getuid())}
 	v := Service{Units: []string{"shop"}, Listed: []string{"/srv/listed"}, Except: []string{"/srv/exc*"}}
-	return []*subject{{Service: v, writers: []leftbehind.Writer{{Unit: u, Account: m.accounts.of}}}}
+	return []*target{{Service: v, writers: []leftbehind.Writer{{Unit: u, Account: m.accounts.of}}}}
 }
 
 func TestSearch(t *testing.T) {
 	m := host(t, "/srv/data/x/1", "/srv/data/y/2", "/srv/listed/1", "/srv/excepted/1", "/srv/nfs/1", "-/srv/old/1",
 		"/srv/tagged/1", "/srv/tagged/CACHEDIR.TAG")
-	m.closed = []string{"/srv/nfs"}
+	m.excluded = []string{"/srv/nfs"}
 	got := m.search(shop(m, "/srv/data", "/srv/listed", "/srv/excepted", "/srv/nfs", "/srv/old", "/srv/tagged"))[0]
 	if len(got.Traces) != 1 || got.Traces[0].Dir != "/srv/data" || got.Partial {
 		t.Errorf("got %+v, want only /srv/data", got)
@@ -56,15 +56,15 @@ func TestSearch(t *testing.T) {
 
 func TestGuessLeavesNoTrace(t *testing.T) {
 	m, searcher := host(t, "/srv/dumps/1", "/srv/dumps/2", "/srv/mixed/1", "/srv/mixed/named/1"), Searcher{Node: "a", Dir: t.TempDir()}
-	subjects := shop(m, "/srv/mixed/named")
+	targets := shop(m, "/srv/mixed/named")
 	if os.Getuid() == 0 {
 		const user = 900
-		subjects[0].writers[0].RunsAs = []leftbehind.UID{user}
+		targets[0].writers[0].RunsAs = []leftbehind.UID{user}
 		must(t, filepath.Walk(m.root+"/srv", func(name string, _ os.FileInfo, _ error) error { return os.Chown(name, user, -1) }))
 	}
-	got := m.search(subjects)[0]
-	must(t, searcher.Remember(subjects[0].Service, got))
-	known := searcher.recorded()
+	got := m.search(targets)[0]
+	must(t, searcher.Remember(targets[0].Service, got))
+	known := searcher.readRecord()
 	if fmt.Sprint(leftbehind.Paths(got.Guesses), leftbehind.Paths(known.Traces), known.Guesses) != "[/srv/dumps] [/srv/mixed] []" {
 		t.Errorf("found %+v, and recorded %+v", got, known)
 	}
@@ -85,10 +85,10 @@ func TestListedDirectoryUnderAnotherPath(t *testing.T) {
 	} {
 		m := host(t, "/data/shop/1")
 		m.storage, m.aliases = c.storage, map[string][]string{"/srv/listed": {"/data/shop"}}
-		subjects := shop(m, "/data/shop")
-		w := &subjects[0].writers[0]
+		targets := shop(m, "/data/shop")
+		w := &targets[0].writers[0]
 		w.Started, w.Earlier, w.Open = c.started, before, c.open
-		if got := m.search(subjects)[0].Traces; len(got) != c.want {
+		if got := m.search(targets)[0].Traces; len(got) != c.want {
 			t.Errorf("%s: got %+v, want %d traces", c.name, got, c.want)
 		}
 	}
@@ -97,11 +97,11 @@ func TestListedDirectoryUnderAnotherPath(t *testing.T) {
 func TestTraceOutlastsRestart(t *testing.T) {
 	m, searcher := host(t, "/srv/data/1"), Searcher{Node: "a", Dir: t.TempDir()}
 	search := func(started time.Time) int {
-		subjects := shop(m, "/srv/data")
-		subjects[0].writers[0].Started = started
-		m.Known = searcher.recorded()
-		must(t, searcher.Remember(subjects[0].Service, m.search(subjects)[0]))
-		return len(searcher.recorded().Traces)
+		targets := shop(m, "/srv/data")
+		targets[0].writers[0].Started = started
+		m.Known = searcher.readRecord()
+		must(t, searcher.Remember(targets[0].Service, m.search(targets)[0]))
+		return len(searcher.readRecord().Traces)
 	}
 	later := time.Now().Add(time.Hour)
 	counts := []int{search(later), search(time.Unix(2, 0)), search(later)}
@@ -117,9 +117,9 @@ func TestLargeTreeHidesNothing(t *testing.T) {
 		files = append(files, fmt.Sprintf("-/srv/archive/%d/%d/old", i/20, i))
 	}
 	m := host(t, files...)
-	subjects := shop(m, "/srv/archive", "/srv/data")
-	if complete := m.walk(subjects, 100); complete || len(subjects[0].report.Traces) != 1 {
-		t.Errorf("complete: %v; found: %+v", complete, subjects[0].report)
+	targets := shop(m, "/srv/archive", "/srv/data")
+	if complete := m.walk(targets, 100); complete || len(targets[0].report.Traces) != 1 {
+		t.Errorf("complete: %v; found: %+v", complete, targets[0].report)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestStartingUnitHasItsAccount(t *testing.T) {
 	m.accounts.m = m
 	for age, want := range map[time.Duration]string{0: "[0 101]", time.Hour: "[0]"} {
 		d := systemd.Definition{Unit: "bind9.service", Started: time.Now().Add(-age)}
-		if got := m.member(Service{}, d, footprint.Activity{Users: []uint32{0}}).RunsAs; fmt.Sprint(got) != want {
+		if got := m.describeUnit(Service{}, d, footprint.Activity{Users: []uint32{0}}).RunsAs; fmt.Sprint(got) != want {
 			t.Errorf("after %v: got %v, want %s", age, got, want)
 		}
 	}

@@ -22,10 +22,10 @@ import (
 const (
 	// How many processes of a unit are read in full. Those of a server's workers are much alike.
 	ownProcesses, neighbourProcesses = 64, 3
-	// settlesWithin is how long a unit may run as root alone before it starts the workers that have its own account.
-	settlesWithin = 10 * time.Second
-	// journalWithin bounds all questions to a large journal.
-	journalWithin = 3 * time.Second
+	// settleTime is how long a unit may run as root alone before it starts the workers that have its own account.
+	settleTime = 10 * time.Second
+	// journalTimeout bounds all questions to a large journal.
+	journalTimeout = 3 * time.Second
 	// clockTick is how far the time of a file may lag behind systemd's clock.
 	clockTick = 10 * time.Millisecond
 )
@@ -35,34 +35,34 @@ var (
 	placeParents = []string{"/opt", "/srv", "/var", "/var/opt", "/var/local", "/usr/local"}
 )
 
-// subjects describes the services of the order.
-func (m *machine) subjects(ctx context.Context) (all []*subject, _ error) {
+// targets describes the services of the order.
+func (m *machine) targets(ctx context.Context) (all []*target, _ error) {
 	processes := footprint.UnitProcesses()
 	var running []leftbehind.Unit
 	for name, pids := range processes {
 		isLogin := strings.HasPrefix(name, "session-") || strings.HasPrefix(name, "user@")
 		if !isLogin && name != "init.scope" {
-			running = append(running, m.neighbour(name, pids))
+			running = append(running, m.describeNeighbour(name, pids))
 		}
 	}
-	journal, cancel := context.WithTimeout(ctx, journalWithin)
+	journal, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	declared := m.declaredState()
 	for _, v := range m.Services {
-		definitions, err := define(ctx, v.Units)
+		definitions, err := defineUnits(ctx, v.Units)
 		if err != nil {
 			return nil, err
 		}
 		neighbours := slices.DeleteFunc(slices.Clone(running), func(u leftbehind.Unit) bool {
 			return slices.ContainsFunc(definitions, func(d systemd.Definition) bool { return d.Unit == u.Name })
 		})
-		s := &subject{Service: v}
+		s := &target{Service: v}
 		for i, d := range definitions {
 			w := leftbehind.Writer{Neighbours: neighbours, Account: m.accounts.of}
 			w.Declared = slices.DeleteFunc(slices.Clone(declared), func(dir string) bool {
 				return slices.Contains(m.stateDirectories(d), dir)
 			})
-			w.Unit = m.member(v, d, footprint.ActivityOf(processes[d.Unit], ownProcesses))
+			w.Unit = m.describeUnit(v, d, footprint.ActivityOf(processes[d.Unit], ownProcesses))
 			w.Name = v.Units[i]
 			w.Serves = slices.DeleteFunc(w.Serves, w.NeighbourUses)
 			w.Earlier = systemd.RunsSince(journal, d.Unit)
@@ -77,8 +77,8 @@ func (m *machine) subjects(ctx context.Context) (all []*subject, _ error) {
 	return all, nil
 }
 
-// define returns nothing on a machine without systemd.
-func define(ctx context.Context, units []string) (all []systemd.Definition, _ error) {
+// defineUnits returns nothing on a machine without systemd.
+func defineUnits(ctx context.Context, units []string) (all []systemd.Definition, _ error) {
 	for _, unit := range units {
 		d, err := systemd.Config{}.Define(ctx, unit)
 		if errors.Is(err, systemd.ErrNoSystemd) {
@@ -92,16 +92,16 @@ func define(ctx context.Context, units []string) (all []systemd.Definition, _ er
 	return all, nil
 }
 
-func (m *machine) neighbour(name string, pids []int) leftbehind.Unit {
+func (m *machine) describeNeighbour(name string, pids []int) leftbehind.Unit {
 	activity := footprint.ActivityOf(pids, neighbourProcesses)
-	paths := append(mentionsOf(activity).Paths, leftbehind.Namesakes(name, slices.Concat(stateParents, placeParents)...)...)
+	paths := append(mentionsOf(activity).Paths, leftbehind.PathsNamedAfter(name, slices.Concat(stateParents, placeParents)...)...)
 	for _, file := range activity.Writing {
 		paths = append(paths, filepath.Dir(file))
 	}
 	return leftbehind.Unit{Name: name, RunsAs: usersOf(activity), Open: activity.Writing, Places: m.places(paths)}
 }
 
-func (m *machine) member(v Service, d systemd.Definition, activity footprint.Activity) leftbehind.Unit {
+func (m *machine) describeUnit(v Service, d systemd.Definition, activity footprint.Activity) leftbehind.Unit {
 	u := leftbehind.Unit{RunsAs: usersOf(activity), Open: activity.Writing}
 	if id, known := m.accounts.lookUp(cmp.Or(d.User, "0")); known && u.RunsAs == nil {
 		u.RunsAs = []leftbehind.UID{id}
@@ -110,22 +110,22 @@ func (m *machine) member(v Service, d systemd.Definition, activity footprint.Act
 		u.Started = d.Started.Add(-clockTick)
 	}
 	names := m.namesOf(d.Unit, u)
-	said := mentionsOf(activity)
-	said.Add(d.Commands)
-	m.readConfiguration(&said, v, slices.Concat(said.Paths, d.Settings), names)
-	if settled := activity.Users != nil && time.Since(d.Started) > settlesWithin; !settled && u.Privileged() {
-		u.RunsAs = sorted(append(u.RunsAs, m.accounts.namesakes(d.Unit)...))
+	mentions := mentionsOf(activity)
+	mentions.Add(d.Commands)
+	m.readConfiguration(&mentions, v, slices.Concat(mentions.Paths, d.Settings), names)
+	if settled := activity.Users != nil && time.Since(d.Started) > settleTime; !settled && u.Privileged() {
+		u.RunsAs = sorted(append(u.RunsAs, m.accounts.namedAfter(d.Unit)...))
 	}
 	var state []string
 	for _, name := range names {
-		state = append(state, leftbehind.Namesakes(name, stateParents...)...)
-		said.Add(leftbehind.Namesakes(name, placeParents...))
+		state = append(state, leftbehind.PathsNamedAfter(name, stateParents...)...)
+		mentions.Add(leftbehind.PathsNamedAfter(name, placeParents...))
 	}
 	u.State = m.places(state)
-	u.Places = m.places(slices.Concat(said.Paths, d.Places))
-	u.HomePlaces = sorted(said.HomePaths)
+	u.Places = m.places(slices.Concat(mentions.Paths, d.Places))
+	u.HomePlaces = sorted(mentions.HomePaths)
 	if u.Privileged() {
-		u.Serves = m.served(v, said.Accounts)
+		u.Serves = m.servedAccounts(v, mentions.Accounts)
 		u.LogsIn = m.hasPAMFile(d.Unit)
 	}
 	return u
@@ -149,12 +149,12 @@ func usersOf(activity footprint.Activity) (ids []leftbehind.UID) {
 	return ids
 }
 
-func mentionsOf(activity footprint.Activity) (said leftbehind.Mentions) {
-	said.Add(activity.Dirs)
+func mentionsOf(activity footprint.Activity) (mentions leftbehind.Mentions) {
+	mentions.Add(activity.Dirs)
 	for _, command := range activity.Commands {
-		said.Add(samefiles.Words([]byte(command)))
+		mentions.Add(samefiles.Words([]byte(command)))
 	}
-	return said
+	return mentions
 }
 
 // stateDirectories are those of StateDirectory=, whether or not they exist yet.
@@ -181,8 +181,8 @@ func (m *machine) places(paths []string) (places []string) {
 	return sorted(places)
 }
 
-// served are the accounts that a configuration names, and the persons who have files in a service's directories.
-func (m *machine) served(v Service, named []string) (ids []leftbehind.UID) {
+// servedAccounts are the accounts that a configuration names, and the persons who have files in a service's directories.
+func (m *machine) servedAccounts(v Service, named []string) (ids []leftbehind.UID) {
 	const mostEntries = 2000
 	for _, name := range named {
 		if id, known := m.accounts.lookUp(name); known {

@@ -17,10 +17,10 @@ import (
 
 const (
 	// A walk ends at the first of these limits.
-	mostEntries = 100_000
-	walkWithin  = 3 * time.Second
+	maxEntries  = 100_000
+	walkTimeout = 3 * time.Second
 	// Of one directory, so many names are read, and so many files are judged.
-	mostNames, mostFiles = 10_000, 1000
+	maxNames, maxFiles = 10_000, 1000
 	// ranks is how many degrees of likelihood there are. Each is half as likely as the one before.
 	ranks = 48
 )
@@ -31,19 +31,19 @@ var programTrees = []string{"/usr", "/bin", "/sbin", "/lib", "/lib64"}
 // walker is one walk.
 type walker struct {
 	*machine
-	subjects []*subject
-	writers  []leftbehind.Writer
-	queues   [ranks][]string // directories to read, by rank
-	queued   map[string]bool
-	left     int // entries
+	targets []*target
+	writers []leftbehind.Writer
+	queues  [ranks][]string // directories to read, by rank
+	queued  map[string]bool
+	left    int // entries
 	// sampled says that a directory in use was too large to read in full.
 	sampled bool
 }
 
 // walk says whether it has stayed within its limits.
-func (m *machine) walk(subjects []*subject, limit int) (complete bool) {
-	w := walker{machine: m, subjects: subjects, queued: map[string]bool{}, left: limit}
-	for _, s := range subjects {
+func (m *machine) walk(targets []*target, limit int) (complete bool) {
+	w := walker{machine: m, targets: targets, queued: map[string]bool{}, left: limit}
+	for _, s := range targets {
 		w.writers = append(w.writers, s.writers...)
 	}
 	if w.writers == nil {
@@ -52,7 +52,7 @@ func (m *machine) walk(subjects []*subject, limit int) (complete bool) {
 	for _, name := range w.starts() {
 		w.start(name)
 	}
-	for end := time.Now().Add(walkWithin); w.left > 0 && time.Now().Before(end); {
+	for end := time.Now().Add(walkTimeout); w.left > 0 && time.Now().Before(end); {
 		rank := slices.IndexFunc(w.queues[:], func(queue []string) bool { return len(queue) > 0 })
 		if rank < 0 {
 			return !w.sampled
@@ -98,10 +98,10 @@ func (w *walker) enqueue(dir string, rank int) {
 }
 
 func (w *walker) read(dir string, rank int) {
-	if !slices.ContainsFunc(w.subjects, func(s *subject) bool { return s.wants(dir) }) {
+	if !slices.ContainsFunc(w.targets, func(s *target) bool { return s.isUnreported(dir) }) {
 		return
 	}
-	entries := w.list(dir, mostNames)
+	entries := w.list(dir, maxNames)
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == "CACHEDIR.TAG" }) {
 		return
 	}
@@ -116,14 +116,14 @@ func (w *walker) read(dir string, rank int) {
 		case e.IsDir() && w.isLocal(name):
 			w.enqueue(name, w.rankOf(name, parent, lower))
 		case e.Type().IsRegular():
-			if files++; files <= mostFiles {
+			if files++; files <= maxFiles {
 				w.judgeFile(name)
 			}
 		}
 	}
-	w.left -= 1 + len(below) + min(files, mostFiles)
-	hasNewFiles := slices.ContainsFunc(w.writers, func(u leftbehind.Writer) bool { return u.Since(parent.Modified) })
-	w.sampled = w.sampled || files > mostFiles && hasNewFiles || len(entries) == mostNames
+	w.left -= 1 + len(below) + min(files, maxFiles)
+	hasNewFiles := slices.ContainsFunc(w.writers, func(u leftbehind.Writer) bool { return u.AfterStart(parent.Modified) })
+	w.sampled = w.sampled || files > maxFiles && hasNewFiles || len(entries) == maxNames
 }
 
 // rankOf favours a directory in which the files of a unit's account begin, or to which more accounts may write.
@@ -139,8 +139,8 @@ func (w *walker) rankOf(name string, parent leftbehind.File, usual int) int {
 
 func (w *walker) judgeFile(name string) {
 	if f, ok := w.localFile(name); ok {
-		for _, s := range w.subjects {
-			if !w.isOriginal(s, f) {
+		for _, s := range w.targets {
+			if !w.isAlias(s, f) {
 				w.judge(s, f)
 			}
 		}

@@ -23,7 +23,7 @@ type installation struct {
 // prepare reads both versions of everything, and changes nothing.
 func (in *installation) prepare(all []Difference) error {
 	for _, d := range all {
-		if err := in.admit(d.Path); err != nil {
+		if err := in.checkPath(d.Path); err != nil {
 			return err
 		}
 		if err := in.prepareOld(d); err != nil {
@@ -72,7 +72,7 @@ func (in *installation) prepareOld(d Difference) error {
 // prepareRemoval reads all of a directory that will go, including the backups that a comparison ignores.
 func (in *installation) prepareRemoval(dir string) error {
 	for _, excluded := range in.excluded {
-		if readiness.Within(excluded, in.place(dir)) {
+		if readiness.Within(excluded, in.realPath(dir)) {
 			return fmt.Errorf("%s cannot be removed, because the cluster uses %s; leave it out", dir, excluded)
 		}
 	}
@@ -126,8 +126,8 @@ func (in *installation) prepareParent(dir string) error {
 	return in.prepareParent(filepath.Dir(dir))
 }
 
-// keep writes the old versions below a directory, each with its whole path.
-func (in *installation) keep(dir string) error {
+// saveOld writes the old versions below a directory, each with its whole path.
+func (in *installation) saveOld(dir string) error {
 	for _, path := range slices.Sorted(maps.Keys(in.old)) {
 		if err := makePrivate(filepath.Dir(dir + path)); err != nil {
 			return err
@@ -144,7 +144,7 @@ func (in *installation) apply() error {
 	paths := in.paths()
 	for _, kind := range []Kind{Directory, File, Link, Absent} {
 		for _, path := range paths {
-			if in.wanted[path].Kind != kind || in.goesWithParent(path) {
+			if in.wanted[path].Kind != kind || in.parentIsRemoved(path) {
 				continue
 			}
 			if err := write(in.root+path, in.wanted[path]); err != nil {
@@ -155,9 +155,9 @@ func (in *installation) apply() error {
 	return nil
 }
 
-// goesWithParent says whether a path is in a directory that is removed. If a link takes the directory's place, the path names
+// parentIsRemoved says whether a path is in a directory that is removed. If a link takes the directory's place, the path names
 // another file afterwards.
-func (in *installation) goesWithParent(path string) bool {
+func (in *installation) parentIsRemoved(path string) bool {
 	parent, changes := in.wanted[filepath.Dir(path)]
 	return changes && parent.Kind != Directory
 }

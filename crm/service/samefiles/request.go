@@ -37,7 +37,7 @@ func (r Request) pairings(lists []readiness.FileList, workers []string) (map[pai
 		lists = r.namedLists(lists, workers)
 	}
 	if len(lists) == 0 {
-		return nil, usage("no files are listed: name a path, or set the meta attribute same-files of a resource")
+		return nil, usageError("no files are listed: name a path, or set the meta attribute same-files of a resource")
 	}
 	all := map[pairing]Scope{}
 	for _, l := range lists {
@@ -56,7 +56,7 @@ func (r Request) pairings(lists []readiness.FileList, workers []string) (map[pai
 		}
 	}
 	if len(all) == 0 {
-		return nil, usage("%s does not share these files with %s: name the nodes with --from and --to, and the paths", r.From, cmp.Or(r.To, "another node"))
+		return nil, usageError("%s does not share these files with %s: name the nodes with --from and --to, and the paths", r.From, cmp.Or(r.To, "another node"))
 	}
 	return all, nil
 }
@@ -83,6 +83,6 @@ func (r Request) namedLists(configured []readiness.FileList, workers []string) (
 	return named
 }
 
-func usage(format string, args ...any) error {
+func usageError(format string, args ...any) error {
 	return &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf(format, args...)}
 }

@@ -88,15 +88,15 @@ func ResolveOutside(path string, dirs ...[]string) (resolved string, outside boo
 	return resolved, true
 }
 
-// place is where a path really is. If the path itself is a link, that is not followed.
-func (t *tree) place(path string) string {
+// realPath is where a path really is. If the path itself is a link, that is not followed.
+func (t *tree) realPath(path string) string {
 	return filepath.Join(Resolve(t.root+filepath.Dir(path)), filepath.Base(path))
 }
 
-func (t *tree) excludes(path string) bool { return readiness.Within(t.place(path), t.excluded...) }
+func (t *tree) excludes(path string) bool { return readiness.Within(t.realPath(path), t.excluded...) }
 
-// admit refuses a path that must not be read or written.
-func (t *tree) admit(path string) error {
+// checkPath refuses a path that must not be read or written.
+func (t *tree) checkPath(path string) error {
 	if !filepath.IsAbs(path) || path != filepath.Clean(path) {
 		return fmt.Errorf("%q is not a plain absolute path", path)
 	}
@@ -231,10 +231,10 @@ func contents(name string, info fs.FileInfo) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, info.Size()))
 }
 
-// public says whether every user of this machine may read a file.
-func (t *tree) public(path string) bool {
+// worldReadable says whether every user of this machine may read a file.
+func (t *tree) worldReadable(path string) bool {
 	needed := fs.FileMode(0o004)
-	for name := t.place(path); name != t.root && name != "/"; name = filepath.Dir(name) {
+	for name := t.realPath(path); name != t.root && name != "/"; name = filepath.Dir(name) {
 		if info, err := os.Lstat(name); err != nil || info.Mode()&needed == 0 {
 			return false
 		}

@@ -131,8 +131,8 @@ func (s Scope) In(c *readiness.Cluster) Scope {
 	return s
 }
 
-// named returns the files that the units name on any of some nodes.
-func (s *Server) named(ctx context.Context, units []string, nodes ...string) (patterns []string, _ error) {
+// unitFiles returns the files that the units name on any of some nodes.
+func (s *Server) unitFiles(ctx context.Context, units []string, nodes ...string) (patterns []string, _ error) {
 	if units == nil {
 		return nil, nil
 	}
@@ -155,7 +155,7 @@ func (s *Server) Compare(ctx context.Context, from, to string, scope Scope) (Com
 	ctx, cancel := context.WithTimeout(ctx, compareWithin)
 	defer cancel()
 	c := Comparison{From: from, To: to}
-	named, err := s.named(ctx, scope.Units, from, to)
+	named, err := s.unitFiles(ctx, scope.Units, from, to)
 	if err != nil {
 		return c, err
 	}
@@ -180,11 +180,11 @@ type readRequest struct {
 
 func (s *Server) read(_ context.Context, r readRequest) (file, error) {
 	t := s.tree(Scope{})
-	if err := t.admit(r.Path); err != nil {
+	if err := t.checkPath(r.Path); err != nil {
 		return file{}, err
 	}
 	f, err := t.read(r.Path)
-	if r.Display && !(t.public(r.Path) && printable(r.Path, f.Contents)) {
+	if r.Display && !(t.worldReadable(r.Path) && printable(r.Path, f.Contents)) {
 		return file{}, err
 	}
 	return f, err
@@ -200,10 +200,10 @@ func (s *Server) diff(ctx context.Context, r Request) (all []Comparison, err err
 	for i, text := range r.Paths {
 		r.Paths[i], err = readiness.ParsePattern(text)
 		if err == nil {
-			err = s.tree(Scope{}.In(config)).admit(r.Paths[i])
+			err = s.tree(Scope{}.In(config)).checkPath(r.Paths[i])
 		}
 		if err != nil {
-			return nil, usage("%v", err)
+			return nil, usageError("%v", err)
 		}
 	}
 	scopes, err := r.pairings(config.FileLists(), s.Workers())
@@ -218,15 +218,15 @@ func (s *Server) diff(ctx context.Context, r Request) (all []Comparison, err err
 		if r.Display {
 			s.addLines(ctx, c)
 		} else if len(r.Paths) == 0 && len(c.Differences) > 0 {
-			c.Error = s.objection(ctx, c)
+			c.Error = s.upgradeError(ctx, c)
 		}
 		all = append(all, c)
 	}
 	return all, nil
 }
 
-// objection is why all files must not be copied now; "" if they may.
-func (s *Server) objection(ctx context.Context, c Comparison) string {
+// upgradeError is why all files must not be copied now; "" if they may.
+func (s *Server) upgradeError(ctx context.Context, c Comparison) string {
 	if skew := s.Services.Upgrading(ctx, c.From, c.To); skew != "" {
 		return skew + "; finish the upgrade first, or name the paths to copy"
 	}
@@ -246,7 +246,7 @@ func (s *Server) Workers() (nodes []string) {
 
 func (s *Server) checkNodes(from, to string) error {
 	if from == to {
-		return usage("%s is both the source and the target; name another node with --from or --to", from)
+		return usageError("%s is both the source and the target; name another node with --from or --to", from)
 	}
 	for _, node := range []string{from, to} {
 		if node != "" && !slices.ContainsFunc(s.Members(), func(m cluster.Member) bool { return m.Name == node }) {
@@ -310,7 +310,7 @@ func (s *Server) install(ctx context.Context, c Comparison) (Outcome, error) {
 	if len(in.old) > 0 {
 		kept = filepath.Join(s.StateDir, "replaced", time.Now().UTC().Format("20060102T150405.000000Z"))
 	}
-	if err := in.keep(s.root + kept); err != nil {
+	if err := in.saveOld(s.root + kept); err != nil {
 		return Outcome{}, fmt.Errorf("nothing was copied, because the old versions cannot be kept: %w", err)
 	}
 	if err := in.apply(); err != nil {

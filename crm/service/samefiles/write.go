@@ -16,9 +16,9 @@ import (
 
 // This file changes one path, atomically and durably.
 
-// staged is the name of a file until it is complete. Neither "*" nor "*.conf" in a server's configuration matches it, and a
+// tempName is the name of a file until it is complete. Neither "*" nor "*.conf" in a server's configuration matches it, and a
 // comparison takes it for a backup. If a crash leaves it behind, the next copy removes it.
-const staged = ".systole-copy~"
+const tempName = ".systole-copy~"
 
 // write makes a path what f says, whatever it is now.
 func write(name string, f file) error {
@@ -27,10 +27,10 @@ func write(name string, f file) error {
 		return err
 	}
 	defer dir.Close()
-	if err := dir.RemoveAll(staged); err != nil {
+	if err := dir.RemoveAll(tempName); err != nil {
 		return err
 	}
-	if err := errors.Join(replace(dir, filepath.Base(name), f), dir.RemoveAll(staged)); err != nil {
+	if err := errors.Join(replace(dir, filepath.Base(name), f), dir.RemoveAll(tempName)); err != nil {
 		return fmt.Errorf("cannot write %s: %w", name, err)
 	}
 	return syncDir(dir.Name())
@@ -47,17 +47,17 @@ func replace(dir *os.Root, name string, f file) error {
 	case f.Kind == Absent && !exists:
 		return nil
 	case f.Kind == Absent:
-		return dir.Rename(name, staged)
+		return dir.Rename(name, tempName)
 	case f.Kind == Directory && exists && old.IsDir():
-		return fill(dir, name, syscall.O_DIRECTORY, f)
+		return setContents(dir, name, syscall.O_DIRECTORY, f)
 	}
 	if err := stage(dir, f); err != nil {
 		return err
 	}
 	if exists && (old.IsDir() || f.Kind == Directory) { // a plain rename refuses that
-		return exchange(dir, staged, name)
+		return exchange(dir, tempName, name)
 	}
-	return dir.Rename(staged, name)
+	return dir.Rename(tempName, name)
 }
 
 func exchange(dir *os.Root, a, b string) error {
@@ -72,27 +72,27 @@ func exchange(dir *os.Root, a, b string) error {
 func stage(dir *os.Root, f file) error {
 	switch f.Kind {
 	case File:
-		return fill(dir, staged, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f)
+		return setContents(dir, tempName, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f)
 	case Directory:
-		if err := dir.Mkdir(staged, 0o700); err != nil {
+		if err := dir.Mkdir(tempName, 0o700); err != nil {
 			return err
 		}
-		return fill(dir, staged, syscall.O_DIRECTORY, f)
+		return setContents(dir, tempName, syscall.O_DIRECTORY, f)
 	case Link:
 		uid, gid, err := f.ids()
 		if err != nil {
 			return err
 		}
-		if err := dir.Symlink(f.Target, staged); err != nil {
+		if err := dir.Symlink(f.Target, tempName); err != nil {
 			return err
 		}
-		return dir.Lchown(staged, uid, gid)
+		return dir.Lchown(tempName, uid, gid)
 	}
 	return fmt.Errorf("unknown kind of file %q", f.Kind)
 }
 
-// fill opens a file or directory, gives it its contents, owner, mode and time, and syncs it.
-func fill(dir *os.Root, name string, flags int, f file) error {
+// setContents opens a file or directory, gives it its contents, owner, mode and time, and syncs it.
+func setContents(dir *os.Root, name string, flags int, f file) error {
 	uid, gid, err := f.ids()
 	if err != nil {
 		return err

@@ -24,20 +24,20 @@ import (
 const (
 	// parallelAddresses bounds the connections of a node with many addresses.
 	parallelAddresses = 16
-	// visitorsWithin is how long the holder waits for a real client.
-	visitorsWithin = 2500 * time.Millisecond
-	// retryAfter keeps one lost packet, or a server that is just opening its port, from being a fault.
-	retryAfter = 500 * time.Millisecond
+	// clientWait is how long the holder waits for a real client.
+	clientWait = 2500 * time.Millisecond
+	// retryDelay keeps one lost packet, or a server that is just opening its port, from being a fault.
+	retryDelay = 500 * time.Millisecond
 )
 
-// heldAddress is a virtual IP of this node, with what has been learned since it has arrived.
-type heldAddress struct {
+// localAddress is a virtual IP of this node, with what has been learned since it has arrived.
+type localAddress struct {
 	*Checker
 	readiness.Address
 	arrived time.Time
 	ports   []readiness.Port
-	// watched are the ports that are asked between the full inspections.
-	watched []readiness.Port
+	// polled are the ports that are asked between the full inspections.
+	polled []readiness.Port
 	// protocols has what the first visit to a port has shown, so that no other server is sent TLS or HTTP twice a day.
 	protocols map[uint16]client.Question
 	learned   time.Time
@@ -46,40 +46,40 @@ type heldAddress struct {
 }
 
 // addressRound asks each address of this node.
-func (c *Checker) addressRound(ctx context.Context, o occasion) {
-	held, titles := map[string]*heldAddress{}, map[checkID]string{}
-	var all []*heldAddress
+func (c *Checker) addressRound(ctx context.Context, o trigger) {
+	held, titles := map[string]*localAddress{}, map[checkID]string{}
+	var all []*localAddress
 	for _, a := range c.layout().addresses {
 		if a.Node != c.cfg.Node {
 			continue
 		}
-		h := c.held[a.Resource]
+		h := c.addresses[a.Resource]
 		if h == nil || clientConfig(h.Address) != clientConfig(a) {
-			h = &heldAddress{Checker: c, arrived: time.Now(), ports: c.handedOver(a)}
+			h = &localAddress{Checker: c, arrived: time.Now(), ports: c.takeHandover(a)}
 		}
 		if !reflect.DeepEqual(h.Address, a) {
 			for _, s := range a.Standbys {
 				hasNewDirector := s.Directs && !slices.Contains(h.Standbys, s)
-				c.ledger.with(h.id(readiness.Ports, s.Node), func(e *entry) { e.inconclusive = e.inconclusive || hasNewDirector })
+				c.results.with(h.id(readiness.Ports, s.Node), func(e *entry) { e.inconclusive = e.inconclusive || hasNewDirector })
 			}
-			h.Address, h.watched = a, nil
+			h.Address, h.polled = a, nil
 		}
 		held[a.Resource], all = h, append(all, h)
 		for _, id := range h.checks() {
 			titles[id] = a.Title
 		}
 	}
-	for resource, h := range c.held {
+	for resource, h := range c.addresses {
 		if held[resource] == nil { // it may come back after a restart
-			c.handOver(standbyQuestion{Resource: resource, Config: clientConfig(h.Address), Ports: h.ports})
+			c.saveHandover(standbyRequest{Resource: resource, Config: clientConfig(h.Address), Ports: h.ports})
 		}
 	}
-	c.held = held
+	c.addresses = held
 	c.assign(addressChecks, titles)
 	for some := range slices.Chunk(all, parallelAddresses) {
 		var running sync.WaitGroup
 		for _, h := range some {
-			running.Go(func() { c.safely(func() { h.round(ctx, o) }) })
+			running.Go(func() { c.recoverPanic(func() { h.round(ctx, o) }) })
 		}
 		running.Wait()
 	}
@@ -90,11 +90,11 @@ func clientConfig(a readiness.Address) string {
 	return fmt.Sprint(a.Address, a.Ports, a.Behind, a.Checks)
 }
 
-func (h *heldAddress) id(check readiness.Check, standby string) checkID {
+func (h *localAddress) id(check readiness.Check, standby string) checkID {
 	return checkID{readiness.Key{Check: check, Resource: h.Resource}, standby}
 }
 
-func (h *heldAddress) checks() []checkID {
+func (h *localAddress) checks() []checkID {
 	ids := []checkID{h.id(readiness.Duplicate, "")}
 	if h.Unasked() != "" {
 		return ids
@@ -102,38 +102,38 @@ func (h *heldAddress) checks() []checkID {
 	for _, s := range h.Standbys {
 		ids = append(ids, h.id(readiness.Ports, s.Node))
 	}
-	return append(ids, h.id(readiness.Reached, ""), h.id(readiness.Certificate, ""))
+	return append(ids, h.id(readiness.Reachable, ""), h.id(readiness.Certificate, ""))
 }
 
 // round sends only handshakes while all is well.
-func (h *heldAddress) round(ctx context.Context, o occasion) {
-	isDue := slices.ContainsFunc(h.checks(), func(id checkID) bool { return h.ledger.get(id).isDue(o) })
-	mayStillOpenPorts := h.watched == nil && time.Since(h.arrived) < confirmAfter
-	if isDue || o == repeated && (mayStillOpenPorts || !h.stillAnswers(ctx)) {
+func (h *localAddress) round(ctx context.Context, o trigger) {
+	isDue := slices.ContainsFunc(h.checks(), func(id checkID) bool { return h.results.get(id).isDue(o) })
+	mayStillOpenPorts := h.polled == nil && time.Since(h.arrived) < confirmAfter
+	if isDue || o == recheck && (mayStillOpenPorts || !h.stillAnswers(ctx)) {
 		h.inspect(ctx, o)
 	}
 }
 
-func (h *heldAddress) stillAnswers(ctx context.Context) bool {
-	if h.watched == nil {
+func (h *localAddress) stillAnswers(ctx context.Context) bool {
+	if h.polled == nil {
 		return true
 	}
-	got, err := h.probeFrom(ctx, cmp.Or(h.Asker, h.Node), h.watched)
+	got, err := h.probeFrom(ctx, cmp.Or(h.Prober, h.Node), h.polled)
 	if err != nil || got.OnNIC || slices.ContainsFunc(got.Replies, readiness.Reply.Failed) {
 		return false
 	}
-	h.ledger.with(h.id(readiness.Reached, ""), func(e *entry) { e.finding.At = time.Now() })
+	h.results.with(h.id(readiness.Reachable, ""), func(e *entry) { e.finding.At = time.Now() })
 	return true
 }
 
-func (h *heldAddress) inspect(ctx context.Context, o occasion) {
-	mayBeStarting := o != asked && time.Since(h.arrived) < warmUp
+func (h *localAddress) inspect(ctx context.Context, o trigger) {
+	mayBeStarting := o != userRequest && time.Since(h.arrived) < warmUp
 	record := func(f readiness.Finding) {
-		if _, faulty := f.Problem(); faulty && mayBeStarting && f.Check == readiness.Reached {
+		if _, faulty := f.Problem(); faulty && mayBeStarting && f.Check == readiness.Reachable {
 			f = f.With(readiness.Unanswered, "its server may still be starting: "+f.Detail)
 		}
 		if ctx.Err() == nil {
-			h.ledger.record(f, o)
+			h.results.record(f, o)
 		}
 	}
 	record(h.checkDuplicates(ctx))
@@ -142,16 +142,16 @@ func (h *heldAddress) inspect(ctx context.Context, o occasion) {
 	}
 	seen, err := h.observe(ctx)
 	if err != nil {
-		record(readiness.Finding{Key: h.id(readiness.Reached, "").Key, Node: h.Node}.With(readiness.Unanswered, err.Error()))
+		record(readiness.Finding{Key: h.id(readiness.Reachable, "").Key, Node: h.Node}.With(readiness.Unanswered, err.Error()))
 		return
 	}
-	certificates := h.visitPorts(ctx, seen)
-	h.ports, h.watched = nil, nil
+	certificates := h.fetchPages(ctx, seen)
+	h.ports, h.polled = nil, nil
 	for _, one := range seen {
 		h.ports = append(h.ports, one.Port)
 		mayBeStarting = mayBeStarting && one.PageFault == ""
 		if !one.UDP && !one.Remote.Failed() && h.Serves(one) {
-			h.watched = append(h.watched, one.Port)
+			h.polled = append(h.polled, one.Port)
 		}
 	}
 	record(h.Judge(seen, h.openStandby())) // a standby may be slow
@@ -165,9 +165,9 @@ func (h *heldAddress) inspect(ctx context.Context, o occasion) {
 }
 
 // openStandby returns one whose client ports have passed their last check; "" if there is none.
-func (h *heldAddress) openStandby() string {
+func (h *localAddress) openStandby() string {
 	for _, s := range h.Standbys {
-		if h.ledger.get(h.id(readiness.Ports, s.Node)).finding.Verdict == readiness.Passed {
+		if h.results.get(h.id(readiness.Ports, s.Node)).finding.Verdict == readiness.Passed {
 			return s.Node
 		}
 	}
@@ -175,7 +175,7 @@ func (h *heldAddress) openStandby() string {
 }
 
 // checkDuplicates sends no probe while another node may be taking the address, because that node would take the probe for a conflict.
-func (h *heldAddress) checkDuplicates(ctx context.Context) readiness.Finding {
+func (h *localAddress) checkDuplicates(ctx context.Context) readiness.Finding {
 	f := readiness.Finding{Key: h.id(readiness.Duplicate, "").Key, Node: h.Node}
 	var holders []string
 	for _, s := range h.Standbys {
@@ -195,7 +195,7 @@ func (h *heldAddress) checkDuplicates(ctx context.Context) readiness.Finding {
 }
 
 // judgeDuplicates accepts a proxy only if it has answered from the start, as a router would.
-func (h *heldAddress) judgeDuplicates(f readiness.Finding, macs, proxies, holders []string) readiness.Finding {
+func (h *localAddress) judgeDuplicates(f readiness.Finding, macs, proxies, holders []string) readiness.Finding {
 	if h.firstAnswers == nil {
 		h.firstAnswers = append([]string{}, slices.Concat(macs, proxies)...)
 	}
@@ -220,13 +220,13 @@ func (h *heldAddress) judgeDuplicates(f readiness.Finding, macs, proxies, holder
 func isOlderRelease(err error) bool { return api.ExitCode(err) == api.CodeProtocol }
 
 // observe has the asker try all ports. It examines further those that do not answer.
-func (h *heldAddress) observe(ctx context.Context) ([]readiness.Observation, error) {
-	ports := remembering(h.ports, clientPorts(h.Address, h.layout()))
+func (h *localAddress) observe(ctx context.Context) ([]readiness.Observation, error) {
+	ports := withHistory(h.ports, clientPorts(h.Address, h.layout()))
 	replies := make([]readiness.Reply, len(ports))
-	if h.Asker != "" {
-		switch got, err := h.probeFrom(ctx, h.Asker, ports); {
+	if h.Prober != "" {
+		switch got, err := h.probeFrom(ctx, h.Prober, ports); {
 		case isOlderRelease(err):
-			replies = slices.Repeat([]readiness.Reply{{Error: h.Asker + " runs an earlier release"}}, len(ports))
+			replies = slices.Repeat([]readiness.Reply{{Error: h.Prober + " runs an earlier release"}}, len(ports))
 		case err != nil:
 			return nil, err
 		default:
@@ -245,23 +245,23 @@ func (h *heldAddress) observe(ctx context.Context) ([]readiness.Observation, err
 	return seen, ctx.Err()
 }
 
-func (h *heldAddress) examine(ctx context.Context, o *readiness.Observation) {
-	askSelf := func() {
+func (h *localAddress) examine(ctx context.Context, o *readiness.Observation) {
+	probeLocally := func() {
 		if !o.Forwarded { // a real server would answer itself
 			o.Local = h.probe(ctx, h.Address, h.Address.Address, o.Port)
 		}
 	}
 	if o.Remote.Outcome == "" {
-		askSelf()
+		probeLocally()
 	}
 	mayMatter := o.Certainty >= readiness.Likely || o.Answered
 	if mayMatter && (o.Remote.Failed() || o.Local.Failed()) {
 		watching, stop := context.WithCancel(ctx)
 		var running sync.WaitGroup
 		running.Go(func() { o.Clients = h.answersLastStandby(watching, o.Port) || h.hasClients(watching, o.Port) })
-		time.Sleep(retryAfter)
-		running.Go(askSelf)
-		if reply := h.askAgain(ctx, *o); reply.Outcome == readiness.Accepted {
+		time.Sleep(retryDelay)
+		running.Go(probeLocally)
+		if reply := h.probeAgain(ctx, *o); reply.Outcome == readiness.Accepted {
 			o.Remote = reply
 			stop()
 		}
@@ -271,14 +271,14 @@ func (h *heldAddress) examine(ctx context.Context, o *readiness.Observation) {
 			o.OpenCommand = strings.Join(inspect.ActiveFirewall(ctx).OpenCommands([]string{o.Rule()}, netip.AddrPort{}), " && ")
 		}
 	}
-	isAccepted := o.Remote.Outcome == readiness.Accepted || h.Asker == "" && o.Local.Outcome == readiness.Accepted
+	isAccepted := o.Remote.Outcome == readiness.Accepted || h.Prober == "" && o.Local.Outcome == readiness.Accepted
 	o.Answered = o.Answered && !o.Clients || o.Remote.Outcome == readiness.Accepted
 	o.Visited = !isAccepted && (o.Visited || o.Clients)
 }
 
-func (h *heldAddress) askAgain(ctx context.Context, o readiness.Observation) readiness.Reply {
+func (h *localAddress) probeAgain(ctx context.Context, o readiness.Observation) readiness.Reply {
 	if o.Remote.Failed() {
-		if got, err := h.probeFrom(ctx, h.Asker, []readiness.Port{o.Port}); err == nil {
+		if got, err := h.probeFrom(ctx, h.Prober, []readiness.Port{o.Port}); err == nil {
 			return got.Replies[0]
 		}
 	}
@@ -286,7 +286,7 @@ func (h *heldAddress) askAgain(ctx context.Context, o readiness.Observation) rea
 }
 
 // answersLastStandby takes a third node for a client, because the firewall may shut out only the asker.
-func (h *heldAddress) answersLastStandby(ctx context.Context, p readiness.Port) bool {
+func (h *localAddress) answersLastStandby(ctx context.Context, p readiness.Port) bool {
 	if len(h.Standbys) < 2 {
 		return false
 	}
@@ -294,24 +294,24 @@ func (h *heldAddress) answersLastStandby(ctx context.Context, p readiness.Port) 
 	return err == nil && got.Replies[0].Outcome == readiness.Accepted
 }
 
-func (h *heldAddress) hasClients(ctx context.Context, p readiness.Port) bool {
+func (h *localAddress) hasClients(ctx context.Context, p readiness.Port) bool {
 	ports := footprint.Ports{TCP: []uint16{p.Number}}
 	if p.UDP {
 		ports = footprint.Ports{UDP: ports.TCP}
 	}
-	has, _ := footprint.AnswersOthers(ctx, h.Address.Address, ports, visitorsWithin) // then none was seen
+	has, _ := footprint.AnswersOthers(ctx, h.Address.Address, ports, clientWait) // then none was seen
 	return has
 }
 
-// visitPorts fetches the front pages and the certificates, and notes in seen which pages work.
-func (h *heldAddress) visitPorts(ctx context.Context, seen []readiness.Observation) (certificates []readiness.Validity) {
+// fetchPages fetches the front pages and the certificates, and notes in seen which pages work.
+func (h *localAddress) fetchPages(ctx context.Context, seen []readiness.Observation) (certificates []readiness.Validity) {
 	if time.Since(h.learned) > 24*time.Hour {
 		h.protocols, h.learned = map[uint16]client.Question{}, time.Now()
 	}
 	answers := make([]*client.Answer, len(seen))
 	var running sync.WaitGroup
 	for i, o := range seen {
-		running.Go(func() { answers[i] = h.visitPort(ctx, o) })
+		running.Go(func() { answers[i] = h.fetchPage(ctx, o) })
 	}
 	running.Wait()
 	for i, answer := range answers {
@@ -335,8 +335,8 @@ func (h *heldAddress) visitPorts(ctx context.Context, seen []readiness.Observati
 	return certificates
 }
 
-// visitPort returns nil if there is nothing to fetch, or no connection.
-func (h *heldAddress) visitPort(ctx context.Context, o readiness.Observation) *client.Answer {
+// fetchPage returns nil if there is nothing to fetch, or no connection.
+func (h *localAddress) fetchPage(ctx context.Context, o readiness.Observation) *client.Answer {
 	q := h.question(o.Port)
 	isOpen := o.Remote.Outcome == readiness.Accepted || o.Local.Outcome == readiness.Accepted || o.Clients
 	if !isOpen || !q.HTTP && !q.TLS {
@@ -344,9 +344,9 @@ func (h *heldAddress) visitPort(ctx context.Context, o readiness.Observation) *c
 	}
 	from := h.Node
 	if o.Forwarded && !o.Listens {
-		from = h.Asker
+		from = h.Prober
 	}
-	answers, err := h.visitFrom(ctx, from, visit{Resource: h.Resource, Questions: []client.Question{q}, Own: o.Forwarded && o.Listens})
+	answers, err := h.visitFrom(ctx, from, visitRequest{Resource: h.Resource, Questions: []client.Question{q}, Own: o.Forwarded && o.Listens})
 	if err != nil || answers[0].Refusal != "" {
 		return nil
 	}
@@ -354,7 +354,7 @@ func (h *heldAddress) visitPort(ctx context.Context, o readiness.Observation) *c
 }
 
 // question leaves the pages to a monitor that asks for another one than the front page. MySQL and PostgreSQL begin without TLS, and would log an error.
-func (h *heldAddress) question(p readiness.Port) client.Question {
+func (h *localAddress) question(p readiness.Port) client.Question {
 	const mysqlPort, postgresPort = 3306, 5432
 	if q, known := h.protocols[p.Number]; known && !p.UDP {
 		return q
@@ -381,15 +381,15 @@ func pageFault(a client.Answer) string {
 }
 
 // inspectStandby asks a standby at its own address on the ports that clients use here.
-func (h *heldAddress) inspectStandby(ctx context.Context, s readiness.Standby) readiness.Finding {
+func (h *localAddress) inspectStandby(ctx context.Context, s readiness.Standby) readiness.Finding {
 	f := readiness.Finding{Key: h.id(readiness.Ports, "").Key, Node: h.Node, Peer: s.Node}
-	q := standbyQuestion{Resource: h.Resource, Config: clientConfig(h.Address)}
+	q := standbyRequest{Resource: h.Resource, Config: clientConfig(h.Address)}
 	for _, p := range h.ports {
 		if p.Certainty == readiness.Declared || p.Certainty == readiness.Likely && (p.Answered || p.Visited) {
 			q.Ports, q.Questions = append(q.Ports, p), append(q.Questions, h.question(p))
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, visitWithin)
+	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
 	there, err := ask(ctx, h.Checker, s.Node, standbyPath, h.describeStandby, q)
 	switch {

@@ -17,29 +17,29 @@ import (
 
 // This file collects the last findings of all nodes for [readiness.Assess].
 
-// A screen waits for a node's findings for collectWithin, or for refreshWithin if it has earlier ones to show.
+// A screen waits for a node's findings for collectTimeout, or for refreshTimeout if it has earlier ones to show.
 const (
-	collectWithin = time.Second
-	refreshWithin = 300 * time.Millisecond
+	collectTimeout = time.Second
+	refreshTimeout = 300 * time.Millisecond
 )
 
 // layout is what one CIB says about the services and their addresses. It is immutable.
 type layout struct {
-	of        *cib.CIB
+	doc       *cib.CIB
 	services  []readiness.Outline
-	fronts    []readiness.Front
+	vips      []readiness.VirtualIP
 	addresses []readiness.Address
-	tenants   []readiness.Tenant // of this node
+	running   []readiness.ActiveResource // of this node
 	allOnline bool
 }
 
 func (c *Checker) layout() *layout {
 	doc := c.cfg.CIB()
-	if last := c.lastLayout.Load(); last != nil && last.of == doc {
+	if last := c.lastLayout.Load(); last != nil && last.doc == doc {
 		return last
 	}
 	cluster := readiness.Read(drill.Pinned(doc.Root(), nil), time.Now()) // the node that a drill has left is a standby
-	l := &layout{doc, cluster.Outlines(), cluster.Fronts(), cluster.Addresses(), cluster.Tenants(c.cfg.Node), allOnline(doc)}
+	l := &layout{doc, cluster.Outlines(), cluster.VirtualIPs(), cluster.Addresses(), cluster.ActiveResources(c.cfg.Node), allOnline(doc)}
 	c.lastLayout.Store(l)
 	return l
 }
@@ -76,17 +76,17 @@ func (c *Checker) Assess(ctx context.Context, plain forecast.Forecast, open []pr
 		e.Findings = append(e.Findings, r.Findings...)
 	}
 	assessed = plain.Given(open).Without("", "")
-	c.safely(func() { assessed = readiness.Assess(c.layout().services, e) })
+	c.recoverPanic(func() { assessed = readiness.Assess(c.layout().services, e) })
 	return assessed
 }
 
 // lastReport has an Error if the node has not answered. Its findings are then the last known ones, which expire.
 func (c *Checker) lastReport(ctx context.Context, node string) Report {
 	c.mu.Lock()
-	known, within := c.collected[node], refreshWithin
+	known, within := c.collected[node], refreshTimeout
 	c.mu.Unlock()
 	if known == nil {
-		known, within = []readiness.Finding{unfinished(node, "it does not answer")}, collectWithin
+		known, within = []readiness.Finding{unfinished(node, "it does not answer")}, collectTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -115,7 +115,7 @@ func (c *Checker) collect(r Report) {
 
 func (c *Checker) report(context.Context, struct{}) (Report, error) {
 	r := Report{Node: c.cfg.Node, At: time.Now(), Problems: c.Problems()}
-	for _, e := range c.ledger.matching(func(*entry) bool { return true }) {
+	for _, e := range c.results.matching(func(*entry) bool { return true }) {
 		r.Findings = append(r.Findings, e.finding)
 	}
 	if !c.assigned[standbyChecks].Load() {
@@ -126,7 +126,7 @@ func (c *Checker) report(context.Context, struct{}) (Report, error) {
 
 // AddressFindings has a node inspect one of its virtual IPs now. That opens no problem sooner than the rounds would.
 func (c *Checker) AddressFindings(ctx context.Context, node, resource string) ([]readiness.Finding, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	return ask(ctx, c, node, addressesPath, c.addressFindings, []string{resource})
 }
@@ -137,12 +137,12 @@ func (c *Checker) addressFindings(ctx context.Context, resources []string) (all 
 	isAsked := func(e *entry) bool {
 		return e.finding.Check.OfAddress() && slices.Contains(resources, e.finding.Resource)
 	}
-	c.ledger.each(func(e *entry) { e.inconclusive = e.inconclusive || isAsked(e) })
+	c.results.each(func(e *entry) { e.inconclusive = e.inconclusive || isAsked(e) })
 	select {
-	case <-requestRound(c.requests[addressChecks], changed):
+	case <-requestRound(c.requests[addressChecks], cibChanged):
 	case <-ctx.Done():
 	}
-	for _, e := range c.ledger.matching(isAsked) {
+	for _, e := range c.results.matching(isAsked) {
 		all = append(all, e.finding)
 	}
 	return all, ctx.Err()

@@ -16,9 +16,9 @@ import (
 // ControlPath is where [Checker.ControlHandler] is mounted.
 const ControlPath = PeerPath + "/control"
 
-// controlled returns a fault that another vendor's agent has found, unless the active node gets the same exit code.
-func (in *inspector) controlled(ctx context.Context, f readiness.Finding, d readiness.Duty, code resources.Code) readiness.Finding {
-	ctx, cancel := context.WithTimeout(ctx, quietWithin+d.Op.Timeout)
+// compareWithActive returns a fault that another vendor's agent has found, unless the active node gets the same exit code.
+func (in *inspector) compareWithActive(ctx context.Context, f readiness.Finding, d readiness.Task, code resources.Code) readiness.Finding {
+	ctx, cancel := context.WithTimeout(ctx, quietTimeout+d.Op.Timeout)
 	defer cancel()
 	var there resources.Code
 	if err := api.AskNode(ctx, in.Peers, d.Peer, ControlPath, api.MaxBody, f.Resource, &there); err != nil {
@@ -34,14 +34,14 @@ func (in *inspector) controlled(ctx context.Context, f readiness.Finding, d read
 func (c *Checker) ControlHandler() http.Handler { return api.Endpoint(api.MaxBody, c.control) }
 
 func (c *Checker) control(ctx context.Context, resource string) (code resources.Code, err error) {
-	in := c.passing()
-	op, runs := in.cluster.Control(resource, in.Node)
+	in := c.newInspector()
+	op, runs := in.cluster.ControlValidation(resource, in.Node)
 	if !runs {
 		return 0, errors.New("the cluster does not manage it on " + in.Node + " now")
 	}
-	ctx, cancel := context.WithTimeout(ctx, quietWithin+op.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, quietTimeout+op.Timeout)
 	defer cancel()
-	validate := func(ctx context.Context) { code = in.askInTime(ctx, op).Code }
+	validate := func(ctx context.Context) { code = in.validateWithTimeout(ctx, op).Code }
 	if !in.Gate.whenQuiet(ctx, op.Agent, validate) {
 		return 0, errors.New(in.Node + " is busy with other operations")
 	}

@@ -15,8 +15,8 @@ import (
 
 // This file checks that the services of this node would take all their data along.
 
-// recallWithin bounds the wait for what the other nodes remember.
-const recallWithin = 5 * time.Second
+// recordsTimeout bounds the wait for what the other nodes remember.
+const recordsTimeout = 5 * time.Second
 
 // dataSearch is one search for all services of this node.
 type dataSearch struct {
@@ -26,15 +26,15 @@ type dataSearch struct {
 	findings []readiness.Finding // one for each service
 }
 
-func (in *inspector) dataDuties() (duties []readiness.Duty) {
+func (in *inspector) dataTasks() (tasks []readiness.Task) {
 	for _, v := range in.cluster.DataServices(in.Node) {
-		duties = append(duties, readiness.Duty{Key: v.Key()})
+		tasks = append(tasks, readiness.Task{Key: v.Key()})
 	}
-	return duties
+	return tasks
 }
 
-// lookForData searches once in a whole round. In between, it does so only after a change, or to confirm a fault.
-func (in *inspector) lookForData(ctx context.Context, d readiness.Duty) readiness.Finding {
+// checkData searches once in a whole round. In between, it does so only after a change, or to confirm a fault.
+func (in *inspector) checkData(ctx context.Context, d readiness.Task) readiness.Finding {
 	services, except := in.cluster.DataServices(in.Node), in.cluster.Exceptions()
 	last := in.searched
 	unchanged := reflect.DeepEqual(services, last.services) && slices.Equal(except, last.except)
@@ -56,7 +56,7 @@ func (c *Checker) searchData(ctx context.Context, in *readiness.Cluster, service
 	for _, v := range services {
 		wanted = append(wanted, datasearch.Service{Units: v.Units, Listed: v.Listed})
 	}
-	reports, err := c.cfg.Data.Search(ctx, wanted, c.memories(ctx, in))
+	reports, err := c.cfg.Data.Search(ctx, wanted, c.peerRecords(ctx, in))
 	findings := make([]readiness.Finding, len(services))
 	for i, v := range services {
 		if err != nil {
@@ -71,29 +71,29 @@ func (c *Checker) searchData(ctx context.Context, in *readiness.Cluster, service
 	return findings
 }
 
-// memories asks the other nodes. Of one that is down or has an earlier release, only the name is known.
-func (c *Checker) memories(ctx context.Context, in *readiness.Cluster) []datasearch.Memory {
-	ctx, cancel := context.WithTimeout(ctx, recallWithin)
+// peerRecords asks the other nodes. Of one that is down or has an earlier release, only the name is known.
+func (c *Checker) peerRecords(ctx context.Context, in *readiness.Cluster) []datasearch.Record {
+	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
 	peers := slices.DeleteFunc(c.cfg.Workers(), func(node string) bool { return node == c.cfg.Node })
-	return api.FromAll(peers, func(node string) datasearch.Memory {
+	return api.FromAll(peers, func(node string) datasearch.Record {
 		if in.Online(node) {
-			if m, err := ask(ctx, c, node, memoryPath, c.recall, struct{}{}); err == nil {
+			if m, err := ask(ctx, c, node, dataRecordPath, c.dataRecord, struct{}{}); err == nil {
 				return m
 			}
 		}
-		return datasearch.Memory{Names: []string{node}}
+		return datasearch.Record{Names: []string{node}}
 	})
 }
 
-func (c *Checker) recall(context.Context, struct{}) (datasearch.Memory, error) {
-	return c.cfg.Data.Recall(), nil
+func (c *Checker) dataRecord(context.Context, struct{}) (datasearch.Record, error) {
+	return c.cfg.Data.Recorded(), nil
 }
 
 // SameData returns an error if a service that has moved to a node has begun a second set of data there.
 // resources are its primitives. A node of an earlier release cannot tell.
 func (c *Checker) SameData(ctx context.Context, node string, resources []string) error {
-	findings, err := ask(ctx, c, node, dataPath, c.dataNow, resources)
+	findings, err := ask(ctx, c, node, dataPath, c.searchDataNow, resources)
 	if api.ExitCode(err) == api.CodeProtocol {
 		return nil
 	}
@@ -108,7 +108,7 @@ func (c *Checker) SameData(ctx context.Context, node string, resources []string)
 	return err
 }
 
-func (c *Checker) dataNow(ctx context.Context, resources []string) ([]readiness.Finding, error) {
+func (c *Checker) searchDataNow(ctx context.Context, resources []string) ([]readiness.Finding, error) {
 	c.cfg.CatchUp(ctx)
 	in := readiness.Read(c.cfg.CIB().Root(), time.Now())
 	moved := slices.DeleteFunc(in.DataServices(c.cfg.Node), func(v readiness.DataService) bool {
@@ -117,9 +117,9 @@ func (c *Checker) dataNow(ctx context.Context, resources []string) ([]readiness.
 	return c.searchData(ctx, in, moved), nil
 }
 
-// dataObstacles searches before a planned move, which is also the last chance to record what stays behind.
-func (c *Checker) dataObstacles(ctx context.Context, m readiness.Move) (all []readiness.Obstacle) {
-	findings, _ := c.dataNow(ctx, m.Stops[c.cfg.Node]) // a failure is a finding
+// dataBlockers searches before a planned move, which is also the last chance to record what stays behind.
+func (c *Checker) dataBlockers(ctx context.Context, m readiness.Move) (all []readiness.Obstacle) {
+	findings, _ := c.searchDataNow(ctx, m.Stops[c.cfg.Node]) // a failure is a finding
 	for _, f := range findings {
 		if p, faulty := f.Problem(); faulty {
 			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: p.Brief()})

@@ -17,39 +17,39 @@ import (
 // This file asks the fence devices about the nodes that this one may have to fence.
 
 const (
-	// deviceWithin is enough for a slow BMC, and ends before "crm health --check" gives up.
-	deviceWithin = 40 * time.Second
-	// deviceEvery is the least pause between two checks that nobody has asked for. agents/fence backs off further if a login fails.
-	deviceEvery = time.Minute
-	// askers is how many nodes ask about each target, so that a large cluster does not use up a BMC's sessions.
-	askers = 2
+	// deviceTimeout is enough for a slow BMC, and ends before "crm health --check" gives up.
+	deviceTimeout = 40 * time.Second
+	// deviceInterval is the least pause between two checks that nobody has asked for. agents/fence backs off further if a login fails.
+	deviceInterval = time.Minute
+	// checkersPerTarget is how many nodes ask about each target, so that a large cluster does not use up a BMC's sessions.
+	checkersPerTarget = 2
 )
 
-// deviceDuties has one check for each device that this node asks about some targets.
-func (in *inspector) deviceDuties() (duties []readiness.Duty) {
+// deviceTasks has one check for each device that this node asks about some targets.
+func (in *inspector) deviceTasks() (tasks []readiness.Task) {
 	nodes := in.cluster.Fenceable()
 	if !slices.Contains(nodes, in.Node) {
 		return nil
 	}
-	view := effective.Read(in.read.Root(), time.Now())
+	view := effective.Read(in.doc.Root(), time.Now())
 	targets := map[string][]string{}
 	for i, target := range nodes {
 		successors := slices.Concat(nodes[i+1:], nodes[:i])
 		for _, d := range fencing.Read(view, target, successors).DevicesFor(target) {
-			if slices.Contains(d.Nodes[:min(askers, len(d.Nodes))], in.Node) {
+			if slices.Contains(d.Nodes[:min(checkersPerTarget, len(d.Nodes))], in.Node) {
 				targets[d.ID] = append(targets[d.ID], target)
 			}
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(targets)) {
-		duties = append(duties, readiness.Duty{Key: readiness.Key{Check: readiness.Validation, Resource: id}, Targets: targets[id]})
+		tasks = append(tasks, readiness.Task{Key: readiness.Key{Check: readiness.Validation, Resource: id}, Targets: targets[id]})
 	}
-	return duties
+	return tasks
 }
 
-func (in *inspector) askDevice(ctx context.Context, d readiness.Duty) readiness.Finding {
+func (in *inspector) checkDevice(ctx context.Context, d readiness.Task) readiness.Finding {
 	f := readiness.Finding{Key: d.Key, Node: in.Node}
-	if in.sparesDevices {
+	if in.skipDevices {
 		return f.With(readiness.Unanswered, "it was asked a moment ago")
 	}
 	f = f.With(readiness.Unanswered, "no node that it can fence is online")
@@ -59,7 +59,7 @@ func (in *inspector) askDevice(ctx context.Context, d readiness.Duty) readiness.
 		}
 		var fault error
 		verify := func(ctx context.Context) { fault = in.verifyDevice(ctx, d.Resource, target) }
-		if !in.Gate.soon(ctx, anyAgent, verify) {
+		if !in.Gate.whenQuietWithTimeout(ctx, anyAgent, verify) {
 			return f.With(readiness.Unanswered, "the node is busy with other operations")
 		}
 		switch {
@@ -78,10 +78,10 @@ func (in *inspector) askDevice(ctx context.Context, d readiness.Duty) readiness.
 }
 
 func (in *inspector) verifyDevice(ctx context.Context, id, target string) error {
-	setup := fencing.Read(effective.Read(in.read.Root(), time.Now()), target, []string{in.Node})
+	setup := fencing.Read(effective.Read(in.doc.Root(), time.Now()), target, []string{in.Node})
 	for _, d := range setup.DevicesFor(target) {
 		if d.ID == id {
-			fault := in.crossCheck(ctx, target, func() error { return fencing.Verify(ctx, setup, d, target, deviceWithin, in.runDevice) })
+			fault := in.crossCheck(ctx, target, func() error { return fencing.Verify(ctx, setup, d, target, deviceTimeout, in.runDevice) })
 			in.recordVerdict(ctx, d, target, fault)
 			return fault
 		}
@@ -96,7 +96,7 @@ func (in *inspector) runDevice(ctx context.Context, call fencing.Call) (resource
 }
 
 func (in *inspector) bootOf(node string) uint64 {
-	return controller.Boot(command.RecordOf(in.read, node).Incarnation)
+	return controller.Boot(command.RecordOf(in.doc, node).Incarnation)
 }
 
 // Fencer runs a fence device on this node.

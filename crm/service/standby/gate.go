@@ -13,14 +13,14 @@ import (
 // This file keeps validations away from real operations: "nginx -t" binds the server's ports, and a probe may take it for the server.
 
 const (
-	// quietFor bridges the gap between two operations of one transition.
-	quietFor = time.Second
+	// quietPeriod bridges the gap between two operations of one transition.
+	quietPeriod = time.Second
 	// slowAfter is longer than a server needs to bind its ports.
 	slowAfter = 3 * time.Second
 	// An operation waits for the end of a cancelled validation by its own agent. That takes a millisecond, unless the agent
 	// ignores SIGTERM. A start then goes ahead; a probe, whose mistake would restart the service, waits for the SIGKILL.
-	startWaits = 100 * time.Millisecond
-	probeWaits = 3 * time.Second
+	startDelay = 100 * time.Millisecond
+	probeDelay = 3 * time.Second
 )
 
 // Lookup finds an agent, as executor.Config has it.
@@ -47,8 +47,8 @@ type operation struct {
 // anyAgent stands for what must meet nothing else, noAgent for a check that only reads.
 var anyAgent, noAgent = resources.AgentID{}, resources.AgentID{Type: "none"}
 
-// keepsOut says whether a validation must wait. A slow operation is waited for only by its own agent.
-func (o *operation) keepsOut(v *validation) bool {
+// blocks says whether a validation must wait. A slow operation is waited for only by its own agent.
+func (o *operation) blocks(v *validation) bool {
 	related := o.agent == v.agent || o.agent == anyAgent || v.agent == anyAgent
 	return related || time.Since(o.began) < slowAfter
 }
@@ -115,14 +115,14 @@ func (v *validation) yieldTo(ctx context.Context, op resources.Op) {
 	if op.Agent != v.agent {
 		return
 	}
-	patience := startWaits
+	timeout := startDelay
 	if op.IsProbe() {
-		patience = probeWaits
+		timeout = probeDelay
 	}
 	select {
 	case <-v.ended:
 	case <-ctx.Done():
-	case <-time.After(patience):
+	case <-time.After(timeout):
 	}
 }
 
@@ -131,27 +131,27 @@ func (g *Gate) whenQuiet(ctx context.Context, agent resources.AgentID, validate 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	v := &validation{agent: agent, cancel: cancel, ended: make(chan struct{})}
-	if !wake.Until(ctx, quietFor/4, func() bool { return g.admit(v) }) {
+	if !wake.Until(ctx, quietPeriod/4, func() bool { return g.admit(v) }) {
 		return false
 	}
 	release := sync.OnceFunc(g.release)
 	defer release()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(probeWaits, release) })() // it may hang in a file system
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(probeDelay, release) })() // it may hang in a file system
 	validate(ctx)
 	return ctx.Err() == nil
 }
 
-// turnWithin is how long a check that is no validation waits for its turn.
-const turnWithin = 10 * time.Second
+// turnTimeout is how long a check that is no validation waits for its turn.
+const turnTimeout = 10 * time.Second
 
-// soon is whenQuiet for such a check. Only its wait is bounded.
-func (g *Gate) soon(ctx context.Context, agent resources.AgentID, check func(context.Context)) bool {
+// whenQuietWithTimeout is whenQuiet for such a check. Only its wait is bounded.
+func (g *Gate) whenQuietWithTimeout(ctx context.Context, agent resources.AgentID, check func(context.Context)) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	patience := time.AfterFunc(turnWithin, cancel)
-	defer patience.Stop()
+	timeout := time.AfterFunc(turnTimeout, cancel)
+	defer timeout.Stop()
 	return g.whenQuiet(ctx, agent, func(ctx context.Context) {
-		patience.Stop()
+		timeout.Stop()
 		check(ctx)
 	})
 }
@@ -159,8 +159,8 @@ func (g *Gate) soon(ctx context.Context, agent resources.AgentID, check func(con
 func (g *Gate) admit(v *validation) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	keptOut := slices.ContainsFunc(g.operations, func(o *operation) bool { return o.keepsOut(v) })
-	quiet := g.current == nil && !keptOut && time.Since(g.lastEnded) >= quietFor
+	keptOut := slices.ContainsFunc(g.operations, func(o *operation) bool { return o.blocks(v) })
+	quiet := g.current == nil && !keptOut && time.Since(g.lastEnded) >= quietPeriod
 	if quiet {
 		g.current = v
 	}

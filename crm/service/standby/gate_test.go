@@ -14,7 +14,7 @@ func TestSlowOperationHoldsUpOnlyItsOwnAgent(t *testing.T) {
 		slow := resources.AgentID{Type: "mysql"}
 		g.beginOperation(slow)
 		for agent, want := range map[resources.AgentID]bool{slow: false, anyAgent: false, noAgent: true, {Type: "nginx"}: true} {
-			if got := g.soon(t.Context(), agent, func(context.Context) {}); got != want {
+			if got := g.whenQuietWithTimeout(t.Context(), agent, func(context.Context) {}); got != want {
 				t.Errorf("%v is checked: %t", agent, got)
 			}
 		}

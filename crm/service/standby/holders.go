@@ -14,27 +14,27 @@ import (
 // This file checks that a file system of this node could be unmounted.
 
 // holders are what uses a file system, apart from the cluster's resources, as clauses.
-type holders struct{ blocking, doubtful, ended []string }
+type holders struct{ blocking, uncertain, killed []string }
 
-func (in *inspector) holders(ctx context.Context, d readiness.Duty) (h holders, err error) {
+func (in *inspector) holders(ctx context.Context, d readiness.Task) (h holders, err error) {
 	if !in.Native(d.Op.Agent) { // another agent has other rules for its stop
 		return h, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.Op.Timeout)
 	defer cancel()
 	all, err := filesystem.Holders(ctx, d.Op.Params, in.cluster.OwnMounts(in.Node))
-	tenants := in.cluster.Tenants(in.Node)
-	isTenant := func(pid int) bool {
+	running := in.cluster.ActiveResources(in.Node)
+	isResource := func(pid int) bool {
 		origin := footprint.OriginOf(pid)
-		return slices.ContainsFunc(tenants, func(t readiness.Tenant) bool { return origin.Is(t.Resource, t.Agent) })
+		return slices.ContainsFunc(running, func(t readiness.ActiveResource) bool { return origin.Is(t.Resource, t.Agent) })
 	}
 	for _, one := range all {
 		switch {
-		case slices.ContainsFunc(one.PIDs, isTenant):
+		case slices.ContainsFunc(one.PIDs, isResource):
 		case !one.Blocks:
-			h.ended = append(h.ended, one.Text)
+			h.killed = append(h.killed, one.Text)
 		case in.cluster.MayRelease(d, one.Container, in.native):
-			h.doubtful = append(h.doubtful, one.Text)
+			h.uncertain = append(h.uncertain, one.Text)
 		default:
 			h.blocking = append(h.blocking, one.Text)
 		}
@@ -42,23 +42,23 @@ func (in *inspector) holders(ctx context.Context, d readiness.Duty) (h holders, 
 	return h, err
 }
 
-func (in *inspector) lookForHolders(ctx context.Context, d readiness.Duty) readiness.Finding {
+func (in *inspector) checkHolders(ctx context.Context, d readiness.Task) readiness.Finding {
 	f := readiness.Finding{Key: d.Key, Node: in.Node}
 	switch h, err := in.holders(ctx, d); {
 	case err != nil:
 		return f.With(readiness.Unanswered, err.Error())
 	case h.blocking != nil:
-		return f.With(readiness.Faulty, some(h.blocking))
-	case h.doubtful != nil:
-		return f.With(readiness.NotChecked, "whether it can be unmounted ("+some(h.doubtful)+")")
+		return f.With(readiness.Faulty, joinFirst(h.blocking))
+	case h.uncertain != nil:
+		return f.With(readiness.NotChecked, "whether it can be unmounted ("+joinFirst(h.uncertain)+")")
 	}
 	return f.With(readiness.Passed, "")
 }
 
-func (in *inspector) obstaclesToUnmount(ctx context.Context, d readiness.Duty) (all []readiness.Obstacle) {
+func (in *inspector) unmountBlockers(ctx context.Context, d readiness.Task) (all []readiness.Obstacle) {
 	add := func(w readiness.Weight, format string, clauses ...string) {
 		if clauses != nil {
-			all = append(all, readiness.Obstacle{Weight: w, Text: fmt.Sprintf(format, in.Node, d.Op.Params["directory"], some(clauses))})
+			all = append(all, readiness.Obstacle{Weight: w, Text: fmt.Sprintf(format, in.Node, d.Op.Params["directory"], joinFirst(clauses))})
 		}
 	}
 	h, err := in.holders(ctx, d)
@@ -70,12 +70,12 @@ func (in *inspector) obstaclesToUnmount(ctx context.Context, d readiness.Duty) (
 		result = "would be fenced"
 	}
 	add(readiness.Fatal, "%s cannot release %s, and "+result+": %s", h.blocking...)
-	add(readiness.Harmful, "%s may be unable to release %s: %s", h.doubtful...)
-	add(readiness.Harmful, "%s would kill processes to unmount %s: %s", h.ended...)
+	add(readiness.Harmful, "%s may be unable to release %s: %s", h.uncertain...)
+	add(readiness.Harmful, "%s would kill processes to unmount %s: %s", h.killed...)
 	return all
 }
 
-func some(clauses []string) string {
+func joinFirst(clauses []string) string {
 	const shown = 3
 	if len(clauses) > shown {
 		return fmt.Sprintf("%s; and %d more", strings.Join(clauses[:shown], "; "), len(clauses)-shown)

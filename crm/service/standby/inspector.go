@@ -22,8 +22,8 @@ import (
 
 // This file runs single checks.
 
-// quietWithin is how long a validation may wait for its turn, beside its own timeout.
-const quietWithin = 5 * time.Second
+// quietTimeout is how long a validation may wait for its turn, beside its own timeout.
+const quietTimeout = 5 * time.Second
 
 // inspector runs the checks of one round.
 type inspector struct {
@@ -31,27 +31,27 @@ type inspector struct {
 	checker   *Checker
 	machine   usage.Machine
 	workloads func() []readiness.Workload
-	usages    map[string]observed // by resource
+	usages    map[string]usageReply // by resource
 	failing   func(readiness.Key) bool
-	read      *cib.CIB
+	doc       *cib.CIB
 	cluster   *readiness.Cluster
-	duties    []readiness.Duty
+	tasks     []readiness.Task
 	// busy says that a validation has waited for its turn in vain. The rest of the round does not try.
 	busy bool
-	// sparesDevices says that the fence devices are not asked in this round.
-	sparesDevices bool
-	purpose       fencing.Purpose
-	surveys       map[string]survey // by node
-	listeners     func() []footprint.Listener
+	// skipDevices says that the fence devices are not asked in this round.
+	skipDevices bool
+	purpose     fencing.Purpose
+	peerNeeds   map[string]needsReply // by node
+	listeners   func() []footprint.Listener
 	// These are nil outside of the rounds.
 	watchdog *watchdog
 	searched *dataSearch
 }
 
-// passing returns an inspector that knows of no earlier faults.
-func (c *Checker) passing() *inspector {
-	in := &inspector{Config: c.cfg, checker: c, usages: map[string]observed{},
-		failing: func(readiness.Key) bool { return false }, surveys: map[string]survey{}, listeners: sync.OnceValue(footprint.Listeners)}
+// newInspector returns an inspector that knows of no earlier faults.
+func (c *Checker) newInspector() *inspector {
+	in := &inspector{Config: c.cfg, checker: c, usages: map[string]usageReply{},
+		failing: func(readiness.Key) bool { return false }, peerNeeds: map[string]needsReply{}, listeners: sync.OnceValue(footprint.Listeners)}
 	in.refresh()
 	return in
 }
@@ -59,33 +59,33 @@ func (c *Checker) passing() *inspector {
 // refresh follows the CIB: a failover or a maintenance may begin during a round.
 func (in *inspector) refresh() {
 	now := in.CIB()
-	if now != in.read {
-		in.read = now
+	if now != in.doc {
+		in.doc = now
 		in.cluster = readiness.Read(now.Root(), time.Now())
-		in.duties = slices.Concat(in.cluster.Releases(in.Node), readiness.WithVersions(in.cluster.Duties(in.Node)), in.cluster.Absences(in.Node))
+		in.tasks = slices.Concat(in.cluster.UnmountTasks(in.Node), readiness.WithVersions(in.cluster.Tasks(in.Node)), in.cluster.StrayTasks(in.Node))
 		in.workloads = sync.OnceValue(func() []readiness.Workload { return in.cluster.Workloads(in.Node) })
 		in.machine = usage.In(in.cluster, &in.checker.cache)
 	}
 }
 
-func (in *inspector) check(ctx context.Context, d readiness.Duty) readiness.Finding {
+func (in *inspector) check(ctx context.Context, d readiness.Task) readiness.Finding {
 	switch {
 	case d.Check == readiness.Files:
-		return in.compare(ctx, d)
+		return in.compareFiles(ctx, d)
 	case d.Check == readiness.Stray:
-		return in.lookForStray(ctx, d)
-	case d.Check == readiness.Held:
-		return in.lookForHolders(ctx, d)
+		return in.checkStray(ctx, d)
+	case d.Check == readiness.Unmountable:
+		return in.checkHolders(ctx, d)
 	case d.Check == readiness.LeftBehind:
-		return in.lookForData(ctx, d)
+		return in.checkData(ctx, d)
 	case d.Check == readiness.Versions:
 		return in.compareVersions(ctx, d)
 	case d.Check == readiness.Watched:
-		return in.lookForMonitor(ctx, d)
+		return in.checkMonitored(ctx, d)
 	case d.Check == readiness.Enabled:
-		return in.lookAtBoot(ctx, d)
+		return in.checkEnabled(ctx, d)
 	case d.Targets != nil:
-		return in.askDevice(ctx, d)
+		return in.checkDevice(ctx, d)
 	}
 	return in.withNeeds(ctx, d, in.validation(ctx, d))
 }
@@ -95,20 +95,20 @@ func (in *inspector) native(agent resources.AgentID) bool {
 	return readiness.IsUnit(agent) || in.Native(agent)
 }
 
-func (in *inspector) validation(ctx context.Context, d readiness.Duty) readiness.Finding {
+func (in *inspector) validation(ctx context.Context, d readiness.Task) readiness.Finding {
 	found, res := in.validateInTurn(ctx, d)
 	_, faulty := found.Problem()
 	// Missing software needs no second opinion, and a check that is already failing has had one.
-	doubtful := !in.native(d.Op.Agent) && readiness.Ran(res) && res.Code != resources.ErrInstalled
-	if faulty && doubtful && !in.failing(d.Key) {
-		return in.controlled(ctx, found, d, res.Code)
+	needsControl := !in.native(d.Op.Agent) && readiness.Ran(res) && res.Code != resources.ErrInstalled
+	if faulty && needsControl && !in.failing(d.Key) {
+		return in.compareWithActive(ctx, found, d, res.Code)
 	}
 	return found
 }
 
 // validateInTurn tries until no operation interrupts the validation.
-func (in *inspector) validateInTurn(ctx context.Context, d readiness.Duty) (found readiness.Finding, res resources.Result) {
-	ctx, cancel := context.WithTimeout(ctx, quietWithin+d.Op.Timeout)
+func (in *inspector) validateInTurn(ctx context.Context, d readiness.Task) (found readiness.Finding, res resources.Result) {
+	ctx, cancel := context.WithTimeout(ctx, quietTimeout+d.Op.Timeout)
 	defer cancel()
 	validate := func(ctx context.Context) { found, res = in.validate(ctx, d.Key) }
 	for !in.busy {
@@ -122,16 +122,16 @@ func (in *inspector) validateInTurn(ctx context.Context, d readiness.Duty) (foun
 
 func (in *inspector) validate(ctx context.Context, key readiness.Key) (readiness.Finding, resources.Result) {
 	in.refresh()
-	i := slices.IndexFunc(in.duties, func(d readiness.Duty) bool { return d.Key == key })
+	i := slices.IndexFunc(in.tasks, func(d readiness.Task) bool { return d.Key == key })
 	if i < 0 || ctx.Err() != nil {
 		return readiness.Finding{Key: key, Node: in.Node}.With(readiness.Unanswered, "the cluster changed during the check"), resources.Result{}
 	}
-	d := in.duties[i]
-	res := in.askInTime(ctx, d.Op)
+	d := in.tasks[i]
+	res := in.validateWithTimeout(ctx, d.Op)
 	return in.judge(d, res), res
 }
 
-func (in *inspector) judge(d readiness.Duty, res resources.Result) readiness.Finding {
+func (in *inspector) judge(d readiness.Task, res resources.Result) readiness.Finding {
 	return in.cluster.Judge(d, res, readiness.Machine{Native: in.native, Resolve: samefiles.Resolve, Exists: exists})
 }
 
@@ -140,19 +140,19 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// askInTime is askAgent with the operation's timeout.
-func (in *inspector) askInTime(ctx context.Context, op resources.Op) resources.Result {
+// validateWithTimeout is askAgent with the operation's timeout.
+func (in *inspector) validateWithTimeout(ctx context.Context, op resources.Op) resources.Result {
 	ctx, cancel := context.WithTimeout(ctx, op.Timeout)
 	defer cancel()
-	res := in.askAgent(ctx, op)
+	res := in.runValidateAll(ctx, op)
 	if ctx.Err() != nil {
 		return resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric}
 	}
 	return res
 }
 
-// askAgent runs validate-all. An init script has nothing to validate, except that it is there.
-func (in *inspector) askAgent(ctx context.Context, op resources.Op) resources.Result {
+// runValidateAll runs validate-all. An init script has nothing to validate, except that it is there.
+func (in *inspector) runValidateAll(ctx context.Context, op resources.Op) resources.Result {
 	agent, err := in.Lookup(op.Agent)
 	if err == nil && op.Agent.Class != resources.ClassOCF {
 		_, err = agent.MetaData(ctx)
@@ -180,7 +180,7 @@ func lacksValidation(ctx context.Context, agent resources.Agent) bool {
 	return err == nil && !slices.ContainsFunc(m.Actions, func(a resources.ActionSpec) bool { return a.Name == string(resources.ActionValidateAll) })
 }
 
-func (in *inspector) compare(ctx context.Context, d readiness.Duty) readiness.Finding {
+func (in *inspector) compareFiles(ctx context.Context, d readiness.Task) readiness.Finding {
 	f := readiness.Finding{Key: d.Key, Node: in.Node, Peer: d.Peer}
 	in.watchdog.readsFiles()
 	found, err := in.Compare(ctx, d.Peer, in.Node, samefiles.Scope{Patterns: d.Patterns, Units: d.Units}.In(in.cluster))

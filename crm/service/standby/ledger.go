@@ -13,8 +13,8 @@ import (
 
 // This file keeps the last result of each check of this node, and decides when a fault becomes a problem.
 
-// mostHung bounds the attempts of one check that hang at the same time, because each has a thread.
-const mostHung = 4
+// maxHung bounds the attempts of one check that hang at the same time, because each has a thread.
+const maxHung = 4
 
 // checkID names a check. Only one of the kind [readiness.Ports] is made for each standby.
 type checkID struct {
@@ -47,22 +47,22 @@ type entry struct {
 	watchdog *watchdog // of the last attempt
 }
 
-// ledger has an entry for each check that is this node's duty. The zero value is empty, and it is safe for concurrent use.
-type ledger struct {
+// resultTable has an entry for each check that is this node's duty. The zero value is empty, and it is safe for concurrent use.
+type resultTable struct {
 	mu      sync.Mutex
 	entries map[checkID]*entry
 }
 
 // assign replaces the duties of one group, which have the titles of their resources. A new entry takes over its problem from
 // an earlier run of the daemon.
-func (l *ledger) assign(node string, group func(readiness.Check) bool, duties map[checkID]string, inherited []problem.Problem) {
+func (l *resultTable) assign(node string, group func(readiness.Check) bool, tasks map[checkID]string, inherited []problem.Problem) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.entries == nil {
 		l.entries = map[checkID]*entry{}
 	}
-	maps.DeleteFunc(l.entries, func(id checkID, _ *entry) bool { return group(id.Check) && duties[id] == "" })
-	for id, title := range duties {
+	maps.DeleteFunc(l.entries, func(id checkID, _ *entry) bool { return group(id.Check) && tasks[id] == "" })
+	for id, title := range tasks {
 		if l.entries[id] != nil {
 			continue
 		}
@@ -78,7 +78,7 @@ func (l *ledger) assign(node string, group func(readiness.Check) bool, duties ma
 }
 
 // with calls use for the entry of a check, unless that is no longer a duty.
-func (l *ledger) with(id checkID, use func(*entry)) {
+func (l *resultTable) with(id checkID, use func(*entry)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if e := l.entries[id]; e != nil {
@@ -86,7 +86,7 @@ func (l *ledger) with(id checkID, use func(*entry)) {
 	}
 }
 
-func (l *ledger) each(use func(*entry)) {
+func (l *resultTable) each(use func(*entry)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, e := range l.entries {
@@ -95,7 +95,7 @@ func (l *ledger) each(use func(*entry)) {
 }
 
 // matching returns copies of some entries, in the order of their names.
-func (l *ledger) matching(matches func(*entry) bool) (some []entry) {
+func (l *resultTable) matching(matches func(*entry) bool) (some []entry) {
 	l.each(func(e *entry) {
 		if matches(e) {
 			some = append(some, *e)
@@ -108,7 +108,7 @@ func (l *ledger) matching(matches func(*entry) bool) (some []entry) {
 	return some
 }
 
-func (l *ledger) get(id checkID) (e entry) {
+func (l *resultTable) get(id checkID) (e entry) {
 	l.with(id, func(current *entry) { e = *current })
 	return e
 }
@@ -125,39 +125,39 @@ func (e entry) stalls() bool {
 }
 
 // isDue says whether a round runs the check. One that hangs is not repeated often, because it may hang on a peer too.
-func (e entry) isDue(o occasion) bool {
+func (e entry) isDue(o trigger) bool {
 	switch {
-	case o == asked:
-		return e.running < mostHung
+	case o == userRequest:
+		return e.running < maxHung
 	case e.running > 0 && e.hangs():
 		return false
 	case o == routine:
 		return true
 	}
-	return !e.hangs() && (e.inconclusive || o == repeated && e.fault != nil)
+	return !e.hangs() && (e.inconclusive || o == recheck && e.fault != nil)
 }
 
-func (l *ledger) record(f readiness.Finding, o occasion) {
+func (l *resultTable) record(f readiness.Finding, o trigger) {
 	l.with(idOf(f), func(e *entry) { e.record(f, o) })
 }
 
-func (e *entry) record(f readiness.Finding, o occasion) {
+func (e *entry) record(f readiness.Finding, o trigger) {
 	f.At = time.Now()
 	e.inconclusive = f.Verdict == readiness.Unanswered || f.Verdict == readiness.Overdue
 	switch {
-	case f.Verdict == readiness.Overdue && o == asked:
+	case f.Verdict == readiness.Overdue && o == userRequest:
 		e.finding, e.waited = f, readiness.ExpiresAfter
 	case f.Verdict == readiness.Overdue: // the machine may just have paused
 		e.finding, e.waited = f, max(e.waited, readiness.ExpiresAfter-confirmAfter)
 	case !e.inconclusive:
 		e.finding, e.waited = f, 0
 		e.judge(o)
-	case o == asked && !e.hangs(), e.finding.Verdict == readiness.Unanswered:
+	case o == userRequest && !e.hangs(), e.finding.Verdict == readiness.Unanswered:
 		e.finding = f
 	}
 }
 
-func (e *entry) judge(o occasion) {
+func (e *entry) judge(o trigger) {
 	p, faulty := e.finding.ProblemTitled(e.title)
 	if !faulty {
 		e.fault, e.confirmed, e.failingSince = nil, false, time.Time{}
@@ -167,7 +167,7 @@ func (e *entry) judge(o occasion) {
 	wait := confirmAfter
 	switch {
 	case e.finding.Verdict == readiness.Hung: // the machine may just have paused
-	case o == asked:
+	case o == userRequest:
 		wait = 0
 	case e.finding.Check.OfAddress():
 		wait = warmUp
@@ -176,7 +176,7 @@ func (e *entry) judge(o occasion) {
 }
 
 // problems has one for all checks of a resource that are overdue, and one for all its standbys.
-func (l *ledger) problems() (open []problem.Problem) {
+func (l *resultTable) problems() (open []problem.Problem) {
 	add := func(p problem.Problem) {
 		i := slices.IndexFunc(open, func(q problem.Problem) bool { return q.ID() == p.ID() })
 		if i < 0 {

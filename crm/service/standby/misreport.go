@@ -11,8 +11,8 @@ import (
 
 // This file records that a device calls a running node off, and that it is right again.
 
-// recordWithin bounds the writes of one check. The next check repeats what has failed.
-const recordWithin = 5 * time.Second
+// recordTimeout bounds the writes of one check. The next check repeats what has failed.
+const recordTimeout = 5 * time.Second
 
 var errTargetSilent = errors.New("the node that it can fence does not answer")
 
@@ -34,7 +34,7 @@ func (in *inspector) crossCheck(ctx context.Context, target string, verify func(
 
 // recordVerdict sets the attribute on this node and on the target, so that it outlasts a reboot of either, or deletes it everywhere.
 func (in *inspector) recordVerdict(ctx context.Context, d fencing.Device, target string, fault error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
 	name, value := d.MisreportAttribute(target)
 	for r := range command.Records(in.CIB()) {

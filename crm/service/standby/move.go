@@ -18,12 +18,12 @@ const (
 	MovePeerPath  = PeerPath + "/move"
 )
 
-// lookWithin bounds the checks of a node, because the move may be urgent. Each step on the way back has a second more.
-const lookWithin = 5 * time.Second
+// moveCheckTimeout bounds the checks of a node, because the move may be urgent. Each step on the way back has a second more.
+const moveCheckTimeout = 5 * time.Second
 
 // Obstacles has the nodes of a move look for them, through a running daemon.
 func Obstacles(ctx context.Context, c *api.Client, m readiness.Move) (all []readiness.Obstacle, err error) {
-	ctx, cancel := context.WithTimeout(ctx, lookWithin+2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, moveCheckTimeout+2*time.Second)
 	defer cancel()
 	err = c.Do(ctx, http.MethodPost, MoveAdminPath, m, &all)
 	return all, err
@@ -32,48 +32,48 @@ func Obstacles(ctx context.Context, c *api.Client, m readiness.Move) (all []read
 // MoveHandlers answer [Obstacles], and other daemons.
 func (c *Checker) MoveHandlers() (admin, peers http.Handler) {
 	redacted := func(ctx context.Context, m readiness.Move) ([]readiness.Obstacle, error) {
-		all := c.obstacles(ctx, m)
+		all := c.blockers(ctx, m)
 		for i := range all {
 			all[i].Text = api.Redact(ctx, all[i].Text)
 		}
 		return all, nil
 	}
-	return api.Endpoint(api.MaxBody, redacted), api.Endpoint(api.MaxBody, c.ownObstacles)
+	return api.Endpoint(api.MaxBody, redacted), api.Endpoint(api.MaxBody, c.localBlockers)
 }
 
-func (c *Checker) obstacles(ctx context.Context, m readiness.Move) []readiness.Obstacle {
-	ctx, cancel := context.WithTimeout(ctx, lookWithin+time.Second)
+func (c *Checker) blockers(ctx context.Context, m readiness.Move) []readiness.Obstacle {
+	ctx, cancel := context.WithTimeout(ctx, moveCheckTimeout+time.Second)
 	defer cancel()
 	workers := c.cfg.Workers()
 	nodes := slices.DeleteFunc(m.Nodes(), func(node string) bool { return !slices.Contains(workers, node) })
 	return slices.Concat(api.FromAll(nodes, func(node string) (found []readiness.Obstacle) {
 		var err error
 		if node == c.cfg.Node {
-			found, err = c.ownObstacles(ctx, m)
+			found, err = c.localBlockers(ctx, m)
 		} else {
 			err = api.AskNode(ctx, c.cfg.Peers, node, MovePeerPath, api.MaxBody, m, &found)
 		}
 		if err != nil {
-			return c.lastKnown(m, node, err.Error())
+			return c.lastKnownBlockers(m, node, err.Error())
 		}
 		return found
 	})...)
 }
 
-func (c *Checker) ownObstacles(ctx context.Context, m readiness.Move) (all []readiness.Obstacle, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, lookWithin)
+func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []readiness.Obstacle, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, moveCheckTimeout)
 	defer cancel()
 	c.cfg.CatchUp(ctx)
-	in := c.passing()
+	in := c.newInspector()
 	concerns, unfinished := in.cluster.Concerns(m, in.Node), ""
 	promotion, ports := make(chan []readiness.Obstacle, 1), make(chan []readiness.Obstacle, 1)
-	go func() { ports <- c.portObstacles(ctx, m) }()
+	go func() { ports <- c.portBlockers(ctx, m) }()
 	go func() { promotion <- c.cfg.Promotion(ctx, m) }()
-	for _, d := range in.duties {
+	for _, d := range in.tasks {
 		switch {
 		case !concerns(d.Key, d.Peer):
-		case d.Check == readiness.Held:
-			all = append(all, in.obstaclesToUnmount(ctx, d)...)
+		case d.Check == readiness.Unmountable:
+			all = append(all, in.unmountBlockers(ctx, d)...)
 		default:
 			f := in.check(ctx, d)
 			if p, faulty := f.Problem(); ctx.Err() != nil {
@@ -86,13 +86,13 @@ func (c *Checker) ownObstacles(ctx context.Context, m readiness.Move) (all []rea
 		}
 	}
 	if unfinished != "" {
-		all = append(all, c.lastKnown(m, in.Node, unfinished)...)
+		all = append(all, c.lastKnownBlockers(m, in.Node, unfinished)...)
 	}
-	return slices.Concat(all, c.dataObstacles(ctx, m), <-promotion, <-ports), nil
+	return slices.Concat(all, c.dataBlockers(ctx, m), <-promotion, <-ports), nil
 }
 
-// portObstacles are suspicions, and so never fatal.
-func (c *Checker) portObstacles(ctx context.Context, m readiness.Move) (all []readiness.Obstacle) {
+// portBlockers are suspicions, and so never fatal.
+func (c *Checker) portBlockers(ctx context.Context, m readiness.Move) (all []readiness.Obstacle) {
 	if len(m.Stops[c.cfg.Node]) == 0 {
 		return nil
 	}
@@ -106,7 +106,7 @@ func (c *Checker) portObstacles(ctx context.Context, m readiness.Move) (all []re
 }
 
 // weight is fatal for a start that is sure to fail. Another vendor's agent may start what it does not validate.
-func (in *inspector) weight(d readiness.Duty, f readiness.Finding) readiness.Weight {
+func (in *inspector) weight(d readiness.Task, f readiness.Finding) readiness.Weight {
 	if d.Check != readiness.Validation || f.Verdict != readiness.Faulty || d.Runs {
 		return readiness.Harmful
 	}
@@ -116,8 +116,8 @@ func (in *inspector) weight(d readiness.Duty, f readiness.Finding) readiness.Wei
 	return readiness.Harmful
 }
 
-// lastKnown stands in for checks that a node has not finished. Its open problems may have been fixed since, so none is fatal.
-func (c *Checker) lastKnown(m readiness.Move, node, why string) []readiness.Obstacle {
+// lastKnownBlockers stands in for checks that a node has not finished. Its open problems may have been fixed since, so none is fatal.
+func (c *Checker) lastKnownBlockers(m readiness.Move, node, why string) []readiness.Obstacle {
 	all := []readiness.Obstacle{{Weight: readiness.Unknown, Text: node + " was not checked: " + why}}
 	concerns := readiness.Read(c.cfg.CIB().Root(), time.Now()).Concerns(m, node)
 	for _, p := range c.cfg.Announced() {

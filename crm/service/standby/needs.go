@@ -23,7 +23,7 @@ import (
 // NeedsPath is where [Checker.NeedsHandler] is mounted.
 const NeedsPath = PeerPath + "/needs"
 
-const needsWithin = turnWithin + 5*time.Second
+const needsTimeout = turnTimeout + 5*time.Second
 
 // needs is what one running resource uses.
 type needs struct {
@@ -37,8 +37,8 @@ type needs struct {
 	DefaultRoute bool `json:",omitempty"`
 }
 
-// survey is the answer of one node, by resource.
-type survey struct {
+// needsReply is the answer of one node, by resource.
+type needsReply struct {
 	needs map[string]needs
 	err   error
 }
@@ -48,26 +48,26 @@ func (c *Checker) NeedsHandler() http.Handler { return api.Endpoint(api.MaxBody,
 
 func (c *Checker) needs(ctx context.Context, _ struct{}) (map[string]needs, error) {
 	all := map[string]needs{}
-	look := func(ctx context.Context) {
+	collect := func(ctx context.Context) {
 		listeners := footprint.Listeners()
 		cluster := readiness.Read(c.cfg.CIB().Root(), time.Now())
-		personal := cluster.PersonalDirs(c.cfg.Node)
-		for _, t := range cluster.Tenants(c.cfg.Node) {
+		accountDirs := cluster.PersonalDirs(c.cfg.Node)
+		for _, t := range cluster.ActiveResources(c.cfg.Node) {
 			n := needsOf(ctx, t, listeners)
-			n.Persons = slices.Contains(personal, t.MountPoint)
+			n.Persons = slices.Contains(accountDirs, t.MountPoint)
 			all[t.Resource] = n
 		}
-		for _, f := range cluster.Fronts() {
+		for _, f := range cluster.VirtualIPs() {
 			all[f.Resource] = needs{DefaultRoute: footprint.HasDefaultRoute(f.Address)}
 		}
 	}
-	if !c.cfg.Gate.soon(ctx, noAgent, look) {
+	if !c.cfg.Gate.whenQuietWithTimeout(ctx, noAgent, collect) {
 		return nil, errors.New(c.cfg.Node + " is busy with other operations")
 	}
 	return all, nil
 }
 
-func needsOf(ctx context.Context, t readiness.Tenant, listeners []footprint.Listener) (n needs) {
+func needsOf(ctx context.Context, t readiness.ActiveResource, listeners []footprint.Listener) (n needs) {
 	for _, l := range listeners {
 		if l.Of(t.Resource, t.Agent) {
 			n.Ports = append(n.Ports, l.Addr)
@@ -90,12 +90,12 @@ func needsOf(ctx context.Context, t readiness.Tenant, listeners []footprint.List
 }
 
 // withNeeds adds to the finding of a validation what this node lacks.
-func (in *inspector) withNeeds(ctx context.Context, d readiness.Duty, found readiness.Finding) readiness.Finding {
+func (in *inspector) withNeeds(ctx context.Context, d readiness.Task, found readiness.Finding) readiness.Finding {
 	noObjection := found.Verdict == readiness.Passed || found.Verdict == readiness.NotChecked
 	if d.Peer == "" || !noObjection {
 		return found
 	}
-	active := in.surveyOf(ctx, d.Peer)
+	active := in.needsOn(ctx, d.Peer)
 	olderRelease := api.ExitCode(active.err) == api.CodeProtocol
 	if active.err != nil && !olderRelease {
 		return found.With(readiness.Unanswered, "its ports, users and modules are not known: "+active.err.Error())
@@ -112,14 +112,14 @@ func (in *inspector) withNeeds(ctx context.Context, d readiness.Duty, found read
 	return found
 }
 
-// surveyOf asks a node once in a round.
-func (in *inspector) surveyOf(ctx context.Context, node string) survey {
-	s, known := in.surveys[node]
+// needsOn asks a node once in a round.
+func (in *inspector) needsOn(ctx context.Context, node string) needsReply {
+	s, known := in.peerNeeds[node]
 	if !known {
-		ctx, cancel := context.WithTimeout(ctx, needsWithin)
+		ctx, cancel := context.WithTimeout(ctx, needsTimeout)
 		defer cancel()
 		s.err = api.AskNode(ctx, in.Peers, node, NeedsPath, api.MaxBody, struct{}{}, &s.needs)
-		in.surveys[node] = s
+		in.peerNeeds[node] = s
 	}
 	return s
 }
@@ -170,22 +170,24 @@ func otherGroups(n needs, active string) (lacks []string) {
 }
 
 // missingRoute finds what no drill can, because the nodes need no router to reach each other. A resource or its script may add the route.
-func (in *inspector) missingRoute(n needs, d readiness.Duty) []string {
-	lacksRoute := func(f readiness.Front) bool { return f.Resource == d.Resource && !footprint.HasDefaultRoute(f.Address) }
-	if !n.DefaultRoute || !slices.ContainsFunc(in.cluster.Fronts(), lacksRoute) || slices.ContainsFunc([]string{"Route", "notify", "script"}, in.cluster.HasAgent) {
+func (in *inspector) missingRoute(n needs, d readiness.Task) []string {
+	lacksRoute := func(f readiness.VirtualIP) bool {
+		return f.Resource == d.Resource && !footprint.HasDefaultRoute(f.Address)
+	}
+	if !n.DefaultRoute || !slices.ContainsFunc(in.cluster.VirtualIPs(), lacksRoute) || slices.ContainsFunc([]string{"Route", "notify", "script"}, in.cluster.HasAgent) {
 		return nil
 	}
 	return []string{"there is no default route as on " + d.Peer + ", so clients in other networks would get no answer"}
 }
 
 // takenPorts ignores the cluster's own resources, which a constraint may stop first.
-func (in *inspector) takenPorts(n needs, d readiness.Duty) (lacks []string) {
+func (in *inspector) takenPorts(n needs, d readiness.Task) (lacks []string) {
 	if n.Ports == nil || d.Runs {
 		return nil
 	}
-	tenants := append(in.cluster.Tenants(in.Node), readiness.Tenant{Resource: d.Resource, Agent: d.Op.Agent})
+	running := append(in.cluster.ActiveResources(in.Node), readiness.ActiveResource{Resource: d.Resource, Agent: d.Op.Agent})
 	for _, l := range in.listeners() {
-		ours := slices.ContainsFunc(tenants, func(t readiness.Tenant) bool { return l.Of(t.Resource, t.Agent) })
+		ours := slices.ContainsFunc(running, func(t readiness.ActiveResource) bool { return l.Of(t.Resource, t.Agent) })
 		if !ours && slices.ContainsFunc(n.Ports, l.Blocks) {
 			lacks = append(lacks, fmt.Sprintf("TCP port %d is in use by %s", l.Addr.Port(), l.Program))
 		}

@@ -15,7 +15,7 @@ import (
 
 const (
 	// limitWindow is longer than the firewall's, because the firewall counts a probe when it arrives, and that may be late.
-	limitWindow     = 30*time.Second + probeWithin
+	limitWindow     = 30*time.Second + probeTimeout
 	probesPerWindow = 4
 )
 

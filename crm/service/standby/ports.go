@@ -44,7 +44,7 @@ const (
 var proxies = []string{"", "docker-proxy", "conmon", "rootlessport"}
 
 // TCPPorts returns those that the holder of a virtual IP knows.
-func (c *Checker) TCPPorts(ctx context.Context, f readiness.Front) ([]readiness.Port, error) {
+func (c *Checker) TCPPorts(ctx context.Context, f readiness.VirtualIP) ([]readiness.Port, error) {
 	return ask(ctx, c, f.Node, portsPath, c.tcpPorts, f.Resource)
 }
 
@@ -56,17 +56,17 @@ func (c *Checker) tcpPorts(ctx context.Context, resource string) ([]readiness.Po
 func clientPorts(a readiness.Address, l *layout) []readiness.Port {
 	var sockets []socket
 	for _, listener := range footprint.Sockets() {
-		sockets = append(sockets, socketOf(listener, a.Front, l.tenants, l.fronts))
+		sockets = append(sockets, socketOf(listener, a.VirtualIP, l.running, l.vips))
 	}
 	for _, listener := range footprint.UDPListeners() {
-		s := socketOf(listener, a.Front, l.tenants, l.fronts)
+		s := socketOf(listener, a.VirtualIP, l.running, l.vips)
 		s.UDP = true
 		sockets = append(sockets, s)
 	}
 	return choosePorts(a, sockets, virtualServices(a))
 }
 
-func socketOf(l footprint.Listener, f readiness.Front, tenants []readiness.Tenant, fronts []readiness.Front) socket {
+func socketOf(l footprint.Listener, f readiness.VirtualIP, running []readiness.ActiveResource, vips []readiness.VirtualIP) socket {
 	known, _ := servers.Lookup(l.Program)
 	s := socket{Port: readiness.Port{Number: l.Addr.Port(), Server: known.Kind}}
 	s.atAddress = l.Blocks(netip.AddrPortFrom(f.Address, s.Number))
@@ -74,19 +74,19 @@ func socketOf(l footprint.Listener, f readiness.Front, tenants []readiness.Tenan
 		return s // fail2ban would shut out a node that keeps connecting to SSH
 	}
 	var holders []string
-	for _, t := range tenants {
+	for _, t := range running {
 		if server := risk.Server(t.Agent); l.Of(t.Resource, t.Agent) || server.KernelPort == s.Number {
 			s.Server = cmp.Or(s.Server, server.Kind)
 			holders = append(holders, t.Resource)
 		}
 	}
-	leadsToHolder := func(front readiness.Front) bool {
-		return slices.ContainsFunc(holders, func(resource string) bool { return slices.Contains(front.Behind, resource) })
+	leadsToHolder := func(vip readiness.VirtualIP) bool {
+		return slices.ContainsFunc(holders, func(resource string) bool { return slices.Contains(vip.Behind, resource) })
 	}
 	switch bound := l.Addr.Addr() == f.Address; {
 	case leadsToHolder(f), bound && holders == nil && slices.Contains(proxies, l.Program):
 		s.owner = behindAddress
-	case bound && !slices.ContainsFunc(fronts, leadsToHolder):
+	case bound && !slices.ContainsFunc(vips, leadsToHolder):
 		s.owner = boundToAddress
 	case holders == nil:
 		s.owner = unmanaged
@@ -218,9 +218,9 @@ func guessPorts(open []socket) (ports []readiness.Port) {
 	return ports
 }
 
-// remembering adds to the present ports what they have done before. It keeps a guessed port that has answered and has closed,
+// withHistory adds to the present ports what they have done before. It keeps a guessed port that has answered and has closed,
 // unless another is as likely: a server that has died has no ports. Only a new port replaces those of HTTP and HTTPS.
-func remembering(before, now []readiness.Port) []readiness.Port {
+func withHistory(before, now []readiness.Port) []readiness.Port {
 	all := slices.Clone(now)
 	for _, old := range before {
 		isReplaced := slices.ContainsFunc(now, func(p readiness.Port) bool {

@@ -28,28 +28,28 @@ func named(ports []readiness.Port) string {
 }
 
 func TestPortsOfAnAddress(t *testing.T) {
-	tenants := []readiness.Tenant{{Resource: "nfs", Agent: resources.AgentID{Class: resources.ClassSystemd, Type: "nfs-server"}}}
-	nfs := readiness.Front{Behind: []string{"nfs"}}
+	running := []readiness.ActiveResource{{Resource: "nfs", Agent: resources.AgentID{Class: resources.ClassSystemd, Type: "nfs-server"}}}
+	nfs := readiness.VirtualIP{Behind: []string{"nfs"}}
 	checked := func(text string, primary bool) map[uint16]readiness.OwnCheck {
 		return map[uint16]readiness.OwnCheck{8008: {Text: text, Primary: primary}}
 	}
 	director := []map[string]string{{"services": "virtual tcp 192.0.2.7:81; real 192.0.2.30:81; virtual udp 192.0.2.7:53; real 192.0.2.30:53; " +
 		"virtual tcp 192.0.2.8:82; real 192.0.2.30:82"}}
 	for want, a := range map[string]readiness.Address{
-		"port 80 port 2049":                       {Front: nfs, Checks: checked("/primary", true)},
-		"port 80 port 2049 port 8008!":            {Front: nfs, Checks: checked("/primary port=9000", true)},
-		"port 80 port 2049 UDP port 8008!":        {Front: nfs, Checks: checked("dns:example.org", false)},
-		"UDP port 53! port 80 port 81! port 2049": {Front: nfs, Directors: director},
+		"port 80 port 2049":                       {VirtualIP: nfs, Checks: checked("/primary", true)},
+		"port 80 port 2049 port 8008!":            {VirtualIP: nfs, Checks: checked("/primary port=9000", true)},
+		"port 80 port 2049 UDP port 8008!":        {VirtualIP: nfs, Checks: checked("dns:example.org", false)},
+		"UDP port 53! port 80 port 81! port 2049": {VirtualIP: nfs, Directors: director},
 		"port 80 port 3306 port 9100?":            {},
-		"port 80!":                                {Front: readiness.Front{Ports: []uint16{80, 443}}, AwaitsTLS: true},
-		"port 80! port 443!":                      {Front: readiness.Front{Ports: []uint16{80, 443}}},
-		"port 25! port 3306!":                     {Front: readiness.Front{Ports: []uint16{3306, 25}}},
-		"":                                        {Front: readiness.Front{Ports: []uint16{}}, Checks: checked("tcp", false)},
+		"port 80!":                                {VirtualIP: readiness.VirtualIP{Ports: []uint16{80, 443}}, AwaitsTLS: true},
+		"port 80! port 443!":                      {VirtualIP: readiness.VirtualIP{Ports: []uint16{80, 443}}},
+		"port 25! port 3306!":                     {VirtualIP: readiness.VirtualIP{Ports: []uint16{3306, 25}}},
+		"":                                        {VirtualIP: readiness.VirtualIP{Ports: []uint16{}}, Checks: checked("tcp", false)},
 	} {
 		a.Address = netip.MustParseAddr("192.0.2.7")
 		var sockets []socket
 		for number, program := range map[uint16]string{22: "", 2222: "sshd", 80: "docker-proxy", 2049: "", 3306: "mariadbd", 9100: "exporter", 40001: "rpc.statd"} {
-			sockets = append(sockets, socketOf(footprint.Listener{Addr: netip.AddrPortFrom(netip.IPv4Unspecified(), number), Program: program}, a.Front, tenants, nil))
+			sockets = append(sockets, socketOf(footprint.Listener{Addr: netip.AddrPortFrom(netip.IPv4Unspecified(), number), Program: program}, a.VirtualIP, running, nil))
 		}
 		if got := named(choosePorts(a, sockets, virtualServices(a))); got != want {
 			t.Errorf("got %s, want %s", got, want)
@@ -67,11 +67,11 @@ func TestDefaultPortBesideACheckOfAnother(t *testing.T) {
 
 func TestOwnerOutranksBoundAddress(t *testing.T) {
 	l := footprint.Listener{Addr: netip.MustParseAddrPort("192.0.2.21:2049"), Program: "nfsd"}
-	f := readiness.Front{Address: l.Addr.Addr(), Behind: []string{"app"}}
+	f := readiness.VirtualIP{Address: l.Addr.Addr(), Behind: []string{"app"}}
 	agent := resources.AgentID{Class: resources.ClassSystemd, Type: "nfs-server"}
 	for resource, want := range map[string]owner{"app": behindAddress, "other": somethingElse, "untied": boundToAddress} {
-		tenants := []readiness.Tenant{{Resource: resource, Agent: agent}}
-		if got := socketOf(l, f, tenants, []readiness.Front{f, {Behind: []string{"other"}}}); got.owner != want {
+		running := []readiness.ActiveResource{{Resource: resource, Agent: agent}}
+		if got := socketOf(l, f, running, []readiness.VirtualIP{f, {Behind: []string{"other"}}}); got.owner != want {
 			t.Errorf("a socket of %s has owner %d, want %d", resource, got.owner, want)
 		}
 	}
@@ -99,7 +99,7 @@ func TestDeadServerKeepsItsPort(t *testing.T) {
 		"port 9100? port 80": {Number: 9100},
 		"port 8080":          {Number: 8080, Certainty: readiness.Likely},
 	} {
-		if got := named(remembering(before, []readiness.Port{now})); got != want {
+		if got := named(withHistory(before, []readiness.Port{now})); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
@@ -147,7 +147,7 @@ func TestLateProbesStayBelowTheLimit(t *testing.T) {
 					return readiness.Reply{}
 				})
 			}
-			time.Sleep(recheckEvery + time.Millisecond)
+			time.Sleep(recheckInterval + time.Millisecond)
 		}
 		for i, last := range arrived[firstRejected-1:] {
 			if span := last.Sub(arrived[i]); span <= firewallWindow {
@@ -161,7 +161,7 @@ func TestHTTPSIsNotForgotten(t *testing.T) {
 	http := readiness.Port{Number: 80, Certainty: readiness.Declared, Answered: true}
 	for number, want := range map[uint16]int{443: 2, 10021: 1} {
 		closed := readiness.Port{Number: number, Certainty: readiness.Likely, Answered: true}
-		if got := remembering([]readiness.Port{http, closed}, []readiness.Port{http}); len(got) != want {
+		if got := withHistory([]readiness.Port{http, closed}, []readiness.Port{http}); len(got) != want {
 			t.Errorf("after port %d has closed: got %v, want %d ports", number, got, want)
 		}
 	}
@@ -178,7 +178,7 @@ func TestALateProxyIsARival(t *testing.T) {
 		"a third machine": {nil, intruder, readiness.Faulty},
 		"both":            {router, slices.Concat(router, intruder), readiness.Faulty},
 	} {
-		var h heldAddress
+		var h localAddress
 		h.judgeDuplicates(readiness.Finding{}, nil, row.first, nil)
 		if got := h.judgeDuplicates(readiness.Finding{}, nil, row.later, nil); got.Verdict != row.want {
 			t.Errorf("%s: got %s, want %s", name, got.Verdict, row.want)
@@ -195,13 +195,13 @@ func (thirdNode) RoundTrip(r *http.Request) (*http.Response, error) {
 		reply.Outcome = readiness.Accepted
 	}
 	w := httptest.NewRecorder()
-	err := json.NewEncoder(w).Encode(probeAnswer{Replies: []readiness.Reply{reply}})
+	err := json.NewEncoder(w).Encode(probeResponse{Replies: []readiness.Reply{reply}})
 	return w.Result(), err
 }
 
 func TestThirdNodeCountsAsAClient(t *testing.T) {
-	h := heldAddress{Checker: New(Config{Node: "a", Peers: &http.Client{Transport: thirdNode{}}})}
-	h.Asker, h.Standbys = "b", []readiness.Standby{{Node: "b"}, {Node: "c"}}
+	h := localAddress{Checker: New(Config{Node: "a", Peers: &http.Client{Transport: thirdNode{}}})}
+	h.Prober, h.Standbys = "b", []readiness.Standby{{Node: "b"}, {Node: "c"}}
 	o := readiness.Observation{Port: readiness.Port{Number: 80, Certainty: readiness.Declared, Answered: true, Forwarded: true}}
 	o.Remote.Outcome = readiness.Dropped
 	h.examine(t.Context(), &o)
@@ -213,15 +213,15 @@ func TestThirdNodeCountsAsAClient(t *testing.T) {
 func TestOnlyTheAskedAddressIsInspected(t *testing.T) {
 	c := New(Config{CatchUp: func(context.Context) {}})
 	id := func(resource string) checkID {
-		return checkID{Key: readiness.Key{Check: readiness.Reached, Resource: resource}}
+		return checkID{Key: readiness.Key{Check: readiness.Reachable, Resource: resource}}
 	}
-	c.ledger.assign("a", addressChecks.has, map[checkID]string{id("asked"): "asked", id("frozen"): "frozen"}, nil)
-	c.ledger.record(readiness.Finding{Key: id("asked").Key, Verdict: readiness.Passed}, routine)
-	c.ledger.record(readiness.Finding{Key: id("frozen").Key, Verdict: readiness.Unreached}, routine)
+	c.results.assign("a", addressChecks.has, map[checkID]string{id("asked"): "asked", id("frozen"): "frozen"}, nil)
+	c.results.record(readiness.Finding{Key: id("asked").Key, Verdict: readiness.Passed}, routine)
+	c.results.record(readiness.Finding{Key: id("frozen").Key, Verdict: readiness.Unreached}, routine)
 	go func() {
 		r := <-c.requests[addressChecks]
 		defer close(r.done)
-		if !c.ledger.get(id("asked")).isDue(r.occasion) || c.ledger.get(id("frozen")).isDue(r.occasion) {
+		if !c.results.get(id("asked")).isDue(r.trigger) || c.results.get(id("frozen")).isDue(r.trigger) {
 			t.Error("the round does not inspect just the address that was asked for")
 		}
 	}()

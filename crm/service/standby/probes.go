@@ -23,37 +23,37 @@ import (
 // to connect only to the cluster's own addresses.
 
 const (
-	probeWithin = 5 * time.Second
-	visitWithin = client.Within + 5*time.Second
+	probeTimeout = 5 * time.Second
+	visitTimeout = client.Within + 5*time.Second
 )
 
-// probeQuestion asks a node to try some ports of a virtual IP.
-type probeQuestion struct {
+// probeRequest asks a node to try some ports of a virtual IP.
+type probeRequest struct {
 	Resource string
 	Ports    []readiness.Port
 	// Limited says that the holder's firewall counts connections.
 	Limited bool
 }
 
-// probeAnswer has a reply for each port.
-type probeAnswer struct {
+// probeResponse has a reply for each port.
+type probeResponse struct {
 	Replies []readiness.Reply
 	// OnNIC says that the node has the address too, and not as a real server of LVS.
 	OnNIC bool
 }
 
-func (h *heldAddress) probeFrom(ctx context.Context, node string, ports []readiness.Port) (probeAnswer, error) {
-	ctx, cancel := context.WithTimeout(ctx, probeWithin)
+func (h *localAddress) probeFrom(ctx context.Context, node string, ports []readiness.Port) (probeResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	return ask(ctx, h.Checker, node, probePath, h.probePorts, probeQuestion{h.Resource, ports, node != h.Node && footprint.CountsConnections()})
+	return ask(ctx, h.Checker, node, probePath, h.probePorts, probeRequest{h.Resource, ports, node != h.Node && footprint.CountsConnections()})
 }
 
-func (c *Checker) probePorts(ctx context.Context, q probeQuestion) (probeAnswer, error) {
+func (c *Checker) probePorts(ctx context.Context, q probeRequest) (probeResponse, error) {
 	a, err := c.address(ctx, q.Resource)
 	if err != nil {
-		return probeAnswer{}, err
+		return probeResponse{}, err
 	}
-	got := probeAnswer{make([]readiness.Reply, len(q.Ports)), a.Node != c.cfg.Node && client.IsOnNIC(a.Address)}
+	got := probeResponse{make([]readiness.Reply, len(q.Ports)), a.Node != c.cfg.Node && client.IsOnNIC(a.Address)}
 	var running sync.WaitGroup
 	for i, p := range q.Ports {
 		running.Go(func() { got.Replies[i] = c.pacedProbe(ctx, a, target{a.Node, a.Address, q.Limited}, p) })
@@ -104,8 +104,8 @@ func probeThroughDirector(ctx context.Context, address netip.Addr, p readiness.P
 	return readiness.Reply{Outcome: readiness.Accepted}
 }
 
-// visit asks a node to connect to a virtual IP. Releases up to 1.3.0 send it too.
-type visit struct {
+// visitRequest asks a node to connect to a virtual IP. Releases up to 1.3.0 send it too.
+type visitRequest struct {
 	Resource  string
 	Questions []client.Question
 	// Own replaces the virtual IP with the node's own address in that network.
@@ -116,16 +116,16 @@ type visit struct {
 
 // Visit has a node ask a virtual IP. It returns an answer for each question.
 func (c *Checker) Visit(ctx context.Context, node, resource string, questions []client.Question) ([]client.Answer, error) {
-	return c.visitFrom(ctx, node, visit{Resource: resource, Questions: questions})
+	return c.visitFrom(ctx, node, visitRequest{Resource: resource, Questions: questions})
 }
 
-func (c *Checker) visitFrom(ctx context.Context, node string, v visit) ([]client.Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, visitWithin)
+func (c *Checker) visitFrom(ctx context.Context, node string, v visitRequest) ([]client.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
 	return ask(ctx, c, node, visitPath, c.visit, v)
 }
 
-func (c *Checker) visit(ctx context.Context, v visit) ([]client.Answer, error) {
+func (c *Checker) visit(ctx context.Context, v visitRequest) ([]client.Answer, error) {
 	a, err := c.address(ctx, v.Resource)
 	switch {
 	case err != nil:
@@ -164,8 +164,8 @@ func ownAddress(ctx context.Context, virtual netip.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// standbyQuestion tells a standby how the ports of a virtual IP answer, and asks what it has at them.
-type standbyQuestion struct {
+// standbyRequest tells a standby how the ports of a virtual IP answer, and asks what it has at them.
+type standbyRequest struct {
 	Resource string
 	// Config is the [clientConfig] for which the Ports are valid. Questions has one for each of them.
 	Config    string
@@ -173,20 +173,20 @@ type standbyQuestion struct {
 	Questions []client.Question
 }
 
-// standbyAnswer lacks the replies, which the holder gets at the address Own.
-type standbyAnswer struct {
+// standbyResponse lacks the replies, which the holder gets at the address Own.
+type standbyResponse struct {
 	Own     netip.Addr
 	Limited bool
 	Ports   []readiness.StandbyObservation
 }
 
-func (c *Checker) describeStandby(ctx context.Context, q standbyQuestion) (standbyAnswer, error) {
+func (c *Checker) describeStandby(ctx context.Context, q standbyRequest) (standbyResponse, error) {
 	a, err := c.address(ctx, q.Resource)
 	if err != nil {
-		return standbyAnswer{}, err
+		return standbyResponse{}, err
 	}
-	c.handOver(q)
-	here := standbyAnswer{Own: ownAddress(ctx, a.Address), Limited: footprint.CountsConnections()}
+	c.saveHandover(q)
+	here := standbyResponse{Own: ownAddress(ctx, a.Address), Limited: footprint.CountsConnections()}
 	tcp, udp := footprint.Bound()
 	for i, p := range q.Ports {
 		o, sockets := readiness.StandbyObservation{Port: p}, tcp
@@ -220,14 +220,14 @@ func serverFault(a client.Answer, hasPage bool) string {
 	return ""
 }
 
-func (c *Checker) handOver(q standbyQuestion) {
+func (c *Checker) saveHandover(q standbyRequest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.handovers[q.Resource] = q
 }
 
-// handedOver returns the ports of an address as its last holder has seen them. Each node has a firewall of its own.
-func (c *Checker) handedOver(a readiness.Address) (ports []readiness.Port) {
+// takeHandover returns the ports of an address as its last holder has seen them. Each node has a firewall of its own.
+func (c *Checker) takeHandover(a readiness.Address) (ports []readiness.Port) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if q := c.handovers[a.Resource]; q.Config == clientConfig(a) {

@@ -17,43 +17,43 @@ import (
 const (
 	// tick is how long the CIB must be unchanged before new duties are checked.
 	tick = time.Second
-	// checkEvery and confirmAfter together name a fault within five minutes. A fault that is gone sooner, such as an edit
+	// checkInterval and confirmAfter together name a fault within five minutes. A fault that is gone sooner, such as an edit
 	// that is copied at once, pages nobody.
-	checkEvery   = 3 * time.Minute
-	confirmAfter = time.Minute
+	checkInterval = 3 * time.Minute
+	confirmAfter  = time.Minute
 	// warmUp is confirmAfter for what clients see. A server also gets that long to answer after its address has arrived.
 	warmUp = 20 * time.Second
-	// recheckEvery is how often addresses are asked, and the checks without a good result are repeated.
-	recheckEvery = 10 * time.Second
-	// restFactor lengthens the pause after a slow round.
-	restFactor = 3
-	// readsWithin is the least time that a check gets for reading files. It ends before "crm health --check" does.
-	readsWithin = 5 * time.Second
+	// recheckInterval is how often addresses are asked, and the checks without a good result are repeated.
+	recheckInterval = 10 * time.Second
+	// backoffFactor lengthens the pause after a slow round.
+	backoffFactor = 3
+	// minReadTimeout is the least time that a check gets for reading files. It ends before "crm health --check" does.
+	minReadTimeout = 5 * time.Second
 	// stallsAfter is the least time after which a check that is still running no longer counts with its last result.
 	stallsAfter = time.Second
 )
 
-// occasion is why a round runs. It decides which checks are due.
-type occasion uint8
+// trigger is why a round runs. It decides which checks are due.
+type trigger uint8
 
 const (
-	changed  occasion = iota // those that have no result
-	repeated                 // also those that have found a fault
-	routine                  // all
-	asked                    // all, and a fault is a problem at once
+	cibChanged  trigger = iota // those that have no result
+	recheck                    // also those that have found a fault
+	routine                    // all
+	userRequest                // all, and a fault is a problem at once
 )
 
 // request asks for a round now.
 type request struct {
-	occasion occasion
-	done     chan struct{}
+	trigger trigger
+	done    chan struct{}
 }
 
-// mostRequests is how many may wait for one round.
-const mostRequests = 64
+// maxRequests is how many may wait for one round.
+const maxRequests = 64
 
 // requestRound returns a channel that is closed after the round.
-func requestRound(requests chan<- request, o occasion) <-chan struct{} {
+func requestRound(requests chan<- request, o trigger) <-chan struct{} {
 	r := request{o, make(chan struct{})}
 	select {
 	case requests <- r:
@@ -63,8 +63,8 @@ func requestRound(requests chan<- request, o occasion) <-chan struct{} {
 }
 
 // loop runs the rounds of one group of checks until ctx is done. longestRest bounds the pause after a slow one.
-func (c *Checker) loop(ctx context.Context, requests <-chan request, longestRest time.Duration, round func(context.Context, occasion)) {
-	var lastRoutine, lastRepeated, rested time.Time
+func (c *Checker) loop(ctx context.Context, requests <-chan request, maxBackoff time.Duration, round func(context.Context, trigger)) {
+	var lastRoutine, lastRepeated, notBefore time.Time
 	var previous, checked *cib.CIB
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
@@ -73,106 +73,106 @@ func (c *Checker) loop(ctx context.Context, requests <-chan request, longestRest
 		case <-ctx.Done():
 			return
 		case r := <-requests:
-			c.serve(ctx, r, requests, round)
+			c.serveRequests(ctx, r, requests, round)
 			continue
 		case <-ticker.C:
 		}
-		o, began, current := changed, time.Now(), c.cfg.CIB()
+		o, began, current := cibChanged, time.Now(), c.cfg.CIB()
 		hasSettled := current == previous && current != checked
 		previous = current
 		switch {
-		case began.Before(rested), !c.cfg.InTouch():
+		case began.Before(notBefore), !c.cfg.InTouch():
 			continue
-		case began.Sub(lastRoutine) >= checkEvery:
+		case began.Sub(lastRoutine) >= checkInterval:
 			o, lastRoutine, lastRepeated = routine, began, began
-		case began.Sub(lastRepeated) >= recheckEvery:
-			o, lastRepeated = repeated, began
+		case began.Sub(lastRepeated) >= recheckInterval:
+			o, lastRepeated = recheck, began
 		case !hasSettled:
 			continue
 		}
 		checked = current
-		c.safely(func() { round(ctx, o) })
-		rested = began.Add(min(restFactor*time.Since(began), longestRest))
+		c.recoverPanic(func() { round(ctx, o) })
+		notBefore = began.Add(min(backoffFactor*time.Since(began), maxBackoff))
 	}
 }
 
-// serve runs one round for all requests that wait.
-func (c *Checker) serve(ctx context.Context, first request, more <-chan request, round func(context.Context, occasion)) {
+// serveRequests runs one round for all requests that wait.
+func (c *Checker) serveRequests(ctx context.Context, first request, more <-chan request, round func(context.Context, trigger)) {
 	defer close(first.done)
 	for range len(more) {
 		r := <-more
-		first.occasion = max(first.occasion, r.occasion)
+		first.trigger = max(first.trigger, r.trigger)
 		defer close(r.done)
 	}
-	c.safely(func() { round(ctx, first.occasion) })
+	c.recoverPanic(func() { round(ctx, first.trigger) })
 }
 
-// safely runs parts of the scheduler, whose panic must not end the daemon. The checks then have no result.
-func (c *Checker) safely(run func()) {
+// recoverPanic runs parts of the scheduler, whose panic must not end the daemon. The checks then have no result.
+func (c *Checker) recoverPanic(run func()) {
 	defer func() {
-		if mistake := recover(); mistake != nil {
-			c.cfg.Log.Error("the standby checks have failed; this is a bug in Systole, please report it", "err", mistake)
+		if cause := recover(); cause != nil {
+			c.cfg.Log.Error("the standby checks have failed; this is a bug in Systole, please report it", "err", cause)
 		}
 	}()
 	run()
 }
 
 // standbyRound runs the checks that are due, except for those of this node's addresses.
-func (c *Checker) standbyRound(ctx context.Context, o occasion) {
-	anyDue := o >= routine || c.inspected != c.cfg.CIB()
-	c.ledger.each(func(e *entry) { anyDue = anyDue || !e.finding.Check.OfAddress() && e.isDue(o) })
+func (c *Checker) standbyRound(ctx context.Context, o trigger) {
+	anyDue := o >= routine || c.lastCIB != c.cfg.CIB()
+	c.results.each(func(e *entry) { anyDue = anyDue || !e.finding.Check.OfAddress() && e.isDue(o) })
 	if !anyDue {
 		return
 	}
 	if o >= routine {
-		c.devicesAsked, c.searched = time.Time{}, &dataSearch{}
+		c.devicesChecked, c.searched = time.Time{}, &dataSearch{}
 	}
-	sparesDevices := time.Since(c.devicesAsked) < deviceEvery
-	in := c.roundInspector(o, sparesDevices)
-	c.inspected = in.read
-	for _, d := range c.assignDuties(in) {
+	skipDevices := time.Since(c.devicesChecked) < deviceInterval
+	in := c.roundInspector(o, skipDevices)
+	c.lastCIB = in.doc
+	for _, d := range c.assignTasks(in) {
 		id := checkID{Key: d.Key}
-		if ctx.Err() != nil || !c.ledger.get(id).isDue(o) {
+		if ctx.Err() != nil || !c.results.get(id).isDue(o) {
 			continue
 		}
 		if !c.attempt(ctx, in, d, o) { // the check that hangs keeps what it may still write to
 			c.searched = &dataSearch{}
-			in = c.roundInspector(o, sparesDevices)
+			in = c.roundInspector(o, skipDevices)
 		}
-		if d.Targets != nil && !sparesDevices && !c.ledger.get(id).inconclusive {
-			c.devicesAsked = time.Now()
+		if d.Targets != nil && !skipDevices && !c.results.get(id).inconclusive {
+			c.devicesChecked = time.Now()
 		}
 	}
 }
 
-func (c *Checker) roundInspector(o occasion, sparesDevices bool) *inspector {
-	in := c.passing()
-	in.failing = func(k readiness.Key) bool { return c.ledger.get(checkID{Key: k}).fault != nil }
-	in.searched, in.sparesDevices, in.purpose = c.searched, sparesDevices, fencing.RoutineCheck
-	if o == asked {
+func (c *Checker) roundInspector(o trigger, skipDevices bool) *inspector {
+	in := c.newInspector()
+	in.failing = func(k readiness.Key) bool { return c.results.get(checkID{Key: k}).fault != nil }
+	in.searched, in.skipDevices, in.purpose = c.searched, skipDevices, fencing.RoutineCheck
+	if o == userRequest {
 		in.purpose = fencing.AskedCheck
 	}
 	return in
 }
 
-// assignDuties puts last the checks that hang, so that they delay no other result.
-func (c *Checker) assignDuties(in *inspector) []readiness.Duty {
-	duties := slices.Concat(in.duties, in.deviceDuties(), in.watchDuties(), in.dataDuties())
+// assignTasks puts last the checks that hang, so that they delay no other result.
+func (c *Checker) assignTasks(in *inspector) []readiness.Task {
+	tasks := slices.Concat(in.tasks, in.deviceTasks(), in.unitTasks(), in.dataTasks())
 	titles, services := map[checkID]string{}, in.cluster.Catalog()
-	for _, d := range duties {
+	for _, d := range tasks {
 		titles[checkID{Key: d.Key}] = services.Title(d.Resource)
 	}
 	c.assign(standbyChecks, titles)
-	hangs := func(d readiness.Duty) bool { return c.ledger.get(checkID{Key: d.Key}).hangs() }
-	last := slices.DeleteFunc(slices.Clone(duties), func(d readiness.Duty) bool { return !hangs(d) })
-	return append(slices.DeleteFunc(duties, hangs), last...)
+	hangs := func(d readiness.Task) bool { return c.results.get(checkID{Key: d.Key}).hangs() }
+	last := slices.DeleteFunc(slices.Clone(tasks), func(d readiness.Task) bool { return !hangs(d) })
+	return append(slices.DeleteFunc(tasks, hangs), last...)
 }
 
 // attempt returns false if it has left the check behind. A context cannot end a call that hangs in a file system.
-func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Duty, o occasion) (ended bool) {
+func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Task, o trigger) (ended bool) {
 	id, began, done := checkID{Key: d.Key}, time.Now(), make(chan struct{})
 	var e *entry
-	c.ledger.with(id, func(current *entry) {
+	c.results.with(id, func(current *entry) {
 		e = current
 		e.running++
 		e.watchdog = newWatchdog(d, e.took)
@@ -183,9 +183,9 @@ func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Duty, 
 	c.attempts.Go(func() {
 		defer close(done)
 		f := readiness.Finding{Key: d.Key, Node: c.cfg.Node}.With(readiness.Unanswered, "the check has failed; see the log")
-		c.safely(func() { f = in.check(ctx, d) })
-		c.ledger.mu.Lock()
-		defer c.ledger.mu.Unlock()
+		c.recoverPanic(func() { f = in.check(ctx, d) })
+		c.results.mu.Lock()
+		defer c.results.mu.Unlock()
 		if e.running--; ctx.Err() == nil {
 			e.record(f, o)
 		}
@@ -199,7 +199,7 @@ func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Duty, 
 	case <-ctx.Done():
 	case <-watchdog.C:
 		f := readiness.Finding{Key: d.Key, Node: c.cfg.Node, Peer: d.Peer}
-		c.ledger.with(id, func(e *entry) {
+		c.results.with(id, func(e *entry) {
 			if e.running > 0 {
 				e.record(f.With(readiness.Overdue, "has not ended after "+problem.Length(time.Since(began))), o)
 			}
@@ -218,14 +218,14 @@ type watchdog struct {
 }
 
 // newWatchdog allows for all timeouts of a check, and for files by how long it took last time.
-func newWatchdog(d readiness.Duty, took time.Duration) *watchdog {
-	limit := time.Minute + 2*d.Op.Timeout + 2*deviceWithin*time.Duration(len(d.Targets))
+func newWatchdog(d readiness.Task, took time.Duration) *watchdog {
+	limit := time.Minute + 2*d.Op.Timeout + 2*deviceTimeout*time.Duration(len(d.Targets))
 	if d.Check == readiness.LeftBehind {
-		limit = checkEvery
+		limit = checkInterval
 	}
-	w := &watchdog{Timer: time.NewTimer(limit), forFiles: usageWithin}
+	w := &watchdog{Timer: time.NewTimer(limit), forFiles: usageTimeout}
 	if took > 0 {
-		w.forFiles = max(readsWithin, restFactor*took)
+		w.forFiles = max(minReadTimeout, backoffFactor*took)
 	}
 	if d.Check != readiness.Validation || d.Targets != nil {
 		w.since.Store(new(time.Now()))

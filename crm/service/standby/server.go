@@ -30,32 +30,32 @@ const (
 	portsPath = QuestionsPrefix + "ports"
 	visitPath = QuestionsPrefix + "visit"
 
-	probePath     = QuestionsPrefix + "probe"
-	standbyPath   = QuestionsPrefix + "standby"
-	syncPath      = QuestionsPrefix + "sync"
-	addressesPath = QuestionsPrefix + "addresses"
-	reportPath    = QuestionsPrefix + "report"
-	memoryPath    = QuestionsPrefix + "traces"
-	dataPath      = QuestionsPrefix + "left-behind"
+	probePath      = QuestionsPrefix + "probe"
+	standbyPath    = QuestionsPrefix + "standby"
+	syncPath       = QuestionsPrefix + "sync"
+	addressesPath  = QuestionsPrefix + "addresses"
+	reportPath     = QuestionsPrefix + "report"
+	dataRecordPath = QuestionsPrefix + "traces"
+	dataPath       = QuestionsPrefix + "left-behind"
 )
 
-// answerWithin bounds the wait for a node's round, which goes on afterwards.
-const answerWithin = time.Minute
+// roundTimeout bounds the wait for a node's round, which goes on afterwards.
+const roundTimeout = time.Minute
 
-// answerTakes is what each node on the way keeps of a deadline for its own answer.
-const answerTakes = 400 * time.Millisecond
+// replyMargin is what each node on the way keeps of a deadline for its own answer.
+const replyMargin = 400 * time.Millisecond
 
 // withDeadline passes the deadline of ctx in the query of a path, which earlier releases ignore.
 func withDeadline(ctx context.Context, path string) string {
 	deadline, _ := ctx.Deadline()
-	return fmt.Sprintf("%s?within=%dms", path, (time.Until(deadline) - answerTakes).Milliseconds())
+	return fmt.Sprintf("%s?within=%dms", path, (time.Until(deadline) - replyMargin).Milliseconds())
 }
 
 // obeyingDeadline is the other end of [withDeadline].
 func obeyingDeadline(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		within, _ := time.ParseDuration(r.URL.Query().Get("within")) // earlier releases give none
-		ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(within, answerWithin-answerTakes))
+		ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(within, roundTimeout-replyMargin))
 		defer cancel()
 		next.ServeHTTP(w, r.WithContext(ctx))
 	})
@@ -96,7 +96,7 @@ func With(reports []Report, verdicts ...readiness.Verdict) (all []readiness.Find
 
 // PeerHandler answers other daemons.
 func (c *Checker) PeerHandler() http.Handler {
-	return obeyingDeadline(api.Endpoint(api.MaxBody, c.now))
+	return obeyingDeadline(api.Endpoint(api.MaxBody, c.checkNow))
 }
 
 // QuestionsHandler answers what the checks of other daemons want to know.
@@ -111,8 +111,8 @@ func (c *Checker) QuestionsHandler() http.Handler {
 	mux.Handle("POST "+syncPath, api.Endpoint(api.MaxBody, receivesSync))
 	mux.Handle("POST "+addressesPath, api.Endpoint(api.MaxBody, c.addressFindings))
 	mux.Handle("POST "+reportPath, api.Endpoint(api.MaxBody, c.report))
-	mux.Handle("POST "+memoryPath, api.Endpoint(api.MaxBody, c.recall))
-	mux.Handle("POST "+dataPath, api.Endpoint(api.MaxBody, c.dataNow))
+	mux.Handle("POST "+dataRecordPath, api.Endpoint(api.MaxBody, c.dataRecord))
+	mux.Handle("POST "+dataPath, api.Endpoint(api.MaxBody, c.searchDataNow))
 	return mux
 }
 
@@ -131,26 +131,26 @@ func (c *Checker) AdminHandler() http.Handler {
 	return obeyingDeadline(api.Endpoint(api.MaxBody, everywhere))
 }
 
-// now runs all checks. One that has not ended when ctx does counts with its last result, unless it stalls or is about an
+// checkNow runs all checks. One that has not ended when ctx does counts with its last result, unless it stalls or is about an
 // address, which is slow only if packets are lost or a server hangs.
-func (c *Checker) now(ctx context.Context, _ struct{}) (Report, error) {
+func (c *Checker) checkNow(ctx context.Context, _ struct{}) (Report, error) {
 	if !c.cfg.InTouch() {
 		return Report{}, errors.New("it has no contact with a DC")
 	}
 	began := time.Now()
 	c.cfg.CatchUp(ctx)
-	for _, done := range []<-chan struct{}{requestRound(c.requests[standbyChecks], asked), requestRound(c.requests[addressChecks], asked)} {
+	for _, done := range []<-chan struct{}{requestRound(c.requests[standbyChecks], userRequest), requestRound(c.requests[addressChecks], userRequest)} {
 		select {
 		case <-done:
 		case <-ctx.Done():
 		}
 	}
-	c.ledger.each(func(e *entry) { e.confirmed = e.confirmed || e.fault != nil && e.finding.Verdict.Concludes() })
+	c.results.each(func(e *entry) { e.confirmed = e.confirmed || e.fault != nil && e.finding.Verdict.Concludes() })
 	r, err := c.report(ctx, struct{}{})
 	for i, f := range r.Findings {
 		if f.Check.OfAddress() && f.Verdict == readiness.Passed && f.At.Before(began) {
 			r.Findings[i] = f.With(readiness.Unanswered, "its address has not answered in time")
-		} else if f.Verdict.Concludes() && c.ledger.get(idOf(f)).stalls() {
+		} else if f.Verdict.Concludes() && c.results.get(idOf(f)).stalls() {
 			r.Findings[i] = f.With(readiness.Unanswered, "a check takes much longer than before; a mount may hang")
 		}
 	}
@@ -160,13 +160,13 @@ func (c *Checker) now(ctx context.Context, _ struct{}) (Report, error) {
 
 // Everywhere has all nodes run their checks now.
 func (c *Checker) Everywhere(ctx context.Context) []Report {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	return api.FromAll(c.cfg.Workers(), func(node string) Report {
 		if node != c.cfg.Node && !command.RecordOf(c.cfg.CIB(), node).Online {
 			return Report{Node: node, Error: "it is offline"}
 		}
-		r, err := ask(ctx, c, node, withDeadline(ctx, PeerPath), c.now, struct{}{})
+		r, err := ask(ctx, c, node, withDeadline(ctx, PeerPath), c.checkNow, struct{}{})
 		if err != nil {
 			return Report{Node: node, Error: err.Error()}
 		}
@@ -177,7 +177,7 @@ func (c *Checker) Everywhere(ctx context.Context) []Report {
 
 // Cluster has all nodes run their checks now, through a running daemon. It returns before ctx ends, with the last results of slow checks.
 func Cluster(ctx context.Context, c *api.Client) (all []Report, err error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin+5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout+5*time.Second)
 	defer cancel()
 	err = c.Do(ctx, http.MethodPost, withDeadline(ctx, AdminPath), struct{}{}, &all)
 	return all, err

@@ -25,8 +25,8 @@ import (
 	"systole/resources"
 )
 
-// endsWithin is enough to kill an agent that ignores SIGTERM.
-const endsWithin = time.Second
+// shutdownTimeout is enough to kill an agent that ignores SIGTERM.
+const shutdownTimeout = time.Second
 
 // Config is what a [Checker] needs of its node. All fields are required.
 type Config struct {
@@ -71,7 +71,7 @@ type Config struct {
 // resource, and is safe for concurrent use.
 type Checker struct {
 	cfg      Config
-	ledger   ledger
+	results  resultTable
 	requests [groups]chan request
 	// assigned says of each group that its duties are in the ledger.
 	assigned   [groups]atomic.Bool
@@ -80,15 +80,15 @@ type Checker struct {
 	attempts   sync.WaitGroup
 
 	// Only the standby rounds use these.
-	devicesAsked time.Time
-	inspected    *cib.CIB
-	searched     *dataSearch
+	devicesChecked time.Time
+	lastCIB        *cib.CIB
+	searched       *dataSearch
 	// Only the address rounds use this. It is by resource.
-	held map[string]*heldAddress
+	addresses map[string]*localAddress
 
 	mu        sync.Mutex                     // for the rest
 	collected map[string][]readiness.Finding // by node
-	handovers map[string]standbyQuestion     // by resource
+	handovers map[string]standbyRequest      // by resource
 	pacers    map[string]*pacer              // by node
 }
 
@@ -105,14 +105,14 @@ func (g group) has(c readiness.Check) bool { return c.OfAddress() == (g == addre
 
 // New makes a Checker, which does nothing before Run.
 func New(cfg Config) *Checker {
-	return &Checker{cfg: cfg, searched: &dataSearch{}, requests: [groups]chan request{make(chan request, mostRequests), make(chan request, mostRequests)},
-		collected: map[string][]readiness.Finding{}, handovers: map[string]standbyQuestion{}, pacers: map[string]*pacer{}}
+	return &Checker{cfg: cfg, searched: &dataSearch{}, requests: [groups]chan request{make(chan request, maxRequests), make(chan request, maxRequests)},
+		collected: map[string][]readiness.Finding{}, handovers: map[string]standbyRequest{}, pacers: map[string]*pacer{}}
 }
 
 // Problems returns the confirmed faults, and never waits.
 func (c *Checker) Problems() []problem.Problem {
 	inherited := slices.Concat(c.inherited(standbyChecks), c.inherited(addressChecks))
-	open := slices.Concat(c.ledger.problems(), inherited)
+	open := slices.Concat(c.results.problems(), inherited)
 	slices.SortFunc(open, problem.Compare)
 	return open
 }
@@ -131,7 +131,7 @@ func (c *Checker) inherited(g group) (open []problem.Problem) {
 }
 
 func (c *Checker) assign(g group, titles map[checkID]string) {
-	c.ledger.assign(c.cfg.Node, g.has, titles, c.inherited(g))
+	c.results.assign(c.cfg.Node, g.has, titles, c.inherited(g))
 	c.assigned[g].Store(true)
 }
 
@@ -139,9 +139,9 @@ func (c *Checker) assign(g group, titles map[checkID]string) {
 func (c *Checker) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	loops.Go(func() { c.loop(ctx, c.requests[standbyChecks], confirmAfter, c.standbyRound) })
-	loops.Go(func() { c.loop(ctx, c.requests[addressChecks], recheckEvery, c.addressRound) })
-	for wake.Next(ctx, recheckEvery) {
-		c.age()
+	loops.Go(func() { c.loop(ctx, c.requests[addressChecks], recheckInterval, c.addressRound) })
+	for wake.Next(ctx, recheckInterval) {
+		c.ageResults()
 	}
 	ended := make(chan struct{})
 	go func() {
@@ -151,19 +151,19 @@ func (c *Checker) Run(ctx context.Context) {
 	}()
 	select {
 	case <-ended:
-	case <-time.After(endsWithin):
+	case <-time.After(shutdownTimeout):
 	}
 }
 
-// age counts intervals and not the time, so that a pause of the machine expires nothing. An absent node explains a missing result.
-func (c *Checker) age() {
+// ageResults counts intervals and not the time, so that a pause of the machine expires nothing. An absent node explains a missing result.
+func (c *Checker) ageResults() {
 	isComplete := c.cfg.InTouch()
 	for r := range command.Records(c.cfg.CIB()) {
 		isComplete = isComplete && r.Online
 	}
-	c.ledger.each(func(e *entry) {
+	c.results.each(func(e *entry) {
 		if isComplete || e.hangs() {
-			e.waited += recheckEvery
+			e.waited += recheckInterval
 		}
 	})
 }

@@ -119,9 +119,9 @@ func TestOpensAndCloses(t *testing.T) {
 		if got := m.validations.Load(); got != 21 {
 			t.Errorf("%d validations in an idle hour, want 21", got)
 		}
-		m.after(checkEvery+confirmAfter/2, resources.ErrInstalled, 0)
+		m.after(checkInterval+confirmAfter/2, resources.ErrInstalled, 0)
 		m.after(confirmAfter/2, resources.ErrInstalled, 1)
-		m.after(recheckEvery, resources.OK, 0)
+		m.after(recheckInterval, resources.OK, 0)
 		m.after(time.Hour, resources.ErrArgs, 0) // its metadata has no validate-all
 	})
 }
@@ -143,7 +143,7 @@ func TestNoAnswerIsNoNews(t *testing.T) {
 		m.hangs.Store(true)
 		m.after(time.Hour, resources.OK, 1)
 		m.hangs.Store(false)
-		m.after(checkEvery, resources.OK, 0)
+		m.after(checkInterval, resources.OK, 0)
 		m.operate(readiness.ExpiresAfter / 2)
 		m.after(0, resources.ErrInstalled, 0)
 		m.operate(readiness.ExpiresAfter)
@@ -218,8 +218,8 @@ func TestStalledCheckLeavesAGap(t *testing.T) {
 		m.hangs.Store(true)
 		ctx, cancel := context.WithTimeout(m.t.Context(), 4*time.Second)
 		defer cancel()
-		m.ledger.each(func(e *entry) { e.took = time.Millisecond })
-		time.AfterFunc(time.Second, func() { m.ledger.each(func(e *entry) { e.watchdog.readsFiles() }) })
+		m.results.each(func(e *entry) { e.took = time.Millisecond })
+		time.AfterFunc(time.Second, func() { m.results.each(func(e *entry) { e.watchdog.readsFiles() }) })
 		if reports := m.Everywhere(ctx); len(Gaps(reports)) != 1 {
 			t.Errorf("got %+v, want a gap", reports)
 		}
@@ -247,17 +247,17 @@ func TestDeadMountIsAProblem(t *testing.T) {
 		if p := m.Problems(); len(p) != 1 || p[0].Kind != problem.Unchecked || m.validations.Load() != 2 {
 			t.Errorf("got %v after %d validations, want an unfinished check that is not repeated", p, m.validations.Load())
 		}
-		if !m.cfg.Gate.soon(m.t.Context(), noAgent, func(context.Context) {}) {
+		if !m.cfg.Gate.whenQuietWithTimeout(m.t.Context(), noAgent, func(context.Context) {}) {
 			t.Error("the check that hangs keeps out the others")
 		}
 		m.mount.Store(nil)
 		close(mount)
-		m.after(checkEvery, resources.OK, 0)
+		m.after(checkInterval, resources.OK, 0)
 	})
 }
 
 func TestStartDoesNotWait(t *testing.T) {
-	for stubborn, delay := range map[bool]time.Duration{false: 0, true: startWaits} {
+	for stubborn, delay := range map[bool]time.Duration{false: 0, true: startDelay} {
 		onStandby(t, nil, func(m *machine) {
 			m.hangs.Store(true)
 			m.stubborn.Store(stubborn)

@@ -8,17 +8,17 @@ import (
 	"systole/resources"
 )
 
-// lookForStray checks that a unit which the cluster does not run here is stopped.
-func (in *inspector) lookForStray(ctx context.Context, d readiness.Duty) readiness.Finding {
+// checkStray checks that a unit which the cluster does not run here is stopped.
+func (in *inspector) checkStray(ctx context.Context, d readiness.Task) readiness.Finding {
 	f := readiness.Finding{Key: d.Key, Node: in.Node}
 	var running []string
 	var err error
-	look := func(ctx context.Context) {
+	list := func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, resources.DefaultTimeout)
 		defer cancel()
 		running, err = in.Strays(ctx, d.Resource)
 	}
-	in.busy = in.busy || !in.Gate.soon(ctx, anyAgent, look)
+	in.busy = in.busy || !in.Gate.whenQuietWithTimeout(ctx, anyAgent, list)
 	switch {
 	case in.busy:
 		return f.With(readiness.Unanswered, "the node is busy with other operations")

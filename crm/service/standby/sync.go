@@ -13,7 +13,7 @@ import (
 // This file finds out whether a standby director gets a copy of the connection table. It reads no table, and needs no client.
 
 // checkSync adds to the finding about a standby's ports, unless that is a fault already or has found out nothing.
-func (h *heldAddress) checkSync(ctx context.Context, s readiness.Standby, ports readiness.Finding) readiness.Finding {
+func (h *localAddress) checkSync(ctx context.Context, s readiness.Standby, ports readiness.Finding) readiness.Finding {
 	isForwarded := slices.ContainsFunc(h.ports, func(p readiness.Port) bool { return p.Forwarded })
 	syncs := slices.ContainsFunc(h.Directors, func(params map[string]string) bool { return params["sync_interface"] != "" })
 	if !isForwarded || !syncs || !s.Directs || ports.Verdict != readiness.Passed && ports.Verdict != readiness.NotChecked {
@@ -25,7 +25,7 @@ func (h *heldAddress) checkSync(ctx context.Context, s readiness.Standby, ports 
 	}
 	defer socket.Close()
 	go socket.Send(h.Node)
-	ctx, cancel := context.WithTimeout(ctx, probeWithin)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	switch received, err := ask(ctx, h.Checker, s.Node, syncPath, receivesSync, h.Node); {
 	case isOlderRelease(err):

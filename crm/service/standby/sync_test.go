@@ -23,7 +23,7 @@ func TestSyncIsCheckedOnlyWhereACopyIsExpected(t *testing.T) {
 		"no director there yet":  {"eth0", true, false, readiness.Passed, readiness.Passed},
 		"a closed port is worse": {"eth0", true, true, readiness.Faulty, readiness.Faulty},
 	} {
-		h := heldAddress{Checker: New(Config{Node: "a"}), ports: []readiness.Port{{Number: 80, Forwarded: row.forwarded}}}
+		h := localAddress{Checker: New(Config{Node: "a"}), ports: []readiness.Port{{Number: 80, Forwarded: row.forwarded}}}
 		h.Directors = []map[string]string{{"sync_interface": row.device}}
 		got := h.checkSync(t.Context(), readiness.Standby{Node: "b", Directs: row.directs}, readiness.Finding{Verdict: row.ports})
 		if got.Verdict != row.want {

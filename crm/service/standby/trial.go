@@ -36,7 +36,7 @@ type reader struct {
 
 // Try implements samefiles.Services.
 func (c *Checker) Try(ctx context.Context, paths []string) (samefiles.Trial, error) {
-	t := &trial{inspector: c.passing(), changed: paths}
+	t := &trial{inspector: c.newInspector(), changed: paths}
 	for _, w := range t.workloads() {
 		s, err := t.machine.Open(ctx, w)
 		if err != nil {
@@ -65,10 +65,10 @@ func (t *trial) touches(patterns []string) bool {
 }
 
 func (t *trial) test(ctx context.Context, w readiness.Workload) (fault string, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, turnWithin+w.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, turnTimeout+w.Timeout)
 	defer cancel()
 	var res resources.Result
-	for !t.Gate.whenQuiet(ctx, w.Agent, func(ctx context.Context) { res = t.askInTime(ctx, w.Op) }) {
+	for !t.Gate.whenQuiet(ctx, w.Agent, func(ctx context.Context) { res = t.validateWithTimeout(ctx, w.Op) }) {
 		if ctx.Err() != nil {
 			return "", fmt.Errorf("%s cannot be tested while %s is busy with other operations", w.Resource, t.Node)
 		}

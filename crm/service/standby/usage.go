@@ -17,10 +17,10 @@ import (
 
 // This file compares a server's files and programs with those of its active node.
 
-const usageWithin = 20 * time.Second
+const usageTimeout = 20 * time.Second
 
-// observed is the answer of an active node.
-type observed struct {
+// usageReply is the answer of an active node.
+type usageReply struct {
 	usage.Usage
 	err error
 }
@@ -35,15 +35,15 @@ func (in *inspector) open(ctx context.Context, resource string) (usage.Server, e
 }
 
 func (c *Checker) usage(ctx context.Context, resource string) (usage.Usage, error) {
-	s, err := c.passing().open(ctx, resource)
+	s, err := c.newInspector().open(ctx, resource)
 	if err != nil || !s.Runs {
 		return usage.Usage{}, err
 	}
 	return s.Usage(ctx)
 }
 
-// bothSides asks the active node once in a round. One of an older release seems to use nothing.
-func (in *inspector) bothSides(ctx context.Context, d readiness.Duty) (usage.Server, usage.Usage, error) {
+// localAndActive asks the active node once in a round. One of an older release seems to use nothing.
+func (in *inspector) localAndActive(ctx context.Context, d readiness.Task) (usage.Server, usage.Usage, error) {
 	in.watchdog.readsFiles()
 	there, known := in.usages[d.Resource]
 	if !known {
@@ -57,30 +57,30 @@ func (in *inspector) bothSides(ctx context.Context, d readiness.Duty) (usage.Ser
 	return here, there.Usage, errors.Join(there.err, err)
 }
 
-func (in *inspector) unmetUsage(ctx context.Context, d readiness.Duty) ([]string, error) {
+func (in *inspector) unmetUsage(ctx context.Context, d readiness.Task) ([]string, error) {
 	if !d.ComparesUsage() {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, usageWithin)
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
-	here, there, err := in.bothSides(ctx, d)
+	here, there, err := in.localAndActive(ctx, d)
 	if err != nil {
 		return nil, err
 	}
 	return here.Lacks(ctx, d.Peer, there)
 }
 
-func (in *inspector) skew(ctx context.Context, d readiness.Duty) (usage.Skew, error) {
-	ctx, cancel := context.WithTimeout(ctx, usageWithin)
+func (in *inspector) skew(ctx context.Context, d readiness.Task) (usage.Skew, error) {
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
-	here, there, err := in.bothSides(ctx, d)
+	here, there, err := in.localAndActive(ctx, d)
 	if err != nil {
 		return usage.Skew{}, err
 	}
 	return here.Skew(ctx, d.Peer, there)
 }
 
-func (in *inspector) compareVersions(ctx context.Context, d readiness.Duty) readiness.Finding {
+func (in *inspector) compareVersions(ctx context.Context, d readiness.Task) readiness.Finding {
 	f := readiness.Finding{Key: d.Key, Node: in.Node, Peer: d.Peer}
 	skew, err := in.skew(ctx, d)
 	detail := strings.Trim(skew.Packages+"; "+skew.Binaries, "; ")
@@ -97,7 +97,7 @@ func (in *inspector) compareVersions(ctx context.Context, d readiness.Duty) read
 
 // Upgrading implements samefiles.Services. Either node may be the standby.
 func (c *Checker) Upgrading(ctx context.Context, from, to string) string {
-	ctx, cancel := context.WithTimeout(ctx, usageWithin)
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
 	forward, _ := ask(ctx, c, to, skewPath, c.packageSkew, from) // the check of the versions reports an error
 	backward, _ := ask(ctx, c, from, skewPath, c.packageSkew, to)
@@ -105,8 +105,8 @@ func (c *Checker) Upgrading(ctx context.Context, from, to string) string {
 }
 
 func (c *Checker) packageSkew(ctx context.Context, active string) (string, error) {
-	in := c.passing()
-	for _, d := range in.duties {
+	in := c.newInspector()
+	for _, d := range in.tasks {
 		if d.Check != readiness.Versions || d.Peer != active {
 			continue
 		}
@@ -119,7 +119,7 @@ func (c *Checker) packageSkew(ctx context.Context, active string) (string, error
 
 // Files implements samefiles.Services.
 func (c *Checker) Files(ctx context.Context, resources []string) (patterns []string, _ error) {
-	in := c.passing()
+	in := c.newInspector()
 	for _, id := range resources {
 		s, err := in.open(ctx, id)
 		if err != nil {

@@ -17,20 +17,20 @@ import (
 
 const daemonUnit = "systoled.service"
 
-func (in *inspector) watchDuties() (duties []readiness.Duty) {
-	for _, d := range in.duties {
+func (in *inspector) unitTasks() (tasks []readiness.Task) {
+	for _, d := range in.tasks {
 		if d.Check == readiness.Validation && d.Runs && readiness.IsUnit(d.Op.Agent) {
 			d.Check = readiness.Watched
-			duties = append(duties, d)
+			tasks = append(tasks, d)
 		}
 	}
 	if unit, _ := process.Origin(os.Getpid()); unit == daemonUnit {
-		duties = append(duties, readiness.Duty{Key: readiness.Key{Check: readiness.Enabled, Resource: "systoled"}})
+		tasks = append(tasks, readiness.Task{Key: readiness.Key{Check: readiness.Enabled, Resource: "systoled"}})
 	}
-	return duties
+	return tasks
 }
 
-func (in *inspector) lookForMonitor(ctx context.Context, d readiness.Duty) readiness.Finding {
+func (in *inspector) checkMonitored(ctx context.Context, d readiness.Task) readiness.Finding {
 	ctx, cancel := context.WithTimeout(ctx, resources.DefaultTimeout)
 	defer cancel()
 	f := readiness.Finding{Key: d.Key, Node: in.Node}
@@ -47,7 +47,7 @@ func (in *inspector) lookForMonitor(ctx context.Context, d readiness.Duty) readi
 	return f.With(readiness.Passed, "")
 }
 
-func (in *inspector) lookAtBoot(ctx context.Context, d readiness.Duty) readiness.Finding {
+func (in *inspector) checkEnabled(ctx context.Context, d readiness.Task) readiness.Finding {
 	ctx, cancel := context.WithTimeout(ctx, resources.DefaultTimeout)
 	defer cancel()
 	f := readiness.Finding{Key: d.Key, Node: in.Node}

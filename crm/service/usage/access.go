@@ -26,21 +26,21 @@ func accessTo(info fs.FileInfo) Access {
 	return a
 }
 
-// shutsOut says whether a user may be unable to read what it can read with the other access.
-func (a Access) shutsOut(other Access) bool {
+// isStricter says whether a user may be unable to read what it can read with the other access.
+func (a Access) isStricter(other Access) bool {
 	const groupAndOthers, others = 0o055, 0o005
 	onlyForOwner := a.Mode&others != others && a.Owner != other.Owner && other.Owner != "root" && other.Owner != ""
 	return other.Mode&^a.Mode&groupAndOthers != 0 || onlyForOwner
 }
 
-func (s Server) closedDirs(paths []string, active string, there Usage) (lacks []string) {
+func (s Server) restrictedDirs(paths []string, active string, there Usage) (lacks []string) {
 	for _, path := range sorted(paths) {
 		theirs, isDir := there.Access[path]
 		info := s.stat(path)
 		if !isDir || info == nil {
 			continue
 		}
-		if own := accessTo(info); own.shutsOut(theirs) {
+		if own := accessTo(info); own.isStricter(theirs) {
 			lacks = append(lacks, fmt.Sprintf("%s has the owner %s and mode %o, but %s and %o on %s", path, own.Owner, own.Mode, theirs.Owner, theirs.Mode, active))
 		}
 	}

@@ -26,8 +26,8 @@ const maxText = 1 << 20
 // housekeeping are the configuration files of a package that its server does not read.
 var housekeeping = []string{"/etc/init.d", "/etc/cron.*", "/etc/logrotate.d", "/etc/logcheck", "/etc/ufw"}
 
-// personal are the files of which each machine has its own.
-var personal = []string{"/etc/hostname", "/etc/hosts", "/etc/machine-id", "/etc/resolv.conf", "/etc/passwd", "/etc/group", "/etc/ssh/ssh_host_*", "/etc/ssl/*/*snakeoil*"}
+// perMachine are the files of which each machine has its own.
+var perMachine = []string{"/etc/hostname", "/etc/hosts", "/etc/machine-id", "/etc/resolv.conf", "/etc/passwd", "/etc/group", "/etc/ssh/ssh_host_*", "/etc/ssl/*/*snakeoil*"}
 
 // Files returns the patterns for what the unit reads, and its package's configuration. They must be alike on all nodes.
 func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
@@ -37,7 +37,7 @@ func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
 			candidates = append(candidates, path)
 		}
 	}
-	if s.Server.Title == "" && (isVendors(s.unit.File) || s.unit.Script != "") {
+	if s.Server.Title == "" && (isPackagePath(s.unit.File) || s.unit.Script != "") {
 		packaged := cmp.Or(s.unit.Script, s.unit.File)
 		packages, err := s.Cache.packages.Of(ctx, packaged)
 		if err != nil {
@@ -45,7 +45,7 @@ func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
 		}
 		candidates = append(candidates, packages[packaged].Config...)
 	}
-	for _, path := range slices.DeleteFunc(candidates, func(path string) bool { return !s.knowable(path) || isVendors(path) }) {
+	for _, path := range slices.DeleteFunc(candidates, func(path string) bool { return !s.isPrerequisite(path) || isPackagePath(path) }) {
 		patterns = append(patterns, path)
 		if _, err := os.Readlink(path); err == nil {
 			patterns = append(patterns, samefiles.Resolve(path))
@@ -53,7 +53,7 @@ func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
 	}
 	return slices.DeleteFunc(sorted(patterns), func(path string) bool {
 		unread := readiness.Covers(housekeeping, path) && path != s.unit.Script
-		return isNoPattern(path) || isVendors(path) || unread || readiness.Covers(personal, path)
+		return isInvalidPattern(path) || isPackagePath(path) || unread || readiness.Covers(perMachine, path)
 	}), nil
 }
 
@@ -63,7 +63,7 @@ func (s Server) Reads(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	named, _, err := s.named(ctx)
+	named, _, err := s.configuredPaths(ctx)
 	for _, path := range named {
 		if info := s.stat(path); s.lacks(path) || info != nil && !info.IsDir() {
 			files = append(files, path, samefiles.Resolve(path))
@@ -75,13 +75,13 @@ func (s Server) Reads(ctx context.Context) ([]string, error) {
 // Settings returns the files that only a start reads.
 func (s Server) Settings() []string { return s.unit.Settings }
 
-func isNoPattern(path string) bool {
+func isInvalidPattern(path string) bool {
 	_, err := readiness.ParsePattern(path)
 	return err != nil
 }
 
-// isVendors says whether a file is in a place that belongs to the packages.
-func isVendors(path string) bool {
+// isPackagePath says whether a file is in a place that belongs to the packages.
+func isPackagePath(path string) bool {
 	return readiness.Within(path, "/usr", "/bin", "/sbin", "/lib") && !readiness.Within(path, "/usr/local")
 }
 
@@ -102,13 +102,13 @@ func (s Server) text(path string) []byte {
 	return contents
 }
 
-// named returns the paths in the unit and in the configuration, and when that or a certificate in it was last changed.
-func (s Server) named(ctx context.Context) (paths []string, edited time.Time, _ error) {
+// configuredPaths returns the paths in the unit and in the configuration, and when that or a certificate in it was last changed.
+func (s Server) configuredPaths(ctx context.Context) (paths []string, edited time.Time, _ error) {
 	files, err := s.Files(ctx)
 	if err != nil {
 		return nil, edited, err
 	}
-	config := slices.DeleteFunc(slices.Concat(s.Config, files), func(path string) bool { return isNoPattern(path) || readiness.Within(path, "/etc/systemd") })
+	config := slices.DeleteFunc(slices.Concat(s.Config, files), func(path string) bool { return isInvalidPattern(path) || readiness.Within(path, "/etc/systemd") })
 	texts, _ := samefiles.InUse(ctx, samefiles.Scope{Patterns: config, MountPoints: s.MountPoints, Except: s.Except}) // the comparison reports an error
 	paths = slices.Concat(s.unit.Commands, s.unit.Places)
 	for _, text := range texts {

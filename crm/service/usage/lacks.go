@@ -21,13 +21,13 @@ import (
 
 const (
 	// expiresSoon leaves time for a node that renews its own certificates.
-	expiresSoon = 7 * 24 * time.Hour
-	leastRoom   = 1 << 20
+	expiresSoon  = 7 * 24 * time.Hour
+	minFreeBytes = 1 << 20
 )
 
 // Lacks returns clauses that continue "On b, ". It asks for a path only if this machine's own configuration names it too.
 func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []string, _ error) {
-	named, edited, err := s.named(ctx)
+	named, edited, err := s.configuredPaths(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -40,10 +40,10 @@ func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []
 		}
 	}
 	if missing := slices.DeleteFunc(sorted(wanted), func(path string) bool { return !s.lacks(path) }); len(missing) > 0 {
-		lacks = append(lacks, fmt.Sprintf("there is no %s, which %s uses", few(missing, " or "), active))
+		lacks = append(lacks, fmt.Sprintf("there is no %s, which %s uses", joinFirst(missing, " or "), active))
 	}
 	for _, dir := range there.Mounts {
-		if slices.Contains(wanted, dir) && s.knowable(dir) && isUnmounted(dir) {
+		if slices.Contains(wanted, dir) && s.isPrerequisite(dir) && isUnmounted(dir) {
 			lacks = append(lacks, fmt.Sprintf("%s is empty, but %s has a file system mounted there", dir, active))
 		}
 	}
@@ -52,13 +52,13 @@ func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []
 			lacks = append(lacks, fmt.Sprintf("the certificate %s is valid only until %s, but %s has a newer one", path, s.expiry(path).Format(time.DateOnly), active))
 		}
 	}
-	if own := s.accounts(ctx); own != "" && there.Accounts != "" && own != there.Accounts {
+	if own := s.accountsChecksum(ctx); own != "" && there.Accounts != "" && own != there.Accounts {
 		lacks = append(lacks, fmt.Sprintf("%s has other users or passwords than on %s", s.Server.Title, active))
 	}
 	if s.Runs && missedReload(Usage{Edited: edited, Loaded: later(s.unit.Changed, s.code().Newest)}, there) {
 		lacks = append(lacks, fmt.Sprintf("the server has not read its changed configuration (systemctl reload-or-restart %s)", s.Agent.Type))
 	}
-	return slices.Concat(lacks, s.closedDirs(wanted, active, there), missingMemberships(active, there), s.fullDisk(wanted)), ctx.Err()
+	return slices.Concat(lacks, s.restrictedDirs(wanted, active, there), missingMemberships(active, there), s.fullDisk(wanted)), ctx.Err()
 }
 
 // isUnmounted is false for a directory that has its files without a mount.
@@ -96,7 +96,7 @@ func (s Server) fullDisk(paths []string) []string {
 		if s.Shared(dir) || unix.Statfs(dir+"/", &disk) != nil || disk.Blocks == 0 || disk.Flags&unix.ST_RDONLY != 0 {
 			continue
 		}
-		noRoom := disk.Bavail*uint64(disk.Bsize) < leastRoom && disk.Bavail <= disk.Blocks/10
+		noRoom := disk.Bavail*uint64(disk.Bsize) < minFreeBytes && disk.Bavail <= disk.Blocks/10
 		if noRoom || disk.Files > 0 && disk.Ffree == 0 {
 			return []string{"the file system of " + dir + " is full"}
 		}
@@ -104,12 +104,12 @@ func (s Server) fullDisk(paths []string) []string {
 	return nil
 }
 
-// accounts is "" if the server has none of its own, or if they move with its data.
-func (s Server) accounts(ctx context.Context) string {
+// accountsChecksum is "" if the server has none of its own, or if they move with its data.
+func (s Server) accountsChecksum(ctx context.Context) string {
 	listing := s.Server.Accounts
 	places := slices.Concat(s.Server.Data, s.Server.Config)
 	mountedWithin := slices.ContainsFunc(s.MountPoints, func(dir string) bool { return readiness.Within(dir, places...) })
-	if listing.Command == nil || mountedWithin || slices.ContainsFunc(places, func(path string) bool { return !s.knowable(path) }) {
+	if listing.Command == nil || mountedWithin || slices.ContainsFunc(places, func(path string) bool { return !s.isPrerequisite(path) }) {
 		return ""
 	}
 	text, ok := footprint.Output(ctx, listing.Command[0], listing.Command[1:]...)
@@ -128,7 +128,7 @@ func (s Server) accounts(ctx context.Context) string {
 	return fmt.Sprintf("%x", sum.Sum(nil))
 }
 
-func few(all []string, between string) string {
+func joinFirst(all []string, between string) string {
 	const shown = 3
 	if len(all) <= shown {
 		return strings.Join(all, between)

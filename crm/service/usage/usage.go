@@ -88,8 +88,8 @@ func (m Machine) Open(ctx context.Context, w readiness.Workload) (s Server, err 
 	return s, err
 }
 
-// knowable says whether a path must be there before the start.
-func (s Server) knowable(path string) bool {
+// isPrerequisite says whether a path must be there before the start.
+func (s Server) isPrerequisite(path string) bool {
 	switch {
 	case !filepath.IsAbs(path), readiness.Within(path, s.unit.Made...), readiness.Covers(s.Except, path):
 		return false
@@ -104,7 +104,7 @@ func (s Server) knowable(path string) bool {
 
 // stat is nil for a path that is absent or not knowable.
 func (s Server) stat(path string) fs.FileInfo {
-	if !s.knowable(path) {
+	if !s.isPrerequisite(path) {
 		return nil
 	}
 	info, _ := os.Stat(path)
@@ -112,7 +112,7 @@ func (s Server) stat(path string) fs.FileInfo {
 }
 
 func (s Server) lacks(path string) bool {
-	if !s.knowable(path) {
+	if !s.isPrerequisite(path) {
 		return false
 	}
 	_, err := os.Stat(path)
@@ -128,12 +128,12 @@ func isOutput(path string) bool {
 
 // Usage looks at a server that runs here.
 func (s Server) Usage(ctx context.Context) (u Usage, err error) {
-	named, edited, err := s.named(ctx)
+	named, edited, err := s.configuredPaths(ctx)
 	if err != nil {
 		return u, err
 	}
 	code := s.code()
-	u = Usage{Expiry: map[string]time.Time{}, Accounts: s.accounts(ctx), Edited: edited, Loaded: later(s.unit.Changed, code.Newest)}
+	u = Usage{Expiry: map[string]time.Time{}, Accounts: s.accountsChecksum(ctx), Edited: edited, Loaded: later(s.unit.Changed, code.Newest)}
 	for _, path := range named {
 		switch info := s.stat(path); {
 		case info == nil:

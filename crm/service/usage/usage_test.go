@@ -73,7 +73,7 @@ func TestAccess(t *testing.T) {
 		{{"root", 0o700}, {"root", 0o755}}: true, {{"root", 0o750}, {"app", 0o750}}: true,
 		{{"root", 0o755}, {"app", 0o775}}: false, {{"app", 0o755}, {"app", 0o700}}: false,
 	} {
-		if nodes[0].shutsOut(nodes[1]) != want {
+		if nodes[0].isStricter(nodes[1]) != want {
 			t.Errorf("%v: want %v", nodes, want)
 		}
 	}

@@ -75,7 +75,7 @@ func (s Server) programs(ctx context.Context, code footprint.Code) ([]Program, e
 			paths = append(paths, path)
 		}
 	}
-	if isVendors(s.unit.File) && s.Server.Title == "" { // its processes may only show an interpreter
+	if isPackagePath(s.unit.File) && s.Server.Title == "" { // its processes may only show an interpreter
 		paths = append(paths, s.unit.File)
 	}
 	return s.identify(ctx, append(paths, code.Modules...))
@@ -129,7 +129,7 @@ func (s Server) Skew(ctx context.Context, active string, there Usage) (Skew, err
 			binaries = append(binaries, own.Path+" is not the same program")
 		}
 	}
-	return Skew{few(packages, "; "), few(binaries, "; ")}, err
+	return Skew{joinFirst(packages, "; "), joinFirst(binaries, "; ")}, err
 }
 
 // upstream is the numbers that the authors have given a version: 10.11.6 for 1:10.11.6-0+deb12u1.

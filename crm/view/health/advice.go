@@ -15,7 +15,7 @@ import (
 // This file adds to a remedy: what agents advise, where to act, and how to correct a password.
 
 // adviseRebuild replaces the advice to clean up if the agent of a banned database asks for a rebuild, which includes the cleanup.
-func (c *cluster) adviseRebuild(p *problem.Problem, bans []status.Failure) bool {
+func (c *finder) adviseRebuild(p *problem.Problem, bans []status.Failure) bool {
 	for _, f := range bans {
 		site := c.siteOf(f)
 		op := command.ReadOperation(f.Op)
@@ -31,21 +31,21 @@ func (c *cluster) adviseRebuild(p *problem.Problem, bans []status.Failure) bool 
 }
 
 // adviseOnStandby names the nodes that could end an outage if they were not in standby.
-func (o outage) adviseOnStandby(p *problem.Problem, r *status.Resource) {
+func (o schedule) adviseOnStandby(p *problem.Problem, r *status.Resource) {
 	nodes := o.InStandby(r.Index)
 	if nodes == nil {
 		return
 	}
-	p.Summary += "; " + subject(nodes, "is", "are") + " in standby"
+	p.Summary += "; " + namesWithVerb(nodes, "is", "are") + " in standby"
 	p.Remedy = sentences(`If `+nodes[0]+` is ready for work, run "crm node online `+nodes[0]+`"`, p.Remedy)
-	p.ActOn = cmp.Or(p.ActOn, only(slices.DeleteFunc(slices.Clone(p.Nodes), func(n string) bool { return slices.Contains(nodes, n) })))
+	p.ActOn = cmp.Or(p.ActOn, soleName(slices.DeleteFunc(slices.Clone(p.Nodes), func(n string) bool { return slices.Contains(nodes, n) })))
 }
 
 // locateFault says on which node to repair what has failed. The files of a service with storage are on one node at most:
 // elsewhere the same paths show something else.
-func (c *cluster) locateFault(p *problem.Problem) {
-	p.ActOn = cmp.Or(p.ActOn, only(p.Nodes))
-	failed := c.service(p.Fix.Target)
+func (c *finder) locateFault(p *problem.Problem) {
+	p.ActOn = cmp.Or(p.ActOn, soleName(p.Nodes))
+	failed := c.primitive(p.Fix.Target)
 	if len(failed.instances) > 0 && failed.instances[0].FenceDevice {
 		p.Remedy = sentences(p.Remedy, c.passwordAdvice(failed.name))
 		return
@@ -56,7 +56,7 @@ func (c *cluster) locateFault(p *problem.Problem) {
 	if p.Kind != problem.Down || len(mounts) == 0 || mountFailed {
 		return
 	}
-	switch node := only(c.places(c.service(mounts[0].BaseID))); {
+	switch node := soleName(c.servingNodes(c.primitive(mounts[0].BaseID))); {
 	case node != "":
 		p.ActOn, p.Remedy = node, sentences("The files of "+v.Name+" are on "+node+" now", p.Remedy)
 	case !c.cutOff && !slices.ContainsFunc(mounts, (*status.Resource).IsActive):
@@ -70,7 +70,7 @@ func isOwnMount(r *status.Resource) bool {
 }
 
 // passwordAdvice says how to correct the password of the fence device that a text names. It is "" if that has none.
-func (c *cluster) passwordAdvice(text string) string {
+func (c *finder) passwordAdvice(text string) string {
 	advice := "If the login fails, correct the password"
 	if strings.Contains(text, "Unable to obtain correct plug status") || strings.Contains(text, "Unable to connect/login") {
 		advice = "The error of the fence agent means that the password is wrong, or that the device does not answer. Correct the password"

@@ -15,49 +15,49 @@ import (
 
 // This file finds the problems of a node that is cut off: it has no quorum, or has lost the other machine of its pair.
 
-func (c *cluster) apart() {
-	c.blocked()
-	c.loops()
-	c.ownOutages()
-	c.joinDependents()
+func (c *finder) findWhileCutOff() {
+	c.findBlocked()
+	c.findRestartLoops()
+	c.findLocalOutages()
+	c.addDependents()
 	for i := range c.found {
 		c.found[i].SeenBy = c.Node // so this node announces it
 	}
 	switch {
 	case c.waitsForPeer():
-		c.pairWaits()
+		c.addPairWaits()
 	case c.Unled != nil:
-		c.pairIsApart()
+		c.addPairWithoutDC()
 	default:
-		c.noQuorum()
+		c.addNoQuorum()
 	}
 }
 
-// ownOutages are the services that a failure keeps from this node. Neither quorum nor proof about the peer would bring them back here.
-func (c *cluster) ownOutages() {
+// findLocalOutages are the services that a failure keeps from this node. Neither quorum nor proof about the peer would bring them back here.
+func (c *finder) findLocalOutages() {
 	for _, v := range c.missing() {
 		failed := c.failuresOf(v.name)
 		bans := c.bans(failed)
 		failing := bans != nil || c.unrecovered(failed)
-		if !failing || c.critical(v.name) || v.instances[0].FenceDevice {
+		if !failing || c.hasCriticalProblem(v.name) || v.instances[0].FenceDevice {
 			continue
 		}
 		p := problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson,
 			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Cause: c.describeAll(failed), Fix: cleanup(v.name), Remedy: fixAndClean}
-		p.Summary = c.titleOf(v) + " is down on " + some(p.Nodes) + ": " + whatFailed(failed[0])
+		p.Summary = c.titleOf(v) + " is down on " + listNames(p.Nodes) + ": " + whatFailed(failed[0])
 		switch {
 		case !c.waitsForPeer(): // nothing is tried without quorum
 		case bans != nil:
-			c.outlook(&p, bans)
+			c.addRetryAdvice(&p, bans)
 		default:
-			recovering(&p)
+			markRecovering(&p)
 		}
 		c.add(p)
 	}
 }
 
-// joinDependents lists each missing service with the outage of a service that it needs.
-func (c *cluster) joinDependents() {
+// addDependents lists each missing service with the outage of a service that it needs.
+func (c *finder) addDependents() {
 	if len(c.found) == 0 {
 		return
 	}
@@ -66,17 +66,17 @@ func (c *cluster) joinDependents() {
 	for i, p := range c.found {
 		affected := dependents.From(division.IDs{p.Subject: true})
 		for _, v := range missing {
-			if affected[v.name] && !c.critical(v.name) {
-				c.join(i, v.name)
+			if affected[v.name] && !c.hasCriticalProblem(v.name) {
+				c.addAffected(i, v.name)
 			}
 		}
 	}
 	c.nameDependents()
 }
 
-const ridingOut = "If contact returns within ride-out, nobody is fenced and no database stops"
+const rideOutCause = "If contact returns within ride-out, nobody is fenced and no database stops"
 
-func (c *cluster) noQuorum() {
+func (c *finder) addNoQuorum() {
 	p := problem.Problem{Kind: problem.NoQuorum, SeenBy: c.Node, Severity: problem.Critical, Handling: problem.NeedsPerson,
 		Summary: "The cluster has no quorum", Nodes: c.Silent, Command: "crm cluster status",
 		Remedy: "Bring back a majority of the nodes, or repair the network between them. If the nodes are permanently lost, %s shows what to do."}
@@ -92,19 +92,19 @@ func (c *cluster) noQuorum() {
 	}
 	why := "Quorum is lost: the nodes that are in contact with a DC do not form a majority"
 	if c.Silent != nil {
-		why = "Quorum is lost: there is no majority, because " + subject(c.Silent, "does", "do") + " not answer"
+		why = "Quorum is lost: there is no majority, because " + namesWithVerb(c.Silent, "does", "do") + " not answer"
 	}
 	var runs []string
-	for _, v := range c.services {
-		if slices.Contains(c.places(v), c.Node) {
+	for _, v := range c.primitives {
+		if slices.Contains(c.servingNodes(v), c.Node) {
 			runs = append(runs, v.name)
-		} else if slices.ContainsFunc(v.instances, c.wanted) {
+		} else if slices.ContainsFunc(v.instances, c.shouldRun) {
 			p.Resources = append(p.Resources, v.name)
 		}
 	}
 	here := c.Node + " has stopped everything, and will not start anything"
 	if runs != nil {
-		here = c.Node + " is still running " + some(c.index.NamesOf(runs)) + ", but will not start anything"
+		here = c.Node + " is still running " + listNames(c.index.NamesOf(runs)) + ", but will not start anything"
 	}
 	p.Summary, p.Nodes = "Node "+c.Node+" has no quorum", append([]string{c.Node}, c.Silent...)
 	p.Cause = sentences(why, here, "Resources on other nodes are shown in their last known state")
@@ -116,12 +116,12 @@ func (c *cluster) noQuorum() {
 	}
 	if c.RidingOut {
 		p.Severity = problem.Warning
-		p.Cause = ridingOut
+		p.Cause = rideOutCause
 	}
 	c.add(p)
 }
 
-func (c *cluster) pairWaits() {
+func (c *finder) addPairWaits() {
 	r := c.Pair
 	p := problem.Problem{Kind: problem.PairWaits, Subject: r.Peer, SeenBy: r.Node, Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Summary: r.Peer + " is not responding", Cause: r.Sentence(), Nodes: []string{r.Node, r.Peer}, Fix: confirm(r.Peer)}
@@ -129,18 +129,18 @@ func (c *cluster) pairWaits() {
 		p.Summary = r.Peer + " responds, but the pair is still apart"
 		p.Fix = problem.Fix{}
 	}
-	for _, v := range c.services {
-		needed := slices.ContainsFunc(v.instances, c.wanted) && !v.instances[0].FenceDevice
-		if needed && !c.servesOn(v, r.Node) && !c.reportedServing(v) && !c.keptByPeer(v) && !c.critical(v.name) {
+	for _, v := range c.primitives {
+		needed := slices.ContainsFunc(v.instances, c.shouldRun) && !v.instances[0].FenceDevice
+		if needed && !c.servesOn(v, r.Node) && !c.reportedServing(v) && !c.keptByPeer(v) && !c.hasCriticalProblem(v.name) {
 			p.Resources = append(p.Resources, v.name)
 		}
 	}
 	if p.Resources != nil {
 		p.Severity = problem.Critical
-		p.Summary = some(c.index.NamesOf(p.Resources)) + " may be down: " + p.Summary
+		p.Summary = listNames(c.index.NamesOf(p.Resources)) + " may be down: " + p.Summary
 	}
 	if silent := slices.DeleteFunc(slices.Clone(c.Silent), func(n string) bool { return n == r.Peer }); len(silent) > 0 {
-		p.Cause = sentences(p.Cause, subject(silent, "is", "are")+" not responding either")
+		p.Cause = sentences(p.Cause, namesWithVerb(silent, "is", "are")+" not responding either")
 	}
 	switch {
 	case r.Failure != "":
@@ -157,9 +157,9 @@ func (c *cluster) pairWaits() {
 	}
 	switch {
 	case r.Facts.RidingOut:
-		recovering(&p)
+		markRecovering(&p)
 		p.Severity = problem.Warning
-		p.Cause = ridingOut
+		p.Cause = rideOutCause
 	case r.Replaced():
 		p.Summary = fmt.Sprintf("Node %s runs nothing, because %s has continued without it", r.Node, r.Peer)
 		p.Fix = problem.Fix{}
@@ -168,13 +168,13 @@ func (c *cluster) pairWaits() {
 }
 
 // keptByPeer says whether the peer's heartbeats show that it still runs a service, although the pair is apart.
-func (c *cluster) keptByPeer(v *service) bool {
+func (c *finder) keptByPeer(v *primitive) bool {
 	_, answered := c.Serving[c.Pair.Peer] // that is the better evidence
 	return !answered && c.Pair.PeerKeepsServices() && c.lastRanOn(v, func(node string) bool { return node == c.Pair.Peer })
 }
 
 // takingOver says whether a machine without its peer still has something to do within its scope.
-func (c *cluster) takingOver() bool {
+func (c *finder) takingOver() bool {
 	doc, err := cib.FromRoot(c.s.Source)
 	if err != nil || c.Scope == nil {
 		return false
@@ -185,7 +185,7 @@ func (c *cluster) takingOver() bool {
 }
 
 // servesOn says whether a node alone provides a service: of a promotable clone it must have the promoted instance.
-func (c *cluster) servesOn(v *service, node string) bool {
+func (c *finder) servesOn(v *primitive, node string) bool {
 	return slices.ContainsFunc(v.instances, func(r *status.Resource) bool {
 		return c.serving(r) && c.s.NameOf(r.Active[0]) == node && (r.Role == status.RolePromoted || !c.s.Resources[c.s.Top(r.Index)].Promotable)
 	})

@@ -6,8 +6,8 @@ import (
 	"systole/crm/view/sitebackup"
 )
 
-// siteBackup finds a scheduled backup that has failed, or that no machine has finished.
-func (c *cluster) siteBackup() {
+// findFailedBackup finds a scheduled backup that has failed, or that no machine has finished.
+func (c *finder) findFailedBackup() {
 	s := sitebackup.Read(c.s.Source)
 	p := problem.Problem{Kind: problem.Backup, Subject: catalog.Lamp.Group(), Severity: problem.Warning,
 		Handling: problem.NeedsPerson, Command: catalog.BackupCommand}

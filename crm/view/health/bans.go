@@ -11,7 +11,7 @@ import (
 // This file says which failures keep a resource from a node, and until when.
 
 // bans returns the failures after which the resource may not run on their node. A ban counts until a retry has succeeded.
-func (c *cluster) bans(failed []status.Failure) (all []status.Failure) {
+func (c *finder) bans(failed []status.Failure) (all []status.Failure) {
 	for _, f := range failed {
 		lifted := c.s.BanLifted(f.Res, f.Node)
 		if lifted && c.runsAgain(f) {
@@ -35,7 +35,7 @@ func (c *cluster) bans(failed []status.Failure) (all []status.Failure) {
 const briefBan = 30 * time.Second
 
 // expiresSoon says whether the failures of a resource on a node ban it only briefly.
-func (c *cluster) expiresSoon(f status.Failure) bool {
+func (c *finder) expiresSoon(f status.Failure) bool {
 	timeout := c.s.Resources[f.Res].FailureTimeout
 	count, last := c.ev.FailCount(f.Res, f.Node, false, true, nil)
 	counted := count > 0 && !last.IsZero()
@@ -43,19 +43,19 @@ func (c *cluster) expiresSoon(f status.Failure) bool {
 }
 
 // allowForExpiry adjusts the problem of some bans if they all end soon. It needs a person only if one keeps coming back.
-func (c *cluster) allowForExpiry(p *problem.Problem, bans []status.Failure) {
+func (c *finder) allowForExpiry(p *problem.Problem, bans []status.Failure) {
 	lasting := slices.ContainsFunc(bans, func(f status.Failure) bool { return !c.expiresSoon(f) })
 	if len(bans) == 0 || lasting {
 		return
 	}
 	p.Intermittent = true
-	if !slices.ContainsFunc(bans, c.keepsComingBack) {
-		recovering(p)
+	if !slices.ContainsFunc(bans, c.isRecurring) {
+		markRecovering(p)
 	}
 }
 
 // runsAgain says whether a resource, or another instance of it, does its work on the node on which it has failed.
-func (c *cluster) runsAgain(f status.Failure) bool {
+func (c *finder) runsAgain(f status.Failure) bool {
 	return slices.ContainsFunc(c.s.Nodes[f.Node].Active, func(id status.ResID) bool {
 		r := &c.s.Resources[id]
 		return r.BaseID == c.s.Resources[f.Res].BaseID && c.serving(r)
@@ -63,10 +63,10 @@ func (c *cluster) runsAgain(f status.Failure) bool {
 }
 
 // nextRetry is when failure-retry starts a resource again after one of these failures; zero if it will not.
-func (c *cluster) nextRetry(failed []status.Failure) (next time.Time) {
+func (c *finder) nextRetry(failed []status.Failure) (next time.Time) {
 	s := c.s
 	if len(s.DueRetries()) > 0 {
-		s = c.scheduled().plan.Placement.Status()
+		s = c.schedule().plan.Placement.Status()
 	}
 	for _, f := range failed {
 		if s.BanLifted(f.Res, f.Node) {
@@ -86,7 +86,7 @@ func earlier(a, b time.Time) time.Time {
 }
 
 // firstExpiry is when the first of some failures expires; zero if none will.
-func (c *cluster) firstExpiry(failed []status.Failure) (first time.Time) {
+func (c *finder) firstExpiry(failed []status.Failure) (first time.Time) {
 	for _, f := range failed {
 		timeout := c.s.Resources[f.Res].FailureTimeout
 		_, last := c.ev.FailCount(f.Res, f.Node, true, true, nil)
@@ -99,23 +99,23 @@ func (c *cluster) firstExpiry(failed []status.Failure) (first time.Time) {
 }
 
 // describeBans says how long the bans of one service last.
-func (c *cluster) describeBans(bans []status.Failure) string {
+func (c *finder) describeBans(bans []status.Failure) string {
 	until := "until the failure is cleaned up"
 	if end := c.firstExpiry(bans); !end.IsZero() {
-		until += ", or expires at " + c.clock(end)
+		until += ", or expires at " + c.formatTime(end)
 	}
 	standbys := slices.DeleteFunc(slices.Clone(bans), func(f status.Failure) bool { return !c.s.Nodes[f.Node].StandbyOnFail })
 	if len(standbys) > 0 {
-		return subject(c.nodesOf(standbys), "is", "are") + " in standby (on-fail=standby) " + until
+		return namesWithVerb(c.nodesOf(standbys), "is", "are") + " in standby (on-fail=standby) " + until
 	}
 	if c.s.Resources[bans[0].Res].FailureRetry > 0 {
 		until += ". It is tried there earlier only if it runs nowhere else"
 	}
-	return "The resource is banned from " + some(c.nodesOf(bans)) + " " + until
+	return "The resource is banned from " + listNames(c.nodesOf(bans)) + " " + until
 }
 
-// outlook adds to an outage whether the cluster will try again after these failures, and when.
-func (c *cluster) outlook(p *problem.Problem, failed []status.Failure) {
+// addRetryAdvice adds to an outage whether the cluster will try again after these failures, and when.
+func (c *finder) addRetryAdvice(p *problem.Problem, failed []status.Failure) {
 	p.Fix = cleanup(p.Subject)
 	next := earlier(c.nextRetry(failed), c.firstExpiry(failed))
 	if next.IsZero() {
@@ -125,13 +125,13 @@ func (c *cluster) outlook(p *problem.Problem, failed []status.Failure) {
 	}
 	p.Handling = problem.Retrying
 	if next.After(c.Now) {
-		p.Cause = sentences(p.Cause, "The next attempt is at "+c.clock(next))
+		p.Cause = sentences(p.Cause, "The next attempt is at "+c.formatTime(next))
 	}
 	p.Remedy = "Fix the cause. To retry at once, run %s."
 }
 
-// clock is a time of day, with its date unless that is today.
-func (c *cluster) clock(t time.Time) string {
+// formatTime is a time of day, with its date unless that is today.
+func (c *finder) formatTime(t time.Time) string {
 	if t.UTC().Format(time.DateOnly) == c.Now.UTC().Format(time.DateOnly) {
 		return t.UTC().Format("15:04:05 UTC")
 	}

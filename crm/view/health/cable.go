@@ -8,8 +8,8 @@ import (
 	"systole/crm/problem"
 )
 
-// sharedCable warns of a pair that would lose a virtual IP together with its only link.
-func (c *cluster) sharedCable() {
+// findSharedCable warns of a pair that would lose a virtual IP together with its only link.
+func (c *finder) findSharedCable() {
 	if c.Pair == nil {
 		return
 	}

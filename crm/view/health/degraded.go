@@ -12,47 +12,47 @@ import (
 
 // This file finds the resources that run, but for which a failover may not work.
 
-// degraded are the resources whose monitor says so, as the agents of replicas and mirrors do, and those with a replica that has yet to start.
-func (c *cluster) degraded() {
-	for _, v := range c.services {
-		if c.servesNobody(v) || c.judgedAsCheck(v) {
+// findDegraded are the resources whose monitor says so, as the agents of replicas and mirrors do, and those with a replica that has yet to start.
+func (c *finder) findDegraded() {
+	for _, v := range c.primitives {
+		if c.servesNobody(v) || c.isServerCheck(v) {
 			continue
 		}
-		nodes, reasons, needsPerson := c.complaints(v, withImpact("", resources.ImpactOutage))
-		starting, awaited := c.absent(v)
+		nodes, reasons, needsPerson := c.monitorWarnings(v, withImpact("", resources.ImpactOutage))
+		starting, awaited := c.missingReplicas(v)
 		if nodes == nil && starting == nil {
 			continue
 		}
 		p := problem.Problem{Kind: problem.Degraded, Subject: v.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{v.name},
-			Summary: cmp.Or(c.fullDisk(v), c.titleOf(v)+" is degraded on "+some(nodes)), Nodes: nodes,
+			Summary: cmp.Or(c.fullDisk(v), c.titleOf(v)+" is degraded on "+listNames(nodes)), Nodes: nodes,
 			Command: "crm history events --resource " + v.name, Remedy: "If this warning does not clear by itself, fix the cause; %s shows what led to it."}
 		// The only instance of a promotable clone is degraded for lack of a replica, so it is the replica that needs attention.
-		alone := c.replicated(v) && len(c.places(v)) == 1
-		failed, hasFailed := c.find(problem.Failed, v.name)
+		alone := c.replicated(v) && len(c.servingNodes(v)) == 1
+		failed, hasFailed := c.lookup(problem.Failed, v.name)
 		failed.Nodes = slices.DeleteFunc(slices.Clone(failed.Nodes), func(n string) bool { return slices.Contains(nodes, n) })
-		offline, isOffline := c.find(problem.NodeOffline, awaited...)
-		resting := c.onStandby(v)
+		offline, isOffline := c.lookup(problem.NodeOffline, awaited...)
+		inStandby := c.stoppedByStandby(v)
 		why := ""
 		switch {
 		case starting != nil && (nodes == nil || alone):
-			p.Summary, p.Nodes = c.titleOf(v)+" has not started on "+some(starting)+" yet", append(nodes, starting...)
+			p.Summary, p.Nodes = c.titleOf(v)+" has not started on "+listNames(starting)+" yet", append(nodes, starting...)
 			p.Handling, p.Command, p.Remedy = problem.Recovering, "", ""
 		case alone && hasFailed && len(failed.Nodes) > 0:
-			why = "There is no replica, because " + v.name + " has failed on " + some(failed.Nodes)
+			why = "There is no replica, because " + v.name + " has failed on " + listNames(failed.Nodes)
 			p.Handling = failed.Handling
-			p.Fix, p.ActOn = cleanup(v.name), only(failed.Nodes)
-			p.Remedy = "Fix the cause on " + some(failed.Nodes) + ", then run %s."
+			p.Fix, p.ActOn = cleanup(v.name), soleName(failed.Nodes)
+			p.Remedy = "Fix the cause on " + listNames(failed.Nodes) + ", then run %s."
 			c.adviseRebuild(&p, c.bans(c.failuresOf(v.name)))
 		case alone && isOffline:
-			why = "There is no replica, because " + subject(awaited, "is", "are") + " offline"
-			p.Handling, p.Command, p.Remedy = offline.Handling, "", "Bring "+some(awaited)+" back."
+			why = "There is no replica, because " + namesWithVerb(awaited, "is", "are") + " offline"
+			p.Handling, p.Command, p.Remedy = offline.Handling, "", "Bring "+listNames(awaited)+" back."
 		case needsPerson:
 			p.Handling = problem.NeedsPerson
-			p.ActOn, p.Remedy = only(nodes), "%s shows what led to it."
-		case alone && resting != nil:
-			why = "There is no replica, because " + subject(resting, "is", "are") + " in standby"
+			p.ActOn, p.Remedy = soleName(nodes), "%s shows what led to it."
+		case alone && inStandby != nil:
+			why = "There is no replica, because " + namesWithVerb(inStandby, "is", "are") + " in standby"
 			p.Handling = problem.Deliberate
-			p.Command = "crm node online " + resting[0]
+			p.Command = "crm node online " + inStandby[0]
 			p.Remedy = "Run %s to bring the replica back."
 		}
 		p.Cause = sentences(slices.Concat([]string{why}, reasons, []string{"A failover may not work now"})...)
@@ -60,8 +60,8 @@ func (c *cluster) degraded() {
 	}
 }
 
-// onStandby returns the nodes in standby on which a service was stopped.
-func (c *cluster) onStandby(v *service) (nodes []string) {
+// stoppedByStandby returns the nodes in standby on which a service was stopped.
+func (c *finder) stoppedByStandby(v *primitive) (nodes []string) {
 	for i := range c.s.Nodes {
 		node := &c.s.Nodes[i]
 		if !node.Standby || node.Pending {
@@ -77,49 +77,49 @@ func (c *cluster) onStandby(v *service) (nodes []string) {
 	return nodes
 }
 
-// complaints returns the nodes on which a chosen monitor of a service answers "degraded", its reasons, and whether waiting will not help.
-func (c *cluster) complaints(v *service, chosen func(command.Operation) bool) (nodes, reasons []string, needsPerson bool) {
-	saidBy := map[string][]string{}
+// monitorWarnings returns the nodes on which a chosen monitor of a service answers "degraded", its reasons, and whether waiting will not help.
+func (c *finder) monitorWarnings(v *primitive, matches func(command.Operation) bool) (nodes, reasons []string, needsPerson bool) {
+	nodesByReason := map[string][]string{}
 	for _, r := range v.instances {
 		if !c.serving(r) {
 			continue
 		}
 		node := &c.s.Nodes[r.Active[0]]
 		for op := range command.ReadRecord(node.State).History(r.HistoryName()).Monitors() {
-			if op.Degraded() && chosen(op) && !slices.Contains(nodes, node.Name) {
+			if op.Degraded() && matches(op) && !slices.Contains(nodes, node.Name) {
 				reason := cmp.Or(op.Reason(), "its agent gave no reason")
-				if saidBy[reason] == nil {
+				if nodesByReason[reason] == nil {
 					reasons = append(reasons, reason)
 				}
 				needsPerson = needsPerson || op.NeedsPerson() || op.Impact() == resources.ImpactOutage
-				saidBy[reason] = append(saidBy[reason], node.Name)
+				nodesByReason[reason] = append(nodesByReason[reason], node.Name)
 				nodes = append(nodes, node.Name)
 			}
 		}
 	}
 	for i, reason := range reasons {
-		reasons[i] = "On " + some(saidBy[reason]) + ": " + reason
+		reasons[i] = "On " + listNames(nodesByReason[reason]) + ": " + reason
 	}
 	return nodes, reasons, needsPerson
 }
 
 // replicated says whether a service is in a promotable clone.
-func (c *cluster) replicated(v *service) bool {
+func (c *finder) replicated(v *primitive) bool {
 	return c.s.Resources[c.s.Top(v.instances[0].Index)].Promotable
 }
 
-// absent returns where the instances of a promotable clone that do not run are about to start, and the offline nodes that the
+// missingReplicas returns where the instances of a promotable clone that do not run are about to start, and the offline nodes that the
 // rest wait for. It leaves out a service that has a graver problem.
-func (c *cluster) absent(v *service) (starting, awaited []string) {
-	if c.cutOff || !c.replicated(v) || c.critical(v.name) {
+func (c *finder) missingReplicas(v *primitive) (starting, awaited []string) {
+	if c.cutOff || !c.replicated(v) || c.hasCriticalProblem(v.name) {
 		return nil, nil
 	}
 	for _, r := range v.instances {
-		if !c.wanted(r) || c.serving(r) || r.Failed {
+		if !c.shouldRun(r) || c.serving(r) || r.Failed {
 			continue
 		}
-		if o := c.scheduled(); o.goes[r.Index] != status.NoNode {
-			starting = append(starting, c.s.NameOf(o.goes[r.Index]))
+		if o := c.schedule(); o.targets[r.Index] != status.NoNode {
+			starting = append(starting, c.s.NameOf(o.targets[r.Index]))
 		} else if awaited == nil {
 			awaited = o.Awaits(r.Index)
 		}
@@ -128,8 +128,8 @@ func (c *cluster) absent(v *service) (starting, awaited []string) {
 	return slices.Compact(starting), awaited
 }
 
-// find returns the first problem of a kind that was found about one of the subjects.
-func (c *cluster) find(kind problem.Kind, subjects ...string) (problem.Problem, bool) {
+// lookup returns the first problem of a kind that was found about one of the subjects.
+func (c *finder) lookup(kind problem.Kind, subjects ...string) (problem.Problem, bool) {
 	for _, p := range c.found {
 		if p.Kind == kind && slices.Contains(subjects, p.Subject) {
 			return p, true

@@ -14,7 +14,7 @@ import (
 // This file finds what waits, or would wait, because of what a node may be doing (crm/control/activity).
 
 // promotedInstances are those that may be promoted.
-func (c *cluster) promotedInstances() []activity.Instance {
+func (c *finder) promotedInstances() []activity.Instance {
 	if c.promoted == nil {
 		c.promoted = new(activity.Read(c.s).Promoted())
 	}
@@ -22,7 +22,7 @@ func (c *cluster) promotedInstances() []activity.Instance {
 }
 
 // mayBePromoted lists those of some nodes on which a primitive may be promoted.
-func (c *cluster) mayBePromoted(primitive string, among []string) (nodes []string) {
+func (c *finder) mayBePromoted(primitive string, among []string) (nodes []string) {
 	for _, i := range c.promotedInstances() {
 		if i.Resource.BaseID == primitive && slices.Contains(among, i.Node.Name) {
 			nodes = append(nodes, i.Node.Name)
@@ -32,7 +32,7 @@ func (c *cluster) mayBePromoted(primitive string, among []string) (nodes []strin
 }
 
 // explainWait rewrites the problem of a clone without a promoted instance, if a promotion waits for another node.
-func (o outage) explainWait(p *problem.Problem, clone *status.Resource) {
+func (o schedule) explainWait(p *problem.Problem, clone *status.Resource) {
 	waits := slices.Clone(o.waits)
 	promotes := slices.ContainsFunc(o.leaves(clone), func(r *status.Resource) bool {
 		return o.plan.Placement.Role[r.Index] == status.RolePromoted
@@ -51,7 +51,7 @@ func (o outage) explainWait(p *problem.Problem, clone *status.Resource) {
 	failures := o.describeAll(o.failuresOf(name))
 	p.Nodes = []string{node}
 	p.Cause = sentences(failures, w.String())
-	recovering(p)
+	markRecovering(p)
 	switch {
 	case !w.Node.Online:
 		p.Cause = sentences(p.Cause, "The wait ends when "+node+" is back or is known to be off")
@@ -71,10 +71,10 @@ func (o outage) explainWait(p *problem.Problem, clone *status.Resource) {
 	}
 }
 
-// promotedTooOften are the clones with more promoted instances than they may have, which the cluster is not about to
+// findSurplusPromoted are the clones with more promoted instances than they may have, which the cluster is not about to
 // repair because it ignores their failures.
-func (c *cluster) promotedTooOften() {
-	for _, v := range c.services {
+func (c *finder) findSurplusPromoted() {
+	for _, v := range c.primitives {
 		first := v.instances[0]
 		recovered := slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return r.Failed })
 		ignored := slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return r.FailureIgnored })
@@ -89,14 +89,14 @@ func (c *cluster) promotedTooOften() {
 		}
 		if clone := c.s.Resources[c.s.Top(first.Index)].Clone; clone != nil && len(nodes) > clone.PromotedMax {
 			c.add(problem.Problem{Kind: problem.Blocked, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson,
-				Summary: c.titleOf(v) + " may be promoted on " + some(nodes), Cause: "The cluster does not demote it, because of on-fail=ignore",
+				Summary: c.titleOf(v) + " may be promoted on " + listNames(nodes), Cause: "The cluster does not demote it, because of on-fail=ignore",
 				Resources: []string{v.name}, Nodes: nodes, Fix: cleanup(v.name), Remedy: "Demote the surplus instance by hand, then run %s."})
 		}
 	}
 }
 
-// unexcused are the nodes with needs-fencing=false that run something for which that attribute does not count.
-func (c *cluster) unexcused() {
+// findFencingStillNeeded are the nodes with needs-fencing=false that run something for which that attribute does not count.
+func (c *finder) findFencingStillNeeded() {
 	for _, id := range c.s.NodesByName {
 		n := &c.s.Nodes[id]
 		if !n.Online || n.Unclean || controller.WantsFencing(n.Attributes) {
@@ -112,8 +112,8 @@ func (c *cluster) unexcused() {
 		}
 		p := problem.Problem{Kind: problem.NoFailover, Subject: controller.NeedsFencing + "/" + n.Name,
 			Severity: problem.Warning, Handling: problem.NeedsPerson, Nodes: []string{n.Name}, Resources: names}
-		p.Summary = "Node " + n.Name + " would need fencing despite needs-fencing=false, because it may run " + some(c.index.NamesOf(names))
-		p.Cause = "If " + n.Name + " fails, " + some(names) + " cannot start elsewhere until the node is known to be off"
+		p.Summary = "Node " + n.Name + " would need fencing despite needs-fencing=false, because it may run " + listNames(c.index.NamesOf(names))
+		p.Cause = "If " + n.Name + " fails, " + listNames(names) + " cannot start elsewhere until the node is known to be off"
 		if c.s.Options.Fencing {
 			p.Cause = sentences(p.Cause, "No other resource that requires fencing is recovered before that either")
 		}
@@ -123,7 +123,7 @@ func (c *cluster) unexcused() {
 }
 
 // adviseLocation says how to keep a primitive off the nodes that are not fenced.
-func (c *cluster) adviseLocation(p *problem.Problem, n *status.Node, primitive string) {
+func (c *finder) adviseLocation(p *problem.Problem, n *status.Node, primitive string) {
 	i := slices.IndexFunc(n.Active, func(id status.ResID) bool { return c.s.Resources[id].BaseID == primitive })
 	if i < 0 || c.s.Resources[n.Active[i]].Orphan || c.s.Resources[n.Active[i]].Blocked {
 		p.Fix = cleanup(primitive)

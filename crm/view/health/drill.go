@@ -8,9 +8,9 @@ import (
 	"systole/crm/problem"
 )
 
-// failedDrills outlast the failures of the drills, which heal or expire although nobody has repaired the standby.
+// findFailedDrills outlast the failures of the drills, which heal or expire although nobody has repaired the standby.
 // Services that have failed in the same step have one problem.
-func (c *cluster) failedDrills() {
+func (c *finder) findFailedDrills() {
 	results := drill.ResultsIn(c.s)
 	byStep := map[string][]string{}
 	for _, part := range catalog.Parts(c.s) {
@@ -21,16 +21,16 @@ func (c *cluster) failedDrills() {
 		}
 	}
 	for step, primitives := range byStep {
-		c.failedDrill(step, primitives)
+		c.addFailedDrill(step, primitives)
 	}
 }
 
-func (c *cluster) failedDrill(step string, primitives []string) {
+func (c *finder) addFailedDrill(step string, primitives []string) {
 	names := c.index.NamesOf(primitives)
 	p := problem.Problem{
 		Kind: problem.Drill, Subject: primitives[0], Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Resources: slices.Compact(slices.Sorted(slices.Values(primitives))),
-		Summary:   "The last drill failed for " + some(names),
+		Summary:   "The last drill failed for " + listNames(names),
 		Cause:     `It failed at the step "` + step + `", so a failover may fail too`,
 		Command:   "crm cluster drill",
 		Remedy:    `Fix the cause, then run %s. To forget all drills instead, run "crm configure delete ` + drill.RecordID + `".`,

@@ -12,7 +12,7 @@ import (
 
 // This file makes a problem of each cause that blocks a failover, unless that cause is a problem already.
 
-func (c *cluster) failover() {
+func (c *finder) findBlockedFailovers() {
 	known := c.found
 	for _, g := range forecast.ByCause(c.Forecast.With(forecast.Blocked)) {
 		if slices.ContainsFunc(known, func(p problem.Problem) bool { return c.covers(p, g) }) {
@@ -22,7 +22,7 @@ func (c *cluster) failover() {
 		titled.Subject = c.index.Title(cause.Subject)
 		parts := slices.DeleteFunc([]string{string(cause.Reason), cause.Subject, cause.Node}, func(s string) bool { return s == "" })
 		p := problem.Problem{Kind: problem.NoFailover, Subject: strings.Join(parts, "/"), Severity: problem.Warning, Handling: c.handlingOf(cause),
-			Summary: some(c.index.NamesOf(g.Names)) + " would not fail over: " + titled.String(),
+			Summary: listNames(c.index.NamesOf(g.Names)) + " would not fail over: " + titled.String(),
 			Remedy:  cause.Remedy(), Command: cause.Command(), Resources: g.Stuck}
 		p.Cause = c.Forecast.Losses(g.Names...)
 		if cause.Node != "" {
@@ -34,7 +34,7 @@ func (c *cluster) failover() {
 }
 
 // covers says whether a problem has the same cause as some blocked services.
-func (c *cluster) covers(p problem.Problem, g forecast.Group) bool {
+func (c *finder) covers(p problem.Problem, g forecast.Group) bool {
 	sameResources := slices.ContainsFunc(p.Resources, func(id string) bool { return id == g.Cause.Subject || slices.Contains(g.Stuck, id) })
 	if p.Severity == problem.Critical && sameResources {
 		return true
@@ -64,14 +64,14 @@ func (c *cluster) covers(p problem.Problem, g forecast.Group) bool {
 	return false
 }
 
-func (c *cluster) handlingOf(cause forecast.Cause) problem.Handling {
+func (c *finder) handlingOf(cause forecast.Cause) problem.Handling {
 	switch cause.Reason {
 	case forecast.Standby, forecast.Maintenance, forecast.Unmanaged, forecast.Banned:
 		return problem.Deliberate
 	case forecast.Joining, forecast.Offline, forecast.NoQuorum: // a node is on its way in or out; one that is gone has its own problem
 		return problem.Recovering
 	case forecast.NotPromotable, forecast.Outdated, forecast.Attribute, forecast.NoPlace:
-		if c.justActed() {
+		if c.hasRecentOperation() {
 			return problem.Recovering
 		}
 	}
@@ -79,7 +79,7 @@ func (c *cluster) handlingOf(cause forecast.Cause) problem.Handling {
 }
 
 // briefBans returns the fail counts behind a cause that are about to expire. They can outlast the records of their operations.
-func (c *cluster) briefBans(cause forecast.Cause) (bans []status.Failure) {
+func (c *finder) briefBans(cause forecast.Cause) (bans []status.Failure) {
 	node, known := c.s.Node(cause.Node)
 	if cause.Reason != forecast.Failed || !known {
 		return nil
@@ -94,11 +94,11 @@ func (c *cluster) briefBans(cause forecast.Cause) (bans []status.Failure) {
 	return bans
 }
 
-// justActed says whether agents may have yet to set their scores and attributes.
-func (c *cluster) justActed() bool {
+// hasRecentOperation says whether agents may have yet to set their scores and attributes.
+func (c *finder) hasRecentOperation() bool {
 	for r := range command.RecordsIn(c.s.Source) {
 		for h := range r.Histories() {
-			if c.recent(h.Last().Changed(), scoreWithin) {
+			if c.recent(h.Last().Changed(), scoreGracePeriod) {
 				return true
 			}
 		}

@@ -22,18 +22,18 @@ func cleanup(resource string) problem.Fix {
 	return problem.Fix{Action: problem.Cleanup, Target: resource}
 }
 
-// recovering marks a problem as one that the cluster is about to solve, so that there is nothing to advise.
-func recovering(p *problem.Problem) {
+// markRecovering marks a problem as one that the cluster is about to solve, so that there is nothing to advise.
+func markRecovering(p *problem.Problem) {
 	p.Handling = problem.Recovering
 	p.Remedy = ""
 	p.Command = ""
 	p.Fix = problem.Fix{}
 }
 
-func (c *cluster) blocked() {
-	for _, v := range c.services {
+func (c *finder) findBlocked() {
+	for _, v := range c.primitives {
 		i := slices.IndexFunc(v.instances, func(r *status.Resource) bool {
-			current := !c.cutOff || slices.ContainsFunc(r.Active, c.sees)
+			current := !c.cutOff || slices.ContainsFunc(r.Active, c.isCurrent)
 			return current && r.Blocked && (r.Failed || len(r.Active) > 1)
 		})
 		if i < 0 {
@@ -44,11 +44,11 @@ func (c *cluster) blocked() {
 		for _, n := range v.instances[i].Active {
 			p.Nodes = append(p.Nodes, c.s.NameOf(n))
 		}
-		p.Summary = c.titleOf(v) + " is blocked on " + some(p.Nodes)
+		p.Summary = c.titleOf(v) + " is blocked on " + listNames(p.Nodes)
 		name := c.index.UnitOrID(v.name)
-		effect := name + " may still be active on " + some(p.Nodes) + ", so the cluster does not start it elsewhere"
+		effect := name + " may still be active on " + listNames(p.Nodes) + ", so the cluster does not start it elsewhere"
 		if promoted := c.mayBePromoted(v.name, p.Nodes); promoted != nil {
-			effect = name + " may still be promoted on " + some(promoted) + ", so the cluster promotes no other instance"
+			effect = name + " may still be promoted on " + listNames(promoted) + ", so the cluster promotes no other instance"
 		}
 		p.Cause = sentences(cmp.Or(p.Cause, name+" was found active on more than one node"), effect)
 		p.Remedy = "Stop the resource by hand or fix the cause, then run %s."
@@ -56,38 +56,38 @@ func (c *cluster) blocked() {
 	}
 }
 
-// leftOver are the deleted resources that the cluster does not stop, because it could not fence a node on which a stop fails.
-func (c *cluster) leftOver() {
+// findUnstoppedOrphans are the deleted resources that the cluster does not stop, because it could not fence a node on which a stop fails.
+func (c *finder) findUnstoppedOrphans() {
 	if !c.s.LacksFencing() {
 		return
 	}
 	var names []string
-	for _, v := range c.services {
+	for _, v := range c.primitives {
 		if !slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return !r.Orphan || !r.Managed }) {
 			names = append(names, v.name)
 		}
 	}
 	if names != nil {
 		c.add(problem.Problem{Kind: problem.Blocked, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: names,
-			Summary: subject(names, "has been deleted but is", "have been deleted but are") + " still running",
+			Summary: namesWithVerb(names, "has been deleted but is", "have been deleted but are") + " still running",
 			Cause:   "The cluster does not stop any resources while stonith-enabled is true and there is no fence device",
 			Command: "crm configure property stonith-enabled=false", Remedy: "Configure a fence device, or run %s."})
 	}
 }
 
-// A resource that has failed loopCount times, the last time within loopWithin, is taken to fail again after each recovery.
+// A resource that has failed loopCount times, the last time within loopWindow, is taken to fail again after each recovery.
 const (
 	loopCount  = 5
-	loopWithin = 15 * time.Second
+	loopWindow = 15 * time.Second
 )
 
-// loops are the resources that the cluster recovers over and over. That they run at this moment means nothing.
-func (c *cluster) loops() {
-	for _, v := range c.services {
+// findRestartLoops are the resources that the cluster recovers over and over. That they run at this moment means nothing.
+func (c *finder) findRestartLoops() {
+	for _, v := range c.primitives {
 		failed := c.failuresOf(v.name)
 		count, last := c.failCount(failed)
-		often := count >= loopCount && c.recent(last, loopWithin)
-		if !often || c.critical(v.name) || !slices.ContainsFunc(v.instances, c.wanted) {
+		often := count >= loopCount && c.recent(last, loopWindow)
+		if !often || c.hasCriticalProblem(v.name) || !slices.ContainsFunc(v.instances, c.shouldRun) {
 			continue
 		}
 		onlyMonitors := !slices.ContainsFunc(failed, func(f status.Failure) bool { return command.ReadOperation(f.Op).Interval() == 0 })
@@ -101,7 +101,7 @@ func (c *cluster) loops() {
 }
 
 // failCount is how often a service has failed, and when last, on the nodes that it may still use.
-func (c *cluster) failCount(failed []status.Failure) (count int32, last time.Time) {
+func (c *finder) failCount(failed []status.Failure) (count int32, last time.Time) {
 	counted := map[status.NodeID]bool{}
 	for _, f := range failed {
 		n, at := c.ev.FailCount(f.Res, f.Node, true, false, nil)
@@ -117,58 +117,58 @@ func (c *cluster) failCount(failed []status.Failure) (count int32, last time.Tim
 	return count, last
 }
 
-// failures are those that still have an effect or keep recurring, and that no graver problem has for its cause. The others have healed.
-func (c *cluster) failures() {
-	for _, v := range c.services {
+// findFailures are those that still have an effect or keep recurring, and that no graver problem has for its cause. The others have healed.
+func (c *finder) findFailures() {
+	for _, v := range c.primitives {
 		failed := slices.DeleteFunc(c.failuresOf(v.name), func(f status.Failure) bool { return c.s.Nodes[f.Node].Unclean })
-		if len(failed) == 0 || c.blamed(v.name) {
+		if len(failed) == 0 || c.causesOutage(v.name) {
 			continue
 		}
 		p := problem.Problem{Kind: problem.Failed, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson,
 			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Cause: c.describeAll(failed), Fix: cleanup(v.name), Remedy: fixAndClean}
-		p.Summary = c.titleOf(v) + " has failed on " + some(p.Nodes)
-		wanted := slices.ContainsFunc(v.instances, c.wanted)
-		action, unproven := c.failedTakeover(v, failed)
+		p.Summary = c.titleOf(v) + " has failed on " + listNames(p.Nodes)
+		wanted := slices.ContainsFunc(v.instances, c.shouldRun)
+		action, failedAttempts := c.failedTakeover(v, failed)
 		switch bans := c.bans(failed); {
 		case !c.nextRetry(bans).IsZero():
 			p.Nodes = c.nodesOf(bans)
-			p.Summary = c.titleOf(v) + " has failed on " + some(p.Nodes)
-			c.outlook(&p, bans)
+			p.Summary = c.titleOf(v) + " has failed on " + listNames(p.Nodes)
+			c.addRetryAdvice(&p, bans)
 		case bans != nil:
 			p.Nodes = c.nodesOf(bans)
-			p.Summary = c.titleOf(v) + " has failed on " + some(p.Nodes) + " and cannot run there"
+			p.Summary = c.titleOf(v) + " has failed on " + listNames(p.Nodes) + " and cannot run there"
 			p.Cause = sentences(p.Cause, c.describeBans(bans))
 			c.allowForExpiry(&p, bans)
 			if c.adviseRebuild(&p, bans) {
 				p.Cause = c.describeAll(bans)
 			}
 		case c.recentFailures(failed) >= recurringCount:
-			p.Summary = c.titleOf(v) + " keeps failing on " + some(p.Nodes)
+			p.Summary = c.titleOf(v) + " keeps failing on " + listNames(p.Nodes)
 			p.Cause = sentences(p.Cause, fmt.Sprintf("Counting all causes, %s has failed %d times in the last hour", c.index.UnitOrID(v.name), c.recentFailures(failed)))
-		case unproven != nil:
-			p.Nodes = c.nodesOf(unproven)
-			p.Summary = fmt.Sprintf("%s may not be able to fail over: its last %s failed on %s", c.titleOf(v), action, some(p.Nodes))
-			c.allowForExpiry(&p, unproven)
+		case failedAttempts != nil:
+			p.Nodes = c.nodesOf(failedAttempts)
+			p.Summary = fmt.Sprintf("%s may not be able to fail over: its last %s failed on %s", c.titleOf(v), action, listNames(p.Nodes))
+			c.allowForExpiry(&p, failedAttempts)
 		case !c.unrecovered(failed):
 			continue
 		case wanted:
-			recovering(&p)
+			markRecovering(&p)
 		}
-		if !wanted && c.places(v) == nil { // it stays the problem that it was before somebody took it in hand
+		if !wanted && c.servingNodes(v) == nil { // it stays the problem that it was before somebody took it in hand
 			p.Kind = problem.Down
 			p.Handling = problem.Deliberate
 			p.Cause = sentences(p.Cause, c.index.UnitOrID(v.name)+" is stopped or unmanaged, so the cluster does not recover it")
 			if r := v.instances[0]; disabled(r) {
-				p.Summary = c.titleOf(v) + " is down: it was disabled after it had failed on " + some(p.Nodes)
-				p.Remedy = sentences(p.Remedy, `To start it again, run "crm resource start `+c.switchedOff(r)+`"`)
+				p.Summary = c.titleOf(v) + " is down: it was disabled after it had failed on " + listNames(p.Nodes)
+				p.Remedy = sentences(p.Remedy, `To start it again, run "crm resource start `+c.outermostDisabled(r)+`"`)
 			}
 		}
 		c.add(p)
 	}
 }
 
-// blamed says whether a resource is the first cause of an outage that was found already.
-func (c *cluster) blamed(name string) bool {
+// causesOutage says whether a resource is the first cause of an outage that was found already.
+func (c *finder) causesOutage(name string) bool {
 	return slices.ContainsFunc(c.found, func(p problem.Problem) bool {
 		outage := p.Kind == problem.Down || p.Kind == problem.Blocked || p.Kind == problem.NoPrimary
 		return outage && p.Resources[0] == name
@@ -176,7 +176,7 @@ func (c *cluster) blamed(name string) bool {
 }
 
 // unrecovered says whether a resource is still in the state in which one of these failures has left it.
-func (c *cluster) unrecovered(failed []status.Failure) bool {
+func (c *finder) unrecovered(failed []status.Failure) bool {
 	return slices.ContainsFunc(failed, func(f status.Failure) bool {
 		r := &c.s.Resources[f.Res]
 		return r.Failed && r.ActiveOn(f.Node)
@@ -195,23 +195,23 @@ func whatFailed(f status.Failure) string {
 	}
 }
 
-// gist is [whatFailed] for the first of some failures, with all nodes on which the same has happened.
-func (c *cluster) gist(failed []status.Failure) string {
+// summarize is [whatFailed] for the first of some failures, with all nodes on which the same has happened.
+func (c *finder) summarize(failed []status.Failure) string {
 	alike := slices.DeleteFunc(slices.Clone(failed), func(f status.Failure) bool { return whatFailed(f) != whatFailed(failed[0]) })
-	return whatFailed(failed[0]) + " on " + some(c.nodesOf(alike))
+	return whatFailed(failed[0]) + " on " + listNames(c.nodesOf(alike))
 }
 
 // failuresOf returns the failed operations of a service that are on record and count.
-func (c *cluster) failuresOf(name string) (all []status.Failure) {
+func (c *finder) failuresOf(name string) (all []status.Failure) {
 	for _, f := range c.s.Failures {
-		if r := &c.s.Resources[f.Res]; r.BaseID == name && c.sees(f.Node) && !r.FailureIgnored && !command.ReadOperation(f.Op).Degraded() {
+		if r := &c.s.Resources[f.Res]; r.BaseID == name && c.isCurrent(f.Node) && !r.FailureIgnored && !command.ReadOperation(f.Op).Degraded() {
 			all = append(all, f)
 		}
 	}
 	return all
 }
 
-func (c *cluster) nodesOf(failed []status.Failure) (nodes []string) {
+func (c *finder) nodesOf(failed []status.Failure) (nodes []string) {
 	for _, f := range failed {
 		nodes = append(nodes, c.s.NameOf(f.Node))
 	}
@@ -223,16 +223,16 @@ func (c *cluster) nodesOf(failed []status.Failure) (nodes []string) {
 var timesAndPids = regexp.MustCompile(`\d\d:\d\d:\d\d(\.\d+)?|\b(pid|tid|PID)\W\d+|\[\d+\]|\d+#\d+`)
 
 // describeAll describes failures; those that differ only in the node, together. A unit's log is quoted only once.
-func (c *cluster) describeAll(failed []status.Failure) string {
+func (c *finder) describeAll(failed []status.Failure) string {
 	var texts, quoted []string
-	gist := func(f status.Failure) string { return timesAndPids.ReplaceAllString(c.describe(f, ""), "") }
+	normalized := func(f status.Failure) string { return timesAndPids.ReplaceAllString(c.describe(f, ""), "") }
 	for i, f := range failed {
-		isAlike := func(g status.Failure) bool { return gist(g) == gist(f) }
+		isAlike := func(g status.Failure) bool { return normalized(g) == normalized(f) }
 		if slices.ContainsFunc(failed[:i], isAlike) {
 			continue
 		}
 		alike := slices.DeleteFunc(slices.Clone(failed), func(g status.Failure) bool { return !isAlike(g) })
-		text, log := c.describe(f, some(c.nodesOf(alike))), logOf(f)
+		text, log := c.describe(f, listNames(c.nodesOf(alike))), logOf(f)
 		plain := timesAndPids.ReplaceAllString(log, "")
 		if log != "" && slices.Contains(quoted, plain) {
 			text = strings.TrimSuffix(text, ": "+log) + ", with the same messages"
@@ -252,7 +252,7 @@ func logOf(f status.Failure) string {
 }
 
 // describe says how an operation has failed on some nodes, with the agent's own words.
-func (c *cluster) describe(f status.Failure, nodes string) string {
+func (c *finder) describe(f status.Failure, nodes string) string {
 	op, name := command.ReadOperation(f.Op), c.index.UnitOrID(c.s.Resources[f.Res].BaseID)
 	text := fmt.Sprintf("The %s of %s failed on %s", op.Action(), name, nodes)
 	switch {

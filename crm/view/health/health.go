@@ -59,63 +59,63 @@ type Facts struct {
 
 // Find returns the problems, the worst first. A node that is cut off judges only its own resources, because what it knows of other nodes is old.
 func Find(f Facts) []problem.Problem {
-	c := newCluster(f)
-	c.placing = catalog.Checks(c.s)
+	c := newFinder(f)
+	c.serverChecks = catalog.Checks(c.s)
 	if c.cutOff {
-		c.apart()
+		c.findWhileCutOff()
 	} else {
-		c.nodes()
-		c.blocked()
-		c.promotedTooOften()
-		c.leftOver()
-		c.loops()
-		c.checks()
-		c.outages()
+		c.findNodeProblems()
+		c.findBlocked()
+		c.findSurplusPromoted()
+		c.findUnstoppedOrphans()
+		c.findRestartLoops()
+		c.findFailedServerChecks()
+		c.findOutages()
 	}
-	c.failures()
-	c.busy()
-	c.unserved()
-	c.degraded()
-	c.unreachable()
-	c.advisories()
-	c.holds()
-	c.separateData()
+	c.findFailures()
+	c.findBusy()
+	c.findServingErrors()
+	c.findDegraded()
+	c.findUnreachableServers()
+	c.findAdvisories()
+	c.findManualOverrides()
+	c.findSeparateDatabases()
 	if !c.cutOff {
-		c.failover()
-		c.sharedCable()
-		c.unexcused()
-		c.failedDrills()
-		c.sites()
-		c.votes()
-		c.siteBackup()
+		c.findBlockedFailovers()
+		c.findSharedCable()
+		c.findFencingStillNeeded()
+		c.findFailedDrills()
+		c.findTemplateProblems()
+		c.findVotingProblems()
+		c.findFailedBackup()
 	}
-	c.fencedOften()
-	c.hiccups()
-	c.reassure()
-	c.excuseMoves()
+	c.findRepeatedFencing()
+	c.findHiccups()
+	c.appendAllRun()
+	c.downgradeMoves()
 	c.index.NameServices(c.found)
 	slices.SortFunc(c.found, problem.Compare)
 	return c.found
 }
 
-// cluster collects the problems of one call.
-type cluster struct {
+// finder collects the problems of one call.
+type finder struct {
 	Facts
-	s        *status.Status
-	services []*service
-	index    catalog.Index
-	placing  []catalog.Check
-	found    []problem.Problem
-	stranded map[int][]string     // the stopped services that wait for a fencing, by its place in found
-	run      *outage              // nil until the scheduler is asked
-	promoted *[]activity.Instance // nil until it is asked for
-	ev       *status.Evaluator
-	cutOff   bool // without quorum, or waiting for its peer or for the pair
+	s              *status.Status
+	primitives     []*primitive
+	index          catalog.Index
+	serverChecks   []catalog.Check
+	found          []problem.Problem
+	awaitFencing   map[int][]string     // the stopped services that wait for a fencing, by its place in found
+	cachedSchedule *schedule            // nil until the scheduler is asked
+	promoted       *[]activity.Instance // nil until it is asked for
+	ev             *status.Evaluator
+	cutOff         bool // without quorum, or waiting for its peer or for the pair
 }
 
-func newCluster(f Facts) *cluster {
-	return &cluster{
-		Facts: f, s: f.Status, services: servicesOf(f.Status), stranded: map[int][]string{}, ev: f.Status.Evaluator(),
+func newFinder(f Facts) *finder {
+	return &finder{
+		Facts: f, s: f.Status, primitives: primitivesOf(f.Status), awaitFencing: map[int][]string{}, ev: f.Status.Evaluator(),
 		index:  catalog.NewIndex(f.Status),
 		cutOff: f.waitsForPeer() || f.Unled != nil || !f.Status.Quorum,
 	}
@@ -123,25 +123,25 @@ func newCluster(f Facts) *cluster {
 
 func (f Facts) waitsForPeer() bool { return f.Pair != nil && pair.Waits(f.Pair.Shown()) }
 
-// sees says whether what the CIB says about a node is current.
-func (c *cluster) sees(n status.NodeID) bool {
+// isCurrent says whether what the CIB says about a node is current.
+func (c *finder) isCurrent(n status.NodeID) bool {
 	return !c.cutOff || c.Node == "" || c.s.NameOf(n) == c.Node
 }
 
 // recent says whether a time is at most some span ago. One that a wrong clock has put far ahead is not.
-func (c *cluster) recent(t time.Time, span time.Duration) bool {
+func (c *finder) recent(t time.Time, span time.Duration) bool {
 	age := c.Now.Sub(t)
 	return age < span && age >= -status.ClockTolerance
 }
 
 // add notes a problem. Its command, or that of its fix, takes the place of %s in the remedy.
-func (c *cluster) add(p problem.Problem) {
+func (c *finder) add(p problem.Problem) {
 	if p.Fix.Action == problem.Confirm && c.answers(p.Fix.Target) { // the daemon would refuse it
 		p.Remedy = p.Fix.Target + " is still running: repair the fault, or power " + p.Fix.Target + " off."
 		p.Fix = problem.Fix{}
 	}
 	if p.Fix.Action == problem.Confirm {
-		p.Cause = sentences(c.tiedTo(p.Fix.Target, p.Resources), p.Cause)
+		p.Cause = sentences(c.describePreparedOnlyOn(p.Fix.Target, p.Resources), p.Cause)
 	}
 	if p.Fix.Action == problem.Cleanup {
 		c.locateFault(&p)
@@ -154,21 +154,21 @@ func (c *cluster) add(p problem.Problem) {
 	c.found = append(c.found, p)
 }
 
-// critical says whether a critical problem names a resource already.
-func (c *cluster) critical(resource string) bool {
+// hasCriticalProblem says whether a critical problem names a resource already.
+func (c *finder) hasCriticalProblem(resource string) bool {
 	return slices.ContainsFunc(c.found, func(p problem.Problem) bool {
 		return p.Severity == problem.Critical && slices.Contains(p.Resources, resource)
 	})
 }
 
-// longestCause bounds a cause in characters: each of 32 nodes may have a long message of its own.
-const longestCause = 1000
+// maxCauseLength bounds a cause in characters: each of 32 nodes may have a long message of its own.
+const maxCauseLength = 1000
 
 // sentence puts a text on one line, and ends it with a full stop.
 func sentence(text string) string {
 	text = display.Folded(text)
-	if runes := []rune(text); len(runes) > longestCause {
-		return string(runes[:longestCause]) + "…"
+	if runes := []rune(text); len(runes) > maxCauseLength {
+		return string(runes[:maxCauseLength]) + "…"
 	}
 	return display.Sentence(text)
 }
@@ -181,8 +181,8 @@ func sentences(texts ...string) string {
 	return strings.Join(slices.DeleteFunc(texts, func(s string) bool { return s == "" }), " ")
 }
 
-// some lists names as people do; of many, the first few.
-func some(names []string) string {
+// listNames lists names as people do; of many, the first few.
+func listNames(names []string) string {
 	const shown = 5
 	switch n := len(names); {
 	case n > shown+1:
@@ -193,18 +193,18 @@ func some(names []string) string {
 	return cmp.Or(names...)
 }
 
-// only returns the name in a list of one, and otherwise "".
-func only(names []string) string {
+// soleName returns the name in a list of one, and otherwise "".
+func soleName(names []string) string {
 	if len(names) != 1 {
 		return ""
 	}
 	return names[0]
 }
 
-// subject is [some] with the verb that fits their number.
-func subject(names []string, one, many string) string {
+// namesWithVerb is [some] with the verb that fits their number.
+func namesWithVerb(names []string, one, many string) string {
 	if len(names) == 1 {
 		return names[0] + " " + one
 	}
-	return some(names) + " " + many
+	return listNames(names) + " " + many
 }

@@ -9,7 +9,7 @@ import (
 
 // This file finds what somebody has done for the moment, and may forget to take back.
 
-func (c *cluster) holds() {
+func (c *finder) findManualOverrides() {
 	held := problem.Problem{Kind: problem.Maintenance, Severity: problem.Warning, Handling: problem.Deliberate, Remedy: "Run %s to resume normal operation."}
 	switch {
 	case c.s.Options.Maintenance:

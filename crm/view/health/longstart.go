@@ -9,7 +9,7 @@ import (
 
 // adviseOnLongStart says how to end a start that has been given more time. Only a person can tell whether
 // its progress is real.
-func (c *cluster) adviseOnLongStart(p *problem.Problem, v *service) {
+func (c *finder) adviseOnLongStart(p *problem.Problem, v *primitive) {
 	i := slices.IndexFunc(v.instances, func(r *status.Resource) bool { return r.Progress != "" && r.IsActive() })
 	if i < 0 {
 		return

@@ -12,11 +12,11 @@ import (
 
 // This file tells the gap in a planned move from an outage.
 
-// moveWithin is how long a move may interrupt a service before that is critical after all.
-const moveWithin = time.Minute
+// moveGracePeriod is how long a move may interrupt a service before that is critical after all.
+const moveGracePeriod = time.Minute
 
-// excuseMoves makes warnings of the outages if all are moves. It runs last, because a critical problem keeps its effects from being listed.
-func (c *cluster) excuseMoves() {
+// downgradeMoves makes warnings of the outages if all are moves. It runs last, because a critical problem keeps its effects from being listed.
+func (c *finder) downgradeMoves() {
 	moves := map[int]string{}
 	for i, p := range c.found {
 		if p.Severity != problem.Critical {
@@ -26,7 +26,7 @@ func (c *cluster) excuseMoves() {
 			return
 		}
 		for _, name := range slices.Backward(p.Resources) { // the first one gives the headline
-			moves[i] = c.move(name, p.Kind)
+			moves[i] = c.describeMove(name, p.Kind)
 			if moves[i] == "" {
 				return
 			}
@@ -37,22 +37,22 @@ func (c *cluster) excuseMoves() {
 	}
 	for i, summary := range moves {
 		p := &c.found[i]
-		recovering(p)
+		markRecovering(p)
 		p.Severity = problem.Warning
 		p.Summary = summary
-		p.Cause = sentence(subject(c.captions(p.Resources), "is", "are") + " unavailable until the move has finished")
+		p.Cause = sentence(namesWithVerb(c.captions(p.Resources), "is", "are") + " unavailable until the move has finished")
 	}
 }
 
-// move is "www is moving from a to b" for a service that one node has just released, and that another is to take; otherwise "".
-func (c *cluster) move(name string, kind problem.Kind) string {
-	i := slices.IndexFunc(c.services, func(v *service) bool { return v.name == name })
+// describeMove is "www is moving from a to b" for a service that one node has just released, and that another is to take; otherwise "".
+func (c *finder) describeMove(name string, kind problem.Kind) string {
+	i := slices.IndexFunc(c.primitives, func(v *primitive) bool { return v.name == name })
 	if i < 0 {
 		return ""
 	}
-	o := c.scheduled()
-	for _, r := range c.services[i].instances {
-		from, to := c.releasedBy(r), o.goes[r.Index]
+	o := c.schedule()
+	for _, r := range c.primitives[i].instances {
+		from, to := c.releasedBy(r), o.targets[r.Index]
 		takesOver := kind == problem.Down || o.plan.Placement.Role[r.Index] == status.RolePromoted
 		switch {
 		case !takesOver, to == status.NoNode:
@@ -66,18 +66,18 @@ func (c *cluster) move(name string, kind problem.Kind) string {
 }
 
 // justShutDown lists the nodes that have left in good order within moveWithin; "" if none has.
-func (c *cluster) justShutDown() string {
+func (c *finder) justShutDown() string {
 	var nodes []string
 	for _, id := range c.s.NodesByName {
-		if name := c.s.NameOf(id); c.recent(c.shutdownOf(name), moveWithin) {
+		if name := c.s.NameOf(id); c.recent(c.shutdownOf(name), moveGracePeriod) {
 			nodes = append(nodes, name)
 		}
 	}
-	return some(nodes)
+	return listNames(nodes)
 }
 
 // shutdownOf is when a node last left in good order; zero if that is not known.
-func (c *cluster) shutdownOf(node string) time.Time {
+func (c *finder) shutdownOf(node string) time.Time {
 	if c.Past == nil {
 		return time.Time{}
 	}
@@ -85,13 +85,13 @@ func (c *cluster) shutdownOf(node string) time.Time {
 }
 
 // releasedBy returns the node that has just stopped or demoted a resource on the DC's order.
-func (c *cluster) releasedBy(r *status.Resource) status.NodeID {
+func (c *finder) releasedBy(r *status.Resource) status.NodeID {
 	node, latest := status.NoNode, time.Time{}
 	for i := range c.s.Nodes {
 		n := &c.s.Nodes[i]
 		last := command.ReadRecord(n.State).History(r.HistoryName()).Last()
 		releases := last.Action() == resources.ActionStop || last.Action() == resources.ActionDemote
-		if releases && !last.StoppedByLease() && c.recent(last.Changed(), moveWithin) && last.Changed().After(latest) {
+		if releases && !last.StoppedByLease() && c.recent(last.Changed(), moveGracePeriod) && last.Changed().After(latest) {
 			node, latest = n.Index, last.Changed()
 		}
 	}
@@ -99,13 +99,13 @@ func (c *cluster) releasedBy(r *status.Resource) status.NodeID {
 }
 
 // justFailed says whether a failure or a lost node may be the reason for a move. Its stops may have taken a while.
-func (c *cluster) justFailed() bool {
+func (c *finder) justFailed() bool {
 	for r := range command.RecordsIn(c.s.Source) {
-		if c.recent(r.Fenced.At, 2*moveWithin) || !r.Online && !r.Dismissed() {
+		if c.recent(r.Fenced.At, 2*moveGracePeriod) || !r.Online && !r.Dismissed() {
 			return true
 		}
 		for h := range r.Histories() {
-			if c.recent(h.LastFailure().Changed(), 2*moveWithin) {
+			if c.recent(h.LastFailure().Changed(), 2*moveGracePeriod) {
 				return true
 			}
 		}

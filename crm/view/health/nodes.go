@@ -18,24 +18,24 @@ import (
 func confirm(node string) problem.Fix { return problem.Fix{Action: problem.Confirm, Target: node} }
 
 // answers says whether the daemon of a node is known to be running.
-func (c *cluster) answers(node string) bool {
+func (c *finder) answers(node string) bool {
 	n, known := c.s.Node(node)
 	return slices.Contains(c.Answering, node) || known && n.Online && !c.cutOff
 }
 
-func (c *cluster) nodes() {
+func (c *finder) findNodeProblems() {
 	for _, id := range c.s.NodesByName {
 		switch n := &c.s.Nodes[id]; {
 		case n.Kind != status.Member:
 		case n.Unclean && c.s.Options.Fencing, (n.Unclean || n.Unproven) && len(n.Active) > 0:
-			c.unfenced(n)
+			c.addUnfenced(n)
 		case !n.Online:
-			c.offline(n)
+			c.addOffline(n)
 		}
 	}
 }
 
-func (c *cluster) unfenced(n *status.Node) {
+func (c *finder) addUnfenced(n *status.Node) {
 	p := problem.Problem{Kind: problem.Unfenced, Subject: n.Name, Severity: problem.Critical, Handling: problem.Recovering,
 		Summary: "Node " + n.Name + " is being fenced", Nodes: []string{n.Name}, Fix: confirm(n.Name),
 		Remedy: "Bring " + n.Name + " back, or make sure that it is off and run %s."}
@@ -54,7 +54,7 @@ func (c *cluster) unfenced(n *status.Node) {
 			p.Handling, tried = problem.NeedsPerson, fmt.Sprintf("Fencing was abandoned after %d attempts: %s", f.Failures, reason)
 		}
 	case c.s.CanFence(n.Index):
-		recovering(&p)
+		markRecovering(&p)
 	case !n.ProofBy.IsZero():
 		p.Summary, tried = "Node "+n.Name+" is lost", "The node may still be stopping its resources, so the cluster waits until "+n.ProofBy.UTC().Format("15:04:05 UTC")
 		p.Remedy = "To shorten the wait, make sure that " + n.Name + " is off and run %s."
@@ -62,21 +62,21 @@ func (c *cluster) unfenced(n *status.Node) {
 		p.Handling, p.Summary, tried = problem.NeedsPerson, "Node "+n.Name+" cannot be fenced", "The cluster has no fence device in use"
 	}
 	for _, r := range n.Active {
-		if name := c.s.Resources[r].BaseID; !slices.Contains(p.Resources, name) && !c.spare(r, n) {
+		if name := c.s.Resources[r].BaseID; !slices.Contains(p.Resources, name) && !c.isRedundant(r, n) {
 			p.Resources = append(p.Resources, name)
 		}
 	}
 	waits := ""
 	if p.Resources != nil {
-		waits = subject(c.captions(p.Resources), "is", "are") + " blocked and cannot start elsewhere yet"
-		p.Summary += "; " + subject(c.index.NamesOf(p.Resources), "waits", "wait") + " to fail over"
+		waits = namesWithVerb(c.captions(p.Resources), "is", "are") + " blocked and cannot start elsewhere yet"
+		p.Summary += "; " + namesWithVerb(c.index.NamesOf(p.Resources), "waits", "wait") + " to fail over"
 	}
 	p.Cause = sentences(why, tried, waits)
 	c.add(p)
 }
 
-// spare says whether a resource is an instance of a clone that nothing waits for, as other instances do the same work.
-func (c *cluster) spare(id status.ResID, n *status.Node) bool {
+// isRedundant says whether a resource is an instance of a clone that nothing waits for, as other instances do the same work.
+func (c *finder) isRedundant(id status.ResID, n *status.Node) bool {
 	r := &c.s.Resources[id]
 	replica := r.Instance != "" && !r.Unique && r.Role != status.RolePromoted && c.mayBePromoted(r.BaseID, []string{n.Name}) == nil
 	return replica && slices.ContainsFunc(c.leaves(&c.s.Resources[c.s.Top(id)]), func(other *status.Resource) bool {
@@ -85,7 +85,7 @@ func (c *cluster) spare(id status.ResID, n *status.Node) bool {
 }
 
 // failedStop describes a stop that has failed on a node; "" if there is none.
-func (c *cluster) failedStop(n *status.Node) string {
+func (c *finder) failedStop(n *status.Node) string {
 	for _, f := range c.s.Failures {
 		if f.Node == n.Index && f.Op.Get("operation") == "stop" {
 			return "the" + strings.TrimPrefix(c.describe(f, n.Name), "The")
@@ -94,7 +94,7 @@ func (c *cluster) failedStop(n *status.Node) string {
 	return ""
 }
 
-func (c *cluster) offline(n *status.Node) {
+func (c *finder) addOffline(n *status.Node) {
 	p := problem.Problem{Kind: problem.NodeOffline, Subject: n.Name, Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Summary: "Node " + n.Name + " is offline", Nodes: []string{n.Name}, Command: "crm history events --node " + n.Name,
 		Remedy: "Start the node again; %s shows what happened to it."}
@@ -103,7 +103,7 @@ func (c *cluster) offline(n *status.Node) {
 	case !r.Seen || n.Pending:
 		p.Handling, why = problem.Recovering, "The node has not joined the cluster yet"
 	case slices.Contains(c.Departed, n.Name):
-		why = c.shutDown(&p, n)
+		why = c.explainShutdown(&p, n)
 	case c.recent(r.Fenced.At, time.Hour):
 		why = c.describeFencing(r.Fenced)
 	}
@@ -121,26 +121,26 @@ func (c *cluster) offline(n *status.Node) {
 	c.add(p)
 }
 
-// rebootWithin is how long a node may stay away after a clean shutdown before that needs a person.
-const rebootWithin = 10 * time.Minute
+// rebootGracePeriod is how long a node may stay away after a clean shutdown before that needs a person.
+const rebootGracePeriod = 10 * time.Minute
 
-// shutDown completes the problem of a node that has left in good order, and returns the cause.
-func (c *cluster) shutDown(p *problem.Problem, n *status.Node) string {
+// explainShutdown completes the problem of a node that has left in good order, and returns the cause.
+func (c *finder) explainShutdown(p *problem.Problem, n *status.Node) string {
 	p.ActOn, p.Command = n.Name, "systemctl start systoled"
 	p.Remedy = `Start the machine. If it is up, run %s; if that fails, "journalctl -u systoled" shows why. ` +
 		`If the daemon is running already, "crm health" on ` + n.Name + " shows why it has not joined."
 	at := c.shutdownOf(n.Name)
 	announced := n.Standby || n.Maintenance || c.s.Options.Maintenance
-	if announced || c.recent(at, rebootWithin) {
+	if announced || c.recent(at, rebootGracePeriod) {
 		p.Handling = problem.Deliberate
 	}
-	return "It shut down cleanly at " + c.clock(at) + ", and is not back"
+	return "It shut down cleanly at " + c.formatTime(at) + ", and is not back"
 }
 
 // describeFencing says how a node came to be known as off.
-func (c *cluster) describeFencing(f command.Fencing) string {
+func (c *finder) describeFencing(f command.Fencing) string {
 	if f.Cause != command.ConfirmedByHand {
-		return "It was fenced at " + c.clock(f.At) + ": " + f.Cause
+		return "It was fenced at " + c.formatTime(f.At) + ": " + f.Cause
 	}
-	return "An administrator confirmed at " + c.clock(f.At) + " that it is off"
+	return "An administrator confirmed at " + c.formatTime(f.At) + " that it is off"
 }

@@ -16,103 +16,103 @@ import (
 // This file finds what should run and runs nowhere, or has no promoted instance. It asks the scheduler, which knows
 // whether the cluster can help itself, and what keeps it from that.
 
-// mostExplained is for how many services the first cause is looked up. The others are listed with the first problem.
-const mostExplained = 100
+// maxExplained is for how many services the first cause is looked up. The others are listed with the first problem.
+const maxExplained = 100
 
-// outage is one scheduling run, and the problems that were found with it.
-type outage struct {
-	*cluster
+// schedule is one scheduling run, and the problems that were found with it.
+type schedule struct {
+	*finder
 	explain.Outages
-	plan  *scheduler.Result
-	goes  []status.NodeID
-	waits []promotion.Wait
+	plan    *scheduler.Result
+	targets []status.NodeID
+	waits   []promotion.Wait
 }
 
-// scheduled runs the scheduler, at most once. A cluster in which everything runs does not need that.
-func (c *cluster) scheduled() outage {
-	if c.run == nil {
+// schedule runs the scheduler, at most once. A cluster in which everything runs does not need that.
+func (c *finder) schedule() schedule {
+	if c.cachedSchedule == nil {
 		plan, waits := promotion.Schedule(c.s, scheduler.Options{PlanOnly: true})
-		c.run = &outage{c, explain.NewOutages(plan), plan, plan.Goes(), waits}
+		c.cachedSchedule = &schedule{c, explain.NewOutages(plan), plan, plan.Goes(), waits}
 	}
-	return *c.run
+	return *c.cachedSchedule
 }
 
-func (c *cluster) outages() {
-	missing := slices.DeleteFunc(c.missing(), func(v *service) bool { return c.critical(v.name) })
-	headless := c.headless()
-	if len(missing) == 0 && len(headless) == 0 {
+func (c *finder) findOutages() {
+	missing := slices.DeleteFunc(c.missing(), func(v *primitive) bool { return c.hasCriticalProblem(v.name) })
+	unpromoted := c.clonesWithoutPrimary()
+	if len(missing) == 0 && len(unpromoted) == 0 {
 		return
 	}
-	o, first := c.scheduled(), len(c.found)
-	for _, clone := range headless {
-		o.noPrimary(clone)
+	o, first := c.schedule(), len(c.found)
+	for _, clone := range unpromoted {
+		o.addNoPrimary(clone)
 	}
-	slices.SortStableFunc(missing, func(a, b *service) int { return len(c.failuresOf(b.name)) - len(c.failuresOf(a.name)) })
+	slices.SortStableFunc(missing, func(a, b *primitive) int { return len(c.failuresOf(b.name)) - len(c.failuresOf(a.name)) })
 	for i, v := range missing {
-		if i >= mostExplained && len(c.found) > first {
-			c.join(first, v.name)
-		} else if !c.critical(v.name) {
-			o.down(v)
+		if i >= maxExplained && len(c.found) > first {
+			c.addAffected(first, v.name)
+		} else if !c.hasCriticalProblem(v.name) {
+			o.findOutage(v)
 		}
 	}
 	c.nameDependents()
 }
 
 // nameDependents ends each outage with the services that have joined it.
-func (c *cluster) nameDependents() {
+func (c *finder) nameDependents() {
 	for i := range c.found {
 		p := &c.found[i]
-		switch stranded := c.stranded[i]; {
+		switch stranded := c.awaitFencing[i]; {
 		case stranded != nil:
-			p.Summary += "; " + subject(c.index.NamesOf(stranded), "is", "are") + " down"
-			p.Cause = sentences(p.Cause, some(c.captions(stranded))+" cannot start until the node is known to be off")
+			p.Summary += "; " + namesWithVerb(c.index.NamesOf(stranded), "is", "are") + " down"
+			p.Cause = sentences(p.Cause, listNames(c.captions(stranded))+" cannot start until the node is known to be off")
 		case p.Kind != problem.Unfenced && len(p.Resources) > 1:
 			if others := c.index.NamesOf(p.Resources)[1:]; len(others) > 0 {
-				p.Summary += "; " + subject(others, "is", "are") + " down too"
+				p.Summary += "; " + namesWithVerb(others, "is", "are") + " down too"
 			}
-			p.Cause = sentences(p.Cause, c.extent(*p))
+			p.Cause = sentences(p.Cause, c.describeAffected(*p))
 		}
 	}
 }
 
-// extent says what an outage takes down: by addresses and units or, if there are none, by the IDs after the first.
+// describeAffected says what an outage takes down: by addresses and units or, if there are none, by the IDs after the first.
 // It is empty if the summary begins with the only service.
-func (c *cluster) extent(p problem.Problem) string {
+func (c *finder) describeAffected(p problem.Problem) string {
 	switch names, captions := c.index.NamesOf(p.Resources), c.captions(p.Resources); {
 	case slices.Equal(captions, names):
-		return subject(p.Resources[1:], "is", "are") + " down too"
+		return namesWithVerb(p.Resources[1:], "is", "are") + " down too"
 	case len(names) == 1 && strings.HasPrefix(p.Summary, names[0]+" "):
 		return ""
 	default:
-		return "This affects " + some(captions)
+		return "This affects " + listNames(captions)
 	}
 }
 
-// join lists a service among the resources of a problem that was found already.
-func (c *cluster) join(at int, name string) {
+// addAffected lists a service among the resources of a problem that was found already.
+func (c *finder) addAffected(at int, name string) {
 	if p := &c.found[at]; !slices.Contains(p.Resources, name) {
 		p.Resources = append(p.Resources, name)
 		if p.Kind == problem.Unfenced {
-			c.stranded[at] = append(c.stranded[at], name)
+			c.awaitFencing[at] = append(c.awaitFencing[at], name)
 		}
 	}
 }
 
-// down finds the problem because of which a service does not run. It is a new one unless another service has the same cause.
-func (o outage) down(v *service) {
-	r := o.foremost(v)
-	starts := slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return o.goes[r.Index] != status.NoNode })
+// findOutage finds the problem because of which a service does not run. It is a new one unless another service has the same cause.
+func (o schedule) findOutage(v *primitive) {
+	r := o.representative(v)
+	starts := slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return o.targets[r.Index] != status.NoNode })
 	if !starts {
 		r = &o.s.Resources[o.First(r.Index)]
 	}
 	failed, whole := o.failuresOf(r.BaseID), r
 	r = o.leaves(r)[0] // of a group or clone that is stopped as a whole
-	hasPlace := o.plan.Placement.Node[whole.Index] != status.NoNode
-	awaitsFencing := hasPlace && !r.StartPending && (failed == nil || r.NeedsFencing && o.s.Options.Fencing && !r.IsActive())
+	isPlaced := o.plan.Placement.Node[whole.Index] != status.NoNode
+	awaitsFencing := isPlaced && !r.StartPending && (failed == nil || r.NeedsFencing && o.s.Options.Fencing && !r.IsActive())
 	if at := slices.IndexFunc(o.found, func(p problem.Problem) bool {
 		return p.Kind == problem.Unfenced && awaitsFencing || p.Subject == whole.BaseID && p.Kind != problem.NodeOffline || p.Severity == problem.Critical && slices.Contains(p.Resources, r.BaseID)
 	}); at >= 0 {
-		o.join(at, v.name)
+		o.addAffected(at, v.name)
 		return
 	}
 	p := problem.Problem{Kind: problem.Down, Subject: r.BaseID, Severity: problem.Critical, Handling: problem.NeedsPerson,
@@ -120,25 +120,25 @@ func (o outage) down(v *service) {
 		Command: "crm explain " + r.BaseID, Remedy: "%s shows what to change so that the resource can start."}
 	switch bans := o.bans(failed); {
 	case starts && o.startsDespite(v, bans): // the problem stays the same from one attempt to the next
-		p.Summary += ": " + o.gist(bans)
+		p.Summary += ": " + o.summarize(bans)
 		p.Cause = o.describeAll(failed)
-		o.outlook(&p, bans)
+		o.addRetryAdvice(&p, bans)
 	case starts:
-		recovering(&p)
+		markRecovering(&p)
 		p.Summary += ", and is being started"
 		p.Cause = o.describeAll(failed)
 	case o.LacksTicket(r.Index):
 		return
 	case o.s.IsDisabled(r.Index) && r.BaseID != v.name:
 		p.Severity, p.Handling, p.Summary = problem.Warning, problem.Deliberate, o.index.Title(r.BaseID)+" was stopped, and other resources depend on it"
-		p.Fix = problem.Fix{Action: problem.Start, Target: o.switchedOff(r)}
+		p.Fix = problem.Fix{Action: problem.Start, Target: o.outermostDisabled(r)}
 		p.Remedy = "%s starts them all."
 	case r.FenceDevice && failed == nil && o.Awaits(r.Index) != nil:
 		p.Handling, p.Remedy, p.Command = problem.Deliberate, "", ""
 		p.Summary = r.BaseID + " is not running anywhere"
-		p.Cause = sentences("The device will start again when "+subject(o.Awaits(r.Index), "is", "are")+" back", "None of the online nodes is allowed to run it")
+		p.Cause = sentences("The device will start again when "+namesWithVerb(o.Awaits(r.Index), "is", "are")+" back", "None of the online nodes is allowed to run it")
 	default:
-		failed = o.stuck(&p, r, failed)
+		failed = o.explainNoStart(&p, r, failed)
 	}
 	if starts {
 		o.adviseOnLongStart(&p, v)
@@ -156,19 +156,19 @@ func (o outage) down(v *service) {
 		at = len(o.found)
 		o.add(p)
 	}
-	o.join(at, r.BaseID)
-	o.join(at, v.name)
+	o.addAffected(at, r.BaseID)
+	o.addAffected(at, v.name)
 }
 
 // startsDespite says whether a service is about to be retried on a node from which it was banned.
-func (o outage) startsDespite(v *service, bans []status.Failure) bool {
+func (o schedule) startsDespite(v *primitive, bans []status.Failure) bool {
 	return slices.ContainsFunc(bans, func(f status.Failure) bool {
-		return slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return o.goes[r.Index] == f.Node })
+		return slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return o.targets[r.Index] == f.Node })
 	})
 }
 
-// stuck writes into a problem why a resource cannot start. It returns the failures if they are why: they may be older, and long recovered from.
-func (o outage) stuck(p *problem.Problem, r *status.Resource, failed []status.Failure) []status.Failure {
+// explainNoStart writes into a problem why a resource cannot start. It returns the failures if they are why: they may be older, and long recovered from.
+func (o schedule) explainNoStart(p *problem.Problem, r *status.Resource, failed []status.Failure) []status.Failure {
 	causes, failures := o.Causes(r.Index)
 	others := slices.DeleteFunc(slices.Clone(causes), func(cause string) bool { return failed != nil && slices.Contains(failures, cause) })
 	p.Cause = sentence(strings.ReplaceAll(strings.Join(others, "; "), ".; ", "; "))
@@ -180,14 +180,14 @@ func (o outage) stuck(p *problem.Problem, r *status.Resource, failed []status.Fa
 		p.Summary += ": it cannot start on any node"
 		return nil
 	}
-	p.Summary += ": " + o.gist(failed)
+	p.Summary += ": " + o.summarize(failed)
 	p.Cause = sentences(o.describeAll(failed), p.Cause)
-	o.outlook(p, o.bans(failed))
+	o.addRetryAdvice(p, o.bans(failed))
 	return failed
 }
 
-// switchedOff names the outermost resource around r that says that it is to be stopped.
-func (c *cluster) switchedOff(r *status.Resource) string {
+// outermostDisabled names the outermost resource around r that says that it is to be stopped.
+func (c *finder) outermostDisabled(r *status.Resource) string {
 	for r.Parent != status.NoRes && disabled(&c.s.Resources[r.Parent]) {
 		r = &c.s.Resources[r.Parent]
 	}
@@ -195,7 +195,7 @@ func (c *cluster) switchedOff(r *status.Resource) string {
 }
 
 // leaves returns the primitives in a resource; the resource itself if it has no members.
-func (c *cluster) leaves(r *status.Resource) (all []*status.Resource) {
+func (c *finder) leaves(r *status.Resource) (all []*status.Resource) {
 	if len(r.Children) == 0 {
 		return []*status.Resource{r}
 	}
@@ -205,17 +205,17 @@ func (c *cluster) leaves(r *status.Resource) (all []*status.Resource) {
 	return all
 }
 
-// headless returns the promotable clones that run and should have a promoted instance, but have none.
-func (c *cluster) headless() (clones []*status.Resource) {
+// clonesWithoutPrimary returns the promotable clones that run and should have a promoted instance, but have none.
+func (c *finder) clonesWithoutPrimary() (clones []*status.Resource) {
 	for _, id := range c.s.Listing {
 		clone := &c.s.Resources[id]
 		if clone.Clone == nil || clone.Clone.PromotedMax == 0 {
 			continue
 		}
 		parts := c.leaves(clone)
-		if slices.ContainsFunc(parts, func(r *status.Resource) bool { return c.serving(r) && c.wanted(r) && !c.s.IsDisabled(r.Index) }) &&
+		if slices.ContainsFunc(parts, func(r *status.Resource) bool { return c.serving(r) && c.shouldRun(r) && !c.s.IsDisabled(r.Index) }) &&
 			!slices.ContainsFunc(parts, func(r *status.Resource) bool {
-				return r.Role == status.RolePromoted && !r.Failed || c.critical(r.BaseID)
+				return r.Role == status.RolePromoted && !r.Failed || c.hasCriticalProblem(r.BaseID)
 			}) {
 			clones = append(clones, clone)
 		}
@@ -223,10 +223,10 @@ func (c *cluster) headless() (clones []*status.Resource) {
 	return clones
 }
 
-// scoreWithin is how long an agent may take after a start or a failover to say that its instance can be promoted.
-const scoreWithin = 30 * time.Second
+// scoreGracePeriod is how long an agent may take after a start or a failover to say that its instance can be promoted.
+const scoreGracePeriod = 30 * time.Second
 
-func (o outage) noPrimary(clone *status.Resource) {
+func (o schedule) addNoPrimary(clone *status.Resource) {
 	parts := o.leaves(clone)
 	name := parts[0].BaseID
 	p := problem.Problem{Kind: problem.NoPrimary, Subject: clone.ID, Severity: problem.Critical, Handling: problem.NeedsPerson,
@@ -234,7 +234,7 @@ func (o outage) noPrimary(clone *status.Resource) {
 		Cause:   sentences(o.describeAll(o.failuresOf(name)), strings.Join(o.Unpromoted(clone.Index), "; ")),
 		Command: "crm explain " + clone.ID, Remedy: "%s shows why each instance cannot be promoted."}
 	if slices.ContainsFunc(parts, func(r *status.Resource) bool {
-		fresh := r.IsActive() && o.recent(command.ReadRecord(o.s.Nodes[r.Active[0]].State).History(r.HistoryName()).Last().Changed(), scoreWithin)
+		fresh := r.IsActive() && o.recent(command.ReadRecord(o.s.Nodes[r.Active[0]].State).History(r.HistoryName()).Last().Changed(), scoreGracePeriod)
 		return fresh || o.plan.Placement.Role[r.Index] == status.RolePromoted
 	}) {
 		p.Handling = problem.Recovering

@@ -47,20 +47,20 @@ type Attempt struct {
 	Action resources.Action
 }
 
-// unproven says whether a start or promotion has failed on the node of a failure, and has neither succeeded there since nor been cleaned up.
+// lastAttemptFailed says whether a start or promotion has failed on the node of a failure, and has neither succeeded there since nor been cleaned up.
 // The resource may run well elsewhere, but a failover would meet the same fault. The recorded failure may be a later one.
-func (c *cluster) unproven(f status.Failure, action resources.Action) bool {
+func (c *finder) lastAttemptFailed(f status.Failure, action resources.Action) bool {
 	return c.Past != nil && c.Past.LastFailed[Attempt{c.siteOf(f), action}] && c.ev.TimesFailed(f.Res, f.Node, action) > 0
 }
 
 // failedTakeover returns the failures on the nodes where an action is unproven. A start that is about to be retried does not count.
-func (c *cluster) failedTakeover(v *service, failed []status.Failure) (resources.Action, []status.Failure) {
+func (c *finder) failedTakeover(v *primitive, failed []status.Failure) (resources.Action, []status.Failure) {
 	var starts, promotions []status.Failure
 	for _, f := range failed {
 		switch {
-		case c.unproven(f, resources.ActionPromote):
+		case c.lastAttemptFailed(f, resources.ActionPromote):
 			promotions = append(promotions, f)
-		case c.unproven(f, resources.ActionStart) && !c.scheduled().startsDespite(v, []status.Failure{f}):
+		case c.lastAttemptFailed(f, resources.ActionStart) && !c.schedule().startsDespite(v, []status.Failure{f}):
 			starts = append(starts, f)
 		}
 	}
@@ -70,13 +70,13 @@ func (c *cluster) failedTakeover(v *service, failed []status.Failure) (resources
 	return resources.ActionPromote, promotions
 }
 
-func (c *cluster) siteOf(f status.Failure) Site {
+func (c *finder) siteOf(f status.Failure) Site {
 	return Site{c.s.Resources[f.Res].BaseID, c.s.NameOf(f.Node)}
 }
 
-// keepsComingBack says whether the failures of a resource on a node are recurring, whichever operations they were of.
+// isRecurring says whether the failures of a resource on a node are recurring, whichever operations they were of.
 // Only the event history knows, because a failure that expires takes its fail count along.
-func (c *cluster) keepsComingBack(f status.Failure) bool {
+func (c *finder) isRecurring(f status.Failure) bool {
 	if c.Past == nil {
 		return false
 	}
@@ -85,7 +85,7 @@ func (c *cluster) keepsComingBack(f status.Failure) bool {
 }
 
 // recentFailures is how often a service has lately failed on its worst node. Without an event history, the fail count has to do.
-func (c *cluster) recentFailures(failed []status.Failure) (most int) {
+func (c *finder) recentFailures(failed []status.Failure) (most int) {
 	for _, f := range failed {
 		count, last := c.ev.FailCount(f.Res, f.Node, true, false, nil)
 		switch {
@@ -98,7 +98,7 @@ func (c *cluster) recentFailures(failed []status.Failure) (most int) {
 	return most
 }
 
-func (c *cluster) fencedOften() {
+func (c *finder) findRepeatedFencing() {
 	if c.Past == nil {
 		return
 	}
@@ -113,14 +113,14 @@ func (c *cluster) fencedOften() {
 			Summary: fmt.Sprintf("Node %s was fenced %d times in the last week", n.Name, count), Command: "stonith_admin --history '*' --cleanup",
 			Remedy: `If the machine had not crashed, check "crm cluster timing" on it, and raise ride-out. Then run %s to clear this warning.`}
 		if last := command.ReadRecord(n.State).Fenced; !last.At.IsZero() {
-			p.Cause = "The last time was at " + c.clock(last.At) + ": " + last.Cause
+			p.Cause = "The last time was at " + c.formatTime(last.At) + ": " + last.Cause
 		}
 		c.add(p)
 	}
 }
 
-// hiccups makes one problem for all nodes, because they may share its cause.
-func (c *cluster) hiccups() {
+// findHiccups makes one problem for all nodes, because they may share its cause.
+func (c *finder) findHiccups() {
 	if c.Past == nil {
 		return
 	}
@@ -134,7 +134,7 @@ func (c *cluster) hiccups() {
 		return
 	}
 	c.add(problem.Problem{Kind: problem.Machine, Subject: "hiccups", Severity: problem.Warning, Handling: problem.NeedsPerson, Nodes: nodes,
-		Summary: "The cluster keeps losing contact with " + some(nodes),
+		Summary: "The cluster keeps losing contact with " + listNames(nodes),
 		Cause:   fmt.Sprintf("There were at least %d short outages in the last %.0f minutes, which clients may have noticed too", recurringCount, HiccupsWithin.Minutes()),
 		Command: "crm history events --node " + nodes[0],
 		Remedy:  "Check cables, NICs and switches, and whether virtual machines are being paused; %s lists the outages. This warning clears by itself."})

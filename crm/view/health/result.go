@@ -13,11 +13,11 @@ import (
 
 // Calm is the headline of a cluster that has no problems: "No problems; all services run on a".
 func Calm(s *status.Status) string {
-	return "No problems" + newCluster(Facts{Status: s}).allRun()
+	return "No problems" + newFinder(Facts{Status: s}).allRun()
 }
 
-// reassure adds to the headline of a lost node or a failure that the services run, if they do.
-func (c *cluster) reassure() {
+// appendAllRun adds to the headline of a lost node or a failure that the services run, if they do.
+func (c *finder) appendAllRun() {
 	if slices.ContainsFunc(c.found, func(p problem.Problem) bool { return p.Severity == problem.Critical }) {
 		return
 	}
@@ -30,13 +30,13 @@ func (c *cluster) reassure() {
 }
 
 // allRun is the clause "; all services run on a", or "" if that cannot be said. The nodes of clones count only if there is nothing else.
-func (c *cluster) allRun() string {
+func (c *finder) allRun() string {
 	var active, cloned []string
 	what := "all services"
 	farm, isFarm := catalog.FarmOf(c.s)
-	for _, v := range c.services {
+	for _, v := range c.primitives {
 		r := v.instances[0]
-		nodes := slices.DeleteFunc(c.places(v), func(node string) bool { return !c.servesOn(v, node) })
+		nodes := slices.DeleteFunc(c.servingNodes(v), func(node string) bool { return !c.servesOn(v, node) })
 		switch {
 		case r.FenceDevice, farm.IsSpare(r):
 		case len(nodes) == 0 && disabled(r):
@@ -55,46 +55,46 @@ func (c *cluster) allRun() string {
 	if isFarm && farm.Active != "" { // "on b" would deny the work of the other machines
 		return "; " + what + " run, with the database on " + farm.Active
 	}
-	return "; " + what + " run" + whereabouts(distinct(active), distinct(cloned))
+	return "; " + what + " run" + describeNodes(sortedNodes(active), sortedNodes(cloned))
 }
 
 // lacksInstance says whether an instance of a clone has failed on a node, and does not run there again.
-func (c *cluster) lacksInstance(node string) bool {
+func (c *finder) lacksInstance(node string) bool {
 	return slices.ContainsFunc(c.s.Failures, func(f status.Failure) bool {
 		r := &c.s.Resources[f.Res]
 		return c.s.NameOf(f.Node) == node && c.s.Resources[c.s.Top(f.Res)].Clone != nil && !r.FailureIgnored && !c.runsAgain(f)
 	})
 }
 
-// whereabouts never says "on a and b" of services that run once, because that reads like a split brain.
-func whereabouts(active, cloned []string) string {
+// describeNodes never says "on a and b" of services that run once, because that reads like a split brain.
+func describeNodes(active, cloned []string) string {
 	switch {
 	case len(active) == 1:
 		return " on " + active[0]
 	case len(active) == 2:
 		return ", some on " + active[0] + " and some on " + active[1]
 	case len(active) > 2:
-		return ", spread over " + some(active)
+		return ", spread over " + listNames(active)
 	case len(cloned) == 1:
 		return " on " + cloned[0]
 	}
-	return ", with instances on " + some(cloned)
+	return ", with instances on " + listNames(cloned)
 }
 
-func distinct(nodes []string) []string {
+func sortedNodes(nodes []string) []string {
 	return slices.Compact(slices.SortedFunc(slices.Values(nodes), status.CompareNames))
 }
 
-// With more than mostCaptions services, [Services] has room only for their names.
-const mostCaptions = 3
+// With more than maxCaptions services, [Services] has room only for their names.
+const maxCaptions = 3
 
 // Services says where the services run, as far as a node can tell: "mail (192.0.2.25, postfix) on a; dns unavailable".
 func Services(s *status.Status, node string, problems []problem.Problem) string {
-	c := newCluster(Facts{Status: s, Node: node})
+	c := newFinder(Facts{Status: s, Node: node})
 	c.cutOff = c.cutOff || slices.ContainsFunc(problems, func(p problem.Problem) bool { return p.Kind == problem.PairWaits })
 	farm, _ := catalog.FarmOf(s)
-	members := map[string][]*service{}
-	for _, v := range c.services {
+	members := map[string][]*primitive{}
+	for _, v := range c.primitives {
 		if r := v.instances[0]; !r.FenceDevice && !r.Supplements() && !farm.IsSpare(r) {
 			name := c.index.NameOf(v.name)
 			members[name] = append(members[name], v)
@@ -107,7 +107,7 @@ func Services(s *status.Status, node string, problems []problem.Problem) string 
 			continue
 		}
 		state, name := c.stateOf(members[v.Name]), v.Name
-		if len(c.index.Services) <= mostCaptions {
+		if len(c.index.Services) <= maxCaptions {
 			name = v.Caption(c.ev)
 		}
 		if names[state] == nil {
@@ -116,17 +116,17 @@ func Services(s *status.Status, node string, problems []problem.Problem) string 
 		names[state] = append(names[state], name)
 	}
 	for _, state := range states {
-		clauses = append(clauses, some(names[state])+" "+state)
+		clauses = append(clauses, listNames(names[state])+" "+state)
 	}
 	return strings.Join(clauses, "; ")
 }
 
 // stateOf is "on a", or why a service's primitives are nowhere. Clones count only if there is nothing else.
-func (c *cluster) stateOf(members []*service) string {
+func (c *finder) stateOf(members []*primitive) string {
 	var active, cloned []string
 	remark := ""
 	for _, v := range members {
-		nodes := slices.DeleteFunc(c.places(v), func(node string) bool { return !c.servesOn(v, node) })
+		nodes := slices.DeleteFunc(c.servingNodes(v), func(node string) bool { return !c.servesOn(v, node) })
 		switch {
 		case len(nodes) > 0 && len(v.instances) > 1:
 			cloned = append(cloned, nodes...)
@@ -142,9 +142,9 @@ func (c *cluster) stateOf(members []*service) string {
 	}
 	switch {
 	case active != nil:
-		return "on " + some(distinct(active)) + remark
+		return "on " + listNames(sortedNodes(active)) + remark
 	case remark != "":
 		return "disabled"
 	}
-	return "on " + some(distinct(cloned))
+	return "on " + listNames(sortedNodes(cloned))
 }

@@ -5,8 +5,8 @@ import (
 	"systole/crm/problem"
 )
 
-// separateData warns of databases whose clients would see other data after a failover.
-func (c *cluster) separateData() {
+// findSeparateDatabases warns of databases whose clients would see other data after a failover.
+func (c *finder) findSeparateDatabases() {
 	for _, r := range risk.SeparateDatabases(c.ev.View) {
 		c.add(problem.Problem{Kind: problem.SeparateData, Subject: r.ID, Severity: problem.Warning, Handling: problem.NeedsPerson,
 			Summary: "Each node has its own " + r.Type + " database behind the virtual IP",

@@ -11,22 +11,22 @@ import (
 
 // This file reads the resources as people think of them: a primitive is one service, however many instances it has.
 
-// service is a configured primitive.
-type service struct {
+// primitive is a configured primitive.
+type primitive struct {
 	name      string
 	instances []*status.Resource
 }
 
-// servicesOf lists the services in the order of the configuration.
-func servicesOf(s *status.Status) (all []*service) {
-	byName := map[string]*service{}
+// primitivesOf lists the services in the order of the configuration.
+func primitivesOf(s *status.Status) (all []*primitive) {
+	byName := map[string]*primitive{}
 	for i := range s.Resources {
 		r := &s.Resources[i]
 		if r.Kind != model.Primitive || r.Orphan && !r.IsActive() {
 			continue
 		}
 		if byName[r.BaseID] == nil {
-			byName[r.BaseID] = &service{name: r.BaseID}
+			byName[r.BaseID] = &primitive{name: r.BaseID}
 			all = append(all, byName[r.BaseID])
 		}
 		byName[r.BaseID].instances = append(byName[r.BaseID].instances, r)
@@ -35,12 +35,12 @@ func servicesOf(s *status.Status) (all []*service) {
 }
 
 // title is what a headline calls a resource: by its service or, if that has no name, by its unit.
-func (c *cluster) title(r *status.Resource) string { return c.index.Title(r.BaseID) }
+func (c *finder) title(r *status.Resource) string { return c.index.Title(r.BaseID) }
 
-func (c *cluster) titleOf(v *service) string { return c.title(v.instances[0]) }
+func (c *finder) titleOf(v *primitive) string { return c.title(v.instances[0]) }
 
 // captions names the services of some primitives, with their addresses and units.
-func (c *cluster) captions(primitives []string) []string {
+func (c *finder) captions(primitives []string) []string {
 	names := c.index.NamesOf(primitives)
 	for i, name := range names {
 		if v, found := c.index.Find(name); found {
@@ -50,23 +50,23 @@ func (c *cluster) captions(primitives []string) []string {
 	return names
 }
 
-// wanted says whether the cluster is to keep a resource running.
-func (c *cluster) wanted(r *status.Resource) bool {
+// shouldRun says whether the cluster is to keep a resource running.
+func (c *finder) shouldRun(r *status.Resource) bool {
 	return r.Managed && !r.Orphan && !c.s.Options.StopAll && !disabled(r)
 }
 
 func disabled(r *status.Resource) bool { return effective.TargetRole(r.Meta) == status.RoleStopped }
 
 // serving says whether an instance is known to do its work.
-func (c *cluster) serving(r *status.Resource) bool {
+func (c *finder) serving(r *status.Resource) bool {
 	return !r.Failed && r.PendingTask != "start" && r.Role > status.RoleStopped &&
-		slices.ContainsFunc(r.Active, func(n status.NodeID) bool { return c.s.Nodes[n].Online && c.sees(n) })
+		slices.ContainsFunc(r.Active, func(n status.NodeID) bool { return c.s.Nodes[n].Online && c.isCurrent(n) })
 }
 
 // missing returns the services that should run, and of which no instance is known to.
-func (c *cluster) missing() (all []*service) {
-	for _, v := range c.services {
-		needed := slices.ContainsFunc(v.instances, c.wanted) && !v.instances[0].Supplements()
+func (c *finder) missing() (all []*primitive) {
+	for _, v := range c.primitives {
+		needed := slices.ContainsFunc(v.instances, c.shouldRun) && !v.instances[0].Supplements()
 		if needed && !slices.ContainsFunc(v.instances, c.serving) {
 			all = append(all, v)
 		}
@@ -74,8 +74,8 @@ func (c *cluster) missing() (all []*service) {
 	return all
 }
 
-// places returns the nodes on which a service does its work.
-func (c *cluster) places(v *service) (nodes []string) {
+// servingNodes returns the nodes on which a service does its work.
+func (c *finder) servingNodes(v *primitive) (nodes []string) {
 	for _, r := range v.instances {
 		if c.serving(r) {
 			nodes = append(nodes, c.s.NameOf(r.Active[0]))
@@ -85,13 +85,13 @@ func (c *cluster) places(v *service) (nodes []string) {
 	return slices.Compact(nodes)
 }
 
-// foremost is the instance that stands for a service: the first that has failed, else the first that is wanted.
-func (c *cluster) foremost(v *service) *status.Resource {
+// representative is the instance that stands for a service: the first that has failed, else the first that is wanted.
+func (c *finder) representative(v *primitive) *status.Resource {
 	at := func(is func(*status.Resource) bool) *status.Resource {
 		if i := slices.IndexFunc(v.instances, is); i >= 0 {
 			return v.instances[i]
 		}
 		return nil
 	}
-	return cmp.Or(at(func(r *status.Resource) bool { return r.Failed }), at(c.wanted), v.instances[0])
+	return cmp.Or(at(func(r *status.Resource) bool { return r.Failed }), at(c.shouldRun), v.instances[0])
 }

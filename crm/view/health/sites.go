@@ -11,23 +11,23 @@ import (
 
 // This file finds the services whose template has to be run again.
 
-func (c *cluster) sites() {
+func (c *finder) findTemplateProblems() {
 	for _, v := range c.index.Services {
 		if v.Outdated() {
 			c.add(c.onActiveNode(outdatedSite(v)))
 		}
 		if v.LacksStandby() && c.isOnline(v.Prepared()[0]) { // to the forecast, its constraint looks deliberate
-			c.add(unpreparedStandby(v, only(c.unprepared(v))))
+			c.add(unpreparedStandby(v, soleName(c.unprepared(v))))
 		}
 		for _, node := range v.CannotShare() {
-			c.add(halfGrownFarm(v, node))
+			c.add(unpreparedFarmNode(v, node))
 		}
 	}
 }
 
 // onActiveNode returns a problem of the web site, with the node that has its data as the one on which to act.
-func (c *cluster) onActiveNode(p problem.Problem) problem.Problem {
-	p.ActOn = only(c.places(c.service(catalog.Lamp.ID(catalog.Database))))
+func (c *finder) onActiveNode(p problem.Problem) problem.Problem {
+	p.ActOn = soleName(c.servingNodes(c.primitive(catalog.Lamp.ID(catalog.Database))))
 	return p
 }
 
@@ -42,13 +42,13 @@ func outdatedSite(v catalog.Service) problem.Problem {
 	}
 }
 
-func (c *cluster) isOnline(node string) bool {
+func (c *finder) isOnline(node string) bool {
 	n, known := c.s.Node(node)
 	return known && n.Online
 }
 
 // unprepared returns the online nodes on which the template of a service has not been applied.
-func (c *cluster) unprepared(v catalog.Service) (nodes []string) {
+func (c *finder) unprepared(v catalog.Service) (nodes []string) {
 	for _, id := range c.s.NodesByName {
 		n := &c.s.Nodes[id]
 		if n.Online && !cib.True(n.Attributes["witness"]) && !slices.Contains(v.Prepared(), n.Name) {
@@ -60,7 +60,7 @@ func (c *cluster) unprepared(v catalog.Service) (nodes []string) {
 
 // lacksPreparedNode rewrites an outage if the only machine on which the service's template was applied is offline.
 // The template refuses to run without that machine.
-func (c *cluster) lacksPreparedNode(p *problem.Problem, r *status.Resource) bool {
+func (c *finder) lacksPreparedNode(p *problem.Problem, r *status.Resource) bool {
 	v, _ := c.index.Of(r.BaseID)
 	if !v.LacksStandby() || c.isOnline(v.Prepared()[0]) {
 		return false
@@ -70,7 +70,7 @@ func (c *cluster) lacksPreparedNode(p *problem.Problem, r *status.Resource) bool
 	p.Cause = "The template was never applied on another machine."
 	p.Nodes, p.ActOn, p.Command = []string{lost}, lost, ""
 	p.Remedy = "Bring " + lost + " back."
-	if other := only(c.unprepared(v)); other != "" {
+	if other := soleName(c.unprepared(v)); other != "" {
 		p.ActOn, p.Command = other, "crm node attribute "+other+" set "+string(v.Site.Attribute())+" prepared"
 		p.Remedy += " If you cannot, and " + other + " has the same software and can reach the storage, run %s to start " + v.Name +
 			` there. Once both machines are up, run "` + v.Site.Command("--apply") + `" on ` + other + "."
@@ -78,8 +78,8 @@ func (c *cluster) lacksPreparedNode(p *problem.Problem, r *status.Resource) bool
 	return true
 }
 
-// tiedTo says which services of some primitives were set up only on a lost node; "" if none was.
-func (c *cluster) tiedTo(lost string, primitives []string) string {
+// describePreparedOnlyOn says which services of some primitives were set up only on a lost node; "" if none was.
+func (c *finder) describePreparedOnlyOn(lost string, primitives []string) string {
 	names := slices.DeleteFunc(c.index.NamesOf(primitives), func(name string) bool {
 		v, _ := c.index.Find(name)
 		return !v.LacksStandby() || v.Prepared()[0] != lost
@@ -87,7 +87,7 @@ func (c *cluster) tiedTo(lost string, primitives []string) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return subject(names, "was", "were") + " set up only on " + lost + ", and will not start elsewhere even after a confirmation, so bring " + lost + " back if you can"
+	return namesWithVerb(names, "was", "were") + " set up only on " + lost + ", and will not start elsewhere even after a confirmation, so bring " + lost + " back if you can"
 }
 
 func unpreparedStandby(v catalog.Service, node string) problem.Problem {
@@ -100,7 +100,7 @@ func unpreparedStandby(v catalog.Service, node string) problem.Problem {
 	}
 }
 
-func halfGrownFarm(v catalog.Service, node string) problem.Problem {
+func unpreparedFarmNode(v catalog.Service, node string) problem.Problem {
 	return problem.Problem{
 		Kind: problem.NotReady, Subject: string(catalog.ShareRole) + ":" + node,
 		Severity: problem.Warning, Handling: problem.NeedsPerson, Nodes: []string{node}, ActOn: node,

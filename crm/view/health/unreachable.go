@@ -12,17 +12,17 @@ import (
 
 // This file finds the nodes that cannot reach a server which they need, such as a farm's database.
 
-// noticeReturn is how long such nodes may take to report that the server is back.
-const noticeReturn = 3 * time.Second
+// reconnectDelay is how long such nodes may take to report that the server is back.
+const reconnectDelay = 3 * time.Second
 
-// unreachable reports each node once, although several of its resources may notice.
-func (c *cluster) unreachable() {
+// findUnreachableServers reports each node once, although several of its resources may notice.
+func (c *finder) findUnreachableServers() {
 	if c.shareIsMoving() {
 		return
 	}
 	var reported []string
-	for _, v := range c.services {
-		nodes, reasons, _ := c.complaints(v, withImpact(resources.ImpactCutOff))
+	for _, v := range c.primitives {
+		nodes, reasons, _ := c.monitorWarnings(v, withImpact(resources.ImpactCutOff))
 		if !slices.ContainsFunc(nodes, func(n string) bool { return !slices.Contains(reported, n) }) {
 			continue
 		}
@@ -30,14 +30,14 @@ func (c *cluster) unreachable() {
 		c.add(problem.Problem{
 			Kind: problem.Degraded, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson,
 			Resources: []string{v.name}, Nodes: nodes,
-			Summary: subject(nodes, "is", "are") + " cut off from a server", Cause: sentences(reasons...),
+			Summary: namesWithVerb(nodes, "is", "are") + " cut off from a server", Cause: sentences(reasons...),
 			Remedy: "Check the network and the firewalls on the way to that port. Nothing needs a restart afterwards.",
 		})
 	}
 }
 
 // shareIsMoving says that a farm's machines have nothing to reach, which is not the fault of their network.
-func (c *cluster) shareIsMoving() bool {
+func (c *finder) shareIsMoving() bool {
 	share, isFarm := c.s.Resource(catalog.Lamp.ID(catalog.ShareIP))
 	if !isFarm || c.cutOff {
 		return isFarm
@@ -46,5 +46,5 @@ func (c *cluster) shareIsMoving() bool {
 		return true
 	}
 	last := command.ReadRecord(c.s.Nodes[share.Active[0]].State).History(share.HistoryName()).Last()
-	return last.Action() == resources.ActionStart && c.Now.Sub(last.Changed()).Abs() < noticeReturn
+	return last.Action() == resources.ActionStart && c.Now.Sub(last.Changed()).Abs() < reconnectDelay
 }

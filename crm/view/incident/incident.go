@@ -21,8 +21,8 @@ type Incident struct {
 	Causes []problem.Problem
 }
 
-// together is how close in time a fault and its effect are noticed.
-const together = time.Minute
+// sameIncidentWindow is how close in time a fault and its effect are noticed.
+const sameIncidentWindow = time.Minute
 
 // Group puts each problem into exactly one incident, and returns the worst first.
 func Group(problems []problem.Problem) (all []Incident) {
@@ -36,22 +36,22 @@ func Group(problems []problem.Problem) (all []Incident) {
 		all[i].add(p)
 	}
 	for i := range all {
-		all[i].explainSilence()
+		all[i].preferKnownCause()
 	}
 	return all
 }
 
-// explainSilence drops the remedy of an address that does not answer, which is a guess, if another problem says why.
+// preferKnownCause drops the remedy of an address that does not answer, which is a guess, if another problem says why.
 // That problem then comes first.
-func (in *Incident) explainSilence() {
+func (in *Incident) preferKnownCause() {
 	for i := range in.Causes {
-		silent := &in.Causes[i]
-		at := slices.IndexFunc(in.Causes, func(p problem.Problem) bool { return explains(p, *silent) })
+		noAnswer := &in.Causes[i]
+		at := slices.IndexFunc(in.Causes, func(p problem.Problem) bool { return explains(p, *noAnswer) })
 		if at < 0 {
 			continue
 		}
-		silent.Remedy, silent.Command = "", ""
-		if silent.ID() == in.ID() {
+		noAnswer.Remedy, noAnswer.Command = "", ""
+		if noAnswer.ID() == in.ID() {
 			in.Remedy, in.Command = "", ""
 		}
 		if cause := in.Causes[at]; at > i {
@@ -61,11 +61,11 @@ func (in *Incident) explainSilence() {
 }
 
 func explains(cause, effect problem.Problem) bool {
-	stopsAnswers := cause.Kind == problem.Duplicate || cause.IsOutage() && !isSilence(cause) && cause.Kind != problem.Certificate
-	return isSilence(effect) && stopsAnswers && cause.SharesService(effect)
+	stopsAnswers := cause.Kind == problem.Duplicate || cause.IsOutage() && !isNoAnswer(cause) && cause.Kind != problem.Certificate
+	return isNoAnswer(effect) && stopsAnswers && cause.SharesService(effect)
 }
 
-func isSilence(p problem.Problem) bool {
+func isNoAnswer(p problem.Problem) bool {
 	return p.Kind == problem.Unanswered || p.Kind == problem.Unreachable
 }
 
@@ -88,7 +88,7 @@ func (in *Incident) add(p problem.Problem) {
 // beganWith says whether a problem is a fault of a machine or a disk that appeared along with the incident.
 func (in Incident) beganWith(p problem.Problem) bool {
 	isFault := p.Kind == problem.Machine || p.Kind == problem.Advisory
-	return isFault && p.Kind != in.Kind && !p.Since.IsZero() && p.Since.Sub(in.Since).Abs() < together
+	return isFault && p.Kind != in.Kind && !p.Since.IsZero() && p.Since.Sub(in.Since).Abs() < sameIncidentWindow
 }
 
 func related(p, q problem.Problem) bool {
@@ -106,7 +106,7 @@ func sharesNode(p, q problem.Problem) bool {
 
 // mayCause says whether a problem of a node can explain one of a service. One that came later cannot.
 func mayCause(cause, effect problem.Problem) bool {
-	if !effect.Since.IsZero() && cause.Since.Sub(effect.Since) > together {
+	if !effect.Since.IsZero() && cause.Since.Sub(effect.Since) > sameIncidentWindow {
 		return false
 	}
 	switch cause.Kind {

@@ -43,7 +43,7 @@ func (u Update) Notices() (notices, rest []Incident) {
 	evicted := filter(u.Changed, func(p problem.Problem) bool { return p.Over() && !has(u.Before, p) })
 	successors := filter(u.Changed, func(p problem.Problem) bool { return !p.Over() && !has(u.Before, p) && p.Severity != problem.Critical })
 	for _, in := range Group(slices.Concat(u.Before, evicted, successors)) {
-		if first := in.opener(u); !u.end(first).IsZero() {
+		if first := in.decidingCause(u); !u.end(first).IsZero() {
 			in.Problem = first
 			in.Until = u.end(first)
 			in.Summary, _, _ = strings.Cut(headline(first), "; all services run on ") // they may have moved or stopped since
@@ -69,22 +69,22 @@ func covers(known, p problem.Problem) bool {
 		return false
 	case p.Severity == problem.Critical:
 		spreads := slices.ContainsFunc(p.Services, func(name string) bool { return !slices.Contains(known.Services, name) })
-		return !spreads && (p.Command == known.Command || p.Since.Sub(known.Since).Abs() < sameFault)
+		return !spreads && (p.Command == known.Command || p.Since.Sub(known.Since).Abs() < sameFaultWindow)
 	}
-	return p.ID() == known.ID() || p.Since.Sub(known.Since).Abs() < together
+	return p.ID() == known.ID() || p.Since.Sub(known.Since).Abs() < sameIncidentWindow
 }
 
-// sameFault is how soon after an outage another critical problem is taken for a symptom of it.
-const sameFault = 2 * time.Second
+// sameFaultWindow is how soon after an outage another critical problem is taken for a symptom of it.
+const sameFaultWindow = 2 * time.Second
 
 func needsAction(p problem.Problem) bool {
 	return p.Handling == problem.Retrying || p.Handling == problem.NeedsPerson
 }
 
-// opener returns the cause whose end is that of the incident. For an outage that is the oldest one, which the book keeps open
+// decidingCause returns the cause whose end is that of the incident. For an outage that is the oldest one, which the book keeps open
 // until the service serves, so that of several announcing nodes one sends the mail. Warnings end with the last one of this node,
 // unless an older one of another node has spared it the opening mail.
-func (in Incident) opener(u Update) problem.Problem {
+func (in Incident) decidingCause(u Update) problem.Problem {
 	causes := filter(in.Causes, func(p problem.Problem) bool { return p.Severity == in.Severity })
 	slices.SortStableFunc(causes, func(a, b problem.Problem) int { return a.Since.Compare(b.Since) })
 	if in.Severity == problem.Critical {
@@ -95,8 +95,8 @@ func (in Incident) opener(u Update) problem.Problem {
 		return causes[0]
 	}
 	lasting := filter(causes, func(p problem.Problem) bool {
-		stoodFor := p.Since.Before(ended[0].Since) && covers(p, ended[0])
-		return (p.SeenBy == ended[0].SeenBy || stoodFor) && !has(ended, p)
+		replacedMail := p.Since.Before(ended[0].Since) && covers(p, ended[0])
+		return (p.SeenBy == ended[0].SeenBy || replacedMail) && !has(ended, p)
 	})
 	return append(lasting, ended...)[0]
 }

@@ -45,8 +45,8 @@ type Layout struct {
 	Brief bool
 }
 
-// mostListed is how many causes a brief layout lists by their summaries.
-const mostListed = 3
+// maxListed is how many causes a brief layout lists by their summaries.
+const maxListed = 3
 
 // Text is an incident with its headline.
 func (l Layout) Text(in Incident) string { return l.Headline(in) + l.Body(in) }
@@ -67,16 +67,16 @@ func (l Layout) Body(in Incident) string {
 		case i == 0:
 			text += l.Wrap("  ", "Cause: "+p.Summary+".") + l.advice("    ", withoutHandling(p))
 		case in.implies(p):
-		case !l.Brief || in.needs(i):
+		case !l.Brief || in.needsOwnAction(i):
 			text += l.Wrap("  ", "Also: "+p.Summary+".") + l.advice("    ", withoutHandling(p))
 		default:
-			if listed++; listed <= mostListed {
+			if listed++; listed <= maxListed {
 				text += l.Wrap("  ", "Also: "+p.Summary+".")
 			}
 		}
 	}
-	if listed > mostListed {
-		text += fmt.Sprintf("  Also: %d more.\n", listed-mostListed)
+	if listed > maxListed {
+		text += fmt.Sprintf("  Also: %d more.\n", listed-maxListed)
 	}
 	return text
 }
@@ -92,8 +92,8 @@ func withoutHandling(p problem.Problem) problem.Problem {
 	return p
 }
 
-// needs says whether a cause takes an action of its own to end the incident.
-func (in Incident) needs(cause int) bool {
+// needsOwnAction says whether a cause takes an action of its own to end the incident.
+func (in Incident) needsOwnAction(cause int) bool {
 	p := in.Causes[cause]
 	isAlike := func(q problem.Problem) bool { return q.Kind == p.Kind && q.Severity == p.Severity }
 	return p.Severity == in.Severity && needsAction(p) && !slices.ContainsFunc(in.Causes[:cause], isAlike)

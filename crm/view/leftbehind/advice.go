@@ -14,12 +14,12 @@ import (
 // commands, so only plain names get into them.
 
 var (
-	unusual    = regexp.MustCompile(`[^\w/.+@-]`)
-	unlistable = regexp.MustCompile(`[^\w/.+-]`)
+	shellSpecial = regexp.MustCompile(`[^\w/.+@-]`)
+	unlistable   = regexp.MustCompile(`[^\w/.+-]`)
 )
 
 // IsPlain says whether a path means only itself to a shell.
-func IsPlain(name string) bool { return !unusual.MatchString(name) }
+func IsPlain(name string) bool { return !shellSpecial.MatchString(name) }
 
 // FixName is the remedy for data under the host name.
 const FixName = `configure a name that is the same on all machines ("Data under the host name" in docs/service.md)`
@@ -45,7 +45,7 @@ func ExceptAnswer(excepted, paths []string) string {
 func withPatterns(patterns, paths []string) []string {
 	patterns = slices.Clone(patterns)
 	for _, p := range paths {
-		patterns = append(patterns, unusual.ReplaceAllString(p, "?"))
+		patterns = append(patterns, shellSpecial.ReplaceAllString(p, "?"))
 	}
 	return patterns
 }
@@ -60,16 +60,16 @@ func Judge(v readiness.DataService, node string, r Report) readiness.Finding {
 			dirs = append(dirs, twin[:]...)
 		}
 		f.Remedy = fmt.Sprintf("Move the service to the machine on which it has its data, %s, and delete the unused "+
-			"directories. If each machine needs its own, %s.", FixName, toExcept(v, dirs))
+			"directories. If each machine needs its own, %s.", FixName, exceptRemedy(v, dirs))
 		return f.With(readiness.Twinned, r.Twins[0].String())
 	case len(r.Traces) > 0:
-		f.Remedy, f.Command = toAdd(v, node, r.Traces)
-		f.Remedy += fmt.Sprintf(" If the other machine does not need that data, %s.", toExcept(v, Paths(r.Traces)))
+		f.Remedy, f.Command = addRemedy(v, node, r.Traces)
+		f.Remedy += fmt.Sprintf(" If the other machine does not need that data, %s.", exceptRemedy(v, Paths(r.Traces)))
 		return f.With(readiness.Faulty, Describe(r.Traces))
 	case len(r.Guesses) > 0:
-		remedy, _ := toAdd(v, node, r.Guesses)
+		remedy, _ := addRemedy(v, node, r.Guesses)
 		return f.With(readiness.Noted, fmt.Sprintf("%s. If so: %s If not, you can %s.",
-			Guessed(v.Name, r.Guesses), remedy, toExcept(v, Paths(r.Guesses))))
+			Guessed(v.Name, r.Guesses), remedy, exceptRemedy(v, Paths(r.Guesses))))
 	case r.Partial:
 		return f.With(readiness.NotChecked, "the machine has too many files, so only the likeliest directories "+
 			"were searched for data that would not move")
@@ -83,8 +83,8 @@ func Guessed(service string, guesses []Trace) string {
 		service, Describe(guesses))
 }
 
-// toAdd begins on a machine that has some of the data, because an update copies from the active one.
-func toAdd(v readiness.DataService, node string, traces []Trace) (remedy, command string) {
+// addRemedy begins on a machine that has some of the data, because an update copies from the active one.
+func addRemedy(v readiness.DataService, node string, traces []Trace) (remedy, command string) {
 	source := traces[0].Node
 	traces = slices.DeleteFunc(slices.Clone(traces), func(t Trace) bool { return t.Node != source })
 	dirs := DirsAnswer(v.Listed, traces)
@@ -102,7 +102,7 @@ func toAdd(v readiness.DataService, node string, traces []Trace) (remedy, comman
 	return remedy, command
 }
 
-func toExcept(v readiness.DataService, paths []string) string {
+func exceptRemedy(v readiness.DataService, paths []string) string {
 	if v.Site != (catalog.Site{}) {
 		return fmt.Sprintf("run %q", v.Site.Command("--update")+" "+ExceptAnswer(v.Except, paths))
 	}

@@ -11,8 +11,8 @@ import (
 // HostNamed is the name of such a directory, taken apart.
 type HostNamed struct{ before, host, after string }
 
-// longestIndex is the length of the names in a series of directories, such as a to z or 00 to ff.
-const longestIndex = 2
+// maxSeriesName is the length of the names in a series of directories, such as a to z or 00 to ff.
+const maxSeriesName = 2
 
 // Spellings returns host names as programs use them: with or without the domain, in either case, and as identifiers.
 func Spellings(hosts ...string) (all []string) {
@@ -20,7 +20,7 @@ func Spellings(hosts ...string) (all []string) {
 		short, _, _ := strings.Cut(host, ".")
 		for _, name := range []string{host, short} {
 			all = append(all, name)
-			if len(name) <= longestIndex {
+			if len(name) <= maxSeriesName {
 				continue
 			}
 			for _, word := range []string{name, underscores.Replace(name), strings.ReplaceAll(name, "-", "")} {
@@ -53,9 +53,9 @@ func (h HostNamed) On(host string) string { return h.before + host + h.after }
 
 // IsOneOfSeries says that the name only happens to be a host's, as in directories a to z. peers are the other nodes.
 func (h HostNamed) IsOneOfSeries(siblings, peers []string) bool {
-	return len(h.host) <= longestIndex && slices.ContainsFunc(siblings, func(name string) bool {
+	return len(h.host) <= maxSeriesName && slices.ContainsFunc(siblings, func(name string) bool {
 		index := strings.TrimSuffix(strings.TrimPrefix(name, h.before), h.after)
-		isStranger := index != h.host && !slices.Contains(peers, index)
-		return h.On(index) == name && len(index) == len(h.host) && isStranger
+		isNoHost := index != h.host && !slices.Contains(peers, index)
+		return h.On(index) == name && len(index) == len(h.host) && isNoHost
 	})
 }

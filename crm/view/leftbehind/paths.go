@@ -55,13 +55,13 @@ func Contains(dir string, paths []string) bool {
 	return slices.ContainsFunc(paths, func(p string) bool { return readiness.Within(p, dir) })
 }
 
-var decoration = regexp.MustCompile(`(-server|-daemon|[-\d.]*\d.*)$`)
+var nameSuffix = regexp.MustCompile(`(-server|-daemon|[-\d.]*\d.*)$`)
 
-// Namesakes returns the entries that a unit or an account would have in some directories: /var/lib/php for php8.2-fpm.
-func Namesakes(name string, parents ...string) (paths []string) {
+// PathsNamedAfter returns the entries that a unit or an account would have in some directories: /var/lib/php for php8.2-fpm.
+func PathsNamedAfter(name string, parents ...string) (paths []string) {
 	name, _, _ = strings.Cut(strings.TrimSuffix(name, ".service"), "@")
 	for _, parent := range parents {
-		for _, base := range slices.Compact([]string{name, decoration.ReplaceAllString(name, "")}) {
+		for _, base := range slices.Compact([]string{name, nameSuffix.ReplaceAllString(name, "")}) {
 			if base != "" {
 				paths = append(paths, path.Join(parent, base))
 			}

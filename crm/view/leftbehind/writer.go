@@ -90,7 +90,7 @@ func (w Writer) Wrote(f File) Evidence {
 	if !isOpen {
 		e = w.evidence(f)
 	}
-	if e == None || !MayBeData(f.Path) || !isOpen && w.isNeighbours(f) {
+	if e == None || !MayBeData(f.Path) || !isOpen && w.belongsToNeighbour(f) {
 		return None
 	}
 	return e
@@ -105,7 +105,7 @@ func strongIf(holds bool) Evidence {
 
 func (w Writer) evidence(f File) Evidence {
 	ofEarlierRun := !w.Earlier.IsZero() && f.Modified.After(w.Earlier) && !isCode(f)
-	recent := w.Since(f.Modified) || ofEarlierRun
+	recent := w.AfterStart(f.Modified) || ofEarlierRun
 	inHome, isInHome := w.inHome(f)
 	switch {
 	case isInHome && w.mayActAs(f.Owner) && readiness.Within(inHome, w.HomePlaces...):
@@ -116,7 +116,7 @@ func (w Writer) evidence(f File) Evidence {
 		return strongIf(recent || f.Size > 0)
 	case !recent, f.Owner == Root && isInstalled(f):
 		return None
-	case w.closest(f.Path) != "":
+	case w.innermostPlace(f.Path) != "":
 		return strongIf(w.owns(f) || w.maySwitchTo(f.Owner) || f.Mode&othersWrite != 0)
 	case isInHome && w.offersHomes() && w.Account(f.Owner).Role == Person:
 		return strongIf(w.maySwitchTo(f.Owner) && !strings.HasPrefix(inHome, "."))
@@ -128,8 +128,8 @@ func (w Writer) evidence(f File) Evidence {
 
 const othersWrite fs.FileMode = 0o002
 
-// Since says whether something happened after the unit's start.
-func (u Unit) Since(t time.Time) bool { return !u.Started.IsZero() && t.After(u.Started) }
+// AfterStart says whether something happened after the unit's start.
+func (u Unit) AfterStart(t time.Time) bool { return !u.Started.IsZero() && t.After(u.Started) }
 
 // Uses says whether the unit runs as an account other than root, or serves it.
 func (u Unit) Uses(id UID) bool {
@@ -185,19 +185,19 @@ func (w Writer) inHome(f File) (relative string, ok bool) {
 
 func isDotfile(relative string) bool { return relative[0] == '.' && path.Dir(relative) == "." }
 
-func (w Writer) isNeighbours(f File) bool {
-	ours := w.closest(f.Path)
-	if declared := (Unit{State: w.Declared}).closest(f.Path); len(declared) > len(ours) {
+func (w Writer) belongsToNeighbour(f File) bool {
+	ours := w.innermostPlace(f.Path)
+	if declared := (Unit{State: w.Declared}).innermostPlace(f.Path); len(declared) > len(ours) {
 		return true
 	}
 	return slices.ContainsFunc(w.Neighbours, func(n Unit) bool {
-		isCloser := slices.Contains(n.RunsAs, f.Owner) && len(n.closest(f.Path)) > len(ours)
+		isCloser := slices.Contains(n.RunsAs, f.Owner) && len(n.innermostPlace(f.Path)) > len(ours)
 		return isCloser || slices.Contains(n.Open, f.Path)
 	})
 }
 
-// closest returns the innermost of the unit's places that has a path; "" if none has.
-func (u Unit) closest(name string) (place string) {
+// innermostPlace returns the innermost of the unit's places that has a path; "" if none has.
+func (u Unit) innermostPlace(name string) (place string) {
 	for _, p := range slices.Concat(u.State, u.Places) {
 		if len(p) > len(place) && readiness.Within(name, p) {
 			place = p
@@ -236,7 +236,7 @@ func (w Writer) extendsTo(name string, dir Dir, owner UID) bool {
 	isShared := slices.ContainsFunc(w.Neighbours, func(n Unit) bool {
 		return slices.Contains(n.RunsAs, owner) && Contains(name, n.Places)
 	})
-	isNamed := w.closest(name) != ""
+	isNamed := w.innermostPlace(name) != ""
 	switch {
 	case dir.Divided, isShared, account.Role != Daemon && name == account.Home && !isNamed:
 		return false

@@ -19,7 +19,7 @@ import (
 
 // Address is a virtual IP, with all that its checks need. Get them from [Cluster.Addresses].
 type Address struct {
-	Front
+	VirtualIP
 	// Title names it in a headline.
 	Title  string
 	Params map[string]string
@@ -31,8 +31,8 @@ type Address struct {
 	Site string
 	// AwaitsTLS says that it belongs to a site of lamp-pair without HTTPS. Port 443 is listed there all the same.
 	AwaitsTLS bool
-	// Asker is the node that acts as a client; "" if no other one is online.
-	Asker    string
+	// Prober is the node that acts as a client; "" if no other one is online.
+	Prober   string
 	Standbys []Standby
 	// Cleared has the suspicions about standbys that a drill has disproved.
 	Cleared string
@@ -54,18 +54,18 @@ type Standby struct {
 	Directs bool
 }
 
-// Addresses returns one for each of the [Cluster.Fronts].
+// Addresses returns one for each of the [Cluster.VirtualIPs].
 func (c *Cluster) Addresses() (all []Address) {
 	index, running := c.Catalog(), map[string][]configured{}
-	for _, f := range c.Fronts() {
+	for _, f := range c.VirtualIPs() {
 		if running[f.Node] == nil {
 			running[f.Node] = c.configuredOn(f.Node)
 		}
-		a := Address{Front: f, Title: index.Title(f.Resource), Checks: map[uint16]OwnCheck{}, Cleared: drill.Cleared(c.s.Source, f.Resource)}
+		a := Address{VirtualIP: f, Title: index.Title(f.Resource), Checks: map[uint16]OwnCheck{}, Cleared: drill.Cleared(c.s.Source, f.Resource)}
 		for _, r := range running[f.Node] {
-			a.note(r)
+			a.addResource(r)
 		}
-		a.Asker, a.Standbys = c.othersFor(f)
+		a.Prober, a.Standbys = c.proberAndStandbys(f)
 		if service, found := index.Of(f.Resource); found && service.Site == catalog.Lamp {
 			a.AwaitsTLS = !slices.ContainsFunc(service.Primitives(), c.hasSecureURL)
 		}
@@ -99,7 +99,7 @@ func (c *Cluster) configuredOn(node string) (all []configured) {
 	return all
 }
 
-func (a *Address) note(r configured) {
+func (a *Address) addResource(r configured) {
 	at, _ := netip.ParseAddrPort(r.params[resources.CheckAddressParam])
 	switch agent := agentOf(r.Resource); {
 	case r.BaseID == a.Resource:
@@ -115,23 +115,23 @@ func (a *Address) note(r configured) {
 	}
 }
 
-// othersFor prefers a standby as the asker, because that is on the network of the address.
-func (c *Cluster) othersFor(f Front) (asker string, standbys []Standby) {
+// proberAndStandbys prefers a standby as the asker, because that is on the network of the address.
+func (c *Cluster) proberAndStandbys(f VirtualIP) (prober string, standbys []Standby) {
 	address := slices.IndexFunc(c.s.Resources, func(r status.Resource) bool { return r.BaseID == f.Resource })
 	for _, i := range c.s.NodesByName {
 		n := &c.s.Nodes[i]
-		if n.Name == f.Node || !works(n) || n.Maintenance || !c.Online(n.Name) {
+		if n.Name == f.Node || !runsAgents(n) || n.Maintenance || !c.Online(n.Name) {
 			continue
 		}
-		asker = cmp.Or(asker, n.Name)
+		prober = cmp.Or(prober, n.Name)
 		wouldStart := func(r *status.Resource) bool { return !isNetwork(agentOf(r)) && slices.Contains(f.Behind, r.BaseID) }
 		if c.eligible.Allows(c.s.Resources[address].Index, i) {
 			directs := slices.ContainsFunc(n.Active, func(r status.ResID) bool { return agentOf(&c.s.Resources[r]).Type == "ipvs" })
-			standbys = append(standbys, Standby{n.Name, !slices.ContainsFunc(c.absent(i), wouldStart), directs})
+			standbys = append(standbys, Standby{n.Name, !slices.ContainsFunc(c.absentOn(i), wouldStart), directs})
 		}
 	}
 	if standbys != nil {
 		return standbys[0].Node, standbys
 	}
-	return asker, nil
+	return prober, nil
 }

@@ -96,7 +96,7 @@ type Observation struct {
 
 // Serves says whether the port was seen to answer.
 func (a Address) Serves(o Observation) bool {
-	return o.Remote.Outcome == Accepted || o.Clients || a.Asker == "" && o.Local.Outcome == Accepted
+	return o.Remote.Outcome == Accepted || o.Clients || a.Prober == "" && o.Local.Outcome == Accepted
 }
 
 // fails is false for a port that only shuts out the asker, also while it has no clients.
@@ -104,9 +104,9 @@ func (a Address) fails(o Observation) bool {
 	return !a.Serves(o) && (o.Local.Failed() || o.Remote.Failed() && !o.Visited)
 }
 
-// Judge returns the finding of the kind [Reached]. openStandby is one that would take the clients, or "".
+// Judge returns the finding of the kind [Reachable]. openStandby is one that would take the clients, or "".
 func (a Address) Judge(seen []Observation, openStandby string) Finding {
-	f := Finding{Key: Key{Reached, a.Resource}, Node: a.Node, Peer: a.Asker}
+	f := Finding{Key: Key{Reachable, a.Resource}, Node: a.Node, Peer: a.Prober}
 	served := filter(seen, a.Serves)
 	servesClients := slices.ContainsFunc(served, func(o Observation) bool { return o.Certainty >= Likely })
 	faults := filter(seen, func(o Observation) bool {
@@ -137,7 +137,7 @@ func (a Address) Judge(seen []Observation, openStandby string) Finding {
 	answered := filter(served, func(o Observation) bool { return !o.Remote.Failed() })
 	text := ""
 	if answered != nil {
-		text = fmt.Sprintf("%s reaches %s %s", cmp.Or(a.Asker, a.Node), a.Address, join(answered, ", ", Observation.String))
+		text = fmt.Sprintf("%s reaches %s %s", cmp.Or(a.Prober, a.Node), a.Address, join(answered, ", ", Observation.String))
 	}
 	if rest != nil {
 		return f.With(Noted, strings.TrimPrefix(text+"; "+a.describe(rest), "; "))
@@ -152,11 +152,11 @@ func (a Address) describe(ports []Observation) string {
 		case o.PageFault != "":
 			return at + " " + o.PageFault
 		case o.Clients || o.Visited && !o.Local.Failed():
-			return fmt.Sprintf("%s takes other clients, but not %s", at, a.Asker)
+			return fmt.Sprintf("%s takes other clients, but not %s", at, a.Prober)
 		case o.Local.Failed():
 			return fmt.Sprintf("%s does not answer on %s itself (%s)", at, a.Node, o.Local.Error)
 		case o.Remote.Failed():
-			return fmt.Sprintf("%s on %s does not answer %s (%s), and no other client was seen", at, a.Node, a.Asker, o.Remote.Error)
+			return fmt.Sprintf("%s on %s does not answer %s (%s), and no other client was seen", at, a.Node, a.Prober, o.Remote.Error)
 		}
 		return at + " cannot be asked" + strings.TrimSuffix(" ("+o.Remote.Error+")", " ()")
 	})
@@ -193,8 +193,8 @@ func (a Address) withRemedy(f Finding, faults []Observation, openStandby string)
 		f.Command = "crm resource move " + a.Resource + " " + openStandby
 		f.Remedy += fmt.Sprintf(" The port is open on %s, so %q may serve the clients meanwhile.", openStandby, f.Command)
 	}
-	if a.Asker != "" {
-		f.Remedy += fmt.Sprintf(" If only %s is shut out, %q ends this check.", a.Asker, ignore)
+	if a.Prober != "" {
+		f.Remedy += fmt.Sprintf(" If only %s is shut out, %q ends this check.", a.Prober, ignore)
 	}
 	return f
 }
@@ -220,11 +220,11 @@ type StandbyObservation struct {
 // JudgeStandby returns the finding of the kind [Ports].
 func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 	f := Finding{Key: Key{Ports, a.Resource}, Node: a.Node, Peer: s.Node, Command: "crm cluster drill " + a.Resource}
-	var suspicions []string
+	var faults []string
 	var closed []Port
 	isBroken := false
-	suspect := func(remedy, format string, args ...any) {
-		suspicions = append(suspicions, fmt.Sprintf(format, args...))
+	addFault := func(remedy, format string, args ...any) {
+		faults = append(faults, fmt.Sprintf(format, args...))
 		f.Remedy = cmp.Or(f.Remedy, remedy)
 	}
 	for _, o := range seen {
@@ -234,20 +234,20 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 			return f.With(Unanswered, "the firewall on "+s.Node+" limits connections, so not all ports have been asked yet")
 		case o.Reply.Outcome == Dropped, o.Reply.Outcome == Refused && o.CoversOwn:
 			closed = append(closed, o.Port)
-			suspect("", "the firewall on %s closes %s to %s", s.Node, o.Port, a.Node)
+			addFault("", "the firewall on %s closes %s to %s", s.Node, o.Port, a.Node)
 		case !s.Warm || !o.Listens || o.Forwarded:
 		case o.Bound == nil:
 			isBroken = true
-			suspect("Start the server on "+s.Node, "nothing listens at %s on %s", o.Port, s.Node)
+			addFault("Start the server on "+s.Node, "nothing listens at %s on %s", o.Port, s.Node)
 		case !o.CoversAddress:
-			suspect(listenEverywhere, "%s on %s is open only at %s", o.Port, s.Node, join(o.Bound, " and ", netip.Addr.String))
+			addFault(listenEverywhere, "%s on %s is open only at %s", o.Port, s.Node, join(o.Bound, " and ", netip.Addr.String))
 		case o.Fault != "":
 			isBroken = true
-			suspect("Repair the server on "+s.Node, "%s on %s %s", o.Port, s.Node, o.Fault)
+			addFault("Repair the server on "+s.Node, "%s on %s %s", o.Port, s.Node, o.Fault)
 		}
 	}
-	f = f.With(Faulty, strings.Join(suspicions, "; "))
-	if suspicions == nil || strings.Contains(a.Cleared, f.Detail) {
+	f = f.With(Faulty, strings.Join(faults, "; "))
+	if faults == nil || strings.Contains(a.Cleared, f.Detail) {
 		return f.With(Passed, "")
 	}
 	if closed != nil {

@@ -40,7 +40,7 @@ func TestJudgeAddress(t *testing.T) {
 		"its page fails":               {"b", []Observation{{Port: declared, Remote: accepted, PageFault: "502"}}, Unreached},
 		"no port":                      {"b", nil, NotChecked},
 	} {
-		if got := (Address{Asker: row.asker}).Judge(row.seen, ""); got.Verdict != row.want {
+		if got := (Address{Prober: row.asker}).Judge(row.seen, ""); got.Verdict != row.want {
 			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Detail, row.want)
 		}
 	}
@@ -50,7 +50,7 @@ func TestCommandForASilentAddress(t *testing.T) {
 	answered, fresh := Port{Number: 80, Certainty: Declared, Answered: true}, Port{Number: 80, Certainty: Declared}
 	forwarded, ofPrimary := answered, answered
 	forwarded.Forwarded, ofPrimary.Number = true, 5432
-	a := Address{Front: Front{Resource: "vip", Node: "a"}, Asker: "b", Checks: map[uint16]OwnCheck{5432: {Primary: true}}}
+	a := Address{VirtualIP: VirtualIP{Resource: "vip", Node: "a"}, Prober: "b", Checks: map[uint16]OwnCheck{5432: {Primary: true}}}
 	const ufw, again = "ufw allow 80/tcp", "crm health --check"
 	for name, row := range map[string]struct {
 		seen          Observation
@@ -97,7 +97,7 @@ func TestJudgeStandby(t *testing.T) {
 }
 
 func TestRemedyNamesAllClosedPorts(t *testing.T) {
-	a, http, https := Address{Asker: "b"}, Port{Number: 80, Certainty: Declared}, Port{Number: 443, Certainty: Declared}
+	a, http, https := Address{Prober: "b"}, Port{Number: 80, Certainty: Declared}, Port{Number: 443, Certainty: Declared}
 	for name, f := range map[string]Finding{
 		"active": a.Judge([]Observation{{Port: http, Remote: dropped}, {Port: https, Remote: dropped}}, ""),
 		"with ufw": a.Judge([]Observation{{Port: http, Remote: dropped, OpenCommand: "ufw allow 80/tcp"},

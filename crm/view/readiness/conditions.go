@@ -21,8 +21,8 @@ type Outline struct {
 	Resources []string
 	// Sites are those of them whose monitors request the front page.
 	Sites []string
-	// Fronts are its running virtual IPs.
-	Fronts []Front
+	// VirtualIPs are its running virtual IPs.
+	VirtualIPs []VirtualIP
 }
 
 // Outlines returns one for each service.
@@ -38,7 +38,7 @@ func (c *Cluster) Outlines() (all []Outline) {
 				o.Sites = append(o.Sites, r.BaseID)
 			}
 		}
-		o.Fronts = slices.DeleteFunc(slices.Clone(c.Fronts()), func(f Front) bool { return !o.has(f.Resource) })
+		o.VirtualIPs = slices.DeleteFunc(slices.Clone(c.VirtualIPs()), func(f VirtualIP) bool { return !o.has(f.Resource) })
 		all = append(all, o)
 	}
 	return all
@@ -60,7 +60,7 @@ type Evidence struct {
 // Assess returns the forecast with the conditions of the services. It promises no failover for which the evidence is
 // missing or adverse.
 func Assess(services []Outline, e Evidence) forecast.Forecast {
-	e.Findings, e.Problems = current(services, e.Findings), slices.Clone(e.Problems)
+	e.Findings, e.Problems = withoutStale(services, e.Findings), slices.Clone(e.Problems)
 	for i, f := range e.Findings {
 		if age := e.Now.Sub(f.At); !f.At.IsZero() && age > ExpiresAfter {
 			e.Findings[i] = f.With(Unanswered, "its last result is "+problem.Length(age)+" old")
@@ -77,26 +77,26 @@ func Assess(services []Outline, e Evidence) forecast.Forecast {
 	}
 	for _, v := range services {
 		e.Forecast.Conditions = append(e.Forecast.Conditions,
-			forecast.Conditions{Service: v.Name, Serving: e.serving(v), Ready: e.ready(v), Notes: e.notes(v)})
+			forecast.Conditions{Service: v.Name, Serving: e.servingCondition(v), Ready: e.readyCondition(v), Notes: e.notes(v)})
 	}
 	return e.Forecast
 }
 
-// current leaves out what a node has seen of an address that has left it since, or whose service is changing.
-func current(services []Outline, all []Finding) []Finding {
-	fronts := map[string]Front{}
+// withoutStale leaves out what a node has seen of an address that has left it since, or whose service is changing.
+func withoutStale(services []Outline, all []Finding) []Finding {
+	vips := map[string]VirtualIP{}
 	for _, v := range services {
-		for _, f := range v.Fronts {
-			fronts[f.Resource] = f
+		for _, f := range v.VirtualIPs {
+			vips[f.Resource] = f
 		}
 	}
 	return filter(all, func(f Finding) bool {
-		front := fronts[f.Resource]
-		return !f.Check.OfAddress() || front.Node == f.Node && (front.Unasked() == "" || f.Check == Duplicate)
+		vip := vips[f.Resource]
+		return !f.Check.OfAddress() || vip.Node == f.Node && (vip.Unasked() == "" || f.Check == Duplicate)
 	})
 }
 
-func (e Evidence) serving(v Outline) forecast.Condition {
+func (e Evidence) servingCondition(v Outline) forecast.Condition {
 	for _, p := range e.Problems {
 		if status := servingDespite(p); status != forecast.ConditionTrue && slices.ContainsFunc(p.Resources, v.has) {
 			return e.fromProblem(status, p)
@@ -108,11 +108,11 @@ func (e Evidence) serving(v Outline) forecast.Condition {
 		}
 	}
 	all := []forecast.Condition{{Status: forecast.ConditionNotChecked, Evidence: "it has no virtual IP that is running and managed"}}
-	if len(v.Fronts) > 0 {
+	if len(v.VirtualIPs) > 0 {
 		all = nil
 	}
-	for _, front := range v.Fronts {
-		all = append(all, e.servingAt(front))
+	for _, vip := range v.VirtualIPs {
+		all = append(all, e.servingAt(vip))
 	}
 	// An address that answers outranks one that cannot be asked, such as the private one of a farm.
 	order := []forecast.ConditionStatus{forecast.ConditionUnknown, forecast.ConditionTrue, forecast.ConditionNotChecked}
@@ -136,15 +136,15 @@ func servingDespite(p problem.Problem) forecast.ConditionStatus {
 }
 
 // servingAt is for an address that has no problem.
-func (e Evidence) servingAt(front Front) forecast.Condition {
-	if why := front.Unasked(); why != "" {
+func (e Evidence) servingAt(vip VirtualIP) forecast.Condition {
+	if why := vip.Unasked(); why != "" {
 		return forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: why}
 	}
 	i := slices.IndexFunc(e.Findings, func(f Finding) bool {
-		return f.Node == front.Node && (f.Key == Key{Reached, front.Resource} || f.Key == Key{})
+		return f.Node == vip.Node && (f.Key == Key{Reachable, vip.Resource} || f.Key == Key{})
 	})
 	if i < 0 {
-		return forecast.Condition{Status: forecast.ConditionUnknown, Evidence: front.Address.String() + " has not been asked yet"}
+		return forecast.Condition{Status: forecast.ConditionUnknown, Evidence: vip.Address.String() + " has not been asked yet"}
 	}
 	f := e.Findings[i]
 	if f.Resource == "" {
@@ -160,7 +160,7 @@ func (e Evidence) servingAt(front Front) forecast.Condition {
 	return e.fromFinding(forecast.ConditionUnknown, f, f.Detail)
 }
 
-func (e Evidence) ready(v Outline) forecast.Condition {
+func (e Evidence) readyCondition(v Outline) forecast.Condition {
 	parts := slices.DeleteFunc(slices.Clone(e.Forecast.Services), func(s forecast.Service) bool { return s.Whole() != v.Name })
 	if len(parts) == 0 {
 		return forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: "it does not run on exactly one node"}

@@ -15,7 +15,7 @@ func TestAssess(t *testing.T) {
 	seen := func(check Check, id, node string, v Verdict) Finding {
 		return Finding{Key: Key{check, id}, Node: node, Verdict: v, At: now.Add(-time.Second)}
 	}
-	answers, valid := seen(Reached, "ip", "a", Passed), seen(Validation, "web", "b", Passed)
+	answers, valid := seen(Reachable, "ip", "a", Passed), seen(Validation, "web", "b", Passed)
 	old := valid
 	old.At = now.Add(-ExpiresAfter - time.Second)
 	unsynced := Finding{Key: Key{Ports, "ip"}, Node: "a", Peer: "b"}.WithoutSync(netip.MustParseAddrPort("224.0.0.81:8848"))
@@ -30,13 +30,13 @@ func TestAssess(t *testing.T) {
 	}{
 		"all seen":              {[]Finding{answers, valid}, nil, "true true ready"},
 		"address not asked":     {[]Finding{valid}, nil, "unknown true ready"},
-		"seen on other node":    {[]Finding{seen(Reached, "ip", "b", Passed), valid}, nil, "unknown true ready"},
-		"refused before a move": {[]Finding{seen(Reached, "ip", "b", Faulty), answers, valid}, nil, "true true ready"},
-		"refused":               {[]Finding{seen(Reached, "ip", "a", Faulty), valid}, nil, "false true ready"},
+		"seen on other node":    {[]Finding{seen(Reachable, "ip", "b", Passed), valid}, nil, "unknown true ready"},
+		"refused before a move": {[]Finding{seen(Reachable, "ip", "b", Faulty), answers, valid}, nil, "true true ready"},
+		"refused":               {[]Finding{seen(Reachable, "ip", "a", Faulty), valid}, nil, "false true ready"},
 		"monitor's outage":      {[]Finding{answers, valid}, []problem.Problem{outage}, "false true ready"},
 		"page has failed once":  {[]Finding{answers, valid}, []problem.Problem{page}, "unknown false at-risk"},
 		"holder lost":           {[]Finding{answers, valid}, []problem.Problem{lost}, "unknown true ready"},
-		"only UDP":              {[]Finding{seen(Reached, "ip", "a", NotChecked), valid}, nil, "not-checked true ready"},
+		"only UDP":              {[]Finding{seen(Reachable, "ip", "a", NotChecked), valid}, nil, "not-checked true ready"},
 		"expired":               {[]Finding{answers, old}, nil, "true unknown unknown"},
 		"hangs":                 {[]Finding{answers, valid, seen(Files, "site", "b", Overdue)}, nil, "true unknown unknown"},
 		"silent standby":        {[]Finding{answers, seen("", "", "b", Unanswered)}, nil, "true unknown unknown"},
@@ -51,7 +51,7 @@ func TestAssess(t *testing.T) {
 		"earlier holder":        {[]Finding{seen("", "", "a", NotChecked), valid}, nil, "not-checked true ready"},
 	} {
 		site := Outline{Name: "site", Resources: []string{"ip", "web"}, Sites: []string{"web"},
-			Fronts: []Front{{Resource: "ip", Node: "a", Address: netip.MustParseAddr("192.0.2.7")}}}
+			VirtualIPs: []VirtualIP{{Resource: "ip", Node: "a", Address: netip.MustParseAddr("192.0.2.7")}}}
 		plain := forecast.Forecast{Services: []forecast.Service{
 			{Name: "site", Node: "a", To: "b", Verdict: forecast.Ready, Resources: site.Resources}}}
 		f := Assess([]Outline{site}, Evidence{Now: now, Forecast: plain, Problems: row.problems, Findings: row.findings})

@@ -13,8 +13,8 @@ import (
 
 // This file says what one node has to check.
 
-// Duty is one check of one resource.
-type Duty struct {
+// Task is one check of one resource.
+type Task struct {
 	Key
 	// Op is the validate-all of a check of the kind [Validation].
 	Op resources.Op
@@ -30,40 +30,40 @@ type Duty struct {
 	node status.NodeID
 }
 
-// Duties returns the checks of a node. A node in standby has them too, because it is expected back; one in maintenance has none.
-func (c *Cluster) Duties(node string) []Duty {
+// Tasks returns the checks of a node. A node in standby has them too, because it is expected back; one in maintenance has none.
+func (c *Cluster) Tasks(node string) []Task {
 	n, known := c.s.Node(node)
-	if !known || !works(n) || n.Maintenance || c.s.Options.Maintenance {
+	if !known || !runsAgents(n) || n.Maintenance || c.s.Options.Maintenance {
 		return nil
 	}
-	return slices.Concat(c.comparisons(n), c.validations(n), c.restarts(n))
+	return slices.Concat(c.comparisons(n), c.validations(n), c.restartValidations(n))
 }
 
 // ComparesUsage says whether a validation is that of a server which works on another node.
-func (d Duty) ComparesUsage() bool {
+func (d Task) ComparesUsage() bool {
 	return d.Check == Validation && d.Peer != "" && IsServer(d.Op.Agent)
 }
 
 // WithVersions adds a check of the kind [Versions] for each such validation, and for that of a web site.
-func WithVersions(duties []Duty) []Duty {
-	for _, d := range duties {
+func WithVersions(tasks []Task) []Task {
+	for _, d := range tasks {
 		siteElsewhere := d.Check == Validation && d.Peer != "" && IsSite(d.Op.Agent)
 		if d.ComparesUsage() || siteElsewhere {
 			d.Check = Versions
-			duties = append(duties, d)
+			tasks = append(tasks, d)
 		}
 	}
-	return duties
+	return tasks
 }
 
 // Validation returns that of a workload, also if it is not due.
-func (c *Cluster) Validation(w Workload) Duty {
+func (c *Cluster) Validation(w Workload) Task {
 	n, _ := c.s.Node(w.Node)
-	return Duty{Key: Key{Validation, w.Resource}, Op: w.Op, Runs: w.Runs, node: n.Index}
+	return Task{Key: Key{Validation, w.Resource}, Op: w.Op, Runs: w.Runs, node: n.Index}
 }
 
 // comparisons compares each list with the first node before this one, and prefers one that is online.
-func (c *Cluster) comparisons(here *status.Node) (duties []Duty) {
+func (c *Cluster) comparisons(here *status.Node) (tasks []Task) {
 	for _, l := range c.FileLists() {
 		position := slices.Index(l.Nodes, here.Name)
 		if position < 0 || !c.s.Resources[l.index].Managed {
@@ -78,15 +78,15 @@ func (c *Cluster) comparisons(here *status.Node) (duties []Duty) {
 			}
 		}
 		if peer != nil {
-			duties = append(duties, Duty{Key: Key{Files, l.Resource}, Peer: peer.Name, Patterns: l.Patterns, Units: l.Units})
+			tasks = append(tasks, Task{Key: Key{Files, l.Resource}, Peer: peer.Name, Patterns: l.Patterns, Units: l.Units})
 		}
 	}
-	return duties
+	return tasks
 }
 
 // validations are for the primitives that run elsewhere. One that runs nowhere was stopped on purpose, is about to start,
 // or is a problem already.
-func (c *Cluster) validations(here *status.Node) (duties []Duty) {
+func (c *Cluster) validations(here *status.Node) (tasks []Task) {
 	covered := map[string]bool{}
 	for _, r := range here.Active {
 		covered[c.s.Resources[r].BaseID] = true
@@ -98,13 +98,13 @@ func (c *Cluster) validations(here *status.Node) (duties []Duty) {
 			continue
 		}
 		covered[r.BaseID] = true
-		duties = append(duties, Duty{Key: Key{Validation, r.BaseID}, Op: c.validateAll(r, here), Peer: c.s.NameOf(r.Active[0]), node: here.Index})
+		tasks = append(tasks, Task{Key: Key{Validation, r.BaseID}, Op: c.validateAll(r, here), Peer: c.s.NameOf(r.Active[0]), node: here.Index})
 	}
-	return duties
+	return tasks
 }
 
-// restarts are for what runs here already: a unit, whose monitor does not look at its next start, and a director that is not promoted.
-func (c *Cluster) restarts(here *status.Node) (duties []Duty) {
+// restartValidations are for what runs here already: a unit, whose monitor does not look at its next start, and a director that is not promoted.
+func (c *Cluster) restartValidations(here *status.Node) (tasks []Task) {
 	covered := map[string]bool{}
 	for _, i := range here.Active {
 		r := &c.s.Resources[i]
@@ -118,9 +118,9 @@ func (c *Cluster) restarts(here *status.Node) (duties []Duty) {
 		if active := c.servedFrom(r); active != "" && active != here.Name {
 			peer = active
 		}
-		duties = append(duties, Duty{Key: Key{Validation, r.BaseID}, Op: c.validateAll(r, here), Peer: peer, Runs: true, node: here.Index})
+		tasks = append(tasks, Task{Key: Key{Validation, r.BaseID}, Op: c.validateAll(r, here), Peer: peer, Runs: true, node: here.Index})
 	}
-	return duties
+	return tasks
 }
 
 func (c *Cluster) promotedOn(id string) string {
@@ -133,8 +133,8 @@ func (c *Cluster) promotedOn(id string) string {
 	return ""
 }
 
-// Control returns the validate-all of a primitive for a node that runs it; false if it is not running or not managed there.
-func (c *Cluster) Control(resource, node string) (resources.Op, bool) {
+// ControlValidation returns the validate-all of a primitive for a node that runs it; false if it is not running or not managed there.
+func (c *Cluster) ControlValidation(resource, node string) (resources.Op, bool) {
 	n, known := c.s.Node(node)
 	if !known || n.Maintenance {
 		return resources.Op{}, false

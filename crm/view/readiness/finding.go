@@ -21,9 +21,9 @@ const (
 	Validation  = Check(problem.NotReady)     // the agent's validate-all, and what goes with it
 	Files       = Check(problem.Files)        // the comparison of same-files
 	Stray       = Check(problem.Stray)        // whether a unit runs that should not; the detail of a fault lists the units
-	Held        = Check(problem.Held)         // whether a file system could be unmounted
+	Unmountable = Check(problem.Held)         // whether a file system could be unmounted
 	Versions    = Check(problem.Versions)     // whether the active node has the same software
-	Reached     = Check(problem.Unanswered)   // whether a virtual IP of the Node answers the Peer
+	Reachable   = Check(problem.Unanswered)   // whether a virtual IP of the Node answers the Peer
 	Duplicate   = Check(problem.Duplicate)    // whether another machine answers for a virtual IP
 	Certificate = Check(problem.Certificate)  // whether the certificates at a virtual IP are valid for long enough
 	Ports       = Check(problem.StandbyPorts) // whether the Peer would take the clients of a virtual IP
@@ -34,11 +34,11 @@ const (
 
 // checkTopics say what some checks are about.
 var checkTopics = map[Check]string{
-	Validation: "its configuration and the paths in it", Files: "its files", Versions: "its programs", Held: "its users", LeftBehind: "its data",
+	Validation: "its configuration and the paths in it", Files: "its files", Versions: "its programs", Unmountable: "its users", LeftBehind: "its data",
 }
 
 // ConcernsServing says whether a check is about the present node of a virtual IP, and not about a failover.
-func (c Check) ConcernsServing() bool { return c == Reached || c == Duplicate || c == Certificate }
+func (c Check) ConcernsServing() bool { return c == Reachable || c == Duplicate || c == Certificate }
 
 // OfAddress says whether a check is made by the node of a virtual IP.
 func (c Check) OfAddress() bool { return c.ConcernsServing() || c == Ports }
@@ -53,9 +53,9 @@ type Key struct {
 func KeyOf(p problem.Problem) (Key, bool) {
 	check := Check(p.Kind)
 	if p.Kind == problem.Unreachable {
-		check = Reached
+		check = Reachable
 	}
-	return Key{check, p.Subject}, slices.Contains([]Check{Validation, Files, Stray, Held, Versions, Reached, Watched, LeftBehind, Enabled,
+	return Key{check, p.Subject}, slices.Contains([]Check{Validation, Files, Stray, Unmountable, Versions, Reachable, Watched, LeftBehind, Enabled,
 		Duplicate, Certificate, Ports, Check(problem.Unchecked)}, check)
 }
 
@@ -163,7 +163,7 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Summary = f.Resource + " has data that would not fail over"
 		p.Cause = "It has written to " + p.Cause
 		p.Resources, p.Remedy, p.Command = []string{f.Resource}, f.Remedy, cmp.Or(f.Command, p.Command)
-	case f.Check == Held:
+	case f.Check == Unmountable:
 		p.Summary = f.Node + " cannot release the file system " + f.Resource
 		p.Cause = "A move would end in a failed stop, because " + p.Cause
 		p.Resources = []string{f.Resource}

@@ -33,8 +33,8 @@ func ParsePorts(text string) (ports []uint16, _ error) {
 	return ports, nil
 }
 
-// Front is a virtual IP that runs on one node.
-type Front struct {
+// VirtualIP is a virtual IP that runs on one node.
+type VirtualIP struct {
 	Resource, Node string
 	Address        netip.Addr
 	// Ports is nil unless the configuration lists them.
@@ -46,7 +46,7 @@ type Front struct {
 }
 
 // Unasked says why the address is not asked as a client; "" if it is.
-func (f Front) Unasked() string {
+func (f VirtualIP) Unasked() string {
 	switch {
 	case f.Ports != nil && len(f.Ports) == 0:
 		return f.Resource + " has " + ClientPorts + "=none"
@@ -56,12 +56,12 @@ func (f Front) Unasked() string {
 	return ""
 }
 
-// Fronts returns the managed ones.
-func (c *Cluster) Fronts() []Front {
-	if c.fronts != nil {
-		return c.fronts
+// VirtualIPs returns the managed ones.
+func (c *Cluster) VirtualIPs() []VirtualIP {
+	if c.virtualIPs != nil {
+		return c.virtualIPs
 	}
-	c.fronts = []Front{}
+	c.virtualIPs = []VirtualIP{}
 	var addresses []catalog.Address
 	for _, v := range catalog.Read(c.s) {
 		addresses = append(addresses, v.Addresses(c.ev)...)
@@ -69,14 +69,14 @@ func (c *Cluster) Fronts() []Front {
 	slices.SortFunc(addresses, func(a, b catalog.Address) int { return cmp.Compare(a.Resource.Index, b.Resource.Index) })
 	for _, a := range addresses {
 		if r := a.Resource; isAddress(agentOf(r)) && r.Managed && len(r.Active) == 1 && !c.cloned(r) {
-			c.fronts = append(c.fronts, c.front(r, a.IP))
+			c.virtualIPs = append(c.virtualIPs, c.virtualIP(r, a.IP))
 		}
 	}
-	return c.fronts
+	return c.virtualIPs
 }
 
-func (c *Cluster) front(r *status.Resource, address netip.Addr) Front {
-	f := Front{Resource: r.BaseID, Node: c.s.NameOf(r.Active[0]), Address: address}
+func (c *Cluster) virtualIP(r *status.Resource, address netip.Addr) VirtualIP {
+	f := VirtualIP{Resource: r.BaseID, Node: c.s.NameOf(r.Active[0]), Address: address}
 	f.Ports, _ = ParsePorts(r.Meta[ClientPorts]) // the commit has warned
 	f.Partial = isChanging(r)
 	works := map[string]bool{}

@@ -14,7 +14,7 @@ func TestFronts(t *testing.T) {
 		"primitive off systemd:off meta target-role=Stopped\ngroup g vip off": "[{vip a 192.0.2.10 [] [off] true}]",
 		"clone all vip": "[]",
 	} {
-		if got := fmt.Sprint(running(t, site+text, "").Fronts()); got != want {
+		if got := fmt.Sprint(running(t, site+text, "").VirtualIPs()); got != want {
 			t.Errorf("%s: got %s, want %s", text, got, want)
 		}
 	}

@@ -27,7 +27,7 @@ var programDirs = []string{
 }
 
 // Judge says what the result of a duty's validate-all means.
-func (c *Cluster) Judge(d Duty, res resources.Result, m Machine) Finding {
+func (c *Cluster) Judge(d Task, res resources.Result, m Machine) Finding {
 	f := Finding{Key: d.Key, Node: d.Op.Node, Runs: d.Runs}
 	fault := Faulty
 	message := cmp.Or(res.Reason, fmt.Sprintf("validate-all exited with status %d", res.Code))
@@ -40,13 +40,13 @@ func (c *Cluster) Judge(d Duty, res resources.Result, m Machine) Finding {
 	case !res.Failed(d.Op):
 		return f.With(Passed, "")
 	}
-	failed := failure{Cluster: c, duty: d, result: res, machine: m}
+	failed := failure{Cluster: c, task: d, result: res, machine: m}
 	prerequisites := c.prerequisites(d.Resource)
-	for _, r := range c.absent(d.node) {
+	for _, r := range c.absentOn(d.node) {
 		if r.BaseID == d.Resource {
 			continue
 		}
-		if failed.names(r) || prerequisites[r.BaseID] && failed.mayLack(r) {
+		if failed.mentions(r) || prerequisites[r.BaseID] && failed.mayLack(r) {
 			return f.With(NotChecked, "it may need "+r.BaseID+" first ("+message+")")
 		}
 	}
@@ -61,24 +61,24 @@ func Ran(res resources.Result) bool {
 // failure is a validation that has failed.
 type failure struct {
 	*Cluster
-	duty    Duty
+	task    Task
 	result  resources.Result
 	machine Machine
 }
 
-// names says whether the message has the address of another resource, or a path on its file system.
-func (f failure) names(other *status.Resource) bool {
+// mentions says whether the message has the address of another resource, or a path on its file system.
+func (f failure) mentions(other *status.Resource) bool {
 	if isAddress(agentOf(other)) {
-		ip, _ := netip.ParseAddr(f.ev.Params(other.Index, f.duty.node)["ip"])
+		ip, _ := netip.ParseAddr(f.ev.Params(other.Index, f.task.node)["ip"])
 		return slices.Contains(addressesIn(f.result.Reason), ip)
 	}
-	dir := f.mountPoint(other, f.duty.node)
+	dir := f.mountPoint(other, f.task.node)
 	return dir != "" && slices.ContainsFunc(f.paths(), func(path string) bool { return Within(path, f.machine.Resolve(dir)) })
 }
 
 // mayLack says whether an absent prerequisite can explain the failure, although the message does not name it.
 func (f failure) mayLack(prerequisite *status.Resource) bool {
-	agent := f.duty.Op.Agent
+	agent := f.task.Op.Agent
 	provider := agentOf(prerequisite)
 	switch {
 	case !Ran(f.result):
@@ -89,7 +89,7 @@ func (f failure) mayLack(prerequisite *status.Resource) bool {
 		return true
 	case agent.Type == "Filesystem": // its device may come from anything
 		return !isNetwork(provider)
-	case isAddress(provider) && f.duty.Op.Params["nic"] != "": // an address makes no interface
+	case isAddress(provider) && f.task.Op.Params["nic"] != "": // an address makes no interface
 		return false
 	case isNetwork(agent): // and so may its interface or route
 		return isNetwork(provider) || IsUnit(provider) || !f.machine.Native(provider)

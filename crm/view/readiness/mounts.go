@@ -62,14 +62,14 @@ func knownToSystemd(agent resources.AgentID) bool {
 // Services returns those that the cluster looks for on a node. A ban does not count: "crm resource move" may have made it.
 func (c *Cluster) Services(node string) (all []Service) {
 	n, known := c.s.Node(node)
-	if !known || !works(n) {
+	if !known || !runsAgents(n) {
 		return nil
 	}
 	primitives := c.probedOn(n)
 	disks := slices.DeleteFunc(slices.Clone(primitives), func(r *status.Resource) bool { return !Mounts(agentOf(r)) })
-	var graphs ties
+	var graphs dependencies
 	if len(disks) > 0 {
-		graphs = c.readTies()
+		graphs = c.readDependencies()
 	}
 	for _, r := range primitives {
 		s := Service{Probe: c.validateAll(r, n), Mounts: c.mountsOf(r, n, disks, graphs)}
@@ -95,7 +95,7 @@ func (c *Cluster) probedOn(n *status.Node) (all []*status.Resource) {
 	return all
 }
 
-func (c *Cluster) mountsOf(r *status.Resource, n *status.Node, disks []*status.Resource, graphs ties) (all []Mount) {
+func (c *Cluster) mountsOf(r *status.Resource, n *status.Node, disks []*status.Resource, graphs dependencies) (all []Mount) {
 	agent := agentOf(r)
 	if Mounts(agent) || risk.Of(agent) == risk.Address {
 		return nil
@@ -127,11 +127,11 @@ func unitPath(unit string) string {
 	return dir
 }
 
-// ties are the mandatory colocations and orders of starts. perhapsAfter has all other orders too.
-type ties struct{ with, after, perhapsAfter graph }
+// dependencies are the mandatory colocations and orders of starts. perhapsAfter has all other orders too.
+type dependencies struct{ with, after, perhapsAfter graph }
 
-func (c *Cluster) readTies() ties {
-	t := ties{graph{}, graph{}, graph{}}
+func (c *Cluster) readDependencies() dependencies {
+	t := dependencies{graph{}, graph{}, graph{}}
 	for _, b := range c.eligible.Bonds {
 		if b.Binds() {
 			t.with.link(primitivesIn(c.s.Resources[b.Dependent].Config), primitivesIn(c.s.Resources[b.Primary].Config))
@@ -188,7 +188,7 @@ func (c *Cluster) steps(o *model.Order) (all []step) {
 	return all
 }
 
-func (t ties) order(steps []step, mandatory bool) {
+func (t dependencies) order(steps []step, mandatory bool) {
 	for i := 1; i < len(steps); i++ {
 		first, then := steps[i-1], steps[i]
 		t.perhapsAfter.link(then.ids, first.ids)
@@ -205,7 +205,7 @@ func (c *Cluster) UnitsBefore(resource, node string) (units []string) {
 	if !known {
 		return nil
 	}
-	before := c.readTies().after.from(resource)
+	before := c.readDependencies().after.from(resource)
 	for _, i := range n.Active {
 		if r := &c.s.Resources[i]; before[r.BaseID] && r.Managed && IsUnit(agentOf(r)) {
 			units = append(units, agentOf(r).Type)
@@ -214,10 +214,10 @@ func (c *Cluster) UnitsBefore(resource, node string) (units []string) {
 	return units
 }
 
-// Absences returns a check of the kind [Stray] for each managed unit that the cluster does not run on a node.
-func (c *Cluster) Absences(node string) (duties []Duty) {
+// StrayTasks returns a check of the kind [Stray] for each managed unit that the cluster does not run on a node.
+func (c *Cluster) StrayTasks(node string) (tasks []Task) {
 	n, known := c.s.Node(node)
-	if !known || !works(n) || n.Maintenance || c.s.Options.Maintenance {
+	if !known || !runsAgents(n) || n.Maintenance || c.s.Options.Maintenance {
 		return nil
 	}
 	runs := map[resources.AgentID]bool{}
@@ -226,8 +226,8 @@ func (c *Cluster) Absences(node string) (duties []Duty) {
 	}
 	for _, r := range c.probedOn(n) {
 		if agent := agentOf(r); knownToSystemd(agent) && r.Managed && !runs[agent] {
-			duties = append(duties, Duty{Key: Key{Stray, r.BaseID}})
+			tasks = append(tasks, Task{Key: Key{Stray, r.BaseID}})
 		}
 	}
-	return duties
+	return tasks
 }

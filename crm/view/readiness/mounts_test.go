@@ -47,7 +47,7 @@ primitive db service:db
 func TestAbsences(t *testing.T) {
 	for change, want := range map[string]int{"": 1, "rsc_defaults is-managed=false": 0, "node 2: b attributes maintenance=true": 0} {
 		c := running(t, "primitive db systemd:db\nlocation l db 100: a", change)
-		if onA, onB := c.Absences("a"), c.Absences("b"); onA != nil || len(onB) != want {
+		if onA, onB := c.StrayTasks("a"), c.StrayTasks("b"); onA != nil || len(onB) != want {
 			t.Errorf("%q: got %v on a and %v on b, want %d on b", change, onA, onB, want)
 		}
 	}

@@ -43,7 +43,7 @@ func (m Move) Nodes() []string {
 
 // Foresee plays a change of the CIB on paper. The obstacles are the services that would run nowhere.
 func Foresee(before, after *cib.Element, now time.Time) (Move, []Obstacle) {
-	was, is := atRest(before, now), atRest(after, now)
+	was, is := settled(before, now), settled(after, now)
 	old, next := was.instances(), is.instances()
 	m := Move{Starts: map[string][]string{}, Stops: map[string][]string{}}
 	served := map[string]bool{}
@@ -71,7 +71,7 @@ func Foresee(before, after *cib.Element, now time.Time) (Move, []Obstacle) {
 // maxTransitions is enough for a stack of promotable clones.
 const maxTransitions = 10
 
-func atRest(root *cib.Element, now time.Time) *Cluster {
+func settled(root *cib.Element, now time.Time) *Cluster {
 	rounds := simulate.Settle(root, now, maxTransitions)
 	return Read(rounds[len(rounds)-1].CIB, now)
 }
@@ -150,7 +150,7 @@ func (c *Cluster) Concerns(m Move, node string) func(k Key, peer string) bool {
 		needed[target] = c.withContext(primitives)
 	}
 	return func(k Key, peer string) bool {
-		if k.Check == Held {
+		if k.Check == Unmountable {
 			return slices.Contains(m.Stops[node], k.Resource)
 		}
 		return needed[node][k.Resource] || k.Check == Files && needed[peer][k.Resource]

@@ -9,8 +9,8 @@ import (
 
 // This file finds what a start would have, and a validation on the standby lacks. If in doubt, a resource is a prerequisite.
 
-// absent returns the primitives that are not fully there on a node: no instance runs there, or none of a promotable clone is promoted.
-func (c *Cluster) absent(n status.NodeID) (all []*status.Resource) {
+// absentOn returns the primitives that are not fully there on a node: no instance runs there, or none of a promotable clone is promoted.
+func (c *Cluster) absentOn(n status.NodeID) (all []*status.Resource) {
 	covered := map[string]bool{}
 	for _, i := range c.s.Nodes[n].Active {
 		r := &c.s.Resources[i]
@@ -33,10 +33,10 @@ func (c *Cluster) prerequisites(id string) map[string]bool {
 	if c.needs == nil {
 		c.readNeeds()
 	}
-	if c.reached[id] == nil {
-		c.reached[id] = c.needs.from(id)
+	if c.prerequisitesOf[id] == nil {
+		c.prerequisitesOf[id] = c.needs.from(id)
 	}
-	return c.reached[id]
+	return c.prerequisitesOf[id]
 }
 
 // SortByStart puts primitives behind those that they depend on.
@@ -63,7 +63,7 @@ func (g graph) from(id string) map[string]bool {
 
 func (c *Cluster) readNeeds() {
 	c.needs = graph{}
-	c.reached = map[string]map[string]bool{}
+	c.prerequisitesOf = map[string]map[string]bool{}
 	for _, b := range c.eligible.Bonds {
 		if b.Score > 0 {
 			c.needs.link(primitivesIn(c.s.Resources[b.Dependent].Config), primitivesIn(c.s.Resources[b.Primary].Config))

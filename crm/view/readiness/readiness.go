@@ -18,16 +18,16 @@ import (
 	"systole/resources"
 )
 
-// Cluster says which checks one version of the CIB calls for. Get it from [Read], run the checks that [Cluster.Duties] lists for a node,
+// Cluster says which checks one version of the CIB calls for. Get it from [Read], run the checks that [Cluster.Tasks] lists for a node,
 // and pass the result of each validate-all to [Cluster.Judge]. It never runs a check itself. It caches its answers, and so belongs to one
 // goroutine.
 type Cluster struct {
-	s        *status.Status
-	ev       *status.Evaluator
-	eligible placement.Eligibility
-	needs    graph                      // see prerequisites.go; nil until it is needed
-	reached  map[string]map[string]bool // the answers of prerequisites so far
-	fronts   []Front                    // nil until they are needed
+	s               *status.Status
+	ev              *status.Evaluator
+	eligible        placement.Eligibility
+	needs           graph                      // see prerequisites.go; nil until it is needed
+	prerequisitesOf map[string]map[string]bool // the answers of prerequisites so far
+	virtualIPs      []VirtualIP                // nil until they are needed
 }
 
 // Read reads a cib element.
@@ -123,15 +123,15 @@ func (c *Cluster) nodesAlike(r *status.Resource) []string {
 
 func (c *Cluster) nodesFor(r *status.Resource) (nodes []string) {
 	for _, n := range catalog.Candidates(c.s, c.eligible, r.Index) {
-		if works(n) {
+		if runsAgents(n) {
 			nodes = append(nodes, n.Name)
 		}
 	}
 	return nodes
 }
 
-// works says whether a node has a daemon that runs agents. A witness is the only member on which nothing is probed.
-func works(n *status.Node) bool { return !n.IsRemote() && !n.DiscoveryOff }
+// runsAgents says whether a node has a daemon that runs agents. A witness is the only member on which nothing is probed.
+func runsAgents(n *status.Node) bool { return !n.IsRemote() && !n.DiscoveryOff }
 
 // MountPoints returns the directories on which the cluster mounts a file system, on any node.
 func (c *Cluster) MountPoints() (dirs []string) {

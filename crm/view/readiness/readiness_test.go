@@ -66,7 +66,7 @@ primitive fence stonith:fence_dummy
 		c := running(t, site, change)
 		var got []string
 		for _, node := range []string{"a", "b", "c"} {
-			for _, d := range c.Duties(node) {
+			for _, d := range c.Tasks(node) {
 				duty := node + ":" + d.Resource
 				if d.Check == Files {
 					duty += "=" + d.Peer
@@ -88,7 +88,7 @@ func TestValidationTimeout(t *testing.T) {
 		"\nop_defaults timeout=600s":  resources.DefaultTimeout,
 	} {
 		c := running(t, "primitive web ocf:other:web "+text+"\nlocation here web 100: a", "")
-		if got := c.Duties("b")[0].Op.Timeout; got != want {
+		if got := c.Tasks("b")[0].Op.Timeout; got != want {
 			t.Errorf("%q: got %v, want %v", text, got, want)
 		}
 	}
@@ -116,9 +116,9 @@ location here { san pg proxy lone } 100: a
 		Resolve: strings.NewReplacer("/etc/link", "/srv/site").Replace,
 		Exists:  func(path string) bool { return path == "/etc/nginx.conf" },
 	}
-	duties := map[string]Duty{}
-	for _, d := range c.Duties("b") {
-		duties[d.Resource] = d
+	tasks := map[string]Task{}
+	for _, d := range c.Tasks("b") {
+		tasks[d.Resource] = d
 	}
 	for _, row := range []struct {
 		resource string
@@ -145,7 +145,7 @@ location here { san pg proxy lone } 100: a
 		{"lone", 6, "", Faulty},
 		{"lone", 3, "usage", NotChecked},
 	} {
-		got := c.Judge(duties[row.resource], resources.Result{Code: row.code, Reason: row.message}, m)
+		got := c.Judge(tasks[row.resource], resources.Result{Code: row.code, Reason: row.message}, m)
 		if got.Verdict != row.want || got.Resource != row.resource {
 			t.Errorf("%+v: got %+v", row, got)
 		}

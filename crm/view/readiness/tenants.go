@@ -8,8 +8,8 @@ import (
 
 // This file says where to look for what a running resource uses.
 
-// Tenant is a primitive that runs on a node. Each text is "" if it does not apply.
-type Tenant struct {
+// ActiveResource is a primitive that runs on a node. Each text is "" if it does not apply.
+type ActiveResource struct {
 	Resource string
 	Agent    resources.AgentID
 	// Modules is a pattern for its kernel modules, and Helper a program that it may need.
@@ -21,15 +21,15 @@ type Tenant struct {
 // modules are by the type of the agent. A director loads the module of its scheduler only when it is promoted.
 var modules = map[string]string{"drbd": "drbd*", "ipvs": "ip_vs*", "nfsserver": "nfsd", "controld": "dlm"}
 
-// Tenants returns those of a node.
-func (c *Cluster) Tenants(node string) (all []Tenant) {
+// ActiveResources returns those of a node.
+func (c *Cluster) ActiveResources(node string) (all []ActiveResource) {
 	n, known := c.s.Node(node)
 	if !known {
 		return nil
 	}
 	for _, i := range n.Active {
 		r := &c.s.Resources[i]
-		t := Tenant{Resource: r.BaseID, Agent: agentOf(r), Modules: modules[agentOf(r).Type], MountPoint: c.mountPoint(r, n.Index)}
+		t := ActiveResource{Resource: r.BaseID, Agent: agentOf(r), Modules: modules[agentOf(r).Type], MountPoint: c.mountPoint(r, n.Index)}
 		if webDirs(t.Agent) != nil {
 			t.CertbotDir = "/etc/letsencrypt"
 		}
@@ -50,7 +50,7 @@ func (c *Cluster) Fenceable() (nodes []string) {
 		return nil
 	}
 	for _, i := range c.s.NodesByName {
-		if works(&c.s.Nodes[i]) && !c.s.Nodes[i].Maintenance {
+		if runsAgents(&c.s.Nodes[i]) && !c.s.Nodes[i].Maintenance {
 			nodes = append(nodes, c.s.NameOf(i))
 		}
 	}

@@ -75,7 +75,7 @@ func (c *Cluster) servedFrom(r *status.Resource) string {
 	if !IsUnit(agentOf(r)) || !c.cloned(r) || risk.IsDatabase(agentOf(r).Type) {
 		return ""
 	}
-	for _, f := range c.Fronts() {
+	for _, f := range c.VirtualIPs() {
 		if c.prerequisites(f.Resource)[r.BaseID] {
 			return f.Node
 		}
