@@ -19,7 +19,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file decides whether the cluster is ready for a drill.
+// This file decides whether the cluster is ready for a drill, and makes the drill's plan.
 
 // idleTimeout lets the cluster finish what the user's last command has begun.
 const idleTimeout = 10 * time.Second
@@ -28,6 +28,7 @@ func refusal(format string, args ...any) error {
 	return &api.Error{Code: api.CodeUnsafe, Message: "the drill was not started: " + fmt.Sprintf(format, args...)}
 }
 
+// refuseSecond returns an error if a drill is in progress already.
 func refuseSecond(root *cib.Element) error {
 	last := drill.Last(root)
 	if last.State == drill.InProgress {
@@ -67,7 +68,7 @@ func (c *Conductor) checkedPlan(ctx context.Context, r Request) (drill.Plan, err
 	return plan, nil
 }
 
-// expectedScope refuses an unknown name before the checks, which take a while.
+// expectedScope returns the resources that a drill would concern. It refuses an unknown service before the slow checks run.
 func (c *Conductor) expectedScope(r Request, options drill.Options) (catalog.Scope, error) {
 	if r.Service == "" {
 		return catalog.Scope{}, nil
@@ -81,7 +82,7 @@ func (c *Conductor) expectedScope(r Request, options drill.Options) (catalog.Sco
 	return scopeOf(s, r, append(plan.Moves(), chosen.Parts[0].ID)), nil
 }
 
-// scopeOf returns what matters to a drill. The reset of a node concerns every service.
+// scopeOf returns the resources whose problems matter to a drill. The zero scope is all: a reset concerns every service.
 func scopeOf(s *status.Status, r Request, moved []string) catalog.Scope {
 	if r.Service == "" || r.Fence {
 		return catalog.Scope{}
@@ -89,6 +90,7 @@ func scopeOf(s *status.Status, r Request, moved []string) catalog.Scope {
 	return catalog.ScopeOf(s, moved...)
 }
 
+// refuseUnready runs the standby checks, and returns an error if the cluster has a problem, is busy, or cannot be checked.
 func (c *Conductor) refuseUnready(ctx context.Context, r Request, scope catalog.Scope) error {
 	settled, settleErr := c.Backend.Settle(ctx, idleTimeout)
 	reports := c.Check(ctx)

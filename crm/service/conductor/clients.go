@@ -19,16 +19,17 @@ import (
 	"systole/resources/servers"
 )
 
-// This file checks that clients are served after a move. A monitor sees neither the firewall nor the network.
+// This file checks that clients are served after each move of a drill, by comparing the answers of the virtual IPs
+// before and after it. A monitor cannot show that: it sees neither the firewall nor the network.
 
-// Clients has nodes ask virtual IPs; standby.Checker implements it.
+// Clients has nodes probe virtual IPs as a client would; standby.Checker implements it.
 type Clients interface {
 	AddressFindings(ctx context.Context, node, resource string) ([]readiness.Finding, error)
 	TCPPorts(ctx context.Context, f readiness.VirtualIP) ([]readiness.Port, error)
 	Visit(ctx context.Context, node, resource string, questions []client.Question) ([]client.Answer, error)
 }
 
-// answerTimeout is for a server that opens its port some time after its start. Clients wait meanwhile.
+// answerTimeout is how long a server may take to open its port after its start.
 const answerTimeout = 30 * time.Second
 
 // address is a virtual IP that is being moved, as it was on the node that it leaves.
@@ -36,7 +37,7 @@ type address struct {
 	readiness.VirtualIP
 	// pages are the answers to HTTP and TLS, which must not get worse.
 	pages []client.Answer
-	// portWarning is what speaks against the ports of its new node.
+	// portWarning is the standby check's warning about the new node's ports. The drill clears it if clients are served there.
 	portWarning string
 }
 
@@ -49,7 +50,7 @@ func nodeOf(services drill.Services, primitive string) string {
 	return ""
 }
 
-// recordBaseline notes how the addresses answer before they move. What cannot be found out is not compared.
+// recordBaseline notes how the addresses answer before they move. What cannot be found out now is not compared later.
 func (r *run) recordBaseline(ctx context.Context, to drill.Services) {
 	r.addresses = nil
 	_, isFarm := catalog.FarmOf(r.status())
@@ -66,7 +67,7 @@ func (r *run) recordBaseline(ctx context.Context, to drill.Services) {
 	}
 }
 
-// pages also tries HTTP on the ports of unknown servers.
+// pages returns the working front pages of an address. It also tries HTTP on the ports of unknown servers.
 func (r *run) pages(ctx context.Context, f readiness.VirtualIP) []client.Answer {
 	ports, _ := r.Clients.TCPPorts(ctx, f)
 	var questions []client.Question
@@ -79,7 +80,7 @@ func (r *run) pages(ctx context.Context, f readiness.VirtualIP) []client.Answer 
 	return slices.DeleteFunc(answers, func(a client.Answer) bool { return !a.Again().HTTP })
 }
 
-// finding returns a fresh one of a node; zero if it has no such check. An empty peer stands for any.
+// finding has a node run a check now, and returns the finding; zero if it has no such check. An empty peer matches any.
 func (r *run) finding(ctx context.Context, node string, key readiness.Key, peer string) (readiness.Finding, error) {
 	all, err := r.Clients.AddressFindings(ctx, node, key.Resource)
 	for _, f := range all {
@@ -98,7 +99,7 @@ func (r *run) checkServed(ctx context.Context, services drill.Services) (detail 
 	var parts []string
 	for _, a := range r.addresses {
 		node, evidence := nodeOf(services, a.Resource), ""
-		err := r.retry(ctx, func() (err error) {
+		err := r.retry(ctx, answerTimeout, func() (err error) {
 			evidence, err = r.checkAddress(ctx, a, node)
 			return err
 		})
@@ -156,12 +157,12 @@ func (r *run) compare(ctx context.Context, from string, f readiness.VirtualIP, b
 	return err
 }
 
-// retry repeats a check until it passes, or until answersWithin is over.
-func (r *run) retry(ctx context.Context, check func() error) error {
+// retry repeats a check every second until it passes. After the timeout it returns the check's error.
+func (r *run) retry(ctx context.Context, timeout time.Duration, check func() error) error {
 	began := time.Now()
 	return r.watch(ctx, time.Second, func(*status.Status) (bool, error) {
 		err := check()
-		if time.Since(began) > answerTimeout {
+		if time.Since(began) > timeout {
 			return true, err
 		}
 		return err == nil, nil

@@ -1,6 +1,7 @@
-// Package conductor carries out "crm cluster drill" in the daemon, and cleans up after a drill that has lost its conductor.
+// Package conductor runs "crm cluster drill" in the daemon: a failover test that moves services to their standby and back.
 //
-// A drill belongs to the goroutine of its request. crm/control/drill makes the plan, and has the DESIGN.md.
+// A drill runs in the goroutine of its request. If that is lost, [Conductor.Run] on any node removes the drill's
+// constraints. crm/control/drill makes the plan, and has the DESIGN.md.
 package conductor
 
 import (
@@ -41,8 +42,8 @@ type Conductor struct {
 	Peers *http.Client
 	Log   *slog.Logger
 
-	conducting   atomic.Bool
-	shuttingDown atomic.Bool // the daemon
+	conducting   atomic.Bool // this node is running a drill
+	shuttingDown atomic.Bool // the daemon is ending
 }
 
 const (
@@ -75,6 +76,7 @@ func (c *Conductor) Run(ctx context.Context) {
 	}
 }
 
+// abandoned reports whether the CIB has the record or the constraints of a drill that no node is running any more.
 func (c *Conductor) abandoned(doc *cib.CIB) bool {
 	last := drill.Last(doc.Root())
 	switch {
@@ -86,7 +88,7 @@ func (c *Conductor) abandoned(doc *cib.CIB) bool {
 	return !command.RecordOf(doc, last.Node).Online
 }
 
-// update edits the newest configuration. An error of edit is final.
+// update applies edit to the newest configuration, and retries a failed commit. An error from edit is not retried.
 func (c *Conductor) update(ctx context.Context, edit func(root *cib.Element) (*cib.Element, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()

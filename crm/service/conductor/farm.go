@@ -17,10 +17,10 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file checks that a farm is whole after a move. Its virtual IP alone would answer even if only the active
-// machine served.
+// This file checks that all web machines of a farm (a load-balanced site) serve after a move. Its virtual IP alone
+// would answer even if only the active machine did.
 
-// checkFarm returns what it has found in order.
+// checkFarm checks the file share and the director, and returns a clause for each that works.
 func (r *run) checkFarm(ctx context.Context, moved drill.Services) (found []string, _ error) {
 	farm, isFarm := catalog.FarmOf(r.status())
 	shareMoved := nodeOf(moved, catalog.Lamp.ID(catalog.ShareIP)) != ""
@@ -30,7 +30,7 @@ func (r *run) checkFarm(ctx context.Context, moved drill.Services) (found []stri
 	if shareMoved && farm.Mounters != nil {
 		share, open := r.share(farm)
 		for _, from := range farm.Mounters {
-			if err := r.retry(ctx, func() error { return r.compare(ctx, from, share, open) }); err != nil {
+			if err := r.retry(ctx, answerTimeout, func() error { return r.compare(ctx, from, share, open) }); err != nil {
 				return nil, fmt.Errorf("with the files and the database on %s, asked from %s: %w", farm.Active, from, err)
 			}
 		}
@@ -58,7 +58,7 @@ func (r *run) share(farm catalog.Farm) (share readiness.VirtualIP, open []client
 
 // awaitRealServers returns the web machines that get visitors, once the director has found all of them up.
 func (r *run) awaitRealServers(ctx context.Context) (served []string, _ error) {
-	err := r.retry(ctx, func() error {
+	err := r.retry(ctx, answerTimeout, func() error {
 		farm, _ := catalog.FarmOf(r.status())
 		all, err := r.Backend.Directors(ctx)
 		if err == nil {
@@ -81,6 +81,7 @@ func realServers(all []api.NodeDirectors, webs []string) (served []string, _ err
 	return nil, fmt.Errorf("no node has answered for the active director %s", id)
 }
 
+// upIn returns the web machines to which a director sends visitors, or an error if one is down that is not drained.
 func upIn(d control.Status, node string, webs []string) (served []string, _ error) {
 	for _, v := range d.Services {
 		for _, s := range v.Servers {

@@ -26,7 +26,8 @@ import (
 	"systole/crm/status"
 )
 
-// This file tests the fence device on an emptied node.
+// This file has the steps of "crm cluster drill --fence": it evacuates a node, resets it with its fence device,
+// verifies that it has really rebooted, and waits for its return.
 
 // PeerPath is where [Conductor.PeerHandler] is mounted.
 const PeerPath = cluster.PeerPrefix + "drill/boot"
@@ -45,7 +46,7 @@ type bootRequest struct {
 	Sync bool
 }
 
-// PeerHandler tells other daemons a token that lasts until this node's next boot. A container has no boot ID of its own.
+// PeerHandler answers with a random token that lasts until this node's next boot. A container has no boot ID of its own.
 func (c *Conductor) PeerHandler() http.Handler {
 	return api.Endpoint(api.MaxBody, func(_ context.Context, r bootRequest) (string, error) {
 		if r.Sync {
@@ -61,6 +62,7 @@ func (c *Conductor) PeerHandler() http.Handler {
 	})
 }
 
+// bootToken fetches a node's token from its [Conductor.PeerHandler].
 func (r *run) bootToken(ctx context.Context, node string, request bootRequest) (token string, err error) {
 	timeout := bootIDTimeout
 	if request.Sync {
@@ -72,7 +74,7 @@ func (r *run) bootToken(ctx context.Context, node string, request bootRequest) (
 	return token, err
 }
 
-// evacuate stops the clones and replicas on the node.
+// evacuate stops the clones and replicas that still run on the node, and has it sync its disks.
 func (r *run) evacuate(ctx context.Context, round drill.Round) error {
 	err := r.write(ctx, func(root *cib.Element) (*cib.Element, error) {
 		emptied := drill.Emptied(status.Unpack(root, time.Now()), round)
@@ -102,7 +104,7 @@ func requireEmpty(s *status.Status, node string) error {
 	return nil
 }
 
-// timedFence also measures when the power goes, which may be before or after the device's answer, and judges that for a pair.
+// timedFence fences the node and measures how soon its power goes. For a pair it also notes whether that is too slow.
 func (r *run) timedFence(ctx context.Context, round drill.Round) (detail string, _ error) {
 	doc := r.CIB()
 	measuring, stop := context.WithCancel(ctx)
@@ -121,7 +123,7 @@ func (r *run) timedFence(ctx context.Context, round drill.Round) (detail string,
 	return fmt.Sprintf("off after %.1f s", took.Seconds()), nil
 }
 
-// timeUntilOff asks a node until ctx is done, and returns for how long its present boot has answered.
+// timeUntilOff polls a node until ctx is done, and returns for how long it answered with its old boot token.
 func (r *run) timeUntilOff(ctx context.Context, node string) (lasted time.Duration) {
 	began := time.Now()
 	for wake.Sleep(ctx, powerOffPollInterval) {
@@ -132,7 +134,7 @@ func (r *run) timeUntilOff(ctx context.Context, node string) (lasted time.Durati
 	return lasted + powerOffPollInterval
 }
 
-// fence resets the node, whatever stonith-action is. If the node is the DC, the request dies with it, so only the effect counts.
+// fence resets the node, whatever stonith-action is. It judges by the boot token, as the request dies with a fenced DC.
 func (r *run) fence(ctx context.Context, round drill.Round) error {
 	r.online = slices.DeleteFunc(r.online, func(node string) bool { return node == round.Node })
 	// A device that is interrupted between off and on would leave the node off.
@@ -151,6 +153,7 @@ func notReset(node string) error {
 	return fmt.Errorf("the fence device reported success, but %s was not reset; check which machine the device controls", node)
 }
 
+// rejoin waits until the node is back with a new boot token, and the cluster is idle.
 func (r *run) rejoin(ctx context.Context, round drill.Round) error {
 	began := time.Now()
 	err := r.watch(ctx, time.Second, func(s *status.Status) (bool, error) {

@@ -12,16 +12,16 @@ import (
 	"systole/resources"
 )
 
-// This file brings the services home from a standby that has failed.
+// This file moves the services back to their own node after a drill has failed on the standby.
 
-// recoveryTimeout is how long the cluster may try by itself. It never rests while a monitor fails after each restart.
+// recoveryTimeout is how long the cluster may recover by itself. It never becomes idle while a monitor fails after each restart.
 const recoveryTimeout = 5 * time.Second
 
 func triesStandby(s drill.Step) bool {
 	return s.Action == drill.MoveAway || s.Action == drill.CheckAway
 }
 
-// rollBack frees the services after a failed step. If their standby was at fault and they stay there, it moves them home.
+// rollBack removes the drill's constraints after a failed step on the standby. If the services do not return, it moves them.
 func (r *run) rollBack(ctx context.Context, failed drill.Step) {
 	if !triesStandby(failed) {
 		return
@@ -47,12 +47,13 @@ func (r *run) rollBack(ctx context.Context, failed drill.Step) {
 	_ = r.runAndReport(ctx, failed.Return()) // it reports its own failure
 }
 
+// mayReturn reports whether the scheduler would run the services on their own nodes again.
 func (r *run) mayReturn(s drill.Step) bool {
 	return drill.Try(drill.Pinned(r.CIB().Root(), s.Home), time.Now(), s.Home) == nil
 }
 
-// cleanUpFailures cleans up the failures that this drill has caused on a standby, if they have left a resource stopped. "Not configured"
-// and on-fail=stop would keep it from its own node too. The pins come first, or the cluster would try the standby again.
+// cleanUpFailures cleans up the drill's failures on a standby that have left a resource stopped: "not configured" and
+// on-fail=stop would keep it from its own node too. It pins the services first, or the cluster would try the standby again.
 func (r *run) cleanUpFailures(ctx context.Context, s drill.Step) {
 	caused := slices.DeleteFunc(failures(r.status()), func(f failure) bool {
 		unrelated := r.tolerated[f] || f.node == s.Node || !r.scope.Covers(f.resource)

@@ -16,31 +16,31 @@ import (
 	"systole/crm/status"
 )
 
-// This file takes one drill from its first write to its last.
+// This file runs one drill: it records its start in the CIB, runs the steps of the plan, and records the outcome.
 
 // run is a drill in progress.
 type run struct {
 	*Conductor
 	plan   drill.Plan
-	scope  catalog.Scope
-	record drill.Record
+	scope  catalog.Scope // the resources whose failures matter
+	record drill.Record  // this drill's record in the CIB
 	report func(Progress)
 
 	lastStatus   *status.Status   // the last CIB that was unpacked
-	tolerated    map[failure]bool // older than the current attempt
+	tolerated    map[failure]bool // failures that are older than the current attempt
 	online       []string         // the nodes that must stay online
-	boot         string           // of the node that is being fenced
+	boot         string           // the boot token of the node that is being fenced
 	fenced       []string
 	addresses    []address     // of the current round
 	results      drill.Results // of earlier drills, and of the rounds that have ended
 	tooSlow      string        // a warning about the fence device
 	rollbackNode string        // after a failed step, only failures on this node count
-	longest      time.Duration // of the interruptions
+	longest      time.Duration // the longest interruption of a service so far
 }
 
 var errCancelled = errors.New("the cluster has cancelled it, because it lost contact with this node or the configuration was replaced")
 
-// conduct returns an error if the drill has not begun. Otherwise it reports the outcome.
+// conduct runs a drill, and reports each step and the outcome. It returns an error only if the drill has not begun.
 func (c *Conductor) conduct(ctx context.Context, request Request, report func(Progress)) error {
 	if !c.conducting.CompareAndSwap(false, true) {
 		return refusal("another drill is running on %s", c.Node)
@@ -74,7 +74,7 @@ func (r *run) begin(ctx context.Context) error {
 	})
 }
 
-// write changes the configuration, as long as this is the cluster's drill.
+// write changes the configuration, unless the CIB no longer has this drill's record.
 func (r *run) write(ctx context.Context, edit func(root *cib.Element) (*cib.Element, error)) error {
 	return r.update(ctx, func(root *cib.Element) (*cib.Element, error) {
 		if drill.Last(root) != r.record {
@@ -84,6 +84,7 @@ func (r *run) write(ctx context.Context, edit func(root *cib.Element) (*cib.Elem
 	})
 }
 
+// runSteps runs the plan until a step fails or the request ends, and returns the outcome.
 func (r *run) runSteps(request context.Context) Progress {
 	for _, step := range r.plan.Steps() {
 		ctx := request

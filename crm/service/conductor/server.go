@@ -12,7 +12,7 @@ import (
 	"systole/crm/control/drill"
 )
 
-// This file has the requests of the command.
+// This file has the HTTP API between "crm cluster drill" and the daemon: the handlers, and the client's functions.
 
 // AdminPrefix is where [Conductor.AdminHandler] is mounted.
 const AdminPrefix = api.PathCluster + "drill/"

@@ -14,14 +14,14 @@ import (
 	"systole/crm/status"
 )
 
-// This file moves and checks the services.
+// This file has the steps of a drill that move services, check them, and wait until they could move again.
 
 const (
-	// pollInterval is the precision of an interruption.
+	// pollInterval is how often a move is polled, and so the precision of the measured interruptions.
 	pollInterval = 20 * time.Millisecond
 	// stuckAfter is how long a pinned service may be missing in an idle cluster: an agent may still have to raise a promotion score.
 	stuckAfter = 15 * time.Second
-	// minUptime catches a service that dies right after its start.
+	// minUptime is how long a service must stay up, to catch one that dies right after its start.
 	minUptime = 3 * time.Second
 	// warmUpTimeout gives a second monitor to a service that is slow with cold caches.
 	warmUpTimeout = 45 * time.Second
@@ -61,7 +61,7 @@ func (r *run) runStep(ctx context.Context, s drill.Step) (detail string, err err
 	return detail, err
 }
 
-// pin replaces the drill's constraints, if the services would run under the new ones.
+// pin replaces the drill's location constraints with ones for these services. It refuses if they would not run then.
 func (r *run) pin(ctx context.Context, services drill.Services) error {
 	return r.write(ctx, func(root *cib.Element) (*cib.Element, error) {
 		pinned := drill.Moved(status.Unpack(root, time.Now()), services)
@@ -69,7 +69,7 @@ func (r *run) pin(ctx context.Context, services drill.Services) error {
 	})
 }
 
-// move counts an interruption from the commit, which the first stop follows at once, until the service's last start is recorded.
+// move moves services and waits until they run. It returns their interruptions, each from the commit to its last start.
 func (r *run) move(ctx context.Context, services drill.Services) (string, error) {
 	if err := r.pin(ctx, services); err != nil {
 		return "", err
@@ -103,7 +103,7 @@ func (r *run) move(ctx context.Context, services drill.Services) (string, error)
 	return "interruption: " + strings.Join(parts, ", "), nil
 }
 
-// requireUp looks at the newest status, because the last look is as old as the DC took to answer.
+// requireUp returns an error if a service is not on its node. It catches up first, because the last poll may be old.
 func (r *run) requireUp(ctx context.Context, services drill.Services) error {
 	r.CatchUp(ctx)
 	missing := services.Missing(r.status())
@@ -118,7 +118,8 @@ func (r *run) idle(ctx context.Context) bool {
 	return err == nil && settled.Settled
 }
 
-// checkMonitors follows a move, whose transition has run each monitor once. A promoted service may be degraded until its replica is back.
+// checkMonitors verifies that moved services keep running, and that their monitors report no fault. A promoted service
+// may be degraded until its replica is back.
 func (r *run) checkMonitors(ctx context.Context, services drill.Services) error {
 	degrades := func(p problem.Problem) bool {
 		affected := func(v drill.Service) bool { return !v.Promoted && slices.Contains(v.Members, p.Subject) }
@@ -138,7 +139,8 @@ func (r *run) checkMonitors(ctx context.Context, services drill.Services) error 
 	})
 }
 
-// checkData follows the clients' visit, for a server that makes its directories only when it is used.
+// checkData fails if a service has begun a second set of data. It runs after the client check, as a server may write
+// only when used.
 func (r *run) checkData(ctx context.Context, services drill.Services) error {
 	for _, v := range services {
 		if err := r.SameData(ctx, v.Node, v.Members); err != nil {
@@ -159,16 +161,10 @@ func (r *run) firstProblem(ctx context.Context, counts func(problem.Problem) boo
 
 // awaitReady waits until the replicas have caught up, and the services could be moved to their nodes.
 func (r *run) awaitReady(ctx context.Context, services drill.Services) error {
-	began := time.Now()
-	return r.watch(ctx, time.Second, func(*status.Status) (bool, error) {
-		blocker := r.blocker(ctx, services)
-		if time.Since(began) > returnTimeout {
-			return true, blocker
-		}
-		return blocker == nil, nil
-	})
+	return r.retry(ctx, returnTimeout, func() error { return r.blocker(ctx, services) })
 }
 
+// blocker returns why the services cannot be moved to their nodes yet; nil if they can.
 func (r *run) blocker(ctx context.Context, services drill.Services) error {
 	if !r.idle(ctx) {
 		return errors.New("the cluster is still busy")

@@ -13,9 +13,9 @@ import (
 	"systole/resources"
 )
 
-// This file notices what goes wrong during a drill.
+// This file polls the cluster during a drill, and detects new failures and lost nodes.
 
-// watch looks at the cluster until done says so. A new failure or the loss of a node ends it with an error.
+// watch polls the cluster until done returns true or an error. A new failure or the loss of a node also ends it with an error.
 func (r *run) watch(ctx context.Context, pause time.Duration, done func(*status.Status) (bool, error)) error {
 	for {
 		s := r.status()
@@ -39,7 +39,7 @@ func (r *run) status() *status.Status {
 	return r.lastStatus
 }
 
-// tolerateExisting makes the present failures and offline nodes no reason to end a step.
+// tolerateExisting takes the present failures and online nodes as the baseline for newFailure.
 func (r *run) tolerateExisting() {
 	s := r.status()
 	r.tolerated = map[failure]bool{}
@@ -54,6 +54,7 @@ func (r *run) tolerateExisting() {
 	}
 }
 
+// newFailure returns an error if the drill was cancelled, a resource has newly failed, or a node has gone offline.
 func (r *run) newFailure(s *status.Status) error {
 	if drill.Last(s.Source) != r.record || r.shuttingDown.Load() {
 		return errCancelled
@@ -72,7 +73,7 @@ func (r *run) newFailure(s *status.Status) error {
 	return nil
 }
 
-// involves is false for a resource of another service, unless a pin stands in the way of its recovery.
+// involves reports whether a primitive is in the drill's scope, or a constraint of the drill hinders its recovery.
 func (r *run) involves(s *status.Status, primitive string) bool {
 	return r.scope.Covers(primitive) || drill.Holds(s, primitive)
 }

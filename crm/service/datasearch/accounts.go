@@ -10,14 +10,15 @@ import (
 	"systole/crm/view/leftbehind"
 )
 
-// This file tells daemons, persons and administrators apart. Package os/user would read the files again for each.
+// This file classifies accounts as daemons, persons or administrators. It parses /etc/passwd itself, because package
+// os/user would read the file again for each account.
 
-// accounts are those of /etc/passwd.
+// accounts are the local users.
 type accounts struct {
 	m          *machine
 	ids        map[string]leftbehind.UID
 	entries    map[leftbehind.UID]passwdEntry
-	sudoers    []string
+	sudoers    []string // members of sudoGroups
 	classified map[leftbehind.UID]leftbehind.Account
 }
 
@@ -61,7 +62,7 @@ func parseAccounts(passwd, group string) *accounts {
 	return a
 }
 
-// lookUp takes a name or a number.
+// lookUp returns the UID for a user name or a decimal number.
 func (a *accounts) lookUp(name string) (leftbehind.UID, bool) {
 	if n, err := strconv.ParseUint(name, 10, 32); err == nil {
 		return leftbehind.UID(n), true
@@ -80,6 +81,7 @@ func (a *accounts) namedAfter(unit string) (ids []leftbehind.UID) {
 	return ids
 }
 
+// of returns the home and the role of an account, and caches them.
 func (a *accounts) of(id leftbehind.UID) leftbehind.Account {
 	if _, done := a.classified[id]; !done {
 		a.classified[id] = a.classify(id)
@@ -107,7 +109,8 @@ func (a *accounts) classify(id leftbehind.UID) (account leftbehind.Account) {
 	return account
 }
 
-// isAdministratorsHome is true for a directory that a unit may name, as $HOME, without using all of it.
+// isAdministratorsHome reports whether dir is the home of an administrator. A unit may name that, as $HOME, without
+// using all of it.
 func (a *accounts) isAdministratorsHome(dir leftbehind.File) bool {
 	return a.of(dir.Owner) == leftbehind.Account{Home: dir.Path, Role: leftbehind.Administrator}
 }

@@ -12,6 +12,7 @@ import (
 
 	"systole/crm/service/samefiles"
 	"systole/crm/view/leftbehind"
+	"systole/crm/view/lists"
 	"systole/crm/view/readiness"
 	"systole/resources/servers"
 )
@@ -35,13 +36,13 @@ func (m *machine) readConfiguration(mentions *leftbehind.Mentions, v Service, fi
 		}
 	}
 	foreign := slices.DeleteFunc(slices.Clone(m.excluded), func(dir string) bool { return slices.Contains(v.Listed, dir) })
-	for _, tree := range sorted(trees) {
+	for _, tree := range lists.SortedSet(trees) {
 		files = append(files, tree)
 		if real, allowed := samefiles.ResolveOutside(tree, foreign); allowed {
 			files = append(files, m.pathsIn(real)...)
 		}
 	}
-	for _, file := range sorted(files) {
+	for _, file := range lists.SortedSet(files) {
 		if real, allowed := samefiles.ResolveOutside(file, foreign); allowed && leftbehind.MayBeData(real) {
 			mentions.Add(samefiles.Words(m.text(real)))
 		}

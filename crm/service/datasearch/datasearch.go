@@ -1,7 +1,7 @@
-// Package datasearch searches this machine for data that a service would leave behind.
+// Package datasearch searches this machine's disks for data that a service would leave behind in a failover.
 //
-// A [Searcher] starts a child for each search, and remembers what it has found. It changes no file but its own record.
-// crm/view/leftbehind has the rules, and the DESIGN.md.
+// A [Searcher] runs each search in a child process, so that the daemon never walks a file system. It changes no file
+// except its own record of the findings. crm/view/leftbehind has the rules, and the DESIGN.md.
 package datasearch
 
 import (
@@ -24,7 +24,7 @@ import (
 // ChildName is the value of SYSTOLE_CHILD with which the daemon's program must call [RunChild].
 const ChildName = "data-search"
 
-// childTimeout ends a child that hangs. Any other stops by itself much sooner.
+// childTimeout ends a child that hangs. A healthy one stops at its own limits much sooner.
 const childTimeout = 15 * time.Second
 
 // Service is what to search for.
@@ -43,10 +43,10 @@ type Searcher struct {
 	// Dir is where it keeps its record.
 	Dir string
 
-	mu sync.Mutex // the record
+	mu sync.Mutex // serializes changes of the record
 }
 
-// request is the input of a child. Its output is a report for each service.
+// request is the JSON input of a child. Its output is a report for each service.
 type request struct {
 	Node     string
 	Services []Service
@@ -54,12 +54,12 @@ type request struct {
 	Known leftbehind.Report
 	// Peers are the names of the other machines.
 	Peers               []string
-	MountPoints, Except []string
-	// RootOnly says that any other file system may be one that moves.
+	MountPoints, Except []string // the cluster's mount points, and the patterns of files that may differ
+	// RootOnly limits the search to the root file system, because any other may be one that fails over.
 	RootOnly bool
 }
 
-// Search returns a report for each service, with what the other machines know.
+// Search returns a report for each service. It includes the traces in the records of the peers.
 func (s *Searcher) Search(ctx context.Context, services []Service, peers []Record) ([]leftbehind.Report, error) {
 	c := readiness.Read(s.CIB().Root(), time.Now())
 	o := request{
@@ -103,7 +103,7 @@ func (o request) runInChild(ctx context.Context) (reports []leftbehind.Report, _
 	}
 }
 
-// RunChild carries out the order on standard input, and returns the exit status.
+// RunChild is the main function of the child: it serves the request on standard input, and returns the exit status.
 func RunChild() int {
 	const niceness = 5
 	runtime.LockOSThread()                               // a priority belongs to a thread

@@ -6,14 +6,16 @@ import (
 	"slices"
 
 	"systole/crm/view/leftbehind"
+	"systole/crm/view/lists"
 	"systole/crm/view/readiness"
 )
 
-// This file looks for data under the host name, in the directories that move.
+// This file finds data that a service stores under the host name, in the directories that fail over.
 
 // maxStoredEntries reaches the upper levels of a directory, where a server divides its data by host.
 const maxStoredEntries = 4000
 
+// findHostNamed adds to the report the directories with this host's name, and their twins with a peer's name.
 func (m *machine) findHostNamed(s *target) {
 	own := leftbehind.Spellings(m.hostname)
 	peers := slices.DeleteFunc(leftbehind.Spellings(m.Peers...), func(name string) bool {
@@ -33,7 +35,7 @@ func (m *machine) findHostNamed(s *target) {
 			}
 			dir := filepath.Join(parent, name)
 			s.report.HostNamed = append(s.report.HostNamed, dir)
-			for _, peer := range sorted(peers) {
+			for _, peer := range lists.SortedSet(peers) {
 				if slices.Contains(names, named.On(peer)) {
 					m.addTwin(s, dir, filepath.Join(parent, named.On(peer)))
 				}
@@ -46,7 +48,7 @@ func (m *machine) findHostNamed(s *target) {
 	}
 }
 
-// addTwin spares a service that keeps something about each machine, and so works in both directories.
+// addTwin reports two directories as twins, unless the service uses both, as one that keeps data about each machine does.
 func (m *machine) addTwin(s *target, own, other string) {
 	twin := leftbehind.Twin{min(own, other), max(own, other)}
 	if !m.worksIn(s, other) && (m.worksIn(s, own) || slices.Contains(m.Known.Twins, twin)) {
@@ -54,6 +56,7 @@ func (m *machine) addTwin(s *target, own, other string) {
 	}
 }
 
+// worksIn reports whether a service has a file open in dir, or anything there has changed since it started.
 func (m *machine) worksIn(s *target, dir string) bool {
 	paths := append(m.pathsIn(dir), dir)
 	return slices.ContainsFunc(s.writers, func(w leftbehind.Writer) bool {

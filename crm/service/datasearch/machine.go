@@ -13,16 +13,16 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file is the child's access to the file systems.
+// This file is the child's access to the file systems: which of them may be searched, and bounded ways to read them.
 
-// machine is the state of one child.
+// machine is the local machine, as one search sees it.
 type machine struct {
 	request
 	// root is put before each path. Only tests have one.
 	root     string
 	hostname string
 	accounts *accounts
-	// disks are the mount points of local file systems. Those in closed are never searched.
+	// disks are the mount points of local file systems; excluded are all others, which the walk never enters.
 	disks, excluded []string
 	// storage are the mount points at which storage that moves is mounted now.
 	storage []string
@@ -33,6 +33,7 @@ type machine struct {
 // localTypes are the file systems that no other machine sees.
 var localTypes = []string{"bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "jfs", "reiserfs", "tmpfs", "xfs", "zfs"}
 
+// openMachine reads the mount table and the accounts.
 func openMachine(o request) (*machine, error) {
 	mounted, err := footprint.Mounts()
 	if err != nil {
@@ -71,7 +72,7 @@ func openMachine(o request) (*machine, error) {
 	return m, err
 }
 
-// resolve follows symbolic links; false if they lead into a file system that is closed.
+// resolve follows symbolic links. It returns false if they lead into an excluded file system.
 func (m *machine) resolve(name string) (string, bool) {
 	return samefiles.ResolveOutside(name, m.excluded)
 }
@@ -91,7 +92,7 @@ func (m *machine) stat(name string) (f leftbehind.File, exists bool) {
 	return leftbehind.File{Path: name, Owner: owner, Mode: info.Mode(), Size: info.Size(), Modified: info.ModTime()}, true
 }
 
-// list returns the first entries of a directory. Services remove theirs at any time, so an error only means fewer.
+// list returns at most some entries of a directory. It ignores errors, because services remove theirs at any time.
 func (m *machine) list(dir string, most int) []fs.DirEntry {
 	f, err := os.OpenFile(m.root+dir, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW, 0)
 	if err != nil {

@@ -14,23 +14,23 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file keeps findings through restarts, reboots and failovers.
+// This file stores the findings on disk, so that they outlast restarts, reboots and failovers.
 
 const recordFile = "left-behind.json"
 
-// readRecord is empty if the file is missing or damaged; the next search then begins afresh.
+// readRecord returns the stored findings; none if the file is missing or damaged.
 func (s *Searcher) readRecord() (known leftbehind.Report) {
 	text, _ := os.ReadFile(filepath.Join(s.Dir, recordFile))
 	_ = json.Unmarshal(text, &known)
 	return known
 }
 
-// Add records traces, and forgets nothing. It is for a plan, which may never be carried out.
+// Add stores traces and removes none. It is for the plan of a template, which may never be applied.
 func (s *Searcher) Add(traces []leftbehind.Trace) error {
 	return s.Remember(Service{}, leftbehind.Report{Traces: traces})
 }
 
-// Remember replaces what this machine knows about a service.
+// Remember replaces the stored findings about a service.
 func (s *Searcher) Remember(v Service, found leftbehind.Report) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,7 +46,7 @@ func (s *Searcher) Remember(v Service, found leftbehind.Report) error {
 	return renameio.WriteFile(filepath.Join(s.Dir, recordFile), after, 0o600)
 }
 
-// replaced keeps the order of what stays, so that an unchanged record is not written again.
+// replaced replaces the concerned elements of all with current. It keeps the order, so that an unchanged record stays equal.
 func replaced[T comparable](all []T, concerned func(T) bool, current []T) []T {
 	all = slices.DeleteFunc(all, func(old T) bool { return concerned(old) && !slices.Contains(current, old) })
 	for _, one := range current {
@@ -61,20 +61,20 @@ func (v Service) hasTrace(t leftbehind.Trace) bool { return slices.Contains(v.Un
 
 func (v Service) hasTwin(t leftbehind.Twin) bool { return readiness.Within(t[0], v.Listed...) }
 
-// leftBehind returns those of some traces that the service still leaves behind.
+// leftBehind returns the traces of the service's units that are neither in a listed directory nor excepted.
 func (v Service) leftBehind(traces []leftbehind.Trace, except []string) []leftbehind.Trace {
 	open := leftbehind.Outside(traces, v.Listed, v.Except, except)
 	return slices.DeleteFunc(open, func(t leftbehind.Trace) bool { return !v.hasTrace(t) })
 }
 
-// Record is what one machine tells the others.
+// Record is what one machine has stored, as it sends it to the others.
 type Record struct {
 	// Names are those of its node and its host.
 	Names []string `json:"names"`
 	leftbehind.Report
 }
 
-// Recorded returns the findings whose files still exist, without a search.
+// Recorded returns the stored findings whose files still exist. It does not search.
 func (s *Searcher) Recorded() Record {
 	host, _ := os.Hostname() // the node's name is usually the same
 	m := Record{Names: []string{s.Node, host}, Report: s.readRecord()}

@@ -8,12 +8,12 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file turns files into the traces of services.
+// This file runs one search: it judges files for each service, and records a trace for each directory with data.
 
 // maxTraces bounds the report of one service.
 const maxTraces = 32
 
-// target is a service during a search.
+// target is a service that is being searched for, with the report so far.
 type target struct {
 	Service
 	writers []leftbehind.Writer
@@ -22,7 +22,7 @@ type target struct {
 	report   leftbehind.Report
 }
 
-// search begins with what costs nothing, so that this is found on any machine.
+// search returns a report for each target. The cheap sources come first, so they count even if the walk is cut short.
 func (m *machine) search(targets []*target) (reports []leftbehind.Report) {
 	for _, s := range targets {
 		m.addDeclared(s)
@@ -39,6 +39,7 @@ func (m *machine) search(targets []*target) (reports []leftbehind.Report) {
 	return reports
 }
 
+// addDeclared adds the units' StateDirectory= directories, addKnown the earlier findings, and addOpen the open files.
 func (m *machine) addDeclared(s *target) {
 	for _, t := range s.declared {
 		if m.isLocal(t.Dir) && s.isUnreported(t.Dir) && !m.isDivided(s, t.Dir) {
@@ -75,6 +76,7 @@ func (m *machine) localFile(name string) (leftbehind.File, bool) {
 	return f, exists && f.Mode.IsRegular()
 }
 
+// judge adds a file to the traces or the guesses if one of the service's units may have written it.
 func (m *machine) judge(s *target, f leftbehind.File) {
 	for _, w := range s.writers {
 		switch w.Wrote(f) {
@@ -86,7 +88,6 @@ func (m *machine) judge(s *target, f leftbehind.File) {
 	}
 }
 
-// addTrace adds a file to the traces or to the guesses of a service.
 func (m *machine) addTrace(list *[]leftbehind.Trace, s *target, w leftbehind.Writer, f leftbehind.File) {
 	if !s.isUnreported(f.Path) || !hasRoomFor(*list, f.Path) {
 		return
@@ -99,8 +100,8 @@ func (m *machine) addTrace(list *[]leftbehind.Trace, s *target, w leftbehind.Wri
 	*list = append(*list, t)
 }
 
-// isAlias recognises a file of a listed directory under another path, such as the source of a bind mount. Once the
-// storage covers that directory, a file that changes there is no longer the one that moves.
+// isAlias reports whether f is a file of a listed directory under another path, such as the source of a bind mount.
+// Once the shared storage covers that directory, a file that changes at the other path is no longer the one that moves.
 func (m *machine) isAlias(s *target, f leftbehind.File) bool {
 	return slices.ContainsFunc(s.Listed, func(dir string) bool {
 		hasDiverged := readiness.Within(dir, m.storage...) && s.changedInThisRun(f)
@@ -118,17 +119,18 @@ func (s *target) changedInThisRun(f leftbehind.File) bool {
 	return !started.IsZero() && f.Modified.After(started)
 }
 
+// isDivided reports whether dir contains a mount point, or a path that is listed or excepted, and so cannot move as a whole.
 func (m *machine) isDivided(s *target, dir string) bool {
 	return leftbehind.Contains(dir, slices.Concat(s.Listed, s.Except, m.Except, m.disks, m.excluded))
 }
 
-// isUnreported is false for a path that moves, is excepted, or has been named already.
+// isUnreported reports whether a path could still be a new finding: it is not listed, excepted or covered by a trace.
 func (s *target) isUnreported(name string) bool {
 	isAnswered := readiness.Within(name, s.Listed...) || readiness.Covers(s.Except, name)
 	return !isAnswered && hasRoomFor(s.report.Traces, name)
 }
 
-// hasRoomFor is false for a list that is full, or that has a path already.
+// hasRoomFor reports whether a list is below its limit, and does not cover a path yet.
 func hasRoomFor(list []leftbehind.Trace, name string) bool {
 	return len(list) < maxTraces && !slices.ContainsFunc(list, func(t leftbehind.Trace) bool {
 		return t.File == name || t.Dir != "" && readiness.Within(name, t.Dir)

@@ -14,6 +14,7 @@ import (
 	"systole/agents/systemd"
 	"systole/crm/service/samefiles"
 	"systole/crm/view/leftbehind"
+	"systole/crm/view/lists"
 	"systole/crm/view/readiness"
 )
 
@@ -35,7 +36,7 @@ var (
 	placeParents = []string{"/opt", "/srv", "/var", "/var/opt", "/var/local", "/usr/local"}
 )
 
-// targets describes the services of the order.
+// targets gathers the facts about the units of each requested service, and about the other units that run here.
 func (m *machine) targets(ctx context.Context) (all []*target, _ error) {
 	processes := footprint.UnitProcesses()
 	var running []leftbehind.Unit
@@ -67,7 +68,7 @@ func (m *machine) targets(ctx context.Context) (all []*target, _ error) {
 			w.Serves = slices.DeleteFunc(w.Serves, w.NeighbourUses)
 			w.Earlier = systemd.RunsSince(journal, d.Unit)
 			s.writers = append(s.writers, w)
-			s.report.Config = sorted(append(s.report.Config, m.configDirs(m.namesOf(d.Unit, w.Unit))...))
+			s.report.Config = lists.SortedSet(append(s.report.Config, m.configDirs(m.namesOf(d.Unit, w.Unit))...))
 			for _, dir := range m.stateDirectories(d) {
 				s.declared = append(s.declared, leftbehind.Trace{Unit: w.Name, Node: m.Node, Dir: dir, File: dir})
 			}
@@ -77,7 +78,7 @@ func (m *machine) targets(ctx context.Context) (all []*target, _ error) {
 	return all, nil
 }
 
-// defineUnits returns nothing on a machine without systemd.
+// defineUnits reads the definitions of units from systemd. It returns none on a machine without systemd.
 func defineUnits(ctx context.Context, units []string) (all []systemd.Definition, _ error) {
 	for _, unit := range units {
 		d, err := systemd.Config{}.Define(ctx, unit)
@@ -92,6 +93,7 @@ func defineUnits(ctx context.Context, units []string) (all []systemd.Definition,
 	return all, nil
 }
 
+// describeNeighbour describes a running unit from its processes alone, which is enough to rule out its files.
 func (m *machine) describeNeighbour(name string, pids []int) leftbehind.Unit {
 	activity := footprint.ActivityOf(pids, neighbourProcesses)
 	paths := append(mentionsOf(activity).Paths, leftbehind.PathsNamedAfter(name, slices.Concat(stateParents, placeParents)...)...)
@@ -101,6 +103,7 @@ func (m *machine) describeNeighbour(name string, pids []int) leftbehind.Unit {
 	return leftbehind.Unit{Name: name, RunsAs: usersOf(activity), Open: activity.Writing, Places: m.places(paths)}
 }
 
+// describeUnit describes a unit of service v: its accounts, its open files, and the places that its configuration names.
 func (m *machine) describeUnit(v Service, d systemd.Definition, activity footprint.Activity) leftbehind.Unit {
 	u := leftbehind.Unit{RunsAs: usersOf(activity), Open: activity.Writing}
 	if id, known := m.accounts.lookUp(cmp.Or(d.User, "0")); known && u.RunsAs == nil {
@@ -113,8 +116,9 @@ func (m *machine) describeUnit(v Service, d systemd.Definition, activity footpri
 	mentions := mentionsOf(activity)
 	mentions.Add(d.Commands)
 	m.readConfiguration(&mentions, v, slices.Concat(mentions.Paths, d.Settings), names)
-	if settled := activity.Users != nil && time.Since(d.Started) > settleTime; !settled && u.Privileged() {
-		u.RunsAs = sorted(append(u.RunsAs, m.accounts.namedAfter(d.Unit)...))
+	settled := activity.Users != nil && time.Since(d.Started) > settleTime
+	if !settled && u.Privileged() { // it may yet start workers under the account that has its name
+		u.RunsAs = lists.SortedSet(append(u.RunsAs, m.accounts.namedAfter(d.Unit)...))
 	}
 	var state []string
 	for _, name := range names {
@@ -123,7 +127,7 @@ func (m *machine) describeUnit(v Service, d systemd.Definition, activity footpri
 	}
 	u.State = m.places(state)
 	u.Places = m.places(slices.Concat(mentions.Paths, d.Places))
-	u.HomePlaces = sorted(mentions.HomePaths)
+	u.HomePlaces = lists.SortedSet(mentions.HomePaths)
 	if u.Privileged() {
 		u.Serves = m.servedAccounts(v, mentions.Accounts)
 		u.LogsIn = m.hasPAMFile(d.Unit)
@@ -167,9 +171,9 @@ func (m *machine) stateDirectories(d systemd.Definition) (dirs []string) {
 	return dirs
 }
 
-// places returns where some paths lead, as far as they exist here and are any program's own.
+// places resolves paths, and keeps those that exist on a local disk, may hold data, and are not shared by all programs.
 func (m *machine) places(paths []string) (places []string) {
-	for _, name := range sorted(paths) {
+	for _, name := range lists.SortedSet(paths) {
 		real, isLocal := m.resolve(name)
 		if !isLocal || leftbehind.IsCommon(real) || !leftbehind.MayHoldData(real) {
 			continue
@@ -178,7 +182,7 @@ func (m *machine) places(paths []string) (places []string) {
 			places = append(places, real)
 		}
 	}
-	return sorted(places)
+	return lists.SortedSet(places)
 }
 
 // servedAccounts are the accounts that a configuration names, and the persons who have files in a service's directories.
@@ -202,7 +206,5 @@ func (m *machine) servedAccounts(v Service, named []string) (ids []leftbehind.UI
 			return subdirectories(entries)
 		})
 	}
-	return sorted(ids)
+	return lists.SortedSet(ids)
 }
-
-func sorted[T cmp.Ordered](all []T) []T { return slices.Compact(slices.Sorted(slices.Values(all))) }

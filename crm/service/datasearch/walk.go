@@ -21,26 +21,26 @@ const (
 	walkTimeout = 3 * time.Second
 	// Of one directory, so many names are read, and so many files are judged.
 	maxNames, maxFiles = 10_000, 1000
-	// ranks is how many degrees of likelihood there are. Each is half as likely as the one before.
+	// ranks is the number of priority levels. A directory of rank n+1 is half as likely to have data as one of rank n.
 	ranks = 48
 )
 
 // programTrees belong to the packages. Only the places in them that a unit owns are searched.
 var programTrees = []string{"/usr", "/bin", "/sbin", "/lib", "/lib64"}
 
-// walker is one walk.
+// walker is the state of one walk, which always reads next a directory of the lowest rank.
 type walker struct {
 	*machine
 	targets []*target
 	writers []leftbehind.Writer
 	queues  [ranks][]string // directories to read, by rank
 	queued  map[string]bool
-	left    int // entries
+	left    int // entries that may still be read
 	// sampled says that a directory in use was too large to read in full.
 	sampled bool
 }
 
-// walk says whether it has stayed within its limits.
+// walk judges the files of the local file systems. It returns false if a limit has made it skip some.
 func (m *machine) walk(targets []*target, limit int) (complete bool) {
 	w := walker{machine: m, targets: targets, queued: map[string]bool{}, left: limit}
 	for _, s := range targets {
@@ -64,6 +64,7 @@ func (m *machine) walk(targets []*target, limit int) (complete bool) {
 	return false
 }
 
+// starts returns the paths at which the walk begins: the units' own places, and then the usual ones.
 func (w *walker) starts() (paths []string) {
 	for _, u := range w.writers {
 		paths = slices.Concat(paths, u.State, u.Places)
@@ -97,6 +98,7 @@ func (w *walker) enqueue(dir string, rank int) {
 	}
 }
 
+// read judges the files of a directory and queues its subdirectories. The more there are, the later their turn comes.
 func (w *walker) read(dir string, rank int) {
 	if !slices.ContainsFunc(w.targets, func(s *target) bool { return s.isUnreported(dir) }) {
 		return
@@ -126,7 +128,7 @@ func (w *walker) read(dir string, rank int) {
 	w.sampled = w.sampled || files > maxFiles && hasNewFiles || len(entries) == maxNames
 }
 
-// rankOf favours a directory in which the files of a unit's account begin, or to which more accounts may write.
+// rankOf returns a subdirectory's rank. It is better than usual where a unit's own files begin, or more accounts may write.
 func (w *walker) rankOf(name string, parent leftbehind.File, usual int) int {
 	dir, _ := w.stat(name)
 	isOurs := slices.ContainsFunc(w.writers, func(u leftbehind.Writer) bool { return u.Uses(dir.Owner) })

@@ -8,7 +8,7 @@ import (
 
 // This file translates between the names and the IDs of owners.
 
-// accounts remembers names, because each lookup reads /etc/passwd or /etc/group.
+// accounts caches the names of users and groups, because each lookup reads /etc/passwd or /etc/group.
 type accounts struct{ users, groups map[uint32]string }
 
 func newAccounts() accounts { return accounts{map[uint32]string{}, map[uint32]string{}} }

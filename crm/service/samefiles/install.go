@@ -10,9 +10,9 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file carries out a copy on its target: prepare, keep the old versions, apply.
+// This file carries out a copy on the target node, in three phases: read and verify, save the old versions, write.
 
-// installation is one copy.
+// installation is one copy in progress.
 type installation struct {
 	*tree
 	fetch func(readRequest) (file, error) // from the source
@@ -45,6 +45,7 @@ func changedMeanwhile(path string) error {
 	return fmt.Errorf("%s has changed since it was compared; run the command again", path)
 }
 
+// prepareOld reads what a difference will replace or remove, and verifies that it has not changed since the comparison.
 func (in *installation) prepareOld(d Difference) error {
 	for dir := filepath.Dir(d.Path); dir != "/"; dir = filepath.Dir(dir) {
 		if in.old[dir].Kind != Link {
@@ -89,6 +90,7 @@ func (in *installation) prepareRemoval(dir string) error {
 	})
 }
 
+// prepareNew fetches the new version from the source, and verifies it in the same way.
 func (in *installation) prepareNew(d Difference) error {
 	f := file{Entry: d.From}
 	if f.Kind == File {

@@ -11,7 +11,7 @@ import (
 	"systole/crm/redact"
 )
 
-// This file shows how two texts differ, without their secrets. It shows no lines of context, since each could be one.
+// This file lists the lines in which two files differ, with possible secrets redacted. It shows no context lines.
 
 const (
 	maxLines     = 20  // of each version of a file

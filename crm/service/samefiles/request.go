@@ -10,7 +10,7 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file decides which paths a command compares between which nodes.
+// This file works out which paths "crm cluster diff" and "crm cluster copy" compare between which nodes.
 
 // Request asks for comparisons.
 type Request struct {
@@ -61,7 +61,7 @@ func (r Request) pairings(lists []readiness.FileList, workers []string) (map[pai
 	return all, nil
 }
 
-// namedLists makes a list of each path of the request.
+// namedLists returns a file list for each path of the request, with the nodes on which it is compared.
 func (r Request) namedLists(configured []readiness.FileList, workers []string) (named []readiness.FileList) {
 	for _, path := range r.Paths {
 		var nodes []string

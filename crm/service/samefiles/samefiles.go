@@ -1,7 +1,7 @@
-// Package samefiles compares files between nodes, and copies them when root asks for it.
+// Package samefiles compares configuration files between nodes, and copies them when root asks for it.
 //
-// [Server] runs in the daemon. It never follows a symbolic link that it compares, never logs a file's contents, and never
-// replaces a file without keeping the old version. See crm/view/readiness/DESIGN.md.
+// [Server] runs in the daemon. It never follows a symbolic link that it compares, never logs a file's contents, and
+// never replaces a file without keeping the old version. See crm/view/readiness/DESIGN.md.
 package samefiles
 
 import (
@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"systole/crm/view/lists"
 )
 
 // Kind is the type of a file. Sockets, pipes and devices are not compared.
@@ -37,7 +39,7 @@ type State struct {
 type Entry struct {
 	State
 	Modified time.Time
-	// Unused marks a saved copy that nothing refers to.
+	// Unused marks a saved copy, such as site.conf.orig, that nothing refers to.
 	Unused bool `json:",omitempty"`
 }
 
@@ -56,9 +58,7 @@ type Difference struct {
 
 // differences compares two listings. A directory comes before its contents.
 func differences(from, to Listing) (all []Difference) {
-	paths := slices.AppendSeq(slices.Collect(maps.Keys(from)), maps.Keys(to))
-	slices.Sort(paths)
-	for _, path := range slices.Compact(paths) {
+	for _, path := range lists.SortedSet(slices.AppendSeq(slices.Collect(maps.Keys(from)), maps.Keys(to))) {
 		d := Difference{Path: path, From: from[path], To: to[path]}
 		if d.From.State != d.To.State && (d.From.matters() || d.To.matters()) {
 			d.From.Unused, d.To.Unused = false, false // release 1.1.0 would refuse the field

@@ -19,7 +19,7 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file reads the files of this machine.
+// This file lists and reads the local files that are compared, within limits and outside the excluded directories.
 
 // The limits suit configuration, not data: the daemon reads every listed file in each round, and holds a copy in memory.
 const (
@@ -38,7 +38,7 @@ func isBackup(path string) bool {
 	})
 }
 
-// tree is the files of this machine, for the time of one request. Its methods take paths as the nodes name them.
+// tree gives one request access to this machine's files. Its methods take paths without the root.
 type tree struct {
 	root     string   // is put before each path
 	excluded []string // with the root, and without symbolic links
@@ -63,7 +63,7 @@ func Resolve(path string) string {
 	return resolved
 }
 
-// ResolveOutside is [Resolve], but gives up without looking into any of some directories.
+// ResolveOutside is [Resolve], but returns false as soon as the path leads into one of dirs, without accessing that.
 func ResolveOutside(path string, dirs ...[]string) (resolved string, outside bool) {
 	avoided := slices.Concat(dirs...)
 	resolved = "/"
@@ -88,7 +88,7 @@ func ResolveOutside(path string, dirs ...[]string) (resolved string, outside boo
 	return resolved, true
 }
 
-// realPath is where a path really is. If the path itself is a link, that is not followed.
+// realPath resolves the links in a path's directory. If the path itself is a link, that is not followed.
 func (t *tree) realPath(path string) string {
 	return filepath.Join(Resolve(t.root+filepath.Dir(path)), filepath.Base(path))
 }
@@ -176,7 +176,7 @@ func (s *scanner) walk(ctx context.Context, path string) error {
 	return nil
 }
 
-// file is all that is needed to make a path again.
+// file is an entry with its contents: all that is needed to recreate a path.
 type file struct {
 	Entry
 	Contents []byte

@@ -19,7 +19,7 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file has the requests of tools and of other nodes.
+// This file has the HTTP API: diff and copy for the tools, and scan, read and apply for the other daemons.
 
 // ErrNoAnswer means that a node is unreachable, or runs a release that does not compare files.
 var ErrNoAnswer = errors.New("no answer")
@@ -92,7 +92,7 @@ func Copy(ctx context.Context, c *api.Client, found Comparison) (outcome Outcome
 	return untested(outcome.Kept), err
 }
 
-// ask has a node answer a request. local is how this node answers it.
+// ask sends a request to a node, or calls local if that is this node. An unreachable or older node gives [ErrNoAnswer].
 func ask[In, Out any](ctx context.Context, s *Server, node, verb string, local func(context.Context, In) (Out, error), in In) (out Out, err error) {
 	if node == s.Node {
 		out, err = local(ctx, in)
@@ -125,7 +125,7 @@ type Scope struct {
 	Units []string `json:"-"`
 }
 
-// In adds what a cluster leaves out of all comparisons.
+// In returns the scope with the mount points and exceptions that a cluster leaves out of all comparisons.
 func (s Scope) In(c *readiness.Cluster) Scope {
 	s.MountPoints, s.Except = c.MountPoints(), c.Exceptions()
 	return s
@@ -225,7 +225,7 @@ func (s *Server) diff(ctx context.Context, r Request) (all []Comparison, err err
 	return all, nil
 }
 
-// upgradeError is why all files must not be copied now; "" if they may.
+// upgradeError returns why the files must not all be copied now, which is an unfinished upgrade; "" if they may.
 func (s *Server) upgradeError(ctx context.Context, c Comparison) string {
 	if skew := s.Services.Upgrading(ctx, c.From, c.To); skew != "" {
 		return skew + "; finish the upgrade first, or name the paths to copy"
@@ -273,6 +273,7 @@ func (s *Server) addLines(ctx context.Context, c Comparison) {
 	}
 }
 
+// copy has the target node install the differences. For a target of release 1.1.0 it falls back to the older request.
 func (s *Server) copy(ctx context.Context, c Comparison) (Outcome, error) {
 	ctx, cancel := context.WithTimeout(ctx, copyWithin)
 	defer cancel()

@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// This file keeps a copy from breaking the services that read the files.
+// This file keeps a copy from breaking services: they are tested before and after it, and a failure undoes it.
 
-// Services are the resources of this node.
+// Services gives access to the resources of this node; standby.Checker implements it.
 type Services interface {
 	// Files returns the patterns that the units of some resources name.
 	Files(ctx context.Context, resources []string) ([]string, error)
@@ -19,7 +19,7 @@ type Services interface {
 	Try(ctx context.Context, paths []string) (Trial, error)
 }
 
-// Trial follows one change of files.
+// Trial tests the resources that read some files, across one change of those files.
 type Trial interface {
 	// Adopt tests the new files, and reloads what runs. It returns sentences for the user, or what the change has broken.
 	Adopt(context.Context) (notes []string, err error)
@@ -27,7 +27,7 @@ type Trial interface {
 	Revert(context.Context) error
 }
 
-// Outcome is that of a copy.
+// Outcome is the result of a copy.
 type Outcome struct {
 	// Kept is the target's directory with the old versions; "" if there were none.
 	Kept  string
@@ -39,7 +39,7 @@ func untested(kept string) Outcome {
 	return Outcome{kept, []string{"Nothing was tested or reloaded, because a node runs an older release."}}
 }
 
-// keptOnly answers as release 1.1.0 did.
+// keptOnly adapts a handler to the response format of release 1.1.0, which is only [Outcome.Kept].
 func keptOnly(do func(context.Context, Comparison) (Outcome, error)) func(context.Context, Comparison) (string, error) {
 	return func(ctx context.Context, c Comparison) (string, error) {
 		outcome, err := do(ctx, c)

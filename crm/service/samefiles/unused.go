@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// This file tells the files that a server reads from the copies that people leave beside them.
+// This file recognises saved copies of configuration files, such as site.conf.orig, which no server reads.
 
 var copyWords = []string{"orig", "original", "old", "bak", "bkp", "backup", "copy", "save", "saved", "prev", "new", "tmp", "rej", "off", "disabled",
 	"dist", "default", "sample", "example"}

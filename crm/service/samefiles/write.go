@@ -14,13 +14,13 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file changes one path, atomically and durably.
+// This file creates, replaces or removes one path, atomically and durably.
 
 // tempName is the name of a file until it is complete. Neither "*" nor "*.conf" in a server's configuration matches it, and a
 // comparison takes it for a backup. If a crash leaves it behind, the next copy removes it.
 const tempName = ".systole-copy~"
 
-// write makes a path what f says, whatever it is now.
+// write makes the path name equal to f, whatever it is now. An absent f removes it.
 func write(name string, f file) error {
 	dir, err := nofollow.OpenRoot(filepath.Dir(name))
 	if err != nil {
@@ -36,7 +36,7 @@ func write(name string, f file) error {
 	return syncDir(dir.Name())
 }
 
-// replace may leave the old version under the name [staged].
+// replace renames the new version into place. It may leave the old version under the name [tempName].
 func replace(dir *os.Root, name string, f file) error {
 	old, err := dir.Lstat(name)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -69,6 +69,7 @@ func exchange(dir *os.Root, a, b string) error {
 	return unix.Renameat2(int(d.Fd()), a, int(d.Fd()), b, unix.RENAME_EXCHANGE)
 }
 
+// stage creates f under the name [tempName].
 func stage(dir *os.Root, f file) error {
 	switch f.Kind {
 	case File:

@@ -19,12 +19,13 @@ import (
 	"systole/resources/servers"
 )
 
-// This file gathers the evidence about the virtual IPs of this node. It moves nothing.
+// This file checks the virtual IPs that this node holds: whether clients get answers, whether another machine answers
+// too, and whether the standbys would serve. It only gathers evidence, which crm/view/readiness judges.
 
 const (
 	// parallelAddresses bounds the connections of a node with many addresses.
 	parallelAddresses = 16
-	// clientWait is how long the holder waits for a real client.
+	// clientWait is how long to watch for a real client, after a probe has failed.
 	clientWait = 2500 * time.Millisecond
 	// retryDelay keeps one lost packet, or a server that is just opening its port, from being a fault.
 	retryDelay = 500 * time.Millisecond
@@ -34,18 +35,18 @@ const (
 type localAddress struct {
 	*Checker
 	readiness.Address
-	arrived time.Time
-	ports   []readiness.Port
-	// polled are the ports that are asked between the full inspections.
+	arrived time.Time        // when this node began to check it
+	ports   []readiness.Port // the client ports of the last inspection, with their history
+	// polled are the ports that get a handshake between the full inspections.
 	polled []readiness.Port
-	// protocols has what the first visit to a port has shown, so that no other server is sent TLS or HTTP twice a day.
+	// protocols caches for a day whether each port speaks HTTP or TLS, so that other servers are not sent those again.
 	protocols map[uint16]client.Question
-	learned   time.Time
+	learned   time.Time // when protocols was last emptied
 	// firstAnswers has the MAC addresses that have answered for it from the start; nil until the network has been asked.
 	firstAnswers []string
 }
 
-// addressRound asks each address of this node.
+// addressRound updates the set of this node's addresses from the CIB, and checks them in parallel.
 func (c *Checker) addressRound(ctx context.Context, o trigger) {
 	held, titles := map[string]*localAddress{}, map[checkID]string{}
 	var all []*localAddress
@@ -85,7 +86,7 @@ func (c *Checker) addressRound(ctx context.Context, o trigger) {
 	}
 }
 
-// clientConfig is what the ports of an address depend on. After a change, it is forgotten which have answered.
+// clientConfig returns a fingerprint of the settings that determine an address's ports. A change resets their history.
 func clientConfig(a readiness.Address) string {
 	return fmt.Sprint(a.Address, a.Ports, a.Behind, a.Checks)
 }
@@ -105,7 +106,7 @@ func (h *localAddress) checks() []checkID {
 	return append(ids, h.id(readiness.Reachable, ""), h.id(readiness.Certificate, ""))
 }
 
-// round sends only handshakes while all is well.
+// round inspects the address if a check is due. Otherwise a recheck only sends handshakes, and inspects if one fails.
 func (h *localAddress) round(ctx context.Context, o trigger) {
 	isDue := slices.ContainsFunc(h.checks(), func(id checkID) bool { return h.results.get(id).isDue(o) })
 	mayStillOpenPorts := h.polled == nil && time.Since(h.arrived) < confirmAfter
@@ -126,6 +127,7 @@ func (h *localAddress) stillAnswers(ctx context.Context) bool {
 	return true
 }
 
+// inspect runs all checks of the address, and records their findings.
 func (h *localAddress) inspect(ctx context.Context, o trigger) {
 	mayBeStarting := o != userRequest && time.Since(h.arrived) < warmUp
 	record := func(f readiness.Finding) {
@@ -154,7 +156,7 @@ func (h *localAddress) inspect(ctx context.Context, o trigger) {
 			h.polled = append(h.polled, one.Port)
 		}
 	}
-	record(h.Judge(seen, h.openStandby())) // a standby may be slow
+	record(h.Judge(seen, h.openStandby())) // record now, as a standby may be slow; the remedy is updated below
 	record(h.JudgeCertificates(certificates, time.Now()))
 	var running sync.WaitGroup
 	for _, s := range h.Standbys {
@@ -174,7 +176,8 @@ func (h *localAddress) openStandby() string {
 	return ""
 }
 
-// checkDuplicates sends no probe while another node may be taking the address, because that node would take the probe for a conflict.
+// checkDuplicates asks the network whether another machine answers for the address. It sends nothing while another node
+// may be taking the address, because that node would take the probe for a conflict.
 func (h *localAddress) checkDuplicates(ctx context.Context) readiness.Finding {
 	f := readiness.Finding{Key: h.id(readiness.Duplicate, "").Key, Node: h.Node}
 	var holders []string
@@ -194,7 +197,8 @@ func (h *localAddress) checkDuplicates(ctx context.Context) readiness.Finding {
 	return h.judgeDuplicates(f, macs, proxies, holders)
 }
 
-// judgeDuplicates accepts a proxy only if it has answered from the start, as a router would.
+// judgeDuplicates judges the MAC addresses that have answered. It accepts a proxy only if that has answered from the
+// start, as a router would. holders are the standbys that have the address on a NIC.
 func (h *localAddress) judgeDuplicates(f readiness.Finding, macs, proxies, holders []string) readiness.Finding {
 	if h.firstAnswers == nil {
 		h.firstAnswers = append([]string{}, slices.Concat(macs, proxies)...)
@@ -219,7 +223,7 @@ func (h *localAddress) judgeDuplicates(f readiness.Finding, macs, proxies, holde
 
 func isOlderRelease(err error) bool { return api.ExitCode(err) == api.CodeProtocol }
 
-// observe has the asker try all ports. It examines further those that do not answer.
+// observe has the prober try all client ports, and examines further those that do not answer.
 func (h *localAddress) observe(ctx context.Context) ([]readiness.Observation, error) {
 	ports := withHistory(h.ports, clientPorts(h.Address, h.layout()))
 	replies := make([]readiness.Reply, len(ports))
@@ -245,6 +249,8 @@ func (h *localAddress) observe(ctx context.Context) ([]readiness.Observation, er
 	return seen, ctx.Err()
 }
 
+// examine completes the observation of one port. If an important port has failed, it retries, probes from this node,
+// and watches for real clients, to distinguish a dead server from a firewall that blocks only the prober.
 func (h *localAddress) examine(ctx context.Context, o *readiness.Observation) {
 	probeLocally := func() {
 		if !o.Forwarded { // a real server would answer itself
@@ -276,6 +282,7 @@ func (h *localAddress) examine(ctx context.Context, o *readiness.Observation) {
 	o.Visited = !isAccepted && (o.Visited || o.Clients)
 }
 
+// probeAgain repeats a failed probe. It returns the old reply if the probe had not failed, or cannot be repeated.
 func (h *localAddress) probeAgain(ctx context.Context, o readiness.Observation) readiness.Reply {
 	if o.Remote.Failed() {
 		if got, err := h.probeFrom(ctx, h.Prober, []readiness.Port{o.Port}); err == nil {
@@ -285,7 +292,7 @@ func (h *localAddress) probeAgain(ctx context.Context, o readiness.Observation) 
 	return o.Remote
 }
 
-// answersLastStandby takes a third node for a client, because the firewall may shut out only the asker.
+// answersLastStandby probes from a third node, which counts as a client, because the firewall may block only the prober.
 func (h *localAddress) answersLastStandby(ctx context.Context, p readiness.Port) bool {
 	if len(h.Standbys) < 2 {
 		return false
@@ -299,7 +306,7 @@ func (h *localAddress) hasClients(ctx context.Context, p readiness.Port) bool {
 	if p.UDP {
 		ports = footprint.Ports{UDP: ports.TCP}
 	}
-	has, _ := footprint.AnswersOthers(ctx, h.Address.Address, ports, clientWait) // then none was seen
+	has, _ := footprint.AnswersOthers(ctx, h.Address.Address, ports, clientWait) // an error means that none was seen
 	return has
 }
 
@@ -335,7 +342,7 @@ func (h *localAddress) fetchPages(ctx context.Context, seen []readiness.Observat
 	return certificates
 }
 
-// fetchPage returns nil if there is nothing to fetch, or no connection.
+// fetchPage requests the front page or the certificate of a port. It returns nil if there is nothing to fetch, or no connection.
 func (h *localAddress) fetchPage(ctx context.Context, o readiness.Observation) *client.Answer {
 	q := h.question(o.Port)
 	isOpen := o.Remote.Outcome == readiness.Accepted || o.Local.Outcome == readiness.Accepted || o.Clients
@@ -353,7 +360,8 @@ func (h *localAddress) fetchPage(ctx context.Context, o readiness.Observation) *
 	return &answers[0]
 }
 
-// question leaves the pages to a monitor that asks for another one than the front page. MySQL and PostgreSQL begin without TLS, and would log an error.
+// question decides whether to try HTTP and TLS on a port. It requests no page if a monitor checks another one than the
+// front page. MySQL and PostgreSQL get nothing: they begin without TLS, and would log an error.
 func (h *localAddress) question(p readiness.Port) client.Question {
 	const mysqlPort, postgresPort = 3306, 5432
 	if q, known := h.protocols[p.Number]; known && !p.UDP {
@@ -368,7 +376,7 @@ func (h *localAddress) question(p readiness.Port) client.Question {
 	return client.Question{Port: p.Number, HTTP: p.Server == servers.Web && !isMonitored, TLS: p.Number != 80, ServerName: h.Site}
 }
 
-// pageFault is "" for a page that works, or that wants a login.
+// pageFault describes how a front page fails; "" if it works or asks for a login.
 func pageFault(a client.Answer) string {
 	const firstError, unauthorized = 400, 401
 	switch {

@@ -15,9 +15,9 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file collects the last findings of all nodes for [readiness.Assess].
+// This file collects the last findings of all nodes, from which [readiness.Assess] derives the state of each service.
 
-// A screen waits for a node's findings for collectTimeout, or for refreshTimeout if it has earlier ones to show.
+// Assess waits for a node's findings for collectTimeout, or for refreshTimeout if it has earlier ones to show.
 const (
 	collectTimeout = time.Second
 	refreshTimeout = 300 * time.Millisecond
@@ -33,6 +33,7 @@ type layout struct {
 	allOnline bool
 }
 
+// layout returns the layout of the current CIB, from a cache while that is unchanged.
 func (c *Checker) layout() *layout {
 	doc := c.cfg.CIB()
 	if last := c.lastLayout.Load(); last != nil && last.doc == doc {
@@ -44,7 +45,7 @@ func (c *Checker) layout() *layout {
 	return l
 }
 
-// allOnline is also true if some nodes have been shut down or fenced.
+// allOnline reports whether no node is lost. Nodes that have been shut down or fenced do not count.
 func allOnline(doc *cib.CIB) bool {
 	for r := range command.Records(doc) {
 		if !r.Online && !r.Gone() {
@@ -54,7 +55,7 @@ func allOnline(doc *cib.CIB) bool {
 	return true
 }
 
-// address catches up if it does not know the resource, because the node that asks may have a newer CIB.
+// address returns a virtual IP by its resource ID. If that is unknown it catches up first, as the caller may have a newer CIB.
 func (c *Checker) address(ctx context.Context, resource string) (readiness.Address, error) {
 	for range 2 {
 		for _, a := range c.layout().addresses {
@@ -80,7 +81,7 @@ func (c *Checker) Assess(ctx context.Context, plain forecast.Forecast, open []pr
 	return assessed
 }
 
-// lastReport has an Error if the node has not answered. Its findings are then the last known ones, which expire.
+// lastReport fetches a node's last findings. If it does not answer, the report has an Error and the cached ones, which expire.
 func (c *Checker) lastReport(ctx context.Context, node string) Report {
 	c.mu.Lock()
 	known, within := c.collected[node], refreshTimeout
@@ -113,6 +114,7 @@ func (c *Checker) collect(r Report) {
 	c.collected[r.Node] = slices.Clone(r.Findings)
 }
 
+// report returns this node's last findings. It runs no check.
 func (c *Checker) report(context.Context, struct{}) (Report, error) {
 	r := Report{Node: c.cfg.Node, At: time.Now(), Problems: c.Problems()}
 	for _, e := range c.results.matching(func(*entry) bool { return true }) {
@@ -131,7 +133,7 @@ func (c *Checker) AddressFindings(ctx context.Context, node, resource string) ([
 	return ask(ctx, c, node, addressesPath, c.addressFindings, []string{resource})
 }
 
-// addressFindings makes only some addresses due, because the server behind another one may hang.
+// addressFindings reruns the checks of the given addresses only, because the server behind another one may hang.
 func (c *Checker) addressFindings(ctx context.Context, resources []string) (all []readiness.Finding, _ error) {
 	c.cfg.CatchUp(ctx)
 	isAsked := func(e *entry) bool {

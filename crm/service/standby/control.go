@@ -10,13 +10,13 @@ import (
 	"systole/resources"
 )
 
-// This file asks for a second opinion. The validate-all of some agents fails even where their resource runs well, as that of
-// ocf:heartbeat:nginx does with Debian's configuration. Such a failure says nothing about the standby.
+// This file verifies a failed validation by repeating it on the active node. The validate-all of some agents fails even
+// where their resource runs well, as that of ocf:heartbeat:nginx does with Debian's configuration.
 
 // ControlPath is where [Checker.ControlHandler] is mounted.
 const ControlPath = PeerPath + "/control"
 
-// compareWithActive returns a fault that another vendor's agent has found, unless the active node gets the same exit code.
+// compareWithActive returns the fault f, which another vendor's agent has found, unless the active node gets the same exit code.
 func (in *inspector) compareWithActive(ctx context.Context, f readiness.Finding, d readiness.Task, code resources.Code) readiness.Finding {
 	ctx, cancel := context.WithTimeout(ctx, quietTimeout+d.Op.Timeout)
 	defer cancel()

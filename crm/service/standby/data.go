@@ -13,12 +13,12 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file checks that the services of this node would take all their data along.
+// This file checks that all data of this node's services would fail over with them. crm/service/datasearch searches.
 
-// recordsTimeout bounds the wait for what the other nodes remember.
+// recordsTimeout bounds the wait for the stored findings of the other nodes.
 const recordsTimeout = 5 * time.Second
 
-// dataSearch is one search for all services of this node.
+// dataSearch is the cached result of one search for all services of this node.
 type dataSearch struct {
 	services []readiness.DataService
 	except   []string
@@ -33,7 +33,7 @@ func (in *inspector) dataTasks() (tasks []readiness.Task) {
 	return tasks
 }
 
-// checkData searches once in a whole round. In between, it does so only after a change, or to confirm a fault.
+// checkData returns a service's finding from the last search. It searches again after a change, or to confirm a fault.
 func (in *inspector) checkData(ctx context.Context, d readiness.Task) readiness.Finding {
 	services, except := in.cluster.DataServices(in.Node), in.cluster.Exceptions()
 	last := in.searched
@@ -48,6 +48,7 @@ func (in *inspector) checkData(ctx context.Context, d readiness.Task) readiness.
 	return readiness.Finding{Key: d.Key, Node: in.Node}.With(readiness.Unanswered, "the cluster changed during the check")
 }
 
+// searchData searches this machine, stores the results, and returns a finding for each service.
 func (c *Checker) searchData(ctx context.Context, in *readiness.Cluster, services []readiness.DataService) []readiness.Finding {
 	if len(services) == 0 {
 		return nil
@@ -71,7 +72,7 @@ func (c *Checker) searchData(ctx context.Context, in *readiness.Cluster, service
 	return findings
 }
 
-// peerRecords asks the other nodes. Of one that is down or has an earlier release, only the name is known.
+// peerRecords fetches the other nodes' stored findings. For a node that is down or has an earlier release it has only the name.
 func (c *Checker) peerRecords(ctx context.Context, in *readiness.Cluster) []datasearch.Record {
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
@@ -94,7 +95,7 @@ func (c *Checker) dataRecord(context.Context, struct{}) (datasearch.Record, erro
 // resources are its primitives. A node of an earlier release cannot tell.
 func (c *Checker) SameData(ctx context.Context, node string, resources []string) error {
 	findings, err := ask(ctx, c, node, dataPath, c.searchDataNow, resources)
-	if api.ExitCode(err) == api.CodeProtocol {
+	if isOlderRelease(err) {
 		return nil
 	}
 	for _, f := range findings {
@@ -108,6 +109,7 @@ func (c *Checker) SameData(ctx context.Context, node string, resources []string)
 	return err
 }
 
+// searchDataNow searches for the services that have one of some resources.
 func (c *Checker) searchDataNow(ctx context.Context, resources []string) ([]readiness.Finding, error) {
 	c.cfg.CatchUp(ctx)
 	in := readiness.Read(c.cfg.CIB().Root(), time.Now())

@@ -2,6 +2,7 @@ package standby
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -14,7 +15,8 @@ import (
 	"systole/resources"
 )
 
-// This file asks the fence devices about the nodes that this one may have to fence.
+// This file checks the fence devices, by asking each for the state of the nodes that this node may have to fence. It
+// never switches anything. If a device reports a running node as off (a misreport), that is recorded in the CIB.
 
 const (
 	// deviceTimeout is enough for a slow BMC, and ends before "crm health --check" gives up.
@@ -25,7 +27,7 @@ const (
 	checkersPerTarget = 2
 )
 
-// deviceTasks has one check for each device that this node asks about some targets.
+// deviceTasks returns one check for each device that this node has to verify, with its targets.
 func (in *inspector) deviceTasks() (tasks []readiness.Task) {
 	nodes := in.cluster.Fenceable()
 	if !slices.Contains(nodes, in.Node) {
@@ -47,6 +49,7 @@ func (in *inspector) deviceTasks() (tasks []readiness.Task) {
 	return tasks
 }
 
+// checkDevice verifies a device for each of its online targets, and returns the first fault.
 func (in *inspector) checkDevice(ctx context.Context, d readiness.Task) readiness.Finding {
 	f := readiness.Finding{Key: d.Key, Node: in.Node}
 	if in.skipDevices {
@@ -77,6 +80,7 @@ func (in *inspector) checkDevice(ctx context.Context, d readiness.Task) readines
 	return f
 }
 
+// verifyDevice asks one device about one target, and records or clears a misreport.
 func (in *inspector) verifyDevice(ctx context.Context, id, target string) error {
 	setup := fencing.Read(effective.Read(in.doc.Root(), time.Now()), target, []string{in.Node})
 	for _, d := range setup.DevicesFor(target) {
@@ -105,7 +109,7 @@ type Fencer func(context.Context, fencing.Call) resources.Result
 // Fence implements node.Fencer.
 func (f Fencer) Fence(ctx context.Context, call fencing.Call) resources.Result { return f(ctx, call) }
 
-// Fencer returns the fencer for real fencing. It ends a check in progress, which may hold the device's only session.
+// Fencer wraps the fencer for real fencing. A fencing cancels the check in progress, which may hold the device's only session.
 func (g *Gate) Fencer(fence Fencer) Fencer {
 	return func(ctx context.Context, call fencing.Call) resources.Result {
 		v, end := g.beginOperation(anyAgent)
@@ -114,5 +118,54 @@ func (g *Gate) Fencer(fence Fencer) Fencer {
 			v.cancel()
 		}
 		return fence(ctx, call)
+	}
+}
+
+// recordTimeout bounds the writes of one check. The next check repeats what has failed.
+const recordTimeout = 5 * time.Second
+
+var errTargetSilent = errors.New("the node that it can fence does not answer")
+
+func isMisreport(err error) bool { return errors.As(err, new(fencing.Misreport)) }
+
+// crossCheck runs verify. A node that has just died is still online in the CIB, and distrust of its device would block the failover. So
+// "off" is a misreport only between two answers of the node itself.
+func (in *inspector) crossCheck(ctx context.Context, target string, verify func() error) (err error) {
+	for range 2 {
+		if err = verify(); !isMisreport(err) {
+			return err
+		}
+		if !in.Answers(ctx, target) {
+			return errTargetSilent
+		}
+	}
+	return err
+}
+
+// recordVerdict records a misreport in an attribute of this node and of the target, so that it outlasts a reboot of
+// either. After a successful check it deletes the attribute everywhere.
+func (in *inspector) recordVerdict(ctx context.Context, d fencing.Device, target string, fault error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
+	defer cancel()
+	name, value := d.MisreportAttribute(target)
+	for r := range command.Records(in.CIB()) {
+		recorded := r.Attribute(name) == value
+		ours := r.Name == in.Node || r.Name == target
+		outdated := ours && r.Attribute(name) != "" // with any value: the device may be changed back
+		switch {
+		case fault == nil && (recorded || outdated):
+			in.setAttribute(ctx, r.Name, command.AttrChange{Name: name, Delete: true})
+		case isMisreport(fault) && !recorded && ours:
+			in.setAttribute(ctx, r.Name, command.AttrChange{Name: name, Value: value})
+		}
+	}
+}
+
+func (in *inspector) setAttribute(ctx context.Context, node string, change command.AttrChange) {
+	e := command.OwnEntry(command.KindAttrs, in.Node, time.Now())
+	e.Attrs = &command.Attrs{Node: node, Changes: []command.AttrChange{change}}
+	reply, err := in.Propose(ctx, e)
+	if err = errors.Join(err, reply.Err()); err != nil {
+		in.Log.Warn("cannot record the result of a fence device's check", "node", node, "err", err)
 	}
 }

@@ -10,12 +10,13 @@ import (
 	"systole/resources"
 )
 
-// This file keeps validations away from real operations: "nginx -t" binds the server's ports, and a probe may take it for the server.
+// This file keeps checks from running at the same time as real operations. For example, "nginx -t" binds the server's
+// ports, so a start could fail, and a probe could take it for the server.
 
 const (
-	// quietPeriod bridges the gap between two operations of one transition.
+	// quietPeriod is how long the node must be idle before a check. It bridges the gap between the operations of a transition.
 	quietPeriod = time.Second
-	// slowAfter is longer than a server needs to bind its ports.
+	// slowAfter is when an operation stops blocking the checks of other agents. A server has bound its ports by then.
 	slowAfter = 3 * time.Second
 	// An operation waits for the end of a cancelled validation by its own agent. That takes a millisecond, unless the agent
 	// ignores SIGTERM. A start then goes ahead; a probe, whose mistake would restart the service, waits for the SIGKILL.
@@ -38,16 +39,16 @@ type Gate struct {
 	current    *validation
 }
 
-// operation is a real one. Its agent is anyAgent if it is a fencing.
+// operation is a real operation in progress. Its agent is anyAgent if it is a fencing.
 type operation struct {
 	agent resources.AgentID
 	began time.Time
 }
 
-// anyAgent stands for what must meet nothing else, noAgent for a check that only reads.
+// anyAgent conflicts with every agent. noAgent conflicts with none, and is for a check that only reads.
 var anyAgent, noAgent = resources.AgentID{}, resources.AgentID{Type: "none"}
 
-// blocks says whether a validation must wait. A slow operation is waited for only by its own agent.
+// blocks reports whether a validation must wait for the operation. A slow operation blocks only its own agent.
 func (o *operation) blocks(v *validation) bool {
 	related := o.agent == v.agent || o.agent == anyAgent || v.agent == anyAgent
 	return related || time.Since(o.began) < slowAfter
@@ -59,7 +60,7 @@ type validation struct {
 	ended  chan struct{}
 }
 
-// Agents returns the agents for real operations.
+// Agents wraps a lookup, so that the operations of the agents that it returns take precedence over checks.
 func (g *Gate) Agents(lookup Lookup) Lookup {
 	return func(id resources.AgentID) (resources.Agent, error) {
 		a, err := lookup(id)
@@ -83,7 +84,7 @@ type gatedWatcher struct {
 	resources.Watcher
 }
 
-// Execute runs the operation in place of any validation.
+// Execute cancels the validation in progress, unless the operation is a recurring monitor, and runs the operation.
 func (a gated) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if op.Interval == 0 {
 		v, end := a.gate.beginOperation(op.Agent)
@@ -110,6 +111,7 @@ func (g *Gate) endOperation(ended *operation) {
 	g.lastEnded = time.Now()
 }
 
+// yieldTo cancels the validation, and waits briefly for its end if op uses the same agent.
 func (v *validation) yieldTo(ctx context.Context, op resources.Op) {
 	v.cancel()
 	if op.Agent != v.agent {
@@ -126,7 +128,7 @@ func (v *validation) yieldTo(ctx context.Context, op resources.Op) {
 	}
 }
 
-// whenQuiet calls validate as soon as the node is quiet. It returns false if ctx ended first, or if an operation came between.
+// whenQuiet calls validate as soon as the node is idle. It returns false if ctx has ended, or an operation has cancelled it.
 func (g *Gate) whenQuiet(ctx context.Context, agent resources.AgentID, validate func(context.Context)) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -136,7 +138,7 @@ func (g *Gate) whenQuiet(ctx context.Context, agent resources.AgentID, validate 
 	}
 	release := sync.OnceFunc(g.release)
 	defer release()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(probeDelay, release) })() // it may hang in a file system
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(probeDelay, release) })() // reopen even if validate hangs
 	validate(ctx)
 	return ctx.Err() == nil
 }
@@ -144,7 +146,7 @@ func (g *Gate) whenQuiet(ctx context.Context, agent resources.AgentID, validate 
 // turnTimeout is how long a check that is no validation waits for its turn.
 const turnTimeout = 10 * time.Second
 
-// whenQuietWithTimeout is whenQuiet for such a check. Only its wait is bounded.
+// whenQuietWithTimeout is whenQuiet, but waits at most turnTimeout for its turn. The check itself has no limit.
 func (g *Gate) whenQuietWithTimeout(ctx context.Context, agent resources.AgentID, check func(context.Context)) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -11,10 +11,14 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file checks that a file system of this node could be unmounted.
+// This file checks that this node could unmount its file systems. A failed unmount would get it fenced during a move.
 
-// holders are what uses a file system, apart from the cluster's resources, as clauses.
-type holders struct{ blocking, uncertain, killed []string }
+// holders describes the processes and mounts that keep a file system busy, apart from the cluster's own resources.
+type holders struct {
+	blocking  []string // would make the unmount fail
+	uncertain []string // would too, unless the stop of another resource ends them
+	killed    []string // would be killed by the agent's stop
+}
 
 func (in *inspector) holders(ctx context.Context, d readiness.Task) (h holders, err error) {
 	if !in.Native(d.Op.Agent) { // another agent has other rules for its stop
@@ -48,9 +52,9 @@ func (in *inspector) checkHolders(ctx context.Context, d readiness.Task) readine
 	case err != nil:
 		return f.With(readiness.Unanswered, err.Error())
 	case h.blocking != nil:
-		return f.With(readiness.Faulty, joinFirst(h.blocking))
+		return f.With(readiness.Faulty, joinFirst(h.blocking, "; "))
 	case h.uncertain != nil:
-		return f.With(readiness.NotChecked, "whether it can be unmounted ("+joinFirst(h.uncertain)+")")
+		return f.With(readiness.NotChecked, "whether it can be unmounted ("+joinFirst(h.uncertain, "; ")+")")
 	}
 	return f.With(readiness.Passed, "")
 }
@@ -58,7 +62,8 @@ func (in *inspector) checkHolders(ctx context.Context, d readiness.Task) readine
 func (in *inspector) unmountBlockers(ctx context.Context, d readiness.Task) (all []readiness.Obstacle) {
 	add := func(w readiness.Weight, format string, clauses ...string) {
 		if clauses != nil {
-			all = append(all, readiness.Obstacle{Weight: w, Text: fmt.Sprintf(format, in.Node, d.Op.Params["directory"], joinFirst(clauses))})
+			text := fmt.Sprintf(format, in.Node, d.Op.Params["directory"], joinFirst(clauses, "; "))
+			all = append(all, readiness.Obstacle{Weight: w, Text: text})
 		}
 	}
 	h, err := in.holders(ctx, d)
@@ -75,10 +80,11 @@ func (in *inspector) unmountBlockers(ctx context.Context, d readiness.Task) (all
 	return all
 }
 
-func joinFirst(clauses []string) string {
+// joinFirst joins the first three parts, and says how many more there are.
+func joinFirst(parts []string, separator string) string {
 	const shown = 3
-	if len(clauses) > shown {
-		return fmt.Sprintf("%s; and %d more", strings.Join(clauses[:shown], "; "), len(clauses)-shown)
+	if len(parts) > shown {
+		parts = append(parts[:shown:shown], fmt.Sprintf("and %d more", len(parts)-shown))
 	}
-	return strings.Join(clauses, "; ")
+	return strings.Join(parts, separator)
 }

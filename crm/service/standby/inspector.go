@@ -3,10 +3,8 @@ package standby
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -20,20 +18,20 @@ import (
 	"systole/resources"
 )
 
-// This file runs single checks.
+// This file runs single checks: it dispatches by kind, and has the validations and the comparisons of files.
 
 // quietTimeout is how long a validation may wait for its turn, beside its own timeout.
 const quietTimeout = 5 * time.Second
 
-// inspector runs the checks of one round.
+// inspector runs the checks of one round or request, and caches what they share. It is not safe for concurrent use.
 type inspector struct {
 	Config
 	checker   *Checker
 	machine   usage.Machine
 	workloads func() []readiness.Workload
-	usages    map[string]usageReply // by resource
-	failing   func(readiness.Key) bool
-	doc       *cib.CIB
+	usages    map[string]usageReply    // by resource
+	failing   func(readiness.Key) bool // reports whether a check's last result was a fault
+	doc       *cib.CIB                 // the CIB from which cluster and tasks were read
 	cluster   *readiness.Cluster
 	tasks     []readiness.Task
 	// busy says that a validation has waited for its turn in vain. The rest of the round does not try.
@@ -56,7 +54,7 @@ func (c *Checker) newInspector() *inspector {
 	return in
 }
 
-// refresh follows the CIB: a failover or a maintenance may begin during a round.
+// refresh rereads the CIB if it has changed: a failover or a maintenance may begin during a round.
 func (in *inspector) refresh() {
 	now := in.CIB()
 	if now != in.doc {
@@ -95,6 +93,7 @@ func (in *inspector) native(agent resources.AgentID) bool {
 	return readiness.IsUnit(agent) || in.Native(agent)
 }
 
+// validation runs a task's validate-all. A new fault from another vendor's agent is compared with the active node.
 func (in *inspector) validation(ctx context.Context, d readiness.Task) readiness.Finding {
 	found, res := in.validateInTurn(ctx, d)
 	_, faulty := found.Problem()
@@ -106,7 +105,7 @@ func (in *inspector) validation(ctx context.Context, d readiness.Task) readiness
 	return found
 }
 
-// validateInTurn tries until no operation interrupts the validation.
+// validateInTurn validates when the gate allows it, and starts over whenever a real operation interrupts.
 func (in *inspector) validateInTurn(ctx context.Context, d readiness.Task) (found readiness.Finding, res resources.Result) {
 	ctx, cancel := context.WithTimeout(ctx, quietTimeout+d.Op.Timeout)
 	defer cancel()
@@ -140,7 +139,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// validateWithTimeout is askAgent with the operation's timeout.
+// validateWithTimeout is runValidateAll with the operation's timeout.
 func (in *inspector) validateWithTimeout(ctx context.Context, op resources.Op) resources.Result {
 	ctx, cancel := context.WithTimeout(ctx, op.Timeout)
 	defer cancel()
@@ -151,7 +150,7 @@ func (in *inspector) validateWithTimeout(ctx context.Context, op resources.Op) r
 	return res
 }
 
-// runValidateAll runs validate-all. An init script has nothing to validate, except that it is there.
+// runValidateAll runs the agent's validate-all. An init script has nothing to validate, except that it exists.
 func (in *inspector) runValidateAll(ctx context.Context, op resources.Op) resources.Result {
 	agent, err := in.Lookup(op.Agent)
 	if err == nil && op.Agent.Class != resources.ClassOCF {
@@ -197,14 +196,9 @@ func (in *inspector) compareFiles(ctx context.Context, d readiness.Task) readine
 }
 
 func firstDifferences(found samefiles.Comparison) string {
-	const shown = 3
 	var parts []string
-	for i, d := range found.Differences {
-		if i == shown {
-			parts = append(parts, fmt.Sprintf("and %d more", len(found.Differences)-shown))
-			break
-		}
+	for _, d := range found.Differences {
 		parts = append(parts, d.Path+" ("+found.Describe(d)+")")
 	}
-	return strings.Join(parts, ", ")
+	return joinFirst(parts, ", ")
 }

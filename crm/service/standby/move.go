@@ -10,7 +10,7 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file runs the checks on which one planned move depends. It opens and closes no problem.
+// This file runs the checks on which one planned move depends, on the nodes that take part. It opens and closes no problem.
 
 // Where the handlers of [Checker.MoveHandlers] are mounted.
 const (
@@ -21,7 +21,7 @@ const (
 // moveCheckTimeout bounds the checks of a node, because the move may be urgent. Each step on the way back has a second more.
 const moveCheckTimeout = 5 * time.Second
 
-// Obstacles has the nodes of a move look for them, through a running daemon.
+// Blockers asks the daemon for the reasons not to carry out a move now.
 func Obstacles(ctx context.Context, c *api.Client, m readiness.Move) (all []readiness.Obstacle, err error) {
 	ctx, cancel := context.WithTimeout(ctx, moveCheckTimeout+2*time.Second)
 	defer cancel()
@@ -29,7 +29,7 @@ func Obstacles(ctx context.Context, c *api.Client, m readiness.Move) (all []read
 	return all, err
 }
 
-// MoveHandlers answer [Obstacles], and other daemons.
+// MoveHandlers returns the handlers for [Blockers], and for the requests of other daemons.
 func (c *Checker) MoveHandlers() (admin, peers http.Handler) {
 	redacted := func(ctx context.Context, m readiness.Move) ([]readiness.Obstacle, error) {
 		all := c.blockers(ctx, m)
@@ -41,6 +41,7 @@ func (c *Checker) MoveHandlers() (admin, peers http.Handler) {
 	return api.Endpoint(api.MaxBody, redacted), api.Endpoint(api.MaxBody, c.localBlockers)
 }
 
+// blockers collects the blockers from all nodes of a move.
 func (c *Checker) blockers(ctx context.Context, m readiness.Move) []readiness.Obstacle {
 	ctx, cancel := context.WithTimeout(ctx, moveCheckTimeout+time.Second)
 	defer cancel()
@@ -60,6 +61,7 @@ func (c *Checker) blockers(ctx context.Context, m readiness.Move) []readiness.Ob
 	})...)
 }
 
+// localBlockers runs those checks of this node that concern a move.
 func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []readiness.Obstacle, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, moveCheckTimeout)
 	defer cancel()
@@ -91,12 +93,12 @@ func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []re
 	return slices.Concat(all, c.dataBlockers(ctx, m), <-promotion, <-ports), nil
 }
 
-// portBlockers are suspicions, and so never fatal.
+// portBlockers reports the targets whose client ports seem closed. That is never certain, and so never fatal.
 func (c *Checker) portBlockers(ctx context.Context, m readiness.Move) (all []readiness.Obstacle) {
 	if len(m.Stops[c.cfg.Node]) == 0 {
 		return nil
 	}
-	findings, _ := c.addressFindings(ctx, m.Stops[c.cfg.Node]) // then these are the last ones
+	findings, _ := c.addressFindings(ctx, m.Stops[c.cfg.Node]) // after an error these are the previous findings
 	for _, f := range findings {
 		if p, faulty := f.Problem(); faulty && f.Check == readiness.Ports && slices.Contains(m.Starts[f.Peer], f.Resource) {
 			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: p.Brief()})
@@ -105,7 +107,7 @@ func (c *Checker) portBlockers(ctx context.Context, m readiness.Move) (all []rea
 	return all
 }
 
-// weight is fatal for a start that is sure to fail. Another vendor's agent may start what it does not validate.
+// weight returns Fatal for a start that is sure to fail. Another vendor's agent may start what it does not validate.
 func (in *inspector) weight(d readiness.Task, f readiness.Finding) readiness.Weight {
 	if d.Check != readiness.Validation || f.Verdict != readiness.Faulty || d.Runs {
 		return readiness.Harmful
@@ -116,7 +118,7 @@ func (in *inspector) weight(d readiness.Task, f readiness.Finding) readiness.Wei
 	return readiness.Harmful
 }
 
-// lastKnownBlockers stands in for checks that a node has not finished. Its open problems may have been fixed since, so none is fatal.
+// lastKnownBlockers returns the open problems of a node that has not finished its checks. They may be fixed, so none is fatal.
 func (c *Checker) lastKnownBlockers(m readiness.Move, node, why string) []readiness.Obstacle {
 	all := []readiness.Obstacle{{Weight: readiness.Unknown, Text: node + " was not checked: " + why}}
 	concerns := readiness.Read(c.cfg.CIB().Root(), time.Now()).Concerns(m, node)

@@ -18,7 +18,8 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file compares what a resource uses on its active node with what this node offers. No agent can validate that.
+// This file compares what a resource uses on its active node (ports, kernel modules, programs, UIDs, a default route)
+// with what this node offers. No agent can validate that.
 
 // NeedsPath is where [Checker.NeedsHandler] is mounted.
 const NeedsPath = PeerPath + "/needs"
@@ -37,13 +38,13 @@ type needs struct {
 	DefaultRoute bool `json:",omitempty"`
 }
 
-// needsReply is the answer of one node, by resource.
+// needsReply is the answer of one node: the needs by resource, or an error.
 type needsReply struct {
 	needs map[string]needs
 	err   error
 }
 
-// NeedsHandler tells another daemon what the resources that run here use.
+// NeedsHandler answers another daemon with what the resources that run here use.
 func (c *Checker) NeedsHandler() http.Handler { return api.Endpoint(api.MaxBody, c.needs) }
 
 func (c *Checker) needs(ctx context.Context, _ struct{}) (map[string]needs, error) {
@@ -96,8 +97,7 @@ func (in *inspector) withNeeds(ctx context.Context, d readiness.Task, found read
 		return found
 	}
 	active := in.needsOn(ctx, d.Peer)
-	olderRelease := api.ExitCode(active.err) == api.CodeProtocol
-	if active.err != nil && !olderRelease {
+	if active.err != nil && !isOlderRelease(active.err) {
 		return found.With(readiness.Unanswered, "its ports, users and modules are not known: "+active.err.Error())
 	}
 	n := active.needs[d.Resource]
@@ -105,14 +105,15 @@ func (in *inspector) withNeeds(ctx context.Context, d readiness.Task, found read
 	if err != nil {
 		return found.With(readiness.Unanswered, "its files and programs are not known: "+err.Error())
 	}
-	lacks := slices.Concat(missingSoftware(ctx, n, d.Peer), otherOwners(n, d.Peer), otherGroups(n, d.Peer), in.takenPorts(n, d), in.missingRoute(n, d), unmet)
+	lacks := slices.Concat(missingSoftware(ctx, n, d.Peer), otherOwners(n, d.Peer), otherGroups(n, d.Peer),
+		in.takenPorts(n, d), in.missingRoute(n, d), unmet)
 	if len(lacks) > 0 {
 		return found.With(readiness.Lacking, strings.Join(lacks, "; "))
 	}
 	return found
 }
 
-// needsOn asks a node once in a round.
+// needsOn returns the needs of the resources on a node. It asks that node once in a round.
 func (in *inspector) needsOn(ctx context.Context, node string) needsReply {
 	s, known := in.peerNeeds[node]
 	if !known {
@@ -141,6 +142,7 @@ func missingSoftware(ctx context.Context, n needs, active string) (lacks []strin
 // firstPerson is UID_MIN of login.defs(5). Most services do not need the account of a person who has left a file.
 const firstPerson = 1000
 
+// otherOwners describes the owners of shared files that are missing here, or have another UID. otherGroups is alike.
 func otherOwners(n needs, active string) (lacks []string) {
 	for _, name := range slices.Sorted(maps.Keys(n.Owners)) {
 		there, _ := strconv.Atoi(n.Owners[name])
@@ -169,7 +171,8 @@ func otherGroups(n needs, active string) (lacks []string) {
 	return lacks
 }
 
-// missingRoute finds what no drill can, because the nodes need no router to reach each other. A resource or its script may add the route.
+// missingRoute reports that only the active node has a default route, unless a resource or script may add one. A drill
+// cannot find that, because the nodes need no router to reach each other.
 func (in *inspector) missingRoute(n needs, d readiness.Task) []string {
 	lacksRoute := func(f readiness.VirtualIP) bool {
 		return f.Resource == d.Resource && !footprint.HasDefaultRoute(f.Address)
@@ -180,7 +183,7 @@ func (in *inspector) missingRoute(n needs, d readiness.Task) []string {
 	return []string{"there is no default route as on " + d.Peer + ", so clients in other networks would get no answer"}
 }
 
-// takenPorts ignores the cluster's own resources, which a constraint may stop first.
+// takenPorts describes the resource's ports that another program has bound here. A constraint may stop the cluster's own first.
 func (in *inspector) takenPorts(n needs, d readiness.Task) (lacks []string) {
 	if n.Ports == nil || d.Runs {
 		return nil

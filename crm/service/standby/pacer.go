@@ -26,7 +26,7 @@ type target struct {
 	limited bool
 }
 
-// pacer has the recent probes to one node. The zero value is ready.
+// pacer limits the rate of the probes to one node, and lets its ports take turns. The zero value is ready.
 type pacer struct {
 	mu    sync.Mutex
 	sent  []time.Time
@@ -34,11 +34,11 @@ type pacer struct {
 }
 
 type pacedPort struct {
-	wanted, sent time.Time
+	wanted, sent time.Time // when a probe was last asked for, and last sent
 	reply        readiness.Reply
 }
 
-// pacedProbe repeats the last reply of a port whose turn it is not.
+// pacedProbe probes a port. If the rate limit forbids that now, it returns the port's last reply.
 func (c *Checker) pacedProbe(ctx context.Context, a readiness.Address, to target, p readiness.Port) readiness.Reply {
 	send := func() readiness.Reply { return c.probe(ctx, a, to.address, p) }
 	if !to.limited {
@@ -53,6 +53,7 @@ func (c *Checker) pacedProbe(ctx context.Context, a readiness.Address, to target
 	return pacer.pace(to.address.String()+" "+p.String(), send)
 }
 
+// pace calls send, without the lock, if it is the named port's turn. It returns that port's latest reply.
 func (p *pacer) pace(name string, send func() readiness.Reply) readiness.Reply {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -17,12 +17,13 @@ import (
 	"systole/resources/servers"
 )
 
-// This file finds the ports that clients use at a virtual IP of this node.
+// This file works out which ports clients use at a virtual IP of this node. It takes them from client-ports, from the
+// LVS directors and from the health checks, and otherwise guesses from the listening sockets.
 
 // firstEphemeral is where Linux begins to choose ports, which are different on each machine.
 const firstEphemeral = 32768
 
-// socket is a listening one.
+// socket is a listening socket of this node.
 type socket struct {
 	readiness.Port
 	owner owner
@@ -30,20 +31,20 @@ type socket struct {
 	atAddress bool
 }
 
-// owner is whom a socket serves. A greater one has a better claim to the virtual IP.
+// owner classifies the program behind a socket. The greater the value, the likelier it is that clients of the address use it.
 type owner int
 
 const (
 	somethingElse  owner = iota // another service, or the machine's administration
 	unmanaged                   // a program outside the cluster, a container's proxy, systemd or the kernel
 	boundToAddress              // a program that no constraint ties to it, and that may bind every address
-	behindAddress
+	behindAddress               // a resource that a constraint ties to the address, or a proxy that is bound to it
 )
 
 // proxies listen on behalf of others. systemd and the kernel have no name.
 var proxies = []string{"", "docker-proxy", "conmon", "rootlessport"}
 
-// TCPPorts returns those that the holder of a virtual IP knows.
+// TCPPorts returns the TCP client ports of a virtual IP, as its holder sees them.
 func (c *Checker) TCPPorts(ctx context.Context, f readiness.VirtualIP) ([]readiness.Port, error) {
 	return ask(ctx, c, f.Node, portsPath, c.tcpPorts, f.Resource)
 }
@@ -66,6 +67,7 @@ func clientPorts(a readiness.Address, l *layout) []readiness.Port {
 	return choosePorts(a, sockets, virtualServices(a))
 }
 
+// socketOf classifies a listener with regard to the virtual IP f.
 func socketOf(l footprint.Listener, f readiness.VirtualIP, running []readiness.ActiveResource, vips []readiness.VirtualIP) socket {
 	known, _ := servers.Lookup(l.Program)
 	s := socket{Port: readiness.Port{Number: l.Addr.Port(), Server: known.Kind}}
@@ -116,7 +118,7 @@ func checksFrontPage(r config.Real) bool {
 	})
 }
 
-// specAt is the check for a port; zero if there is none.
+// specAt returns the health check that is configured for a port; zero if there is none.
 func specAt(a readiness.Address, port uint16) check.Spec {
 	spec, _ := check.Parse(a.Checks[port].Text)
 	return spec
@@ -126,8 +128,8 @@ func asksForPage(spec check.Spec) bool {
 	return spec.Kind == check.Page || spec.Kind == check.HTTP || spec.Kind == check.HTTPS
 }
 
-// checkedPorts leaves out a page that names the primary, which is likely to be a manager's and not for clients. It also leaves
-// out port 80 beside a check of another port, because templates write 80 when nobody has named one.
+// checkedPorts returns the client ports that health checks name. It skips a page that shows who is primary, which is
+// likely to be a manager's. It also skips port 80 if the check uses another port, because 80 is the templates' default.
 func checkedPorts(a readiness.Address) (ports []readiness.Port) {
 	for number, own := range a.Checks {
 		spec := specAt(a, number)
@@ -142,7 +144,7 @@ func checkedPorts(a readiness.Address) (ports []readiness.Port) {
 	return ports
 }
 
-// choosePorts takes the listed ports, or else those of the directors, the checks and the listeners.
+// choosePorts returns the ports of client-ports or, without that, those of the directors, the checks and the listeners.
 func choosePorts(a readiness.Address, sockets []socket, forwarded []readiness.Port) (ports []readiness.Port) {
 	open := slices.DeleteFunc(slices.Clone(sockets), func(s socket) bool { return !s.atAddress })
 	known := slices.Concat(forwarded, checkedPorts(a), guessPorts(open))
@@ -178,7 +180,7 @@ func samePort(p readiness.Port) func(readiness.Port) bool {
 	return func(q readiness.Port) bool { return p.Number == q.Number && p.UDP == q.UDP }
 }
 
-// listedPorts takes a number for TCP, unless it is in use only for UDP.
+// listedPorts returns the ports for the numbers in client-ports. A number means TCP, unless it is in use only for UDP.
 func listedPorts(numbers []uint16, known []readiness.Port, open []socket) (ports []readiness.Port) {
 	for _, s := range open {
 		known = append(known, s.Port)
@@ -196,8 +198,8 @@ func listedPorts(numbers []uint16, known []readiness.Port, open []socket) (ports
 	return ports
 }
 
-// guessPorts takes the sockets of the owner with the best claim, and those of a web server outside the cluster, which is likely
-// to be a reverse proxy. Of another program's UDP ports only DNS counts: a time server binds each address.
+// guessPorts returns the ports of the likeliest [owner], and those of a web server outside the cluster, which is likely
+// to be a reverse proxy. Of other programs' UDP ports only DNS counts, because a time server binds every address.
 func guessPorts(open []socket) (ports []readiness.Port) {
 	served := unmanaged
 	for _, s := range open {
@@ -218,8 +220,8 @@ func guessPorts(open []socket) (ports []readiness.Port) {
 	return ports
 }
 
-// withHistory adds to the present ports what they have done before. It keeps a guessed port that has answered and has closed,
-// unless another is as likely: a server that has died has no ports. Only a new port replaces those of HTTP and HTTPS.
+// withHistory copies the history of the ports in before to those in now. It also keeps a guessed port that used to answer, since
+// a dead server has no sockets, unless an equally likely port replaces it. Only a new port replaces 80 or 443.
 func withHistory(before, now []readiness.Port) []readiness.Port {
 	all := slices.Clone(now)
 	for _, old := range before {

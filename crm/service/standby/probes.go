@@ -19,8 +19,8 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file has what a node does for the holder of a virtual IP. Each request names a resource, so that a node can be made
-// to connect only to the cluster's own addresses.
+// This file has the probes that a node sends on behalf of the holder of a virtual IP. Each request names a resource and
+// not an address, so that a node can be made to connect only to the cluster's own addresses.
 
 const (
 	probeTimeout = 5 * time.Second
@@ -62,7 +62,7 @@ func (c *Checker) probePorts(ctx context.Context, q probeRequest) (probeResponse
 	return got, ctx.Err()
 }
 
-// probe sends nothing that a server logs, or counts as a failed login.
+// probe tries one port at the address to. It sends nothing that a server logs, or counts as a failed login.
 func (c *Checker) probe(ctx context.Context, a readiness.Address, to netip.Addr, p readiness.Port) readiness.Reply {
 	const dnsPort = 53
 	at, spec, sender := netip.AddrPortFrom(to, p.Number), specAt(a, p.Number), to
@@ -90,7 +90,7 @@ func (c *Checker) probe(ctx context.Context, a readiness.Address, to netip.Addr,
 	return readiness.Reply{Outcome: readiness.Accepted}
 }
 
-// probeThroughDirector is the probe of a real server of LVS, which has the address itself.
+// probeThroughDirector probes from a real server of LVS, which has the address itself, so a plain connection would not leave it.
 func probeThroughDirector(ctx context.Context, address netip.Addr, p readiness.Port) readiness.Reply {
 	if p.UDP {
 		return readiness.Reply{Error: "the other node has that address too"}
@@ -104,14 +104,14 @@ func probeThroughDirector(ctx context.Context, address netip.Addr, p readiness.P
 	return readiness.Reply{Outcome: readiness.Accepted}
 }
 
-// visitRequest asks a node to connect to a virtual IP. Releases up to 1.3.0 send it too.
+// visitRequest asks a node to fetch pages or certificates from a virtual IP. Releases up to 1.3.0 send it too.
 type visitRequest struct {
 	Resource  string
 	Questions []client.Question
 	// Own replaces the virtual IP with the node's own address in that network.
 	Own bool `json:",omitempty"`
-	// MayKnock is set by release 1.3.0, and is ignored.
-	MayKnock bool `json:",omitempty"`
+	// Ignored takes a key that release 1.3.0 sends, because a request with an unknown key is refused.
+	Ignored bool `json:"MayKnock,omitempty"`
 }
 
 // Visit has a node ask a virtual IP. It returns an answer for each question.
@@ -152,7 +152,7 @@ func (c *Checker) visit(ctx context.Context, v visitRequest) ([]client.Answer, e
 
 // ownAddress is this machine's address in the network of a virtual IP, or else the one at which a peer has asked it.
 func ownAddress(ctx context.Context, virtual netip.Addr) netip.Addr {
-	around, _ := netquery.Around(virtual) // then there is none
+	around, _ := netquery.Around(virtual) // after an error the list is empty
 	if i := slices.IndexFunc(around, func(a netquery.Address) bool { return a.IP != virtual }); i >= 0 {
 		return around[i].IP
 	}
@@ -164,7 +164,7 @@ func ownAddress(ctx context.Context, virtual netip.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// standbyRequest tells a standby how the ports of a virtual IP answer, and asks what it has at them.
+// standbyRequest asks a standby what listens on the client ports of a virtual IP, and gives it their history for a failover.
 type standbyRequest struct {
 	Resource string
 	// Config is the [clientConfig] for which the Ports are valid. Questions has one for each of them.
@@ -173,13 +173,14 @@ type standbyRequest struct {
 	Questions []client.Question
 }
 
-// standbyResponse lacks the replies, which the holder gets at the address Own.
+// standbyResponse is what the standby sees itself. The holder adds the replies, by probing the standby's address Own.
 type standbyResponse struct {
-	Own     netip.Addr
+	Own     netip.Addr // the standby's firewall counts connections
 	Limited bool
 	Ports   []readiness.StandbyObservation
 }
 
+// describeStandby answers a standbyRequest.
 func (c *Checker) describeStandby(ctx context.Context, q standbyRequest) (standbyResponse, error) {
 	a, err := c.address(ctx, q.Resource)
 	if err != nil {
@@ -220,13 +221,14 @@ func serverFault(a client.Answer, hasPage bool) string {
 	return ""
 }
 
+// saveHandover keeps the history of an address's ports, in case the address comes to this node.
 func (c *Checker) saveHandover(q standbyRequest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.handovers[q.Resource] = q
 }
 
-// takeHandover returns the ports of an address as its last holder has seen them. Each node has a firewall of its own.
+// takeHandover returns and forgets that history. It clears Visited, because each node has a firewall of its own.
 func (c *Checker) takeHandover(a readiness.Address) (ports []readiness.Port) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

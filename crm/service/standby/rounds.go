@@ -9,23 +9,24 @@ import (
 	"systole/crm/cib"
 	"systole/crm/control/fencing"
 	"systole/crm/problem"
+	"systole/crm/view/lists"
 	"systole/crm/view/readiness"
 )
 
-// This file decides when checks run, and leaves behind those that hang.
+// This file schedules the rounds of checks. A check that hangs is abandoned, so that the round goes on.
 
 const (
-	// tick is how long the CIB must be unchanged before new duties are checked.
+	// tick is how long the CIB must be unchanged before new checks run.
 	tick = time.Second
 	// checkInterval and confirmAfter together name a fault within five minutes. A fault that is gone sooner, such as an edit
 	// that is copied at once, pages nobody.
 	checkInterval = 3 * time.Minute
 	confirmAfter  = time.Minute
-	// warmUp is confirmAfter for what clients see. A server also gets that long to answer after its address has arrived.
+	// warmUp replaces confirmAfter for the checks of addresses. A server also gets that long to answer after its address arrives.
 	warmUp = 20 * time.Second
 	// recheckInterval is how often addresses are asked, and the checks without a good result are repeated.
 	recheckInterval = 10 * time.Second
-	// backoffFactor lengthens the pause after a slow round.
+	// backoffFactor is how many times its own duration a round delays the next one.
 	backoffFactor = 3
 	// minReadTimeout is the least time that a check gets for reading files. It ends before "crm health --check" does.
 	minReadTimeout = 5 * time.Second
@@ -33,14 +34,14 @@ const (
 	stallsAfter = time.Second
 )
 
-// trigger is why a round runs. It decides which checks are due.
+// trigger is the reason for a round. It decides which checks are due.
 type trigger uint8
 
 const (
-	cibChanged  trigger = iota // those that have no result
+	cibChanged  trigger = iota // the checks that have no result
 	recheck                    // also those that have found a fault
-	routine                    // all
-	userRequest                // all, and a fault is a problem at once
+	routine                    // all checks
+	userRequest                // all checks, and a fault is a problem at once
 )
 
 // request asks for a round now.
@@ -62,7 +63,7 @@ func requestRound(requests chan<- request, o trigger) <-chan struct{} {
 	return r.done
 }
 
-// loop runs the rounds of one group of checks until ctx is done. longestRest bounds the pause after a slow one.
+// loop runs the rounds of one group of checks until ctx is done. maxBackoff bounds the pause after a slow round.
 func (c *Checker) loop(ctx context.Context, requests <-chan request, maxBackoff time.Duration, round func(context.Context, trigger)) {
 	var lastRoutine, lastRepeated, notBefore time.Time
 	var previous, checked *cib.CIB
@@ -107,7 +108,7 @@ func (c *Checker) serveRequests(ctx context.Context, first request, more <-chan 
 	c.recoverPanic(func() { round(ctx, first.trigger) })
 }
 
-// recoverPanic runs parts of the scheduler, whose panic must not end the daemon. The checks then have no result.
+// recoverPanic calls run and logs a panic. The checks use the scheduler's code, and a bug there must not end the daemon.
 func (c *Checker) recoverPanic(run func()) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -135,7 +136,7 @@ func (c *Checker) standbyRound(ctx context.Context, o trigger) {
 		if ctx.Err() != nil || !c.results.get(id).isDue(o) {
 			continue
 		}
-		if !c.attempt(ctx, in, d, o) { // the check that hangs keeps what it may still write to
+		if !c.attempt(ctx, in, d, o) { // the abandoned check may still write to the old inspector
 			c.searched = &dataSearch{}
 			in = c.roundInspector(o, skipDevices)
 		}
@@ -155,7 +156,7 @@ func (c *Checker) roundInspector(o trigger, skipDevices bool) *inspector {
 	return in
 }
 
-// assignTasks puts last the checks that hang, so that they delay no other result.
+// assignTasks enters this round's checks in the table, and returns them. Those that hang come last, to delay no others.
 func (c *Checker) assignTasks(in *inspector) []readiness.Task {
 	tasks := slices.Concat(in.tasks, in.deviceTasks(), in.unitTasks(), in.dataTasks())
 	titles, services := map[checkID]string{}, in.cluster.Catalog()
@@ -164,11 +165,12 @@ func (c *Checker) assignTasks(in *inspector) []readiness.Task {
 	}
 	c.assign(standbyChecks, titles)
 	hangs := func(d readiness.Task) bool { return c.results.get(checkID{Key: d.Key}).hangs() }
-	last := slices.DeleteFunc(slices.Clone(tasks), func(d readiness.Task) bool { return !hangs(d) })
+	last := lists.Filter(tasks, hangs)
 	return append(slices.DeleteFunc(tasks, hangs), last...)
 }
 
-// attempt returns false if it has left the check behind. A context cannot end a call that hangs in a file system.
+// attempt runs one check in a goroutine, because a context cannot end a call that hangs in a file system. It returns
+// false if it has abandoned the check.
 func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Task, o trigger) (ended bool) {
 	id, began, done := checkID{Key: d.Key}, time.Now(), make(chan struct{})
 	var e *entry
@@ -217,7 +219,7 @@ type watchdog struct {
 	since atomic.Pointer[time.Time]
 }
 
-// newWatchdog allows for all timeouts of a check, and for files by how long it took last time.
+// newWatchdog starts the timer for a check, long enough for all its timeouts. took is the duration of its last attempt.
 func newWatchdog(d readiness.Task, took time.Duration) *watchdog {
 	limit := time.Minute + 2*d.Op.Timeout + 2*deviceTimeout*time.Duration(len(d.Targets))
 	if d.Check == readiness.LeftBehind {
@@ -233,7 +235,7 @@ func newWatchdog(d readiness.Task, took time.Duration) *watchdog {
 	return w
 }
 
-// readsFiles says that the rest of the check waits for no agent. It does nothing outside of the rounds.
+// readsFiles switches to the shorter limit, as the rest of the check waits for no agent. It does nothing on a nil watchdog.
 func (w *watchdog) readsFiles() {
 	if w != nil {
 		w.Reset(w.forFiles)

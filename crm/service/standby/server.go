@@ -16,7 +16,7 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file runs the checks of all nodes on request.
+// This file has the HTTP API: running the checks of all nodes on request, as "crm health --check" does.
 
 // Where the handlers are mounted: below the paths of crm/service/cluster.
 const (
@@ -42,7 +42,7 @@ const (
 // roundTimeout bounds the wait for a node's round, which goes on afterwards.
 const roundTimeout = time.Minute
 
-// replyMargin is what each node on the way keeps of a deadline for its own answer.
+// replyMargin is the time that each node on the way reserves from a deadline to send its own answer.
 const replyMargin = 400 * time.Millisecond
 
 // withDeadline passes the deadline of ctx in the query of a path, which earlier releases ignore.
@@ -73,7 +73,7 @@ type Report struct {
 	Error string
 }
 
-// unfinished stands for the checks that a node has not run.
+// unfinished returns the finding that stands for all checks that a node has not run.
 func unfinished(node, why string) readiness.Finding {
 	return readiness.Finding{Node: node}.With(readiness.Unanswered, why)
 }
@@ -125,14 +125,14 @@ func ask[In, Out any](ctx context.Context, c *Checker, node, path string, local 
 	return out, err
 }
 
-// AdminHandler answers [Cluster].
+// AdminHandler serves the requests of [Cluster].
 func (c *Checker) AdminHandler() http.Handler {
 	everywhere := func(ctx context.Context, _ struct{}) ([]Report, error) { return c.Everywhere(ctx), nil }
 	return obeyingDeadline(api.Endpoint(api.MaxBody, everywhere))
 }
 
-// checkNow runs all checks. One that has not ended when ctx does counts with its last result, unless it stalls or is about an
-// address, which is slow only if packets are lost or a server hangs.
+// checkNow runs all checks of this node. One that has not ended when ctx does keeps its last result. It counts as unanswered
+// instead if it stalls, or if it is about an address, which is slow only if packets are lost or a server hangs.
 func (c *Checker) checkNow(ctx context.Context, _ struct{}) (Report, error) {
 	if !c.cfg.InTouch() {
 		return Report{}, errors.New("it has no contact with a DC")
@@ -183,7 +183,7 @@ func Cluster(ctx context.Context, c *api.Client) (all []Report, err error) {
 	return all, err
 }
 
-// Update puts fresh reports into a list of problems, which gets them only with their announcements, a second or two later.
+// Update merges fresh reports into a list of problems, which would otherwise get them a second or two later.
 func Update(known []problem.Problem, reports []Report) []problem.Problem {
 	all := slices.Clone(known)
 	for _, r := range reports {

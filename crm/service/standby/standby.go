@@ -1,8 +1,8 @@
-// Package standby checks from time to time that this node could take over the resources that run elsewhere.
+// Package standby periodically checks that this node could take over the resources that run elsewhere.
 //
-// It also asks this node's virtual IPs as a client would. [Checker.Run] has one goroutine for each of the two, and both write their
-// findings to one ledger. It never starts a resource, and writes
-// to the CIB only that a fence device misreports a node. crm/view/readiness decides what is checked, and has the DESIGN.md.
+// It also probes this node's virtual IPs as a client would. [Checker.Run] has one goroutine for each of the two jobs,
+// and both write their findings to one table. It never starts a resource, and writes to the CIB only that a fence
+// device misreports a node. crm/view/readiness decides what is checked, and has the DESIGN.md.
 package standby
 
 import (
@@ -34,7 +34,7 @@ type Config struct {
 	CIB  func() *cib.CIB
 	// CatchUp waits until CIB has the change that the user may just have made.
 	CatchUp func(context.Context)
-	// InTouch says whether this node has a lease, so that its CIB is current.
+	// HasLease reports whether this node has a lease, so that its CIB is current.
 	InTouch func() bool
 	// Announced returns the open problems of the history, including those of an earlier run of the daemon.
 	Announced func() []problem.Problem
@@ -42,7 +42,7 @@ type Config struct {
 	FullRunDir func() []problem.Problem
 	// Lookup finds agents that get their secrets, and that are not behind the Gate.
 	Lookup  Lookup
-	Native  func(resources.AgentID) bool
+	Native  func(resources.AgentID) bool // reports whether an agent is Systole's own
 	Gate    *Gate
 	Compare func(ctx context.Context, from, to string, scope samefiles.Scope) (samefiles.Comparison, error)
 	Data    *datasearch.Searcher
@@ -50,12 +50,12 @@ type Config struct {
 	Strays func(ctx context.Context, resource string) ([]string, error)
 	// Reload is "crm resource reload" on this node.
 	Reload func(ctx context.Context, resource string) error
-	// Promotion returns the obstacles to switching the primaries of databases.
+	// Promotion returns the reasons not to switch the primaries of databases in a move.
 	Promotion func(context.Context, readiness.Move) []readiness.Obstacle
 	// Rivals returns the MAC addresses of other machines that answer for a virtual IP, given its parameters. The proxies are
 	// those that a pair ignores in a takeover, as it does every third machine.
 	Rivals func(ctx context.Context, params map[string]string) (macs, proxies []string)
-	// Fence is not behind the Gate either.
+	// Fence runs a fence device, without passing the Gate.
 	Fence Fencer
 	// Answers says whether another node is running at this moment.
 	Answers func(ctx context.Context, node string) bool
@@ -73,7 +73,7 @@ type Checker struct {
 	cfg      Config
 	results  resultTable
 	requests [groups]chan request
-	// assigned says of each group that its duties are in the ledger.
+	// assigned reports for each group that its checks have been entered in results.
 	assigned   [groups]atomic.Bool
 	lastLayout atomic.Pointer[layout]
 	cache      usage.Cache
@@ -92,7 +92,7 @@ type Checker struct {
 	pacers    map[string]*pacer              // by node
 }
 
-// group is the checks that share their rounds. A validation that is slow does not delay the addresses.
+// group is a set of checks that share their rounds. There are two, so that a slow validation does not delay the addresses.
 type group int
 
 const (
@@ -117,7 +117,7 @@ func (c *Checker) Problems() []problem.Problem {
 	return open
 }
 
-// inherited returns the problems of the daemon's last run, until the ledger has taken them over.
+// inherited returns the problems of the daemon's previous run, until the result table has taken them over.
 func (c *Checker) inherited(g group) (open []problem.Problem) {
 	if c.assigned[g].Load() {
 		return nil
@@ -155,7 +155,8 @@ func (c *Checker) Run(ctx context.Context) {
 	}
 }
 
-// ageResults counts intervals and not the time, so that a pause of the machine expires nothing. An absent node explains a missing result.
+// ageResults adds one interval to the time for which each check has had no result. Counting intervals means that a pause of the
+// machine expires nothing. While a node is absent, which explains a missing result, only checks that hang age.
 func (c *Checker) ageResults() {
 	isComplete := c.cfg.InTouch()
 	for r := range command.Records(c.cfg.CIB()) {

@@ -10,9 +10,10 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file finds out whether a standby director gets a copy of the connection table. It reads no table, and needs no client.
+// This file checks that a standby LVS director gets a copy of the connection table. The active director sends test
+// messages to the multicast group of the IPVS sync daemons, and the standby reports whether they arrive.
 
-// checkSync adds to the finding about a standby's ports, unless that is a fault already or has found out nothing.
+// checkSync adds that result to the finding about a standby's ports, unless that is a fault already or has no result.
 func (h *localAddress) checkSync(ctx context.Context, s readiness.Standby, ports readiness.Finding) readiness.Finding {
 	isForwarded := slices.ContainsFunc(h.ports, func(p readiness.Port) bool { return p.Forwarded })
 	syncs := slices.ContainsFunc(h.Directors, func(params map[string]string) bool { return params["sync_interface"] != "" })

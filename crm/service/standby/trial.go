@@ -15,9 +15,9 @@ import (
 	"systole/resources/servers"
 )
 
-// This file tests and reloads the resources whose files a copy changes on this node.
+// This file tests and reloads the resources whose files "crm cluster copy" changes on this node.
 
-// trial implements samefiles.Trial: it tests and reloads the resources that read the copied files.
+// trial implements samefiles.Trial for one copy.
 type trial struct {
 	*inspector
 	changed []string
@@ -26,15 +26,16 @@ type trial struct {
 	reloaded []string
 }
 
+// reader is a resource that reads one of the changed files.
 type reader struct {
 	readiness.Workload
 	// fault is what its test has last found; "" if nothing.
 	fault string
-	// needsReload says that it runs with the old files, and needsStart that a reload does not bring it all changes.
+	// needsReload reports that it runs with the old files, and needsStart that only a restart applies all changes.
 	needsReload, needsStart bool
 }
 
-// Try implements samefiles.Services.
+// Try implements samefiles.Services. It finds the resources that read the paths, and validates them before the change.
 func (c *Checker) Try(ctx context.Context, paths []string) (samefiles.Trial, error) {
 	t := &trial{inspector: c.newInspector(), changed: paths}
 	for _, w := range t.workloads() {
@@ -80,7 +81,8 @@ func (t *trial) test(ctx context.Context, w readiness.Workload) (fault string, _
 	return "", nil
 }
 
-// Adopt reloads nothing before all have been tested. A resource that failed its test before does not prevent a copy, which may be half of the repair.
+// Adopt validates all readers with the new files, and only then reloads them. A resource that failed before the copy
+// does not prevent it, because the copy may be half of the repair.
 func (t *trial) Adopt(ctx context.Context) (notes []string, _ error) {
 	if err := t.informSystemd(ctx); err != nil {
 		return nil, err
@@ -108,6 +110,7 @@ func (t *trial) Adopt(ctx context.Context) (notes []string, _ error) {
 	return notes, nil
 }
 
+// load reloads one reader if it can, and returns a sentence for the user.
 func (t *trial) load(ctx context.Context, r reader) (note string, _ error) {
 	switch {
 	case r.fault != "":
@@ -141,6 +144,7 @@ func (t *trial) Revert(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
+// informSystemd has systemd read its unit files again, if the copy has changed any.
 func (t *trial) informSystemd(ctx context.Context) error {
 	if !t.touches([]string{"/etc/systemd/system"}) {
 		return nil

@@ -15,7 +15,7 @@ import (
 	"systole/resources/servers"
 )
 
-// This file compares a server's files and programs with those of its active node.
+// This file compares a server's files and programs with those on its active node, by means of crm/service/usage.
 
 const usageTimeout = 20 * time.Second
 
@@ -29,7 +29,7 @@ type usageReply struct {
 func (in *inspector) open(ctx context.Context, resource string) (usage.Server, error) {
 	i := slices.IndexFunc(in.workloads(), func(w readiness.Workload) bool { return w.Resource == resource })
 	if i < 0 {
-		return usage.Server{Machine: in.machine}, nil // it is kept off this node, and so uses nothing
+		return usage.Server{Machine: in.machine}, nil // it may not run on this node, and so uses nothing
 	}
 	return in.machine.Open(ctx, in.workloads()[i])
 }
@@ -42,13 +42,13 @@ func (c *Checker) usage(ctx context.Context, resource string) (usage.Usage, erro
 	return s.Usage(ctx)
 }
 
-// localAndActive asks the active node once in a round. One of an older release seems to use nothing.
+// localAndActive returns the local server, and its usage on the active node (asked once in a round; empty from an older release).
 func (in *inspector) localAndActive(ctx context.Context, d readiness.Task) (usage.Server, usage.Usage, error) {
 	in.watchdog.readsFiles()
 	there, known := in.usages[d.Resource]
 	if !known {
 		there.err = api.AskNode(ctx, in.Peers, d.Peer, usagePath, api.MaxBody, d.Resource, &there.Usage)
-		if api.ExitCode(there.err) == api.CodeProtocol {
+		if isOlderRelease(there.err) {
 			there.err = nil
 		}
 		in.usages[d.Resource] = there
@@ -57,6 +57,7 @@ func (in *inspector) localAndActive(ctx context.Context, d readiness.Task) (usag
 	return here, there.Usage, errors.Join(there.err, err)
 }
 
+// unmetUsage lists what the server uses on its active node, and this node lacks.
 func (in *inspector) unmetUsage(ctx context.Context, d readiness.Task) ([]string, error) {
 	if !d.ComparesUsage() {
 		return nil, nil
@@ -104,6 +105,7 @@ func (c *Checker) Upgrading(ctx context.Context, from, to string) string {
 	return cmp.Or(forward, backward)
 }
 
+// packageSkew describes the first difference between the packages of this node and of the node active; "" if there is none.
 func (c *Checker) packageSkew(ctx context.Context, active string) (string, error) {
 	in := c.newInspector()
 	for _, d := range in.tasks {

@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strconv"
 	"syscall"
+
+	"systole/crm/view/lists"
 )
 
-// This file compares what a server's users may do: their groups, and the permissions of its directories.
+// This file compares permissions with those on the active node: the groups of a server's users, and its directories.
 
 // Access says who may use a directory.
 type Access struct {
@@ -26,15 +28,16 @@ func accessTo(info fs.FileInfo) Access {
 	return a
 }
 
-// isStricter says whether a user may be unable to read what it can read with the other access.
+// isStricter reports whether a may deny a user something that other lets it read.
 func (a Access) isStricter(other Access) bool {
 	const groupAndOthers, others = 0o055, 0o005
 	onlyForOwner := a.Mode&others != others && a.Owner != other.Owner && other.Owner != "root" && other.Owner != ""
 	return other.Mode&^a.Mode&groupAndOthers != 0 || onlyForOwner
 }
 
+// restrictedDirs describes the directories that are less accessible here than on the active node.
 func (s Server) restrictedDirs(paths []string, active string, there Usage) (lacks []string) {
-	for _, path := range sorted(paths) {
+	for _, path := range lists.SortedSet(paths) {
 		theirs, isDir := there.Access[path]
 		info := s.stat(path)
 		if !isDir || info == nil {
@@ -59,7 +62,7 @@ func memberships(uids []uint32) map[string][]string {
 }
 
 func groupsOf(u *user.User) (names []string) {
-	ids, _ := u.GroupIds() // it has none that can be compared
+	ids, _ := u.GroupIds() // on an error there are none to compare
 	for _, id := range ids {
 		if g, err := user.LookupGroupId(id); err == nil {
 			names = append(names, g.Name)
@@ -68,7 +71,7 @@ func groupsOf(u *user.User) (names []string) {
 	return names
 }
 
-// missingMemberships leaves a missing user to the checks of the unit and of the file system.
+// missingMemberships describes the groups that a user is in only on the active node. Other checks report a missing user.
 func missingMemberships(active string, there Usage) (lacks []string) {
 	for _, name := range slices.Sorted(maps.Keys(there.Groups)) {
 		u, err := user.Lookup(name)

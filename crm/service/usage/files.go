@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"systole/crm/service/samefiles"
+	"systole/crm/view/lists"
 	"systole/crm/view/readiness"
 )
 
@@ -29,7 +30,7 @@ var housekeeping = []string{"/etc/init.d", "/etc/cron.*", "/etc/logrotate.d", "/
 // perMachine are the files of which each machine has its own.
 var perMachine = []string{"/etc/hostname", "/etc/hosts", "/etc/machine-id", "/etc/resolv.conf", "/etc/passwd", "/etc/group", "/etc/ssh/ssh_host_*", "/etc/ssl/*/*snakeoil*"}
 
-// Files returns the patterns for what the unit reads, and its package's configuration. They must be alike on all nodes.
+// Files returns patterns for the files that must be alike on all nodes: those the unit reads, and its package's configuration.
 func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
 	candidates := slices.Clone(s.unit.Settings)
 	for _, path := range s.unit.Commands {
@@ -51,7 +52,7 @@ func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
 			patterns = append(patterns, samefiles.Resolve(path))
 		}
 	}
-	return slices.DeleteFunc(sorted(patterns), func(path string) bool {
+	return slices.DeleteFunc(lists.SortedSet(patterns), func(path string) bool {
 		unread := readiness.Covers(housekeeping, path) && path != s.unit.Script
 		return isInvalidPattern(path) || isPackagePath(path) || unread || readiness.Covers(perMachine, path)
 	}), nil
@@ -102,7 +103,8 @@ func (s Server) text(path string) []byte {
 	return contents
 }
 
-// configuredPaths returns the paths in the unit and in the configuration, and when that or a certificate in it was last changed.
+// configuredPaths returns the absolute paths that the unit and its configuration name, and when the configuration or a
+// certificate in it last changed.
 func (s Server) configuredPaths(ctx context.Context) (paths []string, edited time.Time, _ error) {
 	files, err := s.Files(ctx)
 	if err != nil {
@@ -122,10 +124,10 @@ func (s Server) configuredPaths(ctx context.Context) (paths []string, edited tim
 			}
 		}
 	}
-	for _, dir := range sorted(paths) {
+	for _, dir := range lists.SortedSet(paths) {
 		paths = append(paths, s.certificatesIn(dir)...)
 	}
-	paths = sorted(paths)
+	paths = lists.SortedSet(paths)
 	for _, path := range paths {
 		if info := s.stat(path); info != nil && !s.expiry(path).IsZero() {
 			edited = later(edited, info.ModTime())
@@ -134,16 +136,16 @@ func (s Server) configuredPaths(ctx context.Context) (paths []string, edited tim
 	return paths, edited, ctx.Err()
 }
 
-// certificatesIn is for a server that loads a whole directory of them, as HAProxy does. /etc/ssl/certs has the authorities.
+// certificatesIn returns the .pem files of a directory in /etc, for a server that loads all of them, as HAProxy does.
 func (s Server) certificatesIn(dir string) []string {
-	if !strings.HasPrefix(dir, "/etc/") || dir == "/etc/ssl/certs" || s.stat(dir) == nil {
+	if !strings.HasPrefix(dir, "/etc/") || dir == "/etc/ssl/certs" || s.stat(dir) == nil { // /etc/ssl/certs has the authorities
 		return nil
 	}
 	files, _ := filepath.Glob(dir + "/*.pem") // a malformed pattern matches nothing
 	return files
 }
 
-// expiry is that of the first certificate in a file; zero if it has none, or is the machine's list of authorities.
+// expiry returns when the first certificate in a file expires; zero if it has none, or is a list of authorities.
 func (s Server) expiry(path string) time.Time {
 	if name := filepath.Base(path); strings.HasPrefix(name, "ca-") || filepath.Ext(name) == ".so" || readiness.Within(path, "/var/log") {
 		return time.Time{}

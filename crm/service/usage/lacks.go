@@ -14,10 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/footprint"
+	"systole/crm/view/lists"
 	"systole/crm/view/readiness"
 )
 
-// This file compares a standby with the active node. What is wrong on both is no obstacle to a failover.
+// This file compares a standby with the active node. What is wrong on both does not count against a failover.
 
 const (
 	// expiresSoon leaves time for a node that renews its own certificates.
@@ -25,7 +26,8 @@ const (
 	minFreeBytes = 1 << 20
 )
 
-// Lacks returns clauses that continue "On b, ". It asks for a path only if this machine's own configuration names it too.
+// Lacks lists what this machine lacks of the usage there, on the node active, as clauses that continue "On b, ". A path
+// counts only if this machine's own configuration names it too.
 func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []string, _ error) {
 	named, edited, err := s.configuredPaths(ctx)
 	if err != nil {
@@ -39,7 +41,7 @@ func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []
 			wanted = append(wanted, p.Path)
 		}
 	}
-	if missing := slices.DeleteFunc(sorted(wanted), func(path string) bool { return !s.lacks(path) }); len(missing) > 0 {
+	if missing := slices.DeleteFunc(lists.SortedSet(wanted), func(path string) bool { return !s.lacks(path) }); len(missing) > 0 {
 		lacks = append(lacks, fmt.Sprintf("there is no %s, which %s uses", joinFirst(missing, " or "), active))
 	}
 	for _, dir := range there.Mounts {
@@ -61,7 +63,7 @@ func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []
 	return slices.Concat(lacks, s.restrictedDirs(wanted, active, there), missingMemberships(active, there), s.fullDisk(wanted)), ctx.Err()
 }
 
-// isUnmounted is false for a directory that has its files without a mount.
+// isUnmounted reports whether dir is empty and no mount point.
 func isUnmounted(dir string) bool { return !isMountPoint(dir) && isEmpty(dir) }
 
 func isMountPoint(dir string) bool {
@@ -79,6 +81,7 @@ func isEmpty(dir string) bool {
 	return err == io.EOF
 }
 
+// isOutdated reports whether the local certificate expires soon, while the active node has a much newer one.
 func isOutdated(own, theirs time.Time) bool {
 	return !own.IsZero() && own.Before(theirs) && time.Until(own) < min(expiresSoon, time.Until(theirs)/10)
 }
@@ -104,7 +107,7 @@ func (s Server) fullDisk(paths []string) []string {
 	return nil
 }
 
-// accountsChecksum is "" if the server has none of its own, or if they move with its data.
+// accountsChecksum hashes the server's own users and passwords. It returns "" if there are none, or they fail over with the data.
 func (s Server) accountsChecksum(ctx context.Context) string {
 	listing := s.Server.Accounts
 	places := slices.Concat(s.Server.Data, s.Server.Config)

@@ -1,7 +1,7 @@
-// Package usage finds out what a server uses on the machine where it works, and what another machine lacks of that.
+// Package usage finds out what a server uses on its active node (files, certificates, programs), and what a standby lacks.
 //
-// It goes by the server's unit, processes, packages and configuration files, whatever the product is. It only looks, and never
-// into a file system that the cluster mounts. See crm/view/readiness/DESIGN.md.
+// It works from the server's unit, processes, packages and configuration files, whatever the product is. It only reads,
+// and never in a file system that the cluster mounts. crm/service/standby calls it. See crm/view/readiness/DESIGN.md.
 package usage
 
 import (
@@ -17,6 +17,7 @@ import (
 	"systole/agents/footprint"
 	"systole/agents/systemd"
 	"systole/crm/service/samefiles"
+	"systole/crm/view/lists"
 	"systole/crm/view/readiness"
 )
 
@@ -26,10 +27,10 @@ type Usage struct {
 	Paths []string
 	// Mounts are the directories among them that are file systems with some content.
 	Mounts []string
-	// Expiry has the certificates among them.
+	// Expiry has the expiry time of each certificate among them.
 	Expiry   map[string]time.Time
 	Programs []Program
-	// Access has the directories among the paths, and Groups those of the users of its main processes.
+	// Access has the permissions of the directories among the paths. Groups has the groups of the server's users.
 	Access map[string]Access
 	Groups map[string][]string
 	// Accounts is a checksum of its own users and their passwords.
@@ -88,7 +89,8 @@ func (m Machine) Open(ctx context.Context, w readiness.Workload) (s Server, err 
 	return s, err
 }
 
-// isPrerequisite says whether a path must be there before the start.
+// isPrerequisite reports whether a path has to exist before the start, and so can be compared. That is false for what
+// the start creates, what may differ, and what is on volatile or shared storage.
 func (s Server) isPrerequisite(path string) bool {
 	switch {
 	case !filepath.IsAbs(path), readiness.Within(path, s.unit.Made...), readiness.Covers(s.Except, path):
@@ -102,7 +104,7 @@ func (s Server) isPrerequisite(path string) bool {
 	return lasting
 }
 
-// stat is nil for a path that is absent or not knowable.
+// stat returns nil for a path that is absent or is no prerequisite.
 func (s Server) stat(path string) fs.FileInfo {
 	if !s.isPrerequisite(path) {
 		return nil
@@ -126,7 +128,7 @@ func isOutput(path string) bool {
 	return inVar || amongLogs || slices.Contains([]string{".log", ".out", ".err", ".pid", ".lock", ".state", ".db", ".sqlite", ".sqlite3"}, filepath.Ext(path))
 }
 
-// Usage looks at a server that runs here.
+// Usage collects what a server that runs here uses.
 func (s Server) Usage(ctx context.Context) (u Usage, err error) {
 	named, edited, err := s.configuredPaths(ctx)
 	if err != nil {
@@ -146,7 +148,7 @@ func (s Server) Usage(ctx context.Context) (u Usage, err error) {
 			u.Expiry[path] = end
 		}
 	}
-	u.Paths = sorted(u.Paths)
+	u.Paths = lists.SortedSet(u.Paths)
 	u.Groups = memberships(code.Users)
 	u.Access = map[string]Access{}
 	for _, path := range u.Paths {
@@ -161,6 +163,7 @@ func (s Server) Usage(ctx context.Context) (u Usage, err error) {
 	return u, err
 }
 
+// code returns the programs and users of the server's running processes.
 func (s Server) code() footprint.Code {
 	agent := s.Agent
 	if s.unit.Unit != "" { // the resource may name an alias
@@ -175,5 +178,3 @@ func later(a, b time.Time) time.Time {
 	}
 	return a
 }
-
-func sorted(words []string) []string { return slices.Compact(slices.Sorted(slices.Values(words))) }

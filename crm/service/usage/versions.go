@@ -1,12 +1,14 @@
 package usage
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -14,11 +16,12 @@ import (
 	"time"
 
 	"systole/agents/footprint"
+	"systole/agents/nofollow"
 	"systole/crm/view/readiness"
 	"systole/resources/servers"
 )
 
-// This file compares the software that is installed now. What a running server has loaded earlier does not matter to a start.
+// This file compares the installed software of two nodes. What a running server has loaded does not matter to a start.
 
 // Program is a file with a server's code.
 type Program struct {
@@ -28,7 +31,7 @@ type Program struct {
 	Checksum, Architecture string
 }
 
-// Cache spares the machine the same work in every round. The zero value is ready, and safe for concurrent use.
+// Cache keeps packages and checksums between rounds. The zero value is ready, and safe for concurrent use.
 type Cache struct {
 	packages footprint.Packages
 	mu       sync.Mutex
@@ -41,6 +44,7 @@ type checksum struct {
 	text     string
 }
 
+// checksum returns the SHA-256 of a file, from the cache while its size and time are unchanged; "" on an error.
 func (c *Cache) checksum(path string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -67,7 +71,7 @@ func (c *Cache) checksum(path string) string {
 	return c.sums[path].text
 }
 
-// programs leaves out Systole's own, which an agent may run, and which differ during a rolling upgrade.
+// programs returns the server's programs. It skips Systole's own, which an agent may run and a rolling upgrade changes.
 func (s Server) programs(ctx context.Context, code footprint.Code) ([]Program, error) {
 	paths := slices.DeleteFunc(code.Programs, func(path string) bool { return slices.Contains([]string{"systoled", "crm"}, filepath.Base(path)) })
 	for _, path := range s.unit.Commands {
@@ -81,6 +85,7 @@ func (s Server) programs(ctx context.Context, code footprint.Code) ([]Program, e
 	return s.identify(ctx, append(paths, code.Modules...))
 }
 
+// identify returns the package and version of each file, or its checksum if it is in no package.
 func (s Server) identify(ctx context.Context, paths []string) (all []Program, _ error) {
 	if readiness.IsSite(s.Agent) {
 		return s.sitePrograms(), nil
@@ -132,14 +137,14 @@ func (s Server) Skew(ctx context.Context, active string, there Usage) (Skew, err
 	return Skew{joinFirst(packages, "; "), joinFirst(binaries, "; ")}, err
 }
 
-// upstream is the numbers that the authors have given a version: 10.11.6 for 1:10.11.6-0+deb12u1.
+// upstream returns the upstream part of a package version: 10.11.6 for 1:10.11.6-0+deb12u1.
 func upstream(version string) string {
 	version = version[strings.Index(version, ":")+1:]
 	return strings.TrimSuffix(version, strings.TrimLeft(version, "0123456789."))
 }
 
-// release is the part of a version that must be alike. Security updates reach two machines hours apart, and must not raise an
-// alarm. Nothing is known of how the package of an unknown unit numbers them.
+// release returns the part of a version that must be alike, usually major.minor: security updates reach two machines
+// hours apart, and must not raise an alarm. For the package of an unknown unit it is the whole upstream version.
 func (s Server) release(p Program) string {
 	numbers := strings.Split(upstream(p.Version), ".")
 	switch {
@@ -150,4 +155,25 @@ func (s Server) release(p Program) string {
 		numbers = numbers[:min(2, len(numbers))]
 	}
 	return strings.Join(numbers, ".")
+}
+
+// sitePrograms returns the versions of PHP and of a local WordPress. They need special code: no process shows
+// WordPress, and each release of PHP has packages and files of other names.
+func (s Server) sitePrograms() (all []Program) {
+	php := cmp.Or(s.Params["php"], "/usr/bin/php")
+	if s.stat(php) != nil {
+		target, _ := filepath.EvalSymlinks(php) // on Debian, php8.2
+		if version := upstream(strings.TrimPrefix(filepath.Base(target), "php")); version != "" {
+			all = append(all, Program{Path: php, Package: "PHP", Version: version})
+		}
+	}
+	file := filepath.Join(cmp.Or(s.Params["docroot"], "/usr/share/wordpress"), "wp-includes/version.php")
+	if s.Agent.Type != "wordpress" || s.stat(file) == nil {
+		return all
+	}
+	text, _ := nofollow.ReadFile(file) // the agent's validation reports an error
+	if m := regexp.MustCompile(`(?m)^\$wp_version\s*=\s*['"]([\d.]+)`).FindSubmatch(text); m != nil {
+		all = append(all, Program{Path: file, Package: "WordPress", Version: string(m[1])})
+	}
+	return all
 }

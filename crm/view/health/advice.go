@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -9,17 +10,20 @@ import (
 	"systole/crm/model"
 	"systole/crm/problem"
 	"systole/crm/status"
+	"systole/crm/view/lists"
 	"systole/resources"
 )
 
-// This file adds to a remedy: what agents advise, where to act, and how to correct a password.
+// This file adds advice to a problem's remedy: what the agent recommends, on which node to act, and what to run.
 
-// adviseRebuild replaces the advice to clean up if the agent of a banned database asks for a rebuild, which includes the cleanup.
+// adviseRebuild recommends a rebuild instead of a cleanup if the agent of a banned database asks for one, and then returns true.
 func (c *finder) adviseRebuild(p *problem.Problem, bans []status.Failure) bool {
 	for _, f := range bans {
 		site := c.siteOf(f)
 		op := command.ReadOperation(f.Op)
-		if cmp.Or(op.Advice(), formerAdvice(op, site.Resource, site.Node)) == resources.AdviceRebuild {
+		// Agents up to release 1.2 gave this advice only as text, and their records outlast an upgrade.
+		inOldText := strings.Contains(op.Reason(), fmt.Sprintf(`"crm database rebuild %s %s"`, site.Resource, site.Node))
+		if op.Advice() == resources.AdviceRebuild || op.Advice() == "" && inOldText {
 			p.Handling = problem.NeedsPerson
 			p.Fix = problem.Fix{}
 			p.Command = "crm database rebuild " + site.Resource + " " + site.Node
@@ -38,11 +42,12 @@ func (o schedule) adviseOnStandby(p *problem.Problem, r *status.Resource) {
 	}
 	p.Summary += "; " + namesWithVerb(nodes, "is", "are") + " in standby"
 	p.Remedy = sentences(`If `+nodes[0]+` is ready for work, run "crm node online `+nodes[0]+`"`, p.Remedy)
-	p.ActOn = cmp.Or(p.ActOn, soleName(slices.DeleteFunc(slices.Clone(p.Nodes), func(n string) bool { return slices.Contains(nodes, n) })))
+	others := lists.Filter(p.Nodes, func(n string) bool { return !slices.Contains(nodes, n) })
+	p.ActOn = cmp.Or(p.ActOn, soleName(others))
 }
 
-// locateFault says on which node to repair what has failed. The files of a service with storage are on one node at most:
-// elsewhere the same paths show something else.
+// locateFault adds to a problem the node on which to repair the failure. For a service with its own storage that is the
+// node that has it mounted, because elsewhere the same paths show other files.
 func (c *finder) locateFault(p *problem.Problem) {
 	p.ActOn = cmp.Or(p.ActOn, soleName(p.Nodes))
 	failed := c.primitive(p.Fix.Target)
@@ -87,4 +92,19 @@ func (c *finder) passwordAdvice(text string) string {
 		}
 	}
 	return ""
+}
+
+// adviseOnLongStart tells the user how to end a start whose timeout was extended. Only a person can judge its progress.
+func (c *finder) adviseOnLongStart(p *problem.Problem, v *primitive) {
+	i := slices.IndexFunc(v.instances, func(r *status.Resource) bool { return r.Progress != "" && r.IsActive() })
+	if i < 0 {
+		return
+	}
+	r := v.instances[i]
+	standby := `"crm node standby ` + c.s.NameOf(r.Active[0]) + `"`
+	p.Cause = sentences(p.Cause, "The start is "+r.Progress)
+	p.Fix = problem.Fix{}
+	p.Command = "crm resource stop " + r.BaseID
+	p.Remedy = "If the start is stuck, run %s, or " + standby + " to move everything off that node. " +
+		"Either ends the start in about a minute; a move of the resource does not."
 }

@@ -8,7 +8,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file says which failures keep a resource from a node, and until when.
+// This file works out which failures ban a resource from a node, and when the ban ends.
 
 // bans returns the failures after which the resource may not run on their node. A ban counts until a retry has succeeded.
 func (c *finder) bans(failed []status.Failure) (all []status.Failure) {
@@ -20,11 +20,11 @@ func (c *finder) bans(failed []status.Failure) (all []status.Failure) {
 		threshold := c.s.Resources[f.Res].MigrationThreshold
 		count, _ := c.ev.FailCount(f.Res, f.Node, true, true, nil)
 		tooOften := threshold > 0 && count >= threshold
-		outright := slices.ContainsFunc(c.s.Wants, func(w status.Want) bool {
+		excluded := slices.ContainsFunc(c.s.Wants, func(w status.Want) bool { // by a negative score
 			here := w.Node == f.Node || w.Node == status.NoNode
 			return w.Score < 0 && here && (w.Res == f.Res || w.Res == c.s.Whole(f.Res))
 		})
-		if lifted || tooOften || outright || c.s.Nodes[f.Node].StandbyOnFail {
+		if lifted || tooOften || excluded || c.s.Nodes[f.Node].StandbyOnFail {
 			all = append(all, f)
 		}
 	}
@@ -42,7 +42,7 @@ func (c *finder) expiresSoon(f status.Failure) bool {
 	return counted && timeout > 0 && timeout <= briefBan
 }
 
-// allowForExpiry adjusts the problem of some bans if they all end soon. It needs a person only if one keeps coming back.
+// allowForExpiry marks a problem as intermittent if all its bans expire soon, and as recovering unless a failure recurs.
 func (c *finder) allowForExpiry(p *problem.Problem, bans []status.Failure) {
 	lasting := slices.ContainsFunc(bans, func(f status.Failure) bool { return !c.expiresSoon(f) })
 	if len(bans) == 0 || lasting {
@@ -62,7 +62,7 @@ func (c *finder) runsAgain(f status.Failure) bool {
 	})
 }
 
-// nextRetry is when failure-retry starts a resource again after one of these failures; zero if it will not.
+// nextRetry returns when failure-retry will next start a resource after one of these failures; zero if never.
 func (c *finder) nextRetry(failed []status.Failure) (next time.Time) {
 	s := c.s
 	if len(s.DueRetries()) > 0 {
@@ -77,7 +77,7 @@ func (c *finder) nextRetry(failed []status.Failure) (next time.Time) {
 	return next
 }
 
-// earlier is the first of two times, of which zero means never.
+// earlier returns the earlier of two times. A zero time means "never".
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		return b
@@ -114,7 +114,7 @@ func (c *finder) describeBans(bans []status.Failure) string {
 	return "The resource is banned from " + listNames(c.nodesOf(bans)) + " " + until
 }
 
-// addRetryAdvice adds to an outage whether the cluster will try again after these failures, and when.
+// addRetryAdvice adds to a problem whether and when the cluster will try again after these failures.
 func (c *finder) addRetryAdvice(p *problem.Problem, failed []status.Failure) {
 	p.Fix = cleanup(p.Subject)
 	next := earlier(c.nextRetry(failed), c.firstExpiry(failed))

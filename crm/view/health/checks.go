@@ -3,16 +3,16 @@ package health
 import (
 	"slices"
 
-	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/control/catalog"
 	"systole/crm/problem"
+	"systole/crm/status"
 	"systole/resources"
 )
 
-// This file judges the checks of servers that the cluster does not run. It comes before the outages, because it knows
-// better why an address is down.
+// This file judges the health checks of servers that the cluster does not run, but whose state places a virtual IP.
 
+// findFailedServerChecks must run before findOutages, because it gives the better reason why an address is down.
 func (c *finder) findFailedServerChecks() {
 	for _, k := range c.serverChecks {
 		if !slices.ContainsFunc(c.primitive(k.Placed[0]).instances, c.shouldRun) {
@@ -26,19 +26,12 @@ func (c *finder) findFailedServerChecks() {
 	}
 }
 
-func (c *finder) primitive(name string) *primitive {
-	if i := slices.IndexFunc(c.primitives, func(v *primitive) bool { return v.name == name }); i >= 0 {
-		return c.primitives[i]
-	}
-	return &primitive{name: name}
-}
-
-// isServerCheck says that what a service's monitors complain of is reported here.
+// isServerCheck reports whether a primitive is such a check. Its monitor's warnings are then reported only by this file.
 func (c *finder) isServerCheck(v *primitive) bool {
 	return !c.cutOff && slices.ContainsFunc(c.serverChecks, func(k catalog.Check) bool { return k.Resource.BaseID == v.name })
 }
 
-// judgePrimaryCheck finds nothing while exactly one node passes.
+// judgePrimaryCheck reports a check that should pass on exactly one node, the primary, but passes on several or on none.
 func (c *finder) judgePrimaryCheck(k catalog.Check) {
 	passing, failing := k.Nodes(resources.Passing), k.Nodes(resources.Failing)
 	name := k.Placed[0]
@@ -68,20 +61,16 @@ func (c *finder) judgePrimaryCheck(k catalog.Check) {
 	}
 }
 
-// uncheckedPrimary keeps people from promoting a second server beside one that the cluster no longer asks.
+// uncheckedPrimary warns that the primary may still run on a node in standby, so that nobody promotes a second one.
 func (c *finder) uncheckedPrimary() string {
-	var inStandby []string
-	for _, id := range c.s.NodesByName {
-		if n := &c.s.Nodes[id]; n.Online && n.Standby && !cib.True(n.Attributes["witness"]) {
-			inStandby = append(inStandby, n.Name)
-		}
-	}
+	inStandby := c.nodeNames(func(n *status.Node) bool { return n.Online && n.Standby && !isWitness(n) })
 	if inStandby == nil {
 		return ""
 	}
 	return namesWithVerb(inStandby, "is", "are") + " in standby and not checked, so the primary may still run there"
 }
 
+// judgeOrdinaryCheck reports the nodes on which a check fails. That is critical if it passes nowhere.
 func (c *finder) judgeOrdinaryCheck(k catalog.Check) {
 	faulty := k.Nodes(resources.Failing, resources.Silent)
 	if faulty == nil {

@@ -12,7 +12,7 @@ import (
 
 // This file finds the resources that run, but for which a failover may not work.
 
-// findDegraded are the resources whose monitor says so, as the agents of replicas and mirrors do, and those with a replica that has yet to start.
+// findDegraded reports the resources whose monitor answers "degraded", and promotable clones whose replica has yet to start.
 func (c *finder) findDegraded() {
 	for _, v := range c.primitives {
 		if c.servesNobody(v) || c.isServerCheck(v) {
@@ -77,7 +77,8 @@ func (c *finder) stoppedByStandby(v *primitive) (nodes []string) {
 	return nodes
 }
 
-// monitorWarnings returns the nodes on which a chosen monitor of a service answers "degraded", its reasons, and whether waiting will not help.
+// monitorWarnings collects the "degraded" results of a primitive's monitors that match a filter. It returns their nodes
+// and reasons, and whether waiting will not help.
 func (c *finder) monitorWarnings(v *primitive, matches func(command.Operation) bool) (nodes, reasons []string, needsPerson bool) {
 	nodesByReason := map[string][]string{}
 	for _, r := range v.instances {
@@ -108,8 +109,8 @@ func (c *finder) replicated(v *primitive) bool {
 	return c.s.Resources[c.s.Top(v.instances[0].Index)].Promotable
 }
 
-// missingReplicas returns where the instances of a promotable clone that do not run are about to start, and the offline nodes that the
-// rest wait for. It leaves out a service that has a graver problem.
+// missingReplicas returns the nodes on which stopped instances of a promotable clone are about to start, and the
+// offline nodes that the other instances wait for. It returns nothing for a primitive with a critical problem.
 func (c *finder) missingReplicas(v *primitive) (starting, awaited []string) {
 	if c.cutOff || !c.replicated(v) || c.hasCriticalProblem(v.name) {
 		return nil, nil
@@ -124,8 +125,7 @@ func (c *finder) missingReplicas(v *primitive) (starting, awaited []string) {
 			awaited = o.Awaits(r.Index)
 		}
 	}
-	slices.SortFunc(starting, status.CompareNames)
-	return slices.Compact(starting), awaited
+	return sortedNodes(starting), awaited
 }
 
 // lookup returns the first problem of a kind that was found about one of the subjects.

@@ -1,17 +1,25 @@
 package health
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
 	"systole/crm/command"
+	"systole/crm/control/catalog"
+	"systole/crm/control/drill"
 	"systole/crm/control/forecast"
+	"systole/crm/control/pair"
+	"systole/crm/control/risk"
 	"systole/crm/problem"
 	"systole/crm/status"
+	"systole/crm/view/lists"
 )
 
-// This file makes a problem of each cause that blocks a failover, unless that cause is a problem already.
+// This file warns of what would go wrong in the next failover.
 
+// findBlockedFailovers reports each cause that blocks a failover in the forecast, unless another problem covers it.
 func (c *finder) findBlockedFailovers() {
 	known := c.found
 	for _, g := range forecast.ByCause(c.Forecast.With(forecast.Blocked)) {
@@ -33,7 +41,7 @@ func (c *finder) findBlockedFailovers() {
 	}
 }
 
-// covers says whether a problem has the same cause as some blocked services.
+// covers reports whether problem p already describes the cause that blocks the services in g.
 func (c *finder) covers(p problem.Problem, g forecast.Group) bool {
 	sameResources := slices.ContainsFunc(p.Resources, func(id string) bool { return id == g.Cause.Subject || slices.Contains(g.Stuck, id) })
 	if p.Severity == problem.Critical && sameResources {
@@ -64,6 +72,7 @@ func (c *finder) covers(p problem.Problem, g forecast.Group) bool {
 	return false
 }
 
+// handlingOf decides whether a cause is deliberate, will pass by itself, or needs a person.
 func (c *finder) handlingOf(cause forecast.Cause) problem.Handling {
 	switch cause.Reason {
 	case forecast.Standby, forecast.Maintenance, forecast.Unmanaged, forecast.Banned:
@@ -94,7 +103,7 @@ func (c *finder) briefBans(cause forecast.Cause) (bans []status.Failure) {
 	return bans
 }
 
-// hasRecentOperation says whether agents may have yet to set their scores and attributes.
+// hasRecentOperation reports whether an operation ended so recently that its agent may not have set its scores yet.
 func (c *finder) hasRecentOperation() bool {
 	for r := range command.RecordsIn(c.s.Source) {
 		for h := range r.Histories() {
@@ -104,4 +113,83 @@ func (c *finder) hasRecentOperation() bool {
 		}
 	}
 	return false
+}
+
+// findSharedCable warns of a pair whose virtual IP and cluster links share one cable, if its loss would block the failover.
+func (c *finder) findSharedCable() {
+	if c.Pair == nil {
+		return
+	}
+	r, e := c.Pair, c.Pair.Exposure
+	var why string
+	switch r.Impasse(c.ev.View) {
+	case pair.NoImpasse:
+		return
+	case pair.NeedsProof:
+		why = "two-node-takeover allows nothing without proof"
+	case pair.Tied:
+		why = "a virtual IP, or a resource that depends on one, moves only with proof"
+	case pair.NoBeacons:
+		why = "the nodes cannot compare their networks: " + r.Peer + " runs an older release, " +
+			"or the network of " + e.Kept + " drops frames of EtherType 0x88b5"
+	}
+	remedy := "Open port 7737 between the nodes on the network of " + e.Kept + ", and run %s."
+	if e.Own == "" || e.Peers == "" {
+		remedy += " Replace ADDRESS with the node's own address on that network."
+	}
+	ends := []string{r.Node + "=" + cmp.Or(e.Own, "ADDRESS"), r.Peer + "=" + cmp.Or(e.Peers, "ADDRESS")}
+	if r.Peer < r.Node {
+		ends[0], ends[1] = ends[1], ends[0]
+	}
+	c.add(problem.Problem{
+		Kind: problem.NoFailover, Subject: "cluster link", Severity: problem.Warning, Handling: problem.NeedsPerson,
+		Summary: c.index.Title(e.Lost) + " would not fail over if its cable failed",
+		Cause: fmt.Sprintf("On %s, %s carries both this address and all cluster links. "+
+			"Without a link %s would not take over, because %s", r.Node, e.Cable, r.Peer, why),
+		Command: "crm cluster link add " + ends[0] + " " + ends[1], Remedy: remedy,
+	})
+}
+
+// findSeparateDatabases warns of per-node databases behind a virtual IP, whose clients would see other data after a failover.
+func (c *finder) findSeparateDatabases() {
+	for _, r := range risk.SeparateDatabases(c.ev.View) {
+		c.add(problem.Problem{Kind: problem.SeparateData, Subject: r.ID, Severity: problem.Warning, Handling: problem.NeedsPerson,
+			Summary: "Each node has its own " + r.Type + " database behind the virtual IP",
+			Cause:   "The cluster copies no data, so after a failover clients do not see what they wrote before",
+			Command: "crm resource meta " + r.ID + " set " + risk.AcceptSeparate + " true",
+			Remedy:  "Run one database on a shared or mirrored file system. If the data is already replicated or shared, or may differ, run %s."})
+	}
+}
+
+// findFailedDrills reports the services whose last drill failed, with one problem for each failed step. It reads the
+// drill's record, because the failures themselves heal or expire although nobody has repaired the standby.
+func (c *finder) findFailedDrills() {
+	results := drill.ResultsIn(c.s)
+	byStep := map[string][]string{}
+	for _, part := range catalog.Parts(c.s) {
+		if result := results[part.ID]; result.State == drill.Failed {
+			for _, r := range part.Primitives {
+				byStep[result.Detail] = append(byStep[result.Detail], r.BaseID)
+			}
+		}
+	}
+	for step, primitives := range byStep {
+		c.addFailedDrill(step, primitives)
+	}
+}
+
+func (c *finder) addFailedDrill(step string, primitives []string) {
+	names := c.index.NamesOf(primitives)
+	p := problem.Problem{
+		Kind: problem.Drill, Subject: primitives[0], Severity: problem.Warning, Handling: problem.NeedsPerson,
+		Resources: lists.SortedSet(primitives),
+		Summary:   "The last drill failed for " + listNames(names),
+		Cause:     `It failed at the step "` + step + `", so a failover may fail too`,
+		Command:   "crm cluster drill",
+		Remedy:    `Fix the cause, then run %s. To forget all drills instead, run "crm configure delete ` + drill.RecordID + `".`,
+	}
+	if len(names) == 1 {
+		p.Command += " " + names[0]
+	}
+	c.add(p)
 }

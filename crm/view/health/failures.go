@@ -11,10 +11,11 @@ import (
 	"systole/crm/command"
 	"systole/crm/problem"
 	"systole/crm/status"
+	"systole/crm/view/lists"
 	"systole/resources"
 )
 
-// This file finds what agents have reported: failures that block a resource, and failures that have not healed.
+// This file reports failed operations: those that block a resource, that keep recurring, or that have not healed.
 
 const fixAndClean = "Fix the cause, then run %s."
 
@@ -22,7 +23,7 @@ func cleanup(resource string) problem.Fix {
 	return problem.Fix{Action: problem.Cleanup, Target: resource}
 }
 
-// markRecovering marks a problem as one that the cluster is about to solve, so that there is nothing to advise.
+// markRecovering marks a problem as one that the cluster is about to solve, and removes its advice.
 func markRecovering(p *problem.Problem) {
 	p.Handling = problem.Recovering
 	p.Remedy = ""
@@ -30,6 +31,7 @@ func markRecovering(p *problem.Problem) {
 	p.Fix = problem.Fix{}
 }
 
+// findBlocked reports the resources that the cluster cannot recover: they have failed, or are active on several nodes.
 func (c *finder) findBlocked() {
 	for _, v := range c.primitives {
 		i := slices.IndexFunc(v.instances, func(r *status.Resource) bool {
@@ -56,7 +58,8 @@ func (c *finder) findBlocked() {
 	}
 }
 
-// findUnstoppedOrphans are the deleted resources that the cluster does not stop, because it could not fence a node on which a stop fails.
+// findUnstoppedOrphans reports deleted resources that keep running, because the cluster stops nothing while it lacks a
+// fence device.
 func (c *finder) findUnstoppedOrphans() {
 	if !c.s.LacksFencing() {
 		return
@@ -81,7 +84,7 @@ const (
 	loopWindow = 15 * time.Second
 )
 
-// findRestartLoops are the resources that the cluster recovers over and over. That they run at this moment means nothing.
+// findRestartLoops reports the resources that fail again after every recovery, even if they happen to run right now.
 func (c *finder) findRestartLoops() {
 	for _, v := range c.primitives {
 		failed := c.failuresOf(v.name)
@@ -100,7 +103,7 @@ func (c *finder) findRestartLoops() {
 	}
 }
 
-// failCount is how often a service has failed, and when last, on the nodes that it may still use.
+// failCount returns how often and when last a resource has failed, on the nodes that are below migration-threshold.
 func (c *finder) failCount(failed []status.Failure) (count int32, last time.Time) {
 	counted := map[status.NodeID]bool{}
 	for _, f := range failed {
@@ -117,7 +120,7 @@ func (c *finder) failCount(failed []status.Failure) (count int32, last time.Time
 	return count, last
 }
 
-// findFailures are those that still have an effect or keep recurring, and that no graver problem has for its cause. The others have healed.
+// findFailures reports the failures that still have an effect or keep recurring, unless an outage already names them.
 func (c *finder) findFailures() {
 	for _, v := range c.primitives {
 		failed := slices.DeleteFunc(c.failuresOf(v.name), func(f status.Failure) bool { return c.s.Nodes[f.Node].Unclean })
@@ -154,7 +157,7 @@ func (c *finder) findFailures() {
 		case wanted:
 			markRecovering(&p)
 		}
-		if !wanted && c.servingNodes(v) == nil { // it stays the problem that it was before somebody took it in hand
+		if !wanted && c.servingNodes(v) == nil { // an administrator has stopped or unmanaged it since it failed
 			p.Kind = problem.Down
 			p.Handling = problem.Deliberate
 			p.Cause = sentences(p.Cause, c.index.UnitOrID(v.name)+" is stopped or unmanaged, so the cluster does not recover it")
@@ -197,11 +200,11 @@ func whatFailed(f status.Failure) string {
 
 // summarize is [whatFailed] for the first of some failures, with all nodes on which the same has happened.
 func (c *finder) summarize(failed []status.Failure) string {
-	alike := slices.DeleteFunc(slices.Clone(failed), func(f status.Failure) bool { return whatFailed(f) != whatFailed(failed[0]) })
+	alike := lists.Filter(failed, func(f status.Failure) bool { return whatFailed(f) == whatFailed(failed[0]) })
 	return whatFailed(failed[0]) + " on " + listNames(c.nodesOf(alike))
 }
 
-// failuresOf returns the failed operations of a service that are on record and count.
+// failuresOf returns the recorded failures of a primitive, except for ignored, degraded and possibly outdated ones.
 func (c *finder) failuresOf(name string) (all []status.Failure) {
 	for _, f := range c.s.Failures {
 		if r := &c.s.Resources[f.Res]; r.BaseID == name && c.isCurrent(f.Node) && !r.FailureIgnored && !command.ReadOperation(f.Op).Degraded() {
@@ -215,14 +218,13 @@ func (c *finder) nodesOf(failed []status.Failure) (nodes []string) {
 	for _, f := range failed {
 		nodes = append(nodes, c.s.NameOf(f.Node))
 	}
-	slices.SortFunc(nodes, status.CompareNames)
-	return slices.Compact(nodes)
+	return sortedNodes(nodes)
 }
 
 // timesAndPids are what makes the same message of a server differ from node to node: "03:14:15.92", "[pid 653]", "[653]", "653#653".
 var timesAndPids = regexp.MustCompile(`\d\d:\d\d:\d\d(\.\d+)?|\b(pid|tid|PID)\W\d+|\[\d+\]|\d+#\d+`)
 
-// describeAll describes failures; those that differ only in the node, together. A unit's log is quoted only once.
+// describeAll describes failures in sentences. It merges those that differ only in the node, and quotes a unit's log once.
 func (c *finder) describeAll(failed []status.Failure) string {
 	var texts, quoted []string
 	normalized := func(f status.Failure) string { return timesAndPids.ReplaceAllString(c.describe(f, ""), "") }
@@ -231,7 +233,7 @@ func (c *finder) describeAll(failed []status.Failure) string {
 		if slices.ContainsFunc(failed[:i], isAlike) {
 			continue
 		}
-		alike := slices.DeleteFunc(slices.Clone(failed), func(g status.Failure) bool { return !isAlike(g) })
+		alike := lists.Filter(failed, isAlike)
 		text, log := c.describe(f, listNames(c.nodesOf(alike))), logOf(f)
 		plain := timesAndPids.ReplaceAllString(log, "")
 		if log != "" && slices.Contains(quoted, plain) {

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"systole/crm/control/activity"
@@ -21,20 +22,20 @@ import (
 	"systole/crm/view/display"
 )
 
-// Facts are what one node knows. Only Status and Now are required.
+// Facts is the input of [Find]: what one node knows about the cluster. Only Status and Now are required.
 type Facts struct {
 	// Status is the CIB as the node shows it: without quorum, with the node's own resources as they really are.
 	Status *status.Status
 	Now    time.Time
-	// Node is the node that asks; empty for a file.
+	// Node is the name of the local node; empty if the CIB comes from a file.
 	Node string
 	// Pair is set if the node is a machine of a pair.
 	Pair *pair.Report
-	// Scope is set while that machine works without its peer.
+	// Scope is what that machine may take over. It is set only while it works without its peer.
 	Scope *pair.Scope
 	// Auxiliaries are the nodes that voting-nodes=data has left without a vote; nil for a file.
 	Auxiliaries []string
-	// Unled are the two machines of the pair if the node is an auxiliary that still has its lease, but no DC.
+	// PairWithoutDC are the two machines of the pair, if the node is an auxiliary that has its lease but no DC.
 	Unled []string
 	// Fencings has the failed attempts to fence nodes. Only the DC knows them.
 	Fencings map[string]problem.Attempts
@@ -45,7 +46,7 @@ type Facts struct {
 	Answering []string
 	// Serving has the primitives that each auxiliary or the peer has reported as working, while the pair has no DC.
 	Serving map[string][]string
-	// Departed are the nodes that were last seen to leave in good order, which the CIB does not say.
+	// Departed are the nodes that last left with a clean shutdown, which the CIB does not record.
 	Departed []string
 	// Starting says that the daemon has only just started, and has not had quorum yet.
 	Starting bool
@@ -53,11 +54,12 @@ type Facts struct {
 	RidingOut bool
 	// Forecast says which services would not fail over.
 	Forecast forecast.Forecast
-	// Past is nil for a file, which has no event history.
+	// Past summarizes the event history. It is nil for a file, which has none.
 	Past *Past
 }
 
-// Find returns the problems, the worst first. A node that is cut off judges only its own resources, because what it knows of other nodes is old.
+// Find returns the problems, the worst first. A node that is cut off judges only its own resources, because its data
+// about other nodes is old. The order of the steps matters: each skips what an earlier one has reported.
 func Find(f Facts) []problem.Problem {
 	c := newFinder(f)
 	c.serverChecks = catalog.Checks(c.s)
@@ -98,19 +100,21 @@ func Find(f Facts) []problem.Problem {
 	return c.found
 }
 
-// finder collects the problems of one call.
+// finder holds the state of one call of [Find]. Its find… methods each append one kind of problem to found.
 type finder struct {
 	Facts
-	s              *status.Status
-	primitives     []*primitive
-	index          catalog.Index
-	serverChecks   []catalog.Check
+	s            *status.Status // short for Facts.Status
+	ev           *status.Evaluator
+	primitives   []*primitive
+	index        catalog.Index // maps resources to the services that users know
+	serverChecks []catalog.Check
+	cutOff       bool // the node has no quorum, or waits for its peer or for the pair
+
 	found          []problem.Problem
-	awaitFencing   map[int][]string     // the stopped services that wait for a fencing, by its place in found
-	cachedSchedule *schedule            // nil until the scheduler is asked
-	promoted       *[]activity.Instance // nil until it is asked for
-	ev             *status.Evaluator
-	cutOff         bool // without quorum, or waiting for its peer or for the pair
+	awaitFencing   map[int][]string // stopped primitives that wait for a fencing, by the problem's index in found
+	cachedSchedule *schedule
+	// promotedInstances returns the instances that are, or may be, promoted.
+	promotedInstances func() []activity.Instance
 }
 
 func newFinder(f Facts) *finder {
@@ -118,23 +122,25 @@ func newFinder(f Facts) *finder {
 		Facts: f, s: f.Status, primitives: primitivesOf(f.Status), awaitFencing: map[int][]string{}, ev: f.Status.Evaluator(),
 		index:  catalog.NewIndex(f.Status),
 		cutOff: f.waitsForPeer() || f.Unled != nil || !f.Status.Quorum,
+
+		promotedInstances: sync.OnceValue(func() []activity.Instance { return activity.Read(f.Status).Promoted() }),
 	}
 }
 
 func (f Facts) waitsForPeer() bool { return f.Pair != nil && pair.Waits(f.Pair.Shown()) }
 
-// isCurrent says whether what the CIB says about a node is current.
+// isCurrent reports whether the CIB's data about a node is up to date. A node that is cut off trusts only its own.
 func (c *finder) isCurrent(n status.NodeID) bool {
 	return !c.cutOff || c.Node == "" || c.s.NameOf(n) == c.Node
 }
 
-// recent says whether a time is at most some span ago. One that a wrong clock has put far ahead is not.
+// recent reports whether t is less than span ago. A time that a wrong clock has put far in the future is not recent.
 func (c *finder) recent(t time.Time, span time.Duration) bool {
 	age := c.Now.Sub(t)
 	return age < span && age >= -status.ClockTolerance
 }
 
-// add notes a problem. Its command, or that of its fix, takes the place of %s in the remedy.
+// add completes a problem and records it. The problem's command, or that of its fix, replaces %s in the remedy.
 func (c *finder) add(p problem.Problem) {
 	if p.Fix.Action == problem.Confirm && c.answers(p.Fix.Target) { // the daemon would refuse it
 		p.Remedy = p.Fix.Target + " is still running: repair the fault, or power " + p.Fix.Target + " off."
@@ -181,7 +187,7 @@ func sentences(texts ...string) string {
 	return strings.Join(slices.DeleteFunc(texts, func(s string) bool { return s == "" }), " ")
 }
 
-// listNames lists names as people do; of many, the first few.
+// listNames returns "a, b and c". A long list is cut to "a, b, c, d, e and 3 more".
 func listNames(names []string) string {
 	const shown = 5
 	switch n := len(names); {
@@ -201,7 +207,7 @@ func soleName(names []string) string {
 	return names[0]
 }
 
-// namesWithVerb is [some] with the verb that fits their number.
+// namesWithVerb returns "a is" or "a and b are".
 func namesWithVerb(names []string, one, many string) string {
 	if len(names) == 1 {
 		return names[0] + " " + one

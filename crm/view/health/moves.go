@@ -10,12 +10,13 @@ import (
 	"systole/resources"
 )
 
-// This file tells the gap in a planned move from an outage.
+// This file distinguishes the short interruption of a planned move from an outage.
 
 // moveGracePeriod is how long a move may interrupt a service before that is critical after all.
 const moveGracePeriod = time.Minute
 
-// downgradeMoves makes warnings of the outages if all are moves. It runs last, because a critical problem keeps its effects from being listed.
+// downgradeMoves turns the critical problems into warnings if every one of them is only a move in progress. It must run
+// last, because the other steps skip the effects of critical problems.
 func (c *finder) downgradeMoves() {
 	moves := map[int]string{}
 	for i, p := range c.found {
@@ -46,42 +47,24 @@ func (c *finder) downgradeMoves() {
 
 // describeMove is "www is moving from a to b" for a service that one node has just released, and that another is to take; otherwise "".
 func (c *finder) describeMove(name string, kind problem.Kind) string {
-	i := slices.IndexFunc(c.primitives, func(v *primitive) bool { return v.name == name })
-	if i < 0 {
-		return ""
-	}
 	o := c.schedule()
-	for _, r := range c.primitives[i].instances {
+	for _, r := range c.primitive(name).instances {
 		from, to := c.releasedBy(r), o.targets[r.Index]
 		takesOver := kind == problem.Down || o.plan.Placement.Role[r.Index] == status.RolePromoted
 		switch {
 		case !takesOver, to == status.NoNode:
 		case from != status.NoNode && from != to:
 			return c.index.NameOf(r.BaseID) + " is moving from " + c.s.NameOf(from) + " to " + c.s.NameOf(to)
-		case c.justShutDown() != "": // a node takes its history along
+		case c.justShutDown() != "": // the operation history of a node goes when it leaves
 			return c.index.NameOf(r.BaseID) + " is starting on " + c.s.NameOf(to) + " after the shutdown of " + c.justShutDown()
 		}
 	}
 	return ""
 }
 
-// justShutDown lists the nodes that have left in good order within moveWithin; "" if none has.
+// justShutDown lists the nodes that have shut down cleanly within moveGracePeriod; "" if none has.
 func (c *finder) justShutDown() string {
-	var nodes []string
-	for _, id := range c.s.NodesByName {
-		if name := c.s.NameOf(id); c.recent(c.shutdownOf(name), moveGracePeriod) {
-			nodes = append(nodes, name)
-		}
-	}
-	return listNames(nodes)
-}
-
-// shutdownOf is when a node last left in good order; zero if that is not known.
-func (c *finder) shutdownOf(node string) time.Time {
-	if c.Past == nil {
-		return time.Time{}
-	}
-	return c.Past.Shutdowns[node]
+	return listNames(c.nodeNames(func(n *status.Node) bool { return c.recent(c.history().Shutdowns[n.Name], moveGracePeriod) }))
 }
 
 // releasedBy returns the node that has just stopped or demoted a resource on the DC's order.
@@ -98,7 +81,7 @@ func (c *finder) releasedBy(r *status.Resource) status.NodeID {
 	return node
 }
 
-// justFailed says whether a failure or a lost node may be the reason for a move. Its stops may have taken a while.
+// justFailed reports whether a recent failure or a lost node may have caused a move. It allows for slow stops.
 func (c *finder) justFailed() bool {
 	for r := range command.RecordsIn(c.s.Source) {
 		if c.recent(r.Fenced.At, 2*moveGracePeriod) || !r.Online && !r.Dismissed() {

@@ -7,15 +7,28 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/control/pair"
 	"systole/crm/problem"
 	"systole/crm/status"
 )
 
-// This file finds the problems of nodes: one that is not fenced, and one that is offline.
+// This file reports the nodes that are offline, and those that must be fenced but have not been yet.
 
 func confirm(node string) problem.Fix { return problem.Fix{Action: problem.Confirm, Target: node} }
+
+// nodeNames returns the names of the nodes that match, in order.
+func (c *finder) nodeNames(matches func(*status.Node) bool) (names []string) {
+	for _, id := range c.s.NodesByName {
+		if n := &c.s.Nodes[id]; matches(n) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+func isWitness(n *status.Node) bool { return cib.True(n.Attributes["witness"]) }
 
 // answers says whether the daemon of a node is known to be running.
 func (c *finder) answers(node string) bool {
@@ -35,6 +48,7 @@ func (c *finder) findNodeProblems() {
 	}
 }
 
+// addUnfenced reports a node that is not yet known to be off, how far its fencing has got, and what waits for that.
 func (c *finder) addUnfenced(n *status.Node) {
 	p := problem.Problem{Kind: problem.Unfenced, Subject: n.Name, Severity: problem.Critical, Handling: problem.Recovering,
 		Summary: "Node " + n.Name + " is being fenced", Nodes: []string{n.Name}, Fix: confirm(n.Name),
@@ -75,7 +89,7 @@ func (c *finder) addUnfenced(n *status.Node) {
 	c.add(p)
 }
 
-// isRedundant says whether a resource is an instance of a clone that nothing waits for, as other instances do the same work.
+// isRedundant reports whether a resource is a clone instance that need not fail over, because another one does its work.
 func (c *finder) isRedundant(id status.ResID, n *status.Node) bool {
 	r := &c.s.Resources[id]
 	replica := r.Instance != "" && !r.Unique && r.Role != status.RolePromoted && c.mayBePromoted(r.BaseID, []string{n.Name}) == nil
@@ -94,6 +108,7 @@ func (c *finder) failedStop(n *status.Node) string {
 	return ""
 }
 
+// addOffline reports a node that is offline and needs no fencing: why it has left, and what the cluster lacks without it.
 func (c *finder) addOffline(n *status.Node) {
 	p := problem.Problem{Kind: problem.NodeOffline, Subject: n.Name, Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Summary: "Node " + n.Name + " is offline", Nodes: []string{n.Name}, Command: "crm history events --node " + n.Name,
@@ -115,7 +130,7 @@ func (c *finder) addOffline(n *status.Node) {
 	case slices.Contains(c.Auxiliaries, n.Name):
 		left = "It has no vote, so the cluster lacks only its capacity"
 	case c.Pair != nil && c.Pair.Shown() == pair.ShownAlone:
-		left, losses = c.Pair.Sentence(), "" // which names that loss
+		left, losses = c.Pair.Sentence(), "" // that sentence already names the losses
 	}
 	p.Cause = sentences(why, left, losses)
 	c.add(p)
@@ -124,12 +139,12 @@ func (c *finder) addOffline(n *status.Node) {
 // rebootGracePeriod is how long a node may stay away after a clean shutdown before that needs a person.
 const rebootGracePeriod = 10 * time.Minute
 
-// explainShutdown completes the problem of a node that has left in good order, and returns the cause.
+// explainShutdown completes the problem of a node that has shut down cleanly, and returns the cause.
 func (c *finder) explainShutdown(p *problem.Problem, n *status.Node) string {
 	p.ActOn, p.Command = n.Name, "systemctl start systoled"
 	p.Remedy = `Start the machine. If it is up, run %s; if that fails, "journalctl -u systoled" shows why. ` +
 		`If the daemon is running already, "crm health" on ` + n.Name + " shows why it has not joined."
-	at := c.shutdownOf(n.Name)
+	at := c.history().Shutdowns[n.Name]
 	announced := n.Standby || n.Maintenance || c.s.Options.Maintenance
 	if announced || c.recent(at, rebootGracePeriod) {
 		p.Handling = problem.Deliberate

@@ -13,22 +13,22 @@ import (
 	"systole/crm/view/explain"
 )
 
-// This file finds what should run and runs nowhere, or has no promoted instance. It asks the scheduler, which knows
-// whether the cluster can help itself, and what keeps it from that.
+// This file reports the resources that should run but run nowhere, or have no promoted instance. It runs the scheduler
+// to learn whether the cluster will recover by itself, and if not, why.
 
-// maxExplained is for how many services the first cause is looked up. The others are listed with the first problem.
+// maxExplained is how many stopped primitives get their root cause looked up. The rest are listed with the first problem.
 const maxExplained = 100
 
-// schedule is one scheduling run, and the problems that were found with it.
+// schedule is a finder with the result of one scheduler run.
 type schedule struct {
 	*finder
 	explain.Outages
 	plan    *scheduler.Result
-	targets []status.NodeID
-	waits   []promotion.Wait
+	targets []status.NodeID  // the node on which each resource will run, by its index
+	waits   []promotion.Wait // promotions that wait for another node
 }
 
-// schedule runs the scheduler, at most once. A cluster in which everything runs does not need that.
+// schedule runs the scheduler on first use. A cluster in which everything runs never needs it.
 func (c *finder) schedule() schedule {
 	if c.cachedSchedule == nil {
 		plan, waits := promotion.Schedule(c.s, scheduler.Options{PlanOnly: true})
@@ -37,6 +37,7 @@ func (c *finder) schedule() schedule {
 	return *c.cachedSchedule
 }
 
+// findOutages adds one problem for each root cause. It begins with the primitives that have the most failures.
 func (c *finder) findOutages() {
 	missing := slices.DeleteFunc(c.missing(), func(v *primitive) bool { return c.hasCriticalProblem(v.name) })
 	unpromoted := c.clonesWithoutPrimary()
@@ -58,7 +59,7 @@ func (c *finder) findOutages() {
 	c.nameDependents()
 }
 
-// nameDependents ends each outage with the services that have joined it.
+// nameDependents appends to the text of each outage which other services are down because of it.
 func (c *finder) nameDependents() {
 	for i := range c.found {
 		p := &c.found[i]
@@ -75,8 +76,8 @@ func (c *finder) nameDependents() {
 	}
 }
 
-// describeAffected says what an outage takes down: by addresses and units or, if there are none, by the IDs after the first.
-// It is empty if the summary begins with the only service.
+// describeAffected lists what an outage takes down: the addresses and units or, if there are none, the IDs after the
+// first. It returns "" if the summary already begins with the only service.
 func (c *finder) describeAffected(p problem.Problem) string {
 	switch names, captions := c.index.NamesOf(p.Resources), c.captions(p.Resources); {
 	case slices.Equal(captions, names):
@@ -88,7 +89,7 @@ func (c *finder) describeAffected(p problem.Problem) string {
 	}
 }
 
-// addAffected lists a service among the resources of a problem that was found already.
+// addAffected adds a primitive to the resources of the problem found[at].
 func (c *finder) addAffected(at int, name string) {
 	if p := &c.found[at]; !slices.Contains(p.Resources, name) {
 		p.Resources = append(p.Resources, name)
@@ -98,7 +99,8 @@ func (c *finder) addAffected(at int, name string) {
 	}
 }
 
-// findOutage finds the problem because of which a service does not run. It is a new one unless another service has the same cause.
+// findOutage reports why a primitive does not run. It follows the dependencies to the root cause r: if a web server
+// waits for a failed file system, r is the file system. If r has a problem already, v only joins that.
 func (o schedule) findOutage(v *primitive) {
 	r := o.representative(v)
 	starts := slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return o.targets[r.Index] != status.NoNode })
@@ -109,14 +111,17 @@ func (o schedule) findOutage(v *primitive) {
 	r = o.leaves(r)[0] // of a group or clone that is stopped as a whole
 	isPlaced := o.plan.Placement.Node[whole.Index] != status.NoNode
 	awaitsFencing := isPlaced && !r.StartPending && (failed == nil || r.NeedsFencing && o.s.Options.Fencing && !r.IsActive())
-	if at := slices.IndexFunc(o.found, func(p problem.Problem) bool {
-		return p.Kind == problem.Unfenced && awaitsFencing || p.Subject == whole.BaseID && p.Kind != problem.NodeOffline || p.Severity == problem.Critical && slices.Contains(p.Resources, r.BaseID)
-	}); at >= 0 {
+	sameCause := func(p problem.Problem) bool {
+		isAboutRoot := p.Subject == whole.BaseID && p.Kind != problem.NodeOffline
+		listsRoot := p.Severity == problem.Critical && slices.Contains(p.Resources, r.BaseID)
+		return p.Kind == problem.Unfenced && awaitsFencing || isAboutRoot || listsRoot
+	}
+	if at := slices.IndexFunc(o.found, sameCause); at >= 0 {
 		o.addAffected(at, v.name)
 		return
 	}
 	p := problem.Problem{Kind: problem.Down, Subject: r.BaseID, Severity: problem.Critical, Handling: problem.NeedsPerson,
-		Summary: o.title(r) + " is down", Resources: []string{r.BaseID}, Nodes: o.nodesOf(failed),
+		Summary: o.index.Title(r.BaseID) + " is down", Resources: []string{r.BaseID}, Nodes: o.nodesOf(failed),
 		Command: "crm explain " + r.BaseID, Remedy: "%s shows what to change so that the resource can start."}
 	switch bans := o.bans(failed); {
 	case starts && o.startsDespite(v, bans): // the problem stays the same from one attempt to the next
@@ -149,7 +154,7 @@ func (o schedule) findOutage(v *primitive) {
 	if r.FenceDevice {
 		p.Severity, p.Summary = problem.Warning, "The fence device "+p.Summary
 	}
-	at := slices.IndexFunc(o.found, func(q problem.Problem) bool { // no node for any of them, or all are being started
+	at := slices.IndexFunc(o.found, func(q problem.Problem) bool { // merge equal causes, such as "is being started"
 		return failed == nil && q.Kind == p.Kind && q.Cause == p.Cause && q.Severity == p.Severity && p.Handling != problem.Deliberate
 	})
 	if at < 0 {
@@ -167,7 +172,7 @@ func (o schedule) startsDespite(v *primitive, bans []status.Failure) bool {
 	})
 }
 
-// explainNoStart writes into a problem why a resource cannot start. It returns the failures if they are why: they may be older, and long recovered from.
+// explainNoStart writes into p why a resource cannot start. It returns the failures if they are the reason, and nil otherwise.
 func (o schedule) explainNoStart(p *problem.Problem, r *status.Resource, failed []status.Failure) []status.Failure {
 	causes, failures := o.Causes(r.Index)
 	others := slices.DeleteFunc(slices.Clone(causes), func(cause string) bool { return failed != nil && slices.Contains(failures, cause) })
@@ -186,7 +191,7 @@ func (o schedule) explainNoStart(p *problem.Problem, r *status.Resource, failed 
 	return failed
 }
 
-// outermostDisabled names the outermost resource around r that says that it is to be stopped.
+// outermostDisabled returns the ID of the outermost stopped group or clone around r, or r's own.
 func (c *finder) outermostDisabled(r *status.Resource) string {
 	for r.Parent != status.NoRes && disabled(&c.s.Resources[r.Parent]) {
 		r = &c.s.Resources[r.Parent]
@@ -213,10 +218,11 @@ func (c *finder) clonesWithoutPrimary() (clones []*status.Resource) {
 			continue
 		}
 		parts := c.leaves(clone)
-		if slices.ContainsFunc(parts, func(r *status.Resource) bool { return c.serving(r) && c.shouldRun(r) && !c.s.IsDisabled(r.Index) }) &&
-			!slices.ContainsFunc(parts, func(r *status.Resource) bool {
-				return r.Role == status.RolePromoted && !r.Failed || c.hasCriticalProblem(r.BaseID)
-			}) {
+		runs := func(r *status.Resource) bool { return c.serving(r) && c.shouldRun(r) && !c.s.IsDisabled(r.Index) }
+		promotedOrReported := func(r *status.Resource) bool {
+			return r.Role == status.RolePromoted && !r.Failed || c.hasCriticalProblem(r.BaseID)
+		}
+		if slices.ContainsFunc(parts, runs) && !slices.ContainsFunc(parts, promotedOrReported) {
 			clones = append(clones, clone)
 		}
 	}
@@ -226,6 +232,7 @@ func (c *finder) clonesWithoutPrimary() (clones []*status.Resource) {
 // scoreGracePeriod is how long an agent may take after a start or a failover to say that its instance can be promoted.
 const scoreGracePeriod = 30 * time.Second
 
+// addNoPrimary reports a clone without a promoted instance. It is recovering if one has just started or is to be promoted.
 func (o schedule) addNoPrimary(clone *status.Resource) {
 	parts := o.leaves(clone)
 	name := parts[0].BaseID

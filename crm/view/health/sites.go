@@ -3,20 +3,20 @@ package health
 import (
 	"slices"
 
-	"systole/crm/cib"
 	"systole/crm/control/catalog"
 	"systole/crm/problem"
 	"systole/crm/status"
+	"systole/crm/view/sitebackup"
 )
 
-// This file finds the services whose template has to be run again.
+// This file reports problems of services that "crm template" has set up: mostly that it must be run again on a node.
 
 func (c *finder) findTemplateProblems() {
 	for _, v := range c.index.Services {
 		if v.Outdated() {
 			c.add(c.onActiveNode(outdatedSite(v)))
 		}
-		if v.LacksStandby() && c.isOnline(v.Prepared()[0]) { // to the forecast, its constraint looks deliberate
+		if v.LacksStandby() && c.isOnline(v.Prepared()[0]) { // the forecast takes the template's constraint for a deliberate one
 			c.add(unpreparedStandby(v, soleName(c.unprepared(v))))
 		}
 		for _, node := range v.CannotShare() {
@@ -25,7 +25,7 @@ func (c *finder) findTemplateProblems() {
 	}
 }
 
-// onActiveNode returns a problem of the web site, with the node that has its data as the one on which to act.
+// onActiveNode sets the node on which to act to the one that runs the web site's database.
 func (c *finder) onActiveNode(p problem.Problem) problem.Problem {
 	p.ActOn = soleName(c.servingNodes(c.primitive(catalog.Lamp.ID(catalog.Database))))
 	return p
@@ -48,18 +48,12 @@ func (c *finder) isOnline(node string) bool {
 }
 
 // unprepared returns the online nodes on which the template of a service has not been applied.
-func (c *finder) unprepared(v catalog.Service) (nodes []string) {
-	for _, id := range c.s.NodesByName {
-		n := &c.s.Nodes[id]
-		if n.Online && !cib.True(n.Attributes["witness"]) && !slices.Contains(v.Prepared(), n.Name) {
-			nodes = append(nodes, n.Name)
-		}
-	}
-	return nodes
+func (c *finder) unprepared(v catalog.Service) []string {
+	return c.nodeNames(func(n *status.Node) bool { return n.Online && !isWitness(n) && !slices.Contains(v.Prepared(), n.Name) })
 }
 
-// lacksPreparedNode rewrites an outage if the only machine on which the service's template was applied is offline.
-// The template refuses to run without that machine.
+// lacksPreparedNode rewrites an outage and returns true if the only machine on which the service's template was applied
+// is offline. The template refuses to run without that machine.
 func (c *finder) lacksPreparedNode(p *problem.Problem, r *status.Resource) bool {
 	v, _ := c.index.Of(r.BaseID)
 	if !v.LacksStandby() || c.isOnline(v.Prepared()[0]) {
@@ -109,4 +103,25 @@ func unpreparedFarmNode(v catalog.Service, node string) problem.Problem {
 		Command: v.Site.Command("--update"),
 		Remedy:  "Run %s on " + node + ".",
 	}
+}
+
+// findFailedBackup reports a scheduled backup of the web site that has failed or is overdue.
+func (c *finder) findFailedBackup() {
+	s := sitebackup.Read(c.s.Source)
+	p := problem.Problem{Kind: problem.Backup, Subject: catalog.Lamp.Group(), Severity: problem.Warning,
+		Handling: problem.NeedsPerson, Command: catalog.BackupCommand}
+	last := "The last good backup is from " + s.Saved.String()
+	switch {
+	case s.HasFailed():
+		p.Summary = "The site's backup has failed"
+		p.Cause = sentences("It failed at "+s.Failed.String(), last)
+		p.Remedy = "Fix the cause. The backup is tried again every hour; to try it at once, run %s on the active machine."
+	case s.Overdue(c.Now):
+		p.Summary = "The site's backup is overdue"
+		p.Cause = last
+		p.Remedy = "On the active machine, check that " + catalog.BackupTimer + " is running, and run %s."
+	default:
+		return
+	}
+	c.add(c.onActiveNode(p))
 }

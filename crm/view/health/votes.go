@@ -12,8 +12,10 @@ import (
 	"systole/crm/status"
 )
 
-// This file finds the nodes without data that have a vote and should have none, and describes the pair to an auxiliary.
+// This file has the problems of voting-nodes=data, with which only the two machines that have the data vote (the pair),
+// and the other nodes (auxiliaries) do not.
 
+// findVotingProblems reports why voting-nodes=data has no effect, or that a farm should use it.
 func (c *finder) findVotingProblems() {
 	doc, err := cib.FromRoot(c.s.Source)
 	if err != nil {
@@ -35,7 +37,7 @@ func (c *finder) findVotingProblems() {
 	case needed:
 		c.add(votingNodesIgnored("Every node has the attribute needs-fencing=false",
 			"crm node attribute NODE delete needs-fencing", "Run %s for the nodes that have the data."))
-	case c.Node == "" || len(c.Auxiliaries) > 0: // a file does not say what is in force
+	case c.Node == "" || len(c.Auxiliaries) > 0: // nothing to report: the setting is in force, or a file cannot show that
 	case outdated != nil:
 		c.add(votingNodesIgnored(namesWithVerb(outdated, "runs", "run")+" an earlier release, so "+keepVotes(dataless), "",
 			"Upgrade Systole on "+listNames(outdated)+"."))
@@ -48,13 +50,11 @@ func keepVotes(dataless []string) string {
 	return namesWithVerb(dataless, "keeps its vote", "keep their votes")
 }
 
+// findOfflineVoters reports the offline nodes with data, until whose return the dataless nodes keep their votes.
 func (c *finder) findOfflineVoters(dataless []string) {
-	var absent []string
-	for _, id := range c.s.NodesByName {
-		if n := &c.s.Nodes[id]; n.Kind == status.Member && !n.Online && !slices.Contains(dataless, n.Name) {
-			absent = append(absent, n.Name)
-		}
-	}
+	absent := c.nodeNames(func(n *status.Node) bool {
+		return n.Kind == status.Member && !n.Online && !slices.Contains(dataless, n.Name)
+	})
 	if absent != nil {
 		c.add(votingNodesIgnored(keepVotes(dataless)+" while "+namesWithVerb(absent, "is", "are")+" offline", "",
 			"Bring "+listNames(absent)+" back."))
@@ -85,7 +85,7 @@ func (c *finder) reportedServing(v *primitive) bool {
 
 func (c *finder) isSilent(node string) bool { return slices.Contains(c.Silent, node) }
 
-// lastRanOn says whether one of some nodes provided a service when the CIB was last current.
+// lastRanOn reports whether a node that matches isOne provided a resource when the CIB was last current.
 func (c *finder) lastRanOn(v *primitive, isOne func(node string) bool) bool {
 	counts := func(n status.NodeID) bool { return isOne(c.s.NameOf(n)) }
 	return slices.ContainsFunc(v.instances, func(r *status.Resource) bool {
@@ -94,7 +94,8 @@ func (c *finder) lastRanOn(v *primitive, isOne func(node string) bool) bool {
 	})
 }
 
-// addPairWithoutDC is the problem of an auxiliary that has no DC. The machines of the pair announce theirs, so it does not.
+// addPairWithoutDC reports, on an auxiliary, that the pair has no DC. It leaves SeenBy empty: the pair announces its
+// own problems.
 func (c *finder) addPairWithoutDC() {
 	machines := c.Unled
 	p := problem.Problem{

@@ -1,7 +1,7 @@
-// Package incident turns the list of problems into what people get: one incident for each service, in one shape, with one
-// opening and one closing mail. Programs get the list itself.
+// Package incident groups problems for people: one incident for each affected service, with one opening and one closing
+// mail. Programs get the plain list of problems instead.
 //
-// It is pure. See crm/problem/DESIGN.md.
+// It does no I/O. See crm/problem/DESIGN.md.
 package incident
 
 import (
@@ -21,7 +21,7 @@ type Incident struct {
 	Causes []problem.Problem
 }
 
-// sameIncidentWindow is how close in time a fault and its effect are noticed.
+// sameIncidentWindow is how far apart in time a fault and its effect may be noticed.
 const sameIncidentWindow = time.Minute
 
 // Group puts each problem into exactly one incident, and returns the worst first.
@@ -41,8 +41,8 @@ func Group(problems []problem.Problem) (all []Incident) {
 	return all
 }
 
-// preferKnownCause drops the remedy of an address that does not answer, which is a guess, if another problem says why.
-// That problem then comes first.
+// preferKnownCause handles an address that does not answer, if another problem of the incident explains why. It drops
+// the address's remedy, which is only a guess, and moves the explaining problem before it.
 func (in *Incident) preferKnownCause() {
 	for i := range in.Causes {
 		noAnswer := &in.Causes[i]
@@ -69,11 +69,12 @@ func isNoAnswer(p problem.Problem) bool {
 	return p.Kind == problem.Unanswered || p.Kind == problem.Unreachable
 }
 
-// Includes says whether a problem belongs to the incident. A warning links no further problems to an outage.
+// Includes reports whether p is related to one of the incident's most severe causes. Lesser causes attract nothing.
 func (in Incident) Includes(p problem.Problem) bool {
 	return slices.ContainsFunc(in.Causes, func(q problem.Problem) bool { return q.Severity == in.Severity && related(p, q) })
 }
 
+// add appends a cause, or puts it first if it is the likely root cause.
 func (in *Incident) add(p problem.Problem) {
 	at := len(in.Causes)
 	if in.beganWith(p) {
@@ -91,6 +92,7 @@ func (in Incident) beganWith(p problem.Problem) bool {
 	return isFault && p.Kind != in.Kind && !p.Since.IsZero() && p.Since.Sub(in.Since).Abs() < sameIncidentWindow
 }
 
+// related reports whether two problems concern the same service or node, or one may have caused the other.
 func related(p, q problem.Problem) bool {
 	sameNode := aboutNode(p) && aboutNode(q) && sharesNode(p, q)
 	return p.ID() == q.ID() || p.SharesService(q) || sameNode || mayCause(p, q) || mayCause(q, p)
@@ -119,7 +121,7 @@ func mayCause(cause, effect problem.Problem) bool {
 	return false
 }
 
-// headline puts the services before a summary that is about a node. All other critical summaries begin with them.
+// headline returns p's summary, with the affected services put first if it is about a node, as in other critical summaries.
 func headline(p problem.Problem) string {
 	const shown = 3
 	if p.Severity != problem.Critical || len(p.Services) == 0 || p.Kind != problem.NoQuorum && p.Kind != problem.Unfenced {

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"systole/crm/problem"
+	"systole/crm/view/lists"
 )
 
 var start = time.Date(2026, 3, 1, 3, 0, 0, 0, time.Local)
@@ -184,8 +185,8 @@ func mails(phases ...phase) (subjects []string) {
 				}
 				subjects = append(subjects, fmt.Sprintf("%d %s", i, subject))
 			}
-			history = slices.Concat(filter(history, func(p problem.Problem) bool { return !has(changed, p) }),
-				filter(changed, func(p problem.Problem) bool { return !p.Over() }))
+			history = slices.Concat(lists.Filter(history, func(p problem.Problem) bool { return !has(changed, p) }),
+				lists.Filter(changed, func(p problem.Problem) bool { return !p.Over() }))
 		}
 	}
 	return subjects

@@ -6,16 +6,17 @@ import (
 	"time"
 
 	"systole/crm/problem"
+	"systole/crm/view/lists"
 )
 
-// This file decides which announcements of problems are worth a mail.
+// This file decides when a change in the problems opens or closes an incident, and so is worth a mail.
 
-// Update is what one node announces at one moment, with its context. It needs no memory beyond the event history.
+// Update is the changes that one node announces at one moment, with their context. All of it comes from the event history.
 type Update struct {
 	At time.Time
 	// Before are the announcements that were open until now, whichever node has made them.
 	Before []problem.Problem
-	// Changed are the problems that have opened, have changed their gravity or are over.
+	// Changed are the problems that have opened, have changed their severity or handling, or have ended.
 	Changed []problem.Problem
 	// Open are the present problems, announced or not.
 	Open []problem.Problem
@@ -23,14 +24,14 @@ type Update struct {
 
 // Only returns the update with just the problems that a recipient has selected.
 func (u Update) Only(selected func(problem.Problem) bool) Update {
-	return Update{u.At, filter(u.Before, selected), filter(u.Changed, selected), filter(u.Open, selected)}
+	return Update{u.At, lists.Filter(u.Before, selected), lists.Filter(u.Changed, selected), lists.Filter(u.Open, selected)}
 }
 
-// Notices returns the incidents that have begun, have become worse or need another action, and then those that are over.
-// The others that are open are the rest.
+// Notices returns the incidents to mail about: those that have begun, have become worse or need another action, and
+// then those that have ended. rest are the other open incidents.
 func (u Update) Notices() (notices, rest []Incident) {
-	for _, in := range Group(filter(u.Open, u.mayMention)) {
-		known := filter(u.Before, in.Includes)
+	for _, in := range Group(lists.Filter(u.Open, u.mayMention)) {
+		known := lists.Filter(u.Before, in.Includes)
 		isNew := func(p problem.Problem) bool {
 			return !p.Over() && has(in.Causes, p) && !slices.ContainsFunc(known, func(k problem.Problem) bool { return covers(k, p) })
 		}
@@ -40,8 +41,9 @@ func (u Update) Notices() (notices, rest []Incident) {
 			rest = append(rest, in)
 		}
 	}
-	evicted := filter(u.Changed, func(p problem.Problem) bool { return p.Over() && !has(u.Before, p) })
-	successors := filter(u.Changed, func(p problem.Problem) bool { return !p.Over() && !has(u.Before, p) && p.Severity != problem.Critical })
+	// A problem may end after its opening has left the history. A new warning may continue an incident.
+	evicted := lists.Filter(u.Changed, func(p problem.Problem) bool { return p.Over() && !has(u.Before, p) })
+	successors := lists.Filter(u.Changed, func(p problem.Problem) bool { return !p.Over() && !has(u.Before, p) && p.Severity != problem.Critical })
 	for _, in := range Group(slices.Concat(u.Before, evicted, successors)) {
 		if first := in.decidingCause(u); !u.end(first).IsZero() {
 			in.Problem = first
@@ -53,12 +55,12 @@ func (u Update) Notices() (notices, rest []Incident) {
 	return notices, rest
 }
 
-// mayMention is false for an outage that is not announced, because no mail would say that it has ended.
+// mayMention reports whether a mail may name p. It must not name an unannounced outage, whose end no mail would report.
 func (u Update) mayMention(p problem.Problem) bool {
 	return has(u.Before, p) || has(u.Changed, p) || !p.IsOutage() && p.Severity != problem.Critical
 }
 
-// covers says whether somebody who knows one problem of an incident need not be notified of another.
+// covers reports whether the mail about known makes one about p, of the same incident, unnecessary.
 func covers(known, p problem.Problem) bool {
 	switch {
 	case known.Severity != p.Severity:
@@ -81,20 +83,20 @@ func needsAction(p problem.Problem) bool {
 	return p.Handling == problem.Retrying || p.Handling == problem.NeedsPerson
 }
 
-// decidingCause returns the cause whose end is that of the incident. For an outage that is the oldest one, which the book keeps open
-// until the service serves, so that of several announcing nodes one sends the mail. Warnings end with the last one of this node,
-// unless an older one of another node has spared it the opening mail.
+// decidingCause returns the cause whose end closes the incident. For an outage that is the oldest one, which stays open
+// until the service serves again, so that only one of several announcing nodes sends the mail. Warnings close with this
+// node's last one, unless an older warning of another node has made the opening mail unnecessary.
 func (in Incident) decidingCause(u Update) problem.Problem {
-	causes := filter(in.Causes, func(p problem.Problem) bool { return p.Severity == in.Severity })
+	causes := lists.Filter(in.Causes, func(p problem.Problem) bool { return p.Severity == in.Severity })
 	slices.SortStableFunc(causes, func(a, b problem.Problem) int { return a.Since.Compare(b.Since) })
 	if in.Severity == problem.Critical {
-		return append(filter(causes, problem.Problem.IsOutage), causes...)[0]
+		return append(lists.Filter(causes, problem.Problem.IsOutage), causes...)[0]
 	}
-	ended := filter(causes, func(p problem.Problem) bool { return !u.end(p).IsZero() })
+	ended := lists.Filter(causes, func(p problem.Problem) bool { return !u.end(p).IsZero() })
 	if ended == nil {
 		return causes[0]
 	}
-	lasting := filter(causes, func(p problem.Problem) bool {
+	lasting := lists.Filter(causes, func(p problem.Problem) bool {
 		replacedMail := p.Since.Before(ended[0].Since) && covers(p, ended[0])
 		return (p.SeenBy == ended[0].SeenBy || replacedMail) && !has(ended, p)
 	})
@@ -117,13 +119,4 @@ func (u Update) end(announced problem.Problem) time.Time {
 
 func has(all []problem.Problem, p problem.Problem) bool {
 	return slices.ContainsFunc(all, func(q problem.Problem) bool { return q.ID() == p.ID() })
-}
-
-func filter(all []problem.Problem, keep func(problem.Problem) bool) (kept []problem.Problem) {
-	for _, p := range all {
-		if keep(p) {
-			kept = append(kept, p)
-		}
-	}
-	return kept
 }

@@ -12,7 +12,7 @@ import (
 	"systole/crm/view/display"
 )
 
-// This file gives every incident the same shape: the effect, the cause, the machine, and the command.
+// This file formats an incident for terminals and mails: the effect, the cause, the machine, and the command to run.
 
 // Advice is the details of one problem, with its command taken out of the sentences.
 type Advice struct {
@@ -22,7 +22,7 @@ type Advice struct {
 	Command string `json:"command,omitempty"`
 }
 
-// AdviceOn returns that of a problem. It has a command only if a sentence says when to run it.
+// AdviceOn returns the advice for a problem. It has a command only if one of its sentences says when to run that.
 func AdviceOn(p problem.Problem) (a Advice) {
 	quoted := `"` + p.Command + `"`
 	refer := strings.NewReplacer(". "+quoted, ". The command below", quoted, "the command below")
@@ -39,7 +39,7 @@ func AdviceOn(p problem.Problem) (a Advice) {
 // Layout says how incidents are written as text.
 type Layout struct {
 	Now time.Time
-	// Width is where lines are wrapped; 0 for a pipe, where a script may look for a phrase.
+	// Width is the column at which lines are wrapped; 0 for no wrapping, so that scripts can search for a phrase.
 	Width int
 	// Brief gives only the summaries of the causes that are not needed to end the incident.
 	Brief bool
@@ -86,13 +86,13 @@ func (in Incident) implies(p problem.Problem) bool {
 	return p.ComingUp() && p.Cause == "" && p.Remedy == "" && len(p.Services) <= 1 && in.IsOutage() && in.SharesService(p)
 }
 
-// withoutHandling is for the lesser causes, because only the worst one says whether it is enough to wait.
+// withoutHandling removes the handling from a lesser cause, because only the worst one says whether it is enough to wait.
 func withoutHandling(p problem.Problem) problem.Problem {
 	p.Handling = ""
 	return p
 }
 
-// needsOwnAction says whether a cause takes an action of its own to end the incident.
+// needsOwnAction reports whether Causes[cause] needs an action of its own to end the incident.
 func (in Incident) needsOwnAction(cause int) bool {
 	p := in.Causes[cause]
 	isAlike := func(q problem.Problem) bool { return q.Kind == p.Kind && q.Severity == p.Severity }

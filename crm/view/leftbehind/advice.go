@@ -10,26 +10,26 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file tells the owner how to answer. A service's users choose the names of files, and root pastes these
-// commands, so only plain names get into them.
+// This file words the findings, and the commands that make data fail over or exempt it. A service's users choose the
+// names of files, and root pastes these commands into a shell, so only plain names may get into them.
 
 var (
 	shellSpecial = regexp.MustCompile(`[^\w/.+@-]`)
 	unlistable   = regexp.MustCompile(`[^\w/.+-]`)
 )
 
-// IsPlain says whether a path means only itself to a shell.
+// IsPlain reports whether a path has no character that is special to a shell.
 func IsPlain(name string) bool { return !shellSpecial.MatchString(name) }
 
 // FixName is the remedy for data under the host name.
 const FixName = `configure a name that is the same on all machines ("Data under the host name" in docs/service.md)`
 
-// Listable returns those of some traces whose directories the template can take.
+// Listable returns the traces whose directories can be given to the template's dirs= variable.
 func Listable(traces []Trace) []Trace {
 	return slices.DeleteFunc(slices.Clone(traces), func(t Trace) bool { return t.Dir == "" || unlistable.MatchString(t.Dir) })
 }
 
-// DirsAnswer is the assignment that lets the traces move too; "" if none of them can.
+// DirsAnswer returns the template argument "dirs=…" with the directories of the traces added; "" if none is listable.
 func DirsAnswer(listed []string, traces []Trace) string {
 	if traces = Listable(traces); len(traces) == 0 {
 		return ""
@@ -37,11 +37,12 @@ func DirsAnswer(listed []string, traces []Trace) string {
 	return "dirs=" + strings.Join(Dirs(traces, listed...), ",")
 }
 
-// ExceptAnswer is the assignment that adds some paths to the exceptions.
+// ExceptAnswer returns the template argument "except=…" with some paths added.
 func ExceptAnswer(excepted, paths []string) string {
 	return "except=" + strings.Join(withPatterns(excepted, paths), ",")
 }
 
+// withPatterns appends paths to patterns, with "?" in place of each special character.
 func withPatterns(patterns, paths []string) []string {
 	patterns = slices.Clone(patterns)
 	for _, p := range paths {
@@ -50,7 +51,7 @@ func withPatterns(patterns, paths []string) []string {
 	return patterns
 }
 
-// Judge says what a report means for a service that runs on a node.
+// Judge turns the report of a search into the finding for a service that runs on a node.
 func Judge(v readiness.DataService, node string, r Report) readiness.Finding {
 	f := readiness.Finding{Key: v.Key(), Node: node}
 	switch {
@@ -83,7 +84,7 @@ func Guessed(service string, guesses []Trace) string {
 		service, Describe(guesses))
 }
 
-// addRemedy begins on a machine that has some of the data, because an update copies from the active one.
+// addRemedy says how to make the data fail over. It starts on a node that has the data, as an update copies from the active one.
 func addRemedy(v readiness.DataService, node string, traces []Trace) (remedy, command string) {
 	source := traces[0].Node
 	traces = slices.DeleteFunc(slices.Clone(traces), func(t Trace) bool { return t.Node != source })
@@ -102,6 +103,7 @@ func addRemedy(v readiness.DataService, node string, traces []Trace) (remedy, co
 	return remedy, command
 }
 
+// exceptRemedy says how to declare that some paths need not fail over.
 func exceptRemedy(v readiness.DataService, paths []string) string {
 	if v.Site != (catalog.Site{}) {
 		return fmt.Sprintf("run %q", v.Site.Command("--update")+" "+ExceptAnswer(v.Except, paths))

@@ -6,9 +6,10 @@ import (
 	"unicode"
 )
 
-// This file recognises directories that are named after a machine.
+// This file recognises directories that are named after a machine, such as rabbit@node1. After a failover the server
+// would create a second one, and start without its data.
 
-// HostNamed is the name of such a directory, taken apart.
+// HostNamed is the name of such a directory, split around the host name.
 type HostNamed struct{ before, host, after string }
 
 // maxSeriesName is the length of the names in a series of directories, such as a to z or 00 to ff.
@@ -51,7 +52,7 @@ func NamedAfter(name string, hosts []string) (HostNamed, bool) {
 // On is the name that the directory would have on another machine.
 func (h HostNamed) On(host string) string { return h.before + host + h.after }
 
-// IsOneOfSeries says that the name only happens to be a host's, as in directories a to z. peers are the other nodes.
+// IsOneOfSeries reports whether the name only happens to be a host's, as in directories a to z. peers are the other nodes.
 func (h HostNamed) IsOneOfSeries(siblings, peers []string) bool {
 	return len(h.host) <= maxSeriesName && slices.ContainsFunc(siblings, func(name string) bool {
 		index := strings.TrimSuffix(strings.TrimPrefix(name, h.before), h.after)

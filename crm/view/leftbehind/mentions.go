@@ -8,14 +8,14 @@ import (
 
 // This file finds places and accounts in a configuration or on a command line, whatever its syntax is.
 
-// Mentions are guesses: none of them need exist.
+// Mentions are the words of a configuration that may be paths or accounts. None of them need exist.
 type Mentions struct {
 	Paths     []string
 	HomePaths []string // relative to any user's home
 	Accounts  []string
 }
 
-// variables begin the part of a path that a server fills in.
+// variables are the characters that begin the part of a path that a server fills in.
 const variables = "%$*?["
 
 var (
@@ -24,7 +24,7 @@ var (
 	accountKey = regexp.MustCompile(`(?i)(^|[_-])(user|uid|owner)$`)
 )
 
-// Add reads the words of one text, without its comments.
+// Add collects the mentions in the words of one text, which must have no comments. A word's predecessor is its key.
 func (m *Mentions) Add(words []string) {
 	key := ""
 	for _, word := range words {
@@ -43,7 +43,7 @@ func (m *Mentions) Add(words []string) {
 	}
 }
 
-// fixedPart is /var/mail for /var/mail/%u.
+// fixedPart returns the directory before a path's first variable: /var/mail for /var/mail/%u.
 func fixedPart(absolute string) string {
 	if i := strings.IndexAny(absolute, variables); i >= 0 {
 		return path.Dir(absolute[:i])

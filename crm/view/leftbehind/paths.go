@@ -9,7 +9,7 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file says what a path is for, by the Filesystem Hierarchy Standard and by custom.
+// This file classifies paths by name, following the Filesystem Hierarchy Standard and custom: data, scratch or code.
 
 var (
 	// machineTrees have only what is temporary, or belongs to the operating system.
@@ -50,7 +50,7 @@ func isInstalled(f File) bool {
 
 func isCode(f File) bool { return f.Mode&0o100 != 0 || codeFile.MatchString(f.Path) }
 
-// Contains says whether a directory is or has one of some paths.
+// Contains reports whether one of the paths is dir or is below it.
 func Contains(dir string, paths []string) bool {
 	return slices.ContainsFunc(paths, func(p string) bool { return readiness.Within(p, dir) })
 }

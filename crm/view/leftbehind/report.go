@@ -9,10 +9,11 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file has the result of a search, and its words.
+// This file defines the result of a search for data that would stay behind, and formats it for messages.
 
 // Report is what was found for one service.
 type Report struct {
+	// Traces are the local places in which the service keeps data.
 	Traces []Trace `json:"traces,omitempty"`
 	// Guesses are the places for which the evidence is [OnlyOwner]. They are never recorded.
 	Guesses []Trace `json:"guesses,omitempty"`
@@ -25,7 +26,7 @@ type Report struct {
 	Partial bool `json:"partial,omitempty"`
 }
 
-// Trace shows that a unit keeps data in a local directory.
+// Trace is one file that proves that a unit keeps data in a local directory, which would not fail over.
 type Trace struct {
 	Unit string `json:"unit"`
 	Node string `json:"node"`
@@ -44,8 +45,8 @@ func Outside(traces []Trace, patterns ...[]string) []Trace {
 	return slices.DeleteFunc(slices.Clone(traces), func(t Trace) bool { return readiness.Covers(all, t.File) })
 }
 
-// Dirs returns the fewest directories that have the traces and some listed directories. For several homes it names
-// /home, which also has the next user's.
+// Dirs returns the fewest directories that contain the traces and the listed directories. For several users' homes it
+// returns /home, which also covers future users.
 func Dirs(traces []Trace, listed ...string) (outermost []string) {
 	const homes = "/home"
 	dirs := slices.Clone(listed)

@@ -1,7 +1,8 @@
-// Package leftbehind decides which files a service has written, and so which of its data a failover would leave behind.
+// Package leftbehind decides which files a service has written, and so which of its data a failover would leave behind. The
+// kernel does not record who wrote a file, so a [Writer] infers that from owners, times and the unit's configuration.
 //
-// It is pure: crm/service/datasearch reads the machine. It only advises, and nothing may start or stop because of it.
-// See DESIGN.md.
+// It does no I/O: crm/service/datasearch reads the machine. It only advises, and nothing may start or stop because of
+// it. See DESIGN.md.
 package leftbehind
 
 import (
@@ -60,11 +61,11 @@ type Unit struct {
 	State []string
 	// Places are the paths that it names, and HomePlaces those that are relative to each user's home.
 	Places, HomePlaces []string
-	// LogsIn says that it has a file for PAM, and so admits the machine's users.
+	// LogsIn reports that it has a PAM file, and so lets the machine's users log in.
 	LogsIn bool
 }
 
-// Writer is a unit on its machine. Ask [Writer.Wrote] about each file, and [Writer.DirOf] about those that it wrote.
+// Writer is a unit together with the facts about its machine. Call [Writer.Wrote] for each file, then [Writer.DirOf].
 type Writer struct {
 	Unit
 	// Neighbours are the running units of other services.
@@ -103,6 +104,7 @@ func strongIf(holds bool) Evidence {
 	return None
 }
 
+// evidence judges a file that the unit does not have open. The rules are those of "Whose file is it?" in DESIGN.md.
 func (w Writer) evidence(f File) Evidence {
 	ofEarlierRun := !w.Earlier.IsZero() && f.Modified.After(w.Earlier) && !isCode(f)
 	recent := w.AfterStart(f.Modified) || ofEarlierRun
@@ -128,7 +130,7 @@ func (w Writer) evidence(f File) Evidence {
 
 const othersWrite fs.FileMode = 0o002
 
-// AfterStart says whether something happened after the unit's start.
+// AfterStart reports whether t is after the start of the unit's present run.
 func (u Unit) AfterStart(t time.Time) bool { return !u.Started.IsZero() && t.After(u.Started) }
 
 // Uses says whether the unit runs as an account other than root, or serves it.
@@ -144,7 +146,7 @@ func (u Unit) offersHomes() bool { return u.LogsIn && u.Privileged() && len(u.Ho
 
 func (u Unit) mayActAs(id UID) bool { return u.Privileged() || u.Uses(id) }
 
-// maySwitchTo is true for an account whose files nobody else is likely to write.
+// maySwitchTo reports whether the unit could act as an account, and nobody else is likely to write that account's files.
 func (w Writer) maySwitchTo(id UID) bool {
 	return id != Root && w.Privileged() && w.Account(id).Role != Administrator && !w.NeighbourUses(id)
 }
@@ -154,12 +156,12 @@ func (w Writer) NeighbourUses(id UID) bool {
 	return slices.ContainsFunc(w.Neighbours, func(n Unit) bool { return n.Uses(id) })
 }
 
-// owns counts root's files only for a unit that has no other account to work with.
+// owns reports whether a file belongs to one of the unit's accounts. Root counts only if the unit has no other.
 func (u Unit) owns(f File) bool {
 	return u.Uses(f.Owner) || f.Owner == Root && slices.Equal(u.RunsAs, []UID{Root})
 }
 
-// ownerFits judges a recent file in a place that the unit does not name.
+// ownerFits reports whether the owner alone suggests that the unit wrote a recent file, in a place that it does not name.
 func (w Writer) ownerFits(f File) bool {
 	if !w.Uses(f.Owner) {
 		return false
@@ -185,6 +187,7 @@ func (w Writer) inHome(f File) (relative string, ok bool) {
 
 func isDotfile(relative string) bool { return relative[0] == '.' && path.Dir(relative) == "." }
 
+// belongsToNeighbour reports whether another unit has a file open, or names its place more exactly.
 func (w Writer) belongsToNeighbour(f File) bool {
 	ours := w.innermostPlace(f.Path)
 	if declared := (Unit{State: w.Declared}).innermostPlace(f.Path); len(declared) > len(ours) {
@@ -196,7 +199,7 @@ func (w Writer) belongsToNeighbour(f File) bool {
 	})
 }
 
-// innermostPlace returns the innermost of the unit's places that has a path; "" if none has.
+// innermostPlace returns the deepest of the unit's directories that contains a path; "" if none does.
 func (u Unit) innermostPlace(name string) (place string) {
 	for _, p := range slices.Concat(u.State, u.Places) {
 		if len(p) > len(place) && readiness.Within(name, p) {
@@ -214,8 +217,8 @@ type Dir struct {
 	Divided bool
 }
 
-// DirOf returns the outermost directory around a file that still is the unit's own, so that its owner answers once.
-// It is "" for a file that has no such directory.
+// DirOf returns the outermost directory around a file that still belongs to the unit, so that the user has to list only
+// one. It returns "" for a file that is directly in a shared directory such as /var/lib.
 func (w Writer) DirOf(f File, stat func(string) Dir) string {
 	dir := path.Dir(f.Path)
 	if IsCommon(dir) {
@@ -231,6 +234,7 @@ func (w Writer) DirOf(f File, stat func(string) Dir) string {
 	}
 }
 
+// extendsTo reports whether the unit's data directory may be widened to the directory name.
 func (w Writer) extendsTo(name string, dir Dir, owner UID) bool {
 	account := w.Account(owner)
 	isShared := slices.ContainsFunc(w.Neighbours, func(n Unit) bool {

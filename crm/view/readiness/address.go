@@ -15,7 +15,7 @@ import (
 	"systole/resources"
 )
 
-// This file says what the configuration knows about the clients of a virtual IP, and which nodes take part in asking it.
+// This file reads from the configuration what is needed to probe a virtual IP as a client: its checks, and which nodes take part.
 
 // Address is a virtual IP, with all that its checks need. Get them from [Cluster.Addresses].
 type Address struct {
@@ -23,18 +23,18 @@ type Address struct {
 	// Title names it in a headline.
 	Title  string
 	Params map[string]string
-	// Checks are those with which its node monitors the servers, by port.
+	// Checks are the health checks of the servers behind it, by port.
 	Checks map[uint16]OwnCheck
 	// Directors are the parameters of the LVS directors on its node.
 	Directors []map[string]string
 	// Site is the host name of a web site behind it that has a monitor of its own; "" if there is none.
 	Site string
-	// AwaitsTLS says that it belongs to a site of lamp-pair without HTTPS. Port 443 is listed there all the same.
+	// AwaitsTLS reports that the address belongs to a lamp-pair site without HTTPS, which lists port 443 anyway.
 	AwaitsTLS bool
-	// Prober is the node that acts as a client; "" if no other one is online.
+	// Prober is the other node that acts as a client; "" if none is online.
 	Prober   string
 	Standbys []Standby
-	// Cleared has the suspicions about standbys that a drill has disproved.
+	// Cleared is the text of the warnings about standbys that a drill has disproved.
 	Cleared string
 }
 
@@ -54,7 +54,7 @@ type Standby struct {
 	Directs bool
 }
 
-// Addresses returns one for each of the [Cluster.VirtualIPs].
+// Addresses returns an Address for each of the [Cluster.VirtualIPs].
 func (c *Cluster) Addresses() (all []Address) {
 	index, running := c.Catalog(), map[string][]configured{}
 	for _, f := range c.VirtualIPs() {
@@ -99,6 +99,7 @@ func (c *Cluster) configuredOn(node string) (all []configured) {
 	return all
 }
 
+// addResource takes from a resource on the address's node what concerns the address.
 func (a *Address) addResource(r configured) {
 	at, _ := netip.ParseAddrPort(r.params[resources.CheckAddressParam])
 	switch agent := agentOf(r.Resource); {
@@ -115,7 +116,7 @@ func (a *Address) addResource(r configured) {
 	}
 }
 
-// proberAndStandbys prefers a standby as the asker, because that is on the network of the address.
+// proberAndStandbys returns the other nodes for an address. A standby is preferred as prober, because it is on the same network.
 func (c *Cluster) proberAndStandbys(f VirtualIP) (prober string, standbys []Standby) {
 	address := slices.IndexFunc(c.s.Resources, func(r status.Resource) bool { return r.BaseID == f.Resource })
 	for _, i := range c.s.NodesByName {

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"systole/crm/problem"
+	"systole/crm/view/lists"
 	"systole/resources/servers"
 )
 
-// This file judges what clients get at a virtual IP, and what they would get on a standby ("Asking as a client" in DESIGN.md).
+// This file judges the probes of a virtual IP: whether clients are served now, and whether they would be on a standby.
+// crm/service/standby sends the probes. See "Asking as a client" in DESIGN.md.
 
 // Certainty is how sure it is that clients use a port.
 type Certainty uint8
@@ -35,9 +37,9 @@ type Port struct {
 	Listens, Forwarded bool
 	// ChecksFrontPage says that this director requests the front page of its real servers, so another node may too.
 	ChecksFrontPage bool `json:",omitempty"`
-	// Listened says that it had such a socket in an earlier round.
+	// Listened reports that the node had such a socket in an earlier round.
 	Listened bool
-	// Answered says that it has answered another node, and Page that its front page has worked, here or before a move.
+	// Answered reports that the port has ever answered another node, and Page that its front page has ever worked.
 	Answered, Page bool
 	// Visited says that real clients were seen since it last answered another node.
 	Visited bool
@@ -70,7 +72,7 @@ const (
 	Deferred Outcome = "deferred" // nothing was sent yet, because the firewall counts connections
 )
 
-// Reply is what a port has done.
+// Reply is the result of one probe of a port.
 type Reply struct {
 	Outcome Outcome
 	Error   string
@@ -78,13 +80,14 @@ type Reply struct {
 	Sender netip.Addr
 }
 
-// Failed says whether the port was asked in vain.
+// Failed reports whether the probe was refused or dropped.
 func (r Reply) Failed() bool { return r.Outcome == Refused || r.Outcome == Dropped }
 
 // Observation is all that one round has seen of a port.
 type Observation struct {
 	Port
-	// Remote is its reply to the asker. Local is that to its own node, which asks only if Remote is no proof.
+	// Remote is the reply to the prober. Local is the reply to the address's own node, which probes only if Remote
+	// proves nothing.
 	Remote, Local Reply
 	// Clients says that it was seen to answer other hosts.
 	Clients bool
@@ -99,26 +102,28 @@ func (a Address) Serves(o Observation) bool {
 	return o.Remote.Outcome == Accepted || o.Clients || a.Prober == "" && o.Local.Outcome == Accepted
 }
 
-// fails is false for a port that only shuts out the asker, also while it has no clients.
+// fails reports whether a port is down for clients. One that has had clients, and only blocks the prober, is not.
 func (a Address) fails(o Observation) bool {
 	return !a.Serves(o) && (o.Local.Failed() || o.Remote.Failed() && !o.Visited)
 }
 
-// Judge returns the finding of the kind [Reachable]. openStandby is one that would take the clients, or "".
+// Judge returns the [Reachable] finding for the probes of one round. A failing port is a fault if clients are known or
+// likely to use it, and an outage if that is certain. openStandby is a node that would take the clients, or "".
 func (a Address) Judge(seen []Observation, openStandby string) Finding {
 	f := Finding{Key: Key{Reachable, a.Resource}, Node: a.Node, Peer: a.Prober}
-	served := filter(seen, a.Serves)
+	served := lists.Filter(seen, a.Serves)
 	servesClients := slices.ContainsFunc(served, func(o Observation) bool { return o.Certainty >= Likely })
-	faults := filter(seen, func(o Observation) bool {
-		return a.fails(o) && (o.Certainty == Declared || o.Answered || o.Visited || o.Certainty == Likely && !servesClients)
+	likelyTheService := func(o Observation) bool { return o.Certainty == Likely && !servesClients }
+	faults := lists.Filter(seen, func(o Observation) bool {
+		return a.fails(o) && (o.Certainty == Declared || o.Answered || o.Visited || likelyTheService(o))
 	})
 	isOutage := func(o Observation) bool {
 		isSure := o.Answered || o.Visited || (o.Certainty == Declared || o.Listened) && o.Local.Outcome == Refused
-		return isSure && (o.Certainty == Declared || served == nil || o.Certainty == Likely && !servesClients)
+		return isSure && (o.Certainty == Declared || served == nil || likelyTheService(o))
 	}
-	misaddressed := filter(seen, func(o Observation) bool { return o.Remote.Sender.IsValid() })
-	pages := filter(seen, func(o Observation) bool { return o.PageFault != "" })
-	rest := filter(seen, func(o Observation) bool { return !a.Serves(o) || o.Remote.Failed() })
+	misaddressed := lists.Filter(seen, func(o Observation) bool { return o.Remote.Sender.IsValid() })
+	pages := lists.Filter(seen, func(o Observation) bool { return o.PageFault != "" })
+	rest := lists.Filter(seen, func(o Observation) bool { return !a.Serves(o) || o.Remote.Failed() })
 	switch {
 	case misaddressed != nil:
 		o := misaddressed[0]
@@ -134,7 +139,7 @@ func (a Address) Judge(seen []Observation, openStandby string) Finding {
 	case served == nil:
 		return f.With(NotChecked, a.describe(rest))
 	}
-	answered := filter(served, func(o Observation) bool { return !o.Remote.Failed() })
+	answered := lists.Filter(served, func(o Observation) bool { return !o.Remote.Failed() })
 	text := ""
 	if answered != nil {
 		text = fmt.Sprintf("%s reaches %s %s", cmp.Or(a.Prober, a.Node), a.Address, join(answered, ", ", Observation.String))
@@ -162,7 +167,8 @@ func (a Address) describe(ports []Observation) string {
 	})
 }
 
-// withRemedy recommends a move only with an openStandby. Silencing the check repairs nothing, so that is never the command.
+// withRemedy adds the advice for failing ports. It suggests a move only to openStandby, and never makes silencing the
+// check the command.
 func (a Address) withRemedy(f Finding, faults []Observation, openStandby string) Finding {
 	if faults == nil {
 		f.Remedy = fmt.Sprintf(`Repair the web server behind %s. If the change is intended, run "systemctl reload systoled" on %s.`, a.Address, a.Node)
@@ -171,7 +177,7 @@ func (a Address) withRemedy(f Finding, faults []Observation, openStandby string)
 	o, ignore := faults[0], "crm resource meta "+a.Resource+" set "+ClientPorts+" none"
 	var closed []Port
 	var commands []string
-	for _, fault := range filter(faults, func(o Observation) bool { return o.Local.Outcome != Refused }) {
+	for _, fault := range lists.Filter(faults, func(o Observation) bool { return o.Local.Outcome != Refused }) {
 		closed = append(closed, fault.Port)
 		if fault.OpenCommand != "" {
 			commands = append(commands, fault.OpenCommand)
@@ -209,15 +215,15 @@ type StandbyObservation struct {
 	Port
 	// Reply is that of the standby's own address.
 	Reply Reply
-	// Bound are the addresses at which the port is open there. The others say whether one of them covers the virtual
-	// IP, and the standby's own address.
+	// Bound are the addresses at which the standby listens on the port. CoversAddress and CoversOwn report whether one
+	// of them covers the virtual IP, and the standby's own address.
 	Bound                    []netip.Addr
 	CoversAddress, CoversOwn bool
 	// Fault says how its front page or its certificate is worse than on the active node.
 	Fault string
 }
 
-// JudgeStandby returns the finding of the kind [Ports].
+// JudgeStandby returns the [Ports] finding for one standby: whether its firewall and servers would take the clients.
 func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 	f := Finding{Key: Key{Ports, a.Resource}, Node: a.Node, Peer: s.Node, Command: "crm cluster drill " + a.Resource}
 	var faults []string
@@ -264,7 +270,7 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 	return f
 }
 
-// WithoutSync returns a finding of the kind [Ports] for a standby that receives nothing at the group of the sync daemons.
+// WithoutSync turns a [Ports] finding into the fault that the standby receives no IPVS sync messages at a multicast group.
 func (f Finding) WithoutSync(group netip.AddrPort) Finding {
 	f.Command = "crm lvs doctor"
 	f.Remedy = fmt.Sprintf("%s, and check that the network delivers multicast for %s.",
@@ -329,15 +335,6 @@ func (f Finding) clientProblem(p problem.Problem) problem.Problem {
 		p.Severity, p.Summary = problem.Critical, fmt.Sprintf("%s does not answer clients on %s", f.Resource, f.Node)
 	}
 	return p
-}
-
-func filter[T any](all []T, keep func(T) bool) (kept []T) {
-	for _, one := range all {
-		if keep(one) {
-			kept = append(kept, one)
-		}
-	}
-	return kept
 }
 
 func join[T any](all []T, separator string, text func(T) string) string {

@@ -7,14 +7,16 @@ import (
 
 	"systole/crm/control/forecast"
 	"systole/crm/problem"
+	"systole/crm/view/lists"
 )
 
-// This file turns evidence into the two conditions of each service. See DESIGN.md.
+// This file combines problems and findings into two conditions for each service: Serving (clients get answers now) and
+// Ready (a standby could take over). See DESIGN.md.
 
 // ExpiresAfter is how long a finding counts. It allows for two rounds that have found their node busy.
 const ExpiresAfter = 10 * time.Minute
 
-// Outline is what the conditions need to know of a service. Get all of them from [Cluster.Outlines].
+// Outline is what [Assess] needs to know about a service. Get all of them from [Cluster.Outlines].
 type Outline struct {
 	Name string
 	// Resources are the IDs of its parts and primitives.
@@ -25,7 +27,7 @@ type Outline struct {
 	VirtualIPs []VirtualIP
 }
 
-// Outlines returns one for each service.
+// Outlines returns an Outline for each service.
 func (c *Cluster) Outlines() (all []Outline) {
 	for _, v := range c.Catalog().Services {
 		o := Outline{Name: v.Name}
@@ -38,7 +40,7 @@ func (c *Cluster) Outlines() (all []Outline) {
 				o.Sites = append(o.Sites, r.BaseID)
 			}
 		}
-		o.VirtualIPs = slices.DeleteFunc(slices.Clone(c.VirtualIPs()), func(f VirtualIP) bool { return !o.has(f.Resource) })
+		o.VirtualIPs = lists.Filter(c.VirtualIPs(), func(f VirtualIP) bool { return o.has(f.Resource) })
 		all = append(all, o)
 	}
 	return all
@@ -57,8 +59,8 @@ type Evidence struct {
 	Findings []Finding
 }
 
-// Assess returns the forecast with the conditions of the services. It promises no failover for which the evidence is
-// missing or adverse.
+// Assess adds the conditions of the services to the forecast, and withdraws each promise of a failover for which the
+// evidence is missing or adverse.
 func Assess(services []Outline, e Evidence) forecast.Forecast {
 	e.Findings, e.Problems = withoutStale(services, e.Findings), slices.Clone(e.Problems)
 	for i, f := range e.Findings {
@@ -82,7 +84,7 @@ func Assess(services []Outline, e Evidence) forecast.Forecast {
 	return e.Forecast
 }
 
-// withoutStale leaves out what a node has seen of an address that has left it since, or whose service is changing.
+// withoutStale drops the findings about an address that has left their node since, or that is not probed now.
 func withoutStale(services []Outline, all []Finding) []Finding {
 	vips := map[string]VirtualIP{}
 	for _, v := range services {
@@ -90,12 +92,13 @@ func withoutStale(services []Outline, all []Finding) []Finding {
 			vips[f.Resource] = f
 		}
 	}
-	return filter(all, func(f Finding) bool {
+	return lists.Filter(all, func(f Finding) bool {
 		vip := vips[f.Resource]
 		return !f.Check.OfAddress() || vip.Node == f.Node && (vip.Unasked() == "" || f.Check == Duplicate)
 	})
 }
 
+// servingCondition is false or unknown if a problem says so, and otherwise follows from the probes of the virtual IPs.
 func (e Evidence) servingCondition(v Outline) forecast.Condition {
 	for _, p := range e.Problems {
 		if status := servingDespite(p); status != forecast.ConditionTrue && slices.ContainsFunc(p.Resources, v.has) {
@@ -121,7 +124,7 @@ func (e Evidence) servingCondition(v Outline) forecast.Condition {
 	})
 }
 
-// servingDespite is the best status that a problem leaves to the services of its resources.
+// servingDespite returns the best Serving status that a service can have while it has problem p.
 func servingDespite(p problem.Problem) forecast.ConditionStatus {
 	switch p.Kind {
 	case problem.NoQuorum, problem.PairWaits, problem.Unfenced:
@@ -135,7 +138,7 @@ func servingDespite(p problem.Problem) forecast.ConditionStatus {
 	return forecast.ConditionTrue
 }
 
-// servingAt is for an address that has no problem.
+// servingAt returns the condition of a virtual IP that has no open problem, from its last probe.
 func (e Evidence) servingAt(vip VirtualIP) forecast.Condition {
 	if why := vip.Unasked(); why != "" {
 		return forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: why}
@@ -160,6 +163,7 @@ func (e Evidence) servingAt(vip VirtualIP) forecast.Condition {
 	return e.fromFinding(forecast.ConditionUnknown, f, f.Detail)
 }
 
+// readyCondition judges by the forecast first, then by the open problems, and last by the standby's findings.
 func (e Evidence) readyCondition(v Outline) forecast.Condition {
 	parts := slices.DeleteFunc(slices.Clone(e.Forecast.Services), func(s forecast.Service) bool { return s.Whole() != v.Name })
 	if len(parts) == 0 {
@@ -183,7 +187,7 @@ func (e Evidence) readyCondition(v Outline) forecast.Condition {
 	return e.readyByFindings(v, worst)
 }
 
-// readyByFindings is for a failover against which there is no problem. Its age is that of the standby's oldest finding.
+// readyByFindings judges a failover that no problem endangers. The age of the result is that of the standby's oldest finding.
 func (e Evidence) readyByFindings(v Outline, s forecast.Service) forecast.Condition {
 	ready := forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: "no standby has a check for it"}
 	if s.Verdict == forecast.Unknown {
@@ -220,7 +224,7 @@ func (e Evidence) fromFinding(status forecast.ConditionStatus, f Finding, text s
 	return forecast.Condition{Status: status, Evidence: text, Node: f.Node, AgeMS: max(age.Milliseconds(), 0)}
 }
 
-// fromProblem takes the age of the finding behind a problem. One without a finding has just been read from the CIB.
+// fromProblem returns a condition with a problem as its evidence, and the age of the finding behind that, if there is one.
 func (e Evidence) fromProblem(status forecast.ConditionStatus, p problem.Problem) forecast.Condition {
 	source := Finding{Node: p.SeenBy}
 	key, _ := KeyOf(p)

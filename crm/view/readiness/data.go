@@ -8,12 +8,12 @@ import (
 	"systole/crm/status"
 )
 
-// This file finds the services whose data is meant to move with them. crm/view/leftbehind says whether all of it does.
+// This file finds the services whose data is meant to fail over with them. crm/view/leftbehind judges whether all of it does.
 
 // DataService is a service whose units run on file systems that the cluster mounts.
 type DataService struct {
 	Name string
-	// Site is zero unless the template service has set it up.
+	// Site is zero unless "crm template service" has set the service up.
 	Site catalog.Site
 	// Units are those that the Resources run.
 	Units, Resources []string
@@ -23,7 +23,7 @@ type DataService struct {
 	exports bool // it has an NFS export
 }
 
-// Key is that of the service's check.
+// Key identifies the service's [LeftBehind] check.
 func (v DataService) Key() Key { return Key{LeftBehind, v.Name} }
 
 // HasAny says whether one of some resources runs a unit of the service.
@@ -31,7 +31,7 @@ func (v DataService) HasAny(resources []string) bool {
 	return slices.ContainsFunc(v.Resources, func(id string) bool { return slices.Contains(resources, id) })
 }
 
-// DataServices returns those with a unit that a node runs.
+// DataServices returns the data services that have a unit running on a node; none in maintenance.
 func (c *Cluster) DataServices(node string) (all []DataService) {
 	n, known := c.s.Node(node)
 	if !known || n.Maintenance || c.s.Options.Maintenance {
@@ -73,8 +73,8 @@ func (c *Cluster) dataService(service catalog.Service, n *status.Node) DataServi
 	return v
 }
 
-// PersonalDirs returns the directories in which every owner needs an account on the standby. The template has demanded
-// that at first, except for exports, whose files belong to the clients' accounts.
+// PersonalDirs returns the directories whose file owners all need an account on the standby. Those are the ones that
+// the template has set up, except for NFS exports, whose files belong to the clients' accounts.
 func (c *Cluster) PersonalDirs(node string) (dirs []string) {
 	for _, v := range c.DataServices(node) {
 		if v.Site != (catalog.Site{}) && !v.exports {

@@ -9,9 +9,9 @@ import (
 	"systole/resources"
 )
 
-// Database is a replicated database, as one node is to run it.
+// Database is a replicated MySQL or MariaDB database. The checks before a switch of its primary use it.
 type Database struct {
-	// Op has the node's parameters.
+	// Op is its validate-all operation, with the parameters for one node.
 	Op resources.Op
 	// Primary is the node with the promoted instance; "" if there is none.
 	Primary string
@@ -54,8 +54,8 @@ func (d Database) LosesPrimary(m Move) bool {
 // Destination is the node to which a command sends a resource.
 type Destination struct{ Resource, Node string }
 
-// AddSwitch adds the promotion of a database on its destination to a move, so that it is checked. [Foresee] misses one that the
-// scheduler would put off until the instance is repaired.
+// AddSwitch adds the promotion of a database on its destination to a move, so that it is checked: [PredictMove] misses
+// a promotion that the scheduler would postpone. It returns a blocker if the database does not run there.
 func (c *Cluster) AddSwitch(m *Move, to Destination) []Obstacle {
 	d, _ := c.Database(to.Resource, to.Node)
 	id := d.Op.Resource

@@ -7,11 +7,12 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/control/catalog"
 	"systole/crm/problem"
 	"systole/crm/view/display"
 )
 
-// This file has the outcome of a check, and the problem that a fault is.
+// This file defines the kinds of checks and their results (findings), and words the problem for each faulty result.
 
 // Check is a kind of check. It is also the kind of the problem that the check finds.
 type Check problem.Kind
@@ -32,7 +33,7 @@ const (
 	Enabled     = Check(problem.NotEnabled)   // whether the daemon starts at boot
 )
 
-// checkTopics say what some checks are about.
+// checkTopics name the subject of some checks, for the message about one that hangs.
 var checkTopics = map[Check]string{
 	Validation: "its configuration and the paths in it", Files: "its files", Versions: "its programs", Unmountable: "its users", LeftBehind: "its data",
 }
@@ -84,11 +85,11 @@ const (
 // Concludes says whether a check has come to a result.
 func (v Verdict) Concludes() bool { return v != Unanswered && v != Hung && v != Overdue }
 
-// Finding is what a node has found in one check. Without a key, it stands for all checks of the node, or of all nodes.
+// Finding is the result of one check on one node. Without a key it stands for all checks of the node, or of all nodes.
 type Finding struct {
 	Key
 	Node string
-	// Peer is the node with which files were compared, or the target of a fence device.
+	// Peer is the other node of the check: the one compared with, the prober, the standby, or a fence device's target.
 	Peer string
 	// Runs says that the resource already runs on the Node.
 	Runs bool
@@ -130,7 +131,7 @@ func (f Finding) String() string {
 	return f.Resource + " on " + f.Node + ": " + f.Detail
 }
 
-// Problem returns the warning for a finding; false if it is no fault.
+// Problem returns the problem that users see for a finding; false if the finding is no fault.
 func (f Finding) Problem() (problem.Problem, bool) {
 	p := problem.Problem{Kind: problem.Kind(f.Check), Subject: f.Resource, SeenBy: f.Node, Nodes: []string{f.Node},
 		Severity: problem.Warning, Handling: problem.NeedsPerson, Cause: f.Detail + ".", Command: "crm health --check"}
@@ -211,6 +212,24 @@ func (f Finding) Problem() (problem.Problem, bool) {
 	}
 	if f.Verdict == Hung {
 		p.Remedy += fmt.Sprintf(` If it is only slow, add "op validate-all timeout=..." to %s.`, f.Resource)
+	}
+	return p, true
+}
+
+// Catalog returns the services of the cluster.
+func (c *Cluster) Catalog() catalog.Index { return catalog.NewIndex(c.s) }
+
+// ProblemTitled is [Finding.Problem] with a summary that has the title of the service. The details and commands keep the resource's ID.
+func (f Finding) ProblemTitled(title string) (problem.Problem, bool) {
+	p, faulty := f.Problem()
+	id := f.Resource
+	if f.Resource = title; !faulty || f.Resource == id {
+		return p, faulty
+	}
+	titled, _ := f.Problem()
+	if titled.Summary != p.Summary {
+		p.Summary = titled.Summary
+		p.Cause += " The resource is " + id + "."
 	}
 	return p, true
 }

@@ -4,13 +4,17 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"path"
 	"slices"
+	"strings"
+	"unicode"
 
 	"systole/crm/status"
 	"systole/resources"
 )
 
-// This file decides whether a failed validation is a fault of the standby, or only follows from being the standby.
+// This file decides whether a failed validate-all is a fault of the standby. It is not if it only lacks something that
+// a failover would bring along, such as a file system or an address that is on the active node now.
 
 // Machine is what the node that has validated knows about itself.
 type Machine struct {
@@ -26,7 +30,7 @@ var programDirs = []string{
 	"/bin", "/sbin", "/lib", "/lib64", "/usr/bin", "/usr/sbin", "/usr/lib", "/usr/lib64", "/usr/libexec", "/usr/local/bin", "/usr/local/sbin",
 }
 
-// Judge says what the result of a duty's validate-all means.
+// Judge turns the result of a task's validate-all into a finding.
 func (c *Cluster) Judge(d Task, res resources.Result, m Machine) Finding {
 	f := Finding{Key: d.Key, Node: d.Op.Node, Runs: d.Runs}
 	fault := Faulty
@@ -66,7 +70,7 @@ type failure struct {
 	machine Machine
 }
 
-// mentions says whether the message has the address of another resource, or a path on its file system.
+// mentions reports whether the agent's message has the address of another resource, or a path on its file system.
 func (f failure) mentions(other *status.Resource) bool {
 	if isAddress(agentOf(other)) {
 		ip, _ := netip.ParseAddr(f.ev.Params(other.Index, f.task.node)["ip"])
@@ -91,7 +95,7 @@ func (f failure) mayLack(prerequisite *status.Resource) bool {
 		return !isNetwork(provider)
 	case isAddress(provider) && f.task.Op.Params["nic"] != "": // an address makes no interface
 		return false
-	case isNetwork(agent): // and so may its interface or route
+	case isNetwork(agent): // its interface or route may come from another resource
 		return isNetwork(provider) || IsUnit(provider) || !f.machine.Native(provider)
 	case f.machine.Native(provider) && !IsUnit(provider):
 		return false
@@ -119,4 +123,32 @@ func isAddress(agent resources.AgentID) bool {
 
 func isNetwork(agent resources.AgentID) bool {
 	return isAddress(agent) || slices.Contains([]string{"IPv6addr", "IPsrcaddr", "Route"}, agent.Type)
+}
+
+// words splits an agent's message at spaces, quotes, brackets and further separators.
+func words(message, separators string) []string {
+	return strings.FieldsFunc(message, func(r rune) bool {
+		return unicode.IsSpace(r) || strings.ContainsRune("\"'`‘’“”()[]<>,;="+separators, r)
+	})
+}
+
+func pathsIn(message string) (paths []string) {
+	for _, word := range words(message, ":") {
+		if path.IsAbs(word) {
+			paths = append(paths, path.Clean(strings.TrimRight(word, ".!?")))
+		}
+	}
+	return paths
+}
+
+func addressesIn(message string) (all []netip.Addr) {
+	for _, word := range words(message, "/") {
+		word = strings.TrimRight(word, ".:")
+		if withPort, err := netip.ParseAddrPort(word); err == nil {
+			all = append(all, withPort.Addr())
+		} else if addr, err := netip.ParseAddr(word); err == nil {
+			all = append(all, addr)
+		}
+	}
+	return all
 }

@@ -13,14 +13,16 @@ import (
 	"systole/crm/model"
 	"systole/crm/score"
 	"systole/crm/status"
+	"systole/crm/view/lists"
 	"systole/resources"
 )
 
-// This file finds the services that must not run without a file system of the cluster. Unlike a prerequisite, that takes a mandatory constraint.
+// This file finds the services that must not run without one of the cluster's file systems, because a mandatory order
+// or colocation ties them to it. It also lists the units that must not be running on a node.
 
 // Service is a unit or an init script, or another primitive that depends on a file system.
 type Service struct {
-	Probe  resources.Op
+	Probe  resources.Op // its monitor operation, to find out whether it runs
 	Mounts []Mount
 }
 
@@ -30,7 +32,7 @@ type Mount struct {
 	Tie           Tie
 }
 
-// Tie is the way in which it does.
+// Tie is the kind of constraint between a service and a file system.
 type Tie string
 
 // The ties.
@@ -59,14 +61,14 @@ func knownToSystemd(agent resources.AgentID) bool {
 	return IsUnit(agent) || agent.Class == resources.ClassLSB
 }
 
-// Services returns those that the cluster looks for on a node. A ban does not count: "crm resource move" may have made it.
+// Services returns the services that the cluster probes on a node. It ignores bans, which "crm resource move" may have made.
 func (c *Cluster) Services(node string) (all []Service) {
 	n, known := c.s.Node(node)
 	if !known || !runsAgents(n) {
 		return nil
 	}
 	primitives := c.probedOn(n)
-	disks := slices.DeleteFunc(slices.Clone(primitives), func(r *status.Resource) bool { return !Mounts(agentOf(r)) })
+	disks := lists.Filter(primitives, func(r *status.Resource) bool { return Mounts(agentOf(r)) })
 	var graphs dependencies
 	if len(disks) > 0 {
 		graphs = c.readDependencies()
@@ -81,7 +83,7 @@ func (c *Cluster) Services(node string) (all []Service) {
 	return all
 }
 
-// probedOn returns one instance of each primitive.
+// probedOn returns one instance of each primitive that the cluster probes on a node.
 func (c *Cluster) probedOn(n *status.Node) (all []*status.Resource) {
 	seen := map[string]bool{}
 	for i := range c.s.Resources {
@@ -95,6 +97,7 @@ func (c *Cluster) probedOn(n *status.Node) (all []*status.Resource) {
 	return all
 }
 
+// mountsOf returns those of the disks (resources that mount a file system) on which r depends.
 func (c *Cluster) mountsOf(r *status.Resource, n *status.Node, disks []*status.Resource, graphs dependencies) (all []Mount) {
 	agent := agentOf(r)
 	if Mounts(agent) || risk.Of(agent) == risk.Address {
@@ -127,7 +130,7 @@ func unitPath(unit string) string {
 	return dir
 }
 
-// dependencies are the mandatory colocations and orders of starts. perhapsAfter has all other orders too.
+// dependencies has the mandatory colocations (with), the mandatory orders of starts (after), and all orders (perhapsAfter).
 type dependencies struct{ with, after, perhapsAfter graph }
 
 func (c *Cluster) readDependencies() dependencies {
@@ -162,6 +165,7 @@ type step struct {
 	action string
 }
 
+// steps flattens an order constraint, with or without sets, into its sequence of steps.
 func (c *Cluster) steps(o *model.Order) (all []step) {
 	add := func(action string, names ...string) {
 		s := step{action: cmp.Or(action, "start")}

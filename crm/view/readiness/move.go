@@ -11,14 +11,15 @@ import (
 	"systole/crm/model"
 	"systole/crm/simulate"
 	"systole/crm/status"
+	"systole/crm/view/lists"
 )
 
-// This file says what must be looked at before a planned move.
+// This file predicts what a planned move starts and stops, and which checks have to pass before it.
 
 // Move is what a change would do: the primitives that would start or be promoted, and those that would stop, by node.
 type Move struct{ Starts, Stops map[string][]string }
 
-// Weight says how much an obstacle counts.
+// Weight is the severity of a [Blocker].
 type Weight string
 
 // The weights.
@@ -28,20 +29,18 @@ const (
 	Fatal   Weight = "fatal"   // the move is sure to end in an outage or a fencing
 )
 
-// Obstacle is a reason not to move now.
+// Blocker is a reason not to move now.
 type Obstacle struct {
 	Weight Weight
 	Text   string
 }
 
-// Nodes returns those that take part.
+// Nodes returns the nodes on which the move starts or stops something.
 func (m Move) Nodes() []string {
-	nodes := slices.AppendSeq(slices.Collect(maps.Keys(m.Starts)), maps.Keys(m.Stops))
-	slices.Sort(nodes)
-	return slices.Compact(nodes)
+	return lists.SortedSet(slices.AppendSeq(slices.Collect(maps.Keys(m.Starts)), maps.Keys(m.Stops)))
 }
 
-// Foresee plays a change of the CIB on paper. The obstacles are the services that would run nowhere.
+// PredictMove simulates the CIB before and after a change. It returns a blocker if a service would then run nowhere.
 func Foresee(before, after *cib.Element, now time.Time) (Move, []Obstacle) {
 	was, is := settled(before, now), settled(after, now)
 	old, next := was.instances(), is.instances()
@@ -71,6 +70,7 @@ func Foresee(before, after *cib.Element, now time.Time) (Move, []Obstacle) {
 // maxTransitions is enough for a stack of promotable clones.
 const maxTransitions = 10
 
+// settled returns the cluster as it will be when the scheduler has nothing left to do.
 func settled(root *cib.Element, now time.Time) *Cluster {
 	rounds := simulate.Settle(root, now, maxTransitions)
 	return Read(rounds[len(rounds)-1].CIB, now)
@@ -92,9 +92,8 @@ func (c *Cluster) instances() map[instance]*status.Resource {
 
 func serves(r *status.Resource) bool { return !r.Promotable || r.Role == status.RolePromoted }
 
-// outage is the obstacle for primitives that would run nowhere. It is not fatal if they are confined to their node, so that
-// their stop is meant, if their nodes are all being put in standby, or if an agent may yet offer another node
-// for a promotion.
+// outage returns the blocker for primitives that would run nowhere. It is fatal unless the stop is evidently intended (they can
+// run only on their node, or all their nodes are put in standby), or an agent may still offer another node for a promotion.
 func (c *Cluster) outage(lost []*status.Resource, after *Cluster) Obstacle {
 	var names, reasons []string
 	var absent []*status.Node // the nodes that they leave, and those that cannot take over
@@ -124,12 +123,10 @@ func (c *Cluster) outage(lost []*status.Resource, after *Cluster) Obstacle {
 	return o
 }
 
-// notPutInStandby also holds for a node that is in standby only because of a failure.
+// notPutInStandby reports whether a node lacks the standby attribute, even if a failure has put it in standby.
 func notPutInStandby(n *status.Node) bool { return !cib.True(n.Attributes["standby"]) }
 
-func list(words []string) string {
-	return strings.Join(slices.Compact(slices.Sorted(slices.Values(words))), ", ")
-}
+func list(words []string) string { return strings.Join(lists.SortedSet(words), ", ") }
 
 func unavailable(n *status.Node) string {
 	switch {
@@ -143,7 +140,7 @@ func unavailable(n *status.Node) string {
 	return ""
 }
 
-// Concerns returns a test for the checks of a node on which a move depends. The peer is that of a comparison of files.
+// Concerns returns a filter for the checks of a node on which a move depends. peer is the other node of a [Files] check.
 func (c *Cluster) Concerns(m Move, node string) func(k Key, peer string) bool {
 	needed := map[string]map[string]bool{}
 	for target, primitives := range m.Starts {

@@ -12,7 +12,7 @@ import (
 	"systole/resources/servers"
 )
 
-// This file knows the files that an agent names, and that must be alike although nobody has listed them.
+// This file knows the configuration files of common agents, which are compared between nodes even without same-files.
 
 // webDirs has the configuration of a well-known web server or proxy; nil for any other agent.
 func webDirs(agent resources.AgentID) []string {
@@ -22,7 +22,7 @@ func webDirs(agent resources.AgentID) []string {
 	return nil
 }
 
-// namedFiles returns the paths of a primitive that are the same for all its nodes, and that no list around it covers.
+// namedFiles returns the configuration files of a primitive, if they are the same on all its nodes and same-files omits them.
 func (c *Cluster) namedFiles(r *status.Resource) (paths []string) {
 	listed := c.listsAround(r)
 	if listed.Only || c.s.Bundled(r.Index) {
@@ -42,7 +42,7 @@ func (c *Cluster) namedFiles(r *status.Resource) (paths []string) {
 	})
 }
 
-// listsAround joins the lists of a resource, its group and its clone.
+// listsAround merges the same-files settings of a resource, its group and its clone.
 func (c *Cluster) listsAround(r *status.Resource) (all Setting) {
 	for outer := r.Index; outer != status.NoRes; outer = c.s.Resources[outer].Parent {
 		s := ReadSetting(c.s.Resources[outer].Meta[SameFiles])
@@ -52,11 +52,12 @@ func (c *Cluster) listsAround(r *status.Resource) (all Setting) {
 	return all
 }
 
-// hasOneConfiguration is false for most clones, whose instances often have settings of their own, such as a server ID.
+// hasOneConfiguration reports whether all nodes should have the same configuration. Clones often differ, as in a server ID.
 func (c *Cluster) hasOneConfiguration(r *status.Resource) bool {
 	return !c.cloned(r) || c.servedFrom(r) != ""
 }
 
+// filesOn returns the configuration files that a primitive's agent reads on a node.
 func (c *Cluster) filesOn(r *status.Resource, n status.NodeID) []string {
 	agent := agentOf(r)
 	param := func(name string) string { return c.ev.Params(r.Index, n)[name] }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// This file reads the paths of same-files.
+// This file parses and matches the shell patterns in the meta attribute same-files.
 
 // ParsePattern checks an absolute path or shell pattern, and returns it as [path.Match] takes it.
 func ParsePattern(text string) (string, error) {
@@ -47,6 +47,7 @@ func Covers(patterns []string, name string) bool {
 	})
 }
 
+// overlap reports whether two split paths match in all components of the shorter. Either may have patterns.
 func overlap(a, b []string) bool {
 	for i := range min(len(a), len(b)) {
 		forward, _ := path.Match(a[i], b[i])

@@ -7,7 +7,8 @@ import (
 	"systole/crm/status"
 )
 
-// This file finds what a start would have, and a validation on the standby lacks. If in doubt, a resource is a prerequisite.
+// This file finds the prerequisites of a resource: what would be running before its start, but is missing when a
+// standby validates it. Even an optional constraint makes a prerequisite, so that no false fault is reported.
 
 // absentOn returns the primitives that are not fully there on a node: no instance runs there, or none of a promotable clone is promoted.
 func (c *Cluster) absentOn(n status.NodeID) (all []*status.Resource) {
@@ -39,7 +40,7 @@ func (c *Cluster) prerequisites(id string) map[string]bool {
 	return c.prerequisitesOf[id]
 }
 
-// SortByStart puts primitives behind those that they depend on.
+// SortByStart sorts primitives so that each comes after its prerequisites.
 func (c *Cluster) SortByStart(ids []string) {
 	slices.SortStableFunc(ids, func(a, b string) int { return len(c.prerequisites(a)) - len(c.prerequisites(b)) })
 }
@@ -89,6 +90,7 @@ func (c *Cluster) readOrder(o *model.Order) {
 	c.needs.chain(sequence)
 }
 
+// chain makes each resource of a sequence depend on the one before it.
 func (g graph) chain(sequence []*model.Resource) {
 	for i := 1; i < len(sequence); i++ {
 		g.link(primitivesIn(sequence[i]), primitivesIn(sequence[i-1]))

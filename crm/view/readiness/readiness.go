@@ -1,6 +1,6 @@
-// Package readiness says what must be checked to know that a node could take a resource over, and what the results mean.
+// Package readiness decides what must be checked to know that a node could take over a resource, and what the results mean.
 //
-// It is pure: crm/service/standby runs the checks, and crm/service/samefiles reads the files. See DESIGN.md.
+// It does no I/O: crm/service/standby runs the checks, and crm/service/samefiles reads the files. See DESIGN.md.
 package readiness
 
 import (
@@ -15,18 +15,19 @@ import (
 	"systole/crm/model"
 	"systole/crm/scheduler/placement"
 	"systole/crm/status"
+	"systole/crm/view/lists"
 	"systole/resources"
 )
 
-// Cluster says which checks one version of the CIB calls for. Get it from [Read], run the checks that [Cluster.Tasks] lists for a node,
-// and pass the result of each validate-all to [Cluster.Judge]. It never runs a check itself. It caches its answers, and so belongs to one
-// goroutine.
+// Cluster is one version of the CIB, read for its checks. Get it from [Read], run the checks that [Cluster.Tasks] lists
+// for a node, and pass the result of each validate-all to [Cluster.Judge]. It never runs a check itself. It caches its
+// answers, and so is not safe for concurrent use.
 type Cluster struct {
 	s               *status.Status
 	ev              *status.Evaluator
 	eligible        placement.Eligibility
 	needs           graph                      // see prerequisites.go; nil until it is needed
-	prerequisitesOf map[string]map[string]bool // the answers of prerequisites so far
+	prerequisitesOf map[string]map[string]bool // caches Cluster.prerequisites
 	virtualIPs      []VirtualIP                // nil until they are needed
 }
 
@@ -36,7 +37,7 @@ func Read(root *cib.Element, now time.Time) *Cluster {
 	return &Cluster{s: s, ev: s.Evaluator(), eligible: placement.Eligible(s)}
 }
 
-// SameFiles is the meta attribute that lists files.
+// SameFiles is the meta attribute that lists the files which must be alike on all nodes of a resource.
 const SameFiles = "same-files"
 
 // Setting is a value of [SameFiles].
@@ -79,14 +80,14 @@ func (c *Cluster) Exceptions() (patterns []string) {
 type FileList struct {
 	Resource string
 	Patterns []string
-	// Units has the resource if its unit names more files.
+	// Units has the resource's ID if it is a systemd unit, whose definition names further files.
 	Units []string
 	// Nodes may run the resource. They are in the order of their names.
 	Nodes []string
 	index status.ResID
 }
 
-// FileLists returns all lists. That of a member adds to that of its group or clone.
+// FileLists returns the lists of all resources. The list of a member adds to that of its group or clone.
 func (c *Cluster) FileLists() (lists []FileList) {
 	listed := map[string]bool{}
 	for i := range c.s.Resources {
@@ -111,12 +112,12 @@ func (c *Cluster) FileLists() (lists []FileList) {
 	return lists
 }
 
-// nodesAlike adds to the nodes of a substitute those of its original.
+// nodesAlike returns the nodes that may run r and, if r stands in for another resource, the nodes of that one too.
 func (c *Cluster) nodesAlike(r *status.Resource) []string {
 	nodes := c.nodesFor(r)
 	original := c.ev.Params(r.Index, status.NoNode)[resources.InPlaceOf]
 	if i := slices.IndexFunc(c.s.Resources, func(o status.Resource) bool { return o.ID == original }); i >= 0 {
-		nodes = slices.Compact(slices.Sorted(slices.Values(append(nodes, c.nodesFor(&c.s.Resources[i])...))))
+		nodes = lists.SortedSet(append(nodes, c.nodesFor(&c.s.Resources[i])...))
 	}
 	return nodes
 }
@@ -130,7 +131,7 @@ func (c *Cluster) nodesFor(r *status.Resource) (nodes []string) {
 	return nodes
 }
 
-// runsAgents says whether a node has a daemon that runs agents. A witness is the only member on which nothing is probed.
+// runsAgents reports whether a node has a daemon that runs agents. Remote nodes and witnesses do not.
 func runsAgents(n *status.Node) bool { return !n.IsRemote() && !n.DiscoveryOff }
 
 // MountPoints returns the directories on which the cluster mounts a file system, on any node.

@@ -14,7 +14,7 @@ import (
 	"systole/resources/servers"
 )
 
-// This file says what the configuration knows about a server. crm/service/usage finds the rest on the machine.
+// This file describes a primitive as a server, from the configuration. crm/service/usage finds the rest on the machine.
 
 // Workload is a primitive as one node runs it, or would run it.
 type Workload struct {
@@ -25,7 +25,7 @@ type Workload struct {
 	Config, Listed []string
 	// ForeignStorage says that a prerequisite may mount something in a place that the cluster does not know.
 	ForeignStorage bool
-	Runs, Managed  bool
+	Runs, Managed  bool // whether it runs on that node now, and whether the cluster manages it there
 }
 
 // IsServer says whether an agent runs programs of its own, and not just a kernel's feature or a check.
@@ -69,8 +69,8 @@ func (c *Cluster) hasForeignStorage(r *status.Resource) bool {
 	return false
 }
 
-// servedFrom returns the node with the virtual IP of a cloned unit, whose other instances stand by. It is "" without such an
-// address, and for a database, whose instances have settings of their own.
+// servedFrom returns the active node of a cloned unit, which is the one with the virtual IP that depends on the unit.
+// It returns "" without such an address, and for a database, whose instances have settings of their own.
 func (c *Cluster) servedFrom(r *status.Resource) string {
 	if !IsUnit(agentOf(r)) || !c.cloned(r) || risk.IsDatabase(agentOf(r).Type) {
 		return ""
@@ -92,7 +92,7 @@ func Unmonitored(v *effective.View, id string) bool {
 	return !effective.Monitored(r.Resource)
 }
 
-// Unmonitored is the function of that name.
+// Unmonitored calls the function [Unmonitored] for this cluster.
 func (c *Cluster) Unmonitored(id string) bool { return Unmonitored(c.ev.View, id) }
 
 // HasAgent says whether any primitive has an agent or a unit of that name.

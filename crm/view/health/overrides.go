@@ -7,7 +7,7 @@ import (
 	"systole/crm/problem"
 )
 
-// This file finds what somebody has done for the moment, and may forget to take back.
+// This file reports temporary settings that an administrator may forget to undo: maintenance, moves and bans.
 
 func (c *finder) findManualOverrides() {
 	held := problem.Problem{Kind: problem.Maintenance, Severity: problem.Warning, Handling: problem.Deliberate, Remedy: "Run %s to resume normal operation."}
@@ -24,7 +24,8 @@ func (c *finder) findManualOverrides() {
 	var moved []string
 	for _, k := range c.s.Config.Constraints {
 		l, is := k.(*model.Location)
-		if !is || l.Node == "" || !model.ByHand(l.Source) || slices.Contains(moved, l.Resource) { // one with a lifetime has a rule instead of a node
+		// A constraint with a lifetime has a rule instead of a node, and ends by itself.
+		if !is || l.Node == "" || !model.ByHand(l.Source) || slices.Contains(moved, l.Resource) {
 			continue
 		}
 		moved = append(moved, l.Resource)

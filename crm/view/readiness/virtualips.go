@@ -13,7 +13,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file finds the virtual IPs, and the services that clients reach through them.
+// This file finds the running virtual IPs, and the resources that clients reach through each.
 
 // ClientPorts is the meta attribute that lists the ports of a virtual IP.
 const ClientPorts = "client-ports"
@@ -45,7 +45,7 @@ type VirtualIP struct {
 	Partial bool
 }
 
-// Unasked says why the address is not asked as a client; "" if it is.
+// SkipReason returns why the address is not probed as a client; "" if it is.
 func (f VirtualIP) Unasked() string {
 	switch {
 	case f.Ports != nil && len(f.Ports) == 0:
@@ -56,7 +56,7 @@ func (f VirtualIP) Unasked() string {
 	return ""
 }
 
-// VirtualIPs returns the managed ones.
+// VirtualIPs returns the virtual IPs that are managed, not cloned, and running on exactly one node.
 func (c *Cluster) VirtualIPs() []VirtualIP {
 	if c.virtualIPs != nil {
 		return c.virtualIPs
@@ -77,7 +77,7 @@ func (c *Cluster) VirtualIPs() []VirtualIP {
 
 func (c *Cluster) virtualIP(r *status.Resource, address netip.Addr) VirtualIP {
 	f := VirtualIP{Resource: r.BaseID, Node: c.s.NameOf(r.Active[0]), Address: address}
-	f.Ports, _ = ParsePorts(r.Meta[ClientPorts]) // the commit has warned
+	f.Ports, _ = ParsePorts(r.Meta[ClientPorts]) // the commit has warned of an error
 	f.Partial = isChanging(r)
 	works := map[string]bool{}
 	for i := range c.s.Resources {

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"slices"
 
 	"systole/crm/effective"
@@ -9,15 +8,15 @@ import (
 	"systole/crm/status"
 )
 
-// This file reads the resources as people think of them: a primitive is one service, however many instances it has.
+// This file groups the instances of resources by primitive, and says which of them should run and which do.
 
-// primitive is a configured primitive.
+// primitive is a configured primitive resource. It has several instances if it is in a clone.
 type primitive struct {
 	name      string
 	instances []*status.Resource
 }
 
-// primitivesOf lists the services in the order of the configuration.
+// primitivesOf lists the primitives in the order of the configuration, without deleted ones that have stopped.
 func primitivesOf(s *status.Status) (all []*primitive) {
 	byName := map[string]*primitive{}
 	for i := range s.Resources {
@@ -34,10 +33,16 @@ func primitivesOf(s *status.Status) (all []*primitive) {
 	return all
 }
 
-// title is what a headline calls a resource: by its service or, if that has no name, by its unit.
-func (c *finder) title(r *status.Resource) string { return c.index.Title(r.BaseID) }
+// primitive returns the one with that ID. An unknown ID gives one without instances.
+func (c *finder) primitive(name string) *primitive {
+	if i := slices.IndexFunc(c.primitives, func(v *primitive) bool { return v.name == name }); i >= 0 {
+		return c.primitives[i]
+	}
+	return &primitive{name: name}
+}
 
-func (c *finder) titleOf(v *primitive) string { return c.title(v.instances[0]) }
+// titleOf returns what a headline calls a primitive: its service's name or, if that has none, its unit.
+func (c *finder) titleOf(v *primitive) string { return c.index.Title(v.name) }
 
 // captions names the services of some primitives, with their addresses and units.
 func (c *finder) captions(primitives []string) []string {
@@ -63,7 +68,7 @@ func (c *finder) serving(r *status.Resource) bool {
 		slices.ContainsFunc(r.Active, func(n status.NodeID) bool { return c.s.Nodes[n].Online && c.isCurrent(n) })
 }
 
-// missing returns the services that should run, and of which no instance is known to.
+// missing returns the primitives that should run, but have no instance that is known to be serving.
 func (c *finder) missing() (all []*primitive) {
 	for _, v := range c.primitives {
 		needed := slices.ContainsFunc(v.instances, c.shouldRun) && !v.instances[0].Supplements()
@@ -74,24 +79,20 @@ func (c *finder) missing() (all []*primitive) {
 	return all
 }
 
-// servingNodes returns the nodes on which a service does its work.
 func (c *finder) servingNodes(v *primitive) (nodes []string) {
 	for _, r := range v.instances {
 		if c.serving(r) {
 			nodes = append(nodes, c.s.NameOf(r.Active[0]))
 		}
 	}
-	slices.SortFunc(nodes, status.CompareNames)
-	return slices.Compact(nodes)
+	return sortedNodes(nodes)
 }
 
-// representative is the instance that stands for a service: the first that has failed, else the first that is wanted.
+// representative returns the instance that stands for a primitive: the first that has failed, else the first that should run.
 func (c *finder) representative(v *primitive) *status.Resource {
-	at := func(is func(*status.Resource) bool) *status.Resource {
-		if i := slices.IndexFunc(v.instances, is); i >= 0 {
-			return v.instances[i]
-		}
-		return nil
+	i := slices.IndexFunc(v.instances, func(r *status.Resource) bool { return r.Failed })
+	if i < 0 {
+		i = max(0, slices.IndexFunc(v.instances, c.shouldRun))
 	}
-	return cmp.Or(at(func(r *status.Resource) bool { return r.Failed }), at(c.shouldRun), v.instances[0])
+	return v.instances[i]
 }

@@ -9,14 +9,14 @@ import (
 	"systole/crm/status"
 )
 
-// This file says what works, which is the first thing that somebody wants to know.
+// This file describes which services run where, for headlines and mails.
 
-// Calm is the headline of a cluster that has no problems: "No problems; all services run on a".
+// HealthyHeadline returns the headline of a cluster that has no problems: "No problems; all services run on a".
 func Calm(s *status.Status) string {
 	return "No problems" + newFinder(Facts{Status: s}).allRun()
 }
 
-// appendAllRun adds to the headline of a lost node or a failure that the services run, if they do.
+// appendAllRun appends "; all services run on a" to the warnings about a lost node or a failure, if that is true.
 func (c *finder) appendAllRun() {
 	if slices.ContainsFunc(c.found, func(p problem.Problem) bool { return p.Severity == problem.Critical }) {
 		return
@@ -29,7 +29,8 @@ func (c *finder) appendAllRun() {
 	}
 }
 
-// allRun is the clause "; all services run on a", or "" if that cannot be said. The nodes of clones count only if there is nothing else.
+// allRun returns the clause "; all services run on a", or "" if that is not certain. It names the nodes of plain clones
+// only if no other resource runs.
 func (c *finder) allRun() string {
 	var active, cloned []string
 	what := "all services"
@@ -41,7 +42,7 @@ func (c *finder) allRun() string {
 		case r.FenceDevice, farm.IsSpare(r):
 		case len(nodes) == 0 && disabled(r):
 			what = "all enabled services"
-		case len(nodes) == 0, r.Maintenance: // nobody watches it in maintenance
+		case len(nodes) == 0, r.Maintenance: // nothing monitors a resource in maintenance
 			return ""
 		case len(v.instances) > 1 && !c.replicated(v):
 			cloned = append(cloned, nodes...)
@@ -52,7 +53,7 @@ func (c *finder) allRun() string {
 	if active == nil && cloned == nil || slices.ContainsFunc(active, c.lacksInstance) {
 		return ""
 	}
-	if isFarm && farm.Active != "" { // "on b" would deny the work of the other machines
+	if isFarm && farm.Active != "" { // "on b" would hide that the other machines serve too
 		return "; " + what + " run, with the database on " + farm.Active
 	}
 	return "; " + what + " run" + describeNodes(sortedNodes(active), sortedNodes(cloned))
@@ -66,7 +67,7 @@ func (c *finder) lacksInstance(node string) bool {
 	})
 }
 
-// describeNodes never says "on a and b" of services that run once, because that reads like a split brain.
+// describeNodes says where services run. It avoids "on a and b" for those that run once, which reads like a split brain.
 func describeNodes(active, cloned []string) string {
 	switch {
 	case len(active) == 1:
@@ -85,7 +86,7 @@ func sortedNodes(nodes []string) []string {
 	return slices.Compact(slices.SortedFunc(slices.Values(nodes), status.CompareNames))
 }
 
-// With more than maxCaptions services, [Services] has room only for their names.
+// maxCaptions is the most services that [Services] lists with their addresses and units.
 const maxCaptions = 3
 
 // Services says where the services run, as far as a node can tell: "mail (192.0.2.25, postfix) on a; dns unavailable".
@@ -121,7 +122,7 @@ func Services(s *status.Status, node string, problems []problem.Problem) string 
 	return strings.Join(clauses, "; ")
 }
 
-// stateOf is "on a", or why a service's primitives are nowhere. Clones count only if there is nothing else.
+// stateOf returns "on a" for a service's primitives, or why they do not run. Clones count only if nothing else runs.
 func (c *finder) stateOf(members []*primitive) string {
 	var active, cloned []string
 	remark := ""

@@ -11,18 +11,18 @@ import (
 	"systole/resources"
 )
 
-// This file says what one node has to check.
+// This file lists the checks that one node has to run: comparisons of files, and validations of resources.
 
-// Task is one check of one resource.
+// Task is one check of one resource, which a node has to run.
 type Task struct {
 	Key
 	// Op is the validate-all of a check of the kind [Validation].
 	Op resources.Op
-	// Peer is the node with which a check of the kind [Files] compares the Patterns. For a validation, it runs the resource.
+	// Peer is the node with which a [Files] check compares the Patterns. For a validation it is the resource's active node.
 	Peer     string
 	Patterns []string
 	Units    []string // as in [FileList]
-	// Runs says that the resource of a validation already runs on this node. Then the Peer is where it is promoted or has its virtual IP, or "".
+	// Runs reports that the resource already runs on this node. Peer is then where it is promoted or has its virtual IP, or "".
 	Runs bool
 	// Targets are the nodes that a fence device is asked about, in place of a validate-all.
 	Targets []string
@@ -30,7 +30,7 @@ type Task struct {
 	node status.NodeID
 }
 
-// Tasks returns the checks of a node. A node in standby has them too, because it is expected back; one in maintenance has none.
+// Tasks returns the checks of a node. A node in standby has them too, as it is expected back; one in maintenance has none.
 func (c *Cluster) Tasks(node string) []Task {
 	n, known := c.s.Node(node)
 	if !known || !runsAgents(n) || n.Maintenance || c.s.Options.Maintenance {
@@ -44,7 +44,7 @@ func (d Task) ComparesUsage() bool {
 	return d.Check == Validation && d.Peer != "" && IsServer(d.Op.Agent)
 }
 
-// WithVersions adds a check of the kind [Versions] for each such validation, and for that of a web site.
+// WithVersions adds a [Versions] check for each validation of a server or web site that is active on another node.
 func WithVersions(tasks []Task) []Task {
 	for _, d := range tasks {
 		siteElsewhere := d.Check == Validation && d.Peer != "" && IsSite(d.Op.Agent)
@@ -56,13 +56,13 @@ func WithVersions(tasks []Task) []Task {
 	return tasks
 }
 
-// Validation returns that of a workload, also if it is not due.
+// Validation returns the validation task for a workload, whether or not one is due.
 func (c *Cluster) Validation(w Workload) Task {
 	n, _ := c.s.Node(w.Node)
 	return Task{Key: Key{Validation, w.Resource}, Op: w.Op, Runs: w.Runs, node: n.Index}
 }
 
-// comparisons compares each list with the first node before this one, and prefers one that is online.
+// comparisons returns a [Files] check for each file list. The peer is the list's first node before this one, preferably online.
 func (c *Cluster) comparisons(here *status.Node) (tasks []Task) {
 	for _, l := range c.FileLists() {
 		position := slices.Index(l.Nodes, here.Name)
@@ -84,8 +84,8 @@ func (c *Cluster) comparisons(here *status.Node) (tasks []Task) {
 	return tasks
 }
 
-// validations are for the primitives that run elsewhere. One that runs nowhere was stopped on purpose, is about to start,
-// or is a problem already.
+// validations returns a check for each primitive that runs elsewhere and may run here. One that runs nowhere was
+// stopped on purpose, is about to start, or is a problem already.
 func (c *Cluster) validations(here *status.Node) (tasks []Task) {
 	covered := map[string]bool{}
 	for _, r := range here.Active {
@@ -103,7 +103,8 @@ func (c *Cluster) validations(here *status.Node) (tasks []Task) {
 	return tasks
 }
 
-// restartValidations are for what runs here already: a unit, whose monitor does not look at its next start, and a director that is not promoted.
+// restartValidations returns checks for what runs here already, but might fail its next start or promotion: units, and
+// backup directors.
 func (c *Cluster) restartValidations(here *status.Node) (tasks []Task) {
 	covered := map[string]bool{}
 	for _, i := range here.Active {
@@ -133,7 +134,8 @@ func (c *Cluster) promotedOn(id string) string {
 	return ""
 }
 
-// ControlValidation returns the validate-all of a primitive for a node that runs it; false if it is not running or not managed there.
+// ControlValidation returns the validate-all of a primitive for its active node, whose result is compared with a
+// standby's. It returns false if the primitive is not running or not managed there.
 func (c *Cluster) ControlValidation(resource, node string) (resources.Op, bool) {
 	n, known := c.s.Node(node)
 	if !known || n.Maintenance {
@@ -148,6 +150,7 @@ func (c *Cluster) ControlValidation(resource, node string) (resources.Op, bool) 
 	return resources.Op{}, false
 }
 
+// validateAll builds the validate-all operation of a primitive on a node, with the meta attributes that agents expect.
 func (c *Cluster) validateAll(r *status.Resource, n *status.Node) resources.Op {
 	meta := map[string]string{"on_node": n.Name}
 	for name, value := range r.Meta {
@@ -174,8 +177,8 @@ func (c *Cluster) validateAll(r *status.Resource, n *status.Node) resources.Op {
 	}
 }
 
-// validationTimeout is longer than the default only if the resource itself asks for that. Defaults for all operations are meant for
-// starts and stops, and a validation that hangs holds up the node's other checks.
+// validationTimeout is longer than the default only if the resource itself asks for that. Defaults for all operations
+// are meant for starts and stops, and a validation that hangs delays the node's other checks.
 func (c *Cluster) validationTimeout(r *status.Resource) time.Duration {
 	op := c.ev.OpMeta(r.Index, string(resources.ActionValidateAll), 0, false)
 	if op.Config == nil {

@@ -16,7 +16,7 @@ import (
 // maxHung bounds the attempts of one check that hang at the same time, because each has a thread.
 const maxHung = 4
 
-// checkID names a check. Only one of the kind [readiness.Ports] is made for each standby.
+// checkID identifies a check. standby is set only for [readiness.Ports], which is checked once for each standby.
 type checkID struct {
 	readiness.Key
 	standby string
@@ -31,30 +31,30 @@ func idOf(f readiness.Finding) checkID {
 
 // entry is the state of one check.
 type entry struct {
-	title   string
+	title   string // of the resource's service, for headlines
 	finding readiness.Finding
-	// inconclusive says that the last attempt has found out nothing, or that there has been none.
+	// inconclusive reports that the last attempt had no result, or that there has been none.
 	inconclusive bool
-	// fault is nil unless the last result is one. It is a problem once it is confirmed.
+	// fault is nil unless the last result is a fault. It is announced once it has lasted, and is then confirmed.
 	fault        *problem.Problem
 	confirmed    bool
 	failingSince time.Time
 	// waited is for how long there has been no result, while there could have been one.
 	waited  time.Duration
-	running int
+	running int // attempts that have not ended
 	// took is the length of the last attempt with a result, without its agent's validation.
 	took     time.Duration
 	watchdog *watchdog // of the last attempt
 }
 
-// resultTable has an entry for each check that is this node's duty. The zero value is empty, and it is safe for concurrent use.
+// resultTable has an entry for each check of this node. The zero value is empty, and it is safe for concurrent use.
 type resultTable struct {
 	mu      sync.Mutex
 	entries map[checkID]*entry
 }
 
-// assign replaces the duties of one group, which have the titles of their resources. A new entry takes over its problem from
-// an earlier run of the daemon.
+// assign replaces the checks of one group with tasks, whose values are titles. A new entry takes over its problem from
+// inherited, which are those of the daemon's previous run.
 func (l *resultTable) assign(node string, group func(readiness.Check) bool, tasks map[checkID]string, inherited []problem.Problem) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,7 +77,7 @@ func (l *resultTable) assign(node string, group func(readiness.Check) bool, task
 	}
 }
 
-// with calls use for the entry of a check, unless that is no longer a duty.
+// with calls use with the entry of a check, under the lock. It does nothing if the check no longer exists.
 func (l *resultTable) with(id checkID, use func(*entry)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,7 +124,7 @@ func (e entry) stalls() bool {
 	return since != nil && time.Since(*since) > max(stallsAfter, 2*e.took)
 }
 
-// isDue says whether a round runs the check. One that hangs is not repeated often, because it may hang on a peer too.
+// isDue reports whether a round with this trigger runs the check. One that hangs is rarely repeated: it may hang a peer too.
 func (e entry) isDue(o trigger) bool {
 	switch {
 	case o == userRequest:
@@ -141,6 +141,7 @@ func (l *resultTable) record(f readiness.Finding, o trigger) {
 	l.with(idOf(f), func(e *entry) { e.record(f, o) })
 }
 
+// record stores a finding. An attempt without a result usually leaves the previous finding in place.
 func (e *entry) record(f readiness.Finding, o trigger) {
 	f.At = time.Now()
 	e.inconclusive = f.Verdict == readiness.Unanswered || f.Verdict == readiness.Overdue
@@ -157,6 +158,7 @@ func (e *entry) record(f readiness.Finding, o trigger) {
 	}
 }
 
+// judge updates the fault from the finding, and confirms it once it has lasted long enough.
 func (e *entry) judge(o trigger) {
 	p, faulty := e.finding.ProblemTitled(e.title)
 	if !faulty {
@@ -175,7 +177,7 @@ func (e *entry) judge(o trigger) {
 	e.confirmed = e.confirmed || time.Since(e.failingSince) >= wait
 }
 
-// problems has one for all checks of a resource that are overdue, and one for all its standbys.
+// problems returns the confirmed faults and overdue checks. Those with the same problem ID are merged.
 func (l *resultTable) problems() (open []problem.Problem) {
 	add := func(p problem.Problem) {
 		i := slices.IndexFunc(open, func(q problem.Problem) bool { return q.ID() == p.ID() })

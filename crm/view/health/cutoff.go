@@ -15,6 +15,7 @@ import (
 
 // This file finds the problems of a node that is cut off: it has no quorum, or has lost the other machine of its pair.
 
+// findWhileCutOff judges only the local resources, and then reports why the node is cut off.
 func (c *finder) findWhileCutOff() {
 	c.findBlocked()
 	c.findRestartLoops()
@@ -33,7 +34,7 @@ func (c *finder) findWhileCutOff() {
 	}
 }
 
-// findLocalOutages are the services that a failure keeps from this node. Neither quorum nor proof about the peer would bring them back here.
+// findLocalOutages reports the resources that are down here because they have failed, not because the node is cut off.
 func (c *finder) findLocalOutages() {
 	for _, v := range c.missing() {
 		failed := c.failuresOf(v.name)
@@ -56,7 +57,7 @@ func (c *finder) findLocalOutages() {
 	}
 }
 
-// addDependents lists each missing service with the outage of a service that it needs.
+// addDependents adds each stopped resource to the outage of a resource that it depends on.
 func (c *finder) addDependents() {
 	if len(c.found) == 0 {
 		return
@@ -76,6 +77,7 @@ func (c *finder) addDependents() {
 
 const rideOutCause = "If contact returns within ride-out, nobody is fenced and no database stops"
 
+// addNoQuorum reports that this node has no quorum, and which resources it still runs.
 func (c *finder) addNoQuorum() {
 	p := problem.Problem{Kind: problem.NoQuorum, SeenBy: c.Node, Severity: problem.Critical, Handling: problem.NeedsPerson,
 		Summary: "The cluster has no quorum", Nodes: c.Silent, Command: "crm cluster status",
@@ -121,6 +123,7 @@ func (c *finder) addNoQuorum() {
 	c.add(p)
 }
 
+// addPairWaits reports that this machine of a pair has lost its peer, and which resources may be down because of that.
 func (c *finder) addPairWaits() {
 	r := c.Pair
 	p := problem.Problem{Kind: problem.PairWaits, Subject: r.Peer, SeenBy: r.Node, Severity: problem.Warning, Handling: problem.NeedsPerson,
@@ -131,7 +134,8 @@ func (c *finder) addPairWaits() {
 	}
 	for _, v := range c.primitives {
 		needed := slices.ContainsFunc(v.instances, c.shouldRun) && !v.instances[0].FenceDevice
-		if needed && !c.servesOn(v, r.Node) && !c.reportedServing(v) && !c.keptByPeer(v) && !c.hasCriticalProblem(v.name) {
+		served := c.servesOn(v, r.Node) || c.reportedServing(v) || c.keptByPeer(v)
+		if needed && !served && !c.hasCriticalProblem(v.name) {
 			p.Resources = append(p.Resources, v.name)
 		}
 	}
@@ -147,7 +151,7 @@ func (c *finder) addPairWaits() {
 		p.Handling, p.Remedy = problem.Retrying, c.passwordAdvice(r.Failure)
 	case c.Starting, r.ByItself():
 		p.Handling = problem.Recovering
-	case r.State == pair.Provisional && p.Resources == nil: // as its owner chose; it keeps calling the peer
+	case r.State == pair.Provisional && p.Resources == nil: // the configuration asks for this state, and the node keeps trying to reach its peer
 		p.Handling = problem.Retrying
 	case r.State == pair.Provisional && c.takingOver():
 		p.Handling = problem.Recovering
@@ -169,11 +173,11 @@ func (c *finder) addPairWaits() {
 
 // keptByPeer says whether the peer's heartbeats show that it still runs a service, although the pair is apart.
 func (c *finder) keptByPeer(v *primitive) bool {
-	_, answered := c.Serving[c.Pair.Peer] // that is the better evidence
+	_, answered := c.Serving[c.Pair.Peer] // a direct answer from the peer is better evidence
 	return !answered && c.Pair.PeerKeepsServices() && c.lastRanOn(v, func(node string) bool { return node == c.Pair.Peer })
 }
 
-// takingOver says whether a machine without its peer still has something to do within its scope.
+// takingOver reports whether a machine that works without its peer still has actions to run for its takeover.
 func (c *finder) takingOver() bool {
 	doc, err := cib.FromRoot(c.s.Source)
 	if err != nil || c.Scope == nil {
@@ -184,7 +188,7 @@ func (c *finder) takingOver() bool {
 	return slices.ContainsFunc(round.Steps, func(s simulate.Step) bool { return s.Action.Node == c.Node })
 }
 
-// servesOn says whether a node alone provides a service: of a promotable clone it must have the promoted instance.
+// servesOn reports whether a node provides a resource: it runs an instance, which is promoted if the clone is promotable.
 func (c *finder) servesOn(v *primitive, node string) bool {
 	return slices.ContainsFunc(v.instances, func(r *status.Resource) bool {
 		return c.serving(r) && c.s.NameOf(r.Active[0]) == node && (r.Role == status.RolePromoted || !c.s.Resources[c.s.Top(r.Index)].Promotable)

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -11,10 +12,10 @@ import (
 	"systole/resources"
 )
 
-// This file finds what has healed each time, but keeps happening, and what only seems to have healed.
+// This file uses the event history to report faults that heal each time but keep recurring.
 
-// A failure, a fencing or a hiccup is recurring if it has happened recurringCount times on one node within its period.
-// That of fencings is long enough to catch a nightly backup.
+// A failure, a fencing or a hiccup (a short loss of contact with a node) is recurring if it has happened recurringCount
+// times on one node within its period. The period for fencings is long enough to catch a nightly cause.
 const (
 	recurringCount = 3
 	FailuresWithin = time.Hour
@@ -34,9 +35,12 @@ type Past struct {
 	Fencings map[string]int
 	// Hiccups counts, by node, the absences within [HiccupsWithin] that were ridden out.
 	Hiccups map[string]int
-	// Shutdowns has the time when each node last left in good order, even if it is back.
+	// Shutdowns has the time of each node's last clean shutdown, even if the node is back.
 	Shutdowns map[string]time.Time
 }
+
+// history returns Past, or an empty one for a file.
+func (c *finder) history() *Past { return cmp.Or(c.Past, &Past{}) }
 
 // Site is a primitive on a node.
 type Site struct{ Resource, Node string }
@@ -47,13 +51,14 @@ type Attempt struct {
 	Action resources.Action
 }
 
-// lastAttemptFailed says whether a start or promotion has failed on the node of a failure, and has neither succeeded there since nor been cleaned up.
-// The resource may run well elsewhere, but a failover would meet the same fault. The recorded failure may be a later one.
+// lastAttemptFailed reports whether an action has failed on f's node, and has neither succeeded there since nor been cleaned up.
+// The resource may run well elsewhere, but a failover would meet the same fault. f itself may be a later failure.
 func (c *finder) lastAttemptFailed(f status.Failure, action resources.Action) bool {
-	return c.Past != nil && c.Past.LastFailed[Attempt{c.siteOf(f), action}] && c.ev.TimesFailed(f.Res, f.Node, action) > 0
+	return c.history().LastFailed[Attempt{c.siteOf(f), action}] && c.ev.TimesFailed(f.Res, f.Node, action) > 0
 }
 
-// failedTakeover returns the failures on the nodes where an action is unproven. A start that is about to be retried does not count.
+// failedTakeover returns the failures on nodes where the last start, or else promotion, failed. It skips a start about
+// to be retried.
 func (c *finder) failedTakeover(v *primitive, failed []status.Failure) (resources.Action, []status.Failure) {
 	var starts, promotions []status.Failure
 	for _, f := range failed {
@@ -74,17 +79,14 @@ func (c *finder) siteOf(f status.Failure) Site {
 	return Site{c.s.Resources[f.Res].BaseID, c.s.NameOf(f.Node)}
 }
 
-// isRecurring says whether the failures of a resource on a node are recurring, whichever operations they were of.
-// Only the event history knows, because a failure that expires takes its fail count along.
+// isRecurring reports whether a resource keeps failing on f's node, in any operation. Only the event history shows
+// that, because the fail count is reset when a failure expires.
 func (c *finder) isRecurring(f status.Failure) bool {
-	if c.Past == nil {
-		return false
-	}
-	site := c.siteOf(f)
-	return c.Past.Failures[site]+c.Past.FailedActions[site] >= recurringCount
+	site, past := c.siteOf(f), c.history()
+	return past.Failures[site]+past.FailedActions[site] >= recurringCount
 }
 
-// recentFailures is how often a service has lately failed on its worst node. Without an event history, the fail count has to do.
+// recentFailures returns the highest number of recent failures on one node. Without an event history it uses the fail count.
 func (c *finder) recentFailures(failed []status.Failure) (most int) {
 	for _, f := range failed {
 		count, last := c.ev.FailCount(f.Res, f.Node, true, false, nil)
@@ -99,12 +101,9 @@ func (c *finder) recentFailures(failed []status.Failure) (most int) {
 }
 
 func (c *finder) findRepeatedFencing() {
-	if c.Past == nil {
-		return
-	}
 	for _, id := range c.s.NodesByName {
 		n := &c.s.Nodes[id]
-		count := c.Past.Fencings[n.Name]
+		count := c.history().Fencings[n.Name]
 		if count < recurringCount {
 			continue
 		}
@@ -119,17 +118,9 @@ func (c *finder) findRepeatedFencing() {
 	}
 }
 
-// findHiccups makes one problem for all nodes, because they may share its cause.
+// findHiccups reports the nodes that keep losing contact briefly, as one problem, because they may share the cause.
 func (c *finder) findHiccups() {
-	if c.Past == nil {
-		return
-	}
-	var nodes []string
-	for _, id := range c.s.NodesByName {
-		if name := c.s.NameOf(id); c.Past.Hiccups[name] >= recurringCount {
-			nodes = append(nodes, name)
-		}
-	}
+	nodes := c.nodeNames(func(n *status.Node) bool { return c.history().Hiccups[n.Name] >= recurringCount })
 	if nodes == nil {
 		return
 	}

@@ -4,24 +4,16 @@ import (
 	"slices"
 
 	"systole/crm/cib"
-	"systole/crm/control/activity"
 	"systole/crm/control/controller"
 	"systole/crm/control/promotion"
 	"systole/crm/problem"
 	"systole/crm/status"
 )
 
-// This file finds what waits, or would wait, because of what a node may be doing (crm/control/activity).
+// This file reports problems that arise because an instance may be running or promoted on a node whose state is
+// unknown, for example one that is lost and not yet fenced. crm/control/activity works out what may run where.
 
-// promotedInstances are those that may be promoted.
-func (c *finder) promotedInstances() []activity.Instance {
-	if c.promoted == nil {
-		c.promoted = new(activity.Read(c.s).Promoted())
-	}
-	return *c.promoted
-}
-
-// mayBePromoted lists those of some nodes on which a primitive may be promoted.
+// mayBePromoted returns those of the given nodes on which a primitive may be promoted.
 func (c *finder) mayBePromoted(primitive string, among []string) (nodes []string) {
 	for _, i := range c.promotedInstances() {
 		if i.Resource.BaseID == primitive && slices.Contains(among, i.Node.Name) {
@@ -71,8 +63,8 @@ func (o schedule) explainWait(p *problem.Problem, clone *status.Resource) {
 	}
 }
 
-// findSurplusPromoted are the clones with more promoted instances than they may have, which the cluster is not about to
-// repair because it ignores their failures.
+// findSurplusPromoted reports the clones with more promoted instances than promoted-max, if on-fail=ignore keeps the
+// cluster from repairing that.
 func (c *finder) findSurplusPromoted() {
 	for _, v := range c.primitives {
 		first := v.instances[0]
@@ -95,7 +87,7 @@ func (c *finder) findSurplusPromoted() {
 	}
 }
 
-// findFencingStillNeeded are the nodes with needs-fencing=false that run something for which that attribute does not count.
+// findFencingStillNeeded reports the nodes with needs-fencing=false that run a resource which requires fencing anyway.
 func (c *finder) findFencingStillNeeded() {
 	for _, id := range c.s.NodesByName {
 		n := &c.s.Nodes[id]

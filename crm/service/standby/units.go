@@ -13,7 +13,8 @@ import (
 	"systole/resources"
 )
 
-// This file finds what would fail unnoticed: a server that no monitor sees, and a daemon that the next boot would not start.
+// This file checks systemd units for faults that would go unnoticed: a unit that no monitor sees, one that runs outside
+// the cluster's control, and a daemon that the next boot would not start.
 
 const daemonUnit = "systoled.service"
 
@@ -30,6 +31,7 @@ func (in *inspector) unitTasks() (tasks []readiness.Task) {
 	return tasks
 }
 
+// checkMonitored checks that a unit has a recurring monitor, and is not just an umbrella for other units.
 func (in *inspector) checkMonitored(ctx context.Context, d readiness.Task) readiness.Finding {
 	ctx, cancel := context.WithTimeout(ctx, resources.DefaultTimeout)
 	defer cancel()
@@ -47,6 +49,7 @@ func (in *inspector) checkMonitored(ctx context.Context, d readiness.Task) readi
 	return f.With(readiness.Passed, "")
 }
 
+// checkEnabled checks that the daemon's own unit starts at boot.
 func (in *inspector) checkEnabled(ctx context.Context, d readiness.Task) readiness.Finding {
 	ctx, cancel := context.WithTimeout(ctx, resources.DefaultTimeout)
 	defer cancel()
@@ -57,6 +60,28 @@ func (in *inspector) checkEnabled(ctx context.Context, d readiness.Task) readine
 		return f.With(readiness.Unanswered, err.Error())
 	case unit.Disabled:
 		return f.With(readiness.Faulty, "The unit systoled is not enabled there")
+	}
+	return f.With(readiness.Passed, "")
+}
+
+// checkStray checks that a unit which the cluster does not run here is stopped.
+func (in *inspector) checkStray(ctx context.Context, d readiness.Task) readiness.Finding {
+	f := readiness.Finding{Key: d.Key, Node: in.Node}
+	var running []string
+	var err error
+	list := func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, resources.DefaultTimeout)
+		defer cancel()
+		running, err = in.Strays(ctx, d.Resource)
+	}
+	in.busy = in.busy || !in.Gate.whenQuietWithTimeout(ctx, anyAgent, list)
+	switch {
+	case in.busy:
+		return f.With(readiness.Unanswered, "the node is busy with other operations")
+	case err != nil:
+		return f.With(readiness.Unanswered, err.Error())
+	case len(running) > 0:
+		return f.With(readiness.Faulty, strings.Join(running, " "))
 	}
 	return f.With(readiness.Passed, "")
 }

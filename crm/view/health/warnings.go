@@ -1,0 +1,142 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"systole/crm/command"
+	"systole/crm/control/catalog"
+	"systole/crm/problem"
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// This file reports the warnings of monitors whose impact is not plain "degraded": a server that is busy or returns
+// only errors, one that a node cannot reach, and mere advisories such as a disk that fills.
+
+// withImpact returns a filter for [finder.monitorWarnings].
+func withImpact(impacts ...resources.Impact) func(command.Operation) bool {
+	return func(op command.Operation) bool { return op.Busy() == "" && slices.Contains(impacts, op.Impact()) }
+}
+
+func endsByItself(op command.Operation) bool { return op.Advice() == resources.AdviceWait }
+
+// servesNobody reports whether every instance that has clients reports an outage. In a promotable clone only the
+// promoted instance has clients.
+func (c *finder) servesNobody(v *primitive) bool {
+	nodes, _, _ := c.monitorWarnings(v, withImpact(resources.ImpactOutage))
+	return nodes != nil && !slices.ContainsFunc(v.instances, func(r *status.Resource) bool {
+		hasClients := c.serving(r) && (!c.replicated(v) || r.Role == status.RolePromoted)
+		return hasClients && !slices.Contains(nodes, c.s.NameOf(r.Active[0]))
+	})
+}
+
+// findServingErrors reports the resources that run, but give every client an error.
+func (c *finder) findServingErrors() {
+	for _, v := range c.primitives {
+		if !c.servesNobody(v) || c.hasCriticalProblem(v.name) {
+			continue
+		}
+		nodes, reasons, _ := c.monitorWarnings(v, withImpact(resources.ImpactOutage))
+		p := problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson, Resources: []string{v.name},
+			Summary: c.titleOf(v) + " is down for every visitor", Nodes: nodes, Cause: sentences(reasons...),
+			ActOn: soleName(nodes), Command: "crm history events --resource " + v.name,
+			Remedy: "The cluster does not restart or move it for this. Fix the cause on " + listNames(nodes) + "; %s shows when it began."}
+		if waiting, _, _ := c.monitorWarnings(v, endsByItself); len(waiting) == len(nodes) {
+			p.Handling, p.Command, p.Remedy = problem.Recovering, "", ""
+		}
+		c.add(p)
+	}
+}
+
+// findAdvisories reports advisory warnings, each cause once: a file system and its database both notice a full disk.
+func (c *finder) findAdvisories() {
+	var reported []string
+	for _, v := range c.primitives {
+		nodes, reasons, _ := c.monitorWarnings(v, withImpact(resources.ImpactAdvisory))
+		cause := sentences(reasons...)
+		if nodes == nil || slices.Contains(reported, cause) {
+			continue
+		}
+		reported = append(reported, cause)
+		p := problem.Problem{Kind: problem.Advisory, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: []string{v.name},
+			Summary: c.titleOf(v) + " has a warning on " + listNames(nodes), Nodes: nodes, Cause: cause, ActOn: soleName(nodes)}
+		if full := c.fullDisk(v); full != "" {
+			p.Summary = full
+			p.Cause = sentences(cause, "Users get errors whenever "+c.index.NameOf(v.name)+" has to write there")
+			p.Command, p.Remedy = "df -h", `%s shows the free space, and "df -i" the free inodes.`
+		}
+		c.add(p)
+	}
+}
+
+// fullDisk returns the summary for a service that cannot write; "" for any other.
+func (c *finder) fullDisk(v *primitive) string {
+	nodes, _, _ := c.monitorWarnings(v, func(op command.Operation) bool { return op.Advice() == resources.AdviceFreeSpace })
+	if nodes == nil {
+		return ""
+	}
+	return "The disk of " + c.index.NameOf(v.name) + " is full on " + listNames(nodes)
+}
+
+// findBusy reports the servers that are too busy to answer their monitors. The cluster leaves those running.
+func (c *finder) findBusy() {
+	for _, v := range c.primitives {
+		nodes, reasons, _ := c.monitorWarnings(v, busyAs(resources.BusySlow, resources.BusyStalled))
+		if nodes == nil {
+			continue
+		}
+		p := problem.Problem{Kind: problem.Busy, Subject: v.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{v.name},
+			Summary: c.titleOf(v) + " is busy on " + listNames(nodes), Nodes: nodes, Cause: sentences(reasons...),
+			ActOn: soleName(nodes), Command: "crm history events --resource " + v.name,
+			Remedy: "A restart or a move would cut off its clients. If this happens often, raise the server's limit or reduce its load; %s shows when it was busy."}
+		if stalled, _, _ := c.monitorWarnings(v, busyAs(resources.BusyStalled)); stalled != nil {
+			p.Severity = problem.Critical
+			p.Handling = problem.NeedsPerson
+			p.Summary = c.titleOf(v) + " is busy and serves nobody on " + listNames(stalled)
+			p.Remedy = "Find out what holds up the server, such as a locked table or slow storage; %s shows when it began."
+		}
+		c.add(p)
+	}
+}
+
+func busyAs(degrees ...resources.Busy) func(command.Operation) bool {
+	return func(op command.Operation) bool { return slices.Contains(degrees, op.Busy()) }
+}
+
+// reconnectDelay is how long nodes may take to notice that a server which they need is back.
+const reconnectDelay = 3 * time.Second
+
+// findUnreachableServers reports the nodes that cannot reach a server which they need, such as a farm's database, each once.
+func (c *finder) findUnreachableServers() {
+	if c.shareIsMoving() {
+		return
+	}
+	var reported []string
+	for _, v := range c.primitives {
+		nodes, reasons, _ := c.monitorWarnings(v, withImpact(resources.ImpactCutOff))
+		if !slices.ContainsFunc(nodes, func(n string) bool { return !slices.Contains(reported, n) }) {
+			continue
+		}
+		reported = append(reported, nodes...)
+		c.add(problem.Problem{
+			Kind: problem.Degraded, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson,
+			Resources: []string{v.name}, Nodes: nodes,
+			Summary: namesWithVerb(nodes, "is", "are") + " cut off from a server", Cause: sentences(reasons...),
+			Remedy: "Check the network and the firewalls on the way to that port. Nothing needs a restart afterwards.",
+		})
+	}
+}
+
+// shareIsMoving reports whether a farm's file share is down or has only just started, so that the network is not to blame.
+func (c *finder) shareIsMoving() bool {
+	share, isFarm := c.s.Resource(catalog.Lamp.ID(catalog.ShareIP))
+	if !isFarm || c.cutOff {
+		return isFarm
+	}
+	if !c.serving(share) {
+		return true
+	}
+	last := command.ReadRecord(c.s.Nodes[share.Active[0]].State).History(share.HistoryName()).Last()
+	return last.Action() == resources.ActionStart && c.Now.Sub(last.Changed()).Abs() < reconnectDelay
+}

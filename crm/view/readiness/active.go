@@ -1,0 +1,103 @@
+package readiness
+
+import (
+	"slices"
+	"strings"
+
+	"systole/resources"
+)
+
+// This file describes the resources that run on a node: what they use there, and what they have mounted.
+
+// ActiveResource is a primitive that runs on a node. Each string is "" if it does not apply.
+type ActiveResource struct {
+	Resource string
+	Agent    resources.AgentID
+	// Modules is a pattern for its kernel modules, and Helper a program that it may need.
+	Modules, Helper string
+	MountPoint      string
+	CertbotDir      string // where certbot would keep its certificates
+}
+
+// modules has the kernel modules by agent type. A director loads the module of its scheduler only when it is promoted.
+var modules = map[string]string{"drbd": "drbd*", "ipvs": "ip_vs*", "nfsserver": "nfsd", "controld": "dlm"}
+
+// ActiveResources returns the primitives that run on a node.
+func (c *Cluster) ActiveResources(node string) (all []ActiveResource) {
+	n, known := c.s.Node(node)
+	if !known {
+		return nil
+	}
+	for _, i := range n.Active {
+		r := &c.s.Resources[i]
+		t := ActiveResource{Resource: r.BaseID, Agent: agentOf(r), Modules: modules[agentOf(r).Type], MountPoint: c.mountPoint(r, n.Index)}
+		if webDirs(t.Agent) != nil {
+			t.CertbotDir = "/etc/letsencrypt"
+		}
+		if t.MountPoint != "" {
+			fstype := strings.Replace(c.ev.Params(i, n.Index)["fstype"], "nfs4", "nfs", 1)
+			t.Modules = fstype
+			t.Helper = "mount." + fstype
+			t.CertbotDir = t.MountPoint + "/letsencrypt"
+		}
+		all = append(all, t)
+	}
+	return all
+}
+
+// Fenceable returns the nodes that fence each other, by name. There are none without fencing, or in maintenance.
+func (c *Cluster) Fenceable() (nodes []string) {
+	if !c.s.Options.Fencing || !c.s.HaveFencing || c.s.Options.Maintenance {
+		return nil
+	}
+	for _, i := range c.s.NodesByName {
+		if runsAgents(&c.s.Nodes[i]) && !c.s.Nodes[i].Maintenance {
+			nodes = append(nodes, c.s.NameOf(i))
+		}
+	}
+	return nodes
+}
+
+// Online says whether a node is known to be running.
+func (c *Cluster) Online(node string) bool {
+	n, known := c.s.Node(node)
+	return known && n.Online && !n.Unclean && !n.Unproven
+}
+
+// UnmountTasks returns an [Unmountable] check for each managed file system that is mounted on a node.
+func (c *Cluster) UnmountTasks(node string) (tasks []Task) {
+	n, known := c.s.Node(node)
+	if !known || n.Maintenance {
+		return nil
+	}
+	for _, i := range n.Active {
+		if r := &c.s.Resources[i]; r.Managed && !r.Orphan && c.mountPoint(r, n.Index) != "" {
+			tasks = append(tasks, Task{Key: Key{Unmountable, r.BaseID}, Op: c.validateAll(r, n)})
+		}
+	}
+	return tasks
+}
+
+// OwnMounts returns the directories on which the resources of a node have mounted something.
+func (c *Cluster) OwnMounts(node string) (dirs []string) {
+	for _, t := range c.ActiveResources(node) {
+		switch {
+		case t.MountPoint != "":
+			dirs = append(dirs, t.MountPoint)
+		case Mounts(t.Agent):
+			dirs = append(dirs, MountPoint(t.Agent, nil))
+		case t.Agent.Type == "nfsserver":
+			dirs = append(dirs, "/var/lib/nfs")
+		}
+	}
+	return dirs
+}
+
+// MayRelease reports whether stopping a resource that depends on d's file system may end whatever keeps that busy.
+// Another vendor's agent may have started anything, and a unit may have asked an engine for a container.
+func (c *Cluster) MayRelease(d Task, container bool, native func(resources.AgentID) bool) bool {
+	return slices.ContainsFunc(c.ActiveResources(d.Op.Node), func(t ActiveResource) bool {
+		opaque := !native(t.Agent) || t.Agent.Type == "script" || container && IsUnit(t.Agent)
+		return opaque && t.Resource != d.Resource && c.prerequisites(t.Resource)[d.Resource]
+	})
+}
