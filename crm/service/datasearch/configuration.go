@@ -1,14 +1,10 @@
 package datasearch
 
 import (
-	"bytes"
-	"io"
-	"io/fs"
-	"os"
+	"context"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"systole/crm/service/samefiles"
 	"systole/crm/view/leftbehind"
@@ -17,14 +13,10 @@ import (
 	"systole/resources/servers"
 )
 
-// This file reads a unit's scripts and configuration, also on the service's own storage.
+// This file chooses the scripts and configuration files of a unit that may name its data, also on the service's own storage.
 
-const (
-	maxConfigEntries = 1000      // in one directory tree
-	largestConfig    = 256 << 10 // bytes
-)
-
-// readConfiguration reads some files, the service's directories in /etc, and what has one of some names there.
+// readConfiguration adds to mentions the paths and accounts in the given files, in the service's directories in /etc, and
+// in what is named there after a unit or an account. Scripts and unused copies count too: each may name old data.
 func (m *machine) readConfiguration(mentions *leftbehind.Mentions, v Service, files, names []string) {
 	trees := slices.DeleteFunc(slices.Clone(v.Listed), func(dir string) bool { return !readiness.Within(dir, "/etc") })
 	for _, name := range names {
@@ -37,14 +29,20 @@ func (m *machine) readConfiguration(mentions *leftbehind.Mentions, v Service, fi
 	}
 	foreign := slices.DeleteFunc(slices.Clone(m.excluded), func(dir string) bool { return slices.Contains(v.Listed, dir) })
 	for _, tree := range lists.SortedSet(trees) {
-		files = append(files, tree)
-		if real, allowed := samefiles.ResolveOutside(tree, foreign); allowed {
-			files = append(files, m.pathsIn(real)...)
+		real, allowed := samefiles.ResolveOutside(tree, foreign)
+		if !allowed {
+			continue
+		}
+		scope := samefiles.Scope{Patterns: []string{m.root + real}, MountPoints: foreign}
+		for _, text := range samefiles.ReadConfiguration(context.Background(), scope) {
+			if leftbehind.MayBeData(strings.TrimPrefix(text.Path, m.root)) && !samefiles.IsBinary(text.Contents) {
+				mentions.Add(samefiles.Words(text.Contents))
+			}
 		}
 	}
 	for _, file := range lists.SortedSet(files) {
 		if real, allowed := samefiles.ResolveOutside(file, foreign); allowed && leftbehind.MayBeData(real) {
-			mentions.Add(samefiles.Words(m.text(real)))
+			mentions.Add(samefiles.Words(samefiles.ReadText(m.root + real)))
 		}
 	}
 }
@@ -79,7 +77,7 @@ func (m *machine) declaredState() []string {
 	for _, parent := range []string{"/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system"} {
 		for _, e := range m.list(parent, mostFiles) {
 			if filepath.Ext(e.Name()) == ".service" {
-				dirs = append(dirs, stateIn(string(m.text(filepath.Join(parent, e.Name()))))...)
+				dirs = append(dirs, stateIn(string(samefiles.ReadText(m.root+filepath.Join(parent, e.Name()))))...)
 			}
 		}
 	}
@@ -97,31 +95,4 @@ func stateIn(unitFile string) (dirs []string) {
 		}
 	}
 	return dirs
-}
-
-func (m *machine) pathsIn(tree string) (paths []string) {
-	m.descend(tree, maxConfigEntries, func(dir string, entries []fs.DirEntry) []string {
-		for _, e := range entries {
-			paths = append(paths, filepath.Join(dir, e.Name()))
-		}
-		return subdirectories(entries)
-	})
-	return paths
-}
-
-// text returns the contents of a small text file, and nil for anything else.
-func (m *machine) text(name string) []byte {
-	if f, exists := m.stat(name); !exists || !f.Mode.IsRegular() || f.Size > largestConfig {
-		return nil
-	}
-	f, err := os.OpenFile(m.root+name, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0)
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-	contents, _ := io.ReadAll(io.LimitReader(f, largestConfig)) // a part is better than nothing
-	if bytes.IndexByte(contents, 0) >= 0 {
-		return nil
-	}
-	return contents
 }

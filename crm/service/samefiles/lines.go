@@ -30,7 +30,7 @@ var bareValue = sync.OnceValue(func() *regexp.Regexp {
 
 // printable says whether any line of a file may be shown.
 func printable(path string, contents []byte) bool {
-	text := utf8.Valid(contents) && !bytes.Contains(contents, []byte{0})
+	text := utf8.Valid(contents) && !IsBinary(contents)
 	return text && !sensitive().MatchString(path) && !bytes.Contains(contents, []byte("-----BEGIN"))
 }
 

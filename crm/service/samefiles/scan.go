@@ -139,8 +139,13 @@ type scanner struct {
 	*tree
 	found    Listing
 	contents map[string][]byte
-	bytes    int
+	// entries and bytes count what has been read.
+	entries, bytes int
 }
+
+func (s *scanner) count(f file) { s.entries, s.bytes = s.entries+1, s.bytes+len(f.Contents) }
+
+func (s *scanner) isFull() bool { return s.entries > maxEntries || s.bytes > maxTotalBytes }
 
 func (s *scanner) walk(ctx context.Context, path string) error {
 	if ctx.Err() != nil || s.found[path].Kind != Absent || s.excludes(path) || readiness.Covers(s.excepted, path) {
@@ -152,9 +157,9 @@ func (s *scanner) walk(ctx context.Context, path string) error {
 	}
 	s.found[path] = f.Entry
 	s.contents[path] = f.Contents
-	s.bytes += len(f.Contents)
+	s.count(f)
 	switch {
-	case len(s.found) > maxEntries || s.bytes > maxTotalBytes:
+	case s.isFull():
 		return fmt.Errorf("the limit of %d files or %d MiB was reached at %s; list only configuration files", maxEntries, maxTotalBytes>>20, path)
 	case !utf8.ValidString(path) || !utf8.ValidString(f.Target): // JSON would change it
 		return fmt.Errorf("the name or target of %q is not UTF-8; rename it", path)

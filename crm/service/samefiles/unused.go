@@ -1,11 +1,9 @@
 package samefiles
 
 import (
-	"context"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 )
 
 // This file recognises saved copies of configuration files, such as site.conf.orig, which no server reads.
@@ -73,46 +71,4 @@ func isReferred(path string, references map[string]bool) bool {
 		}
 	}
 	return references[filepath.Base(path)]
-}
-
-// Words returns those of a configuration file in any syntax that may be paths. It leaves out comments, and the locations of URLs.
-func Words(text []byte) (words []string) {
-	for line := range strings.Lines(string(text)) {
-		line, _, _ = strings.Cut(strings.TrimSpace(line), "#")
-		if strings.HasPrefix(line, ";") || strings.HasPrefix(line, "//") {
-			continue
-		}
-		previous := ""
-		for word := range strings.FieldsFuncSeq(line, func(r rune) bool { return r <= ' ' || strings.ContainsRune(`"'=,;:<>(){}`, r) }) {
-			if !strings.EqualFold(previous, "location") && !strings.HasPrefix(word, "//") {
-				words = append(words, word)
-			}
-			previous = word
-		}
-	}
-	return words
-}
-
-// Text is a configuration file.
-type Text struct {
-	Contents []byte
-	Modified time.Time
-}
-
-// InUse reads the files of this machine that a server would read. It follows links, and takes from a directory such as
-// sites-available only what a link leads to.
-func InUse(ctx context.Context, scope Scope) (map[string]Text, error) {
-	t := newTree("", scope.MountPoints, scope.Except)
-	found, err := t.scan(ctx, scope.Patterns)
-	texts := map[string]Text{}
-	for path, e := range found {
-		target, local := ResolveOutside(path, t.excluded)
-		if e.Unused || !local || strings.HasSuffix(filepath.Dir(path), "-available") {
-			continue
-		}
-		if f, err := t.read(target); err == nil && f.Kind == File { // the server's own test reports a file that it cannot read
-			texts[path] = Text{f.Contents, f.Modified}
-		}
-	}
-	return texts, err
 }

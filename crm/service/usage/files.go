@@ -6,12 +6,10 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/pem"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"systole/crm/service/samefiles"
@@ -20,9 +18,6 @@ import (
 )
 
 // This file finds a server's configuration, and the paths in it.
-
-// maxText is more than a script, a configuration file or a certificate has.
-const maxText = 1 << 20
 
 // housekeeping are the configuration files of a package that its server does not read.
 var housekeeping = []string{"/etc/init.d", "/etc/cron.*", "/etc/logrotate.d", "/etc/logcheck", "/etc/ufw"}
@@ -88,19 +83,10 @@ func isPackagePath(path string) bool {
 
 // text returns the contents of a small text file, and nil for anything else.
 func (s Server) text(path string) []byte {
-	if info := s.stat(path); info == nil || !info.Mode().IsRegular() || info.Size() > maxText {
+	if !s.isPrerequisite(path) {
 		return nil
 	}
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-	contents, err := io.ReadAll(io.LimitReader(f, maxText))
-	if err != nil || bytes.IndexByte(contents, 0) >= 0 {
-		return nil
-	}
-	return contents
+	return samefiles.ReadText(samefiles.Resolve(path))
 }
 
 // configuredPaths returns the absolute paths that the unit and its configuration name, and when the configuration or a
@@ -111,9 +97,15 @@ func (s Server) configuredPaths(ctx context.Context) (paths []string, edited tim
 		return nil, edited, err
 	}
 	config := slices.DeleteFunc(slices.Concat(s.Config, files), func(path string) bool { return isInvalidPattern(path) || readiness.Within(path, "/etc/systemd") })
-	texts, _ := samefiles.InUse(ctx, samefiles.Scope{Patterns: config, MountPoints: s.MountPoints, Except: s.Except}) // the comparison reports an error
+	scope := samefiles.Scope{Patterns: config, Except: s.Except}
+	for _, dir := range s.MountPoints {
+		scope.MountPoints = append(scope.MountPoints, samefiles.Resolve(dir))
+	}
 	paths = slices.Concat(s.unit.Commands, s.unit.Places)
-	for _, text := range texts {
+	for _, text := range samefiles.ReadConfiguration(ctx, scope) {
+		if text.Unused {
+			continue
+		}
 		edited = later(edited, text.Modified)
 		if bytes.HasPrefix(text.Contents, []byte("#!")) { // a script may make what it names
 			continue
