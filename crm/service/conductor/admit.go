@@ -28,7 +28,6 @@ func refusal(format string, args ...any) error {
 	return &api.Error{Code: api.CodeUnsafe, Message: "the drill was not started: " + fmt.Sprintf(format, args...)}
 }
 
-// refuseSecond returns an error if a drill is in progress already.
 func refuseSecond(root *cib.Element) error {
 	last := drill.Last(root)
 	if last.State == drill.InProgress {

@@ -31,7 +31,7 @@ type Conductor struct {
 	// CatchUp waits until CIB has every committed change.
 	CatchUp func(context.Context)
 	Backend api.Backend
-	// Remember writes an event into the history.
+	// RecordEvent writes an event into the history.
 	Remember func(context.Context, command.Told)
 	// Check runs the standby checks of all nodes.
 	Check   func(context.Context) []standby.Report

@@ -18,7 +18,6 @@ import (
 
 // This file runs one drill: it records its start in the CIB, runs the steps of the plan, and records the outcome.
 
-// run is a drill in progress.
 type run struct {
 	*Conductor
 	plan   drill.Plan

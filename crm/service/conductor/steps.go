@@ -36,8 +36,10 @@ func (r *run) runStep(ctx context.Context, s drill.Step) (detail string, err err
 		return r.move(ctx, s.Away)
 	case drill.CheckAway:
 		detail, err = r.checkServed(ctx, s.Away)
-		if err == nil {
-			err = r.checkData(ctx, s.Away)
+		for _, v := range s.Away { // after the client check, because a server may make its directories only when used
+			if err == nil {
+				err = r.SameData(ctx, v.Node, v.Members)
+			}
 		}
 	case drill.Empty:
 		err = r.evacuate(ctx, s.Round)
@@ -137,17 +139,6 @@ func (r *run) checkMonitors(ctx context.Context, services drill.Services) error 
 		}
 		return fault == nil && time.Since(began) >= minUptime, nil
 	})
-}
-
-// checkData fails if a service has begun a second set of data. It runs after the client check, as a server may write
-// only when used.
-func (r *run) checkData(ctx context.Context, services drill.Services) error {
-	for _, v := range services {
-		if err := r.SameData(ctx, v.Node, v.Members); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (r *run) firstProblem(ctx context.Context, counts func(problem.Problem) bool) error {

@@ -83,7 +83,6 @@ func isOnline(s *status.Status, node string) bool {
 	return known && n.Online && !n.Unclean
 }
 
-// failure is one failed operation.
 type failure struct {
 	node, resource, reason string
 	action                 resources.Action

@@ -62,7 +62,6 @@ func parseAccounts(passwd, group string) *accounts {
 	return a
 }
 
-// lookUp returns the UID for a user name or a decimal number.
 func (a *accounts) lookUp(name string) (leftbehind.UID, bool) {
 	if n, err := strconv.ParseUint(name, 10, 32); err == nil {
 		return leftbehind.UID(n), true
@@ -71,7 +70,6 @@ func (a *accounts) lookUp(name string) (leftbehind.UID, bool) {
 	return id, known
 }
 
-// namedAfter returns the accounts that have the name of a unit.
 func (a *accounts) namedAfter(unit string) (ids []leftbehind.UID) {
 	for _, name := range leftbehind.PathsNamedAfter(unit, "") {
 		if id, known := a.ids[name]; known {
@@ -94,10 +92,7 @@ func (a *accounts) classify(id leftbehind.UID) (account leftbehind.Account) {
 	if home, isLocal := a.m.resolve(entry.home); isLocal && !leftbehind.IsCommon(home) {
 		account.Home = home
 	}
-	isInHome := func(name string) bool {
-		_, exists := a.m.stat(path.Join(account.Home, name))
-		return exists
-	}
+	isInHome := func(name string) bool { return a.m.exists(path.Join(account.Home, name)) }
 	switch {
 	case id < firstPerson, id > lastPerson && id <= nobody:
 		account.Role = leftbehind.Daemon

@@ -16,7 +16,7 @@ import (
 // This file chooses the scripts and configuration files of a unit that may name its data, also on the service's own storage.
 
 // readConfiguration adds to mentions the paths and accounts in the given files, in the service's directories in /etc, and
-// in what is named there after a unit or an account. Scripts and unused copies count too: each may name old data.
+// in what is named there after a unit or an account. Unlike in package usage, scripts and unused copies count.
 func (m *machine) readConfiguration(mentions *leftbehind.Mentions, v Service, files, names []string) {
 	trees := slices.DeleteFunc(slices.Clone(v.Listed), func(dir string) bool { return !readiness.Within(dir, "/etc") })
 	for _, name := range names {
@@ -62,20 +62,16 @@ func (m *machine) configDirs(names []string) (dirs []string) {
 	return dirs
 }
 
-// hasPAMFile says whether PAM has a service with the name of a unit.
 func (m *machine) hasPAMFile(unit string) bool {
-	return slices.ContainsFunc(leftbehind.PathsNamedAfter(unit, "/etc/pam.d", "/usr/lib/pam.d"), func(file string) bool {
-		_, exists := m.stat(file)
-		return exists
-	})
+	return slices.ContainsFunc(leftbehind.PathsNamedAfter(unit, "/etc/pam.d", "/usr/lib/pam.d"), m.exists)
 }
 
 // declaredState returns the state directories in the unit files. systemd itself forgets a unit that has stopped.
 func (m *machine) declaredState() []string {
-	const mostFiles = 5000
+	const maxUnitFiles = 5000
 	var dirs []string
 	for _, parent := range []string{"/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system"} {
-		for _, e := range m.list(parent, mostFiles) {
+		for _, e := range m.list(parent, maxUnitFiles) {
 			if filepath.Ext(e.Name()) == ".service" {
 				dirs = append(dirs, stateIn(string(samefiles.ReadText(m.root+filepath.Join(parent, e.Name()))))...)
 			}

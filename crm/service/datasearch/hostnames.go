@@ -59,13 +59,7 @@ func (m *machine) addTwin(s *target, own, other string) {
 // worksIn reports whether a service has a file open in dir, or anything there has changed since it started.
 func (m *machine) worksIn(s *target, dir string) bool {
 	const maxSampled = 1000
-	paths := []string{dir}
-	m.descend(dir, maxSampled, func(parent string, entries []fs.DirEntry) []string {
-		for _, e := range entries {
-			paths = append(paths, filepath.Join(parent, e.Name()))
-		}
-		return subdirectories(entries)
-	})
+	paths := append(m.pathsIn(dir, maxSampled), dir)
 	return slices.ContainsFunc(s.writers, func(w leftbehind.Writer) bool {
 		return leftbehind.Contains(dir, w.Open) || slices.ContainsFunc(paths, func(name string) bool {
 			f, _ := m.stat(name)

@@ -15,7 +15,6 @@ import (
 
 // This file is the child's access to the file systems: which of them may be searched, and bounded ways to read them.
 
-// machine is the local machine, as one search sees it.
 type machine struct {
 	request
 	// root is put before each path. Only tests have one.
@@ -33,7 +32,6 @@ type machine struct {
 // localTypes are the file systems that no other machine sees.
 var localTypes = []string{"bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "jfs", "reiserfs", "tmpfs", "xfs", "zfs"}
 
-// openMachine reads the mount table and the accounts.
 func openMachine(o request) (*machine, error) {
 	mounted, err := footprint.Mounts()
 	if err != nil {
@@ -77,12 +75,12 @@ func (m *machine) resolve(name string) (string, bool) {
 	return samefiles.ResolveOutside(name, m.excluded)
 }
 
-// isLocal says whether a path without symbolic links may be searched.
+// isLocal reports whether a path without symbolic links may be searched.
 func (m *machine) isLocal(name string) bool {
 	return !readiness.Within(name, m.excluded...) && !readiness.Covers(m.Except, name)
 }
 
-// stat does not follow a symbolic link. Despite its type, the result may be any kind of file.
+// stat is os.Lstat. Unlike other values of leftbehind.File, its result may be any kind of file.
 func (m *machine) stat(name string) (f leftbehind.File, exists bool) {
 	info, err := os.Lstat(m.root + name)
 	if err != nil {
@@ -90,6 +88,11 @@ func (m *machine) stat(name string) (f leftbehind.File, exists bool) {
 	}
 	owner := leftbehind.UID(info.Sys().(*syscall.Stat_t).Uid)
 	return leftbehind.File{Path: name, Owner: owner, Mode: info.Mode(), Size: info.Size(), Modified: info.ModTime()}, true
+}
+
+func (m *machine) exists(name string) bool {
+	_, exists := m.stat(name)
+	return exists
 }
 
 // list returns at most some entries of a directory. It ignores errors, because services remove theirs at any time.
@@ -115,6 +118,17 @@ func (m *machine) descend(top string, most int, visit func(dir string, entries [
 			}
 		}
 	}
+}
+
+// pathsIn returns the paths in the upper levels of a tree, about as many as most.
+func (m *machine) pathsIn(tree string, most int) (paths []string) {
+	m.descend(tree, most, func(dir string, entries []fs.DirEntry) []string {
+		for _, e := range entries {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+		return subdirectories(entries)
+	})
+	return paths
 }
 
 func subdirectories(entries []fs.DirEntry) (names []string) {

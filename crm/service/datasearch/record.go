@@ -30,7 +30,7 @@ func (s *Searcher) Add(traces []leftbehind.Trace) error {
 	return s.Remember(Service{}, leftbehind.Report{Traces: traces})
 }
 
-// Remember replaces the stored findings about a service.
+// Store replaces the stored findings about a service.
 func (s *Searcher) Remember(v Service, found leftbehind.Report) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

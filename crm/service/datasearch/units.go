@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -187,7 +186,7 @@ func (m *machine) places(paths []string) (places []string) {
 
 // servedAccounts are the accounts that a configuration names, and the persons who have files in a service's directories.
 func (m *machine) servedAccounts(v Service, named []string) (ids []leftbehind.UID) {
-	const mostEntries = 2000
+	const maxSampled = 2000
 	for _, name := range named {
 		if id, known := m.accounts.lookUp(name); known {
 			ids = append(ids, id)
@@ -197,14 +196,11 @@ func (m *machine) servedAccounts(v Service, named []string) (ids []leftbehind.UI
 		if readiness.Within(top, "/etc") {
 			continue
 		}
-		m.descend(top, mostEntries, func(dir string, entries []fs.DirEntry) []string {
-			for _, e := range entries {
-				if f, _ := m.stat(filepath.Join(dir, e.Name())); m.accounts.of(f.Owner).Role == leftbehind.Person {
-					ids = append(ids, f.Owner)
-				}
+		for _, name := range m.pathsIn(top, maxSampled) {
+			if f, _ := m.stat(name); m.accounts.of(f.Owner).Role == leftbehind.Person {
+				ids = append(ids, f.Owner)
 			}
-			return subdirectories(entries)
-		})
+		}
 	}
 	return lists.SortedSet(ids)
 }

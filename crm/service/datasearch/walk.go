@@ -36,7 +36,7 @@ type walker struct {
 	queues  [ranks][]string // directories to read, by rank
 	queued  map[string]bool
 	left    int // entries that may still be read
-	// sampled says that a directory in use was too large to read in full.
+	// sampled reports that a directory in use was too large to read in full.
 	sampled bool
 }
 

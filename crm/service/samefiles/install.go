@@ -157,7 +157,7 @@ func (in *installation) apply() error {
 	return nil
 }
 
-// parentIsRemoved says whether a path is in a directory that is removed. If a link takes the directory's place, the path names
+// parentIsRemoved reports whether a path is in a directory that is removed. If a link takes the directory's place, the path names
 // another file afterwards.
 func (in *installation) parentIsRemoved(path string) bool {
 	parent, changes := in.wanted[filepath.Dir(path)]

@@ -28,7 +28,7 @@ var bareValue = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(["'].*|[^\s=<\[{}][^\s=]*=*)$`)
 })
 
-// printable says whether any line of a file may be shown.
+// printable reports whether any line of a file may be shown.
 func printable(path string, contents []byte) bool {
 	text := utf8.Valid(contents) && !IsBinary(contents)
 	return text && !sensitive().MatchString(path) && !bytes.Contains(contents, []byte("-----BEGIN"))

@@ -20,11 +20,10 @@ type Request struct {
 	To string
 	// Paths are absolute paths or patterns; by default those of same-files.
 	Paths []string
-	// Display says that no copy follows. Then the differing lines are wanted, and so are the lists that do not apply to From.
+	// Display reports that no copy follows. Then the differing lines are wanted, and so are the lists that do not apply to From.
 	Display bool
 }
 
-// pairing is two nodes to compare.
 type pairing struct{ from, to string }
 
 func (p pairing) compare(q pairing) int {

@@ -17,7 +17,6 @@ import (
 // Kind is the type of a file. Sockets, pipes and devices are not compared.
 type Kind string
 
-// The kinds.
 const (
 	Absent    Kind = ""
 	File      Kind = "file"
@@ -76,7 +75,7 @@ func (d Difference) contentsDiffer() bool {
 type Comparison struct {
 	From, To    string
 	Differences []Difference
-	// Error says why the nodes could not be compared.
+	// Error describes why the nodes could not be compared.
 	Error string
 }
 

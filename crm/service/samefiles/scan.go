@@ -9,8 +9,10 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"unicode/utf8"
@@ -47,7 +49,7 @@ type tree struct {
 }
 
 func newTree(root string, excluded, excepted []string) *tree {
-	t := &tree{root: root, excepted: excepted, accounts: newAccounts()}
+	t := &tree{root: root, excepted: excepted, accounts: accounts{map[uint32]string{}, map[uint32]string{}}}
 	for _, dir := range excluded {
 		t.excluded = append(t.excluded, Resolve(root+dir))
 	}
@@ -236,7 +238,6 @@ func contents(name string, info fs.FileInfo) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, info.Size()))
 }
 
-// worldReadable says whether every user of this machine may read a file.
 func (t *tree) worldReadable(path string) bool {
 	needed := fs.FileMode(0o004)
 	for name := t.realPath(path); name != t.root && name != "/"; name = filepath.Dir(name) {
@@ -246,4 +247,42 @@ func (t *tree) worldReadable(path string) bool {
 		needed = 0o001
 	}
 	return true
+}
+
+// accounts caches the names of users and groups, because each lookup reads /etc/passwd or /etc/group.
+type accounts struct{ users, groups map[uint32]string }
+
+func (a accounts) names(uid, gid uint32) (userName, groupName string) {
+	if a.users[uid] == "" {
+		a.users[uid] = fmt.Sprint(uid)
+		if u, err := user.LookupId(a.users[uid]); err == nil {
+			a.users[uid] = u.Username
+		}
+	}
+	if a.groups[gid] == "" {
+		a.groups[gid] = fmt.Sprint(gid)
+		if g, err := user.LookupGroupId(a.groups[gid]); err == nil {
+			a.groups[gid] = g.Name
+		}
+	}
+	return a.users[uid], a.groups[gid]
+}
+
+// ids returns the IDs that the owner has on this machine.
+func (s State) ids() (uid, gid int, err error) {
+	if u, err := user.Lookup(s.User); err == nil {
+		s.User = u.Uid
+	}
+	if g, err := user.LookupGroup(s.Group); err == nil {
+		s.Group = g.Gid
+	}
+	uid, err = strconv.Atoi(s.User)
+	if err != nil {
+		return 0, 0, fmt.Errorf("the user %s does not exist; create it, or install its package", s.User)
+	}
+	gid, err = strconv.Atoi(s.Group)
+	if err != nil {
+		return 0, 0, fmt.Errorf("the group %s does not exist; create it, or install its package", s.Group)
+	}
+	return uid, gid, nil
 }

@@ -218,19 +218,13 @@ func (s *Server) diff(ctx context.Context, r Request) (all []Comparison, err err
 		if r.Display {
 			s.addLines(ctx, c)
 		} else if len(r.Paths) == 0 && len(c.Differences) > 0 {
-			c.Error = s.upgradeError(ctx, c)
+			if skew := s.Services.Upgrading(ctx, c.From, c.To); skew != "" {
+				c.Error = skew + "; finish the upgrade first, or name the paths to copy"
+			}
 		}
 		all = append(all, c)
 	}
 	return all, nil
-}
-
-// upgradeError returns why the files must not all be copied now, which is an unfinished upgrade; "" if they may.
-func (s *Server) upgradeError(ctx context.Context, c Comparison) string {
-	if skew := s.Services.Upgrading(ctx, c.From, c.To); skew != "" {
-		return skew + "; finish the upgrade first, or name the paths to copy"
-	}
-	return ""
 }
 
 // Workers returns the names of the members that are not witnesses, in order.

@@ -13,7 +13,7 @@ import (
 type Services interface {
 	// Files returns the patterns that the units of some resources name.
 	Files(ctx context.Context, resources []string) ([]string, error)
-	// Upgrading says how the packages of two nodes differ; "" if that is not known of any.
+	// Upgrading describes how the packages of two nodes differ; "" if that is not known of any.
 	Upgrading(ctx context.Context, from, to string) string
 	// Try tests the readers of some paths before these change.
 	Try(ctx context.Context, paths []string) (Trial, error)

@@ -58,7 +58,7 @@ func (s *scanner) markUnused(patterns []string) {
 	}
 }
 
-// isReferred says whether the end of a path matches a reference. A pattern counts only with its directory: "*" alone means many things.
+// isReferred reports whether the end of a path matches a reference. A pattern counts only with its directory: "*" alone means many things.
 func isReferred(path string, references map[string]bool) bool {
 	parts := strings.Split(path, "/")
 	for reference := range references {

@@ -47,8 +47,8 @@ type localAddress struct {
 }
 
 // addressRound updates the set of this node's addresses from the CIB, and checks them in parallel.
-func (c *Checker) addressRound(ctx context.Context, o trigger) {
-	held, titles := map[string]*localAddress{}, map[checkID]string{}
+func (c *Checker) addressRound(ctx context.Context, why trigger) {
+	current, titles := map[string]*localAddress{}, map[checkID]string{}
 	var all []*localAddress
 	for _, a := range c.layout().addresses {
 		if a.Node != c.cfg.Node {
@@ -65,22 +65,22 @@ func (c *Checker) addressRound(ctx context.Context, o trigger) {
 			}
 			h.Address, h.polled = a, nil
 		}
-		held[a.Resource], all = h, append(all, h)
+		current[a.Resource], all = h, append(all, h)
 		for _, id := range h.checks() {
 			titles[id] = a.Title
 		}
 	}
 	for resource, h := range c.addresses {
-		if held[resource] == nil { // it may come back after a restart
+		if current[resource] == nil { // it may come back after a restart
 			c.saveHandover(standbyRequest{Resource: resource, Config: clientConfig(h.Address), Ports: h.ports})
 		}
 	}
-	c.addresses = held
+	c.addresses = current
 	c.assign(addressChecks, titles)
 	for some := range slices.Chunk(all, parallelAddresses) {
 		var running sync.WaitGroup
 		for _, h := range some {
-			running.Go(func() { c.recoverPanic(func() { h.round(ctx, o) }) })
+			running.Go(func() { c.recoverPanic(func() { h.round(ctx, why) }) })
 		}
 		running.Wait()
 	}
@@ -107,11 +107,11 @@ func (h *localAddress) checks() []checkID {
 }
 
 // round inspects the address if a check is due. Otherwise a recheck only sends handshakes, and inspects if one fails.
-func (h *localAddress) round(ctx context.Context, o trigger) {
-	isDue := slices.ContainsFunc(h.checks(), func(id checkID) bool { return h.results.get(id).isDue(o) })
+func (h *localAddress) round(ctx context.Context, why trigger) {
+	isDue := slices.ContainsFunc(h.checks(), func(id checkID) bool { return h.results.get(id).isDue(why) })
 	mayStillOpenPorts := h.polled == nil && time.Since(h.arrived) < confirmAfter
-	if isDue || o == recheck && (mayStillOpenPorts || !h.stillAnswers(ctx)) {
-		h.inspect(ctx, o)
+	if isDue || why == recheck && (mayStillOpenPorts || !h.stillAnswers(ctx)) {
+		h.inspect(ctx, why)
 	}
 }
 
@@ -128,14 +128,14 @@ func (h *localAddress) stillAnswers(ctx context.Context) bool {
 }
 
 // inspect runs all checks of the address, and records their findings.
-func (h *localAddress) inspect(ctx context.Context, o trigger) {
-	mayBeStarting := o != userRequest && time.Since(h.arrived) < warmUp
+func (h *localAddress) inspect(ctx context.Context, why trigger) {
+	mayBeStarting := why != userRequest && time.Since(h.arrived) < warmUp
 	record := func(f readiness.Finding) {
 		if _, faulty := f.Problem(); faulty && mayBeStarting && f.Check == readiness.Reachable {
 			f = f.With(readiness.Unanswered, "its server may still be starting: "+f.Detail)
 		}
 		if ctx.Err() == nil {
-			h.results.record(f, o)
+			h.results.record(f, why)
 		}
 	}
 	record(h.checkDuplicates(ctx))
@@ -166,7 +166,7 @@ func (h *localAddress) inspect(ctx context.Context, o trigger) {
 	record(h.Judge(seen, h.openStandby()))
 }
 
-// openStandby returns one whose client ports have passed their last check; "" if there is none.
+// openStandby returns a standby whose client ports have passed their last check; "" if there is none.
 func (h *localAddress) openStandby() string {
 	for _, s := range h.Standbys {
 		if h.results.get(h.id(readiness.Ports, s.Node)).finding.Verdict == readiness.Passed {
@@ -253,7 +253,7 @@ func (h *localAddress) observe(ctx context.Context) ([]readiness.Observation, er
 // and watches for real clients, to distinguish a dead server from a firewall that blocks only the prober.
 func (h *localAddress) examine(ctx context.Context, o *readiness.Observation) {
 	probeLocally := func() {
-		if !o.Forwarded { // a real server would answer itself
+		if !o.Forwarded { // behind LVS this node may be a real server, and would only answer itself
 			o.Local = h.probe(ctx, h.Address, h.Address.Address, o.Port)
 		}
 	}
@@ -388,7 +388,7 @@ func pageFault(a client.Answer) string {
 	return ""
 }
 
-// inspectStandby asks a standby at its own address on the ports that clients use here.
+// inspectStandby probes a standby at its own address, on the ports that clients use here.
 func (h *localAddress) inspectStandby(ctx context.Context, s readiness.Standby) readiness.Finding {
 	f := readiness.Finding{Key: h.id(readiness.Ports, "").Key, Node: h.Node, Peer: s.Node}
 	q := standbyRequest{Resource: h.Resource, Config: clientConfig(h.Address)}

@@ -18,7 +18,6 @@ import (
 // recordsTimeout bounds the wait for the stored findings of the other nodes.
 const recordsTimeout = 5 * time.Second
 
-// dataSearch is the cached result of one search for all services of this node.
 type dataSearch struct {
 	services []readiness.DataService
 	except   []string
@@ -92,7 +91,7 @@ func (c *Checker) dataRecord(context.Context, struct{}) (datasearch.Record, erro
 }
 
 // SameData returns an error if a service that has moved to a node has begun a second set of data there.
-// resources are its primitives. A node of an earlier release cannot tell.
+// resources are its primitives. A node of an earlier release has no such check, and passes.
 func (c *Checker) SameData(ctx context.Context, node string, resources []string) error {
 	findings, err := ask(ctx, c, node, dataPath, c.searchDataNow, resources)
 	if isOlderRelease(err) {

@@ -66,7 +66,7 @@ func (in *inspector) checkDevice(ctx context.Context, d readiness.Task) readines
 			return f.With(readiness.Unanswered, "the node is busy with other operations")
 		}
 		switch {
-		case f.Verdict == readiness.CannotFence, fault == errTargetSilent:
+		case f.Verdict == readiness.CannotFence, fault == errTargetSilent: // keep the finding so far
 		case fault == nil:
 			f = f.With(readiness.Passed, "")
 		default:
@@ -128,8 +128,8 @@ var errTargetSilent = errors.New("the node that it can fence does not answer")
 
 func isMisreport(err error) bool { return errors.As(err, new(fencing.Misreport)) }
 
-// crossCheck runs verify. A node that has just died is still online in the CIB, and distrust of its device would block the failover. So
-// "off" is a misreport only between two answers of the node itself.
+// crossCheck runs verify, and accepts "off" as a misreport only if the node itself answers after each of two tries. A node
+// that has just died is still online in the CIB, and a misreport on record would block its fencing.
 func (in *inspector) crossCheck(ctx context.Context, target string, verify func() error) (err error) {
 	for range 2 {
 		if err = verify(); !isMisreport(err) {

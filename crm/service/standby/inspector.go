@@ -3,6 +3,7 @@ package standby
 import (
 	"context"
 	"errors"
+	"net/http"
 	"os"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"systole/agents/footprint"
 	"systole/agents/systemd"
+	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/control/fencing"
 	"systole/crm/service/samefiles"
@@ -34,9 +36,8 @@ type inspector struct {
 	doc       *cib.CIB                 // the CIB from which cluster and tasks were read
 	cluster   *readiness.Cluster
 	tasks     []readiness.Task
-	// busy says that a validation has waited for its turn in vain. The rest of the round does not try.
-	busy bool
-	// skipDevices says that the fence devices are not asked in this round.
+	// busy reports that a validation has waited for its turn in vain. The rest of the round does not try.
+	busy        bool
 	skipDevices bool
 	purpose     fencing.Purpose
 	peerNeeds   map[string]needsReply // by node
@@ -46,7 +47,6 @@ type inspector struct {
 	searched *dataSearch
 }
 
-// newInspector returns an inspector that knows of no earlier faults.
 func (c *Checker) newInspector() *inspector {
 	in := &inspector{Config: c.cfg, checker: c, usages: map[string]usageReply{},
 		failing: func(readiness.Key) bool { return false }, peerNeeds: map[string]needsReply{}, listeners: sync.OnceValue(footprint.Listeners)}
@@ -88,7 +88,7 @@ func (in *inspector) check(ctx context.Context, d readiness.Task) readiness.Find
 	return in.withNeeds(ctx, d, in.validation(ctx, d))
 }
 
-// native says whether Systole itself validates for an agent, as it does for units.
+// native reports whether Systole itself validates for an agent, as it does for units.
 func (in *inspector) native(agent resources.AgentID) bool {
 	return readiness.IsUnit(agent) || in.Native(agent)
 }
@@ -139,7 +139,6 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// validateWithTimeout is runValidateAll with the operation's timeout.
 func (in *inspector) validateWithTimeout(ctx context.Context, op resources.Op) resources.Result {
 	ctx, cancel := context.WithTimeout(ctx, op.Timeout)
 	defer cancel()
@@ -190,15 +189,47 @@ func (in *inspector) compareFiles(ctx context.Context, d readiness.Task) readine
 		return f.With(readiness.Unreadable, err.Error())
 	case len(found.Differences) > 0:
 		f.Upgrading = in.checker.Upgrading(ctx, d.Peer, in.Node)
-		return f.With(readiness.Faulty, firstDifferences(found))
+		var parts []string
+		for _, difference := range found.Differences {
+			parts = append(parts, difference.Path+" ("+found.Describe(difference)+")")
+		}
+		return f.With(readiness.Faulty, joinFirst(parts, ", "))
 	}
 	return f.With(readiness.Passed, "")
 }
 
-func firstDifferences(found samefiles.Comparison) string {
-	var parts []string
-	for _, d := range found.Differences {
-		parts = append(parts, d.Path+" ("+found.Describe(d)+")")
+// ControlPath is where [Checker.ControlHandler] is mounted.
+const ControlPath = PeerPath + "/control"
+
+// compareWithActive returns the fault f, which another vendor's agent has found, unless the active node gets the same
+// exit code. Some agents fail even where their resource runs well, as ocf:heartbeat:nginx does on Debian.
+func (in *inspector) compareWithActive(ctx context.Context, f readiness.Finding, d readiness.Task, code resources.Code) readiness.Finding {
+	ctx, cancel := context.WithTimeout(ctx, quietTimeout+d.Op.Timeout)
+	defer cancel()
+	var there resources.Code
+	if err := api.AskNode(ctx, in.Peers, d.Peer, ControlPath, api.MaxBody, f.Resource, &there); err != nil {
+		return f.With(readiness.Unanswered, "its agent's complaint ("+f.Detail+") cannot be verified: "+err.Error())
 	}
-	return joinFirst(parts, ", ")
+	if there == code {
+		return f.With(readiness.NotChecked, "its agent also complains on "+d.Peer+", where it runs ("+f.Detail+")")
+	}
+	return f
+}
+
+// ControlHandler validates a resource that runs here, for another daemon.
+func (c *Checker) ControlHandler() http.Handler { return api.Endpoint(api.MaxBody, c.control) }
+
+func (c *Checker) control(ctx context.Context, resource string) (code resources.Code, err error) {
+	in := c.newInspector()
+	op, runs := in.cluster.ControlValidation(resource, in.Node)
+	if !runs {
+		return 0, errors.New("the cluster does not manage it on " + in.Node + " now")
+	}
+	ctx, cancel := context.WithTimeout(ctx, quietTimeout+op.Timeout)
+	defer cancel()
+	validate := func(ctx context.Context) { code = in.validateWithTimeout(ctx, op).Code }
+	if !in.Gate.whenQuiet(ctx, op.Agent, validate) {
+		return 0, errors.New(in.Node + " is busy with other operations")
+	}
+	return code, nil
 }

@@ -61,7 +61,6 @@ func (c *Checker) blockers(ctx context.Context, m readiness.Move) []readiness.Ob
 	})...)
 }
 
-// localBlockers runs those checks of this node that concern a move.
 func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []readiness.Obstacle, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, moveCheckTimeout)
 	defer cancel()

@@ -32,13 +32,12 @@ type needs struct {
 	Modules, Programs []string          `json:",omitempty"`
 	Owners            map[string]string `json:",omitempty"` // UIDs by name
 	Groups            map[string]string `json:",omitempty"`
-	// Persons says that the service needs the accounts of all Owners, as a mail server does.
+	// Persons reports that the service needs the accounts of all Owners, as a mail server does.
 	Persons bool `json:",omitempty"`
-	// DefaultRoute says that the node of a virtual IP has one.
+	// DefaultRoute reports that the node of a virtual IP has one.
 	DefaultRoute bool `json:",omitempty"`
 }
 
-// needsReply is the answer of one node: the needs by resource, or an error.
 type needsReply struct {
 	needs map[string]needs
 	err   error

@@ -23,11 +23,10 @@ import (
 // firstEphemeral is where Linux begins to choose ports, which are different on each machine.
 const firstEphemeral = 32768
 
-// socket is a listening socket of this node.
 type socket struct {
 	readiness.Port
 	owner owner
-	// atAddress says that it takes what is sent to the virtual IP.
+	// atAddress reports that it takes what is sent to the virtual IP.
 	atAddress bool
 }
 
@@ -111,7 +110,7 @@ func virtualServices(a readiness.Address) (ports []readiness.Port) {
 	return ports
 }
 
-// checksFrontPage says whether a director requests the front page of a real server, and needs no login for it.
+// checksFrontPage reports whether a director requests the front page of a real server, and needs no login for it.
 func checksFrontPage(r config.Real) bool {
 	return slices.ContainsFunc(r.Checks, func(s check.Spec) bool {
 		return asksForPage(s) && s.Path == "/" && s.Port == 0 && s.User == "" && s.Headers == nil

@@ -167,7 +167,7 @@ func TestHTTPSIsNotForgotten(t *testing.T) {
 	}
 }
 
-func TestALateProxyIsARival(t *testing.T) {
+func TestALateProxyIsAFault(t *testing.T) {
 	router, intruder := []string{"02:00:00:00:00:01"}, []string{"02:00:00:00:00:02"}
 	for name, row := range map[string]struct {
 		first, later []string

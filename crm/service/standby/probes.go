@@ -31,14 +31,13 @@ const (
 type probeRequest struct {
 	Resource string
 	Ports    []readiness.Port
-	// Limited says that the holder's firewall counts connections.
+	// Limited reports that the holder's firewall counts connections.
 	Limited bool
 }
 
-// probeResponse has a reply for each port.
 type probeResponse struct {
 	Replies []readiness.Reply
-	// OnNIC says that the node has the address too, and not as a real server of LVS.
+	// OnNIC reports that the node has the address too, and not as a real server of LVS.
 	OnNIC bool
 }
 

@@ -29,7 +29,6 @@ func idOf(f readiness.Finding) checkID {
 	return checkID{Key: f.Key}
 }
 
-// entry is the state of one check.
 type entry struct {
 	title   string // of the resource's service, for headlines
 	finding readiness.Finding
@@ -55,15 +54,15 @@ type resultTable struct {
 
 // assign replaces the checks of one group with tasks, whose values are titles. A new entry takes over its problem from
 // inherited, which are those of the daemon's previous run.
-func (l *resultTable) assign(node string, group func(readiness.Check) bool, tasks map[checkID]string, inherited []problem.Problem) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.entries == nil {
-		l.entries = map[checkID]*entry{}
+func (t *resultTable) assign(node string, group func(readiness.Check) bool, tasks map[checkID]string, inherited []problem.Problem) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.entries == nil {
+		t.entries = map[checkID]*entry{}
 	}
-	maps.DeleteFunc(l.entries, func(id checkID, _ *entry) bool { return group(id.Check) && tasks[id] == "" })
+	maps.DeleteFunc(t.entries, func(id checkID, _ *entry) bool { return group(id.Check) && tasks[id] == "" })
 	for id, title := range tasks {
-		if l.entries[id] != nil {
+		if t.entries[id] != nil {
 			continue
 		}
 		e := &entry{title: title, inconclusive: true}
@@ -73,30 +72,30 @@ func (l *resultTable) assign(node string, group func(readiness.Check) bool, task
 				e.fault, e.confirmed = &p, true
 			}
 		}
-		l.entries[id] = e
+		t.entries[id] = e
 	}
 }
 
 // with calls use with the entry of a check, under the lock. It does nothing if the check no longer exists.
-func (l *resultTable) with(id checkID, use func(*entry)) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if e := l.entries[id]; e != nil {
+func (t *resultTable) with(id checkID, use func(*entry)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if e := t.entries[id]; e != nil {
 		use(e)
 	}
 }
 
-func (l *resultTable) each(use func(*entry)) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, e := range l.entries {
+func (t *resultTable) each(use func(*entry)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, e := range t.entries {
 		use(e)
 	}
 }
 
 // matching returns copies of some entries, in the order of their names.
-func (l *resultTable) matching(matches func(*entry) bool) (some []entry) {
-	l.each(func(e *entry) {
+func (t *resultTable) matching(matches func(*entry) bool) (some []entry) {
+	t.each(func(e *entry) {
 		if matches(e) {
 			some = append(some, *e)
 		}
@@ -108,14 +107,14 @@ func (l *resultTable) matching(matches func(*entry) bool) (some []entry) {
 	return some
 }
 
-func (l *resultTable) get(id checkID) (e entry) {
-	l.with(id, func(current *entry) { e = *current })
+func (t *resultTable) get(id checkID) (e entry) {
+	t.with(id, func(current *entry) { e = *current })
 	return e
 }
 
 func (e entry) hangs() bool { return e.finding.Verdict == readiness.Overdue }
 
-// stalls says whether a check is running for much longer than last time. A validation has its own timeout instead.
+// stalls reports whether a check is running for much longer than last time. A validation has its own timeout instead.
 func (e entry) stalls() bool {
 	if e.took == 0 {
 		return false
@@ -125,41 +124,41 @@ func (e entry) stalls() bool {
 }
 
 // isDue reports whether a round with this trigger runs the check. One that hangs is rarely repeated: it may hang a peer too.
-func (e entry) isDue(o trigger) bool {
+func (e entry) isDue(why trigger) bool {
 	switch {
-	case o == userRequest:
+	case why == userRequest:
 		return e.running < maxHung
 	case e.running > 0 && e.hangs():
 		return false
-	case o == routine:
+	case why == routine:
 		return true
 	}
-	return !e.hangs() && (e.inconclusive || o == recheck && e.fault != nil)
+	return !e.hangs() && (e.inconclusive || why == recheck && e.fault != nil)
 }
 
-func (l *resultTable) record(f readiness.Finding, o trigger) {
-	l.with(idOf(f), func(e *entry) { e.record(f, o) })
+func (t *resultTable) record(f readiness.Finding, why trigger) {
+	t.with(idOf(f), func(e *entry) { e.record(f, why) })
 }
 
 // record stores a finding. An attempt without a result usually leaves the previous finding in place.
-func (e *entry) record(f readiness.Finding, o trigger) {
+func (e *entry) record(f readiness.Finding, why trigger) {
 	f.At = time.Now()
 	e.inconclusive = f.Verdict == readiness.Unanswered || f.Verdict == readiness.Overdue
 	switch {
-	case f.Verdict == readiness.Overdue && o == userRequest:
+	case f.Verdict == readiness.Overdue && why == userRequest:
 		e.finding, e.waited = f, readiness.ExpiresAfter
 	case f.Verdict == readiness.Overdue: // the machine may just have paused
 		e.finding, e.waited = f, max(e.waited, readiness.ExpiresAfter-confirmAfter)
 	case !e.inconclusive:
 		e.finding, e.waited = f, 0
-		e.judge(o)
-	case o == userRequest && !e.hangs(), e.finding.Verdict == readiness.Unanswered:
+		e.judge(why)
+	case why == userRequest && !e.hangs(), e.finding.Verdict == readiness.Unanswered: // show why there is no result
 		e.finding = f
 	}
 }
 
 // judge updates the fault from the finding, and confirms it once it has lasted long enough.
-func (e *entry) judge(o trigger) {
+func (e *entry) judge(why trigger) {
 	p, faulty := e.finding.ProblemTitled(e.title)
 	if !faulty {
 		e.fault, e.confirmed, e.failingSince = nil, false, time.Time{}
@@ -168,8 +167,8 @@ func (e *entry) judge(o trigger) {
 	e.fault, e.failingSince = &p, cmp.Or(e.failingSince, time.Now())
 	wait := confirmAfter
 	switch {
-	case e.finding.Verdict == readiness.Hung: // the machine may just have paused
-	case o == userRequest:
+	case e.finding.Verdict == readiness.Hung: // always wait, as the machine may just have paused
+	case why == userRequest:
 		wait = 0
 	case e.finding.Check.OfAddress():
 		wait = warmUp
@@ -178,7 +177,7 @@ func (e *entry) judge(o trigger) {
 }
 
 // problems returns the confirmed faults and overdue checks. Those with the same problem ID are merged.
-func (l *resultTable) problems() (open []problem.Problem) {
+func (t *resultTable) problems() (open []problem.Problem) {
 	add := func(p problem.Problem) {
 		i := slices.IndexFunc(open, func(q problem.Problem) bool { return q.ID() == p.ID() })
 		if i < 0 {
@@ -187,7 +186,7 @@ func (l *resultTable) problems() (open []problem.Problem) {
 			open[i].Nodes, open[i].Cause = slices.Concat(open[i].Nodes, p.Nodes), open[i].Cause+" "+p.Cause
 		}
 	}
-	for _, e := range l.matching(func(e *entry) bool { return e.confirmed || e.waited >= readiness.ExpiresAfter }) {
+	for _, e := range t.matching(func(e *entry) bool { return e.confirmed || e.waited >= readiness.ExpiresAfter }) {
 		if e.confirmed {
 			add(*e.fault)
 		}

@@ -18,13 +18,13 @@ import (
 const (
 	// tick is how long the CIB must be unchanged before new checks run.
 	tick = time.Second
-	// checkInterval and confirmAfter together name a fault within five minutes. A fault that is gone sooner, such as an edit
+	// checkInterval and confirmAfter together announce a fault within five minutes. A fault that is gone sooner, such as an edit
 	// that is copied at once, pages nobody.
 	checkInterval = 3 * time.Minute
 	confirmAfter  = time.Minute
 	// warmUp replaces confirmAfter for the checks of addresses. A server also gets that long to answer after its address arrives.
 	warmUp = 20 * time.Second
-	// recheckInterval is how often addresses are asked, and the checks without a good result are repeated.
+	// recheckInterval is how often addresses are probed, and the checks without a good result are repeated.
 	recheckInterval = 10 * time.Second
 	// backoffFactor is how many times its own duration a round delays the next one.
 	backoffFactor = 3
@@ -50,12 +50,11 @@ type request struct {
 	done    chan struct{}
 }
 
-// maxRequests is how many may wait for one round.
 const maxRequests = 64
 
 // requestRound returns a channel that is closed after the round.
-func requestRound(requests chan<- request, o trigger) <-chan struct{} {
-	r := request{o, make(chan struct{})}
+func requestRound(requests chan<- request, why trigger) <-chan struct{} {
+	r := request{why, make(chan struct{})}
 	select {
 	case requests <- r:
 	default: // the caller gets the last results
@@ -65,7 +64,7 @@ func requestRound(requests chan<- request, o trigger) <-chan struct{} {
 
 // loop runs the rounds of one group of checks until ctx is done. maxBackoff bounds the pause after a slow round.
 func (c *Checker) loop(ctx context.Context, requests <-chan request, maxBackoff time.Duration, round func(context.Context, trigger)) {
-	var lastRoutine, lastRepeated, notBefore time.Time
+	var lastRoutine, lastRecheck, notBefore time.Time
 	var previous, checked *cib.CIB
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
@@ -78,21 +77,21 @@ func (c *Checker) loop(ctx context.Context, requests <-chan request, maxBackoff 
 			continue
 		case <-ticker.C:
 		}
-		o, began, current := cibChanged, time.Now(), c.cfg.CIB()
+		why, began, current := cibChanged, time.Now(), c.cfg.CIB()
 		hasSettled := current == previous && current != checked
 		previous = current
 		switch {
 		case began.Before(notBefore), !c.cfg.InTouch():
 			continue
 		case began.Sub(lastRoutine) >= checkInterval:
-			o, lastRoutine, lastRepeated = routine, began, began
-		case began.Sub(lastRepeated) >= recheckInterval:
-			o, lastRepeated = recheck, began
+			why, lastRoutine, lastRecheck = routine, began, began
+		case began.Sub(lastRecheck) >= recheckInterval:
+			why, lastRecheck = recheck, began
 		case !hasSettled:
 			continue
 		}
 		checked = current
-		c.recoverPanic(func() { round(ctx, o) })
+		c.recoverPanic(func() { round(ctx, why) })
 		notBefore = began.Add(min(backoffFactor*time.Since(began), maxBackoff))
 	}
 }
@@ -119,26 +118,26 @@ func (c *Checker) recoverPanic(run func()) {
 }
 
 // standbyRound runs the checks that are due, except for those of this node's addresses.
-func (c *Checker) standbyRound(ctx context.Context, o trigger) {
-	anyDue := o >= routine || c.lastCIB != c.cfg.CIB()
-	c.results.each(func(e *entry) { anyDue = anyDue || !e.finding.Check.OfAddress() && e.isDue(o) })
+func (c *Checker) standbyRound(ctx context.Context, why trigger) {
+	anyDue := why >= routine || c.lastCIB != c.cfg.CIB()
+	c.results.each(func(e *entry) { anyDue = anyDue || !e.finding.Check.OfAddress() && e.isDue(why) })
 	if !anyDue {
 		return
 	}
-	if o >= routine {
+	if why >= routine {
 		c.devicesChecked, c.searched = time.Time{}, &dataSearch{}
 	}
 	skipDevices := time.Since(c.devicesChecked) < deviceInterval
-	in := c.roundInspector(o, skipDevices)
+	in := c.roundInspector(why, skipDevices)
 	c.lastCIB = in.doc
 	for _, d := range c.assignTasks(in) {
 		id := checkID{Key: d.Key}
-		if ctx.Err() != nil || !c.results.get(id).isDue(o) {
+		if ctx.Err() != nil || !c.results.get(id).isDue(why) {
 			continue
 		}
-		if !c.attempt(ctx, in, d, o) { // the abandoned check may still write to the old inspector
+		if !c.attempt(ctx, in, d, why) { // the abandoned check may still write to the old inspector
 			c.searched = &dataSearch{}
-			in = c.roundInspector(o, skipDevices)
+			in = c.roundInspector(why, skipDevices)
 		}
 		if d.Targets != nil && !skipDevices && !c.results.get(id).inconclusive {
 			c.devicesChecked = time.Now()
@@ -146,11 +145,11 @@ func (c *Checker) standbyRound(ctx context.Context, o trigger) {
 	}
 }
 
-func (c *Checker) roundInspector(o trigger, skipDevices bool) *inspector {
+func (c *Checker) roundInspector(why trigger, skipDevices bool) *inspector {
 	in := c.newInspector()
 	in.failing = func(k readiness.Key) bool { return c.results.get(checkID{Key: k}).fault != nil }
 	in.searched, in.skipDevices, in.purpose = c.searched, skipDevices, fencing.RoutineCheck
-	if o == userRequest {
+	if why == userRequest {
 		in.purpose = fencing.AskedCheck
 	}
 	return in
@@ -171,7 +170,7 @@ func (c *Checker) assignTasks(in *inspector) []readiness.Task {
 
 // attempt runs one check in a goroutine, because a context cannot end a call that hangs in a file system. It returns
 // false if it has abandoned the check.
-func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Task, o trigger) (ended bool) {
+func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Task, why trigger) (ended bool) {
 	id, began, done := checkID{Key: d.Key}, time.Now(), make(chan struct{})
 	var e *entry
 	c.results.with(id, func(current *entry) {
@@ -189,7 +188,7 @@ func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Task, 
 		c.results.mu.Lock()
 		defer c.results.mu.Unlock()
 		if e.running--; ctx.Err() == nil {
-			e.record(f, o)
+			e.record(f, why)
 		}
 		if since := watchdog.since.Swap(nil); since != nil && f.Verdict.Concludes() {
 			e.took = max(time.Since(*since), time.Millisecond)
@@ -203,7 +202,7 @@ func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Task, 
 		f := readiness.Finding{Key: d.Key, Node: c.cfg.Node, Peer: d.Peer}
 		c.results.with(id, func(e *entry) {
 			if e.running > 0 {
-				e.record(f.With(readiness.Overdue, "has not ended after "+problem.Length(time.Since(began))), o)
+				e.record(f.With(readiness.Overdue, "has not ended after "+problem.Length(time.Since(began))), why)
 			}
 		})
 	}

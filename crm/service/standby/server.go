@@ -69,7 +69,7 @@ type Report struct {
 	At time.Time `json:",omitzero"`
 	// Problems are all that the node's checks have open now.
 	Problems []problem.Problem
-	// Error says why the node has checked nothing. Without a Node, no node could be asked.
+	// Error describes why the node has checked nothing. Without a Node, no node could be asked.
 	Error string
 }
 

@@ -21,6 +21,7 @@ import (
 	"systole/crm/service/datasearch"
 	"systole/crm/service/samefiles"
 	"systole/crm/service/usage"
+	"systole/crm/view/lists"
 	"systole/crm/view/readiness"
 	"systole/resources"
 )
@@ -40,7 +41,7 @@ type Config struct {
 	Announced func() []problem.Problem
 	// FullRunDir measures /run, and returns its problem if it is full.
 	FullRunDir func() []problem.Problem
-	// Lookup finds agents that get their secrets, and that are not behind the Gate.
+	// Lookup finds agents. They get their secrets, and do not pass the Gate.
 	Lookup  Lookup
 	Native  func(resources.AgentID) bool // reports whether an agent is Systole's own
 	Gate    *Gate
@@ -52,12 +53,12 @@ type Config struct {
 	Reload func(ctx context.Context, resource string) error
 	// Promotion returns the reasons not to switch the primaries of databases in a move.
 	Promotion func(context.Context, readiness.Move) []readiness.Obstacle
-	// Rivals returns the MAC addresses of other machines that answer for a virtual IP, given its parameters. The proxies are
+	// Responders returns the MAC addresses of other machines that answer for a virtual IP, given its parameters. The proxies are
 	// those that a pair ignores in a takeover, as it does every third machine.
 	Rivals func(ctx context.Context, params map[string]string) (macs, proxies []string)
 	// Fence runs a fence device, without passing the Gate.
 	Fence Fencer
-	// Answers says whether another node is running at this moment.
+	// Answers reports whether another node is running at this moment.
 	Answers func(ctx context.Context, node string) bool
 	Propose func(context.Context, command.Entry) (command.Reply, error)
 	// Workers lists the members except witnesses; Peers is an HTTP client whose URL host is a node name.
@@ -98,7 +99,7 @@ type group int
 const (
 	standbyChecks group = iota
 	addressChecks
-	groups
+	groups // their number
 )
 
 func (g group) has(c readiness.Check) bool { return c.OfAddress() == (g == addressChecks) }
@@ -118,16 +119,14 @@ func (c *Checker) Problems() []problem.Problem {
 }
 
 // inherited returns the problems of the daemon's previous run, until the result table has taken them over.
-func (c *Checker) inherited(g group) (open []problem.Problem) {
+func (c *Checker) inherited(g group) []problem.Problem {
 	if c.assigned[g].Load() {
 		return nil
 	}
-	for _, p := range c.cfg.Announced() {
-		if key, ours := readiness.KeyOf(p); ours && p.SeenBy == c.cfg.Node && g.has(key.Check) {
-			open = append(open, p)
-		}
-	}
-	return open
+	return lists.Filter(c.cfg.Announced(), func(p problem.Problem) bool {
+		key, ours := readiness.KeyOf(p)
+		return ours && p.SeenBy == c.cfg.Node && g.has(key.Check)
+	})
 }
 
 func (c *Checker) assign(g group, titles map[checkID]string) {

@@ -135,7 +135,7 @@ func TestAgentThatAlwaysComplains(t *testing.T) {
 	})
 }
 
-func TestNoAnswerIsNoNews(t *testing.T) {
+func TestNoAnswerChangesNothing(t *testing.T) {
 	earlier := []problem.Problem{{Kind: problem.NotReady, Subject: "web", SeenBy: "b"}, {Kind: problem.NotReady, Subject: "web", SeenBy: "c"}}
 	onStandby(t, earlier, func(m *machine) {
 		m.after(0, resources.ErrInstalled, 1)

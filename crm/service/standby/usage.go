@@ -19,7 +19,6 @@ import (
 
 const usageTimeout = 20 * time.Second
 
-// usageReply is the answer of an active node.
 type usageReply struct {
 	usage.Usage
 	err error

@@ -76,7 +76,7 @@ func isInvalidPattern(path string) bool {
 	return err != nil
 }
 
-// isPackagePath says whether a file is in a place that belongs to the packages.
+// isPackagePath reports whether a file is in a place that belongs to the packages.
 func isPackagePath(path string) bool {
 	return readiness.Within(path, "/usr", "/bin", "/sbin", "/lib") && !readiness.Within(path, "/usr/local")
 }

@@ -5,10 +5,15 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"io/fs"
+	"maps"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,7 +23,7 @@ import (
 	"systole/crm/view/readiness"
 )
 
-// This file compares a standby with the active node. What is wrong on both does not count against a failover.
+// This file compares a standby with the active node: files, certificates, permissions. What is wrong on both is ignored.
 
 const (
 	// expiresSoon leaves time for a node that renews its own certificates.
@@ -63,7 +68,6 @@ func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []
 	return slices.Concat(lacks, s.restrictedDirs(wanted, active, there), missingMemberships(active, there), s.fullDisk(wanted)), ctx.Err()
 }
 
-// isUnmounted reports whether dir is empty and no mount point.
 func isUnmounted(dir string) bool { return !isMountPoint(dir) && isEmpty(dir) }
 
 func isMountPoint(dir string) bool {
@@ -86,7 +90,7 @@ func isOutdated(own, theirs time.Time) bool {
 	return !own.IsZero() && own.Before(theirs) && time.Until(own) < min(expiresSoon, time.Until(theirs)/10)
 }
 
-// missedReload says whether both nodes have got a change, and only the active one has loaded it.
+// missedReload reports whether both nodes have got a change, and only the active one has loaded it.
 func missedReload(here, there Usage) bool {
 	changedOnBoth := here.Edited.After(here.Loaded) && there.Edited.After(here.Loaded)
 	return changedOnBoth && here.Edited.Before(time.Now()) && !there.Edited.After(there.Loaded)
@@ -137,4 +141,78 @@ func joinFirst(all []string, between string) string {
 		return strings.Join(all, between)
 	}
 	return fmt.Sprintf("%s (and %d more)", strings.Join(all[:shown], between), len(all)-shown)
+}
+
+// Access says who may use a directory.
+type Access struct {
+	Owner string // "" for a UID without a local name
+	Mode  fs.FileMode
+}
+
+func accessTo(info fs.FileInfo) Access {
+	a := Access{Mode: info.Mode().Perm()}
+	if u, err := user.LookupId(strconv.Itoa(int(info.Sys().(*syscall.Stat_t).Uid))); err == nil {
+		a.Owner = u.Username
+	}
+	return a
+}
+
+// isStricter reports whether a may deny a user something that other lets it read.
+func (a Access) isStricter(other Access) bool {
+	const groupAndOthers, others = 0o055, 0o005
+	onlyForOwner := a.Mode&others != others && a.Owner != other.Owner && other.Owner != "root" && other.Owner != ""
+	return other.Mode&^a.Mode&groupAndOthers != 0 || onlyForOwner
+}
+
+// restrictedDirs describes the directories that are less accessible here than on the active node.
+func (s Server) restrictedDirs(paths []string, active string, there Usage) (lacks []string) {
+	for _, path := range lists.SortedSet(paths) {
+		theirs, isDir := there.Access[path]
+		info := s.stat(path)
+		if !isDir || info == nil {
+			continue
+		}
+		if own := accessTo(info); own.isStricter(theirs) {
+			lacks = append(lacks, fmt.Sprintf("%s has the owner %s and mode %o, but %s and %o on %s", path, own.Owner, own.Mode, theirs.Owner, theirs.Mode, active))
+		}
+	}
+	return lacks
+}
+
+// memberships returns the groups of some users, by name. Root needs none.
+func memberships(uids []uint32) map[string][]string {
+	all := map[string][]string{}
+	for _, uid := range uids {
+		if u, err := user.LookupId(strconv.Itoa(int(uid))); err == nil && uid != 0 {
+			all[u.Username] = groupsOf(u)
+		}
+	}
+	return all
+}
+
+func groupsOf(u *user.User) (names []string) {
+	ids, _ := u.GroupIds() // on an error there are none to compare
+	for _, id := range ids {
+		if g, err := user.LookupGroupId(id); err == nil {
+			names = append(names, g.Name)
+		}
+	}
+	return names
+}
+
+// missingMemberships describes the groups that a user is in only on the active node. Other checks report a missing user.
+func missingMemberships(active string, there Usage) (lacks []string) {
+	for _, name := range slices.Sorted(maps.Keys(there.Groups)) {
+		u, err := user.Lookup(name)
+		if err != nil {
+			continue
+		}
+		own := groupsOf(u)
+		for _, group := range there.Groups[name] {
+			if !slices.Contains(own, group) {
+				lacks = append(lacks, fmt.Sprintf("the user %s is not in the group %s, as it is on %s", name, group, active))
+			}
+		}
+	}
+	return lacks
 }

@@ -60,7 +60,7 @@ func In(c *readiness.Cluster, cache *Cache) Machine {
 	return m
 }
 
-// Shared says whether a path leads into a file system that the cluster mounts.
+// Shared reports whether a path leads into a file system that the cluster mounts.
 func (m Machine) Shared(path string) bool {
 	_, local := samefiles.ResolveOutside(path, m.MountPoints)
 	return !local
@@ -121,7 +121,7 @@ func (s Server) lacks(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// isOutput says whether a file is likely to be written by the server.
+// isOutput reports whether a file is likely to be written by the server.
 func isOutput(path string) bool {
 	inVar := readiness.Within(path, "/var") && !readiness.Within(path, "/var/www")
 	amongLogs := slices.Contains([]string{"log", "logs"}, filepath.Base(filepath.Dir(path))) || strings.HasSuffix(path, "_log")

@@ -69,12 +69,12 @@ func (c *finder) locateFault(p *problem.Problem) {
 	}
 }
 
-// isOwnMount says whether a primitive mounts a file system on one node at a time.
+// isOwnMount reports whether a primitive mounts a file system on one node at a time.
 func isOwnMount(r *status.Resource) bool {
 	return r.Config != nil && r.Instance == "" && (r.Config.Type == "Filesystem" || strings.HasSuffix(r.Config.Type, ".mount"))
 }
 
-// passwordAdvice says how to correct the password of the fence device that a text names. It is "" if that has none.
+// passwordAdvice describes how to correct the password of the fence device that a text names. It is "" if that has none.
 func (c *finder) passwordAdvice(text string) string {
 	advice := "If the login fails, correct the password"
 	if strings.Contains(text, "Unable to obtain correct plug status") || strings.Contains(text, "Unable to connect/login") {
@@ -94,7 +94,7 @@ func (c *finder) passwordAdvice(text string) string {
 	return ""
 }
 
-// adviseOnLongStart tells the user how to end a start whose timeout was extended. Only a person can judge its progress.
+// adviseOnLongStart explains how to end a start whose timeout was extended. Only a person can judge its progress.
 func (c *finder) adviseOnLongStart(p *problem.Problem, v *primitive) {
 	i := slices.IndexFunc(v.instances, func(r *status.Resource) bool { return r.Progress != "" && r.IsActive() })
 	if i < 0 {

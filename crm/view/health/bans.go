@@ -34,7 +34,7 @@ func (c *finder) bans(failed []status.Failure) (all []status.Failure) {
 // briefBan is the longest failure-timeout that ends a ban before a person could help.
 const briefBan = 30 * time.Second
 
-// expiresSoon says whether the failures of a resource on a node ban it only briefly.
+// expiresSoon reports whether the failures of a resource on a node ban it only briefly.
 func (c *finder) expiresSoon(f status.Failure) bool {
 	timeout := c.s.Resources[f.Res].FailureTimeout
 	count, last := c.ev.FailCount(f.Res, f.Node, false, true, nil)
@@ -54,7 +54,7 @@ func (c *finder) allowForExpiry(p *problem.Problem, bans []status.Failure) {
 	}
 }
 
-// runsAgain says whether a resource, or another instance of it, does its work on the node on which it has failed.
+// runsAgain reports whether a resource, or another instance of it, does its work on the node on which it has failed.
 func (c *finder) runsAgain(f status.Failure) bool {
 	return slices.ContainsFunc(c.s.Nodes[f.Node].Active, func(id status.ResID) bool {
 		r := &c.s.Resources[id]
@@ -98,7 +98,6 @@ func (c *finder) firstExpiry(failed []status.Failure) (first time.Time) {
 	return first
 }
 
-// describeBans says how long the bans of one service last.
 func (c *finder) describeBans(bans []status.Failure) string {
 	until := "until the failure is cleaned up"
 	if end := c.firstExpiry(bans); !end.IsZero() {

@@ -171,7 +171,7 @@ func (c *finder) addPairWaits() {
 	c.add(p)
 }
 
-// keptByPeer says whether the peer's heartbeats show that it still runs a service, although the pair is apart.
+// keptByPeer reports whether the peer's heartbeats show that it still runs a service, although the pair is apart.
 func (c *finder) keptByPeer(v *primitive) bool {
 	_, answered := c.Serving[c.Pair.Peer] // a direct answer from the peer is better evidence
 	return !answered && c.Pair.PeerKeepsServices() && c.lastRanOn(v, func(node string) bool { return node == c.Pair.Peer })

@@ -60,7 +60,7 @@ func (c *finder) findDegraded() {
 	}
 }
 
-// stoppedByStandby returns the nodes in standby on which a service was stopped.
+// stoppedByStandby returns the nodes in standby on which a primitive was stopped.
 func (c *finder) stoppedByStandby(v *primitive) (nodes []string) {
 	for i := range c.s.Nodes {
 		node := &c.s.Nodes[i]
@@ -104,7 +104,7 @@ func (c *finder) monitorWarnings(v *primitive, matches func(command.Operation) b
 	return nodes, reasons, needsPerson
 }
 
-// replicated says whether a service is in a promotable clone.
+// replicated reports whether a primitive is in a promotable clone.
 func (c *finder) replicated(v *primitive) bool {
 	return c.s.Resources[c.s.Top(v.instances[0].Index)].Promotable
 }

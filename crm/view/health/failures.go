@@ -170,7 +170,7 @@ func (c *finder) findFailures() {
 	}
 }
 
-// causesOutage says whether a resource is the first cause of an outage that was found already.
+// causesOutage reports whether a resource is the first cause of an outage that was found already.
 func (c *finder) causesOutage(name string) bool {
 	return slices.ContainsFunc(c.found, func(p problem.Problem) bool {
 		outage := p.Kind == problem.Down || p.Kind == problem.Blocked || p.Kind == problem.NoPrimary
@@ -178,7 +178,7 @@ func (c *finder) causesOutage(name string) bool {
 	})
 }
 
-// unrecovered says whether a resource is still in the state in which one of these failures has left it.
+// unrecovered reports whether a resource is still in the state in which one of these failures has left it.
 func (c *finder) unrecovered(failed []status.Failure) bool {
 	return slices.ContainsFunc(failed, func(f status.Failure) bool {
 		r := &c.s.Resources[f.Res]
@@ -205,13 +205,11 @@ func (c *finder) summarize(failed []status.Failure) string {
 }
 
 // failuresOf returns the recorded failures of a primitive, except for ignored, degraded and possibly outdated ones.
-func (c *finder) failuresOf(name string) (all []status.Failure) {
-	for _, f := range c.s.Failures {
-		if r := &c.s.Resources[f.Res]; r.BaseID == name && c.isCurrent(f.Node) && !r.FailureIgnored && !command.ReadOperation(f.Op).Degraded() {
-			all = append(all, f)
-		}
-	}
-	return all
+func (c *finder) failuresOf(name string) []status.Failure {
+	return lists.Filter(c.s.Failures, func(f status.Failure) bool {
+		r := &c.s.Resources[f.Res]
+		return r.BaseID == name && c.isCurrent(f.Node) && !r.FailureIgnored && !command.ReadOperation(f.Op).Degraded()
+	})
 }
 
 func (c *finder) nodesOf(failed []status.Failure) (nodes []string) {
@@ -253,7 +251,7 @@ func logOf(f status.Failure) string {
 	return ""
 }
 
-// describe says how an operation has failed on some nodes, with the agent's own words.
+// describe describes how an operation has failed on some nodes, with the agent's own words.
 func (c *finder) describe(f status.Failure, nodes string) string {
 	op, name := command.ReadOperation(f.Op), c.index.UnitOrID(c.s.Resources[f.Res].BaseID)
 	text := fmt.Sprintf("The %s of %s failed on %s", op.Action(), name, nodes)

@@ -1,8 +1,10 @@
 // Package health finds out what is wrong with a cluster. [Find] is the only place where that is judged: the daemon calls it for
 // the API, for events and for alerts, and the shell calls it for a CIB in a file.
 //
-// It is pure. One fault is one problem: what does not run because of another problem is listed among that problem's resources.
-// It never says that a resource runs, or is stopped, on a node about which nothing is known. See crm/problem/DESIGN.md.
+// It does no I/O. One fault is one problem: what does not run because of another problem is listed among that problem's resources.
+// It never claims that a resource runs, or is stopped, on a node about which nothing is known. See crm/problem/DESIGN.md.
+//
+// A pair is a cluster with two voting machines. An auxiliary is a further node, which has no vote. The DC is the leader.
 package health
 
 import (
@@ -10,7 +12,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"systole/crm/control/activity"
@@ -48,11 +49,11 @@ type Facts struct {
 	Serving map[string][]string
 	// Departed are the nodes that last left with a clean shutdown, which the CIB does not record.
 	Departed []string
-	// Starting says that the daemon has only just started, and has not had quorum yet.
+	// Starting reports that the daemon has only just started, and has not had quorum yet.
 	Starting bool
-	// RidingOut says that the node's lease has ended, but not its ride-out.
+	// RidingOut reports that the node's lease has ended, but not its ride-out.
 	RidingOut bool
-	// Forecast says which services would not fail over.
+	// Forecast describes which services would not fail over.
 	Forecast forecast.Forecast
 	// Past summarizes the event history. It is nil for a file, which has none.
 	Past *Past
@@ -113,8 +114,7 @@ type finder struct {
 	found          []problem.Problem
 	awaitFencing   map[int][]string // stopped primitives that wait for a fencing, by the problem's index in found
 	cachedSchedule *schedule
-	// promotedInstances returns the instances that are, or may be, promoted.
-	promotedInstances func() []activity.Instance
+	cachedPromoted *[]activity.Instance
 }
 
 func newFinder(f Facts) *finder {
@@ -122,8 +122,6 @@ func newFinder(f Facts) *finder {
 		Facts: f, s: f.Status, primitives: primitivesOf(f.Status), awaitFencing: map[int][]string{}, ev: f.Status.Evaluator(),
 		index:  catalog.NewIndex(f.Status),
 		cutOff: f.waitsForPeer() || f.Unled != nil || !f.Status.Quorum,
-
-		promotedInstances: sync.OnceValue(func() []activity.Instance { return activity.Read(f.Status).Promoted() }),
 	}
 }
 
@@ -160,7 +158,7 @@ func (c *finder) add(p problem.Problem) {
 	c.found = append(c.found, p)
 }
 
-// hasCriticalProblem says whether a critical problem names a resource already.
+// hasCriticalProblem reports whether a critical problem names a resource already.
 func (c *finder) hasCriticalProblem(resource string) bool {
 	return slices.ContainsFunc(c.found, func(p problem.Problem) bool {
 		return p.Severity == problem.Critical && slices.Contains(p.Resources, resource)
@@ -199,7 +197,6 @@ func listNames(names []string) string {
 	return cmp.Or(names...)
 }
 
-// soleName returns the name in a list of one, and otherwise "".
 func soleName(names []string) string {
 	if len(names) != 1 {
 		return ""

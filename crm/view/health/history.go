@@ -29,7 +29,7 @@ type Past struct {
 	Failures map[Site]int
 	// FailedActions counts the failed starts, promotions and other actions within [FailuresWithin].
 	FailedActions map[Site]int
-	// LastFailed says whether the last attempt at an action has failed, however long ago.
+	// LastFailed reports whether the last attempt at an action has failed, however long ago.
 	LastFailed map[Attempt]bool
 	// Fencings counts, by node, the fencings within [FencingsWithin] that nobody has asked for.
 	Fencings map[string]int

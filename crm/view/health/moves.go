@@ -71,11 +71,10 @@ func (c *finder) justShutDown() string {
 func (c *finder) releasedBy(r *status.Resource) status.NodeID {
 	node, latest := status.NoNode, time.Time{}
 	for i := range c.s.Nodes {
-		n := &c.s.Nodes[i]
-		last := command.ReadRecord(n.State).History(r.HistoryName()).Last()
+		last := c.lastOperation(r, c.s.Nodes[i].Index)
 		releases := last.Action() == resources.ActionStop || last.Action() == resources.ActionDemote
 		if releases && !last.StoppedByLease() && c.recent(last.Changed(), moveGracePeriod) && last.Changed().After(latest) {
-			node, latest = n.Index, last.Changed()
+			node, latest = c.s.Nodes[i].Index, last.Changed()
 		}
 	}
 	return node

@@ -18,7 +18,6 @@ import (
 
 func confirm(node string) problem.Fix { return problem.Fix{Action: problem.Confirm, Target: node} }
 
-// nodeNames returns the names of the nodes that match, in order.
 func (c *finder) nodeNames(matches func(*status.Node) bool) (names []string) {
 	for _, id := range c.s.NodesByName {
 		if n := &c.s.Nodes[id]; matches(n) {
@@ -30,7 +29,7 @@ func (c *finder) nodeNames(matches func(*status.Node) bool) (names []string) {
 
 func isWitness(n *status.Node) bool { return cib.True(n.Attributes["witness"]) }
 
-// answers says whether the daemon of a node is known to be running.
+// answers reports whether the daemon of a node is known to be running.
 func (c *finder) answers(node string) bool {
 	n, known := c.s.Node(node)
 	return slices.Contains(c.Answering, node) || known && n.Online && !c.cutOff
@@ -152,7 +151,6 @@ func (c *finder) explainShutdown(p *problem.Problem, n *status.Node) string {
 	return "It shut down cleanly at " + c.formatTime(at) + ", and is not back"
 }
 
-// describeFencing says how a node came to be known as off.
 func (c *finder) describeFencing(f command.Fencing) string {
 	if f.Cause != command.ConfirmedByHand {
 		return "It was fenced at " + c.formatTime(f.At) + ": " + f.Cause

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/command"
 	"systole/crm/control/promotion"
 	"systole/crm/problem"
 	"systole/crm/scheduler"
@@ -63,10 +62,10 @@ func (c *finder) findOutages() {
 func (c *finder) nameDependents() {
 	for i := range c.found {
 		p := &c.found[i]
-		switch stranded := c.awaitFencing[i]; {
-		case stranded != nil:
-			p.Summary += "; " + namesWithVerb(c.index.NamesOf(stranded), "is", "are") + " down"
-			p.Cause = sentences(p.Cause, listNames(c.captions(stranded))+" cannot start until the node is known to be off")
+		switch waiting := c.awaitFencing[i]; {
+		case waiting != nil:
+			p.Summary += "; " + namesWithVerb(c.index.NamesOf(waiting), "is", "are") + " down"
+			p.Cause = sentences(p.Cause, listNames(c.captions(waiting))+" cannot start until the node is known to be off")
 		case p.Kind != problem.Unfenced && len(p.Resources) > 1:
 			if others := c.index.NamesOf(p.Resources)[1:]; len(others) > 0 {
 				p.Summary += "; " + namesWithVerb(others, "is", "are") + " down too"
@@ -165,7 +164,7 @@ func (o schedule) findOutage(v *primitive) {
 	o.addAffected(at, v.name)
 }
 
-// startsDespite says whether a service is about to be retried on a node from which it was banned.
+// startsDespite reports whether a service is about to be retried on a node from which it was banned.
 func (o schedule) startsDespite(v *primitive, bans []status.Failure) bool {
 	return slices.ContainsFunc(bans, func(f status.Failure) bool {
 		return slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return o.targets[r.Index] == f.Node })
@@ -229,7 +228,7 @@ func (c *finder) clonesWithoutPrimary() (clones []*status.Resource) {
 	return clones
 }
 
-// scoreGracePeriod is how long an agent may take after a start or a failover to say that its instance can be promoted.
+// scoreGracePeriod is how long an agent may take after a start or a failover to report that its instance can be promoted.
 const scoreGracePeriod = 30 * time.Second
 
 // addNoPrimary reports a clone without a promoted instance. It is recovering if one has just started or is to be promoted.
@@ -240,10 +239,11 @@ func (o schedule) addNoPrimary(clone *status.Resource) {
 		Summary: o.index.Title(clone.ID) + " has no promoted instance", Resources: []string{name},
 		Cause:   sentences(o.describeAll(o.failuresOf(name)), strings.Join(o.Unpromoted(clone.Index), "; ")),
 		Command: "crm explain " + clone.ID, Remedy: "%s shows why each instance cannot be promoted."}
-	if slices.ContainsFunc(parts, func(r *status.Resource) bool {
-		fresh := r.IsActive() && o.recent(command.ReadRecord(o.s.Nodes[r.Active[0]].State).History(r.HistoryName()).Last().Changed(), scoreGracePeriod)
+	maySoonBePromoted := func(r *status.Resource) bool {
+		fresh := r.IsActive() && o.recent(o.lastOperation(r, r.Active[0]).Changed(), scoreGracePeriod)
 		return fresh || o.plan.Placement.Role[r.Index] == status.RolePromoted
-	}) {
+	}
+	if slices.ContainsFunc(parts, maySoonBePromoted) {
 		p.Handling = problem.Recovering
 	}
 	if p.Handling == problem.NeedsPerson && o.bans(o.failuresOf(name)) != nil {

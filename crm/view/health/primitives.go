@@ -3,9 +3,11 @@ package health
 import (
 	"slices"
 
+	"systole/crm/command"
 	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/status"
+	"systole/crm/view/lists"
 )
 
 // This file groups the instances of resources by primitive, and says which of them should run and which do.
@@ -55,28 +57,28 @@ func (c *finder) captions(primitives []string) []string {
 	return names
 }
 
-// shouldRun says whether the cluster is to keep a resource running.
 func (c *finder) shouldRun(r *status.Resource) bool {
 	return r.Managed && !r.Orphan && !c.s.Options.StopAll && !disabled(r)
 }
 
+func (c *finder) lastOperation(r *status.Resource, n status.NodeID) command.Operation {
+	return command.ReadRecord(c.s.Nodes[n].State).History(r.HistoryName()).Last()
+}
+
 func disabled(r *status.Resource) bool { return effective.TargetRole(r.Meta) == status.RoleStopped }
 
-// serving says whether an instance is known to do its work.
+// serving reports whether an instance is known to do its work.
 func (c *finder) serving(r *status.Resource) bool {
 	return !r.Failed && r.PendingTask != "start" && r.Role > status.RoleStopped &&
 		slices.ContainsFunc(r.Active, func(n status.NodeID) bool { return c.s.Nodes[n].Online && c.isCurrent(n) })
 }
 
 // missing returns the primitives that should run, but have no instance that is known to be serving.
-func (c *finder) missing() (all []*primitive) {
-	for _, v := range c.primitives {
+func (c *finder) missing() []*primitive {
+	return lists.Filter(c.primitives, func(v *primitive) bool {
 		needed := slices.ContainsFunc(v.instances, c.shouldRun) && !v.instances[0].Supplements()
-		if needed && !slices.ContainsFunc(v.instances, c.serving) {
-			all = append(all, v)
-		}
-	}
-	return all
+		return needed && !slices.ContainsFunc(v.instances, c.serving)
+	})
 }
 
 func (c *finder) servingNodes(v *primitive) (nodes []string) {

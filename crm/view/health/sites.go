@@ -72,7 +72,7 @@ func (c *finder) lacksPreparedNode(p *problem.Problem, r *status.Resource) bool 
 	return true
 }
 
-// describePreparedOnlyOn says which services of some primitives were set up only on a lost node; "" if none was.
+// describePreparedOnlyOn describes which services of some primitives were set up only on a lost node; "" if none was.
 func (c *finder) describePreparedOnlyOn(lost string, primitives []string) string {
 	names := slices.DeleteFunc(c.index.NamesOf(primitives), func(name string) bool {
 		v, _ := c.index.Find(name)

@@ -59,7 +59,7 @@ func (c *finder) allRun() string {
 	return "; " + what + " run" + describeNodes(sortedNodes(active), sortedNodes(cloned))
 }
 
-// lacksInstance says whether an instance of a clone has failed on a node, and does not run there again.
+// lacksInstance reports whether an instance of a clone has failed on a node, and does not run there again.
 func (c *finder) lacksInstance(node string) bool {
 	return slices.ContainsFunc(c.s.Failures, func(f status.Failure) bool {
 		r := &c.s.Resources[f.Res]
@@ -67,7 +67,7 @@ func (c *finder) lacksInstance(node string) bool {
 	})
 }
 
-// describeNodes says where services run. It avoids "on a and b" for those that run once, which reads like a split brain.
+// describeNodes describes where services run. It avoids "on a and b" for those that run once, which reads like a split brain.
 func describeNodes(active, cloned []string) string {
 	switch {
 	case len(active) == 1:
@@ -89,7 +89,7 @@ func sortedNodes(nodes []string) []string {
 // maxCaptions is the most services that [Services] lists with their addresses and units.
 const maxCaptions = 3
 
-// Services says where the services run, as far as a node can tell: "mail (192.0.2.25, postfix) on a; dns unavailable".
+// Services describes where the services run, as far as a node knows: "mail (192.0.2.25, postfix) on a; dns unavailable".
 func Services(s *status.Status, node string, problems []problem.Problem) string {
 	c := newFinder(Facts{Status: s, Node: node})
 	c.cutOff = c.cutOff || slices.ContainsFunc(problems, func(p problem.Problem) bool { return p.Kind == problem.PairWaits })

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"systole/crm/cib"
+	"systole/crm/control/activity"
 	"systole/crm/control/controller"
 	"systole/crm/control/promotion"
 	"systole/crm/problem"
@@ -12,6 +13,14 @@ import (
 
 // This file reports problems that arise because an instance may be running or promoted on a node whose state is
 // unknown, for example one that is lost and not yet fenced. crm/control/activity works out what may run where.
+
+// promotedInstances returns the instances that are, or may be, promoted.
+func (c *finder) promotedInstances() []activity.Instance {
+	if c.cachedPromoted == nil {
+		c.cachedPromoted = new(activity.Read(c.s).Promoted())
+	}
+	return *c.cachedPromoted
+}
 
 // mayBePromoted returns those of the given nodes on which a primitive may be promoted.
 func (c *finder) mayBePromoted(primitive string, among []string) (nodes []string) {
@@ -114,7 +123,7 @@ func (c *finder) findFencingStillNeeded() {
 	}
 }
 
-// adviseLocation says how to keep a primitive off the nodes that are not fenced.
+// adviseLocation describes how to keep a primitive off the nodes that are not fenced.
 func (c *finder) adviseLocation(p *problem.Problem, n *status.Node, primitive string) {
 	i := slices.IndexFunc(n.Active, func(id status.ResID) bool { return c.s.Resources[id].BaseID == primitive })
 	if i < 0 || c.s.Resources[n.Active[i]].Orphan || c.s.Resources[n.Active[i]].Blocked {

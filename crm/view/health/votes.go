@@ -78,12 +78,10 @@ func votingFarm(dataless []string) problem.Problem {
 	}
 }
 
-// reportedServing says whether another node reports that it still provides a service while the pair is apart.
+// reportedServing reports whether another node reports that it still provides a service while the pair is apart.
 func (c *finder) reportedServing(v *primitive) bool {
 	return c.lastRanOn(v, func(node string) bool { return slices.Contains(c.Serving[node], v.name) })
 }
-
-func (c *finder) isSilent(node string) bool { return slices.Contains(c.Silent, node) }
 
 // lastRanOn reports whether a node that matches isOne provided a resource when the CIB was last current.
 func (c *finder) lastRanOn(v *primitive, isOne func(node string) bool) bool {
@@ -105,7 +103,7 @@ func (c *finder) addPairWithoutDC() {
 		Cause: sentences(c.Node+" has no vote. It keeps its resources, but starts nothing and takes no changes",
 			"Resources on other nodes are shown in their last known state"),
 	}
-	answering := slices.DeleteFunc(slices.Clone(machines), c.isSilent)
+	answering := slices.DeleteFunc(slices.Clone(machines), func(n string) bool { return slices.Contains(c.Silent, n) })
 	if len(answering) == 1 {
 		lost := c.Silent[0]
 		p.Subject, p.Summary = lost, lost+" is not responding"

@@ -19,8 +19,6 @@ func withImpact(impacts ...resources.Impact) func(command.Operation) bool {
 	return func(op command.Operation) bool { return op.Busy() == "" && slices.Contains(impacts, op.Impact()) }
 }
 
-func endsByItself(op command.Operation) bool { return op.Advice() == resources.AdviceWait }
-
 // servesNobody reports whether every instance that has clients reports an outage. In a promotable clone only the
 // promoted instance has clients.
 func (c *finder) servesNobody(v *primitive) bool {
@@ -42,6 +40,7 @@ func (c *finder) findServingErrors() {
 			Summary: c.titleOf(v) + " is down for every visitor", Nodes: nodes, Cause: sentences(reasons...),
 			ActOn: soleName(nodes), Command: "crm history events --resource " + v.name,
 			Remedy: "The cluster does not restart or move it for this. Fix the cause on " + listNames(nodes) + "; %s shows when it began."}
+		endsByItself := func(op command.Operation) bool { return op.Advice() == resources.AdviceWait }
 		if waiting, _, _ := c.monitorWarnings(v, endsByItself); len(waiting) == len(nodes) {
 			p.Handling, p.Command, p.Remedy = problem.Recovering, "", ""
 		}
@@ -137,6 +136,6 @@ func (c *finder) shareIsMoving() bool {
 	if !c.serving(share) {
 		return true
 	}
-	last := command.ReadRecord(c.s.Nodes[share.Active[0]].State).History(share.HistoryName()).Last()
+	last := c.lastOperation(share, share.Active[0])
 	return last.Action() == resources.ActionStart && c.Now.Sub(last.Changed()).Abs() < reconnectDelay
 }

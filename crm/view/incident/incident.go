@@ -86,7 +86,7 @@ func (in *Incident) add(p problem.Problem) {
 	}
 }
 
-// beganWith says whether a problem is a fault of a machine or a disk that appeared along with the incident.
+// beganWith reports whether a problem is a fault of a machine or a disk that appeared along with the incident.
 func (in Incident) beganWith(p problem.Problem) bool {
 	isFault := p.Kind == problem.Machine || p.Kind == problem.Advisory
 	return isFault && p.Kind != in.Kind && !p.Since.IsZero() && p.Since.Sub(in.Since).Abs() < sameIncidentWindow
@@ -106,7 +106,7 @@ func sharesNode(p, q problem.Problem) bool {
 	return slices.ContainsFunc(p.Nodes, func(node string) bool { return slices.Contains(q.Nodes, node) })
 }
 
-// mayCause says whether a problem of a node can explain one of a service. One that came later cannot.
+// mayCause reports whether a problem of a node can explain one of a service. One that came later cannot.
 func mayCause(cause, effect problem.Problem) bool {
 	if !effect.Since.IsZero() && cause.Since.Sub(effect.Since) > sameIncidentWindow {
 		return false

@@ -36,7 +36,7 @@ func AdviceOn(p problem.Problem) (a Advice) {
 	return a
 }
 
-// Layout says how incidents are written as text.
+// Layout describes how incidents are written as text.
 type Layout struct {
 	Now time.Time
 	// Width is the column at which lines are wrapped; 0 for no wrapping, so that scripts can search for a phrase.
@@ -45,7 +45,6 @@ type Layout struct {
 	Brief bool
 }
 
-// maxListed is how many causes a brief layout lists by their summaries.
 const maxListed = 3
 
 // Text is an incident with its headline.
@@ -81,7 +80,7 @@ func (l Layout) Body(in Incident) string {
 	return text
 }
 
-// implies says whether a problem adds nothing to the headline: another part of the service has yet to start.
+// implies reports whether a problem adds nothing to the headline: another part of the service has yet to start.
 func (in Incident) implies(p problem.Problem) bool {
 	return p.ComingUp() && p.Cause == "" && p.Remedy == "" && len(p.Services) <= 1 && in.IsOutage() && in.SharesService(p)
 }

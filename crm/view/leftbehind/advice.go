@@ -84,7 +84,7 @@ func Guessed(service string, guesses []Trace) string {
 		service, Describe(guesses))
 }
 
-// addRemedy says how to make the data fail over. It starts on a node that has the data, as an update copies from the active one.
+// addRemedy describes how to make the data fail over. It starts on a node that has the data, as an update copies from the active one.
 func addRemedy(v readiness.DataService, node string, traces []Trace) (remedy, command string) {
 	source := traces[0].Node
 	traces = slices.DeleteFunc(slices.Clone(traces), func(t Trace) bool { return t.Node != source })
@@ -103,7 +103,6 @@ func addRemedy(v readiness.DataService, node string, traces []Trace) (remedy, co
 	return remedy, command
 }
 
-// exceptRemedy says how to declare that some paths need not fail over.
 func exceptRemedy(v readiness.DataService, paths []string) string {
 	if v.Site != (catalog.Site{}) {
 		return fmt.Sprintf("run %q", v.Site.Command("--update")+" "+ExceptAnswer(v.Except, paths))

@@ -39,10 +39,10 @@ func MayBeData(file string) bool {
 	return MayHoldData(path.Dir(file)) && !scratchFile.MatchString(file)
 }
 
-// IsCommon says whether a directory belongs to no single program.
+// IsCommon reports whether a directory belongs to no single program.
 func IsCommon(dir string) bool { return slices.Contains(commonDirs, dir) }
 
-// isInstalled says whether a file looks like a program or its configuration, which root edits and upgrades.
+// isInstalled reports whether a file seems to be a program or its configuration, which root edits and upgrades.
 func isInstalled(f File) bool {
 	inSystem := readiness.Within(f.Path, "/etc", "/usr") && !readiness.Within(f.Path, "/usr/local")
 	return inSystem || isCode(f)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/view/lists"
 	"systole/crm/view/readiness"
 )
 
@@ -22,7 +23,7 @@ type Report struct {
 	Twins     []Twin   `json:"twins,omitempty"`
 	// Config are the directories in /etc that have the name of a unit or of its account.
 	Config []string `json:"config,omitempty"`
-	// Partial says that the search has reached its limit.
+	// Partial reports that the search has reached its limit.
 	Partial bool `json:"partial,omitempty"`
 }
 
@@ -47,7 +48,7 @@ func Outside(traces []Trace, patterns ...[]string) []Trace {
 
 // Dirs returns the fewest directories that contain the traces and the listed directories. For several users' homes it
 // returns /home, which also covers future users.
-func Dirs(traces []Trace, listed ...string) (outermost []string) {
+func Dirs(traces []Trace, listed ...string) []string {
 	const homes = "/home"
 	dirs := slices.Clone(listed)
 	for _, t := range traces {
@@ -66,12 +67,7 @@ func Dirs(traces []Trace, listed ...string) (outermost []string) {
 	if len(users) > 1 && Contains(homes, dirs[len(listed):]) {
 		dirs = append(dirs, homes)
 	}
-	for _, dir := range dirs {
-		if !readiness.Within(path.Dir(dir), dirs...) {
-			outermost = append(outermost, dir)
-		}
-	}
-	return outermost
+	return lists.Filter(dirs, func(dir string) bool { return !readiness.Within(path.Dir(dir), dirs...) })
 }
 
 // Paths returns the [Dirs] of the traces, and the files that have none.

@@ -21,10 +21,9 @@ type UID uint32
 // Root is the superuser.
 const Root UID = 0
 
-// Role says what an account is for.
+// Role describes what an account is for.
 type Role int
 
-// The roles.
 const (
 	Daemon        Role = iota
 	Person             // has mail or files here
@@ -75,10 +74,9 @@ type Writer struct {
 	Account  func(UID) Account
 }
 
-// Evidence says why a file counts as a unit's data.
+// Evidence describes why a file counts as a unit's data.
 type Evidence int
 
-// The kinds of evidence.
 const (
 	None      Evidence = iota
 	OnlyOwner          // a guess: a backup or a cron job makes such files too
@@ -133,12 +131,12 @@ const othersWrite fs.FileMode = 0o002
 // AfterStart reports whether t is after the start of the unit's present run.
 func (u Unit) AfterStart(t time.Time) bool { return !u.Started.IsZero() && t.After(u.Started) }
 
-// Uses says whether the unit runs as an account other than root, or serves it.
+// Uses reports whether the unit runs as an account other than root, or serves it.
 func (u Unit) Uses(id UID) bool {
 	return id != Root && (slices.Contains(u.RunsAs, id) || slices.Contains(u.Serves, id))
 }
 
-// Privileged says whether the unit has a process of root.
+// Privileged reports whether the unit has a process of root.
 func (u Unit) Privileged() bool { return slices.Contains(u.RunsAs, Root) }
 
 // offersHomes is true for a server that logs users in, and does not confine itself to a part of their homes.
@@ -151,7 +149,7 @@ func (w Writer) maySwitchTo(id UID) bool {
 	return id != Root && w.Privileged() && w.Account(id).Role != Administrator && !w.NeighbourUses(id)
 }
 
-// NeighbourUses says whether another service works with an account.
+// NeighbourUses reports whether another service works with an account.
 func (w Writer) NeighbourUses(id UID) bool {
 	return slices.ContainsFunc(w.Neighbours, func(n Unit) bool { return n.Uses(id) })
 }
@@ -176,7 +174,6 @@ func (w Writer) ownerFits(f File) bool {
 	return true
 }
 
-// inHome returns the path of a file in its owner's home.
 func (w Writer) inHome(f File) (relative string, ok bool) {
 	home := w.Account(f.Owner).Home
 	if home == "" {
@@ -213,7 +210,7 @@ func (u Unit) innermostPlace(name string) (place string) {
 type Dir struct {
 	Owner UID
 	Mode  fs.FileMode
-	// Divided says that it cannot move as a whole: it is or contains a mount point, or a path that is listed already.
+	// Divided reports that it cannot move as a whole: it is or contains a mount point, or a path that is listed already.
 	Divided bool
 }
 

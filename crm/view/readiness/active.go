@@ -58,7 +58,7 @@ func (c *Cluster) Fenceable() (nodes []string) {
 	return nodes
 }
 
-// Online says whether a node is known to be running.
+// Online reports whether a node is known to be running.
 func (c *Cluster) Online(node string) bool {
 	n, known := c.s.Node(node)
 	return known && n.Online && !n.Unclean && !n.Unproven

@@ -41,16 +41,16 @@ type Address struct {
 // OwnCheck is the health check of a server.
 type OwnCheck struct {
 	Text string
-	// Primary says that it passes on one node by design.
+	// Primary reports that it passes on one node by design.
 	Primary bool
 }
 
 // Standby is an online node that could hold an address.
 type Standby struct {
 	Node string
-	// Warm says that a failover would start nothing but the address there.
+	// Warm reports that a failover would start nothing but the address there.
 	Warm bool
-	// Directs says that an LVS director runs there.
+	// Directs reports that an LVS director runs there.
 	Directs bool
 }
 

@@ -19,7 +19,6 @@ import (
 // Certainty is how sure it is that clients use a port.
 type Certainty uint8
 
-// The certainties.
 const (
 	Possible Certainty = iota // some program listens there
 	Likely                    // a resource behind the address, or a known server, does
@@ -33,15 +32,15 @@ type Port struct {
 	Certainty Certainty
 	// Server is the kind of what listens there; "" if that is not known.
 	Server servers.Kind
-	// Listens says that the node of the address has a socket for it, and Forwarded that a director passes it on.
+	// Listens reports that the node of the address has a socket for it, and Forwarded that a director passes it on.
 	Listens, Forwarded bool
-	// ChecksFrontPage says that this director requests the front page of its real servers, so another node may too.
+	// ChecksFrontPage reports that this director requests the front page of its real servers, so another node may too.
 	ChecksFrontPage bool `json:",omitempty"`
 	// Listened reports that the node had such a socket in an earlier round.
 	Listened bool
-	// Answered reports that the port has ever answered another node, and Page that its front page has ever worked.
+	// Answered reports that the port has answered another node, and Page that its front page has worked, even before a move.
 	Answered, Page bool
-	// Visited says that real clients were seen since it last answered another node.
+	// Visited reports that real clients were seen since it last answered another node.
 	Visited bool
 }
 
@@ -89,15 +88,15 @@ type Observation struct {
 	// Remote is the reply to the prober. Local is the reply to the address's own node, which probes only if Remote
 	// proves nothing.
 	Remote, Local Reply
-	// Clients says that it was seen to answer other hosts.
+	// Clients reports that it was seen to answer other hosts.
 	Clients bool
-	// PageFault says how its front page fails, if that has worked before.
+	// PageFault describes how its front page fails, if that has worked before.
 	PageFault string
 	// OpenCommand would open it in the firewall of its node; "" unless it fails and a known firewall is active.
 	OpenCommand string
 }
 
-// Serves says whether the port was seen to answer.
+// Serves reports whether the port was seen to answer.
 func (a Address) Serves(o Observation) bool {
 	return o.Remote.Outcome == Accepted || o.Clients || a.Prober == "" && o.Local.Outcome == Accepted
 }
@@ -219,7 +218,7 @@ type StandbyObservation struct {
 	// of them covers the virtual IP, and the standby's own address.
 	Bound                    []netip.Addr
 	CoversAddress, CoversOwn bool
-	// Fault says how its front page or its certificate is worse than on the active node.
+	// Fault describes how its front page or its certificate is worse than on the active node.
 	Fault string
 }
 

@@ -16,7 +16,7 @@ func TestJudgeAddress(t *testing.T) {
 	visited.Visited = true
 	web := Observation{Port: declared, Remote: accepted}
 	for name, row := range map[string]struct {
-		asker string
+		prober string
 		seen  []Observation
 		want  Verdict
 	}{
@@ -40,7 +40,7 @@ func TestJudgeAddress(t *testing.T) {
 		"its page fails":               {"b", []Observation{{Port: declared, Remote: accepted, PageFault: "502"}}, Unreached},
 		"no port":                      {"b", nil, NotChecked},
 	} {
-		if got := (Address{Prober: row.asker}).Judge(row.seen, ""); got.Verdict != row.want {
+		if got := (Address{Prober: row.prober}).Judge(row.seen, ""); got.Verdict != row.want {
 			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Detail, row.want)
 		}
 	}
@@ -91,7 +91,7 @@ func TestJudgeStandby(t *testing.T) {
 		}
 		a.Cleared = got.Detail
 		if a.JudgeStandby(s, seen).Verdict != Passed || a.JudgeStandby(Standby{Node: "c", Warm: row.warm}, seen).Verdict != row.want {
-			t.Errorf("%s: a drill must clear the suspicion for b, and only for b", name)
+			t.Errorf("%s: a drill must clear the warning for b, and only for b", name)
 		}
 	}
 }

@@ -26,7 +26,7 @@ type DataService struct {
 // Key identifies the service's [LeftBehind] check.
 func (v DataService) Key() Key { return Key{LeftBehind, v.Name} }
 
-// HasAny says whether one of some resources runs a unit of the service.
+// HasAny reports whether one of some resources runs a unit of the service.
 func (v DataService) HasAny(resources []string) bool {
 	return slices.ContainsFunc(v.Resources, func(id string) bool { return slices.Contains(resources, id) })
 }
@@ -84,7 +84,7 @@ func (c *Cluster) PersonalDirs(node string) (dirs []string) {
 	return dirs
 }
 
-// MountsElsewhere says whether a node runs a resource that may have mounted something in a place that the cluster does
+// MountsElsewhere reports whether a node runs a resource that may have mounted something in a place that the cluster does
 // not know.
 func (c *Cluster) MountsElsewhere(node string) bool {
 	return slices.ContainsFunc(c.Workloads(node), func(w Workload) bool { return w.Runs && w.ForeignStorage })

@@ -17,7 +17,6 @@ import (
 // Check is a kind of check. It is also the kind of the problem that the check finds.
 type Check problem.Kind
 
-// The checks.
 const (
 	Validation  = Check(problem.NotReady)     // the agent's validate-all, and what goes with it
 	Files       = Check(problem.Files)        // the comparison of same-files
@@ -38,10 +37,10 @@ var checkTopics = map[Check]string{
 	Validation: "its configuration and the paths in it", Files: "its files", Versions: "its programs", Unmountable: "its users", LeftBehind: "its data",
 }
 
-// ConcernsServing says whether a check is about the present node of a virtual IP, and not about a failover.
+// ConcernsServing reports whether a check is about the present node of a virtual IP, and not about a failover.
 func (c Check) ConcernsServing() bool { return c == Reachable || c == Duplicate || c == Certificate }
 
-// OfAddress says whether a check is made by the node of a virtual IP.
+// OfAddress reports whether a check is made by the node of a virtual IP.
 func (c Check) OfAddress() bool { return c.ConcernsServing() || c == Ports }
 
 // Key identifies a check on one node.
@@ -63,7 +62,6 @@ func KeyOf(p problem.Problem) (Key, bool) {
 // Verdict is the outcome of a check.
 type Verdict string
 
-// The verdicts.
 const (
 	Passed       Verdict = "passed"
 	Faulty       Verdict = "faulty"       // the agent refuses, or the files differ
@@ -82,7 +80,7 @@ const (
 	Unanswered   Verdict = "unanswered"   // this attempt has found out nothing, so the last finding still holds
 )
 
-// Concludes says whether a check has come to a result.
+// Concludes reports whether a check has come to a result.
 func (v Verdict) Concludes() bool { return v != Unanswered && v != Hung && v != Overdue }
 
 // Finding is the result of one check on one node. Without a key it stands for all checks of the node, or of all nodes.
@@ -91,9 +89,9 @@ type Finding struct {
 	Node string
 	// Peer is the other node of the check: the one compared with, the prober, the standby, or a fence device's target.
 	Peer string
-	// Runs says that the resource already runs on the Node.
+	// Runs reports that the resource already runs on the Node.
 	Runs bool
-	// Upgrading says how the packages differ between two nodes whose files do.
+	// Upgrading describes how the packages differ between two nodes whose files do.
 	Upgrading string `json:",omitempty"`
 	Verdict   Verdict
 	// At is when the check has ended.
@@ -114,7 +112,7 @@ func (f Finding) With(v Verdict, detail string) Finding {
 	return f
 }
 
-// String says what was checked where, and the detail: "the files of web on b: no answer from a in time".
+// String describes what was checked where, and the detail: "the files of web on b: no answer from a in time".
 func (f Finding) String() string {
 	switch {
 	case f.Node == "":

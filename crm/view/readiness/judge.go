@@ -18,7 +18,7 @@ import (
 
 // Machine is what the node that has validated knows about itself.
 type Machine struct {
-	// Native says whether an agent is Systole's own, so that it is known what it checks and what it provides.
+	// Native reports whether an agent is Systole's own, so that it is known what it checks and what it provides.
 	Native func(resources.AgentID) bool
 	// Resolve follows the symbolic links in a path that need not exist.
 	Resolve func(path string) string
@@ -57,7 +57,7 @@ func (c *Cluster) Judge(d Task, res resources.Result, m Machine) Finding {
 	return f.With(fault, message)
 }
 
-// Ran says whether a result is the agent's own. It is not if the agent or a secret is missing.
+// Ran reports whether a result is the agent's own. It is not if the agent or a secret is missing.
 func Ran(res resources.Result) bool {
 	return res.Status == resources.StatusDone || res.Status == resources.StatusTimeout
 }
@@ -80,7 +80,7 @@ func (f failure) mentions(other *status.Resource) bool {
 	return dir != "" && slices.ContainsFunc(f.paths(), func(path string) bool { return Within(path, f.machine.Resolve(dir)) })
 }
 
-// mayLack says whether an absent prerequisite can explain the failure, although the message does not name it.
+// mayLack reports whether an absent prerequisite can explain the failure, although the message does not name it.
 func (f failure) mayLack(prerequisite *status.Resource) bool {
 	agent := f.task.Op.Agent
 	provider := agentOf(prerequisite)

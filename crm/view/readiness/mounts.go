@@ -35,7 +35,6 @@ type Mount struct {
 // Tie is the kind of constraint between a service and a file system.
 type Tie string
 
-// The ties.
 const (
 	Ordered   Tie = "ordered"   // the file system starts first, but perhaps on another node
 	Colocated Tie = "colocated" // it is on the same node, but may start later
@@ -50,7 +49,7 @@ func (s Service) Unit() string {
 	return s.Probe.Agent.Type
 }
 
-// HasServices says whether [Cluster.Services] may find any. It costs much less than [Read].
+// HasServices reports whether [Cluster.Services] may find any. It costs much less than [Read].
 func HasServices(root *cib.Element, now time.Time) bool {
 	return slices.ContainsFunc(effective.Read(root, now).Resources(), func(r effective.Resource) bool {
 		return Mounts(r.Agent()) || knownToSystemd(r.Agent())

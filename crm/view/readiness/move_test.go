@@ -23,8 +23,8 @@ location never vip -inf: c
 		"location there vip 200: b":       "map[] []",
 	} {
 		before := running(t, site+state, "")
-		m, obstacles := Foresee(before.s.Source, running(t, site+state, leaves).s.Source, before.s.Now)
-		if got := fmt.Sprint(m.Starts, obstacles); got != want {
+		m, blockers := Foresee(before.s.Source, running(t, site+state, leaves).s.Source, before.s.Now)
+		if got := fmt.Sprint(m.Starts, blockers); got != want {
 			t.Errorf("with %q: got %s, want %s", state, got, want)
 		}
 		for _, k := range []Key{{Validation, "vip"}, {Validation, "web"}, {Files, "webs"}} {
@@ -68,7 +68,7 @@ location home vip 100: a
 		}
 		is := was.WithChildren(after.s.Source.Child("configuration"), was.Child("status"))
 		if _, got := Foresee(was, is, before.s.Now); len(got) != 1 || got[0].Weight != test.want {
-			t.Errorf("%s: got %v, want one obstacle that is %s", name, got, test.want)
+			t.Errorf("%s: got %v, want one blocker that is %s", name, got, test.want)
 		}
 	}
 }

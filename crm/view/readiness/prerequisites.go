@@ -75,19 +75,15 @@ func (c *Cluster) readNeeds() {
 	}
 	for _, constraint := range c.s.Config.Constraints {
 		if o, ok := constraint.(*model.Order); ok {
-			c.readOrder(o)
+			sequence := slices.Concat(c.ev.Named(o.First), c.ev.Named(o.Then))
+			for _, set := range o.Sets {
+				for _, name := range set.Members {
+					sequence = append(sequence, c.ev.Named(name)...)
+				}
+			}
+			c.needs.chain(sequence)
 		}
 	}
-}
-
-func (c *Cluster) readOrder(o *model.Order) {
-	sequence := slices.Concat(c.ev.Named(o.First), c.ev.Named(o.Then))
-	for _, set := range o.Sets {
-		for _, name := range set.Members {
-			sequence = append(sequence, c.ev.Named(name)...)
-		}
-	}
-	c.needs.chain(sequence)
 }
 
 // chain makes each resource of a sequence depend on the one before it.

@@ -67,11 +67,11 @@ primitive fence stonith:fence_dummy
 		var got []string
 		for _, node := range []string{"a", "b", "c"} {
 			for _, d := range c.Tasks(node) {
-				duty := node + ":" + d.Resource
+				task := node + ":" + d.Resource
 				if d.Check == Files {
-					duty += "=" + d.Peer
+					task += "=" + d.Peer
 				}
-				got = append(got, duty)
+				got = append(got, task)
 			}
 		}
 		if strings.Join(got, " ") != want {

@@ -39,7 +39,7 @@ func (c *Cluster) Tasks(node string) []Task {
 	return slices.Concat(c.comparisons(n), c.validations(n), c.restartValidations(n))
 }
 
-// ComparesUsage says whether a validation is that of a server which works on another node.
+// ComparesUsage reports whether a validation is that of a server which works on another node.
 func (d Task) ComparesUsage() bool {
 	return d.Check == Validation && d.Peer != "" && IsServer(d.Op.Agent)
 }

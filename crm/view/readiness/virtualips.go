@@ -41,7 +41,7 @@ type VirtualIP struct {
 	Ports []uint16
 	// Behind are the primitives that it depends on, or that depend on it.
 	Behind []string
-	// Partial says that one of those is not running, or is unmanaged, so that a port may be closed on purpose.
+	// Partial reports that one of those is not running, or is unmanaged, so that a port may be closed on purpose.
 	Partial bool
 }
 

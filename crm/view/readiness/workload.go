@@ -23,18 +23,18 @@ type Workload struct {
 	Server servers.Server
 	// Config are the files that its agent names. Listed are those of same-files, also of its group or clone.
 	Config, Listed []string
-	// ForeignStorage says that a prerequisite may mount something in a place that the cluster does not know.
+	// ForeignStorage reports that a prerequisite may mount something in a place that the cluster does not know.
 	ForeignStorage bool
 	Runs, Managed  bool // whether it runs on that node now, and whether the cluster manages it there
 }
 
-// IsServer says whether an agent runs programs of its own, and not just a kernel's feature or a check.
+// IsServer reports whether an agent runs programs of its own, and not just a kernel's feature or a check.
 func IsServer(agent resources.AgentID) bool {
 	isUnit := knownToSystemd(agent) && !Mounts(agent)
 	return isUnit || risk.Server(agent).Title != ""
 }
 
-// IsSite says whether an agent watches a web application, whose code another resource runs.
+// IsSite reports whether an agent watches a web application, whose code another resource runs.
 func IsSite(agent resources.AgentID) bool {
 	return agent.Provider == "systole" && catalog.WatchesWebApp(agent)
 }
@@ -83,7 +83,7 @@ func (c *Cluster) servedFrom(r *status.Resource) string {
 	return ""
 }
 
-// Unmonitored says whether a primitive is a service that has no recurring monitor.
+// Unmonitored reports whether a primitive is a service that has no recurring monitor.
 func Unmonitored(v *effective.View, id string) bool {
 	r, configured := v.Resource(id)
 	if !configured || r.Kind != model.Primitive || !IsServer(r.Agent()) || slices.Contains([]string{".timer", ".path"}, path.Ext(r.Type)) {
@@ -95,7 +95,7 @@ func Unmonitored(v *effective.View, id string) bool {
 // Unmonitored calls the function [Unmonitored] for this cluster.
 func (c *Cluster) Unmonitored(id string) bool { return Unmonitored(c.ev.View, id) }
 
-// HasAgent says whether any primitive has an agent or a unit of that name.
+// HasAgent reports whether any primitive has an agent or a unit of that name.
 func (c *Cluster) HasAgent(name string) bool {
 	return slices.ContainsFunc(c.ev.Resources(), func(r effective.Resource) bool { return strings.TrimSuffix(r.Type, ".service") == name })
 }
