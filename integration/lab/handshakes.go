@@ -13,9 +13,9 @@ type Handshakes struct {
 	at netip.AddrPort
 
 	mu       sync.Mutex
-	accepted map[string]time.Time    // by node, the last time
-	claimed  map[string]time.Time    // by node, its last ARP packet for the address
-	attempts map[attempt]attemptFate // of the test's own clients
+	accepted map[string]time.Time      // by node, the last time
+	claimed  map[string]time.Time      // by node, its last ARP packet for the address
+	attempts map[attempt]attemptRecord // of the test's own clients
 }
 
 // attempt is the first packet of a connection, and its repetitions.
@@ -24,8 +24,8 @@ type attempt struct {
 	sequence uint32
 }
 
-// attemptFate is when and where an attempt went first, and how often it was sent.
-type attemptFate struct {
+// attemptRecord is when and where an attempt went first, and how often it was sent.
+type attemptRecord struct {
 	at    time.Time
 	to    [6]byte
 	sends int
@@ -34,7 +34,7 @@ type attemptFate struct {
 // Handshakes begins a new record, and ends the one before.
 func (s *Segment) Handshakes(at netip.AddrPort) *Handshakes {
 	h := &Handshakes{
-		at: at, accepted: map[string]time.Time{}, claimed: map[string]time.Time{}, attempts: map[attempt]attemptFate{},
+		at: at, accepted: map[string]time.Time{}, claimed: map[string]time.Time{}, attempts: map[attempt]attemptRecord{},
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,12 +55,12 @@ func (h *Handshakes) LastAccepted(n *Node) time.Time {
 func (h *Handshakes) HeldBack(n *Node) (all, deliberate int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, fate := range h.attempts {
-		if fate.sends == 1 || fate.to != [6]byte(n.lab.LAN.MAC(n)) {
+	for _, record := range h.attempts {
+		if record.sends == 1 || record.to != [6]byte(n.lab.LAN.MAC(n)) {
 			continue
 		}
 		all++
-		if fate.at.Before(h.claimed[n.Name]) {
+		if record.at.Before(h.claimed[n.Name]) {
 			deliberate++
 		}
 	}
@@ -86,12 +86,12 @@ func (h *Handshakes) see(from string, f []byte) {
 		h.accepted[from] = time.Now()
 	case target == h.at && from == outside:
 		key := attempt{source.Port(), binary.BigEndian.Uint32(tcp[4:])}
-		fate, repeated := h.attempts[key]
+		record, repeated := h.attempts[key]
 		if !repeated {
-			fate.at, fate.to = time.Now(), [6]byte(f)
+			record.at, record.to = time.Now(), [6]byte(f)
 		}
-		fate.sends++
-		h.attempts[key] = fate
+		record.sends++
+		h.attempts[key] = record
 	}
 }
 

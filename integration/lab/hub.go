@@ -203,15 +203,15 @@ func (s *Segment) block(from, to string) {
 	s.blocked[way{from, to}] = true
 }
 
-// DropTCP loses the packets of one TCP port between two nodes, as a firewall does. [Node.Mend] ends that.
+// DropTCP loses the packets of one TCP port between two nodes, as a firewall does. [Node.Reconnect] ends that.
 func (s *Segment) DropTCP(a, b *Node, port uint16) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dropped[way{a.Name, b.Name}], s.dropped[way{b.Name, a.Name}] = port, port
 }
 
-// mend ends all faults of a port, or of all ports with "".
-func (s *Segment) mend(name string) {
+// reconnect ends all faults of a port, or of all ports with "".
+func (s *Segment) reconnect(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ends := func(w way) bool { return name == "" || w.from == name || w.to == name }

@@ -52,10 +52,10 @@ func TestSegmentRoutes(t *testing.T) {
 		{"a broadcast loses one", nil, "a", frame(all, a), []string{"c"}},
 		{"a cable is pulled: nothing goes in", func() { s.pull("c", true) }, "a", frame(all, a), nil},
 		{"and nothing comes out", nil, "c", frame(all, c), nil},
-		{"mending c leaves the cut", func() { s.mend("c") }, "a", frame(all, a), []string{"c"}},
-		{"mending b ends it", func() { s.mend("b") }, "a", frame(all, a), []string{"b", "c"}},
+		{"mending c leaves the cut", func() { s.reconnect("c") }, "a", frame(all, a), []string{"c"}},
+		{"mending b ends it", func() { s.reconnect("b") }, "a", frame(all, a), []string{"b", "c"}},
 		{"an address moves with its first word", func() { s.route("c", frame(all, b)) }, "a", frame(b, a), []string{"c"}},
-		{"mending all", func() { s.pull("a", true); s.block("b", "c"); s.mend("") }, "b", frame(all, b), []string{"a", "c"}},
+		{"mending all", func() { s.pull("a", true); s.block("b", "c"); s.reconnect("") }, "b", frame(all, b), []string{"a", "c"}},
 	} {
 		if step.do != nil {
 			step.do()

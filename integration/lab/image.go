@@ -42,8 +42,8 @@ func (l *Lab) copyDisks(from, to string) error {
 			return fmt.Errorf("copy the disks of %s: it is still on", n.Name)
 		}
 		for _, disk := range append([]string{n.disk}, n.Disks...) {
-			if said, err := exec.Command("cp", "--sparse=always", filepath.Join(from, filepath.Base(disk)), to).CombinedOutput(); err != nil {
-				return fmt.Errorf("copy the disks of %s: %w: %s", n.Name, err, said)
+			if output, err := exec.Command("cp", "--sparse=always", filepath.Join(from, filepath.Base(disk)), to).CombinedOutput(); err != nil {
+				return fmt.Errorf("copy the disks of %s: %w: %s", n.Name, err, output)
 			}
 		}
 	}

@@ -251,8 +251,8 @@ func (l *Lab) KeepOnFailure(disk string) {
 		if !l.t.Failed() {
 			return
 		}
-		if said, err := exec.Command("cp", "--sparse=always", disk, l.keep).CombinedOutput(); err != nil {
-			l.t.Errorf("keep the disk: %v: %s", err, said)
+		if output, err := exec.Command("cp", "--sparse=always", disk, l.keep).CombinedOutput(); err != nil {
+			l.t.Errorf("keep the disk: %v: %s", err, output)
 		}
 	})
 }

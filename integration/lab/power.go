@@ -89,10 +89,10 @@ func (n *Node) CutTo(other *Node) {
 	}
 }
 
-// Mend ends PullCable, and CutTo in both directions, for the node.
-func (n *Node) Mend() {
+// Reconnect ends PullCable, and CutTo in both directions, for the node.
+func (n *Node) Reconnect() {
 	for _, c := range n.nets {
-		c.segment.mend(n.Name)
+		c.segment.reconnect(n.Name)
 	}
 }
 

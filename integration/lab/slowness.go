@@ -98,8 +98,8 @@ var timeouts = regexp.MustCompile(`((?:ping-timeout|timeout|-int)\]?[ =]+)(\d+)(
 // longestPingTimeout is the most that DRBD accepts.
 const longestPingTimeout = 300
 
-// Patient returns a configuration with the longer time-outs that are needed here.
-func (l *Lab) Patient(text string) string {
+// WithLongerTimeouts returns a configuration with the longer time-outs that are needed here.
+func (l *Lab) WithLongerTimeouts(text string) string {
 	return timeouts.ReplaceAllStringFunc(text, func(found string) string {
 		m := timeouts.FindStringSubmatch(found)
 		seconds, _ := strconv.Atoi(m[2]) // cannot fail: the expression matches digits only

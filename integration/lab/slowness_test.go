@@ -7,7 +7,7 @@ import (
 	"systole/crm/lease"
 )
 
-func TestPatient(t *testing.T) {
+func TestWithLongerTimeouts(t *testing.T) {
 	defer func(was float64) { slowness.factor = was }(slowness.factor)
 	slowness.factor = 2.5
 	l := &Lab{}
@@ -19,7 +19,7 @@ ping-int 2; ping-timeout 200; fastcgi_read_timeout 20s; use_stale error timeout 
 property stonith-timeout=150s failure-timeout=2min
 php_admin_value[mysqlnd.net_read_timeout] = 13
 ping-int 5; ping-timeout 300; fastcgi_read_timeout 50s; use_stale error timeout http_500;`
-	if got := l.Patient(text); got != want {
+	if got := l.WithLongerTimeouts(text); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	if got := l.Long(time.Second); got != 2500*time.Millisecond {

@@ -13,15 +13,15 @@ import (
 // act is one thing that administrators do. do returns what it was done to, in words, or "" if
 // the act does not apply now. An error means that the cluster refused it.
 type act struct {
-	name     string
-	weight   int
-	do       func(*admin, context.Context) (string, error)
-	pairs    bool          // it applies only to them
-	patience time.Duration // actPatience if 0
+	name    string
+	weight  int
+	do      func(*admin, context.Context) (string, error)
+	pairs   bool          // it applies only to them
+	timeout time.Duration // actTimeout if 0
 }
 
 var acts = []act{
-	{name: "look around", weight: 3, do: lookAround},
+	{name: "look around", weight: 3, do: readStatus},
 	{name: "move", weight: 4, do: move},
 	{name: "clear", weight: 3, do: clear_},
 	{name: "clean up", weight: 3, do: cleanUp},
@@ -49,8 +49,8 @@ var acts = []act{
 	{name: "confirm", weight: 6, do: confirm, pairs: true},
 }
 
-// lookAround reads all status information. It must change nothing.
-func lookAround(a *admin, ctx context.Context) (string, error) {
+// readStatus reads all status information. It must change nothing.
+func readStatus(a *admin, ctx context.Context) (string, error) {
 	d, err := a.at()
 	if err != nil {
 		return "", err

@@ -54,7 +54,7 @@ func (a *admin) work(ctx context.Context) {
 
 // perform does one act and records the result.
 func (a *admin) perform(ctx context.Context, act act) error {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(act.patience, actPatience))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(act.timeout, actTimeout))
 	defer cancel()
 	words, err := act.do(a, ctx)
 	if words == "" {
@@ -69,8 +69,8 @@ func (a *admin) perform(ctx context.Context, act act) error {
 	return nil
 }
 
-// actPatience is how long the administrator waits for a command before he interrupts it.
-const actPatience = 4 * time.Second
+// actTimeout is how long the administrator waits for a command before he interrupts it.
+const actTimeout = 4 * time.Second
 
 var (
 	errNothing = errors.New("the act does not apply now")

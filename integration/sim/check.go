@@ -20,7 +20,7 @@ func (c *cluster) watch(ctx context.Context) {
 	bytes := make(map[uint64]uint64)    // index → hash of the CIB
 	reached := make(map[*daemon]uint64) // the index checked last
 	var newest uint64                   // the newest term with a DC
-	alone := make(map[*daemon]duty)
+	alone := make(map[*daemon]stopObligation)
 	claimed := make(map[thing]time.Time)
 	var text []byte // of the CIB looked at last
 	for ctx.Err() == nil && !c.failed() {
@@ -89,19 +89,19 @@ const policyWithin = 8 * time.Second
 // arrived after the order to stop it.
 const arrivalKnown = 13*time.Second + policyWithin
 
-// duty says whether a node without a lease must stop everything, according to the CIB it knows, and since when.
-type duty struct {
+// stopObligation says whether a node without a lease must stop everything, according to the CIB it knows, and since when.
+type stopObligation struct {
 	index uint64
 	stops bool
 	since time.Time
 }
 
 // after returns the duty after a change of the CIB. If the node did not have to stop before, its time starts now.
-func (d duty) after(index uint64, stops bool) duty {
+func (d stopObligation) after(index uint64, stops bool) stopObligation {
 	if !d.stops {
 		d.since = time.Now()
 	}
-	return duty{index, stops, d.since}
+	return stopObligation{index, stops, d.since}
 }
 
 // policyObeyed checks that no configured resource is active on a machine whose node must have stopped everything.

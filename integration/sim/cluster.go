@@ -91,9 +91,9 @@ func Run(o Options) Report {
 	wg.Go(func() { c.revive(ctx) })
 	nodes, faults := len(c.names()), 0
 	if o.story != nil {
-		c.tell(ctx, o.story)
+		c.playStory(ctx, o.story)
 	} else if faults = c.underFaults(ctx, &wg); o.only == nil {
-		c.tell(ctx, c.anyStory())
+		c.playStory(ctx, c.anyStory())
 	}
 	cancel()
 	wg.Wait()

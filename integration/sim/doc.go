@@ -39,7 +39,7 @@
 //
 // Last, a story happens to the cluster at rest (stories.go): a minority of the machines stays half-broken, one link of two
 // fails, or a copy of a member runs. The healthy majority must commit a change, run all services and recover them from a
-// crash, all within 45 s and the ride-out (mustWork). A broken link or a copy must not even cost a lease. TestHalfBroken tells each story once.
+// crash, all within 45 s and the ride-out (mustWork). A broken link or a copy must not even cost a lease. TestHalfBroken plays each story once.
 //
 // A machine may also die while nobody confirms that (unconfirmed.go). What still runs must then outlast pauses and reloads.
 //

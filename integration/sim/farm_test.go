@@ -22,9 +22,9 @@ func TestFarm(t *testing.T) {
 		"a lone boot":            {auxiliaries: 1, mode: withFencing, story: loneBoot},
 		"the votes return":       {auxiliaries: 2, mode: withFencing, story: votesReturn},
 		"an old proof":           {auxiliaries: 1, mode: withFencing, story: trueConfirmation(activeOne, soundNetwork)},
-		"a restored disk":        {auxiliaries: 1, mode: &mode{}, story: restored.tell},
+		"a restored disk":        {auxiliaries: 1, mode: &mode{}, story: restored.play},
 	} {
 		o.Nodes = 2
-		tellBothWays(t, name, o)
+		playBothWays(t, name, o)
 	}
 }

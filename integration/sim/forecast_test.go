@@ -163,7 +163,7 @@ func (x *trial) drawService(name string, line func(string, ...any)) string {
 
 // rest waits until the DC has had nothing to do for a while, or has given up on a node.
 func (x *trial) rest() {
-	for quiet, looks := 0, 0; quiet < 4 && looks < 80; looks++ {
+	for quiet, polls := 0, 0; quiet < 4 && polls < 80; polls++ {
 		time.Sleep(500 * time.Millisecond)
 		quiet++
 		dc := x.dc()

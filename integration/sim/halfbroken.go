@@ -171,7 +171,7 @@ func (c *cluster) mustWork(ctx context.Context, despite string) {
 	began := time.Now()
 	limit := worksWithin + c.rideOut
 	if c.rideOut > 0 && slices.ContainsFunc(c.everybody(), (*machine).stalls) {
-		limit += lease.Stretch(diskPatience)
+		limit += lease.Stretch(diskTimeout)
 	}
 	within := func(cond func() bool) bool { return c.until(limit-time.Since(began), cond) }
 	large := command.Op{Kind: cib.OpModify, Section: "crm_config", AllowCreate: true, Data: fmt.Sprintf(

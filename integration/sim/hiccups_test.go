@@ -23,7 +23,7 @@ func withGuest(o Options) Options {
 	return o
 }
 
-func tellOnce(t *testing.T, name string, o Options) {
+func playOnce(t *testing.T, name string, o Options) {
 	o.Seed += setting(t, "SYSTOLE_SIM_SEED", 1)
 	t.Run(name, func(t *testing.T) {
 		if r := bubble(t, o); len(r.Problems) > 0 {
@@ -51,14 +51,14 @@ func TestHiccups(t *testing.T) {
 		"delay":      trio(true, shortRideOut, backBeforeFencing(pause)),
 		"lie":        trio(true, shortRideOut, falselySeenOff),
 		"flapping":   trio(true, shortRideOut, flappingLink(activeDC)),
-		"one disk":   trio(true, defaultRideOut, stalledDisks(activeDC, diskPatience*3/4)),
-		"all disks":  trio(true, defaultRideOut, stalledDisks(allMachines, diskPatience*5/4)),
+		"one disk":   trio(true, defaultRideOut, stalledDisks(activeDC, diskTimeout*3/4)),
+		"all disks":  trio(true, defaultRideOut, stalledDisks(allMachines, diskTimeout*5/4)),
 
 		"pair migrates":        withGuest(duo(fencingAndGateway, pausedInMigration)),
 		"pair paused":          duo(fencingAndGateway, shortHiccup(pause, activeDC)),
 		"pair without network": duo(addressesAndGateway, shortHiccup(noNetwork, allMachines)),
 	} {
-		tellOnce(t, name, o)
+		playOnce(t, name, o)
 	}
 }
 
@@ -69,10 +69,10 @@ func TestDrawnHiccups(t *testing.T) {
 		count = 96
 	}
 	for i := range setting(t, "SYSTOLE_SIM_COUNT", count) {
-		tellOnce(t, fmt.Sprint(i), Options{Seed: i, Nodes: int(setting(t, "SYSTOLE_SIM_NODES", 0)), story: drawnHiccup})
+		playOnce(t, fmt.Sprint(i), Options{Seed: i, Nodes: int(setting(t, "SYSTOLE_SIM_NODES", 0)), story: drawnHiccup})
 	}
 }
 
 func TestDeadWitness(t *testing.T) {
-	tellOnce(t, "DC", trio(true, shortRideOut, deadWitness(true, false)))
+	playOnce(t, "DC", trio(true, shortRideOut, deadWitness(true, false)))
 }

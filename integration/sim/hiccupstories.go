@@ -297,8 +297,8 @@ func falselySeenOff(c *cluster, ctx context.Context) {
 	c.mustRecover(ctx)
 }
 
-// diskPatience is how long a cluster with a ride-out waits for one stalled disk.
-const diskPatience = time.Minute
+// diskTimeout is how long a cluster with a ride-out waits for one stalled disk.
+const diskTimeout = time.Minute
 
 // stalledDisks is the story of storage that takes no writes for a while. Nothing may stop, and a stall of all disks silences no address.
 func stalledDisks(t target, length time.Duration) story {

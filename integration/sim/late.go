@@ -73,7 +73,7 @@ func (c *cluster) change(ctx context.Context, ops ...command.Op) error {
 	if d == nil {
 		return errors.New("no DC")
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	reply, err := d.Store().Propose(ctx, command.Entry{
 		Kind: command.KindCIB, Time: time.Now(), User: "admin", Client: "sim", Origin: "sim", Change: &command.Change{Ops: ops},

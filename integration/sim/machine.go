@@ -60,7 +60,7 @@ type machine struct {
 
 	run struct { // the files in /run: a power cut deletes them
 		state runState
-		kept  runKeeper
+		kept  runRecorder
 		note  runNote
 	}
 
@@ -106,11 +106,11 @@ func (d *daemon) isDC() bool {
 }
 
 // shared calls look, and says whether that has seen the shared log and not the branch of a pair.
-func (d *daemon) shared(look func()) bool {
+func (d *daemon) shared(read func()) bool {
 	if d.state().Apart() {
 		return false
 	}
-	look()
+	read()
 	return !d.state().Apart()
 }
 
@@ -348,26 +348,26 @@ func (s *runState) Save(b []byte) error {
 	return nil
 }
 
-type runKeeper struct {
+type runRecorder struct {
 	mu   sync.Mutex
 	kept leaseholder.Kept
 	ok   bool
 }
 
-func (k *runKeeper) Load() (leaseholder.Kept, bool) {
+func (k *runRecorder) Load() (leaseholder.Kept, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.kept, k.ok
 }
 
-func (k *runKeeper) Save(kept leaseholder.Kept) error {
+func (k *runRecorder) Save(kept leaseholder.Kept) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.kept, k.ok = kept, true
 	return nil
 }
 
-func (k *runKeeper) erase() {
+func (k *runRecorder) erase() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.kept = leaseholder.Kept{}

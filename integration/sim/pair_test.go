@@ -34,7 +34,7 @@ var pairStories = map[string]Options{
 	"a fence race":                    {Nodes: 2, Links: 1, mode: withFencing, story: fenceRace(activeOne, idleOne, 0)},
 	"a delay protects the idle one":   {Nodes: 2, Links: 1, mode: withFencing, story: fenceRace(activeOne, idleOne, 5*time.Second)},
 	"a delay protects the active one": {Nodes: 2, mode: fencingAndGateway, story: fenceRace(idleOne, activeOne, 5*time.Second)},
-	"both look dead":                  {Nodes: 2, mode: fencingAndGateway, story: bothLookDead(activeOne)},
+	"both look dead":                  {Nodes: 2, mode: fencingAndGateway, story: bothSeemDead(activeOne)},
 	"only one is in touch":            {Nodes: 2, Links: 1, mode: fencingAndGateway, story: halfContact(activeOne, activeOne)},
 	"the switch reboots":              {Nodes: 2, mode: fencingAndGateway, story: switchReboots(activeOne, false)},
 	"a distant switch reboots":        {Nodes: 2, mode: fencingAndGateway, story: switchReboots(idleOne, true)},
@@ -64,13 +64,13 @@ var pairStories = map[string]Options{
 	"an old proof and a late port": {Nodes: 2, mode: fencingAndGateway, story: trueConfirmation(activeOne, latePort)},
 	"an old proof and no carrier":  {Nodes: 2, mode: withFencing, story: trueConfirmation(idleOne, lateCarrier)},
 	"a removed machine boots":      {Nodes: 2, mode: withFencing, story: trueConfirmation(activeOne, wasRemoved)},
-	"a restored disk":              {Nodes: 2, mode: &mode{}, story: restore{dc: activeOne, restored: idleOne, taken: whileAlone}.tell},
+	"a restored disk":              {Nodes: 2, mode: &mode{}, story: restore{dc: activeOne, restored: idleOne, taken: whileAlone}.play},
 }
 
 // TestPair tells the stories to clusters that have had no other faults. SYSTOLE_SIM_SEED varies them.
 func TestPair(t *testing.T) {
 	for name, o := range pairStories {
-		tellBothWays(t, name, o)
+		playBothWays(t, name, o)
 	}
 }
 
@@ -81,7 +81,7 @@ func TestRestore(t *testing.T) {
 			continue
 		}
 		name := fmt.Sprintf("taken %s, peer alone %v, off %v, confirmed %v, clock behind %v", r.taken, r.peerAlone, r.peerOff, r.confirmed, r.clockBehind)
-		tellBothWays(t, name, Options{Nodes: 2, mode: &mode{}, story: r.tell})
+		playBothWays(t, name, Options{Nodes: 2, mode: &mode{}, story: r.play})
 	}
 }
 
@@ -110,8 +110,8 @@ var contests = []string{
 
 func long() bool { return os.Getenv("SYSTOLE_LONG") != "" }
 
-// tellBothWays tells a story. It tells it again with the names swapped if it is a contest, or with SYSTOLE_LONG.
-func tellBothWays(t *testing.T, name string, o Options) {
+// playBothWays plays a story. It plays it again with the names swapped if it is a contest, or with SYSTOLE_LONG.
+func playBothWays(t *testing.T, name string, o Options) {
 	o.Seed = setting(t, "SYSTOLE_SIM_SEED", 1)
 	o.deadlines = &deadlines{rideOut: defaultRideOut}
 	for _, o.swapped = range []bool{false, true} {
@@ -143,5 +143,5 @@ func TestRestartInAPartitionIsNoContact(t *testing.T) {
 			c.fail("the two count as in contact %v after a restart in a partition", late)
 		}
 	}
-	tellBothWays(t, "a reload", Options{Nodes: 2, Links: 1, mode: withFencing, story: story})
+	playBothWays(t, "a reload", Options{Nodes: 2, Links: 1, mode: withFencing, story: story})
 }

@@ -174,7 +174,7 @@ func restores(dc, restored role) (all []restore) {
 	return all
 }
 
-func (r restore) tell(c *cluster, ctx context.Context) {
+func (r restore) play(c *cluster, ctx context.Context) {
 	c.trace.add("", "story: restore %+v", r)
 	m, peer := r.restored.of(c.cast(ctx, r.dc))
 	snapshot := c.snapshot(ctx, m, r.taken)

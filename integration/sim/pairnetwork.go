@@ -95,7 +95,7 @@ func (m *machine) deafen() {
 
 // delayFencing makes the device wait before it fences a machine.
 func (c *cluster) delayFencing(ctx context.Context, of *machine, delay time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	return newAdmin(c).edit(ctx, func(root *cib.Element) *cib.Element {
 		return setResource(root, "pdu", "instance_attributes", "pcmk_delay_base", fmt.Sprintf("%s:%v", of.name, delay))
@@ -116,8 +116,8 @@ func fenceRace(dc, protected role, delay time.Duration) story {
 	}
 }
 
-// bothLookDead is the story of a partition in which both reach the gateway, but not each other's addresses. Either may win.
-func bothLookDead(dc role) story {
+// bothSeemDead is the story of a partition in which both reach the gateway, but not each other's addresses. Either may win.
+func bothSeemDead(dc role) story {
 	return func(c *cluster, ctx context.Context) {
 		_, idle := c.cast(ctx, dc)
 		defer c.fencedTimes(1)()
@@ -226,7 +226,7 @@ func gatewayDropsPings(dc, dead role) story {
 
 // setMaintenance begins or ends the maintenance of a node.
 func (c *cluster) setMaintenance(ctx context.Context, m *machine, on bool) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	return newAdmin(c).setNodeAttr(ctx, m.name, "maintenance", fmt.Sprint(on))
 }

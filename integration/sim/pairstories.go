@@ -35,7 +35,7 @@ func (c *cluster) anyPairStory(withDC bool) story {
 
 // storiesWithRoles lists those stories about an active and an idle machine that fit the mode.
 func (c *cluster) storiesWithRoles(dc, victim role, either bool) []story {
-	all := []story{lostCarrier(dc, victim), bothShutDown(dc, either), draw(c, restores(dc, victim)).tell}
+	all := []story{lostCarrier(dc, victim), bothShutDown(dc, either), draw(c, restores(dc, victim)).play}
 	finds := []homecoming{soundNetwork, lateCarrier, wasRemoved}
 	if c.tieBreaker {
 		all = append(all, switchReboots(dc, either), deafActive(dc), gatewayDropsPings(dc, victim))
@@ -54,7 +54,7 @@ func (c *cluster) storiesWithRoles(dc, victim role, either bool) []story {
 		all = append(all, nodeMaintenance(dc, victim))
 	}
 	if c.fencing && c.takeover == pair.Nothing {
-		all = append(all, bothLookDead(dc))
+		all = append(all, bothSeemDead(dc))
 	}
 	if c.reach() < pair.Everything {
 		all = append(all, failedShutdown(dc))

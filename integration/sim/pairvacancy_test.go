@@ -15,12 +15,12 @@ func TestPeerTakesWhatAnIsolatedMachineGivesUp(t *testing.T) {
 		"the taker reboots": duo(addressesAndGateway, takerRestarts(true)),
 	} {
 		o.deadlines.tied = true
-		tellOnce(t, name, o)
+		playOnce(t, name, o)
 	}
 }
 
 func TestBlockedPortIsNoVacancy(t *testing.T) {
 	o := duo(addressesAndGateway, blockedLAN)
 	o.lan = true
-	tellOnce(t, "addresses", o)
+	playOnce(t, "addresses", o)
 }

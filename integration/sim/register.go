@@ -87,10 +87,10 @@ func (c *cluster) client(ctx context.Context, id int) {
 	}
 }
 
-const patience = 500 * time.Millisecond
+const waitTimeout = 500 * time.Millisecond
 
 func (r *register) read(ctx context.Context, id int, at *daemon) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	call := time.Now()
 	var snap store.Snapshot
@@ -106,7 +106,7 @@ func (r *register) read(ctx context.Context, id int, at *daemon) {
 }
 
 func (r *register) write(ctx context.Context, id int, at *store.Store, v string) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	call := time.Now()
 	reply, err := at.Propose(ctx, command.Entry{

@@ -14,8 +14,8 @@ import (
 // story is something that happens to a cluster at rest, while a majority stays healthy. It checks that the site runs.
 type story func(*cluster, context.Context)
 
-// tell lets a story happen, and then ends its faults.
-func (c *cluster) tell(ctx context.Context, s story) {
+// playStory lets a story happen, and then ends its faults.
+func (c *cluster) playStory(ctx context.Context, s story) {
 	c.heal(ctx)
 	c.calm(ctx)
 	if c.failed() {

@@ -89,8 +89,8 @@ func (c *cluster) handOver(ctx context.Context, h handover) bool {
 	return true
 }
 
-// tell is a handover as a story. A cleanup must end the wait.
-func (h handover) tell(c *cluster, ctx context.Context) {
+// play is a handover as a story. A cleanup must end the wait.
+func (h handover) play(c *cluster, ctx context.Context) {
 	if !c.handOver(ctx, h) {
 		c.fail("the database cannot be moved: %s", c.describe())
 	}

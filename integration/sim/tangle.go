@@ -63,7 +63,7 @@ func slowServices(c *cluster, ctx context.Context) {
 	t.withParts(func(ps *parts) { ps.takes = t.sometimesSlow })
 	for range 16 {
 		if !c.failed() {
-			t.bringNews(ctx)
+			t.causeReplan(ctx)
 			time.Sleep(c.between(0, 2*time.Second))
 		}
 	}
@@ -150,8 +150,8 @@ func (t *tangle) setRole(ctx context.Context, id, role string) {
 	})
 }
 
-// bringNews gives the DC one reason for a new plan, or replaces it.
-func (t *tangle) bringNews(ctx context.Context) {
+// causeReplan gives the DC one reason for a new plan, or replaces it.
+func (t *tangle) causeReplan(ctx context.Context) {
 	id, m := draw(t.cluster, t.ids), t.machines[draw(t.cluster, t.names())]
 	concernsGuest := id == guestPart || id == "host"
 	switch t.rng.IntN(12) {

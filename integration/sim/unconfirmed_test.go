@@ -10,6 +10,6 @@ func TestUnconfirmedCrash(t *testing.T) {
 		"a farm that cannot fence":   {Nodes: 2, auxiliaries: 1, mode: withFencing},
 	} {
 		o.story = unconfirmedCrash(true)
-		tellBothWays(t, name, o)
+		playBothWays(t, name, o)
 	}
 }

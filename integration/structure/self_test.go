@@ -9,7 +9,7 @@ import (
 )
 
 // The checks of this package must notice sources that break the rules.
-func TestChecksSeeWhatTheyLookFor(t *testing.T) {
+func TestChecksFindViolations(t *testing.T) {
 	parseText := func(text string) source {
 		fset := token.NewFileSet()
 		f, err := parser.ParseFile(fset, "x.go", text, parser.ParseComments)

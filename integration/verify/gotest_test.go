@@ -69,7 +69,7 @@ func TestWhatIsRepeated(t *testing.T) {
 	if a := all[wholeStep]; a.Verdict != failed || a.Note != "agents/panics did not build or finish" {
 		t.Errorf("outside the tests: %+v", a)
 	}
-	if twice := (standing{runs: []attempt{all["agents/broken TestA"]}}); twice.repeatable() {
+	if twice := (countedRuns{runs: []attempt{all["agents/broken TestA"]}}); twice.repeatable() {
 		t.Error("a test that has failed twice may run a third time")
 	}
 }

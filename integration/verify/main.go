@@ -141,7 +141,7 @@ func stepsOf(chosen []string) (steps []step, err error) {
 }
 
 // due returns what is to run: the whole step, some of its tests, or nothing. A failed test is repeated only if again names it.
-func due(standings map[testID]standing, again string) (tests []testID) {
+func due(standings map[testID]countedRuns, again string) (tests []testID) {
 	if s := standings[wholeStep]; again == "" && (s.due() || s.repeatable()) {
 		return []testID{wholeStep}
 	}

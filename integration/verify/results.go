@@ -43,26 +43,26 @@ func (r record) add(st step, run results, src *sources) {
 	}
 }
 
-// standing are the runs of a test that count: those on today's code, or else the old ones on the code that it last ran on.
-type standing struct {
+// countedRuns are the runs of a test that count: those on today's code, or else the old ones on the code that it last ran on.
+type countedRuns struct {
 	runs []attempt
 	old  bool
 }
 
-func (r record) standings(st step, src *sources) map[testID]standing {
-	all := map[testID]standing{}
+func (r record) standings(st step, src *sources) map[testID]countedRuns {
+	all := map[testID]countedRuns{}
 	for id, runs := range r {
 		on := func(code string) []attempt {
 			return slices.DeleteFunc(slices.Clone(runs), func(a attempt) bool { return a.Code != code })
 		}
-		if all[id] = (standing{runs: on(r.code(st, id, src))}); len(all[id].runs) == 0 {
-			all[id] = standing{runs: on(runs[len(runs)-1].Code), old: true}
+		if all[id] = (countedRuns{runs: on(r.code(st, id, src))}); len(all[id].runs) == 0 {
+			all[id] = countedRuns{runs: on(runs[len(runs)-1].Code), old: true}
 		}
 	}
 	return all
 }
 
-func (s standing) count(v verdict) (n int) {
+func (s countedRuns) count(v verdict) (n int) {
 	for _, a := range s.runs {
 		if a.Verdict == v {
 			n++
@@ -72,12 +72,12 @@ func (s standing) count(v verdict) (n int) {
 }
 
 // final says that no further run on this code can make the test pass.
-func (s standing) final() bool {
+func (s countedRuns) final() bool {
 	failedTwice := func(a attempt) bool { return a.Repeated && a.Verdict == failed }
 	return s.count(unsafe) > 0 || s.count(failed) > 1 || slices.ContainsFunc(s.runs, failedTwice)
 }
 
-func (s standing) verdict() verdict {
+func (s countedRuns) verdict() verdict {
 	if len(s.runs) == 0 {
 		return incomplete
 	}
@@ -93,9 +93,9 @@ func (s standing) verdict() verdict {
 	}
 }
 
-func (s standing) due() bool { return s.old || s.verdict() == incomplete }
+func (s countedRuns) due() bool { return s.old || s.verdict() == incomplete }
 
-func (s standing) repeatable() bool { return s.verdict() == failed && !s.final() }
+func (s countedRuns) repeatable() bool { return s.verdict() == failed && !s.final() }
 
 // resultsDir has files of their own for each step, so that several runs can share the work.
 const resultsDir = "build/verify"

@@ -41,7 +41,7 @@ func report(out io.Writer, steps []step, records map[step]record, src *sources, 
 	return open
 }
 
-func reportStep(table io.Writer, st step, standings map[testID]standing, all bool) (green bool) {
+func reportStep(table io.Writer, st step, standings map[testID]countedRuns, all bool) (green bool) {
 	whole := standings[wholeStep]
 	if len(whole.runs) == 0 {
 		fmt.Fprintf(table, "%s: %s\tnot run\t\t\t\n", st.area, st.name)
@@ -58,8 +58,8 @@ func reportStep(table io.Writer, st step, standings map[testID]standing, all boo
 		if id != wholeStep {
 			counts[label(s.verdict(), s.old)]++
 		}
-		troubled := slices.ContainsFunc(s.runs, func(a attempt) bool { return a.Verdict.listed() })
-		if all || troubled || s.old && !whole.old {
+		anyListed := slices.ContainsFunc(s.runs, func(a attempt) bool { return a.Verdict.listed() })
+		if all || anyListed || s.old && !whole.old {
 			for i, a := range s.runs {
 				fmt.Fprintf(&details, "  %s\t%s\t%v\t%s\trun %d: %s %s\n",
 					id, label(a.Verdict, s.old), a.Took.Round(10*time.Millisecond), a.Commit, i+1, a.Log, a.Note)

@@ -44,8 +44,8 @@ alert people mail attributes server=%s select nodes to root@example.org
 `, agent, diary, a.server)
 }
 
-// told checks that both alerts reported the first lost machine, and that the file has the events that followed.
-func (s site) told(a audience) {
+// checkAlerts checks that both alerts reported the first lost machine, and that the file has the events that followed.
+func (s site) checkAlerts(a audience) {
 	s.Helper()
 	first := s.Lab.Switch.Calls("off")[0]
 	heir := s.Nodes[0]

@@ -58,14 +58,14 @@ var faults = []fault{
 			n.CutTo(o)
 		}
 		time.Sleep(s.longer())
-		n.Mend()
+		n.Reconnect()
 	}},
 	{name: "the machine hears nobody", moves: true, strike: func(s site, n *lab.Node) {
 		for _, o := range s.Others(n) {
 			o.CutTo(n)
 		}
 		time.Sleep(s.longer())
-		n.Mend()
+		n.Reconnect()
 	}},
 	{name: "daemon killed and started again", strike: site.restart},
 	{name: "clock an hour ahead, then two behind", stays: true, strike: func(s site, n *lab.Node) {
@@ -127,7 +127,7 @@ func TestSharedDisk(t *testing.T) {
 	s.run(s.Nodes[2], "crm node status-attr w set rack r1")
 	rows := s.suffer(faults)
 	if s.inOrder() {
-		s.told(people)
+		s.checkAlerts(people)
 	}
 	if s.inOrder() && s.Lab.TimeFor(t, "two machines without the witness", faultTime) {
 		l.Act(t, "two machines without the witness", func(t *testing.T) {

@@ -109,7 +109,7 @@ type mounts struct {
 	twice []string
 }
 
-func (m *mounts) look(ctx context.Context) error {
+func (m *mounts) sample(ctx context.Context) error {
 	for ctx.Err() == nil {
 		a, b := m.nodes[0], m.nodes[1]
 		// Ask the first again: it may have unmounted the disk since it was asked.

@@ -19,8 +19,8 @@ func TestMain(m *testing.M) { lab.Main(m) }
 
 var address = netip.MustParseAddr("10.77.0.100")
 
-// patience is how long each wait may take on the reference machine.
-const patience = time.Minute
+// waitTimeout is how long each wait may take on the reference machine.
+const waitTimeout = time.Minute
 
 // prepare prepares each machine: it writes the database's configuration, which must use little memory here, and makes w a
 // witness.
@@ -137,7 +137,7 @@ func newSite(t *testing.T, l *lab.Lab, of storage, fencing, conf string) site {
 	if of.mirrored {
 		config, err := mirrorConfig()
 		s.must(err)
-		c.Prepare += l.Patient(config)
+		c.Prepare += l.WithLongerTimeouts(config)
 	}
 	var disk string
 	for i, name := range []string{"a", "b", "w"} {
@@ -169,7 +169,7 @@ func newSite(t *testing.T, l *lab.Lab, of storage, fencing, conf string) site {
 func (s site) watch() {
 	ctx, stop := context.WithCancel(s.Context())
 	done := make(chan struct{}, 3)
-	for _, f := range []func(context.Context) error{s.wire.Run, s.history.write, s.twice.look} {
+	for _, f := range []func(context.Context) error{s.wire.Run, s.history.write, s.twice.sample} {
 		go func() {
 			if err := f(ctx); err != nil && ctx.Err() == nil {
 				s.Error(err)
@@ -190,7 +190,7 @@ func (s site) watch() {
 func (s site) judge() {
 	s.Helper()
 	s.oneOwner()
-	ctx, cancel := context.WithTimeout(s.Context(), s.Lab.Long(patience))
+	ctx, cancel := context.WithTimeout(s.Context(), s.Lab.Long(waitTimeout))
 	defer cancel()
 	lost, err := s.history.lost(ctx)
 	s.must(err)
@@ -242,13 +242,13 @@ func (s site) served(since time.Time) {
 func (s site) must(err error) {
 	s.Helper()
 	if err != nil {
-		s.tell()
+		s.logState()
 		s.Lab.GiveUp(s.T, "%v", err)
 	}
 }
 
-// tell logs the state of the cluster, to explain a failure.
-func (s site) tell() {
+// logState logs the state of the cluster, to explain a failure.
+func (s site) logState() {
 	for _, n := range s.Nodes {
 		ctx, cancel := context.WithTimeout(s.Context(), s.Lab.Long(5*time.Second))
 		out, err := n.Run(ctx, "crm", "status")
@@ -262,7 +262,7 @@ func (s site) tell() {
 
 func (s site) run(n *lab.Node, script string) string {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(s.Context(), s.Lab.Long(patience))
+	ctx, cancel := context.WithTimeout(s.Context(), s.Lab.Long(waitTimeout))
 	defer cancel()
 	out, err := n.Shell(ctx, script)
 	s.must(err)
@@ -271,12 +271,12 @@ func (s site) run(n *lab.Node, script string) string {
 
 func (s site) eventually(what string, holds func() bool) {
 	s.Helper()
-	within := s.Lab.Long(patience)
+	within := s.Lab.Long(waitTimeout)
 	for end := time.Now().Add(within); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
 		if holds() {
 			return
 		}
 	}
-	s.tell()
+	s.logState()
 	s.Lab.GiveUp(s.T, "not within %v: %s", within, what)
 }

@@ -27,7 +27,7 @@ func TestOwnWatchdog(t *testing.T) {
 		{name: "cable pulled", moves: true, waits: 20 * time.Second, strike: func(s site, n *lab.Node) {
 			n.PullCable()
 			time.Sleep(2 * s.longer())
-			n.Mend()
+			n.Reconnect()
 		}},
 	} {
 		if !l.Act(t, f.name, func(t *testing.T) {

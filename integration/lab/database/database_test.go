@@ -19,12 +19,12 @@ func TestMain(m *testing.M) { lab.Main(m) }
 
 const (
 	vip = "10.77.0.100"
-	// patience is how long each wait may take on the reference machine.
-	patience = 90 * time.Second
+	// waitTimeout is how long each wait may take on the reference machine.
+	waitTimeout = 90 * time.Second
 	// lag is how far the replica is behind when it has to take over: far longer than a promotion may take.
 	lag = 2 * time.Minute
-	// told is how soon commits must go on, or the status must say why they do not.
-	told = 10 * time.Second
+	// reportTimeout is how soon commits must go on, or the status must say why they do not.
+	reportTimeout = 10 * time.Second
 	// takeover is how soon commits are to go on after the loss of a server, and restart after that of both.
 	takeover, restart = 10 * time.Second, 30 * time.Second
 )
@@ -143,7 +143,7 @@ func (s story) createOutside() {
 func (s story) act(fault func(story)) {
 	s.stopWrites = s.clients.write(s.Context())
 	defer s.stopWrites()
-	s.writes(time.Now(), patience)
+	s.writes(time.Now(), waitTimeout)
 	s.Lab.Recovered()
 	fault(s)
 }
@@ -153,7 +153,7 @@ func (s story) recovers() {
 	primary, replica := s.protected()
 	s.stopWrites()
 	s.hasAll(primary)
-	s.await("both servers have the same rows", patience, func() bool {
+	s.await("both servers have the same rows", waitTimeout, func() bool {
 		here, err1 := s.clients.rows(s.Context(), primary.Addr.String())
 		there, err2 := s.clients.rows(s.Context(), replica.Addr.String())
 		return err1 == nil && err2 == nil && maps.Equal(here, there)
@@ -165,11 +165,11 @@ func powerCut(s story) {
 	s.Lab.LAN.DropTCP(primary, replica, 3306) // for a moment, so that it dies with commits in its log that the replica lacks
 	time.Sleep(s.clients.pause + 2*pause)
 	primary.PowerCut()
-	primary.Mend()
+	primary.Reconnect()
 	s.writesAgain("power cut of the primary", takeover)
 	s.hasAll(replica)
-	s.reports("no replica can take over", patience)
-	ctx, cancel := s.Lab.Within(s.Context(), patience)
+	s.reports("no replica can take over", waitTimeout)
+	ctx, cancel := s.Lab.Within(s.Context(), waitTimeout)
 	defer cancel()
 	s.must(s.Return(ctx, primary, s.Nodes[2]))
 	s.recovers()
@@ -179,32 +179,32 @@ func packetsDropped(s story) {
 	primary, replica := s.protected()
 	s.Lab.LAN.DropTCP(primary, replica, 3306)
 	since := time.Now()
-	s.await("commits go on, or the status says why not", told+stage.RideOut, func() bool {
+	s.await("commits go on, or the status says why not", reportTimeout+stage.RideOut, func() bool {
 		return strings.Contains(s.crm("status"), "commits are blocked") || s.clients.wroteAfter(since)
 	})
-	s.writes(since, patience)
-	s.reports("cannot replicate from the primary", told)
-	s.reports("no replica can take over", told)
-	primary.Mend()
+	s.writes(since, waitTimeout)
+	s.reports("cannot replicate from the primary", reportTimeout)
+	s.reports("no replica can take over", reportTimeout)
+	primary.Reconnect()
 	s.recovers()
 }
 
 func replicaLags(s story) {
 	primary, replica := s.protected()
-	s.await("the replica applies late", patience, func() bool { // a monitor that finds replication stopped begins it anew
+	s.await("the replica applies late", waitTimeout, func() bool { // a monitor that finds replication stopped begins it anew
 		s.sql(replica, fmt.Sprintf(s.delay, int(lag.Seconds())))
-		s.writes(time.Now().Add(3*time.Second), patience)
+		s.writes(time.Now().Add(3*time.Second), waitTimeout)
 		return strings.Contains(s.sql(replica, s.status+`\G`), fmt.Sprint("SQL_Delay: ", lag.Seconds()))
 	})
-	s.reports("configured with a replication delay", patience)
-	s.await("the replica is a member", patience, func() bool { return s.member(replica) })
-	s.writes(time.Now(), patience)
+	s.reports("configured with a replication delay", waitTimeout)
+	s.await("the replica is a member", waitTimeout, func() bool { return s.member(replica) })
+	s.writes(time.Now(), waitTimeout)
 	server := s.run(replica, "cat", "/run/mysqld/mysqld.pid")
 	primary.PowerCut()
 	since := time.Now()
-	s.reports("has not yet applied", patience)
+	s.reports("has not yet applied", waitTimeout)
 	last := slices.Max(s.clients.acknowledged())
-	s.await("the replica has applied its backlog", lag+patience, func() bool {
+	s.await("the replica has applied its backlog", lag+waitTimeout, func() bool {
 		time.Sleep(time.Second) // reading must not slow it down
 		have, _ := s.clients.rows(s.Context(), replica.Addr.String())
 		return have[last]
@@ -222,7 +222,7 @@ func replicaLags(s story) {
 // protected waits until both instances run, and the status has nothing to report.
 func (s story) protected() (primary, replica *lab.Node) {
 	s.Helper()
-	s.await("the replica can take over", patience, func() bool {
+	s.await("the replica can take over", waitTimeout, func() bool {
 		status := s.crm("status", "failcounts")
 		if strings.Contains(status, "fail-count") {
 			s.Fatalf("something has failed:\n%s", status)
@@ -267,7 +267,7 @@ func (s story) writes(since time.Time, within time.Duration) {
 func (s story) writesAgain(fault string, target time.Duration) {
 	s.Helper()
 	since := time.Now()
-	s.writes(since, patience)
+	s.writes(since, waitTimeout)
 	s.Lab.Outage(fault, since, time.Since(since), s.Target(target))
 }
 
@@ -291,7 +291,7 @@ func (s story) await(what string, within time.Duration, holds func() bool) {
 
 // crm asks the node that is never switched off. It has no answer while there is no DC.
 func (s story) crm(args ...string) string {
-	ctx, cancel := s.Lab.Within(s.Context(), patience)
+	ctx, cancel := s.Lab.Within(s.Context(), waitTimeout)
 	defer cancel()
 	out, _ := s.Nodes[2].Run(ctx, append([]string{"crm"}, args...)...)
 	return out
@@ -304,7 +304,7 @@ func (s story) sql(n *lab.Node, statements string) string {
 
 func (s story) run(n *lab.Node, argv ...string) string {
 	s.Helper()
-	ctx, cancel := s.Lab.Within(s.Context(), patience)
+	ctx, cancel := s.Lab.Within(s.Context(), waitTimeout)
 	defer cancel()
 	out, err := n.Run(ctx, argv...)
 	s.must(err)

@@ -57,7 +57,7 @@ func TestRandomFaults(t *testing.T) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	for i := range count {
 		fault := randomFaults[random.IntN(len(randomFaults))]
-		if t.Failed() || !s.Lab.TimeFor(t, "the remaining faults", patience) {
+		if t.Failed() || !s.Lab.TimeFor(t, "the remaining faults", waitTimeout) {
 			return
 		}
 		s.act(func(s story) {
@@ -117,7 +117,7 @@ func (s story) killServer(n *lab.Node) {
 // replicating waits until the replica can take over. It asks the servers first, which costs far less than asking the cluster.
 func (s story) replicating() (primary, replica *lab.Node) {
 	s.Helper()
-	s.await("the replica can take over", 2*patience, func() bool {
+	s.await("the replica can take over", 2*waitTimeout, func() bool {
 		primary, replica = s.Nodes[0], s.Nodes[1]
 		if s.holds(primary, "@@read_only") {
 			primary, replica = replica, primary
@@ -144,7 +144,7 @@ func (s story) agrees() {
 	primary, replica := s.replicating()
 	s.stopWrites()
 	s.hasAll(primary)
-	ctx, cancel := s.Lab.Within(s.Context(), patience/3)
+	ctx, cancel := s.Lab.Within(s.Context(), waitTimeout/3)
 	defer cancel()
 	s.must(sites.SameRows(ctx, primary, replica))
 }

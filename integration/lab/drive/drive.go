@@ -18,16 +18,16 @@ type Machine interface {
 	// Await repeats a script inside the machine until it succeeds.
 	Await(ctx context.Context, script string, within time.Duration) error
 	PullCable()
-	Mend()
+	Reconnect()
 	PowerCut()
 	Boot(ctx context.Context) error
 }
 
 // Driver runs scripts for one test or subtest. A script runs in /root, up to its first command that fails.
 type Driver struct {
-	T        *testing.T
-	Judge    *lab.Judge
-	Patience time.Duration // for each script and each wait
+	T       *testing.T
+	Judge   *lab.Judge
+	Timeout time.Duration // for each script and each wait
 }
 
 const preamble = "set -e; exec 2>&1; cd /root\n"
@@ -42,7 +42,7 @@ func (d Driver) Must(err error) {
 
 // Try runs a script that may fail.
 func (d Driver) Try(m Machine, script string) (string, error) {
-	ctx, cancel := context.WithTimeout(d.T.Context(), d.Patience)
+	ctx, cancel := context.WithTimeout(d.T.Context(), d.Timeout)
 	defer cancel()
 	return m.Shell(ctx, preamble+script)
 }
@@ -78,8 +78,8 @@ func (d Driver) Refused(m Machine, script string, words ...string) {
 func (d Driver) Until(m Machine, script string) {
 	d.T.Helper()
 	began := time.Now()
-	if err := m.Await(d.T.Context(), preamble+script, d.Patience); err != nil {
-		d.Judge.GiveUp(d.T, "not within %v on %s: %s: %v", d.Patience.Round(time.Second), m, script, err)
+	if err := m.Await(d.T.Context(), preamble+script, d.Timeout); err != nil {
+		d.Judge.GiveUp(d.T, "not within %v on %s: %s: %v", d.Timeout.Round(time.Second), m, script, err)
 	}
 	d.T.Logf("%s# until %s\n(%.1f s)", m, script, time.Since(began).Seconds())
 }

@@ -26,7 +26,7 @@ func (d Driver) Ready(m Machine) {
 func (d Driver) Spoil(active, standby Machine, all ...Decay) {
 	for _, decay := range all {
 		d.Run(standby, decay.Spoil)
-		if said := d.conclusiveCheck(active); strings.HasPrefix(said, "OK") || !strings.Contains(said, decay.Says) {
+		if verdict := d.conclusiveCheck(active); strings.HasPrefix(verdict, "OK") || !strings.Contains(verdict, decay.Says) {
 			d.T.Errorf("after %s: want a warning with %q", decay.Spoil, decay.Says)
 		}
 		d.Run(standby, decay.Repair)
@@ -39,7 +39,7 @@ func (d Driver) Lose(active, standby Machine) {
 	const warns = "crm health > /run/checked || true; grep -E '^(WARNING|CRITICAL)' /run/checked"
 	standby.PullCable()
 	d.Until(active, warns)
-	standby.Mend()
+	standby.Reconnect()
 	d.Ready(active)
 	standby.PowerCut()
 	d.Until(active, warns)
@@ -57,8 +57,8 @@ func (d Driver) conclusiveCheck(m Machine) string {
 func (d Driver) Drill(m Machine, options string) {
 	d.Run(m, "crm cluster drill --yes "+options)
 	d.Run(m, "crm status | grep 'Last drill: *passed'")
-	if said := d.conclusiveCheck(m); !strings.HasPrefix(said, "OK") {
-		d.Judge.GiveUp(d.T, "after the drill: want OK, got\n%s", said)
+	if verdict := d.conclusiveCheck(m); !strings.HasPrefix(verdict, "OK") {
+		d.Judge.GiveUp(d.T, "after the drill: want OK, got\n%s", verdict)
 	}
 }
 

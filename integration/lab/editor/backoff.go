@@ -24,6 +24,6 @@ func (d *Diary) keepWriting(ctx context.Context, interval time.Duration, write f
 			return
 		}
 		wake.Sleep(ctx, rest)
-		rest += d.patience
+		rest += d.timeout
 	})
 }

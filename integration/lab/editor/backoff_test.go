@@ -20,7 +20,7 @@ func TestWriterRestsOnlyWhileTheSiteIsOverloaded(t *testing.T) {
 	}{
 		{"a power cut", []error{errUnanswered, down, down, nil}, []time.Duration{time.Second, time.Second, time.Second}},
 		{"an overload", []error{errUnanswered, errUnanswered, errUnanswered, nil, errUnanswered, nil},
-			[]time.Duration{time.Second, Patience, 2 * Patience, time.Second, time.Second}},
+			[]time.Duration{time.Second, DefaultTimeout, 2 * DefaultTimeout, time.Second, time.Second}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -28,7 +28,7 @@ func TestWriterRestsOnlyWhileTheSiteIsOverloaded(t *testing.T) {
 				defer stop()
 				var gaps []time.Duration
 				var last time.Time
-				NewDiary(New("", Account{}, Patience)).keepWriting(ctx, time.Second, func(n int) error {
+				NewDiary(New("", Account{}, DefaultTimeout)).keepWriting(ctx, time.Second, func(n int) error {
 					if n > 0 {
 						gaps = append(gaps, time.Since(last))
 					}

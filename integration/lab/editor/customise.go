@@ -53,7 +53,7 @@ func (e *Editor) At(server netip.AddrPort) *Editor {
 	}}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return &Editor{base: e.base, who: e.who, http: &client, patience: installing * e.patience, nonce: e.nonce}
+	return &Editor{base: e.base, who: e.who, http: &client, timeout: installing * e.timeout, nonce: e.nonce}
 }
 
 // Customise installs a plugin and a theme from zip files, chooses pretty permalinks, begins a PHP session and opens the block editor.
@@ -78,7 +78,7 @@ func (e *Editor) Customise(ctx context.Context) error {
 
 // VerifyCustomised checks all that Customise has done. The owner and a visitor ask for one page in turn, which a cache must not mix up.
 func (e *Editor) VerifyCustomised(ctx context.Context) error {
-	visitor := &Editor{base: e.base, patience: e.patience, http: &http.Client{Transport: e.http.Transport}}
+	visitor := &Editor{base: e.base, timeout: e.timeout, http: &http.Client{Transport: e.http.Transport}}
 	return errors.Join(
 		e.expect(ctx, "/wp-admin", http.StatusOK, `id="dashboard-widgets"`),
 		e.expect(ctx, "/?cart", http.StatusOK, "always open, cart: tea"),

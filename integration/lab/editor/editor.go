@@ -30,26 +30,26 @@ type Account struct{ User, Password, Email string }
 
 // Editor talks to one site.
 type Editor struct {
-	base     string // http://ADDRESS, without a slash at the end
-	who      Account
-	http     *http.Client
-	patience time.Duration
+	base    string // http://ADDRESS, without a slash at the end
+	who     Account
+	http    *http.Client
+	timeout time.Duration
 
 	mu    sync.Mutex
 	nonce string // the token that the REST interface wants from a logged-in browser
 }
 
-// Patience is how long a request may take on a machine of ordinary speed. A person would wait longer, but
+// DefaultTimeout is how long a request may take on a machine of ordinary speed. A person would wait longer, but
 // here a request that hangs would delay the next one, which may succeed.
-const Patience = 10 * time.Second
+const DefaultTimeout = 10 * time.Second
 
-// installing is how many times longer than Patience the installation may take: it creates all tables.
+// installing is how many times longer than a request's timeout the installation may take: it creates all tables.
 const installing = 6
 
 // New makes an editor of the site at base, as "http://192.0.2.80".
-func New(base string, who Account, patience time.Duration) *Editor {
+func New(base string, who Account, timeout time.Duration) *Editor {
 	jar, _ := cookiejar.New(nil) // cannot fail without options
-	return &Editor{base: strings.TrimSuffix(base, "/"), who: who, patience: patience, http: &http.Client{
+	return &Editor{base: strings.TrimSuffix(base, "/"), who: who, timeout: timeout, http: &http.Client{
 		Jar: jar,
 		// Each request opens a new connection, as a visitor does after a fail-over.
 		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}},
@@ -76,7 +76,7 @@ func (e *Editor) do(ctx context.Context, method, path string, header http.Header
 	if strings.HasPrefix(path, "/") {
 		target = e.base + path
 	}
-	ctx, cancel := context.WithTimeout(ctx, e.patience)
+	ctx, cancel := context.WithTimeout(ctx, e.timeout)
 	defer cancel()
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
@@ -113,8 +113,8 @@ func (e *Editor) form(ctx context.Context, path string, fields url.Values, want 
 
 // Install fills in the installation page of a new site.
 func (e *Editor) Install(ctx context.Context, title string) error {
-	patient := &Editor{base: e.base, http: e.http, patience: installing * e.patience}
-	page, _, err := patient.form(ctx, "/wp-admin/install.php?step=2", url.Values{
+	installer := &Editor{base: e.base, http: e.http, timeout: installing * e.timeout}
+	page, _, err := installer.form(ctx, "/wp-admin/install.php?step=2", url.Values{
 		"weblog_title": {title}, "user_name": {e.who.User}, "admin_password": {e.who.Password}, "admin_password2": {e.who.Password},
 		"pw_weak": {"on"}, "admin_email": {e.who.Email}, "Submit": {"Install WordPress"}, "language": {""},
 	}, http.StatusOK)
@@ -204,7 +204,7 @@ func (e *Editor) Comment(ctx context.Context, post int, text string) error {
 // Read fetches a page or a picture as a visitor who is not logged in. path is a whole URL or
 // begins with "/".
 func (e *Editor) Read(ctx context.Context, path string) ([]byte, error) {
-	visitor := &Editor{base: e.base, patience: e.patience, http: &http.Client{Transport: e.http.Transport}}
+	visitor := &Editor{base: e.base, timeout: e.timeout, http: &http.Client{Transport: e.http.Transport}}
 	page, _, err := visitor.do(ctx, http.MethodGet, path, nil, nil, http.StatusOK)
 	return page, err
 }
@@ -219,7 +219,7 @@ func (e *Editor) texts(ctx context.Context, kind string, but int) (texts []strin
 		}
 		var h http.Header
 		route := fmt.Sprintf("%s&per_page=%d&orderby=id&order=asc&offset=%d&_fields=title,content", kind, most, but)
-		if err := e.patiently(func() (err error) {
+		if err := e.retry(func() (err error) {
 			h, err = e.rest(ctx, http.MethodGet, route, nil, nil, &list, http.StatusOK)
 			return err
 		}); err != nil {

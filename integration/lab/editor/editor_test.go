@@ -96,7 +96,7 @@ func written(t *testing.T) (*site, *Diary) {
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
 	s.url = server.URL
-	d := NewDiary(New(server.URL, Account{User: "editor", Password: "secret", Email: "editor@example.org"}, Patience))
+	d := NewDiary(New(server.URL, Account{User: "editor", Password: "secret", Email: "editor@example.org"}, DefaultTimeout))
 	if err := d.Login(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -152,8 +152,8 @@ func TestBrokenAnswer(t *testing.T) {
 		io.WriteString(w, "</html>")
 	}))
 	t.Cleanup(server.Close)
-	e := New(server.URL, Account{}, Patience)
-	err := e.patiently(func() error { _, err := e.Read(t.Context(), "/"); return err })
+	e := New(server.URL, Account{}, DefaultTimeout)
+	err := e.retry(func() error { _, err := e.Read(t.Context(), "/"); return err })
 	if err != nil || asked != 2 {
 		t.Errorf("asked %d times: %v", asked, err)
 	}

@@ -85,18 +85,18 @@ func (d *Diary) verify(ctx context.Context, from int) error {
 			wrong = append(wrong, fmt.Errorf(broken+"%s was sent once, but the site has it %d times", token, n))
 		}
 	}
-	return errors.Join(append(wrong, d.look(ctx, entries))...)
+	return errors.Join(append(wrong, d.fetchPages(ctx, entries))...)
 }
 
-// look fetches the pictures, and the pages of the newest posts, a few at a time.
-func (d *Diary) look(ctx context.Context, entries []entry) error {
+// fetchPages fetches the pictures, and the pages of the newest posts, a few at a time.
+func (d *Diary) fetchPages(ctx context.Context, entries []entry) error {
 	var errs [4]error
 	var all sync.WaitGroup
 	work := make(chan func() error)
 	for i := range errs {
 		all.Go(func() {
 			for read := range work {
-				errs[i] = errors.Join(errs[i], d.patiently(read))
+				errs[i] = errors.Join(errs[i], d.retry(read))
 			}
 		})
 	}
@@ -139,11 +139,11 @@ func (d *Diary) picture(ctx context.Context, e entry) error {
 	return err
 }
 
-// patiently repeats a request for some time if there was no answer or a temporary error: a web server
+// retry repeats a request for some time if there was no answer or a temporary error: a web server
 // may be about to come back. It does not repeat a request with a wrong answer.
-func (e *Editor) patiently(read func() error) error {
+func (e *Editor) retry(read func() error) error {
 	const times, pause = 6, 500 * time.Millisecond
-	for end := time.Now().Add(times * e.patience); ; time.Sleep(pause) {
+	for end := time.Now().Add(times * e.timeout); ; time.Sleep(pause) {
 		err := read()
 		_, none := errors.AsType[*url.Error](err)
 		refused, answered := errors.AsType[*Refused](err)

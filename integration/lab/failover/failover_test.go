@@ -23,8 +23,8 @@ func TestMain(m *testing.M) { lab.Main(m) }
 var vip = netip.MustParseAddr("10.77.0.100")
 
 const (
-	// patience is how long each wait may take; the machine may be busy.
-	patience = 60 * time.Second
+	// waitTimeout is how long each wait may take; the machine may be busy.
+	waitTimeout = 60 * time.Second
 	// quiet is how long the test watches that nothing starts elsewhere. A fail-over takes a few seconds.
 	quiet = 10 * time.Second
 	// takeover is the longest expected outage after a power cut, with the fencing and the start of nginx.
@@ -101,7 +101,7 @@ func TestFailover(t *testing.T) {
 		{"switch that lies", lies},
 	} {
 		if !s.Lab.Act(t, act.name, func(t *testing.T) { act.play(story{t, s.Cluster, s.wire}) }) {
-			s.tell()
+			s.logState()
 			return
 		}
 	}
@@ -147,7 +147,7 @@ func cutOff(s story) {
 	}
 	s.Lab.Switch.Set(lab.SwitchOK)
 	s.recovered(old, time.Now(), retry)
-	old.Mend()
+	old.Reconnect()
 	s.back(old)
 }
 
@@ -166,7 +166,7 @@ func lies(s story) {
 	}
 	s.Lab.Switch.Set(lab.SwitchOK)
 	s.recovered(old, time.Now(), retry)
-	old.Mend()
+	old.Reconnect()
 	s.back(old)
 }
 
@@ -200,7 +200,7 @@ func (s story) recovered(old *lab.Node, since time.Time, wait time.Duration) {
 // back brings a fenced node back into the cluster.
 func (s story) back(old *lab.Node) {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(s.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.Context(), waitTimeout)
 	defer cancel()
 	s.must(s.Return(ctx, old, s.Others(old)[0]))
 	s.Lab.Recovered()
@@ -275,13 +275,13 @@ func (s story) owner() *lab.Node {
 func (s story) must(err error) {
 	s.Helper()
 	if err != nil {
-		s.tell()
+		s.logState()
 		s.Lab.GiveUp(s.T, "%v", err)
 	}
 }
 
-// tell logs the state of the cluster, to explain a failure.
-func (s story) tell() {
+// logState logs the state of the cluster, to explain a failure.
+func (s story) logState() {
 	for _, n := range s.Nodes {
 		ctx, cancel := context.WithTimeout(s.Context(), 5*time.Second)
 		out, err := n.Run(ctx, "crm", "status")
@@ -304,10 +304,10 @@ func (s story) run(n *lab.Node, script string) string {
 
 func (s story) eventually(what string, holds func() bool) {
 	s.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
 		if holds() {
 			return
 		}
 	}
-	s.Lab.GiveUp(s.T, "not within %v: %s", patience, what)
+	s.Lab.GiveUp(s.T, "not within %v: %s", waitTimeout, what)
 }

@@ -47,11 +47,11 @@ func expectRed(t *testing.T, want string) *red {
 }
 
 func (r *red) Errorf(format string, args ...any) {
-	said := fmt.Sprintf(format, args...)
-	if !strings.Contains(said, r.want) {
-		r.Error(said)
+	message := fmt.Sprintf(format, args...)
+	if !strings.Contains(message, r.want) {
+		r.Error(message)
 		return
 	}
 	r.seen.Store(true)
-	r.Log("red, as it must be:", said)
+	r.Log("red, as it must be:", message)
 }

@@ -44,7 +44,7 @@ func TestExample(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			ctx, cancel := l.Within(ctx, 3*patience)
+			ctx, cancel := l.Within(ctx, 3*waitTimeout)
 			defer cancel()
 			return s.Each(on, func(n *lab.Node) error {
 				return stage.Step(ctx, n, quirks+forTheLab.Replace(strings.Join(blocks, "\n")))

@@ -23,12 +23,12 @@ var (
 
 // checkDisk repairs the totals where they are excused. A disk with any other damage stays as it is.
 func checkDisk(image string, nodeDied bool) error {
-	said, err := exec.Command("fsck.gfs2", "-n", image).CombinedOutput()
+	output, err := exec.Command("fsck.gfs2", "-n", image).CombinedOutput()
 	if err == nil {
 		return nil
 	}
-	if !nodeDied || !onlyTotals.Match(progressLine.ReplaceAll(said, nil)) {
-		return fmt.Errorf("fsck.gfs2: %w\n%s", err, said)
+	if !nodeDied || !onlyTotals.Match(progressLine.ReplaceAll(output, nil)) {
+		return fmt.Errorf("fsck.gfs2: %w\n%s", err, output)
 	}
 	_ = exec.Command("fsck.gfs2", "-y", image).Run() // the second check judges the repair
 	return checkDisk(image, false)

@@ -36,8 +36,8 @@ property no-quorum-policy=freeze
 op_defaults timeout=90s
 `
 
-// patience is how long each wait may take.
-const patience = 90 * time.Second
+// waitTimeout is how long each wait may take.
+const waitTimeout = 90 * time.Second
 
 type site struct {
 	*testing.T
@@ -260,7 +260,7 @@ func (s site) recovered(lost *lab.Node, since time.Time) {
 
 func (s site) eventually(what string, is func() bool) {
 	s.Helper()
-	ctx, cancel := s.Lab.Within(s.Context(), patience)
+	ctx, cancel := s.Lab.Within(s.Context(), waitTimeout)
 	defer cancel()
 	for ; !is(); time.Sleep(300 * time.Millisecond) {
 		if ctx.Err() != nil {
@@ -282,7 +282,7 @@ func (s site) describe() (text string) {
 
 func (s site) run(n *lab.Node, script string) string {
 	s.Helper()
-	ctx, cancel := s.Lab.Within(s.Context(), 2*patience)
+	ctx, cancel := s.Lab.Within(s.Context(), 2*waitTimeout)
 	defer cancel()
 	out, err := n.Shell(ctx, script)
 	if err != nil {

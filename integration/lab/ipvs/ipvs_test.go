@@ -57,7 +57,7 @@ func TestLabIPVS(t *testing.T) {
 	s.web()
 	for _, story := range []struct {
 		name string
-		tell func(bench)
+		play func(bench)
 	}{
 		{"round trip", roundTrip},
 		{"features", kernelFeatures},
@@ -80,7 +80,7 @@ func TestLabIPVS(t *testing.T) {
 		t.Run(story.name, func(t *testing.T) {
 			b := s
 			b.T = t
-			story.tell(b)
+			story.play(b)
 		})
 	}
 }

@@ -82,7 +82,7 @@ func dawdle(addr string) error {
 
 // crowd asks for ten pages a second, and prints a line for each that does not arrive whole.
 func crowd(url string) error {
-	client := http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := http.Client{Timeout: waitTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	var all sync.WaitGroup
 	for range visits {
 		time.Sleep(100 * time.Millisecond)

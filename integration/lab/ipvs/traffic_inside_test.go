@@ -16,8 +16,8 @@ import (
 	"systole/integration/namespaces/netlab"
 )
 
-// patience is how long a client waits for an answer; the machine may be busy.
-const patience = 10 * time.Second
+// waitTimeout is how long a client waits for an answer; the machine may be busy.
+const waitTimeout = 10 * time.Second
 
 // answer is a server that answers with its name on a range of TCP and UDP ports. If the arguments
 // have an address too, it also answers SCTP on that address and the last port.
@@ -99,7 +99,7 @@ func ask(network, from, to string, args []string) error {
 }
 
 func askTCP(from, to string, times int) error {
-	d := net.Dialer{Timeout: patience, LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
+	d := net.Dialer{Timeout: waitTimeout, LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
 	for range times {
 		conn, err := d.Dial("tcp", to)
 		if err != nil {
@@ -133,7 +133,7 @@ func askUDP(from, to string, times int, text string) error {
 
 // heard reads a line from a connection and prints it.
 func heard(conn net.Conn) error {
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(waitTimeout))
 	line, err := bufio.NewReader(conn).ReadString('\n')
 	fmt.Print(line)
 	return err
@@ -150,7 +150,7 @@ func askSCTP(from, to string, times int) error {
 			return err
 		}
 		defer unix.Close(fd)
-		wait := unix.NsecToTimeval(patience.Nanoseconds())
+		wait := unix.NsecToTimeval(waitTimeout.Nanoseconds())
 		if err := errors.Join(
 			unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_SNDTIMEO, &wait),
 			unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &wait),

@@ -62,10 +62,10 @@ func newSite(l *lab.Lab) (*site, error) {
 		}
 		n.Disks = []string{disk}
 	}
-	// One web server must keep up while the other boots and all is read back. With the default pace, PHP's queue outgrows the editor's patience.
+	// One web server must keep up while the other boots and all is read back. With the default pace, PHP's queue outgrows the editor's timeout.
 	s.Pace = editor.Pace{Comment: 300 * time.Millisecond, Writers: 6}
 	s.Owned = story.Owned{Webs: s.webs, Settings: "/srv/shared/settings.php"}
-	s.Keepers, s.Repaired, s.Clean = s.stores, s.redundant, s.clean
+	s.Candidates, s.Repaired, s.Clean = s.stores, s.redundant, s.clean
 	s.Compare = func(ctx context.Context) error { return story.SameRows(ctx, s.stores[0], s.stores[1]) }
 	return s, nil
 }

@@ -119,7 +119,7 @@ func (s site) synced(standby *lab.Node) bool {
 // it works again, it must be used again.
 func webFaults(s site) {
 	victim := s.webs[0]
-	for _, f := range []struct{ name, break_, mend string }{
+	for _, f := range []struct{ name, break_, repair string }{
 		{"nginx killed", "pkill -9 nginx", ""}, // no repair: the cluster starts it again
 		{"status 500", "touch /run/broken", "rm /run/broken"},
 		{"a black hole", "pkill -STOP nginx", "pkill -CONT nginx"},
@@ -129,13 +129,13 @@ func webFaults(s site) {
 		load := generate(url(vip, "80", "/"), s.Lab.Long(steady), s.Lab.Long(suspicion))
 		since := time.Now()
 		s.sh(victim, f.break_)
-		s.eventually(f.name+": it is out", func() bool { return s.weight(victim.Name) <= 0 || f.mend == "" })
+		s.eventually(f.name+": it is out", func() bool { return s.weight(victim.Name) <= 0 || f.repair == "" })
 		calm := time.Now()
 		s.eventually(f.name+": the other one serves", func() bool { return load.goodSince(calm) > 50 })
 		all := load.end()
 		s.out(f.name, all, since)
-		if f.mend != "" {
-			s.sh(victim, f.mend)
+		if f.repair != "" {
+			s.sh(victim, f.repair)
 		}
 	}
 	s.bothUsed()

@@ -87,7 +87,7 @@ func TestFirewalls(t *testing.T) {
 			s.form()
 			if !s.Lab.Act(t, "direct routing", func(t *testing.T) { f.direct(s.with(t)) }) ||
 				!s.Lab.Act(t, "NAT", func(t *testing.T) { f.masqueraded(s.with(t)) }) {
-				s.tell()
+				s.logState()
 			}
 			s.quiet()
 		})

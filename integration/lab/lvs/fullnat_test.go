@@ -52,7 +52,7 @@ func TestFullNAT(t *testing.T) {
 		}},
 	} {
 		if !t.Run(act.name, func(t *testing.T) { act.play(s.with(t)) }) {
-			s.tell()
+			s.logState()
 			break
 		}
 	}

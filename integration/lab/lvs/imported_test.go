@@ -96,7 +96,7 @@ func (s site) loadImported(on *lab.Node, l legacy, real string) {
 	dir := filepath.Join("/lab", on.Name, "old")
 	s.sh(on, "cd "+dir+" && crm import "+l.name+" "+l.words+" -o "+dir+"/site.crm")
 	script := strings.TrimSuffix(on.Log("old/site.crm"), "commit\n")
-	file, err := on.Write("old/whole.crm", s.Lab.Patient(script+l.more)+"commit\n", 0o600)
+	file, err := on.Write("old/whole.crm", s.Lab.WithLongerTimeouts(script+l.more)+"commit\n", 0o600)
 	s.must(err)
 	s.sh(on, "crm -f "+file)
 }
@@ -128,13 +128,13 @@ func (s site) diagnosed(fault string) {
 // healthy waits until crm lvs doctor finds no fault. After a move it may report one for a moment.
 func (s site) healthy() {
 	s.Helper()
-	var said string
+	var output string
 	s.eventually("crm lvs doctor finds nothing", func() bool {
 		out, err := s.run(s.webs[0], "crm", "lvs", "doctor")
-		if out != said && err != nil {
+		if out != output && err != nil {
 			s.Logf("the doctor says: %v\n%s", err, out)
 		}
-		said = out
+		output = out
 		return err == nil && strings.TrimSpace(out) == "nothing is wrong"
 	})
 }

@@ -46,13 +46,13 @@ func inside(args []string) error {
 // starting a program for each question would be slow in these machines.
 func watch(file string) error {
 	for ; ; time.Sleep(200 * time.Millisecond) {
-		var said []byte
+		var output []byte
 		if st, err := control.Ask(context.Background(), control.Socket("", "lvs"), control.Request{Do: control.Show}); err == nil {
-			if said, err = json.Marshal(st); err != nil {
+			if output, err = json.Marshal(st); err != nil {
 				return err
 			}
 		}
-		err := os.WriteFile(file+".new", said, 0o644)
+		err := os.WriteFile(file+".new", output, 0o644)
 		if err == nil {
 			err = os.Rename(file+".new", file)
 		}

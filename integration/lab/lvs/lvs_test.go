@@ -60,13 +60,13 @@ func TestLVS(t *testing.T) {
 			s.load(story.example)
 			s.ready()
 			s.Logf("served after %v", time.Since(at).Round(100*time.Millisecond))
-			story.tell(s)
+			story.play(s)
 			if !t.Failed() && !s.Lab.GaveUp() {
 				s.clear()
 			}
 		})
 		if !ok {
-			s.tell()
+			s.logState()
 			break
 		}
 	}
@@ -86,7 +86,7 @@ func TestImported(t *testing.T) {
 	s.form()
 	type story struct {
 		name string
-		tell func(site)
+		play func(site)
 	}
 	var stories []story
 	for _, l := range legacies {
@@ -99,8 +99,8 @@ func TestImported(t *testing.T) {
 		if !s.Lab.TimeFor(t, l.name, actTime) {
 			continue
 		}
-		if !s.Lab.Act(t, l.name, func(t *testing.T) { l.tell(s.with(t)) }) {
-			s.tell()
+		if !s.Lab.Act(t, l.name, func(t *testing.T) { l.play(s.with(t)) }) {
+			s.logState()
 			break
 		}
 	}

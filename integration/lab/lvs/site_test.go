@@ -24,8 +24,8 @@ const (
 	examples = "../../../conf/examples"
 	vip      = "10.77.0.100"
 	vip6     = "fd77::100"
-	// patience is how long each wait may take on the reference machine.
-	patience = 60 * time.Second
+	// waitTimeout is how long each wait may take on the reference machine.
+	waitTimeout = 60 * time.Second
 )
 
 // site is the cluster of four machines, and a monitor that records which of them answers for the address.
@@ -131,7 +131,7 @@ func (s site) load(example string) {
 		s.sh(n, fmt.Sprintf("ip -6 addr replace fd77::%d/64 dev eth0 nodad", n.Addr.As4()[3]))
 	}
 	on := s.directors[0]
-	file, err := on.Write("site.crm", s.Lab.Patient(string(text)), 0o600)
+	file, err := on.Write("site.crm", s.Lab.WithLongerTimeouts(string(text)), 0o600)
 	s.must(err)
 	s.sh(on, "crm -f "+file)
 }
@@ -153,7 +153,7 @@ func (s site) clear() {
 // back switches a machine on and brings it back into the cluster.
 func (s site) back(n *lab.Node) {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(s.Context(), s.Lab.Long(patience))
+	ctx, cancel := context.WithTimeout(s.Context(), s.Lab.Long(waitTimeout))
 	defer cancel()
 	ask := s.Nodes[0]
 	if ask == n {
@@ -175,7 +175,7 @@ func (s site) back(n *lab.Node) {
 func (s site) services(text string) {
 	s.Helper()
 	on := s.Nodes[len(s.Nodes)-1]
-	_, err := s.run(on, "crm", "-w", "resource", "param", "lvs", "set", "services", s.Lab.Patient(text))
+	_, err := s.run(on, "crm", "-w", "resource", "param", "lvs", "set", "services", s.Lab.WithLongerTimeouts(text))
 	s.must(err)
 }
 
@@ -244,7 +244,7 @@ func (s site) must(err error) {
 }
 
 func (s site) run(n *lab.Node, argv ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(s.Context(), s.Lab.Long(patience))
+	ctx, cancel := context.WithTimeout(s.Context(), s.Lab.Long(waitTimeout))
 	defer cancel()
 	return n.Run(ctx, argv...)
 }
@@ -259,7 +259,7 @@ func (s site) sh(n *lab.Node, script string) string {
 
 func (s site) eventually(what string, holds func() bool) {
 	s.Helper()
-	within := s.Lab.Long(patience)
+	within := s.Lab.Long(waitTimeout)
 	for end := time.Now().Add(within); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
 		if holds() {
 			return
@@ -268,8 +268,8 @@ func (s site) eventually(what string, holds func() bool) {
 	s.Lab.GiveUp(s.T, "not within %v: %s", within, what)
 }
 
-// tell logs the state of the cluster, to explain a failure.
-func (s site) tell() {
+// logState logs the state of the cluster, to explain a failure.
+func (s site) logState() {
 	for _, n := range s.Nodes {
 		ctx, cancel := context.WithTimeout(context.Background(), s.Lab.Long(10*time.Second))
 		out, err := n.Shell(ctx, "crm status; crm lvs status; ipvsadm -Ln --stats; ipvsadm -L --daemon; ip -o -4 addr")

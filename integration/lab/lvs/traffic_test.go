@@ -24,15 +24,15 @@ type request struct {
 
 // ask gets a page over a new connection. If nobody answers for an address for 3 s, the client's kernel reports an error.
 // On a slow machine a planned change may take that long. That is a delay and not a failed request, so ask tries again.
-func ask(ctx context.Context, url string, patience time.Duration) request {
+func ask(ctx context.Context, url string, timeout time.Duration) request {
 	r := request{began: time.Now()}
-	client := &http.Client{Timeout: patience, Transport: &http.Transport{
-		DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: patience}).DialContext,
+	client := &http.Client{Timeout: timeout, Transport: &http.Transport{
+		DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: timeout}).DialContext,
 	}}
 	for {
 		r.from, r.err = get(ctx, client, url)
 		r.ended = time.Now()
-		if !errors.Is(r.err, syscall.EHOSTUNREACH) || r.ended.Sub(r.began) > patience {
+		if !errors.Is(r.err, syscall.EHOSTUNREACH) || r.ended.Sub(r.began) > timeout {
 			break
 		}
 	}
@@ -65,8 +65,8 @@ type traffic struct {
 	all []request // in the order they ended
 }
 
-// generate starts traffic: a request to url in each interval. patience is how long a request may take.
-func generate(url string, every, patience time.Duration) *traffic {
+// generate starts traffic: a request to url in each interval. timeout is how long a request may take.
+func generate(url string, every, timeout time.Duration) *traffic {
 	ctx, stop := context.WithCancel(context.Background())
 	t := &traffic{stop: stop, done: make(chan struct{})}
 	go func() {
@@ -81,7 +81,7 @@ func generate(url string, every, patience time.Duration) *traffic {
 				return
 			case <-tick.C:
 				asking.Go(func() {
-					r := ask(context.Background(), url, patience) // end waits for requests that have begun
+					r := ask(context.Background(), url, timeout) // end waits for requests that have begun
 					t.mu.Lock()
 					t.all = append(t.all, r)
 					t.mu.Unlock()
@@ -159,11 +159,11 @@ func shares(all []request) map[string]int {
 
 // oneByOne sends a number of requests, one after the other. It stops early if nobody answers.
 func (s site) oneByOne(url string, times int) (all []request) {
-	patience := s.Lab.Long(calm)
+	timeout := s.Lab.Long(calm)
 	for range times {
-		r := ask(s.Context(), url, patience)
+		r := ask(s.Context(), url, timeout)
 		all = append(all, r)
-		if r.err != nil && r.ended.Sub(r.began) > patience*9/10 {
+		if r.err != nil && r.ended.Sub(r.began) > timeout*9/10 {
 			break
 		}
 	}
@@ -176,11 +176,11 @@ type download struct {
 	err  error
 }
 
-func startDownload(url string, want []byte, patience time.Duration) *download {
+func startDownload(url string, want []byte, timeout time.Duration) *download {
 	d := &download{done: make(chan struct{})}
 	go func() {
 		defer close(d.done)
-		client := &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
+		client := &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true}}
 		resp, err := client.Get(url)
 		if err != nil {
 			d.err = err

@@ -21,7 +21,7 @@ type clinic struct {
 	*testing.T
 	n                       *lab.Node
 	client, dir, web1, web2 *lab.Space
-	patience                time.Duration // for one request
+	timeout                 time.Duration // for one request
 	mode                    string
 	tables                  []doctor.Facts // the answers of the first round; valid while the tables do not change
 }
@@ -33,7 +33,7 @@ func newClinic(t *testing.T, l *lab.Lab, n *lab.Node) *clinic {
 	shell(t, n, "mkdir -p /run/ours; for p in crm ipvsadm realserver httpd; do ln -sf "+crm+" /run/ours/$p; done; modprobe -a ip_vs ip_vs_rr veth")
 	spaces, err := n.Spaces(t.Context(), "client", "dir", "web1", "web2")
 	must(t, err)
-	c := &clinic{T: t, n: n, client: spaces[0], dir: spaces[1], web1: spaces[2], web2: spaces[3], patience: l.Long(2 * time.Second)}
+	c := &clinic{T: t, n: n, client: spaces[0], dir: spaces[1], web1: spaces[2], web2: spaces[3], timeout: l.Long(2 * time.Second)}
 	for _, web := range c.webs() {
 		c.in(web, "ip route add default via "+c.client.Addr+" advmss 1440")
 		c.serve(web, "0.0.0.0")
@@ -94,7 +94,7 @@ func (c *clinic) realserver(web *lab.Space, action string) {
 // failedRequests sends four requests from the client, and returns why some got no answer.
 func (c *clinic) failedRequests() string {
 	c.Helper()
-	request := fmt.Sprintf("curl -sS -o /dev/null -m %.1f http://%s/", c.patience.Seconds(), vip)
+	request := fmt.Sprintf("curl -sS -o /dev/null -m %.1f http://%s/", c.timeout.Seconds(), vip)
 	return c.in(c.client, "for i in 1 2 3 4; do "+request+" 2>&1 || echo request $i has failed; done")
 }
 
@@ -149,13 +149,13 @@ func (c *clinic) noFaultFound(when string) {
 }
 
 // faultFound breaks something, checks that the doctor finds it, and repairs it.
-func (c *clinic) faultFound(what string, s *lab.Space, harm, mend string, want ...string) {
+func (c *clinic) faultFound(what string, s *lab.Space, harm, repair string, want ...string) {
 	c.Helper()
 	c.in(s, harm)
 	if got := c.findings(); !slices.Equal(got, want) {
 		c.Errorf("%s: found %q, want %q", what, got, want)
 	}
-	c.in(s, mend)
+	c.in(s, repair)
 }
 
 // theDoctor breaks a site in several ways, in each forwarding mode.

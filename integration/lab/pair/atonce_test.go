@@ -11,8 +11,8 @@ func TestLampAtOnce(t *testing.T) {
 	m, template := mirrored(t)
 	command := template[0].Command + " --yes address=" + address.String()
 	m.must(m.Each(m.Nodes, func(n *lab.Node) error {
-		said, err := m.try(n, command)
-		t.Logf("%s# %s\n%s", n.Name, command, said)
+		output, err := m.try(n, command)
+		t.Logf("%s# %s\n%s", n.Name, command, output)
 		return err
 	}))
 	for _, n := range m.Nodes {

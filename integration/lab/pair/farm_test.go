@@ -148,7 +148,7 @@ var farmPace = editor.Pace{Post: 15 * time.Second, Picture: 2, Comment: 2500 * t
 
 func (f farm) begin(name string) *story.Story {
 	return story.Begin(f.T, story.Site{
-		Cluster: f.Cluster, Name: name, Address: address, URL: f.url, Keepers: []*lab.Node{f.a, f.b},
+		Cluster: f.Cluster, Name: name, Address: address, URL: f.url, Candidates: []*lab.Node{f.a, f.b},
 		Account: f.account, Installed: true, Pace: farmPace, Services: []story.Service{story.Primary()},
 		Repaired: func(context.Context) error {
 			_, err := f.try(f.a, "sleep 5; grep ds:UpToDate/UpToDate /proc/drbd; crm health")

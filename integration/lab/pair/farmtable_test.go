@@ -94,12 +94,12 @@ func (s *shopSite) move() seen {
 
 func (s *shopSite) drill() seen {
 	active, standby := s.roles()
-	var said string
+	var output string
 	v := s.suffer(fault{harm: func() {
 		defer s.freeProcessorOnReturn(active, standby)()
-		said = s.run(active, "crm cluster drill --yes")
+		output = s.run(active, "crm cluster drill --yes")
 	}})
-	if strings.Contains(said, "not tested") {
+	if strings.Contains(output, "not tested") {
 		s.Error("the drill has left out an address")
 	}
 	s.heldBack(v, active)
@@ -171,7 +171,7 @@ func (s *shopSite) cutPath(web *lab.Node, port uint16) {
 		if took > s.Lab.Long(cutOffAim) {
 			s.Lab.Missed(cut, "with port %d cut, %s got new visitors for %.1f s", port, web, took.Seconds())
 		}
-	}, meanwhile: web.Mend})
+	}, meanwhile: web.Reconnect})
 }
 
 // printComparison prints the times without writes and the failed requests, in the format of the manual.

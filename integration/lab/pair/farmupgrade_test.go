@@ -47,10 +47,10 @@ func TestFarmIsUpgraded(t *testing.T) {
 	}})
 	s.expect(active, "crm health | grep -F '"+update+"'")
 	updated := s.suffer(fault{harm: func() {
-		said := s.run(active, "crm health || true; "+update+" --yes")
+		output := s.run(active, "crm health || true; "+update+" --yes")
 		for range s.Nodes {
-			if next := nextCommand.FindStringSubmatch(said); next != nil {
-				said = s.run(s.node(next[1]), next[2]+" --yes")
+			if next := nextCommand.FindStringSubmatch(output); next != nil {
+				output = s.run(s.node(next[1]), next[2]+" --yes")
 			}
 		}
 	}})
@@ -84,9 +84,9 @@ func (m *machines) wantVoters(want ...string) {
 			Voter bool
 		}
 	}
-	said, err := m.try(m.a, "crm cluster status --output json")
+	output, err := m.try(m.a, "crm cluster status --output json")
 	m.must(err)
-	m.must(json.Unmarshal([]byte(said), &status))
+	m.must(json.Unmarshal([]byte(output), &status))
 	var voters []string
 	for _, n := range status.Nodes {
 		if n.Voter {

@@ -27,8 +27,8 @@ if (isset($_GET['count'])) {
 usleep(($_GET['wait'] ?? 0) * 1000000);
 echo $_SESSION['n'] ?? gethostname(), "\n";`
 
-func (f farm) ask(base, query string, patience time.Duration) string {
-	page, err := editor.New(base, f.account, patience).Read(f.Context(), "/machine.php?"+query)
+func (f farm) ask(base, query string, timeout time.Duration) string {
+	page, err := editor.New(base, f.account, timeout).Read(f.Context(), "/machine.php?"+query)
 	if err != nil {
 		return "error: " + err.Error()
 	}
@@ -96,8 +96,8 @@ func (f farm) refusesStrangers() {
 		stranger mount -t nfs4 -o vers=4.1,retry=0 $share:/ /mnt 2>&1 | grep -E 'denied|No such|not permitted'
 		ip netns delete stranger`)
 	if conn, err := net.DialTimeout("tcp", f.a.Addr.String()+":3306", time.Second); err == nil {
-		said, _ := io.ReadAll(io.LimitReader(conn, 20))
+		output, _ := io.ReadAll(io.LimitReader(conn, 20))
 		conn.Close()
-		f.Errorf("the database greets the network: %q", said)
+		f.Errorf("the database greets the network: %q", output)
 	}
 }

@@ -71,8 +71,8 @@ func (m *machines) typeBlocks(blocks ...string) {
 func (m *machines) changeOverAndCrash() {
 	defer func() {
 		if m.Failed() {
-			said, _ := m.try(m.b, "set +e; crm status; cibadmin --query --scope constraints; cat /proc/drbd; journalctl -n 120")
-			m.Log(said)
+			output, _ := m.try(m.b, "set +e; crm status; cibadmin --query --scope constraints; cat /proc/drbd; journalctl -n 120")
+			m.Log(output)
 		}
 	}()
 	m.typeBlocks(m.heartbeatSteps("Change over")...)

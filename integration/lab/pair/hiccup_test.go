@@ -46,14 +46,14 @@ func (s site) rideOut(name string, lengths ...time.Duration) {
 	before := s.m.run(active, server)
 	s.Play(story.Fault{Name: name, Targets: story.Targets{Writes: slices.Max(lengths) + time.Second}, Harm: func(context.Context) error {
 		for _, length := range lengths {
-			for _, n := range s.Keepers {
+			for _, n := range s.Candidates {
 				s.Must("pause", n.Freeze())
 				time.Sleep(length)
 				s.Must("resume", n.Thaw())
 				s.carriesOn(fmt.Sprintf("%s was paused for %v", n.Name, length))
 				n.PullCable()
 				time.Sleep(length)
-				n.Mend()
+				n.Reconnect()
 				s.carriesOn(fmt.Sprintf("%s had no network for %v", n.Name, length))
 			}
 		}
@@ -78,7 +78,7 @@ func (s site) carriesOn(after string) {
 
 // cutPower checks that the survivor does not wait for DRBD's own timeout.
 func (s site) cutPower(role string, n *lab.Node) {
-	survivor := story.Other(s.Keepers, n)
+	survivor := story.Other(s.Candidates, n)
 	s.m.run(survivor, "dmesg --read-clear | tail -100")
 	s.Play(s.PowerCut(role, n, aim))
 	s.m.run(survivor, "dmesg; dmesg | grep -q 'Connected -> Disconnecting'")

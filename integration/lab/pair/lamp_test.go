@@ -45,7 +45,7 @@ func TestLampWithoutDevice(t *testing.T) {
 	s := m.begin("lamp-pair without a fence device")
 
 	idle := s.idle()
-	s.Play(story.Fault{Name: "power cut, idle machine", Harm: func(context.Context) error { idle.PowerCut(); return nil }, Mend: idle.Boot,
+	s.Play(story.Fault{Name: "power cut, idle machine", Harm: func(context.Context) error { idle.PowerCut(); return nil }, Repair: idle.Boot,
 		Targets: story.Targets{Writes: drbdNotices + aim.Writes}})
 	s.Play(s.confirmed("active machine", s.active()))
 	s.Play(s.reboot("idle machine", s.idle()))
@@ -73,7 +73,7 @@ func TestLampOnNFS(t *testing.T) {
 	s := m.begin("lamp-pair on NFS, with a watchdog")
 
 	active := s.active()
-	s.Play(story.Fault{Name: "power cut, active machine", Harm: func(context.Context) error { active.PowerCut(); return nil }, Mend: active.Boot,
+	s.Play(story.Fault{Name: "power cut, active machine", Harm: func(context.Context) error { active.PowerCut(); return nil }, Repair: active.Boot,
 		Targets: byWatchdog})
 	s.End()
 }
@@ -118,7 +118,7 @@ func (m *machines) begin(name string) site { return m.beginAt(usualPace, name) }
 
 func (m *machines) beginAt(pace editor.Pace, name string) site {
 	def := story.Site{
-		Cluster: m.Cluster, Name: name, Address: address, Keepers: []*lab.Node{m.a, m.b},
+		Cluster: m.Cluster, Name: name, Address: address, Candidates: []*lab.Node{m.a, m.b},
 		Account: editor.Account{User: "admin", Password: m.adminPassword()}, Installed: true,
 		Pace:     pace,
 		Services: []story.Service{story.Primary(), story.Mounted("/srv/site"), story.Address(address)},
@@ -141,8 +141,8 @@ func (m *machines) redundant(context.Context) error {
 func (m *machines) sound(context.Context) error {
 	for _, n := range m.Nodes {
 		if _, err := m.try(n, "mountpoint /srv/site"); err == nil {
-			if said := m.run(n, "mariadb-check --silent wordpress"); said != "" {
-				lab.Broken(m, "the database is damaged: "+said)
+			if output := m.run(n, "mariadb-check --silent wordpress"); output != "" {
+				lab.Broken(m, "the database is damaged: "+output)
 			}
 			m.run(n, "crm -w resource stop site")
 			_, err := m.try(n, "e2fsck -fn /dev/drbd0")
@@ -153,7 +153,7 @@ func (m *machines) sound(context.Context) error {
 }
 
 func (s site) active() *lab.Node { return s.Active("vip") }
-func (s site) idle() *lab.Node   { return story.Other(s.Keepers, s.active()) }
+func (s site) idle() *lab.Node   { return story.Other(s.Candidates, s.active()) }
 
 // staysBack checks for some time that a machine that waits for proof takes nothing.
 func (s site) staysBack(n *lab.Node) error {
@@ -183,7 +183,7 @@ func (s site) wrongOrder() story.Fault {
 
 // confirmed cuts the power of a machine that cannot be fenced. A person confirms that it is off.
 func (s site) confirmed(role string, n *lab.Node) story.Fault {
-	wasActive, other := n == s.active(), story.Other(s.Keepers, n)
+	wasActive, other := n == s.active(), story.Other(s.Candidates, n)
 	return story.Fault{Name: "power cut, " + role + ", confirmed by a person", Harm: func(context.Context) error {
 		s.Lab.Switch.Set(lab.SwitchFails)
 		n.PowerCut()
@@ -196,11 +196,11 @@ func (s site) confirmed(role string, n *lab.Node) story.Fault {
 		_, err := s.m.try(other, "sleep 5; stonith_admin --confirm "+n.Name)
 		s.Lab.Switch.Set(lab.SwitchOK)
 		return err
-	}, Mend: n.Boot}
+	}, Repair: n.Boot}
 }
 
 func (s site) reboot(role string, n *lab.Node) story.Fault {
-	return story.Fault{Name: "reboot, " + role, Targets: aim, Mend: n.Boot, Harm: func(ctx context.Context) error {
+	return story.Fault{Name: "reboot, " + role, Targets: aim, Repair: n.Boot, Harm: func(ctx context.Context) error {
 		if _, err := n.Spawn(ctx, "", "systemctl", "reboot"); err != nil {
 			return err
 		}

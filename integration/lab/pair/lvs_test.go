@@ -28,7 +28,7 @@ func TestDirectors(t *testing.T) {
 	for _, n := range servers {
 		m.run(n, advice[0]+"hostname | tr -d '\\n' > /var/www/html/index.html; nginx")
 	}
-	if said := m.run(m.a, template); !strings.Contains(said, "nothing left to do") {
+	if output := m.run(m.a, template); !strings.Contains(output, "nothing left to do") {
 		t.Error("a second run had something to do")
 	}
 

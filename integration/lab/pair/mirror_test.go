@@ -69,7 +69,7 @@ func (m *machines) blockMirrorPort(active, standby *lab.Node) {
 	}
 	m.refused(active, "crm health", "(Connecting)", "firewall")
 	m.run(active, "crm status | grep Connecting")
-	active.Mend()
+	active.Reconnect()
 	m.mirrorInSync()
 	if m.run(active, server) != before {
 		m.Error("the database was restarted")
@@ -98,7 +98,7 @@ func (m *machines) splitAndRepair(loser, winner *lab.Node) {
 	m.run(loser, `echo only-here > /srv/site/upload; mariadb wordpress -e "UPDATE wp_posts SET post_title = 'only-here'"`)
 	m.until(winner, "stonith_admin --confirm "+loser.Name)
 	m.until(winner, "mountpoint /srv/site")
-	loser.Mend()
+	loser.Reconnect()
 	m.until(loser, "grep ro:Secondary /proc/drbd; crm health | grep 'site (disk) is degraded on . and .'")
 	m.until(winner, "crm health | grep 'Repair a split brain'")
 	m.run(winner, "crm_resource --wait; crm health || true")

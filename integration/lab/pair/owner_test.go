@@ -141,8 +141,8 @@ func (m *machines) recipe(heading string, block int) []stage.Typed {
 func (m *machines) follow(commands []stage.Typed) {
 	answer := "y"
 	for _, c := range commands {
-		said := m.run(m.node(c.On), "echo "+answer+" | script -qec '"+strings.Replace(c.Command, "apt install", "dpkg-query --show", 1)+"' /dev/null")
-		answer = cmp.Or(stage.Token(strings.TrimPrefix(said, answer)), "y")
+		output := m.run(m.node(c.On), "echo "+answer+" | script -qec '"+strings.Replace(c.Command, "apt install", "dpkg-query --show", 1)+"' /dev/null")
+		answer = cmp.Or(stage.Token(strings.TrimPrefix(output, answer)), "y")
 	}
 }
 
@@ -175,8 +175,8 @@ func (m *machines) bringOldSite() {
 	m.must(err)
 	sh := exec.CommandContext(m.Context(), "sh", "-ec", string(script))
 	sh.Dir = m.TempDir()
-	if said, err := sh.CombinedOutput(); err != nil {
-		m.Fatalf("%v\n%s", err, said)
+	if output, err := sh.CombinedOutput(); err != nil {
+		m.Fatalf("%v\n%s", err, output)
 	}
 	m.run(m.a, "cp /outside"+sh.Dir+"/blog.* .")
 }

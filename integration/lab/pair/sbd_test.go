@@ -119,15 +119,15 @@ func (s sbdSite) cutLink(active, idle *lab.Node) story.Fault {
 			return errors.New("the active machine was reset")
 		}
 		return nil
-	}, Mend: func(ctx context.Context) error {
+	}, Repair: func(ctx context.Context) error {
 		s.m.run(active, "mountpoint /srv/site")
-		idle.Mend()
+		idle.Reconnect()
 		return s.bootWhenFenced(idle)(ctx)
 	}}
 }
 
 func (s sbdSite) awaitFenced(n *lab.Node) {
-	s.m.until(story.Other(s.Keepers, n), "crm status | grep 'Pair: alone'")
+	s.m.until(story.Other(s.Candidates, n), "crm status | grep 'Pair: alone'")
 }
 
 func (s sbdSite) bootWhenFenced(n *lab.Node) func(context.Context) error {
@@ -138,12 +138,12 @@ func (s sbdSite) bootWhenFenced(n *lab.Node) func(context.Context) error {
 }
 
 func (s sbdSite) powerCut(n *lab.Node) story.Fault {
-	return story.Fault{Name: "power cut, active machine", Harm: func(context.Context) error { n.PowerCut(); return nil }, Mend: n.Boot, Targets: byWatchdog}
+	return story.Fault{Name: "power cut, active machine", Harm: func(context.Context) error { n.PowerCut(); return nil }, Repair: n.Boot, Targets: byWatchdog}
 }
 
 // frozen stops a machine together with its watchdog. As the manual advises, it is powered off after the takeover.
 func (s sbdSite) frozen(n *lab.Node) story.Fault {
-	return story.Fault{Name: "frozen, active machine", Targets: byWatchdog, Harm: func(context.Context) error { return n.Freeze() }, Mend: func(ctx context.Context) error {
+	return story.Fault{Name: "frozen, active machine", Targets: byWatchdog, Harm: func(context.Context) error { return n.Freeze() }, Repair: func(ctx context.Context) error {
 		n.PowerCut()
 		return n.Boot(ctx)
 	}}
@@ -151,7 +151,7 @@ func (s sbdSite) frozen(n *lab.Node) story.Fault {
 
 // resumed lets a frozen machine go on after it was fenced. It must then reset itself, and not its peer.
 func (s sbdSite) resumed(n *lab.Node) story.Fault {
-	return story.Fault{Name: "frozen and resumed, idle machine", Mend: s.bootWhenFenced(n), Harm: func(ctx context.Context) error {
+	return story.Fault{Name: "frozen and resumed, idle machine", Repair: s.bootWhenFenced(n), Harm: func(ctx context.Context) error {
 		s.m.must(n.Freeze())
 		s.awaitFenced(n)
 		return errors.Join(n.Thaw(), n.AwaitOff(ctx))
@@ -160,7 +160,7 @@ func (s sbdSite) resumed(n *lab.Node) story.Fault {
 
 // resetBy runs a script after which the machine must reset itself.
 func (s sbdSite) resetBy(name string, n *lab.Node, script string) story.Fault {
-	return story.Fault{Name: name, Mend: s.bootWhenFenced(n), Harm: func(ctx context.Context) error {
+	return story.Fault{Name: name, Repair: s.bootWhenFenced(n), Harm: func(ctx context.Context) error {
 		if _, err := n.Spawn(ctx, "", "sh", "-c", "sleep 1; "+script); err != nil {
 			return err
 		}
@@ -174,7 +174,7 @@ func (s sbdSite) diskLostEverywhere() story.Fault {
 		s.m.must(partition(s.image, 0)) // without a header, the starts of fence-sbd fail too
 		s.m.must(s.Each(s.Nodes, func(n *lab.Node) error { return s.resetBy("", n, loseDisk).Harm(ctx) }))
 		return s.Lab.Boot(ctx)
-	}, Mend: func(ctx context.Context) error {
+	}, Repair: func(ctx context.Context) error {
 		a, b := s.m.a, s.m.b
 		s.m.must(s.Whole(ctx))
 		s.m.until(a, "crm health | tee health; grep 'sbd on node a is not running' health")
@@ -190,7 +190,7 @@ func (s sbdSite) diskLostEverywhere() story.Fault {
 func (s sbdSite) cleanReboot(n *lab.Node) story.Fault {
 	s.m.run(n, "systemd-run --remain-after-exit -p Before=systole-sbd.service -p 'ExecStop=/bin/sh -c \"sleep 12; touch /root/clean; sync\"' true")
 	f := s.reboot("active machine", n)
-	f.Mend = func(ctx context.Context) error {
+	f.Repair = func(ctx context.Context) error {
 		s.m.must(n.Boot(ctx))
 		_, err := s.m.try(n, "rm clean")
 		return err

@@ -157,8 +157,8 @@ func (s *services) served(after string) {
 	s.kept(s.client, "systemctl status --no-pager writer; if dmesg | grep -i 'lost.*lock\\|lock reclaim failed'; then exit 1; fi")
 	locks := 0
 	for _, n := range []*lab.Node{s.a, s.b} {
-		said, _ := s.try(n, "cat /proc/fs/nfsd/clients/*/states")
-		locks += strings.Count(said, "type: lock")
+		output, _ := s.try(n, "cat /proc/fs/nfsd/clients/*/states")
+		locks += strings.Count(output, "type: lock")
 	}
 	if locks != 1 {
 		s.Errorf("after %s, the server knows of %d locks", after, locks)

@@ -212,8 +212,8 @@ func (s *shopSite) expect(n *lab.Node, script string) {
 	s.Helper()
 	began := time.Now()
 	if n.Await(s.Context(), script, s.Lab.Long(30*time.Second)) != nil {
-		said, _ := s.try(n, "crm health || true; crm lvs status")
-		s.Lab.Missed(began, "%s: waited in vain on %s for: %s\n%s", s.Name(), n, script, said)
+		output, _ := s.try(n, "crm health || true; crm lvs status")
+		s.Lab.Missed(began, "%s: waited in vain on %s for: %s\n%s", s.Name(), n, script, output)
 	}
 }
 

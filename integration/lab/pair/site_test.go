@@ -72,7 +72,7 @@ func (m *machines) add(name string, servers ...string) *lab.Node {
 }
 
 func (m *machines) driver() drive.Driver {
-	return drive.Driver{T: m.T, Judge: m.Lab.Judge, Patience: m.Lab.Long(commandTime)}
+	return drive.Driver{T: m.T, Judge: m.Lab.Judge, Timeout: m.Lab.Long(commandTime)}
 }
 
 func (m *machines) must(err error) { m.Helper(); m.driver().Must(err) }
@@ -158,8 +158,8 @@ func (m *machines) apply(commands []stage.Typed, answers string) {
 	for _, c := range commands {
 		n := m.node(c.On)
 		before, _ := m.try(n, state)
-		said := m.run(n, c.Command)
-		if after, err := m.try(n, state); err != nil || after != before || !strings.Contains(said, "nothing left to do") {
+		output := m.run(n, c.Command)
+		if after, err := m.try(n, state); err != nil || after != before || !strings.Contains(output, "nothing left to do") {
 			m.Fatalf("a second run on %s has changed something (%v):\n%s\nbecame\n%s", n.Name, err, before, after)
 		}
 	}

@@ -43,7 +43,7 @@ func TestLab(t *testing.T) {
 	}
 	for _, story := range []struct {
 		name string
-		tell func(bench)
+		play func(bench)
 	}{
 		{"exec", exec},
 		{"files", files},
@@ -61,7 +61,7 @@ func TestLab(t *testing.T) {
 		{"fence fails and lies", fenceLies},
 	} {
 		if !t.Run(story.name, func(t *testing.T) {
-			story.tell(bench{t, s.Lab, s.a, s.b})
+			story.play(bench{t, s.Lab, s.a, s.b})
 		}) {
 			return // the nodes may not be in the state that the next test needs
 		}
@@ -170,7 +170,7 @@ func cable(s bench) {
 	if got := s.run(s.b, "echo still here"); got != "still here" {
 		s.Errorf("without its network, b answered %q on the console", got)
 	}
-	s.b.Mend()
+	s.b.Reconnect()
 	if !s.reaches(s.a, s.b) {
 		s.Error("a does not reach b after the cable is back")
 	}
@@ -191,7 +191,7 @@ func oneWay(s bench) {
 	if s.reaches(s.b, s.a) || received(s.a) == atA {
 		s.Error("b's frames do not arrive at a, or a's answers do arrive at b")
 	}
-	s.a.Mend()
+	s.a.Reconnect()
 	if !s.reaches(s.a, s.b) {
 		s.Error("a does not reach b after the repair")
 	}
@@ -314,7 +314,7 @@ func (s bench) fenceB(action string) int {
 
 func fence(s bench) {
 	s.a.PullCable() // the power switch must work without network
-	defer s.a.Mend()
+	defer s.a.Reconnect()
 	if out, err := s.a.Run(s.Context(), "fence_lab", "-o", "metadata"); err != nil || !strings.Contains(out, `<parameter name="plug"`) {
 		s.Errorf("metadata: %v: %q", err, out)
 	}

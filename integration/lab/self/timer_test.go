@@ -24,8 +24,8 @@ func lostTimer(s bench) {
 	s.must(err)
 	swallower := osexec.CommandContext(s.Context(), "/proc/self/exe")
 	swallower.Env = []string{swallowEnv + "=" + strconv.Itoa(pid)}
-	if said, err := swallower.CombinedOutput(); err != nil {
-		s.Fatalf("%v: %s", err, said)
+	if output, err := swallower.CombinedOutput(); err != nil {
+		s.Fatalf("%v: %s", err, output)
 	}
 	s.run(s.a, "sleep 3")
 }

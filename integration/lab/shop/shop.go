@@ -43,15 +43,15 @@ func Deliver(n *lab.Node) error {
 	})
 }
 
-// Patience is how long a visitor waits for an answer. A connection that is held back for 20 s is tried again only after
+// RequestTimeout is how long a visitor waits for an answer. A connection that is held back for 20 s is tried again only after
 // 35 s.
-const Patience = 45 * time.Second
+const RequestTimeout = 45 * time.Second
 
 // signature ends each good answer, and is followed by the name of the machine.
 const signature = "served by "
 
 // client opens a connection for each request, so it never repeats one.
-var client = http.Client{Timeout: Patience, Transport: &http.Transport{DisableKeepAlives: true}}
+var client = http.Client{Timeout: RequestTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 
 // URL is where a shop is served, such as http://10.77.0.100.
 type URL string

@@ -47,7 +47,7 @@ func (c *Cluster) CopyExample(dir string, nodes ...*lab.Node) error {
 			return err
 		}
 		for _, n := range nodes {
-			if _, err := n.Write(filepath.Join(exampleName, name), c.Lab.Patient(string(text)), 0o644); err != nil {
+			if _, err := n.Write(filepath.Join(exampleName, name), c.Lab.WithLongerTimeouts(string(text)), 0o644); err != nil {
 				return err
 			}
 		}

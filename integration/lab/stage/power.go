@@ -58,7 +58,7 @@ func (c *Cluster) Attend(ctx context.Context, back func(n *lab.Node, taken bool,
 			if c.kept(n) || !c.seenOff(n) {
 				continue
 			}
-			n.Mend()
+			n.Reconnect()
 			taken, err := c.forget(n), n.Boot(ctx)
 			if err == nil {
 				err = c.StartDaemon(ctx, n)

@@ -144,7 +144,7 @@ func (c *Cluster) Return(ctx context.Context, n, ask *lab.Node) error {
 
 // Configure loads a configuration as crm text, and waits until the cluster has carried it out.
 func (c *Cluster) Configure(ctx context.Context, on *lab.Node, text string) error {
-	file, err := on.Write("load.crm", c.Lab.Patient(text), 0o600)
+	file, err := on.Write("load.crm", c.Lab.WithLongerTimeouts(text), 0o600)
 	if err != nil {
 		return err
 	}

@@ -93,7 +93,7 @@ func TestDRBD(t *testing.T) {
 
 	// The old node comes back, gets the data it has missed, and can then be promoted.
 	s.run(second, "echo 'and on "+second.Name+"' >> /data/word && sync /data/word")
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 	defer cancel()
 	s.must(s.Return(ctx, first, second))
 	s.eventually("both disks are up to date", func() bool {
@@ -160,13 +160,13 @@ func (s mirror) fenced(n *lab.Node) {
 func (s mirror) must(err error) {
 	s.Helper()
 	if err != nil {
-		s.tell()
+		s.logState()
 		s.Lab.GiveUp(s.T, "%v", err)
 	}
 }
 
-// tell logs the state of the cluster, to explain a failure.
-func (s mirror) tell() {
+// logState logs the state of the cluster, to explain a failure.
+func (s mirror) logState() {
 	for _, n := range s.Nodes {
 		ctx, cancel := context.WithTimeout(s.Context(), 10*time.Second)
 		out, err := n.Shell(ctx, "crm status; cat /proc/drbd 2>/dev/null")
@@ -177,7 +177,7 @@ func (s mirror) tell() {
 
 func (s mirror) run(n *lab.Node, script string) string {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(s.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.Context(), waitTimeout)
 	defer cancel()
 	out, err := n.Shell(ctx, script)
 	s.must(err)
@@ -186,11 +186,11 @@ func (s mirror) run(n *lab.Node, script string) string {
 
 func (s mirror) eventually(what string, holds func() bool) {
 	s.Helper()
-	for end := time.Now().Add(2 * patience); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
+	for end := time.Now().Add(2 * waitTimeout); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
 		if holds() {
 			return
 		}
 	}
-	s.tell()
-	s.Lab.GiveUp(s.T, "not within %v: %s", 2*patience, what)
+	s.logState()
+	s.Lab.GiveUp(s.T, "not within %v: %s", 2*waitTimeout, what)
 }

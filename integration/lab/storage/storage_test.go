@@ -16,8 +16,8 @@ import (
 
 func TestMain(m *testing.M) { lab.Main(m) }
 
-// patience is how long each wait may take; the computer may be busy.
-const patience = 60 * time.Second
+// waitTimeout is how long each wait may take; the computer may be busy.
+const waitTimeout = 60 * time.Second
 
 // needs skips the test if a program for the nodes is missing.
 func needs(t *testing.T, programs map[string]string) {
@@ -68,7 +68,7 @@ func TestStorage(t *testing.T) {
 	s.run(s.store, "mkfs.ext4 -q -L site -O mmp -E mmp_update_interval=1 /dev/ubdb")
 	for _, story := range []struct {
 		name string
-		tell func(bench)
+		play func(bench)
 	}{
 		{"a file system on one node at a time", oneNode},
 		{"an error found by the kernel is seen", readOnly},
@@ -79,7 +79,7 @@ func TestStorage(t *testing.T) {
 		{"server loses its power under a writer", powerCut},
 		{"server gone for good", gone},
 	} {
-		if !t.Run(story.name, func(t *testing.T) { story.tell(bench{t, l, s.store, s.web}) }) {
+		if !t.Run(story.name, func(t *testing.T) { story.play(bench{t, l, s.store, s.web}) }) {
 			return // the nodes may not be in the state that the next test needs
 		}
 	}
@@ -266,8 +266,8 @@ func powerCut(s bench) {
 		s.Logf("%d lines, none lost, none twice", acked)
 	}
 	// The client's kernel would log locks that it could not reclaim, and stale file handles.
-	if said := s.run(s.web, "dmesg | grep -i -e stale -e reclaim -e 'lost.*lock' || true"); said != "" {
-		s.Errorf("the client's kernel has logged: %s", said)
+	if output := s.run(s.web, "dmesg | grep -i -e stale -e reclaim -e 'lost.*lock' || true"); output != "" {
+		s.Errorf("the client's kernel has logged: %s", output)
 	}
 }
 
@@ -352,7 +352,7 @@ func (s bench) try(n *lab.Node, r resource, action string) error {
 }
 
 func (s bench) act(n *lab.Node, r resource, action string, env ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(s.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(s.Context(), 2*waitTimeout)
 	defer cancel()
 	argv := append([]string{"env", "OCF_RESOURCE_INSTANCE=r", "OCF_RESKEY_CRM_meta_timeout=60000"}, env...)
 	for _, p := range r.params {
@@ -371,7 +371,7 @@ func (s bench) must(err error) {
 // run runs a shell script that must succeed.
 func (s bench) run(n *lab.Node, script string) string {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(s.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.Context(), waitTimeout)
 	defer cancel()
 	out, err := n.Shell(ctx, script)
 	s.must(err)
@@ -380,10 +380,10 @@ func (s bench) run(n *lab.Node, script string) string {
 
 func (s bench) eventually(what string, holds func() bool) {
 	s.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		if holds() {
 			return
 		}
 	}
-	s.Fatalf("not within %v: %s", patience, what)
+	s.Fatalf("not within %v: %s", waitTimeout, what)
 }

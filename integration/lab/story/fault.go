@@ -15,9 +15,9 @@ import (
 type Fault struct {
 	Name string
 	Harm func(context.Context) error
-	// Mend repairs what the cluster cannot, for example it switches a machine on. It may be nil. Afterwards the
+	// Repair repairs what the cluster cannot, for example it switches a machine on. It may be nil. Afterwards the
 	// story waits until the whole site works again.
-	Mend func(context.Context) error
+	Repair func(context.Context) error
 	Targets
 }
 
@@ -55,7 +55,7 @@ func (s *Story) Play(f Fault) {
 	s.Lab.Recovered()
 	began := time.Now()
 	_, _, _, before := s.Diary.Counts()
-	ctx, cancel := s.patient()
+	ctx, cancel := s.waitContext()
 	defer cancel()
 	s.Must(f.Name, f.Harm(ctx))
 	later := time.Now().Add(s.Lab.Long(settle))
@@ -64,13 +64,13 @@ func (s *Story) Play(f Fault) {
 	})
 	back := time.Now()
 	s.Logf("%s, what the cluster did:\n%s", f.Name, s.Steps(began))
-	ctx, cancel = s.patient()
+	ctx, cancel = s.waitContext()
 	defer cancel()
 	reading := make(chan error, 1)
 	go func() { reading <- s.Diary.VerifyNew(ctx) }() // readers do not wait for the repair
 	var err error
-	if f.Mend != nil {
-		err = f.Mend(ctx)
+	if f.Repair != nil {
+		err = f.Repair(ctx)
 	}
 	if err == nil {
 		err = s.Whole(ctx)

@@ -29,9 +29,9 @@ import (
 	"systole/integration/namespaces/netlab"
 )
 
-// patience is how long each wait may take on the reference machine. It only ends a story that is stuck; [Targets] say
+// waitTimeout is how long each wait may take on the reference machine. It only ends a story that is stuck; [Targets] say
 // what is too slow.
-const patience = 3 * time.Minute
+const waitTimeout = 3 * time.Minute
 
 // Site describes a running site.
 type Site struct {
@@ -41,9 +41,9 @@ type Site struct {
 	URL     string     // the site's own, if it is not that of the Address
 	// Inner are the other addresses for which never two machines may answer.
 	Inner []netip.Addr
-	// Services are the services that never two of the Keepers may run at the same time.
-	Services []Service
-	Keepers  []*lab.Node
+	// Services are the services that never two of the Candidates may run at the same time.
+	Services   []Service
+	Candidates []*lab.Node
 	// Repaired returns an error while something is still broken after a fault, although the cluster has nothing left
 	// to do: for example while a mirror is not complete. It may be nil.
 	Repaired func(context.Context) error
@@ -68,7 +68,7 @@ type Story struct {
 	watchers sync.WaitGroup
 	rest     context.CancelFunc // stops the editor
 	wires    []*netlab.Wire
-	logs     []*sightings // one for each of the Keepers
+	logs     []*nodeSamples // one for each of the Candidates
 	rows     []row
 	began    time.Time
 }
@@ -78,7 +78,7 @@ type Story struct {
 func Begin(t *testing.T, site Site) *Story {
 	t.Helper()
 	s := &Story{T: t, Site: site, began: time.Now()}
-	s.Diary = editor.NewDiary(editor.New(cmp.Or(site.URL, "http://"+site.Address.String()), site.Account, site.Lab.Long(editor.Patience)))
+	s.Diary = editor.NewDiary(editor.New(cmp.Or(site.URL, "http://"+site.Address.String()), site.Account, site.Lab.Long(editor.DefaultTimeout)))
 	watching := t.Context()
 	writing, rest := context.WithCancel(t.Context())
 	s.rest = rest
@@ -116,7 +116,7 @@ func (s *Story) End() {
 	s.Must("at the end, reading back", s.Diary.Verify(s.Context()))
 	s.Must("at the end, the owner", s.Owned.Verify(s.Context(), s.Diary.Editor))
 	if s.Clean != nil {
-		ctx, cancel := s.patient()
+		ctx, cancel := s.waitContext()
 		defer cancel()
 		s.Must("at the end", s.Whole(ctx))
 		s.compare("at the end")
@@ -215,15 +215,15 @@ func await(ctx context.Context, holds func(context.Context) error) error {
 	}
 }
 
-// patient returns the context for one wait.
-func (s *Story) patient() (context.Context, context.CancelFunc) {
-	return s.Lab.Within(s.Context(), patience)
+// waitContext returns the context for one wait.
+func (s *Story) waitContext() (context.Context, context.CancelFunc) {
+	return s.Lab.Within(s.Context(), waitTimeout)
 }
 
-// Eventually waits until holds returns true. If that takes longer than patience, the test ends.
+// Eventually waits until holds returns true. If that takes longer than waitTimeout, the test ends.
 func (s *Story) Eventually(what string, holds func(context.Context) bool) {
 	s.Helper()
-	ctx, cancel := s.patient()
+	ctx, cancel := s.waitContext()
 	defer cancel()
 	s.Must(what, await(ctx, func(ctx context.Context) error {
 		if !holds(ctx) {

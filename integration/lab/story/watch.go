@@ -46,12 +46,12 @@ func Address(a netip.Addr) Service {
 // The times between checks are long, to leave the processors to the site: an ARP request wakes all machines, and
 // a look at a machine starts programs in it.
 const (
-	askEvery  = 80 * time.Millisecond
-	lookEvery = 2 * time.Second
-	lookLimit = 10 * time.Second
+	askEvery      = 80 * time.Millisecond
+	sampleEvery   = 2 * time.Second
+	sampleTimeout = 10 * time.Second
 )
 
-// watch records which machines answer for the addresses, and what runs on the Keepers, until ctx is done.
+// watch records which machines answer for the addresses, and what runs on the Candidates, until ctx is done.
 func (s *Story) watch(ctx context.Context) {
 	for _, a := range append([]netip.Addr{s.Address}, s.Inner...) {
 		w := s.Lab.Wire(a)
@@ -66,24 +66,24 @@ func (s *Story) watch(ctx context.Context) {
 			}
 		})
 	}
-	script := look(s.Services)
-	for _, n := range s.Keepers {
-		log := &sightings{node: n.Name}
+	script := sampleScript(s.Services)
+	for _, n := range s.Candidates {
+		log := &nodeSamples{node: n.Name}
 		s.logs = append(s.logs, log)
 		s.watchers.Go(func() {
 			for ctx.Err() == nil {
-				log.add(s.lookAt(ctx, n, script))
+				log.add(s.sampleNode(ctx, n, script))
 				select {
 				case <-ctx.Done():
-				case <-time.After(s.Lab.Long(lookEvery)):
+				case <-time.After(s.Lab.Long(sampleEvery)):
 				}
 			}
 		})
 	}
 }
 
-// look returns a shell script. It prints all lines of the services' files that may match.
-func look(services []Service) string {
+// sampleScript returns a shell script. It prints all lines of the services' files that may match.
+func sampleScript(services []Service) string {
 	var lines, files []string
 	for _, v := range services {
 		lines = append(lines, v.Line.String())
@@ -92,10 +92,10 @@ func look(services []Service) string {
 	return fmt.Sprintf("grep -shE -e '%s' %s; true", strings.Join(lines, "|"), strings.Join(files, " "))
 }
 
-func (s *Story) lookAt(ctx context.Context, n *lab.Node, script string) sighting {
-	ctx, cancel := context.WithTimeout(ctx, s.Lab.Long(lookLimit))
+func (s *Story) sampleNode(ctx context.Context, n *lab.Node, script string) nodeSample {
+	ctx, cancel := context.WithTimeout(ctx, s.Lab.Long(sampleTimeout))
 	defer cancel()
-	seen := sighting{from: time.Now()}
+	seen := nodeSample{from: time.Now()}
 	out, err := n.Shell(ctx, script)
 	seen.to = time.Now()
 	if err != nil {
@@ -112,25 +112,25 @@ func (s *Story) lookAt(ctx context.Context, n *lab.Node, script string) sighting
 	return seen
 }
 
-// sighting is what ran on a machine at some moment between from and to. running is nil if the machine
+// nodeSample is what ran on a machine at some moment between from and to. running is nil if the machine
 // did not answer.
-type sighting struct {
+type nodeSample struct {
 	from, to time.Time
 	running  map[string]bool
 }
 
-// sightings are the sightings of one machine, in the order of time.
-type sightings struct {
+// nodeSamples are the samples of one machine, in the order of time.
+type nodeSamples struct {
 	node string
-	all  []sighting
+	all  []nodeSample
 }
 
-func (l *sightings) add(s sighting) { l.all = append(l.all, s) }
+func (l *nodeSamples) add(s nodeSample) { l.all = append(l.all, s) }
 
 // overlap finds services that ran on two machines at the same time. A look takes some time, and a service may move
 // meanwhile. So a service counts only if it was here in two looks in a row, and there in a look
 // that began and ended between them.
-func overlap(here, there *sightings) (found []string) {
+func overlap(here, there *nodeSamples) (found []string) {
 	for i := 1; i < len(here.all); i++ {
 		p, q := here.all[i-1], here.all[i]
 		for _, x := range there.all {

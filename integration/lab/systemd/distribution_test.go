@@ -75,9 +75,9 @@ func (s *site) typeUpgrade(t *testing.T, heading string, block int, on *machine)
 		case "mariadb-upgrade":
 			healthSays(t, m, "MariaDB 11.8 runs on the data of 10.11", c.Command)
 		}
-		said, err := m.Shell(t.Context(), "export DEBIAN_FRONTEND=noninteractive; exec 2>&1\n"+c.Command) // apt outlasts the usual patience
+		output, err := m.Shell(t.Context(), "export DEBIAN_FRONTEND=noninteractive; exec 2>&1\n"+c.Command) // apt outlasts the usual timeout
 		must(t, err)
-		t.Logf("%s# %s\n%s", m.name, c.Command, said[max(0, len(said)-1200):])
+		t.Logf("%s# %s\n%s", m.name, c.Command, output[max(0, len(output)-1200):])
 	}
 }
 

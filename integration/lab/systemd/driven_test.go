@@ -18,7 +18,7 @@ type driven struct {
 
 func (m driven) String() string { return m.name }
 func (m driven) PullCable()     { must(m.t, m.node.Cut(netlab.Both)) }
-func (m driven) Mend()          { must(m.t, m.node.Mend()) }
+func (m driven) Reconnect()     { must(m.t, m.node.Reconnect()) }
 func (m driven) PowerCut()      { m.switchOff() }
 func (m driven) Boot(ctx context.Context) error {
 	if err := m.switchOn(); err != nil {
@@ -34,7 +34,7 @@ func (m driven) Shell(ctx context.Context, script string) (string, error) {
 
 func (m driven) Await(ctx context.Context, script string, within time.Duration) error {
 	const loop = `until said=$(%s 2>&1); do ((SECONDS < %.0f)) || { echo "$said"; exit 1; }; sleep 0.2; done`
-	ctx, cancel := context.WithTimeout(ctx, within+patience) // for the last attempt
+	ctx, cancel := context.WithTimeout(ctx, within+waitTimeout) // for the last attempt
 	defer cancel()
 	_, err := m.machine.Shell(ctx, fmt.Sprintf(loop, inSh(script), within.Seconds()))
 	return err

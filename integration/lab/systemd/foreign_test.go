@@ -51,8 +51,8 @@ func (s *site) cook(t *testing.T, heading string, block int) {
 		}
 	}
 	for _, c := range stage.Commands(blocks[block]) {
-		said := run(t, s.machines[strings.Index("abc", c.On)], "exec 2>&1\n"+c.Command+" --yes")
-		t.Logf("%s# %s\n%s", c.On, c.Command, said)
+		output := run(t, s.machines[strings.Index("abc", c.On)], "exec 2>&1\n"+c.Command+" --yes")
+		t.Logf("%s# %s\n%s", c.On, c.Command, output)
 	}
 }
 
@@ -60,11 +60,11 @@ func (s *site) cook(t *testing.T, heading string, block int) {
 func comesToSay(t *testing.T, m *machine, command, text string) {
 	t.Helper()
 	await(t, command+" says "+text, func() error {
-		said, _ := try(t, m, command+" 2>&1 || true")
-		if !strings.Contains(said, text) {
-			return fmt.Errorf("it says:\n%s", said)
+		output, _ := try(t, m, command+" 2>&1 || true")
+		if !strings.Contains(output, text) {
+			return fmt.Errorf("it says:\n%s", output)
 		}
-		t.Logf("%s# %s\n%s", m.name, command, said)
+		t.Logf("%s# %s\n%s", m.name, command, output)
 		return nil
 	})
 }

@@ -46,7 +46,7 @@ func TestGateway(t *testing.T) {
 
 	listener := listenOnWAN(t)
 	defer listener.Close()
-	client, err := net.DialTimeout("tcp", listener.Addr().String(), patience)
+	client, err := net.DialTimeout("tcp", listener.Addr().String(), waitTimeout)
 	must(t, err)
 	defer client.Close()
 	server, err := listener.Accept()

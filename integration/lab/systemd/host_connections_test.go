@@ -58,7 +58,7 @@ func holderMain(order string) int {
 
 // connectAndIdle returns a connection on which one request has been answered. It will end with a reset.
 func connectAndIdle(from net.Addr, server string) (net.Conn, error) {
-	dialer := net.Dialer{LocalAddr: from, KeepAlive: -1, Timeout: patience}
+	dialer := net.Dialer{LocalAddr: from, KeepAlive: -1, Timeout: waitTimeout}
 	c, err := dialer.Dial("tcp", server)
 	if err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func connectAndIdle(from net.Addr, server string) (net.Conn, error) {
 	if err := c.(*net.TCPConn).SetLinger(0); err != nil {
 		return nil, err
 	}
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 		return nil, err
 	}
 	if _, err := io.WriteString(c, "HEAD / HTTP/1.1\r\nHost: idle\r\n\r\n"); err != nil {

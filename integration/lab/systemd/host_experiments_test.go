@@ -65,8 +65,8 @@ func timed(name string, allowance time.Duration, measure stopwatch, entrants ...
 func (h *hosts) outageOf(t *testing.T, fault func()) reading {
 	began := time.Now()
 	fault()
-	if !h.visitors.awaitSteady(patience) {
-		t.Fatalf("%s has not come back within %v", h.address, patience)
+	if !h.visitors.awaitSteady(waitTimeout) {
+		t.Fatalf("%s has not come back within %v", h.address, waitTimeout)
 	}
 	return reading{value: h.visitors.outage(began).Seconds()}
 }
@@ -119,7 +119,7 @@ func measurePowerCut(t *testing.T, h *hosts) reading {
 // measureHealth notes any verdict but OK, since a check that gives up may be quick.
 func measureHealth(t *testing.T, h *hosts) reading {
 	began := time.Now()
-	said, err := try(t, h.active, "crm health --check")
+	output, err := try(t, h.active, "crm health --check")
 	took := reading{value: time.Since(began).Seconds()}
 	h.mustHaveConnections(t)
 	if err == nil {
@@ -130,7 +130,7 @@ func measureHealth(t *testing.T, h *hosts) reading {
 	if !ok || verdicts[exit.Code] == "" {
 		t.Fatal(err)
 	}
-	progress(t, said)
+	progress(t, output)
 	took.verdict = verdicts[exit.Code]
 	return took
 }

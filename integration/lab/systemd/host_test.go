@@ -152,8 +152,8 @@ func (b hostBenchmark) repeat(t *testing.T, h *hosts, x experiment, kind hostKin
 	}
 }
 
-func progress(t *testing.T, news string) {
-	fmt.Printf("%s, load %s: %s: %s\n", time.Now().Format(time.TimeOnly), loadAverage(t), t.Name(), news)
+func progress(t *testing.T, message string) {
+	fmt.Printf("%s, load %s: %s: %s\n", time.Now().Format(time.TimeOnly), loadAverage(t), t.Name(), message)
 }
 
 // settle waits until a failover would work, and the active machine has all its idle connections.
@@ -164,8 +164,8 @@ func (h *hosts) settle(t *testing.T) {
 			poll(t, m, h.expand(h.ready))
 		}
 		h.restoreConnections(t)
-		if !h.visitors.awaitSteady(patience) {
-			t.Fatalf("%s does not answer steadily within %v", h.address, patience)
+		if !h.visitors.awaitSteady(waitTimeout) {
+			t.Fatalf("%s does not answer steadily within %v", h.address, waitTimeout)
 		}
 		h.findActive(t)
 		if h.hasConnections(t) {

@@ -82,17 +82,17 @@ func newOfficePair(t *testing.T) officePair {
 
 func (p officePair) say(m *machine, script string, words ...string) string {
 	p.t.Helper()
-	said := run(p.t, m, "exec 2>&1\n"+script)
-	p.t.Logf("%s# %s\n%s", m.name, script, said)
+	output := run(p.t, m, "exec 2>&1\n"+script)
+	p.t.Logf("%s# %s\n%s", m.name, script, output)
 	for _, word := range words {
-		if !strings.Contains(said, word) {
+		if !strings.Contains(output, word) {
 			p.t.Fatalf("%q is missing", word)
 		}
 	}
-	if strings.Contains(said, "/home/admin") {
+	if strings.Contains(output, "/home/admin") {
 		p.t.Error("the administrator's home is taken for a service's data")
 	}
-	return said
+	return output
 }
 
 func (p officePair) client(script, address string, record int) {
@@ -113,10 +113,10 @@ var advisedUpdate = regexp.MustCompile(`(crm template service --update name=\w+)
 
 // followHealth answers each warning once.
 func (p officePair) followHealth() {
-	said := p.say(p.a, "! crm health --check", "/home/clerk/mail", "/var/lib/bind", "/var/lib/php/sessions",
+	output := p.say(p.a, "! crm health --check", "/home/clerk/mail", "/var/lib/bind", "/var/lib/php/sessions",
 		"/etc/default/isc-dhcp-server", "crm cluster copy")
 	p.say(p.a, "! crm cluster drill --yes dns", "would not fail over")
-	for _, command := range advisedUpdate.FindAllStringSubmatch(strings.Join(strings.Fields(said), " "), -1) {
+	for _, command := range advisedUpdate.FindAllStringSubmatch(strings.Join(strings.Fields(output), " "), -1) {
 		p.say(p.a, command[0]+" --yes")
 		p.say(p.b, command[1]+" --yes")
 	}
@@ -151,7 +151,7 @@ const consolePassword = "only-in-this-test"
 // showConsole looks for a text and for each service's address, and leaves screenshots in the lab's directory.
 func (p officePair) showConsole(name, text string) {
 	t := p.t
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	page, err := chromium.Open(ctx, t.TempDir())
 	must(t, err)

@@ -60,11 +60,11 @@ func hesitate(t *testing.T, m *machine, command string) {
 		return run(t, m, `rm -f /run/said; { until grep -qs y/n /run/said; do sleep 0.1; done; `+meanwhile+` printf '`+keys+`'
 			until grep -q ERROR /run/said; do grep -q Next /run/said && break; sleep 0.1; done; } | script -qfc '`+command+`' /run/said || true`)
 	}
-	if said := answer("", `\003`); !strings.Contains(said, "nothing was changed") {
-		t.Errorf("after Ctrl-C:\n%s", said)
+	if output := answer("", `\003`); !strings.Contains(output, "nothing was changed") {
+		t.Errorf("after Ctrl-C:\n%s", output)
 	}
-	if said := answer("systemctl --quiet disable nginx >&2;", `y\n`); !strings.Contains(said, "changed in the meantime") {
-		t.Errorf("with an old plan:\n%s", said)
+	if output := answer("systemctl --quiet disable nginx >&2;", `y\n`); !strings.Contains(output, "changed in the meantime") {
+		t.Errorf("with an old plan:\n%s", output)
 	}
 }
 
@@ -97,11 +97,11 @@ func (s *site) followReadme(t *testing.T, answers string) {
 		case word == "template":
 			c.Command, answers = c.Command+" --yes"+answers, ""
 		}
-		said := run(t, m, "cd /root/build; exec 2>&1 <<< '"+token+"'\n"+c.Command)
+		output := run(t, m, "cd /root/build; exec 2>&1 <<< '"+token+"'\n"+c.Command)
 		if !strings.HasPrefix(c.Command, "apt") {
-			t.Logf("%s# %s\n%s", m.name, c.Command, said)
+			t.Logf("%s# %s\n%s", m.name, c.Command, output)
 		}
-		token = stage.Token(said)
+		token = stage.Token(output)
 	}
 	s.watch(t)
 }

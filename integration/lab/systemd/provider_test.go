@@ -136,7 +136,7 @@ func TestFloatingIP(t *testing.T) {
 	time.Sleep(3 * time.Second)
 	api.with(func() { api.calls = 0 })
 	run(t, router{}, isolate+"off; done")
-	mended := time.Now()
+	repaired := time.Now()
 	until(t, first, "crm status | grep -c 'Pair: together'")
 	holder := first
 	if _, err := try(t, second, "ip address | grep -c "+routedAddress); err == nil {
@@ -151,8 +151,8 @@ func TestFloatingIP(t *testing.T) {
 		return err
 	})
 	p.serving(t, p.other(holder))
-	t.Logf("%s has claimed the address again %.1f s after the split", holder.name, time.Since(mended).Seconds())
-	if time.Since(mended) > 10*time.Second {
+	t.Logf("%s has claimed the address again %.1f s after the split", holder.name, time.Since(repaired).Seconds())
+	if time.Since(repaired) > 10*time.Second {
 		t.Error("that is more than 10 s")
 	}
 	until(t, holder, "crm health --check")
@@ -164,11 +164,11 @@ func TestFloatingIP(t *testing.T) {
 	until(t, holder, "crm health --check")
 
 	for _, m := range p.machines {
-		said := run(t, m, "cibadmin --query; crm history events; journalctl --no-pager; cat /run/systole/lrm.json")
-		if strings.Contains(said, apiToken) {
+		output := run(t, m, "cibadmin --query; crm history events; journalctl --no-pager; cat /run/systole/lrm.json")
+		if strings.Contains(output, apiToken) {
 			t.Errorf("%s shows the token", m.name)
 		}
-		if m == second && !strings.Contains(said, "no luck with") {
+		if m == second && !strings.Contains(output, "no luck with") {
 			t.Errorf("%s has not logged the failure", m.name)
 		}
 	}

@@ -46,8 +46,8 @@ func (w *writer) write(t *testing.T) {
 		"/usr/lib/postgresql/15/bin/psql", "host=10.77.0.10 user=postgres sslmode=disable connect_timeout=2",
 		"-qtA", "-v", "ON_ERROR_STOP=1", "-c", hostname, "-c", insert)
 	psql.Stderr = &complaint
-	said, err := psql.Output()
-	server := strings.TrimSpace(string(said))
+	output, err := psql.Output()
+	server := strings.TrimSpace(string(output))
 	if err == nil {
 		w.done.Add(1)
 	} else if strings.Contains(complaint.String(), "read-only") {

@@ -50,7 +50,7 @@ func readyPair(t *testing.T) (d drive.Driver, a, b driven) {
 	s := newSite(t, "a", "b")
 	s.shareDisk(t)
 	s.followReadme(t, "")
-	d, a, b = drive.Driver{T: t, Judge: s.judge, Patience: patience}, driven{s.machines[0], t}, driven{s.machines[1], t}
+	d, a, b = drive.Driver{T: t, Judge: s.judge, Timeout: waitTimeout}, driven{s.machines[0], t}, driven{s.machines[1], t}
 	d.Run(a, "crm -w configure location home vip 1000: a")
 	return d, a, b
 }

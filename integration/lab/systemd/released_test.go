@@ -18,8 +18,8 @@ func TestServiceOfEarlierRelease(t *testing.T) {
 	s.formWithRelease(t, releases.Release120)
 	prints := func(m *machine, script, want string) {
 		t.Helper()
-		if said := run(t, m, "exec 2>&1\n"+script); !strings.Contains(said, want) {
-			t.Fatalf("%q is missing:\n%s# %s\n%s", want, m.name, script, said)
+		if output := run(t, m, "exec 2>&1\n"+script); !strings.Contains(output, want) {
+			t.Fatalf("%q is missing:\n%s# %s\n%s", want, m.name, script, output)
 		}
 	}
 	const (

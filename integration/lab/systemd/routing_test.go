@@ -60,8 +60,8 @@ func (p routedPair) typeCommands(t *testing.T, input string) {
 	t.Helper()
 	for _, c := range stage.Commands(p.blocks[len(p.blocks)-1]) {
 		command := strings.Replace(c.Command, "--apply", "--apply --yes", 1)
-		said := run(t, p.machines[strings.Index("ab", c.On)], "cd /root; exec 2>&1 <<< '"+input+"'\n"+command)
-		t.Logf("%s# %s\n%s", c.On, command, said)
+		output := run(t, p.machines[strings.Index("ab", c.On)], "cd /root; exec 2>&1 <<< '"+input+"'\n"+command)
+		t.Logf("%s# %s\n%s", c.On, command, output)
 	}
 }
 

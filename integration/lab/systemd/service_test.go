@@ -48,10 +48,10 @@ func TestServices(t *testing.T) {
 	s.followReadme(t, "")
 	say := func(m *machine, script string, words ...string) {
 		t.Helper()
-		said := run(t, m, "exec 2>&1\n"+script)
-		t.Logf("%s# %s\n%s", m.name, script, said)
+		output := run(t, m, "exec 2>&1\n"+script)
+		t.Logf("%s# %s\n%s", m.name, script, output)
 		for _, word := range words {
-			if !strings.Contains(said, word) {
+			if !strings.Contains(output, word) {
 				t.Fatalf("%q is missing", word)
 			}
 		}

@@ -39,8 +39,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// patience bounds each command and each wait. Most take a second.
-const patience = 2 * time.Minute
+// waitTimeout bounds each command and each wait. Most take a second.
+const waitTimeout = 2 * time.Minute
 
 // material returns the directory of the Debian and the file of the package to test.
 func material(t *testing.T) (debian, deb string) {
@@ -68,7 +68,7 @@ type shell interface {
 }
 
 func try(t *testing.T, on shell, script string) (string, error) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	out, err := on.Shell(ctx, "set -e\n"+script)
 	return strings.TrimSpace(out), err
@@ -87,10 +87,10 @@ func run(t *testing.T, on shell, script string) string {
 // await ends the test unless holds comes to return nil.
 func await(t *testing.T, what string, holds func() error) {
 	t.Helper()
-	end := time.Now().Add(patience)
+	end := time.Now().Add(waitTimeout)
 	for err := holds(); err != nil; err = holds() {
 		if time.Now().After(end) {
-			t.Fatalf("%s: not within %v: %v", what, patience, err)
+			t.Fatalf("%s: not within %v: %v", what, waitTimeout, err)
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
@@ -207,10 +207,10 @@ func (s *site) follow(t *testing.T) {
 	s.everywhere(t, slowMachines)
 
 	form := blocks("2. Form the cluster")
-	said := run(t, a, form[0])
+	output := run(t, a, form[0])
 	for _, m := range s.machines[1:] {
-		run(t, m, fmt.Sprintf("exec <<< '%s'\n%s", stage.Token(said), form[1]))
-		said = run(t, a, "crm cluster token")
+		run(t, m, fmt.Sprintf("exec <<< '%s'\n%s", stage.Token(output), form[1]))
+		output = run(t, a, "crm cluster token")
 	}
 	until(t, a, fmt.Sprintf("[ $(%s | grep -c 'online$') = 3 ]", strings.TrimSpace(form[2])))
 
@@ -222,8 +222,8 @@ func (s *site) follow(t *testing.T) {
 	run(t, a, blocks("Add a third machine")[0])
 
 	s.everywhere(t, "systemctl disable --now nginx")
-	if said := run(t, a, blocks("4. Configure a service")[0]); strings.Contains(said, "WARNING") {
-		t.Errorf("the page's configuration gets a warning:\n%s", said)
+	if output := run(t, a, blocks("4. Configure a service")[0]); strings.Contains(output, "WARNING") {
+		t.Errorf("the page's configuration gets a warning:\n%s", output)
 	}
 	s.watch(t)
 }

@@ -34,13 +34,13 @@ func (s *site) withoutCluster(t *testing.T, dir, visit string) {
 	must(t, err)
 	maintenance, leave, comeBack := blocks[0], blocks[1], blocks[2]
 	a, b := s.machines[0], s.machines[1]
-	follow := func(block string) (said string) {
+	follow := func(block string) (output string) {
 		t.Helper()
 		for _, c := range stage.Commands(block) {
 			command := strings.Replace(c.Command, "standalone start", "standalone start --yes", 1)
-			said += says(t, s.machines[strings.Index("ab", c.On)], command, 0)
+			output += says(t, s.machines[strings.Index("ab", c.On)], command, 0)
 		}
-		return said
+		return output
 	}
 	const conf = " /etc/systole/systole.conf"
 	alone := func(comeBack string) {

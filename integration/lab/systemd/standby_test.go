@@ -11,7 +11,7 @@ import (
 func TestStandbyOfAnAddress(t *testing.T) {
 	s := newSite(t, "a", "b")
 	s.followReadme(t, "")
-	d := drive.Driver{T: t, Judge: s.judge, Patience: patience}
+	d := drive.Driver{T: t, Judge: s.judge, Timeout: waitTimeout}
 	active, standby := driven{s.machines[0], t}, driven{s.machines[1], t}
 	if s.serving(t) != active.machine {
 		active, standby = standby, active

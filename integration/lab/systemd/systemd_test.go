@@ -47,7 +47,7 @@ func TestThreeMachines(t *testing.T) {
 		return
 	}
 	s.play(t, "servers as units", s.stack(unitServers))
-	s.play(t, "what is said of units", s.saidOfUnits)
+	s.play(t, "what is said of units", s.checkUnitAdvice)
 	s.play(t, "reload of a unit", reloadOfUnit)
 	s.play(t, "no message bus", s.withoutBus)
 	s.play(t, "removal", s.removal)
@@ -186,12 +186,12 @@ func (s *site) unusableSetting(t *testing.T, active *machine) {
 	before := run(t, active, daemon)
 	for setting, reason := range map[string]string{"watchdog = /dev/watchdog": "/dev/watchdog", "metrics = 0.0.0.0:80": "in use"} {
 		undisturbed(func(t *testing.T, active *machine) {
-			said := run(t, active, fmt.Sprintf(`echo '%s' >> /etc/systole/systole.conf
+			output := run(t, active, fmt.Sprintf(`echo '%s' >> /etc/systole/systole.conf
 				if systemctl reload systoled; then exit 1; fi
 				sed -i '$d' /etc/systole/systole.conf
 				journalctl --sync; journalctl -u systoled -n 8`, setting))
-			if after, _ := try(t, active, daemon); after != before || !strings.Contains(said, reason) {
-				t.Errorf("with %s the daemon was %q and is %q; its log should name %q:\n%s", setting, before, after, reason, said)
+			if after, _ := try(t, active, daemon); after != before || !strings.Contains(output, reason) {
+				t.Errorf("with %s the daemon was %q and is %q; its log should name %q:\n%s", setting, before, after, reason, output)
 			}
 		})(t, active)
 	}
@@ -266,8 +266,8 @@ func (s *site) scopes(t *testing.T, active *machine) {
 	run(t, active, "/root/process.test -test.v -test.run Scope | tee /dev/stderr | grep -c 'PASS: TestServiceHasAScope'")
 }
 
-// saidOfUnits tries the units that a newcomer gets wrong.
-func (s *site) saidOfUnits(t *testing.T, active *machine) {
+// checkUnitAdvice tries the units that a newcomer gets wrong.
+func (s *site) checkUnitAdvice(t *testing.T, active *machine) {
 	s.everywhere(t, `printf '[Service]\nType=forking\nExecStart=sh -c "echo no licence for today; sleep 0.2; exit 3"\n' > /etc/systemd/system/broken.service
 		printf '[Service]\nExecStart=sleep infinity\n[Install]\nWantedBy=multi-user.target\n' > /etc/systemd/system/eager.service; systemctl enable eager`)
 	for _, c := range []struct{ script, want string }{
@@ -276,8 +276,8 @@ func (s *site) saidOfUnits(t *testing.T, active *machine) {
 		{"crm configure primitive x systemd:eager meta target-role=Stopped", "systemctl disable eager.service"},
 		{"crm -w configure primitive x systemd:broken || true; crm status", "no licence for today"},
 	} {
-		if said := run(t, active, c.script); !strings.Contains(said, c.want) {
-			t.Errorf("%s does not say %q:\n%s", c.script, c.want, said)
+		if output := run(t, active, c.script); !strings.Contains(output, c.want) {
+			t.Errorf("%s does not say %q:\n%s", c.script, c.want, output)
 		}
 		run(t, active, "if crm configure show x; then crm -w resource stop x; crm resource cleanup x; crm -w configure delete x; fi")
 	}
@@ -299,15 +299,15 @@ func (s *site) hung(t *testing.T) {
 }
 
 func reloadOfUnit(t *testing.T, active *machine) {
-	said := run(t, active, `cd /etc/systemd/system
+	output := run(t, active, `cd /etc/systemd/system
 		printf '[Service]\nExecStart=sleep infinity\nExecReload=sh -c "cat /run/picky.conf || { sleep 0.2; exit 1; }"\n' > picky.service
 		printf 'primitive x systemd:picky op monitor interval=1s\nlocation x-here x inf: %s\ncommit\n' $HOSTNAME | crm -F -w configure
 		crm resource reload x 2>&1 || touch /run/picky.conf
 		crm resource reload x
 		crm -w resource stop x; crm resource cleanup x; crm -w configure delete x`)
 	for _, want := range []string{"failed to reload and is active", "picky.conf: No such file", "Reloaded x on " + active.name} {
-		if !strings.Contains(said, want) {
-			t.Errorf("the reloads do not say %q:\n%s", want, said)
+		if !strings.Contains(output, want) {
+			t.Errorf("the reloads do not say %q:\n%s", want, output)
 		}
 	}
 }

@@ -17,14 +17,14 @@ import (
 // says runs a command that must end with a status and print some words.
 func says(t *testing.T, m *machine, command string, status int, words ...string) string {
 	t.Helper()
-	said := run(t, m, "set +e; "+command+" 2>&1; echo status $?.")
-	t.Logf("%s# %s\n%s", m.name, command, said)
+	output := run(t, m, "set +e; "+command+" 2>&1; echo status $?.")
+	t.Logf("%s# %s\n%s", m.name, command, output)
 	for _, want := range append(words, fmt.Sprintf("status %d.", status)) {
-		if !strings.Contains(said, want) {
+		if !strings.Contains(output, want) {
 			t.Fatalf("%q is missing", want)
 		}
 	}
-	return said
+	return output
 }
 
 // initOf is the number of a machine's systemd outside the machine.
@@ -71,9 +71,9 @@ func TestPlaybook(t *testing.T) {
 	for _, changed := range []string{"4", "0"} {
 		play := exec.CommandContext(t.Context(), "ansible-playbook", "-i", dir+"/inventory", "../../../conf/examples/ansible/pair.yml")
 		play.Env = append(os.Environ(), "HOME="+dir, "LC_ALL=C.UTF-8", "ANSIBLE_SSH_EXECUTABLE="+dir+"/ssh", "ANSIBLE_SSH_TRANSFER_METHOD=piped")
-		said, err := play.CombinedOutput()
-		t.Logf("%s", said)
-		if err != nil || len(regexp.MustCompile(`changed=`+changed+` +unreachable=0 +failed=0`).FindAll(said, -1)) != 2 {
+		output, err := play.CombinedOutput()
+		t.Logf("%s", output)
+		if err != nil || len(regexp.MustCompile(`changed=`+changed+` +unreachable=0 +failed=0`).FindAll(output, -1)) != 2 {
 			t.Fatalf("want %s changes on each machine: %v", changed, err)
 		}
 	}

@@ -69,8 +69,8 @@ func enable(units string) func(*testing.T, *pair) {
 
 func installSystole(t *testing.T, p *pair) {
 	p.onBoth(t, "dpkg -i /root/systole.deb")
-	said := run(t, p.machines[0], "crm cluster init --start")
-	run(t, p.machines[1], p.expand("crm cluster join {a} --start <<< ")+stage.Token(said))
+	output := run(t, p.machines[0], "crm cluster init --start")
+	run(t, p.machines[1], p.expand("crm cluster join {a} --start <<< ")+stage.Token(output))
 }
 
 func installVIPTemplate(t *testing.T, p *pair) {

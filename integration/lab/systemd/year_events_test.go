@@ -100,7 +100,7 @@ func reconnect(t *testing.T, m *machine) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.node.Running() {
-		must(t, m.node.Mend())
+		must(t, m.node.Reconnect())
 	}
 }
 
@@ -151,7 +151,7 @@ func restartServer(t *testing.T, p *pair) {
 	for range restartRounds {
 		before := p.service.starts(t, p)
 		p.onServers(t, p.service.restart)
-		if !p.visitors.awaitSteady(patience) {
+		if !p.visitors.awaitSteady(waitTimeout) {
 			t.Fatal("the server has not come back")
 		}
 		if p.service.starts(t, p) < before+len(p.servers()) {

@@ -170,8 +170,8 @@ func (p *pair) awaitWhole(t *testing.T) {
 	for _, m := range p.machines {
 		poll(t, m, p.expand(p.ready))
 	}
-	if !p.visitors.awaitSteady(patience) {
-		t.Fatalf("%s does not answer steadily within %v", p.address, patience)
+	if !p.visitors.awaitSteady(waitTimeout) {
+		t.Fatalf("%s does not answer steadily within %v", p.address, waitTimeout)
 	}
 }
 
@@ -195,7 +195,7 @@ func (p *pair) visit(ctx context.Context) error {
 }
 
 func (p *pair) findActive(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	name, err := p.service.request(ctx, p.address)
 	must(t, err)

@@ -16,10 +16,10 @@ const buildWithin = 8 * time.Minute
 const storyTime = 90 * time.Second
 
 // Play tests the first variant. The suite lamp calls it if this computer is too small for six machines.
-func Play(t *testing.T, l *lab.Lab) { tell(t, l, variants[0], (*site).play) }
+func Play(t *testing.T, l *lab.Lab) { playStory(t, l, variants[0], (*site).play) }
 
-// tell sets up a site and plays faults on it.
-func tell(t *testing.T, l *lab.Lab, v variant, play func(*site, *story.Story)) {
+// playStory sets up a site and plays faults on it.
+func playStory(t *testing.T, l *lab.Lab, v variant, play func(*site, *story.Story)) {
 	t.Helper()
 	if !l.TimeFor(t, "the site of three machines", storyTime) {
 		return
@@ -33,9 +33,9 @@ func tell(t *testing.T, l *lab.Lab, v variant, play func(*site, *story.Story)) {
 	if err := s.Build(ctx, t.Logf); err != nil {
 		l.GiveUp(t, "the site: %v", err)
 	}
-	told := story.Begin(t, s.Site)
-	play(s, told)
-	told.End()
+	begun := story.Begin(t, s.Site)
+	play(s, begun)
+	begun.End()
 }
 
 // play injects the faults, one after another.

@@ -51,7 +51,7 @@ func newSite(l *lab.Lab, v variant) (*site, error) {
 		s.Nodes = append(s.Nodes, n)
 	}
 	s.Owned = story.Owned{Webs: s.Nodes, Settings: "/srv/shared/settings.php"}
-	s.Keepers, s.Clean = s.Nodes, s.sound
+	s.Candidates, s.Clean = s.Nodes, s.sound
 	return s, nil
 }
 

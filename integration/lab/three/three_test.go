@@ -20,14 +20,14 @@ func TestThree(t *testing.T) {
 		t.Skip("the variants of the site take 20 minutes: make lab-full")
 	}
 	for _, v := range variants {
-		t.Run(v.name, func(t *testing.T) { tell(t, lab.New(t), v, (*site).play) })
+		t.Run(v.name, func(t *testing.T) { playStory(t, lab.New(t), v, (*site).play) })
 	}
 }
 
 // TestOnePowerCut is the shortest story with all parts of a site: the machine with the address, the director and the database
 // loses its power while the editor writes.
 func TestOnePowerCut(t *testing.T) {
-	tell(t, lab.New(t), variants[0], func(_ *site, t *story.Story) {
+	playStory(t, lab.New(t), variants[0], func(_ *site, t *story.Story) {
 		active := t.Active("store-ip")
 		_, err := active.Shell(t.Context(), "crm -w configure delete store-apart; crm -w configure location director-here directors rule role=Promoted 5000: '#uname' eq "+active.Name)
 		t.Must("the director joins the database", err)

@@ -21,8 +21,8 @@ import (
 func TestMain(m *testing.M) { stage.Main(m) }
 
 const (
-	// patience is how long to wait for something on a busy machine.
-	patience = 3 * time.Minute
+	// waitTimeout is how long to wait for something on a busy machine.
+	waitTimeout = 3 * time.Minute
 	// calm is a long detect-within, so that healthy nodes do not count as lost on a busy machine.
 	calm = 3 * time.Second
 	// prompt is how long after the loss was noticed a mail may come, in addition to the time that this machine needs
@@ -36,8 +36,8 @@ const (
 // needed are the programs from other packages that the test uses.
 var needed = []string{samples + "alert_file.sh.sample", snmptrap, "/usr/sbin/fence_dummy"}
 
-// told is what Debian's alert agents write about each kind of event, by the file that they write to.
-var told = map[string]map[string]string{
+// wantedAlerts is what Debian's alert agents write about each kind of event, by the file that they write to.
+var wantedAlerts = map[string]map[string]string{
 	"resource":  {"lines": "Resource operation 'start' for 'ping' on 'c': ok", "letters": "CRM_alert_kind=resource\n", "traps": "Resource s ping "},
 	"attribute": {"lines": "Attribute 'rack' on node 'b' was updated to 'r1'", "letters": "CRM_alert_kind=attribute\n", "traps": "AttributeName s rack "},
 	"node":      {"lines": "Node 'c' is now 'lost'", "letters": "CRM_alert_kind=node\n", "traps": "Description s lost "},
@@ -53,7 +53,7 @@ type site struct {
 	noted <-chan alerttest.Notification
 }
 
-func TestTold(t *testing.T) {
+func TestAlertsArrive(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a cluster takes seconds")
 	}
@@ -62,7 +62,7 @@ func TestTold(t *testing.T) {
 			t.Skipf("%v; apt-get install pacemaker-common snmp fence-agents", err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	s := build(ctx, t)
 	s.await(ctx, "resource")
@@ -182,7 +182,7 @@ func (s *site) must(out string, err error) {
 // await waits until all three alert agents have written about an event of this kind.
 func (s *site) await(ctx context.Context, kind string) {
 	s.Helper()
-	for name, want := range told[kind] {
+	for name, want := range wantedAlerts[kind] {
 		for {
 			text, _ := os.ReadFile(s.file(name))
 			if strings.Contains(string(text), want) {
@@ -207,12 +207,12 @@ func (s *site) noticed(node string) (first time.Time) {
 		}
 		defer log.Close()
 		for lines := bufio.NewScanner(log); lines.Scan(); {
-			var said struct {
+			var message struct {
 				Time      time.Time
 				Msg, Node string
 			}
-			if json.Unmarshal(lines.Bytes(), &said) == nil && said.Msg == "node lost" && said.Node == node && (first.IsZero() || said.Time.Before(first)) {
-				first = said.Time
+			if json.Unmarshal(lines.Bytes(), &message) == nil && message.Msg == "node lost" && message.Node == node && (first.IsZero() || message.Time.Before(first)) {
+				first = message.Time
 			}
 		}
 	}

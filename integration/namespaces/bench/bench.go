@@ -31,8 +31,8 @@ type Options struct {
 // slack is how many times worse than its target a figure may be on a busy machine.
 const slack = 5
 
-// patience is the longest time to wait for anything.
-const patience = 60 * time.Second
+// waitTimeout is the longest time to wait for anything.
+const waitTimeout = 60 * time.Second
 
 // figure is one measured value with its target; both have the same unit.
 type figure struct {
@@ -134,14 +134,14 @@ func (t *trial) coldStart(ctx context.Context) error {
 		}
 	}
 	if !t.served(ctx, start) {
-		return fmt.Errorf("the page was not served within %v after all nodes were switched on", patience)
+		return fmt.Errorf("the page was not served within %v after all nodes were switched on", waitTimeout)
 	}
 	t.note(figure{what: fmt.Sprintf("cold start of %d nodes to the page", len(t.c.Nodes)), unit: "ms", value: millis(time.Since(start)), target: 3000})
 	return t.c.AwaitOnline(ctx)
 }
 
 func (t *trial) served(ctx context.Context, since time.Time) bool {
-	return t.c.Client.Await(ctx, since, patience, func(string) bool { return true })
+	return t.c.Client.Await(ctx, since, waitTimeout, func(string) bool { return true })
 }
 
 // tools measures commands that change the configuration, on the DC and on another node.
@@ -197,19 +197,19 @@ func (t *trial) load(ctx context.Context) error {
 	if err := t.c.Configure(ctx, text.String()); err != nil {
 		return err
 	}
-	return t.rate(ctx, "first starts of "+agent, start, patience)
+	return t.rate(ctx, "first starts of "+agent, start, waitTimeout)
 }
 
 // rate waits until all resources have started and notes how many started in a second.
-func (t *trial) rate(ctx context.Context, what string, since time.Time, patience time.Duration) error {
-	for end := time.Now().Add(patience); ; {
+func (t *trial) rate(ctx context.Context, what string, since time.Time, timeout time.Duration) error {
+	for end := time.Now().Add(timeout); ; {
 		count, first, last := t.c.StartsSince(since)
 		if count >= t.o.Resources {
 			t.note(figure{what: fmt.Sprintf("%s, %d", what, count), unit: "/s", value: float64(count) / last.Sub(first).Seconds(), target: 50, atLeast: true})
 			return nil
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("%s: %d of %d within %v", what, count, t.o.Resources, patience)
+			return fmt.Errorf("%s: %d of %d within %v", what, count, t.o.Resources, timeout)
 		}
 		select {
 		case <-ctx.Done():
@@ -257,7 +257,7 @@ func (t *trial) deadNode(ctx context.Context) error {
 	}
 	start := time.Now()
 	victim.PowerCut()
-	return t.rate(ctx, "restarts of a dead node's resources", start, patience)
+	return t.rate(ctx, "restarts of a dead node's resources", start, waitTimeout)
 }
 
 func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

@@ -18,7 +18,7 @@ import (
 // GrowthOptions of [Growth].
 type GrowthOptions struct {
 	Nodes, Resources []int         // sizes of the clusters, and what each grows to step by step
-	Patience         time.Duration // until all resources of a step run
+	Timeout          time.Duration // until all resources of a step run
 	Idle             time.Duration // how long the daemons are watched after each step
 }
 
@@ -67,7 +67,7 @@ func grow(ctx context.Context, out io.Writer, so stage.Options, o GrowthOptions)
 		if err := c.Configure(ctx, text.String()); err != nil {
 			return lost, err
 		}
-		took, err := startsTake(ctx, c, start, want-have, o.Patience)
+		took, err := startsTake(ctx, c, start, want-have, o.Timeout)
 		if err != nil {
 			return lost, err
 		}
@@ -95,14 +95,14 @@ func grow(ctx context.Context, out io.Writer, so stage.Options, o GrowthOptions)
 }
 
 // startsTake waits until so many resources have started and returns how long after since the last start ended.
-func startsTake(ctx context.Context, c *stage.Cluster, since time.Time, want int, patience time.Duration) (time.Duration, error) {
-	for end := time.Now().Add(patience); ; {
+func startsTake(ctx context.Context, c *stage.Cluster, since time.Time, want int, timeout time.Duration) (time.Duration, error) {
+	for end := time.Now().Add(timeout); ; {
 		count, _, last := c.StartsSince(since)
 		if count >= want {
 			return last.Sub(since), nil
 		}
 		if time.Now().After(end) {
-			return 0, fmt.Errorf("%d of %d resources started within %v", count, want, patience)
+			return 0, fmt.Errorf("%d of %d resources started within %v", count, want, timeout)
 		}
 		select {
 		case <-ctx.Done():

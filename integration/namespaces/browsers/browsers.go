@@ -1,4 +1,4 @@
-// Package browsers visits a web site as people do: with patience, and with connections that are kept open.
+// Package browsers visits a web site as people do: with a long timeout, and with connections that are kept open.
 package browsers
 
 import (
@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	patience = 30 * time.Second
-	reading  = time.Second // between two pages
+	requestTimeout = 30 * time.Second
+	reading        = time.Second // between two pages
 )
 
 // Crowd is a stream of visitors. Each has a connection of its own. Like a browser, it repeats a request only if a kept
@@ -62,7 +62,7 @@ func (c Crowd) Start(ctx context.Context) (stop func() Tally) {
 }
 
 func (c Crowd) visit(ctx context.Context, note func(time.Duration, error)) {
-	client := &http.Client{Timeout: patience, Transport: &http.Transport{}}
+	client := &http.Client{Timeout: requestTimeout, Transport: &http.Transport{}}
 	defer client.CloseIdleConnections()
 	for page := range c.Pages {
 		if page > 0 {

@@ -93,7 +93,7 @@ func TestFailuresHalfWay(t *testing.T) {
 	})
 
 	s.movesTo("a", quiet, "a pulled cable", func() { must(t, s.b.Cut(netlab.Both)) })
-	s.movesTo("b", longestMove, "the cable is back", func() { must(t, s.b.Mend()) })
+	s.movesTo("b", longestMove, "the cable is back", func() { must(t, s.b.Reconnect()) })
 
 	// The address may stay away from keepalived, or go there and come back.
 	if killed, err := s.b.KillAll("vrrp", syscall.SIGKILL); killed != 1 || err != nil {

@@ -91,7 +91,7 @@ func newSite(t *testing.T, conf func(n, peer *netlab.Node, priority int) string)
 	t.Cleanup(func() { cancel(); watching.Wait() })
 	must(t, err)
 	s := &site{T: t, Cluster: c, ctx: ctx, a: c.Nodes[0], b: c.Nodes[1], kernels: map[string]*netlink.Handle{}}
-	t.Cleanup(s.tell)
+	t.Cleanup(s.showLogs)
 	must(t, c.AwaitOnline(ctx))
 	for i, n := range c.Nodes {
 		s.kernels[n.Name] = kernel(t, n)
@@ -133,8 +133,8 @@ func kernel(t *testing.T, n *netlab.Node) *netlink.Handle {
 	return nil
 }
 
-// tell shows the logs after a failure.
-func (s *site) tell() {
+// showLogs shows the logs after a failure.
+func (s *site) showLogs() {
 	for _, n := range s.Nodes {
 		for _, name := range []string{"keepalived.log", "systoled.log"} {
 			if text, _ := os.ReadFile(filepath.Join(n.Dir, name)); s.Failed() {
@@ -211,11 +211,11 @@ func (s *site) await(node string, addresses ...string) {
 func (s *site) neverTwice(addresses ...string) (end func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	a, b := kernel(s.T, s.a), kernel(s.T, s.b)
-	look := &site{kernels: map[string]*netlink.Handle{"a": a, "b": b}}
+	observer := &site{kernels: map[string]*netlink.Handle{"a": a, "b": b}}
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
-			before, other, after := look.has("a"), look.has("b"), look.has("a")
+			before, other, after := observer.has("a"), observer.has("b"), observer.has("a")
 			for _, ip := range addresses {
 				if slices.Contains(before, ip) && slices.Contains(other, ip) && slices.Contains(after, ip) {
 					s.Errorf("SAFETY: both nodes have %s at %s", ip, time.Now().Format(time.StampMilli))

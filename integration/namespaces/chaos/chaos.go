@@ -42,14 +42,14 @@ func faults() []fault {
 	cut := func(d netlab.Direction) func(*stage.Cluster, *netlab.Node) error {
 		return func(_ *stage.Cluster, n *netlab.Node) error { return n.Cut(d) }
 	}
-	mend := func(_ *stage.Cluster, n *netlab.Node) error { return n.Mend() }
+	repair := func(_ *stage.Cluster, n *netlab.Node) error { return n.Reconnect() }
 	restart := func(c *stage.Cluster, n *netlab.Node) error { return c.StartDaemon(n) }
 	return []fault{
 		{"power cut", func(_ *stage.Cluster, n *netlab.Node) error { n.PowerCut(); return nil },
 			(*stage.Cluster).Boot, 500 * time.Millisecond, 3 * time.Second},
-		{"cable cut", cut(netlab.Both), mend, 200 * time.Millisecond, 3 * time.Second},
-		{"one-way cut, sending", cut(netlab.Sending), mend, 200 * time.Millisecond, 3 * time.Second},
-		{"one-way cut, receiving", cut(netlab.Receiving), mend, 200 * time.Millisecond, 3 * time.Second},
+		{"cable cut", cut(netlab.Both), repair, 200 * time.Millisecond, 3 * time.Second},
+		{"one-way cut, sending", cut(netlab.Sending), repair, 200 * time.Millisecond, 3 * time.Second},
+		{"one-way cut, receiving", cut(netlab.Receiving), repair, 200 * time.Millisecond, 3 * time.Second},
 		{"node frozen", func(_ *stage.Cluster, n *netlab.Node) error { return n.Freeze() },
 			func(_ *stage.Cluster, n *netlab.Node) error { return n.Thaw() }, 50 * time.Millisecond, 3 * time.Second},
 		{"daemon killed", func(c *stage.Cluster, n *netlab.Node) error { return c.SignalDaemon(n, syscall.SIGKILL) },

@@ -56,9 +56,9 @@ func TestClients(t *testing.T) {
 	p := begin(t, 3)
 	p.know()
 	p.crmsh()
-	p.crmshTold()
+	p.crmshAlertsAndACLs()
 	p.pcs()
-	p.pcsTold()
+	p.pcsAlertsAndACLs()
 	p.crmshReport() // last, because from then on crm is our program
 }
 

@@ -17,8 +17,8 @@ import (
 func TestMain(m *testing.M) { stage.Main(m) }
 
 const (
-	// patience is how long to wait for something on a busy machine.
-	patience = 4 * time.Minute
+	// waitTimeout is how long to wait for something on a busy machine.
+	waitTimeout = 4 * time.Minute
 	// calm is a long detect-within, so that healthy nodes do not count as lost on a busy machine.
 	calm = 3 * time.Second
 
@@ -36,7 +36,7 @@ func TestConsole(t *testing.T) {
 	if _, err := browser.Path(); err != nil {
 		t.Skipf("needs Chromium: %v", err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	dir, err := os.MkdirTemp("/tmp", "c") // the path must be short, because it has sockets
 	if err != nil {
@@ -164,7 +164,7 @@ func TestConsole(t *testing.T) {
 	defer stop()
 	do(p.Await(soon, `document.title.includes("No contact with b since") && getComputedStyle(document.querySelector("main")).filter.includes("grayscale")`))
 	do(p.Await(ctx, fmt.Sprintf(`document.querySelector("#contact a").href.startsWith("https://%s:%d/")`, first.Addr, stage.ConsolePort)))
-	do(c.Nodes[1].Mend())
+	do(c.Nodes[1].Reconnect())
 	do(p.Await(ctx, `document.querySelector("#contact").hidden && document.querySelectorAll(".board thead .is-fine").length === 3`))
 
 	// A power cut is seen without a click. There is no fence device, so somebody who may fence confirms it, after typing the name.

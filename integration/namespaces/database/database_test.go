@@ -91,7 +91,7 @@ func seed(t *testing.T, binary, install string) {
 	s.costs("a rebuild", replicaAim, func() { t.Log(s.crm("database rebuild dbs a --yes")) })
 	s.costs("a comparison", time.Second, func() { t.Log(s.crm("database compare db")) })
 	s.switchTo(s.a)
-	s.troubleReplica(s.b)
+	s.disturbReplica(s.b)
 	stop()
 	s.agree("shop.t, shop.big")
 }
@@ -107,9 +107,9 @@ func (s *site) fill(binary, install string) {
 	s.sh(s.a, "while test -e /run/mysqld/mysqld.pid; do sleep 0.2; done; sleep 2")
 }
 
-func (s *site) troubleReplica(n *netlab.Node) {
+func (s *site) disturbReplica(n *netlab.Node) {
 	signal := func(name string) { s.sh(n, "kill -"+name+" $(cat /run/mysqld/mysqld.pid)") }
-	for _, trouble := range []struct {
+	for _, fault := range []struct {
 		name       string
 		begin, end func()
 	}{
@@ -117,10 +117,10 @@ func (s *site) troubleReplica(n *netlab.Node) {
 		{"a replica in standby", func() { s.crm("-w node standby " + n.Name) }, func() { s.crm("node online " + n.Name) }},
 		{"a crashed replica", func() { signal("KILL") }, func() {}},
 	} {
-		s.costs(trouble.name, replicaAim, func() {
-			trouble.begin()
+		s.costs(fault.name, replicaAim, func() {
+			fault.begin()
 			s.writes()
-			trouble.end()
+			fault.end()
 			s.protected(n)
 		})
 	}

@@ -18,7 +18,7 @@ import (
 	"systole/integration/namespaces/stage"
 )
 
-const patience = 5 * time.Minute
+const waitTimeout = 5 * time.Minute
 
 const settings = `[mysqld]
 skip-name-resolve
@@ -88,7 +88,7 @@ func (s *site) must(errs ...error) {
 
 func (s *site) run(n *netlab.Node, argv ...string) string {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(s.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.Context(), waitTimeout)
 	defer cancel()
 	out, err := n.Run(ctx, nil, argv...)
 	s.must(err)
@@ -106,7 +106,7 @@ func (s *site) sql(n *netlab.Node, statements string) string {
 }
 
 func (s *site) try(command string) (string, error) {
-	ctx, cancel := context.WithTimeout(s.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.Context(), waitTimeout)
 	defer cancel()
 	return s.Crm(ctx, s.a, strings.Fields(command)...)
 }
@@ -127,7 +127,7 @@ func (s *site) says(command, text string) bool {
 func (s *site) await(what string, holds func() bool) {
 	s.Helper()
 	for began := time.Now(); !holds(); time.Sleep(200 * time.Millisecond) {
-		if time.Since(began) > patience {
+		if time.Since(began) > waitTimeout {
 			s.Fatalf("never: %s\n%s", what, s.crm("status"))
 		}
 	}

@@ -103,7 +103,7 @@ func command() *cobra.Command {
 	})
 
 	growthCmd := &cobra.Command{Use: "growth", Short: "clusters of several sizes, with more and more resources", Args: cobra.NoArgs}
-	growthOpts := bench.GrowthOptions{Patience: 30 * time.Minute}
+	growthOpts := bench.GrowthOptions{Timeout: 30 * time.Minute}
 	within := growthCmd.Flags().Duration("detect-within", 2*time.Second, "the clusters' detect-within")
 	growthCmd.Flags().IntSliceVar(&growthOpts.Nodes, "nodes", []int{3, 7, 15, 24}, "sizes of the clusters")
 	growthCmd.Flags().IntSliceVar(&growthOpts.Resources, "resources", []int{50, 500, 2000, 5000}, "resources of each, added step by step")

@@ -26,22 +26,22 @@ func outside(keep bool) error {
 			return fmt.Errorf("a demo is already running in %s; end it with: make demo-down", dir)
 		}
 	}
-	before := lookAround()
+	before := inspectHost()
 	dir, err := os.MkdirTemp("", "systole-") // the path must be short, because it has sockets, whose paths may have 107 characters
 	if err != nil {
 		return err
 	}
 	os.Setenv(stage.DirEnv, dir)
-	var door []*os.File
+	var inherited []*os.File
 	if keep {
-		f, err := openDoor()
+		f, err := openControlSocket()
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		door = append(door, f)
+		inherited = append(inherited, f)
 	}
-	code, _ := netlab.Enter(keep, door...)
+	code, _ := netlab.Enter(keep, inherited...)
 	if keep && code == 0 {
 		return os.WriteFile(keptFile(), []byte(dir), 0o600)
 	}
@@ -52,7 +52,7 @@ func outside(keep bool) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}
-	if left := before.missing(lookAround(), dir); len(left) > 0 {
+	if left := before.missing(inspectHost(), dir); len(left) > 0 {
 		return fmt.Errorf("left behind: %s", strings.Join(left, "; "))
 	}
 	if code != 0 {
@@ -91,7 +91,7 @@ type surroundings struct {
 	mounts []string
 }
 
-func lookAround() surroundings {
+func inspectHost() surroundings {
 	var s surroundings
 	interfaces, _ := net.Interfaces()
 	for _, i := range interfaces {
@@ -166,17 +166,17 @@ func down() error {
 	if err != nil {
 		return err
 	}
-	if err := tell(dir, "down"); err != nil {
+	if err := sendCommand(dir, "down"); err != nil {
 		return err
 	}
-	if left := lookAround().missing(surroundings{}, dir); len(left) > 0 {
+	if left := inspectHost().missing(surroundings{}, dir); len(left) > 0 {
 		return fmt.Errorf("left behind: %s", strings.Join(left, "; "))
 	}
 	return errors.Join(os.RemoveAll(dir), os.Remove(keptFile()))
 }
 
-// tell sends a command to a kept demo and returns its error.
-func tell(dir, what string) error {
+// sendCommand sends a command to a kept demo and returns its error.
+func sendCommand(dir, what string) error {
 	c, err := net.Dial("unix", filepath.Join(dir, controlName))
 	if err != nil {
 		return fmt.Errorf("the demo in %s: %w", dir, err)
@@ -198,7 +198,7 @@ func power(verb, node string) error {
 	if err != nil {
 		return err
 	}
-	return tell(dir, verb+" "+node)
+	return sendCommand(dir, verb+" "+node)
 }
 
 // execOn runs a command on a node of a kept demo, on this terminal.

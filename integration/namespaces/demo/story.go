@@ -20,8 +20,8 @@ import (
 // This file has the scenes of the demo, in the order in which they are played, and the texts that explain them.
 
 const (
-	// patience is the longest outage; a longer one is a failure.
-	patience = 10 * time.Second
+	// waitTimeout is the longest outage; a longer one is a failure.
+	waitTimeout = 10 * time.Second
 	// comingUp is how long a start may take on a busy machine.
 	comingUp = time.Minute
 )
@@ -212,8 +212,8 @@ func (s *story) event(ctx context.Context, what string, happen func() error, ser
 	if err := happen(); err != nil {
 		return err
 	}
-	if !s.c.Client.Await(ctx, since, patience, served) {
-		return fmt.Errorf("%s: the page was not served again within %v", what, patience)
+	if !s.c.Client.Await(ctx, since, waitTimeout, served) {
+		return fmt.Errorf("%s: the page was not served again within %v", what, waitTimeout)
 	}
 	time.Sleep(settle)
 	outage := s.c.Client.Outage(since)
@@ -279,7 +279,7 @@ Then cut a node's power and watch:
    bin/systole-demo cut b
    bin/systole-demo boot b
 
-End it: make demo-down`, doorAddr(), account, password)
+End it: make demo-down`, controlAddr(), account, password)
 }
 
 func (s *story) say(format string, args ...any) { fmt.Fprintf(s.out, format+"\n", args...) }

@@ -26,8 +26,8 @@ type Options struct {
 	Fencing      bool     // compare only the failovers of a cluster with fencing
 }
 
-// patience is how long to wait for the page or for a node.
-const patience = 20 * time.Second
+// waitTimeout is how long to wait for the page or for a node.
+const waitTimeout = 20 * time.Second
 
 // quiet is the pause before the next trial, so that one trial does not influence the next.
 const quiet = 700 * time.Millisecond
@@ -90,7 +90,7 @@ func (s *site) measure(ctx context.Context, out io.Writer, o Options, causes []c
 	watched := make(chan error, 1)
 	go func() { watched <- s.wire.Run(watch) }()
 	go s.client.Run(watch)
-	if !s.client.Await(ctx, time.Now(), 3*patience, func(string) bool { return true }) {
+	if !s.client.Await(ctx, time.Now(), 3*waitTimeout, func(string) bool { return true }) {
 		return errors.New("the page was not served after the cluster was configured")
 	}
 	time.Sleep(quiet) // by then the watch knows which node has the address
@@ -113,7 +113,7 @@ func (s *site) measure(ctx context.Context, out io.Writer, o Options, causes []c
 }
 
 func (s *site) try(ctx context.Context, cause cause) (trial, error) {
-	ctx, cancel := context.WithTimeout(ctx, 6*patience)
+	ctx, cancel := context.WithTimeout(ctx, 6*waitTimeout)
 	defer cancel()
 	if cause.place != nil {
 		if err := cause.place(ctx); err != nil {
@@ -130,8 +130,8 @@ func (s *site) try(ctx context.Context, cause cause) (trial, error) {
 		return trial{}, err
 	}
 	served := func(body string) bool { return !cause.moves || body != active.Name }
-	if !s.client.Await(ctx, since, 3*patience, served) {
-		return trial{}, fmt.Errorf("the page was not served again within %v after the fault on %s", 3*patience, active.Name)
+	if !s.client.Await(ctx, since, 3*waitTimeout, served) {
+		return trial{}, fmt.Errorf("the page was not served again within %v after the fault on %s", 3*waitTimeout, active.Name)
 	}
 	time.Sleep(quiet / 2)
 	from, to := s.client.Gap(since)

@@ -50,7 +50,7 @@ func newPacemaker(nodes int, s setting, fenced bool) peer {
 			if _, err := n.Spawn(nil, "corosync.log", "corosync", "-f"); err != nil {
 				return err
 			}
-			for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+			for end := time.Now().Add(waitTimeout); ; time.Sleep(50 * time.Millisecond) {
 				ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 				err := tool(ctx, n, "corosync-cfgtool", "-s")
 				cancel()

@@ -169,7 +169,7 @@ func (p peer) await(ctx context.Context, nodes ...*netlab.Node) error {
 		time.Sleep(time.Duration(len(nodes)) * time.Second / 3)
 		return nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, 6*patience, fmt.Errorf("there were not %d members within %v", len(nodes), 6*patience))
+	ctx, cancel := context.WithTimeoutCause(ctx, 6*waitTimeout, fmt.Errorf("there were not %d members within %v", len(nodes), 6*waitTimeout))
 	defer cancel()
 	for _, n := range nodes {
 		for {

@@ -63,7 +63,7 @@ func Quiet(ctx context.Context, out io.Writer, so stage.Options, o QuietOptions)
 	}
 	fmt.Fprintf(out, "detect-within %v, %v, %d busy processes: nodes missed %d, nodes lost %d, leases ended %d, DCs elected %d, moves %d\n",
 		o.DetectWithin, o.Time, o.Burn, alarms[3], alarms[0], alarms[1], alarms[2], moves)
-	if err := tellPace(ctx, out, c); err != nil {
+	if err := printPace(ctx, out, c); err != nil {
 		return err
 	}
 	stop()
@@ -79,8 +79,8 @@ func Quiet(ctx context.Context, out io.Writer, so stage.Options, o QuietOptions)
 	return nil
 }
 
-// tellPace prints what the daemons have measured of this machine.
-func tellPace(ctx context.Context, out io.Writer, c *stage.Cluster) error {
+// printPace prints what the daemons have measured of this machine.
+func printPace(ctx context.Context, out io.Writer, c *stage.Cluster) error {
 	for _, n := range c.Nodes {
 		client := api.NewClient(c.Socket(n))
 		t, err := client.Timing(ctx)

@@ -109,7 +109,7 @@ func (u *ours) causes() []cause {
 	return append(u.losses(),
 		cause{"link cut of a follower", u.place(false),
 			func(_ context.Context, n *netlab.Node) error { return n.Cut(netlab.Both) },
-			func(_ context.Context, n *netlab.Node) error { return n.Mend() }, true},
+			func(_ context.Context, n *netlab.Node) error { return n.Reconnect() }, true},
 		cause{"web server killed", nil, func(_ context.Context, n *netlab.Node) error { return u.KillWeb(n) }, nothing, false})
 }
 

@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-const patience = 3 * time.Minute
+const waitTimeout = 3 * time.Minute
 
 type pair struct {
 	*testing.T
@@ -100,7 +100,7 @@ func (p *pair) switchTo(machine string, on bool) {
 }
 
 func (p *pair) try(node, script string) (string, error) {
-	ctx, cancel := context.WithTimeout(p.Context(), patience)
+	ctx, cancel := context.WithTimeout(p.Context(), waitTimeout)
 	defer cancel()
 	n := p.Node(node)
 	return n.Run(ctx, stage.Env(stage.Bin()+":"+p.dir, n.Dir), "sh", "-ec", "exec 2>&1\n"+script)
@@ -109,20 +109,20 @@ func (p *pair) try(node, script string) (string, error) {
 // says runs a script that must succeed and print some words.
 func (p *pair) says(node, script string, words ...string) string {
 	p.Helper()
-	said, err := p.try(node, script)
-	p.Logf("%s# %s\n%s", node, script, said)
+	output, err := p.try(node, script)
+	p.Logf("%s# %s\n%s", node, script, output)
 	p.must(err)
 	for _, w := range words {
-		if !strings.Contains(said, w) {
+		if !strings.Contains(output, w) {
 			p.Fatalf("want %q", w)
 		}
 	}
-	return said
+	return output
 }
 
 func (p *pair) until(node, script string) {
 	p.Helper()
-	ctx, cancel := context.WithTimeout(p.Context(), patience/2)
+	ctx, cancel := context.WithTimeout(p.Context(), waitTimeout/2)
 	defer cancel()
 	succeeds := func() bool {
 		_, err := p.try(node, script)
@@ -204,8 +204,8 @@ func TestTemplateSetsUpAHypervisor(t *testing.T) {
 	var both sync.WaitGroup
 	for _, n := range p.Nodes {
 		both.Go(func() {
-			said, err := p.try(n.Name, command)
-			if t.Log(said); err != nil && !strings.Contains(said, "the configuration is loaded") {
+			output, err := p.try(n.Name, command)
+			if t.Log(output); err != nil && !strings.Contains(output, "the configuration is loaded") {
 				t.Error(err)
 			}
 		})

@@ -19,10 +19,10 @@ import (
 )
 
 const (
-	calm     = 20 * time.Second // detect-within: healthy nodes must not count as lost while three servers start
-	patience = 6 * time.Minute  // for one command or condition; most take seconds
-	disks    = "/mnt"           // only the lab sees what is mounted there
-	agents   = "/usr/lib/ocf/resource.d/"
+	calm        = 20 * time.Second // detect-within: healthy nodes must not count as lost while three servers start
+	waitTimeout = 6 * time.Minute  // for one command or condition; most take seconds
+	disks       = "/mnt"           // only the lab sees what is mounted there
+	agents      = "/usr/lib/ocf/resource.d/"
 )
 
 var wanted = os.Getenv("SYSTOLE_FOREIGN") != ""
@@ -90,7 +90,7 @@ func (s *site) booted(n *netlab.Node) error {
 
 // try runs a shell script on a node.
 func (s *site) try(n *netlab.Node, script string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	env := append(stage.Env("/usr/sbin", n.Dir), "HOME=/tmp", "TMPDIR=/tmp", "LC_ALL=C.UTF-8")
 	return n.Run(ctx, env, "/bin/sh", "-ec", "cd /\n"+script)
@@ -137,12 +137,12 @@ func (s *site) configure(text string) {
 }
 
 // until waits until look has no complaint.
-func (s *site) until(what string, look func() error) {
+func (s *site) until(what string, check func() error) {
 	s.Helper()
 	start := time.Now()
-	for err := look(); err != nil; err = look() {
-		if time.Since(start) > patience {
-			s.Fatalf("%s: not within %v: %v", what, patience, err)
+	for err := check(); err != nil; err = check() {
+		if time.Since(start) > waitTimeout {
+			s.Fatalf("%s: not within %v: %v", what, waitTimeout, err)
 		}
 		time.Sleep(time.Second)
 	}

@@ -26,8 +26,8 @@ func TestMain(m *testing.M) {
 }
 
 const (
-	// patience is how long to wait for something on a busy machine.
-	patience = 2 * time.Minute
+	// waitTimeout is how long to wait for something on a busy machine.
+	waitTimeout = 2 * time.Minute
 	// calm is a long detect-within, so that healthy nodes do not count as lost on a busy machine.
 	calm = 3 * time.Second
 )
@@ -41,7 +41,7 @@ type life struct {
 // crm runs a command that must succeed.
 func (l *life) crm(n *netlab.Node, args ...string) string {
 	l.Helper()
-	ctx, cancel := context.WithTimeout(l.Context(), patience)
+	ctx, cancel := context.WithTimeout(l.Context(), waitTimeout)
 	defer cancel()
 	out, err := l.c.Crm(ctx, n, args...)
 	if err != nil {
@@ -53,7 +53,7 @@ func (l *life) crm(n *netlab.Node, args ...string) string {
 // refused runs a command that must fail with the exit status and say something.
 func (l *life) refused(code int, words string, n *netlab.Node, args ...string) {
 	l.Helper()
-	ctx, cancel := context.WithTimeout(l.Context(), patience)
+	ctx, cancel := context.WithTimeout(l.Context(), waitTimeout)
 	defer cancel()
 	out, err := l.c.Crm(ctx, n, args...)
 	e, ok := errors.AsType[*netlab.ExitError](err)
@@ -105,13 +105,13 @@ func (l *life) status(n *netlab.Node) (s status, err error) {
 // await asks a node for its status until it is as expected.
 func (l *life) await(n *netlab.Node, what string, ok func(status) bool) status {
 	l.Helper()
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(waitTimeout); ; {
 		s, err := l.status(n)
 		if err == nil && ok(s) {
 			return s
 		}
 		if time.Now().After(end) {
-			l.Fatalf("%s: not within %v; on %s: %+v, %v\n%s", what, patience, n.Name, s, err, l.logs())
+			l.Fatalf("%s: not within %v; on %s: %+v, %v\n%s", what, waitTimeout, n.Name, s, err, l.logs())
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
@@ -148,7 +148,7 @@ func (l *life) join(n, through *netlab.Node) {
 // ended waits until no daemon is left on a node, as its init would before it starts another.
 func (l *life) ended(n *netlab.Node) {
 	l.Helper()
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(waitTimeout); ; {
 		left, err := n.KillAll("systoled", 0)
 		if err != nil {
 			l.Fatal(err)

@@ -59,7 +59,7 @@ func (w wired) ip(n *netlab.Node, format string, args ...any) {
 
 func (w wired) until(what string, holds func() bool) {
 	w.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(200 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !holds(); time.Sleep(200 * time.Millisecond) {
 		if time.Now().After(end) {
 			w.Fatalf("never: %s\n%s", what, w.crm(w.c.Nodes[0], "cluster", "link", "list"))
 		}
@@ -91,7 +91,7 @@ func (w wired) logsAround(text string) (out string) {
 }
 
 // twoLinks gives the cluster an IPv6 network beside its IPv4 one, a web server, and an alert that writes to a file.
-func (w wired) twoLinks() (networks [2][]string, told string) {
+func (w wired) twoLinks() (networks [2][]string, output string) {
 	a := w.c.Nodes[0]
 	networks[1] = []string{"fd00:78::1", "fd00:78::2", "fd00:78::3"}
 	for i, n := range w.c.Nodes {
@@ -100,15 +100,15 @@ func (w wired) twoLinks() (networks [2][]string, told string) {
 	}
 	w.crm(a, "cluster", "link", "add", "fd00:78::1", "b=fd00:78::2", "c=fd00:78::3")
 	w.awaitLinks(12)
-	told = filepath.Join(a.Dir, "told")
-	w.must(w.c.Configure(w.Context(), w.c.GroupText()+"alert told file to "+told+"\n"))
-	return networks, told
+	output = filepath.Join(a.Dir, "told")
+	w.must(w.c.Configure(w.Context(), w.c.GroupText()+"alert told file to "+output+"\n"))
+	return networks, output
 }
 
 // A link that is broken in any way is a warning, an event, an alert and a metric, and corosync-cfgtool shows it.
 func TestBrokenLinkIsReported(t *testing.T) {
 	w := wire(t, calm)
-	_, told := w.twoLinks()
+	_, output := w.twoLinks()
 	a, b := w.c.Nodes[0], w.c.Nodes[1]
 	cfgtool := filepath.Join(a.Dir, "corosync-cfgtool")
 	w.must(os.Symlink(filepath.Join(stage.Bin(), "crm"), cfgtool))
@@ -124,7 +124,7 @@ func TestBrokenLinkIsReported(t *testing.T) {
 	}
 	const link = "The link from a to b at [fd00:78::2]:7737 "
 	shown := func(says string, times int, up, connection string) {
-		w.until("an alert says: "+says, func() bool { return countIn(told, link+says) == times })
+		w.until("an alert says: "+says, func() bool { return countIn(output, link+says) == times })
 		w.until("an event says: "+says, func() bool { return strings.Count(w.crm(b, "history", "events"), link+says) == times })
 		w.until("the status agrees: "+says, func() bool { return strings.Contains(w.crm(a, "cluster", "status"), link) == (up == "0") })
 		if got, want := metrics(), `systole_link_up{address="[fd00:78::2]:7737",node="b"} `+up; !strings.Contains(got, want) {
@@ -151,7 +151,7 @@ func TestBrokenLinkIsReported(t *testing.T) {
 
 func TestEitherLinkIsCutTwentyTimes(t *testing.T) {
 	w := wire(t, 0)
-	networks, told := w.twoLinks()
+	networks, output := w.twoLinks()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	go w.c.Wire.Run(ctx)
@@ -178,10 +178,10 @@ func TestEitherLinkIsCutTwentyTimes(t *testing.T) {
 		for _, network := range networks {
 			link := "from a to b at " + net.JoinHostPort(network[1], "7737") + " "
 			route("add", network)
-			w.until("an alert says that the link is down", func() bool { return countIn(told, link+"is down") == round })
+			w.until("an alert says that the link is down", func() bool { return countIn(output, link+"is down") == round })
 			w.crm(w.c.Nodes[1], "configure", "property", fmt.Sprint("batch-limit=", 100+round))
 			route("del", network)
-			w.until("an alert says that the link is back", func() bool { return countIn(told, link+"works again") == round })
+			w.until("an alert says that the link is back", func() bool { return countIn(output, link+"works again") == round })
 			w.awaitLinks(12)
 			if ended := disturbances() - before; ended > 0 {
 				t.Fatalf("round %d, %s: %d leases have ended\n%s", round, link, ended, w.logsAround("lease ended"))

@@ -29,7 +29,7 @@ func armed(n *netlab.Node) bool {
 
 func (l *life) servedBy(n *netlab.Node) {
 	l.Helper()
-	if !l.c.Client.Await(l.Context(), time.Now(), patience, func(body string) bool { return strings.TrimSpace(body) == n.Name }) {
+	if !l.c.Client.Await(l.Context(), time.Now(), waitTimeout, func(body string) bool { return strings.TrimSpace(body) == n.Name }) {
 		l.Fatalf("%s does not serve the page\n%s", n.Name, l.logs())
 	}
 }
@@ -39,7 +39,7 @@ func (l *life) servePair(properties string) (active, idle *netlab.Node) {
 	l.must(l.c.Configure(l.Context(), l.c.GroupText()+properties))
 	go l.c.Wire.Run(l.Context())
 	go l.c.Client.Run(l.Context())
-	if !l.c.Client.Await(l.Context(), time.Now(), patience, func(string) bool { return true }) {
+	if !l.c.Client.Await(l.Context(), time.Now(), waitTimeout, func(string) bool { return true }) {
 		l.Fatalf("the page is not served\n%s", l.logs())
 	}
 	last, _ := l.c.Client.Last()
@@ -82,12 +82,12 @@ func TestPair(t *testing.T) {
 	l.must(y.Cut(netlab.Both))
 	l.servedBy(x)
 	l.await(y, "the tie-breaker is missed", func(s status) bool { return strings.Contains(s.Pair.Sentence, "tie-breaker") })
-	for end := time.Now().Add(patience); !strings.Contains(l.crm(y, "resource", "status", stage.Address), "NOT running"); time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !strings.Contains(l.crm(y, "resource", "status", stage.Address), "NOT running"); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%s does not give the address up\n%s", y.Name, l.logs())
 		}
 	}
-	l.must(y.Mend())
+	l.must(y.Reconnect())
 	l.pair(x, "together")
 	l.servedBy(x)
 

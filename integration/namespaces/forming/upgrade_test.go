@@ -84,7 +84,7 @@ func (l *life) servePage() {
 	l.crm(l.c.Nodes[0], "-w", "resource", "start", stage.Group)
 	go l.c.Wire.Run(l.Context())
 	go l.c.Client.Run(l.Context())
-	if !l.c.Client.Await(l.Context(), time.Now(), patience, func(string) bool { return true }) {
+	if !l.c.Client.Await(l.Context(), time.Now(), waitTimeout, func(string) bool { return true }) {
 		l.Fatalf("the page is not served\n%s", l.logs())
 	}
 }
@@ -186,7 +186,7 @@ func (l *life) movePage(from string) {
 		to = l.c.Nodes[1]
 	}
 	l.crm(to, "-w", "resource", "move", stage.Group, to.Name)
-	if !l.c.Client.Await(l.Context(), time.Now(), patience, func(body string) bool { return strings.TrimSpace(body) == to.Name }) {
+	if !l.c.Client.Await(l.Context(), time.Now(), waitTimeout, func(body string) bool { return strings.TrimSpace(body) == to.Name }) {
 		l.Errorf("node %s does not serve the page", to.Name)
 	}
 }

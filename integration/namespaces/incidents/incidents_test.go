@@ -22,9 +22,9 @@ func TestMain(m *testing.M) {
 func TestQuorumIsLost(t *testing.T) {
 	s := begin(t, 3, "b", "")
 	s.Node("a").PowerCut()
-	s.expect("b", told{summary: "Node a is offline", remedy: "crm history events --node a", status: 1})
+	s.expect("b", wantedReport{summary: "Node a is offline", remedy: "crm history events --node a", status: 1})
 	s.Node("c").PowerCut()
-	p := told{summary: "Node b has no quorum", cause: "a and c do not answer. b has stopped everything", remedy: "crm cluster status", status: 2, resource: "www"}
+	p := wantedReport{summary: "Node b has no quorum", cause: "a and c do not answer. b has stopped everything", remedy: "crm cluster status", status: 2, resource: "www"}
 	s.expect("b", p)
 	s.must(s.page.Await(s.ctx, `document.querySelector(".events").textContent.includes("no quorum")`)) // although nothing is committed
 	if out := s.crm("b", "resource", "status", "www"); !strings.Contains(out, "NOT running") {
@@ -39,7 +39,7 @@ func TestFencingIsGivenUp(t *testing.T) {
 	s := begin(t, 3, "b", `primitive power stonith:fence_dummy params pcmk_host_list="a b c" type=fail power_timeout=1
 property stonith-enabled=true stonith-max-attempts=2 stonith-action=off`)
 	s.Node("a").PowerCut()
-	p := told{summary: "Node a cannot be fenced", cause: "abandoned after 2 attempts", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
+	p := wantedReport{summary: "Node a cannot be fenced", cause: "abandoned after 2 attempts", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
 	s.expect("b", p)
 	s.eventually("crm health on c", func() string { return s.crm("c", "health") }, p.cause)
 	s.crm("b", "-F", "node", "clearstate", "a")
@@ -58,7 +58,7 @@ func TestWrongNginxConf(t *testing.T) {
 	}
 	edit("listen", "lisen")
 	s.must(s.KillWeb(s.Node("a")))
-	p := told{summary: "web (www) is down: its start failed on a, b and c", cause: "lisen", remedy: "crm resource cleanup www", status: 2, resource: "www"}
+	p := wantedReport{summary: "web (www) is down: its start failed on a, b and c", cause: "lisen", remedy: "crm resource cleanup www", status: 2, resource: "www"}
 	s.expect("b", p)
 
 	// The next DC neither opens it again nor forgets to close it.
@@ -80,7 +80,7 @@ func TestStopFails(t *testing.T) {
 	s.must(os.Remove(state))
 	s.must(os.MkdirAll(filepath.Join(state, "busy"), 0o755))
 	s.crm("a", "resource", "stop", "backup")
-	p := told{summary: "backup is blocked on a", cause: "not a regular file", remedy: "crm resource cleanup backup", status: 2, resource: "backup"}
+	p := wantedReport{summary: "backup is blocked on a", cause: "not a regular file", remedy: "crm resource cleanup backup", status: 2, resource: "backup"}
 	s.expect("b", p)
 	s.must(os.RemoveAll(state))
 	s.crm("a", "resource", "cleanup", "backup")
@@ -98,7 +98,7 @@ func TestPowerCut(t *testing.T) {
 	s.must(s.page.Await(soon, `document.title.includes("No contact with a")`))
 	s.shoot("no contact")
 	s.watch("b")
-	p := told{summary: "Node a is offline", remedy: "crm history events --node a", status: 1}
+	p := wantedReport{summary: "Node a is offline", remedy: "crm history events --node a", status: 1}
 	s.expect("b", p)
 	s.must(s.Boot(s.Node("a")))
 	s.resolved("b", p)
@@ -110,7 +110,7 @@ func TestPowerCut(t *testing.T) {
 func TestPairWaitsForProof(t *testing.T) {
 	s := begin(t, 2, "b", "")
 	s.Node("a").PowerCut()
-	p := told{summary: "web may be down: a is not responding", cause: "no proof that a is off", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
+	p := wantedReport{summary: "web may be down: a is not responding", cause: "no proof that a is off", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
 	s.expect("b", p)
 	s.eventually("crm resource locate", func() string { return s.crm("b", "resource", "locate", "www") }, "only the last known state")
 	s.crm("b", "-F", "node", "clearstate", "a")
@@ -124,7 +124,7 @@ func TestMailServerIsDown(t *testing.T) {
 	s.must(s.Configure(s.ctx, "alert pager mail attributes server="+down+" select problems to pager@example.org"))
 	s.crm("a", "resource", "meta", "www", "set", "migration-threshold", "1") // a failure that heals sends no mail
 	s.must(s.KillWeb(s.Node("a")))
-	p := told{summary: "The alert pager cannot be delivered", cause: "connection refused", remedy: "crm alert test pager", status: 1}
+	p := wantedReport{summary: "The alert pager cannot be delivered", cause: "connection refused", remedy: "crm alert test pager", status: 1}
 	s.expect("b", p)
 	s.must(s.Configure(s.ctx, "alert pager mail attributes server="+s.mailServer+" select problems to pager@example.org"))
 	s.resolved("b", p)

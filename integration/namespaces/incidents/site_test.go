@@ -26,8 +26,8 @@ import (
 // This file builds the site, and reads all outputs.
 
 const (
-	// patience is how long an incident may take on a busy machine.
-	patience = 3 * time.Minute
+	// waitTimeout is how long an incident may take on a busy machine.
+	waitTimeout = 3 * time.Minute
 	// calm is a long detect-within, so that healthy nodes do not count as lost on a busy machine.
 	calm = 3 * time.Second
 	// alikeWithin is how long after crm health has first named a problem all other outputs must name it.
@@ -69,7 +69,7 @@ func begin(t *testing.T, nodes int, watched, more string) *site {
 	if os.Getenv("SYSTOLE_LONG") == "" {
 		t.Skip("a long test: make verify-all runs it")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(cancel)
 	s := &site{T: t, ctx: ctx}
 	var err error
@@ -121,9 +121,9 @@ func (s *site) takeHooks() (url string) {
 	l, err := net.Listen("tcp", netlab.ClientPrefix.Addr().String()+":0")
 	s.must(err)
 	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		var said struct{ Text string }
-		if json.NewDecoder(r.Body).Decode(&said) == nil {
-			s.hooks.add(said.Text + "\n")
+		var message struct{ Text string }
+		if json.NewDecoder(r.Body).Decode(&message) == nil {
+			s.hooks.add(message.Text + "\n")
 		}
 	})}
 	go server.Serve(l)
@@ -165,15 +165,15 @@ func (s *site) monitor(node string) string {
 	return strings.Join(strings.Fields(screen), " ")
 }
 
-// told is what people must be told of a problem.
-type told struct {
+// wantedReport is what must be reported of a problem.
+type wantedReport struct {
 	summary, cause, remedy string
 	status                 int    // of crm health
 	resource               string // that is affected, if any
 }
 
 // views are the outputs that show what is wrong now.
-func (s *site) views(node string, p told) map[string]func() string {
+func (s *site) views(node string, p wantedReport) map[string]func() string {
 	all := map[string]func() string{
 		"crm health":  func() string { return s.crm(node, "health") },
 		"crm status":  func() string { return s.crm(node, "status") },
@@ -198,7 +198,7 @@ func (s *site) mailText() string {
 }
 
 // expect waits until crm health names a problem. All outputs must then do so within seconds.
-func (s *site) expect(node string, p told) {
+func (s *site) expect(node string, p wantedReport) {
 	s.Helper()
 	s.eventually("crm health", func() string { return s.crm(node, "health") }, p.summary, p.cause, p.remedy, fmt.Sprint("exit status ", p.status))
 	began := time.Now()
@@ -222,7 +222,7 @@ func (s *site) expect(node string, p told) {
 }
 
 // resolved waits until all records say that a problem is over. All views must drop it within seconds.
-func (s *site) resolved(node string, p told) {
+func (s *site) resolved(node string, p wantedReport) {
 	s.Helper()
 	for name, read := range s.records(node) {
 		s.eventually(name, read, " s: "+p.summary)

@@ -13,14 +13,14 @@ func TestSurvivorNamesItsOwnFailure(t *testing.T) {
 	s.eventually("crm status", func() string { return s.crm("b", "status") }, "OK: No problems; all services run on a\n", "Pair: together\n", "Failover: ready, to b")
 	s.shoot("healthy")
 	s.Node("a").PowerCut()
-	s.expect("b", told{summary: "a is not responding; all services run on b", remedy: "stonith_admin --confirm a", status: 1})
+	s.expect("b", wantedReport{summary: "a is not responding; all services run on b", remedy: "stonith_admin --confirm a", status: 1})
 
 	path := filepath.Join(s.Node("b").Dir, "www", "nginx.conf")
 	good, err := os.ReadFile(path)
 	s.must(err)
 	s.must(os.WriteFile(path, []byte(strings.Replace(string(good), "listen", "lisen", 1)), 0o644))
 	s.must(s.KillWeb(s.Node("b")))
-	p := told{summary: "web (www) is down on b: its start failed", cause: "lisen", remedy: "crm resource cleanup www", status: 2, resource: "www"}
+	p := wantedReport{summary: "web (www) is down on b: its start failed", cause: "lisen", remedy: "crm resource cleanup www", status: 2, resource: "www"}
 	s.expect("b", p)
 	s.must(s.page.Await(s.ctx, `document.querySelector(".worst [data-wish*=cleanup]")`))
 	s.must(os.WriteFile(path, good, 0o644))

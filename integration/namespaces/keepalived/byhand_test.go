@@ -38,7 +38,7 @@ property stonith-enabled=false two-node-takeover=addresses
 			must(t, p.do(s.step))
 		}
 		for owners(p.holdings()) != s.owner {
-			if time.Sleep(10 * time.Millisecond); time.Since(began) > patience {
+			if time.Sleep(10 * time.Millisecond); time.Since(began) > waitTimeout {
 				t.Fatalf("%v: %v, want the address on %q", s.step, p.holdings(), s.owner)
 			}
 		}

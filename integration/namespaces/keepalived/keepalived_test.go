@@ -103,8 +103,8 @@ const (
 	quiet = 4500 * time.Millisecond
 	// glance is the time between two looks at the machines.
 	glance = 50 * time.Millisecond
-	// patience is how long the two pairs have to come to the same end.
-	patience = 45 * time.Second
+	// waitTimeout is how long the two pairs have to come to the same end.
+	waitTimeout = 45 * time.Second
 	// chance is what Systole may be slower by in one step. It is the interval of scripts and advertisements, whose phase differs.
 	chance = time.Second
 )
@@ -158,7 +158,7 @@ func play(t *testing.T, s site) {
 				t.Fail()
 			}
 		}
-		if s.delay > 0 && seen[0].took > s.delay && seen[1].took < s.delay && slices.Contains(seen[0].told["b WEB"], "backup") && owners(seen[0].holdings) == "a" {
+		if s.delay > 0 && seen[0].took > s.delay && seen[1].took < s.delay && slices.Contains(seen[0].notified["b WEB"], "backup") && owners(seen[0].holdings) == "a" {
 			t.Errorf("Systole did not wait for preempt_delay")
 		}
 		sums[0], sums[1] = sums[0]+seen[0].took, sums[1]+seen[1].took
@@ -215,7 +215,7 @@ func original(t *testing.T, s site, lab *netlab.Lab) *pair {
 
 // terminate ends a program in good order, and lets its last scripts begin.
 func terminate(ctx context.Context, n *netlab.Node, program string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	if _, err := n.KillAll(program, syscall.SIGTERM); err != nil {
 		return err
@@ -227,38 +227,38 @@ func terminate(ctx context.Context, n *netlab.Node, program string) error {
 // outcome is what a step has done to a pair.
 type outcome struct {
 	holdings []string
-	told     map[string][]string
+	notified map[string][]string
 	took     time.Duration // until the last change of the holdings
 }
 
 func (o outcome) same(other outcome) bool {
-	return slices.Equal(o.holdings, other.holdings) && maps.EqualFunc(o.told, other.told, slices.Equal)
+	return slices.Equal(o.holdings, other.holdings) && maps.EqualFunc(o.notified, other.notified, slices.Equal)
 }
 
 func (o outcome) diff(other outcome) string {
-	return cmp.Diff(o.holdings, other.holdings) + cmp.Diff(o.told, other.told)
+	return cmp.Diff(o.holdings, other.holdings) + cmp.Diff(o.notified, other.notified)
 }
 
 // dropReminders allows for a documented difference: after a split, the master runs its programs once more.
 func (o outcome) dropReminders(theirs outcome) {
-	for name, calls := range o.told {
+	for name, calls := range o.notified {
 		last := len(calls) - 1
-		if last != len(theirs.told[name]) || !strings.Contains(strings.ToLower(calls[last]), "master") {
+		if last != len(theirs.notified[name]) || !strings.Contains(strings.ToLower(calls[last]), "master") {
 			continue
 		}
-		if o.told[name] = calls[:last]; last == 0 {
-			delete(o.told, name)
+		if o.notified[name] = calls[:last]; last == 0 {
+			delete(o.notified, name)
 		}
 	}
 }
 
-// both gives a step to the pairs, and watches them until they are at rest and agree, or patience ends.
+// both gives a step to the pairs, and watches them until they are at rest and agree, or waitTimeout ends.
 func both(t *testing.T, s step, pairs ...*pair) (seen [2]outcome) {
 	var began [2]time.Time
 	changed := time.Now()
-	look := func() {
+	sample := func() {
 		for i, p := range pairs {
-			now := outcome{holdings: p.holdings(), told: p.told(), took: seen[i].took}
+			now := outcome{holdings: p.holdings(), notified: p.notifyCalls(), took: seen[i].took}
 			if !slices.Equal(now.holdings, seen[i].holdings) && !began[i].IsZero() {
 				now.took = time.Since(began[i])
 			}
@@ -271,21 +271,21 @@ func both(t *testing.T, s step, pairs ...*pair) (seen [2]outcome) {
 	for _, p := range pairs {
 		p.forget()
 	}
-	look()
+	sample()
 	for i, p := range pairs {
 		began[i] = time.Now()
 		done := make(chan error, 1)
 		if s.condition == shutDown { // it takes its time, and the address moves meanwhile
 			go func() { done <- p.end(p.machines[s.machine].Node) }()
 			for ; len(done) == 0; time.Sleep(glance) {
-				look()
+				sample()
 			}
 			must(t, <-done)
 		}
 		must(t, p.do(s))
 	}
-	for changed = time.Now(); time.Since(began[1]) < patience; time.Sleep(glance) {
-		if look(); time.Since(changed) > quiet+pairs[0].site.delay && seen[0].same(seen[1]) {
+	for changed = time.Now(); time.Since(began[1]) < waitTimeout; time.Sleep(glance) {
+		if sample(); time.Since(changed) > quiet+pairs[0].site.delay && seen[0].same(seen[1]) {
 			break
 		}
 	}

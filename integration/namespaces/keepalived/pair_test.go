@@ -87,7 +87,7 @@ func (p *pair) fit(i int, device string) error {
 	m := p.machines[i]
 	condition := m.conditions[device]
 	if p.site.oneCable && device == "eth1" {
-		set := m.Mend
+		set := m.Reconnect
 		if condition != "" {
 			set = func() error { return m.Cut(netlab.Both) }
 		}
@@ -180,8 +180,8 @@ func (p *pair) holdings() (all []string) {
 	return all
 }
 
-// told lists the calls of each machine's notify scripts so far, by machine and first argument. Different scripts run side by side, so they have no order.
-func (p *pair) told() map[string][]string {
+// notifyCalls lists the calls of each machine's notify scripts so far, by machine and first argument. Different scripts run side by side, so they have no order.
+func (p *pair) notifyCalls() map[string][]string {
 	calls := map[string][]string{}
 	for i, m := range p.machines {
 		log, _ := os.ReadFile(m.file("told"))

@@ -191,8 +191,8 @@ var offline = regexp.MustCompile(`^(CIB_file=\S+ )?(crm (-F )?(-f|configure|veri
 // value that the reader fills in, or files of the daemon.
 var live = regexp.MustCompile(`configure (history|diff|rollback)|\b[A-Z]{3,}$|/var/lib`)
 
-// patience is how long one command may take on a busy machine.
-const patience = time.Minute
+// waitTimeout is how long one command may take on a busy machine.
+const waitTimeout = time.Minute
 
 // The commands of a page must work in their order, on a cluster with the machines that the page mentions.
 func TestCommandsRun(t *testing.T) {
@@ -275,7 +275,7 @@ func (r reader) files(all map[string]string) {
 
 // types runs text in a shell that cannot reach any cluster.
 func (r reader) types(text string) (string, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.Context(), waitTimeout)
 	defer cancel()
 	ownFiles := strings.NewReplacer("/tmp/", r.dir+"/", "/etc/ha.d/", r.dir+"/")
 	cmd := exec.CommandContext(ctx, "bash", "-c", ownFiles.Replace(text))

@@ -50,8 +50,8 @@ func (n *Node) Cut(d Direction) error {
 	return nil
 }
 
-// Mend ends every Cut.
-func (n *Node) Mend() error {
+// Reconnect ends every Cut.
+func (n *Node) Reconnect() error {
 	c, err := nftables.New()
 	if err != nil {
 		return err

@@ -114,7 +114,7 @@ func cutOneWay(t *testing.T, wire *Wire, n *Node) {
 		_, at := wire.Owner()
 		return at.Equal(cut)
 	})
-	if err := n.Mend(); err != nil {
+	if err := n.Reconnect(); err != nil {
 		t.Fatal(err)
 	}
 	await(t, "the mended node to be heard", func() bool { _, at := wire.Owner(); return at.After(cut) })
@@ -122,13 +122,13 @@ func cutOneWay(t *testing.T, wire *Wire, n *Node) {
 
 func await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	const patience = 30 * time.Second
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
+	const timeout = 30 * time.Second
+	for end := time.Now().Add(timeout); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
 		if ok() {
 			return
 		}
 	}
-	t.Fatalf("waited %v for %s", patience, what)
+	t.Fatalf("waited %v for %s", timeout, what)
 }
 
 // ownProgram checks that the environment of a command replaces that of the node, also for finding the program.

@@ -23,8 +23,8 @@ import (
 
 // This file runs one command line, always from the same beginning.
 
-// patience bounds one command.
-const patience = 2 * time.Minute
+// waitTimeout bounds one command.
+const waitTimeout = 2 * time.Minute
 
 // bench is a directory with CIB files, and a cluster of one node. Its daemon is today's, so only the command-line programs differ.
 type bench struct {
@@ -129,7 +129,7 @@ func (b *bench) run(t *testing.T, r release, tool, line string) outcome {
 
 // execute starts the release's crm, which answers to the name of every tool.
 func (r release) execute(t *testing.T, env []string, input, line string) outcome {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	var out, errs bytes.Buffer
 	cmd := exec.CommandContext(ctx, filepath.Join(r.bin, "crm"))

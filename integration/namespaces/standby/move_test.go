@@ -7,7 +7,7 @@ import (
 	"systole/integration/namespaces/stage"
 )
 
-func TestMovesLookFirst(t *testing.T) {
+func TestMovesCheckFirst(t *testing.T) {
 	p := begin(t, stage.Bin())
 	const refused = "nothing was changed"
 

@@ -96,7 +96,7 @@ func (p pair) sh(node, script string) {
 }
 
 // within repeats a crm command until its output has all the texts.
-func (p pair) within(patience time.Duration, node, command string, texts ...string) string {
+func (p pair) within(timeout time.Duration, node, command string, texts ...string) string {
 	p.Helper()
 	for began := time.Now(); ; time.Sleep(time.Second) {
 		out, err := p.Crm(p.Context(), p.Node(node), strings.Fields(command)...)
@@ -111,7 +111,7 @@ func (p pair) within(patience time.Duration, node, command string, texts ...stri
 			p.Logf("%s# crm %s (%v)\n%s", node, command, time.Since(began).Round(time.Millisecond), out)
 			return out
 		}
-		if time.Since(began) > patience {
+		if time.Since(began) > timeout {
 			p.Fatalf("crm %s on %s: want %q, got\n%s", command, node, texts, out)
 		}
 	}

@@ -49,7 +49,7 @@ func (s *site) serveArchive() string {
 }
 
 func (s *site) login() *editor.Editor {
-	owner := editor.New(url, editor.Account{User: "admin", Password: s.sh(s.Nodes[0], "crm resource secret get wordpress admin_password")}, patience)
+	owner := editor.New(url, editor.Account{User: "admin", Password: s.sh(s.Nodes[0], "crm resource secret get wordpress admin_password")}, waitTimeout)
 	s.must(owner.Login(s.Context()))
 	return owner
 }

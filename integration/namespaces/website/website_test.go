@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	disks    = "/mnt" // only the lab sees what is mounted there
-	patience = 3 * time.Minute
-	trials   = 4
+	disks       = "/mnt" // only the lab sees what is mounted there
+	waitTimeout = 3 * time.Minute
+	trials      = 4
 )
 
 var (
@@ -77,7 +77,7 @@ func (s *site) must(errs ...error) {
 }
 
 func (s *site) try(n *netlab.Node, script string) (string, error) {
-	ctx, cancel := context.WithTimeout(s.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.Context(), waitTimeout)
 	defer cancel()
 	out, err := n.Run(ctx, stage.Env(n.Dir+"/bin", n.Dir), "/bin/sh", "-ec", "cd /\n"+script)
 	return strings.TrimSpace(out), err
@@ -94,7 +94,7 @@ func (s *site) sh(n *netlab.Node, script string) string {
 
 func (s *site) until(try func() error) {
 	s.Helper()
-	end := time.Now().Add(patience)
+	end := time.Now().Add(waitTimeout)
 	for err := try(); err != nil; err = try() {
 		if time.Now().After(end) {
 			s.Fatal(err)

@@ -47,11 +47,11 @@ func referenceAt(path string) program {
 	}
 }
 
-// patience is how long one plan may take; the largest recorded cluster needs a few seconds.
-const patience = time.Minute
+// waitTimeout is how long one plan may take; the largest recorded cluster needs a few seconds.
+const waitTimeout = time.Minute
 
 func (p program) run(file string, at time.Time, options ...string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, p.words[0], slices.Concat(p.words[1:], []string{"-x", file, "-t", at.Format("2006-01-02 15:04:05Z")}, options)...)
 	cmd.Env = slices.Concat(os.Environ(), p.env, []string{"LC_ALL=C", "TZ=UTC", "CIB_shadow_dir=" + filepath.Dir(file)})
@@ -80,10 +80,10 @@ func (p program) ask(file string, at time.Time) (*answer, string, error) {
 }
 
 var (
-	reason   = regexp.MustCompile(` due to .*?( \(blocked\))?$| '.*'$`)
-	instance = regexp.MustCompile(`:\d+`)
-	dotEdge  = regexp.MustCompile(`(?m)^"(.+)" -> "(.+)" \[ ?style ?= ?bold`)
-	dotDeed  = regexp.MustCompile(`(?m)^"([^"]+)" \[ ?style=bold color="green" fontcolor="black"`)
+	reason        = regexp.MustCompile(` due to .*?( \(blocked\))?$| '.*'$`)
+	instance      = regexp.MustCompile(`:\d+`)
+	dotEdge       = regexp.MustCompile(`(?m)^"(.+)" -> "(.+)" \[ ?style ?= ?bold`)
+	dotRealAction = regexp.MustCompile(`(?m)^"([^"]+)" \[ ?style=bold color="green" fontcolor="black"`)
 )
 
 // read takes a program's output and its drawing of the graph apart.
@@ -102,17 +102,17 @@ func read(out, drawing string) *answer {
 			add(in, line[2:])
 		}
 	}
-	deeds, next := map[string]bool{}, map[string][]string{}
-	for _, m := range dotDeed.FindAllStringSubmatch(drawing, -1) {
-		deeds[m[1]] = true
+	realActions, next := map[string]bool{}, map[string][]string{}
+	for _, m := range dotRealAction.FindAllStringSubmatch(drawing, -1) {
+		realActions[m[1]] = true
 	}
 	for _, m := range dotEdge.FindAllStringSubmatch(drawing, -1) {
 		next[m[1]] = append(next[m[1]], m[2])
 	}
-	for first := range deeds {
+	for first := range realActions {
 		add(actionsView, first)
 		for later := range reached(next, first, map[string]bool{}) {
-			if deeds[later] {
+			if realActions[later] {
 				add(orderView, first+" -> "+later)
 			}
 		}

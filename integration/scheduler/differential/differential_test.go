@@ -13,11 +13,11 @@ import (
 
 func TestDiffer(t *testing.T) {
 	const (
-		state = "Current cluster status:\n  * a\t(ocf:x:y):\t Started n1\n\nTransition Summary:\n"
-		move  = state + "  * Move   a:0  ( n1 -> n2 )  due to one thing\n"
-		deeds = `"a_stop_0 n1" [ style=bold color="green" fontcolor="black"]` + "\n" + `"a_start_0 n2" [ style=bold color="green" fontcolor="black"]` + "\n"
-		order = deeds + `"a_stop_0 n1" -> "a_start_0 n2" [ style = bold]` + "\n"
-		via   = deeds + `"a_stop_0 n1" -> "g_stopped_0" [ style = bold]` + "\n" + `"g_stopped_0" -> "a_start_0 n2" [ style = bold]` + "\n"
+		state       = "Current cluster status:\n  * a\t(ocf:x:y):\t Started n1\n\nTransition Summary:\n"
+		move        = state + "  * Move   a:0  ( n1 -> n2 )  due to one thing\n"
+		realActions = `"a_stop_0 n1" [ style=bold color="green" fontcolor="black"]` + "\n" + `"a_start_0 n2" [ style=bold color="green" fontcolor="black"]` + "\n"
+		order       = realActions + `"a_stop_0 n1" -> "a_start_0 n2" [ style = bold]` + "\n"
+		via         = realActions + `"a_stop_0 n1" -> "g_stopped_0" [ style = bold]` + "\n" + `"g_stopped_0" -> "a_start_0 n2" [ style = bold]` + "\n"
 	)
 	for _, c := range []struct {
 		name, out, drawing string
@@ -25,7 +25,7 @@ func TestDiffer(t *testing.T) {
 	}{
 		{"other reason, number and milestones", state + "  * Move a:1 ( n1 -> n2 ) due to another\n", via, nil},
 		{"blocked", state + "  * Move a:0 ( n1 -> n2 ) due to one thing (blocked)\n", order, []string{"- Move a ( n1 -> n2 )", "+ Move a ( n1 -> n2 ) blocked"}},
-		{"no order", move, deeds, []string{"- a_stop_0 n1 -> a_start_0 n2"}},
+		{"no order", move, realActions, []string{"- a_stop_0 n1 -> a_start_0 n2"}},
 	} {
 		if got := differ(read(move, order), read(c.out, c.drawing), orderView).lines; !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)

@@ -19,9 +19,9 @@ const (
 	password = "a demo is for everybody"
 )
 
-// openDoor opens a port on this machine for the console. The lab has its own network, but it can use a port that was opened
+// openControlSocket opens a port on this machine for the console. The lab has its own network, but it can use a port that was opened
 // outside.
-func openDoor() (*os.File, error) {
+func openControlSocket() (*os.File, error) {
 	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(stage.ConsolePort)))
 	if err != nil {
 		l, err = net.Listen("tcp", "127.0.0.1:0")
@@ -33,11 +33,11 @@ func openDoor() (*os.File, error) {
 	return l.(*net.TCPListener).File()
 }
 
-func door() (net.Listener, error) { return net.FileListener(netlab.Inherited(0)) }
+func controlListener() (net.Listener, error) { return net.FileListener(netlab.Inherited(0)) }
 
-// doorAddr is the address for the browser.
-func doorAddr() string {
-	l, err := door()
+// controlAddr is the address for the browser.
+func controlAddr() string {
+	l, err := controlListener()
 	if err != nil {
 		return err.Error()
 	}
@@ -58,7 +58,7 @@ func (s *story) openConsole(ctx context.Context) error {
 	if out, err := n.Run(ctx, stage.Env(bin, n.Dir), "sh", "-c", "echo '"+password+"' | crm console passwd "+account); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
-	l, err := door()
+	l, err := controlListener()
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,7 @@
 package clients
 
-// crmshTold configures alerts and access lists with crmsh.
-func (p *play) crmshTold() {
+// crmshAlertsAndACLs configures alerts and access lists with crmsh.
+func (p *play) crmshAlertsAndACLs() {
 	p.run([]string{crmshPath, "-D", "plain"}, []step{
 		{do: "configure alert page /bin/true attributes room=7 meta timeout=10s select nodes fencing to ops", ask: "cibadmin -Q -o alerts", shows: `(?s)<alert id="page" path="/bin/true">.*name="room" value="7".*<select_nodes/>.*<recipient [^>]*value="ops"`},
 		{do: "configure show page", says: `(?s)alert page "?/bin/true"?.*attributes room=7.*select nodes fencing.*to ops`},
@@ -15,8 +15,8 @@ func (p *play) crmshTold() {
 	})
 }
 
-// pcsTold configures the same with pcs.
-func (p *play) pcsTold() {
+// pcsAlertsAndACLs configures the same with pcs.
+func (p *play) pcsAlertsAndACLs() {
 	p.run([]string{pcsPath}, []step{
 		{do: "alert create path=/bin/true id=page description=night options room=7 meta timeout=10s", ask: "cibadmin -Q -o alerts", shows: `<alert [^>]*id="page"`},
 		{do: "alert recipient add page value=ops id=ops options room=8", ask: "cibadmin -Q -o alerts", shows: `<recipient [^>]*value="ops"`},
