@@ -16,6 +16,7 @@ import (
 
 	"systole/agents/internal/mounts"
 	"systole/agents/internal/nstest"
+	"systole/integration/waittest"
 	"systole/resources"
 )
 
@@ -115,11 +116,9 @@ func (m *machine) visit(address string) (conn net.Conn) {
 
 func (m *machine) await(isOpen bool, within time.Duration) {
 	m.Helper()
-	differs := func() bool { return m.agent.AnyClosed() == isOpen || (m.visit("192.0.2.1:80") != nil) != isOpen }
-	for began, tick := time.Now(), time.Tick(50*time.Millisecond); differs(); <-tick {
-		if time.Since(began) > within {
-			m.Fatalf("after %v, open is not %v", within, isOpen)
-		}
+	matches := func() bool { return m.agent.AnyClosed() != isOpen && (m.visit("192.0.2.1:80") != nil) == isOpen }
+	if !waittest.Within(within, 50*time.Millisecond, matches) {
+		m.Fatalf("after %v, open is not %v", within, isOpen)
 	}
 }
 
@@ -164,10 +163,8 @@ func TestCutOffMachineTakesNoNewClients(t *testing.T) {
 		l, err := net.Listen("tcp", ":80")
 		return err == nil && l.Close() == nil
 	}
-	for began, tick := time.Now(), time.Tick(10*time.Millisecond); !isFree(); <-tick {
-		if time.Since(began) > 3*time.Second {
-			t.Fatal("the gate keeps the web server's port")
-		}
+	if !waittest.Within(3*time.Second, 10*time.Millisecond, isFree) {
+		t.Fatal("the gate keeps the web server's port")
 	}
 	m.startWeb()
 	m.await(false, 3*time.Second)

@@ -9,6 +9,7 @@ import (
 
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
+	"systole/integration/waittest"
 	"systole/resources"
 )
 
@@ -18,17 +19,16 @@ func (m *machine) await(what string, there func(context.Context, *session.Sessio
 	ctx, cancel := context.WithTimeout(m.t.Context(), 2*time.Minute)
 	defer cancel()
 	c := m.session()
-	tick := time.NewTicker(timing.PollInterval)
-	defer tick.Stop()
-	for {
-		ok, err := there(ctx, c)
-		if err != nil {
-			m.t.Fatalf("%s: %s: %v", m.op.Node, what, err)
-		}
-		if ok {
-			return
-		}
-		<-tick.C
+	var err error
+	done := waittest.Until(ctx, timing.PollInterval, func() (ok bool) {
+		ok, err = there(ctx, c)
+		return ok || err != nil
+	})
+	if !done {
+		err = ctx.Err()
+	}
+	if err != nil {
+		m.t.Fatalf("%s: %s: %v", m.op.Node, what, err)
 	}
 }
 

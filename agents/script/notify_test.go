@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"systole/agents/process"
+	"systole/integration/waittest"
 	"systole/resources"
 )
 
@@ -43,12 +44,13 @@ func TestStates(t *testing.T) {
 func await(t *testing.T, file, want string) {
 	t.Helper()
 	var got []byte
-	for end, tick := time.Now().Add(20*time.Second), time.Tick(5*time.Millisecond); time.Now().Before(end); <-tick {
-		if got, _ = os.ReadFile(file); string(got) == want {
-			return
-		}
+	matches := func() bool {
+		got, _ = os.ReadFile(file)
+		return string(got) == want
 	}
-	t.Fatalf("%s has %q, want %q", filepath.Base(file), got, want)
+	if !waittest.Within(20*time.Second, 5*time.Millisecond, matches) {
+		t.Fatalf("%s has %q, want %q", filepath.Base(file), got, want)
+	}
 }
 
 // No operation waits for a program, and the programs of MASTER wait for those of BACKUP.

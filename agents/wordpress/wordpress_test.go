@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/internal/retry"
 	"systole/agents/nofollow"
+	"systole/integration/waittest"
 	"systole/resources"
 )
 
@@ -67,9 +67,7 @@ func started(t *testing.T, name string, args ...string) *exec.Cmd {
 // eventually asks until it is so, as long as the test may run.
 func eventually(t *testing.T, what string, f func() error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
-	defer cancel()
-	if err := retry.Until(ctx, pollInterval, func(context.Context) error { return f() }); err != nil {
+	if err := waittest.Succeeds(time.Minute, pollInterval, f); err != nil {
 		t.Fatalf("%s: %v", what, err)
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"systole/integration/waittest"
 )
 
 // waiting starts a shell that runs a script after each line that is written to it.
@@ -41,10 +43,8 @@ func waiting(t *testing.T, script string) (pid int, wake func()) {
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); !holds(); <-time.After(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("timed out: " + what)
-		}
+	if !waittest.Within(20*time.Second, time.Millisecond, holds) {
+		t.Fatal("timed out: " + what)
 	}
 }
 

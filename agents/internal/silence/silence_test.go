@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
+	"systole/integration/waittest"
 	"systole/resources"
 )
 
@@ -159,10 +160,8 @@ func TestEndlessLoopIsHung(t *testing.T) {
 func TestSocketsAreReadOnlyWhileTheyCanTellSomething(t *testing.T) {
 	settles := func(what string, holds func() bool) {
 		t.Helper()
-		for end := time.Now().Add(20 * time.Second); !holds(); <-time.After(10 * time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatal(what)
-			}
+		if !waittest.Within(20*time.Second, 10*time.Millisecond, holds) {
+			t.Fatal(what)
 		}
 	}
 	isRead := func(s *sampler) bool {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"systole/crm/consensus/transport"
+	"systole/integration/waittest"
 )
 
 var (
@@ -77,14 +78,8 @@ func states(m *Membership) string {
 // await lets virtual time pass until a node sees the wanted states.
 func (c *cluster) await(m *Membership, want string, within time.Duration) {
 	c.t.Helper()
-	for end := time.Now().Add(within); ; time.Sleep(50 * time.Millisecond) {
-		got := states(m)
-		if got == want {
-			return
-		}
-		if time.Now().After(end) {
-			c.t.Fatalf("after %v: got %q, want %q", within, got, want)
-		}
+	if !waittest.Within(within, 50*time.Millisecond, func() bool { return states(m) == want }) {
+		c.t.Fatalf("after %v: got %q, want %q", within, states(m), want)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"systole/crm/consensus/transport"
 	"systole/crm/lease"
 	"systole/integration/sim/fabric"
+	"systole/integration/waittest"
 )
 
 // The clusters of these tests run in virtual time, on a network in memory.
@@ -235,29 +236,31 @@ func (c *cluster) dc() *node { c.t.Helper(); return c.dcWithin(10 * time.Second)
 
 func (c *cluster) dcWithin(limit time.Duration) *node {
 	c.t.Helper()
-	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(time.Millisecond) {
-		for _, n := range c.running() {
-			if n.DC().Active {
-				return n
+	var dc *node
+	elected := func() bool {
+		for _, dc = range c.running() {
+			if dc.DC().Active {
+				return true
 			}
 		}
+		return false
 	}
-	c.t.Fatalf("no DC within %v:\n%s", limit, c.describe())
-	return nil
+	if !waittest.Within(limit, time.Millisecond, elected) {
+		c.t.Fatalf("no DC within %v:\n%s", limit, c.describe())
+	}
+	return dc
 }
 
 // settle waits until every running node has applied what the DC has.
 func (c *cluster) settle() {
 	c.t.Helper()
 	dc := c.dc()
-	for end := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
+	caughtUp := func() bool {
 		want := dc.Snapshot().Index
-		if !slices.ContainsFunc(c.running(), func(n *node) bool { return n.Snapshot().Index < want }) {
-			return
-		}
-		if time.Now().After(end) {
-			c.t.Fatalf("the nodes did not catch up with index %d:\n%s", want, c.describe())
-		}
+		return !slices.ContainsFunc(c.running(), func(n *node) bool { return n.Snapshot().Index < want })
+	}
+	if !waittest.Within(10*time.Second, time.Millisecond, caughtUp) {
+		c.t.Fatalf("the nodes did not catch up with index %d:\n%s", dc.Snapshot().Index, c.describe())
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"systole/integration/waittest"
 )
 
 // meshOf starts a node on a free port.
@@ -28,11 +30,15 @@ func meshOf(t *testing.T, c Credentials, peers map[string][]string) (*Mesh, <-ch
 // eventually has a node probe its peers until something holds.
 func eventually(t *testing.T, prober *Mesh, what string, holds func() bool) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); !holds(); await(t.Context(), nil, 100*time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
+	announced := func() bool {
+		if holds() {
+			return true
 		}
 		prober.Announce(prober.Own())
+		return false
+	}
+	if !waittest.Within(time.Minute, 100*time.Millisecond, announced) {
+		t.Fatalf("never: %s", what)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"systole/integration/lab"
 	"systole/integration/lab/stage"
 	"systole/integration/namespaces/netlab"
+	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) { lab.Main(m) }
@@ -272,11 +273,8 @@ func (s site) run(n *lab.Node, script string) string {
 func (s site) eventually(what string, holds func() bool) {
 	s.Helper()
 	within := s.Lab.Long(waitTimeout)
-	for end := time.Now().Add(within); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
-		if holds() {
-			return
-		}
+	if !waittest.Within(within, 200*time.Millisecond, holds) {
+		s.logState()
+		s.Lab.GiveUp(s.T, "not within %v: %s", within, what)
 	}
-	s.logState()
-	s.Lab.GiveUp(s.T, "not within %v: %s", within, what)
 }

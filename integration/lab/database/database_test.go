@@ -13,6 +13,7 @@ import (
 
 	"systole/integration/lab"
 	"systole/integration/lab/stage"
+	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) { lab.Main(m) }
@@ -279,10 +280,8 @@ func (s story) reports(text string, within time.Duration) {
 func (s story) await(what string, within time.Duration, holds func() bool) {
 	s.Helper()
 	began := time.Now()
-	for ; !holds(); time.Sleep(300 * time.Millisecond) {
-		if time.Since(began) > s.Lab.Long(within) {
-			s.Lab.GiveUp(s.T, "not within %v: %s\n%s", s.Lab.Long(within), what, s.crm("status")+s.crm("configure", "show", "type:node"))
-		}
+	if !waittest.Within(s.Lab.Long(within), 300*time.Millisecond, holds) {
+		s.Lab.GiveUp(s.T, "not within %v: %s\n%s", s.Lab.Long(within), what, s.crm("status")+s.crm("configure", "show", "type:node"))
 	}
 	if took := time.Since(began); took > time.Second {
 		s.Logf("after %v: %s", took.Round(100*time.Millisecond), what)

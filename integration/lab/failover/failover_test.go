@@ -16,6 +16,7 @@ import (
 	"systole/integration/lab"
 	"systole/integration/lab/stage"
 	"systole/integration/namespaces/netlab"
+	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) { lab.Main(m) }
@@ -304,10 +305,7 @@ func (s story) run(n *lab.Node, script string) string {
 
 func (s story) eventually(what string, holds func() bool) {
 	s.Helper()
-	for end := time.Now().Add(waitTimeout); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
-		if holds() {
-			return
-		}
+	if !waittest.Within(waitTimeout, 200*time.Millisecond, holds) {
+		s.Lab.GiveUp(s.T, "not within %v: %s", waitTimeout, what)
 	}
-	s.Lab.GiveUp(s.T, "not within %v: %s", waitTimeout, what)
 }

@@ -13,6 +13,7 @@ import (
 
 	"systole/integration/lab"
 	"systole/integration/lab/stage"
+	"systole/integration/waittest"
 )
 
 // This file sets up a cluster that writes to one GFS2, and judges what it has kept.
@@ -262,10 +263,8 @@ func (s site) eventually(what string, is func() bool) {
 	s.Helper()
 	ctx, cancel := s.Lab.Within(s.Context(), waitTimeout)
 	defer cancel()
-	for ; !is(); time.Sleep(300 * time.Millisecond) {
-		if ctx.Err() != nil {
-			s.Lab.GiveUp(s.T, "%s: %v\n%s", what, context.Cause(ctx), s.describe())
-		}
+	if !waittest.Until(ctx, 300*time.Millisecond, is) {
+		s.Lab.GiveUp(s.T, "%s: %v\n%s", what, context.Cause(ctx), s.describe())
 	}
 }
 

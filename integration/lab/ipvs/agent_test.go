@@ -11,6 +11,7 @@ import (
 
 	"systole/agents/ipvs/control"
 	"systole/integration/lab"
+	"systole/integration/waittest"
 )
 
 // agent runs the agent as a script in a machine and returns its exit code and its output. Words
@@ -61,12 +62,9 @@ func (s bench) isTable(space string, want ...string) {
 
 func (s bench) eventually(what string, holds func() bool) {
 	s.Helper()
-	for end := time.Now().Add(15 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if holds() {
-			return
-		}
+	if !waittest.Within(15*time.Second, 100*time.Millisecond, holds) {
+		s.Fatalf("not within 15 s: %s", what)
 	}
-	s.Fatalf("not within 15 s: %s", what)
 }
 
 // web serves on web1 and web2 until the kernel ends.

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"systole/integration/waittest"
 )
 
 // The size of the configuration that the benchmark loads.
@@ -161,15 +163,14 @@ func keepalived(first, second string) error {
 // await waits until every server has this weight. It reads /proc, because that disturbs keepalived, on the
 // same CPU, least.
 func await(ctx context.Context, weight int) error {
-	for ctx.Err() == nil {
-		time.Sleep(20 * time.Millisecond)
-		text, err := os.ReadFile("/proc/thread-self/net/ip_vs")
-		if err != nil {
-			return err
-		}
-		if strings.Count(string(text), fmt.Sprintf(" Masq    %d ", weight)) == benchServices*benchServers {
-			return nil
-		}
+	var err error
+	done := waittest.Until(ctx, 20*time.Millisecond, func() bool {
+		var text []byte
+		text, err = os.ReadFile("/proc/thread-self/net/ip_vs")
+		return err != nil || strings.Count(string(text), fmt.Sprintf(" Masq    %d ", weight)) == benchServices*benchServers
+	})
+	if !done {
+		return fmt.Errorf("keepalived did not give all servers weight %d", weight)
 	}
-	return fmt.Errorf("keepalived did not give all servers weight %d", weight)
+	return err
 }

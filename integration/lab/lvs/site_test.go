@@ -18,6 +18,7 @@ import (
 	"systole/integration/lab"
 	"systole/integration/lab/stage"
 	"systole/integration/namespaces/netlab"
+	"systole/integration/waittest"
 )
 
 const (
@@ -260,12 +261,9 @@ func (s site) sh(n *lab.Node, script string) string {
 func (s site) eventually(what string, holds func() bool) {
 	s.Helper()
 	within := s.Lab.Long(waitTimeout)
-	for end := time.Now().Add(within); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
-		if holds() {
-			return
-		}
+	if !waittest.Within(within, 200*time.Millisecond, holds) {
+		s.Lab.GiveUp(s.T, "not within %v: %s", within, what)
 	}
-	s.Lab.GiveUp(s.T, "not within %v: %s", within, what)
 }
 
 // logState logs the state of the cluster, to explain a failure.

@@ -11,6 +11,7 @@ import (
 
 	"systole/integration/lab"
 	"systole/integration/lab/editor"
+	"systole/integration/waittest"
 )
 
 // This file judges a farm from the outside.
@@ -65,17 +66,16 @@ func (f farm) servedBy(nodes ...*lab.Node) {
 func (m *machines) awaitServers(nodes []*lab.Node, ask func() []string) {
 	m.Helper()
 	began := time.Now()
-	for tick := time.Tick(time.Second); ; <-tick {
-		got := ask()
-		if fmt.Sprint(got) == fmt.Sprint(nodes) {
-			m.Logf("served by %s after %.1f s", got, time.Since(began).Seconds())
-			return
-		}
-		if time.Since(began) > commandTime/2 {
-			m.must(fmt.Errorf("the site is served by %s, want %s", got, nodes))
-			return
-		}
+	var got []string
+	served := func() bool {
+		got = ask()
+		return fmt.Sprint(got) == fmt.Sprint(nodes)
 	}
+	if !waittest.Within(commandTime/2, time.Second, served) {
+		m.must(fmt.Errorf("the site is served by %s, want %s", got, nodes))
+		return
+	}
+	m.Logf("served by %s after %.1f s", got, time.Since(began).Seconds())
 }
 
 func (f farm) locksSessions() {

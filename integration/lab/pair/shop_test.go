@@ -12,6 +12,7 @@ import (
 	"systole/integration/lab"
 	"systole/integration/lab/shop"
 	"systole/integration/lab/stage"
+	"systole/integration/waittest"
 )
 
 // This file runs the light site of the package shop on a pair or a farm, and judges a fault by what its visitors see.
@@ -197,13 +198,11 @@ func (s *shopSite) suffer(f fault) seen {
 func (s *shopSite) awaitCalm(crowd *shop.Crowd) {
 	s.Helper()
 	since := time.Now()
-	for !crowd.Log().Calm(since, s.Lab.Long(2*time.Second)) {
-		if time.Since(since) > s.Lab.Long(time.Minute) {
-			running := s.Nodes[slices.IndexFunc(s.Nodes, (*lab.Node).Running)]
-			status, _ := s.try(running, "crm status; crm lvs status || true; crm health")
-			s.Lab.GiveUp(s.T, "the site does not serve:\n%s%s", crowd.Log().Failures(since), status)
-		}
-		time.Sleep(200 * time.Millisecond)
+	calm := func() bool { return crowd.Log().Calm(since, s.Lab.Long(2*time.Second)) }
+	if !waittest.Within(s.Lab.Long(time.Minute), 200*time.Millisecond, calm) {
+		running := s.Nodes[slices.IndexFunc(s.Nodes, (*lab.Node).Running)]
+		status, _ := s.try(running, "crm status; crm lvs status || true; crm health")
+		s.Lab.GiveUp(s.T, "the site does not serve:\n%s%s", crowd.Log().Failures(since), status)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
+	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) {
@@ -368,10 +369,7 @@ func fenceLies(s bench) {
 
 func (s bench) eventually(what string, holds func() bool) {
 	s.Helper()
-	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		if holds() {
-			return
-		}
+	if !waittest.Within(5*time.Second, 50*time.Millisecond, holds) {
+		s.Errorf("not within 5 s: %s", what)
 	}
-	s.Errorf("not within 5 s: %s", what)
 }

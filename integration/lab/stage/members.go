@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
+	"systole/integration/waittest"
 )
 
 // mostVoters is the default of "voters" in systole.conf.
@@ -18,20 +19,17 @@ func (c *Cluster) AwaitMembers(ctx context.Context, ask *lab.Node, count int) er
 	ctx, cancel := c.Lab.Within(ctx, formWithin)
 	defer cancel()
 	var why error
-	for {
+	complete := func() bool {
 		err := members(ctx, ask, count)
-		if err == nil {
-			return nil
-		}
 		if why == nil || ctx.Err() == nil { // a question that was cut off explains nothing
 			why = err
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w%s", context.Cause(ctx), why, c.lastWords())
-		case <-time.After(200 * time.Millisecond):
-		}
+		return err == nil
 	}
+	if !waittest.Until(ctx, 200*time.Millisecond, complete) {
+		return fmt.Errorf("%w: %w%s", context.Cause(ctx), why, c.lastWords())
+	}
+	return nil
 }
 
 // members returns an error unless the node ask sees what AwaitMembers waits for.

@@ -9,6 +9,7 @@ import (
 
 	"systole/integration/lab"
 	"systole/integration/lab/stage"
+	"systole/integration/waittest"
 )
 
 // prepare creates the tools that the agent calls, and DRBD's configuration. Only two of the nodes have the disk.
@@ -186,11 +187,8 @@ func (s mirror) run(n *lab.Node, script string) string {
 
 func (s mirror) eventually(what string, holds func() bool) {
 	s.Helper()
-	for end := time.Now().Add(2 * waitTimeout); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
-		if holds() {
-			return
-		}
+	if !waittest.Within(2*waitTimeout, 200*time.Millisecond, holds) {
+		s.logState()
+		s.Lab.GiveUp(s.T, "not within %v: %s", 2*waitTimeout, what)
 	}
-	s.logState()
-	s.Lab.GiveUp(s.T, "not within %v: %s", 2*waitTimeout, what)
 }

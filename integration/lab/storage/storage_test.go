@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
+	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) { lab.Main(m) }
@@ -380,10 +381,7 @@ func (s bench) run(n *lab.Node, script string) string {
 
 func (s bench) eventually(what string, holds func() bool) {
 	s.Helper()
-	for end := time.Now().Add(waitTimeout); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if holds() {
-			return
-		}
+	if !waittest.Within(waitTimeout, 100*time.Millisecond, holds) {
+		s.Fatalf("not within %v: %s", waitTimeout, what)
 	}
-	s.Fatalf("not within %v: %s", waitTimeout, what)
 }

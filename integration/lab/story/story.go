@@ -27,6 +27,7 @@ import (
 	"systole/integration/lab/editor"
 	"systole/integration/lab/stage"
 	"systole/integration/namespaces/netlab"
+	"systole/integration/waittest"
 )
 
 // waitTimeout is how long each wait may take on the reference machine. It only ends a story that is stuck; [Targets] say
@@ -202,17 +203,11 @@ const pollEvery = 200 * time.Millisecond
 
 // await calls holds until it returns no error. When ctx ends, it returns the last error.
 func await(ctx context.Context, holds func(context.Context) error) error {
-	for {
-		err := holds(ctx)
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
-		case <-time.After(pollEvery):
-		}
+	var err error
+	if !waittest.Until(ctx, pollEvery, func() bool { err = holds(ctx); return err == nil }) {
+		return fmt.Errorf("%w: %w", context.Cause(ctx), err)
 	}
+	return nil
 }
 
 // waitContext returns the context for one wait.

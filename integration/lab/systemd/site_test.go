@@ -19,6 +19,7 @@ import (
 	"systole/integration/lab/stage"
 	"systole/integration/namespaces/netlab"
 	releases "systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) {
@@ -87,12 +88,8 @@ func run(t *testing.T, on shell, script string) string {
 // await ends the test unless holds comes to return nil.
 func await(t *testing.T, what string, holds func() error) {
 	t.Helper()
-	end := time.Now().Add(waitTimeout)
-	for err := holds(); err != nil; err = holds() {
-		if time.Now().After(end) {
-			t.Fatalf("%s: not within %v: %v", what, waitTimeout, err)
-		}
-		time.Sleep(100 * time.Millisecond)
+	if err := waittest.Succeeds(waitTimeout, 100*time.Millisecond, holds); err != nil {
+		t.Fatalf("%s: not within %v: %v", what, waitTimeout, err)
 	}
 }
 

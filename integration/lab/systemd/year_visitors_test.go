@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"systole/integration/waittest"
 )
 
 // This file has the clients of the benchmark. Unlike netlab's, they speak any protocol and add up all outages.
@@ -76,12 +78,8 @@ func (v *visitors) steady(since time.Time) bool {
 }
 
 func (v *visitors) awaitSteady(limit time.Duration) bool {
-	for began := time.Now(); time.Since(began) < limit; time.Sleep(100 * time.Millisecond) {
-		if v.steady(began) {
-			return true
-		}
-	}
-	return false
+	began := time.Now()
+	return waittest.Within(limit, 100*time.Millisecond, func() bool { return v.steady(began) })
 }
 
 func TestVisitorsAddUpOutages(t *testing.T) {

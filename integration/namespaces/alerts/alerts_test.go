@@ -16,6 +16,7 @@ import (
 	"systole/crm/service/alerts/alerttest"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) { stage.Main(m) }
@@ -183,16 +184,13 @@ func (s *site) must(out string, err error) {
 func (s *site) await(ctx context.Context, kind string) {
 	s.Helper()
 	for name, want := range wantedAlerts[kind] {
-		for {
-			text, _ := os.ReadFile(s.file(name))
-			if strings.Contains(string(text), want) {
-				break
-			}
-			select {
-			case <-ctx.Done():
-				s.Fatalf("%s: no %q in\n%s", name, want, text)
-			case <-time.After(20 * time.Millisecond):
-			}
+		var text []byte
+		arrived := func() bool {
+			text, _ = os.ReadFile(s.file(name))
+			return strings.Contains(string(text), want)
+		}
+		if !waittest.Until(ctx, 20*time.Millisecond, arrived) {
+			s.Fatalf("%s: no %q in\n%s", name, want, text)
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) {
@@ -301,11 +302,7 @@ func (s *site) file(n *netlab.Node, name string) string {
 
 func (s *site) eventually(check func() error) {
 	s.Helper()
-	err := check()
-	for end := time.Now().Add(soon); err != nil && time.Now().Before(end); err = check() {
-		time.Sleep(50 * time.Millisecond)
-	}
-	if err != nil {
+	if err := waittest.Succeeds(soon, 50*time.Millisecond, check); err != nil {
 		status, _ := s.Crm(s.ctx, s.b, "status")
 		s.Fatalf("%v\n%s", err, status)
 	}

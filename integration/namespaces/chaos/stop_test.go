@@ -12,6 +12,7 @@ import (
 
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) { stage.Main(m) }
@@ -89,12 +90,8 @@ func (u *unfenced) beat(n *netlab.Node) time.Time {
 
 func (u *unfenced) await(what string, is func() bool) {
 	u.t.Helper()
-	for !is() {
-		select {
-		case <-u.ctx.Done():
-			u.t.Fatal("this did not happen: ", what)
-		case <-time.After(10 * time.Millisecond):
-		}
+	if !waittest.Until(u.ctx, 10*time.Millisecond, is) {
+		u.t.Fatal("this did not happen: ", what)
 	}
 }
 

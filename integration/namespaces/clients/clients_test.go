@@ -14,6 +14,7 @@ import (
 
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 // The clients, where Debian's packages crmsh and pcs put them.
@@ -177,13 +178,13 @@ func (p *play) await(s step) {
 	want := regexp.MustCompile(s.shows)
 	argv := strings.Fields("/usr/sbin/" + s.ask) // ours, since covered
 	var out string
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+	shown := func() bool {
 		ctx, cancel := context.WithTimeout(p.Context(), time.Minute)
+		defer cancel()
 		out, _ = p.n.Run(ctx, p.env(), argv...)
-		cancel()
-		if want.MatchString(out) {
-			return
-		}
+		return want.MatchString(out)
 	}
-	p.Fatalf("after %q: %s shows\n%s\nwant %s", s.do, s.ask, out, s.shows)
+	if !waittest.Within(2*time.Minute, 50*time.Millisecond, shown) {
+		p.Fatalf("after %q: %s shows\n%s\nwant %s", s.do, s.ask, out, s.shows)
+	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 const waitTimeout = 5 * time.Minute
@@ -126,10 +127,8 @@ func (s *site) says(command, text string) bool {
 
 func (s *site) await(what string, holds func() bool) {
 	s.Helper()
-	for began := time.Now(); !holds(); time.Sleep(200 * time.Millisecond) {
-		if time.Since(began) > waitTimeout {
-			s.Fatalf("never: %s\n%s", what, s.crm("status"))
-		}
+	if !waittest.Within(waitTimeout, 200*time.Millisecond, holds) {
+		s.Fatalf("never: %s\n%s", what, s.crm("status"))
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"systole/crm/lease"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 // peer is another cluster manager, as its packages install it. It runs only on the machines of the lab and ends with
@@ -172,16 +173,14 @@ func (p peer) await(ctx context.Context, nodes ...*netlab.Node) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, 6*waitTimeout, fmt.Errorf("there were not %d members within %v", len(nodes), 6*waitTimeout))
 	defer cancel()
 	for _, n := range nodes {
-		for {
-			count, err := p.members(ctx, n)
-			if err == nil && count == len(nodes) {
-				break
-			}
-			select {
-			case <-ctx.Done():
-				return fmt.Errorf("%w: %s sees %d, %v", context.Cause(ctx), n.Name, count, err)
-			case <-time.After(100 * time.Millisecond):
-			}
+		var count int
+		var err error
+		complete := func() bool {
+			count, err = p.members(ctx, n)
+			return err == nil && count == len(nodes)
+		}
+		if !waittest.Until(ctx, 100*time.Millisecond, complete) {
+			return fmt.Errorf("%w: %s sees %d, %v", context.Cause(ctx), n.Name, count, err)
 		}
 	}
 	return nil

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/consensus/wake"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) {
@@ -122,13 +122,11 @@ func (p *pair) says(node, script string, words ...string) string {
 
 func (p *pair) until(node, script string) {
 	p.Helper()
-	ctx, cancel := context.WithTimeout(p.Context(), waitTimeout/2)
-	defer cancel()
 	succeeds := func() bool {
 		_, err := p.try(node, script)
 		return err == nil
 	}
-	if !wake.Until(ctx, time.Second, succeeds) {
+	if !waittest.Within(waitTimeout/2, time.Second, succeeds) {
 		p.says(node, "crm history events; crm status; "+script)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"systole/crm/cli/tools"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 const (
@@ -140,11 +141,8 @@ func (s *site) configure(text string) {
 func (s *site) until(what string, check func() error) {
 	s.Helper()
 	start := time.Now()
-	for err := check(); err != nil; err = check() {
-		if time.Since(start) > waitTimeout {
-			s.Fatalf("%s: not within %v: %v", what, waitTimeout, err)
-		}
-		time.Sleep(time.Second)
+	if err := waittest.Succeeds(waitTimeout, time.Second, check); err != nil {
+		s.Fatalf("%s: not within %v: %v", what, waitTimeout, err)
 	}
 	s.Logf("%s: after %v", what, time.Since(start).Round(time.Second))
 }

@@ -15,6 +15,7 @@ import (
 
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) {
@@ -105,16 +106,16 @@ func (l *life) status(n *netlab.Node) (s status, err error) {
 // await asks a node for its status until it is as expected.
 func (l *life) await(n *netlab.Node, what string, ok func(status) bool) status {
 	l.Helper()
-	for end := time.Now().Add(waitTimeout); ; {
-		s, err := l.status(n)
-		if err == nil && ok(s) {
-			return s
-		}
-		if time.Now().After(end) {
-			l.Fatalf("%s: not within %v; on %s: %+v, %v\n%s", what, waitTimeout, n.Name, s, err, l.logs())
-		}
-		time.Sleep(50 * time.Millisecond)
+	var s status
+	var err error
+	reached := func() bool {
+		s, err = l.status(n)
+		return err == nil && ok(s)
 	}
+	if !waittest.Within(waitTimeout, 50*time.Millisecond, reached) {
+		l.Fatalf("%s: not within %v; on %s: %+v, %v\n%s", what, waitTimeout, n.Name, s, err, l.logs())
+	}
+	return s
 }
 
 // logs are the last lines of all daemons.

@@ -17,6 +17,7 @@ import (
 	"systole/crm/api"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 // wired is a cluster of three whose networks a test changes with ip(8).
@@ -59,10 +60,8 @@ func (w wired) ip(n *netlab.Node, format string, args ...any) {
 
 func (w wired) until(what string, holds func() bool) {
 	w.Helper()
-	for end := time.Now().Add(waitTimeout); !holds(); time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(end) {
-			w.Fatalf("never: %s\n%s", what, w.crm(w.c.Nodes[0], "cluster", "link", "list"))
-		}
+	if !waittest.Within(waitTimeout, 200*time.Millisecond, holds) {
+		w.Fatalf("never: %s\n%s", what, w.crm(w.c.Nodes[0], "cluster", "link", "list"))
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	"systole/integration/namespaces/console/browser"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 // This file builds the site, and reads all outputs.
@@ -248,15 +249,15 @@ func (s *site) eventually(name string, read func() string, wants ...string) {
 // await reads an output until it has all that is wanted. If the time is over before that, the test has failed.
 func (s *site) await(name string, read func() string, wants ...string) {
 	s.Helper()
-	for last := ""; ; time.Sleep(200 * time.Millisecond) {
+	var last string
+	complete := func() bool {
 		text := read()
-		if !slices.ContainsFunc(wants, func(want string) bool { return !strings.Contains(text, want) }) {
-			return
+		if s.ctx.Err() == nil { // a read that was cut off explains nothing
+			last = text
 		}
-		if s.ctx.Err() != nil {
-			s.Errorf("%s lacks one of %q:\n%s", name, wants, last)
-			return
-		}
-		last = text
+		return !slices.ContainsFunc(wants, func(want string) bool { return !strings.Contains(text, want) })
+	}
+	if !waittest.Until(s.ctx, 200*time.Millisecond, complete) {
+		s.Errorf("%s lacks one of %q:\n%s", name, wants, last)
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"systole/crm/service/lvs/doctor"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) { stage.Main(m) }
@@ -186,16 +187,10 @@ func (s *site) leadsTo(n *netlab.Node) {
 
 func (s *site) eventually(what string, holds func() error) {
 	s.Helper()
-	ticker := time.NewTicker(100 * time.Millisecond)
-	defer ticker.Stop()
-	var err error
-	for end := time.Now().Add(soon); time.Now().Before(end); <-ticker.C {
-		if err = holds(); err == nil {
-			return
-		}
+	if err := waittest.Succeeds(soon, 100*time.Millisecond, holds); err != nil {
+		out, _ := s.Crm(s.Context(), s.Nodes[0], "status", "-rf")
+		s.Fatalf("not within %v: %s: %v\n%s", soon, what, err, out)
 	}
-	out, _ := s.Crm(s.Context(), s.Nodes[0], "status", "-rf")
-	s.Fatalf("not within %v: %s: %v\n%s", soon, what, err, out)
 }
 
 func must(t *testing.T, err error) {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"systole/integration/waittest"
 )
 
 // The client opens a new connection for each request. Each has answerWithin to answer, and a hanging one does not delay the
@@ -154,10 +156,10 @@ func (c *Client) Gap(since time.Time) (from, to time.Time) {
 
 // Await waits until an answer that was sent after since is accepted by want. It returns false after timeout.
 func (c *Client) Await(ctx context.Context, since time.Time, timeout time.Duration, want func(body string) bool) bool {
-	for end := time.Now().Add(timeout); time.Now().Before(end) && ctx.Err() == nil; time.Sleep(askEvery) {
-		if a, ok := c.Last(); ok && a.Sent.After(since) && want(a.Body) {
-			return true
-		}
-	}
-	return false
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return waittest.Until(ctx, askEvery, func() bool {
+		a, ok := c.Last()
+		return ctx.Err() == nil && ok && a.Sent.After(since) && want(a.Body)
+	})
 }

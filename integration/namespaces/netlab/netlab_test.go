@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"systole/integration/waittest"
 )
 
 // TestMain runs the tests inside the lab.
@@ -123,12 +125,9 @@ func cutOneWay(t *testing.T, wire *Wire, n *Node) {
 func await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	const timeout = 30 * time.Second
-	for end := time.Now().Add(timeout); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
-		if ok() {
-			return
-		}
+	if !waittest.Within(timeout, 2*time.Millisecond, ok) {
+		t.Fatalf("waited %v for %s", timeout, what)
 	}
-	t.Fatalf("waited %v for %s", timeout, what)
 }
 
 // ownProgram checks that the environment of a command replaces that of the node, also for finding the program.

@@ -20,6 +20,7 @@ import (
 	"systole/crm/control/pair"
 	"systole/crm/exit"
 	"systole/integration/namespaces/netlab"
+	"systole/integration/waittest"
 )
 
 // VIP is the virtual address with its prefix length; webPort is the port of the page.
@@ -317,7 +318,8 @@ func (c *Cluster) Members(ctx context.Context, ask *netlab.Node) (online map[str
 
 // awaitMembers waits until count nodes are online and there is a DC.
 func (c *Cluster) awaitMembers(ctx context.Context, count int) error {
-	for {
+	var last error
+	complete := func() bool {
 		online, dc, err := c.Members(ctx, c.anyRunning(nil))
 		up := 0
 		for _, on := range online {
@@ -325,15 +327,13 @@ func (c *Cluster) awaitMembers(ctx context.Context, count int) error {
 				up++
 			}
 		}
-		if err == nil && dc != "" && up >= count {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %d of %d nodes online, DC %q, %v", context.Cause(ctx), up, count, dc, err)
-		case <-time.After(10 * time.Millisecond):
-		}
+		last = fmt.Errorf("%d of %d nodes online, DC %q, %v", up, count, dc, err)
+		return err == nil && dc != "" && up >= count
 	}
+	if !waittest.Until(ctx, 10*time.Millisecond, complete) {
+		return fmt.Errorf("%w: %w", context.Cause(ctx), last)
+	}
+	return nil
 }
 
 // AwaitOnline waits until all nodes with power are online. If these are both machines of a pair, they must be together.

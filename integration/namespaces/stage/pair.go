@@ -10,6 +10,7 @@ import (
 
 	"systole/crm/api"
 	"systole/integration/namespaces/netlab"
+	"systole/integration/waittest"
 )
 
 // TakeAddresses is the configuration with which a pair without a fence device takes over by itself.
@@ -31,17 +32,16 @@ func (c *Cluster) Pair(ctx context.Context, n *netlab.Node) (api.PairStatus, err
 
 // AwaitPair waits until a machine sees the pair in one of these states.
 func (c *Cluster) AwaitPair(ctx context.Context, n *netlab.Node, states ...string) error {
-	for {
+	var last string
+	reached := func() bool {
 		p, err := c.Pair(ctx, n)
-		if err == nil && slices.Contains(states, p.State) {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %s is not %s: %q, %v", context.Cause(ctx), n.Name, strings.Join(states, " or "), p.Sentence, err)
-		case <-time.After(10 * time.Millisecond):
-		}
+		last = fmt.Sprintf("%q, %v", p.Sentence, err)
+		return err == nil && slices.Contains(states, p.State)
 	}
+	if !waittest.Until(ctx, 10*time.Millisecond, reached) {
+		return fmt.Errorf("%w: %s is not %s: %s", context.Cause(ctx), n.Name, strings.Join(states, " or "), last)
+	}
+	return nil
 }
 
 // ShutDown stops the daemon of a node in good order, and then switches the node off.

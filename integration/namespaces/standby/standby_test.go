@@ -3,11 +3,13 @@ package standby
 import (
 	"log"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) {
@@ -98,23 +100,20 @@ func (p pair) sh(node, script string) {
 // within repeats a crm command until its output has all the texts.
 func (p pair) within(timeout time.Duration, node, command string, texts ...string) string {
 	p.Helper()
-	for began := time.Now(); ; time.Sleep(time.Second) {
-		out, err := p.Crm(p.Context(), p.Node(node), strings.Fields(command)...)
-		if err != nil {
+	began := time.Now()
+	var out string
+	complete := func() bool {
+		var err error
+		if out, err = p.Crm(p.Context(), p.Node(node), strings.Fields(command)...); err != nil {
 			out = err.Error() // it has the output
 		}
-		complete := true
-		for _, text := range texts {
-			complete = complete && strings.Contains(out, text)
-		}
-		if complete {
-			p.Logf("%s# crm %s (%v)\n%s", node, command, time.Since(began).Round(time.Millisecond), out)
-			return out
-		}
-		if time.Since(began) > timeout {
-			p.Fatalf("crm %s on %s: want %q, got\n%s", command, node, texts, out)
-		}
+		return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
 	}
+	if !waittest.Within(timeout, time.Second, complete) {
+		p.Fatalf("crm %s on %s: want %q, got\n%s", command, node, texts, out)
+	}
+	p.Logf("%s# crm %s (%v)\n%s", node, command, time.Since(began).Round(time.Millisecond), out)
+	return out
 }
 
 func (p pair) says(node, command string, texts ...string) string {

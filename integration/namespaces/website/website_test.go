@@ -13,6 +13,7 @@ import (
 
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
+	"systole/integration/waittest"
 )
 
 const (
@@ -94,12 +95,8 @@ func (s *site) sh(n *netlab.Node, script string) string {
 
 func (s *site) until(try func() error) {
 	s.Helper()
-	end := time.Now().Add(waitTimeout)
-	for err := try(); err != nil; err = try() {
-		if time.Now().After(end) {
-			s.Fatal(err)
-		}
-		time.Sleep(10 * time.Millisecond)
+	if err := waittest.Succeeds(waitTimeout, 10*time.Millisecond, try); err != nil {
+		s.Fatal(err)
 	}
 }
 

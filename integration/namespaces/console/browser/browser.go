@@ -13,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"systole/integration/waittest"
 )
 
 // Path returns the path of the browser; an error if it is not installed.
@@ -170,20 +172,18 @@ func (p *Page) Eval(script string, out any) error {
 
 // Await waits until a condition in JavaScript holds; the error has what the page says.
 func (p *Page) Await(ctx context.Context, condition string) error {
-	for {
+	var err error
+	isTrue := func() bool {
 		var holds bool
-		err := p.Eval("!!("+condition+")", &holds)
-		if err == nil && holds {
-			return nil
-		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			var text string
-			_ = p.Eval("`${document.body?.innerText}\n(${location.pathname}, ${document.readyState})`", &text)
-			return fmt.Errorf("%s did not become true (%v); the page says:\n%s", condition, err, text)
-		}
+		err = p.Eval("!!("+condition+")", &holds)
+		return err == nil && holds
 	}
+	if !waittest.Until(ctx, 50*time.Millisecond, isTrue) {
+		var text string
+		_ = p.Eval("`${document.body?.innerText}\n(${location.pathname}, ${document.readyState})`", &text)
+		return fmt.Errorf("%s did not become true (%v); the page says:\n%s", condition, err, text)
+	}
+	return nil
 }
 
 // Type types a text into the element that has the focus.
