@@ -145,7 +145,7 @@ demo-down: demo-tool ## end a demo left up by KEEP=1
 	@bin/systole-demo down
 
 demo-tool:
-	$(BUILD) -o bin/systole-demo ./integration/namespaces/demo
+	$(BUILD) -o bin/systole-demo ./integration/demo
 
 ##@ Proving it
 
@@ -153,12 +153,12 @@ demo-tool:
 TESTED   = $(patsubst systole/%,./%,$(shell go list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
 linking  = $$(go list -e -test -f '{{.ImportPath}} {{.Deps}}' ./... | sed -n 's,^systole\(\S*\)\.test .*$(1).*,.\1,p')
 # These check the source tree and the manual, and start go, make or the programs for that.
-TREE     = ./conf/release ./integration/structure ./integration/namespaces/manual
+TREE     = ./conf/release ./integration/structure ./integration/manual
 CLUSTERS = ./crm/node ./integration/sim
 PRODUCT  = $(filter-out ./integration/% $(TREE),$(TESTED))
 
-# $(call test,PACKAGES,FLAGS) is go test with the rules of integration/verify. With -trimpath it uses the objects of the build.
-test  = go run -trimpath ./integration/verify test $(1) -trimpath -vet=off -timeout $(if $(SYSTOLE_LONG),90m,30m) $(2) $(TESTFLAGS)
+# $(call test,PACKAGES,FLAGS) is go test with the rules of integration/testrunner. With -trimpath it uses the objects of the build.
+test  = go run -trimpath ./integration/testrunner test $(1) -trimpath -vet=off -timeout $(if $(SYSTOLE_LONG),90m,30m) $(2) $(TESTFLAGS)
 # Go's cache of test results does not see what the programs do that a test starts, so the suites go without it.
 suite = SYSTOLE_BUILT=$(CURDIR)/bin $(call test,$(1),-count=1 $(2))
 # Nor does it see the user, the kernel, installed programs or the recorded cases. This pattern skips no test, but is a part of the cache's key.
@@ -219,22 +219,22 @@ upgrade: build ## from the released commits, built out of Git's history, to this
 	SYSTOLE_UPGRADE=1 $(call suite,./integration/namespaces/forming ./integration/namespaces/standby,-v -p 1 -run '$(UPGRADES)')
 
 released: build ## every command with every option, on the released programs and on today's (RUN=CommandLines/cibadmin for one tool; RELEASES=latest)
-	SYSTOLE_RELEASED=1 $(call suite,./integration/namespaces/released,-v $(if $(RUN),-run $(RUN)))
+	SYSTOLE_RELEASED=1 $(call suite,./integration/namespaces/commandlines,-v $(if $(RUN),-run $(RUN)))
 
 library: ## the Go library's signatures, beside those of the releases, and a program that fetches it (RELEASES=latest)
 	SYSTOLE_RELEASED=1 $(call test,./integration/structure,-count=1 -v -run TestLibrary)
 
 verify: ## what has no current verdict in one area of .ci/areas (AREA=pair; AGAIN=TestName repeats a failed test alone; root)
-	@go run ./integration/verify $(if $(AGAIN),-again $(AGAIN) $(AREA),$(or $(AREA),''))
+	@go run ./integration/testrunner $(if $(AGAIN),-again $(AGAIN) $(AREA),$(or $(AREA),''))
 
 verify-all: ## all areas, with one table of verdicts at the end (root)
-	@go run ./integration/verify
+	@go run ./integration/testrunner
 
 verdicts: ## the table of verdicts, without running anything (AREA=pair; ALL=1 lists each test)
-	@go run ./integration/verify -show $(if $(ALL),-all) $(AREA)
+	@go run ./integration/testrunner -show $(if $(ALL),-all) $(AREA)
 
 # With this overlay for Go's runtime a seed repeats exactly. REPLAY=0 leaves it out.
-OVERLAY  = $(if $(filter 0,$(REPLAY)),,$$(go run ./integration/sim/replay build/replay))
+OVERLAY  = $(if $(filter 0,$(REPLAY)),,$$(go run ./integration/sim/overlay build/replay))
 simulate = SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_TRACES=$(CURDIR)/build/sim $(call test,./integration/sim,$(OVERLAY) -count=1 -timeout 0 -v $(1))
 
 sim: ## whole clusters in virtual time under seeded faults (SEED= COUNT= NODES=; REPLAY=0 for Go's own runtime; RUN=TestPair for stories)
@@ -308,7 +308,7 @@ differential: build ## plans after random events, beside Debian 13's crm_simulat
 
 gen: build ## reference, manual pages and completion scripts, from the tables and commands in the code
 	go generate ./conf
-	go run ./integration/namespaces/manual
+	go run ./integration/manual
 
 diagrams: ## the manual's pictures, from docs/diagrams/*.dot (needs graphviz)
 	for source in docs/diagrams/*.dot; do dot -Tsvg -o $${source%.dot}.svg $$source || exit; done

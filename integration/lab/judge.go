@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// The words by which integration/verify knows a verdict.
+// The words by which integration/testrunner knows a verdict.
 const (
 	safetyMark     = "SAFETY: "
 	incompleteMark = "incomplete: "

@@ -22,7 +22,7 @@ import (
 	"time"
 )
 
-// This file runs a seed in virtual time. With the overlay of ./replay, each seed gets a process of its own, in which it repeats exactly.
+// This file runs a seed in virtual time. With the overlay of ./overlay, each seed gets a process of its own, in which it repeats exactly.
 
 // seedRuntime is nil without the overlay.
 var seedRuntime func(seed uint64) (end func())

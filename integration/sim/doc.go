@@ -65,7 +65,7 @@
 //
 // outage_test.go uses the same cluster for one power cut at a time, and checks how long an address is down.
 //
-// A seed repeats exactly under the overlay that ./replay writes for Go's runtime (bubble_test.go). That runtime never preempts a
+// A seed repeats exactly under the overlay that ./overlay writes for Go's runtime (bubble_test.go). That runtime never preempts a
 // goroutine, so some runs go without it. A seed holds for one commit only: turn each finding into a story.
 //
 // make sim runs 300 seeds. make sim-mutants breaks rules of the product on purpose (build

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 const libraryUser = `package main
@@ -39,7 +39,7 @@ func TestLibraryIsFetchedFromGit(t *testing.T) {
 	commands, address, tag := recipe[0], recipe[1], recipe[2]
 
 	forge, program := t.TempDir(), t.TempDir()
-	if err := stage.Source("HEAD", forge); err != nil {
+	if err := nscluster.Source("HEAD", forge); err != nil {
 		t.Fatal(err)
 	}
 	runScript(t, forge, "git init -q; git add -A; git -c user.name=test -c user.email=test@example.org commit -qm release; git tag "+tag)

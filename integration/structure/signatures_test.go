@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 const apidiffVersion = "v0.0.0-20261121134650-e1094eeca1b5"
@@ -26,10 +26,10 @@ func TestLibraryKeepsReleasedSignatures(t *testing.T) {
 	}
 	today := filepath.Join(t.TempDir(), "today")
 	apidiff(t, root, "-m", "-w", today, module)
-	for _, commit := range stage.TestedSince(stage.Release100) {
+	for _, commit := range nscluster.TestedSince(nscluster.Release100) {
 		t.Run(commit, func(t *testing.T) {
 			source := t.TempDir()
-			if err := stage.Source(commit, source); err != nil {
+			if err := nscluster.Source(commit, source); err != nil {
 				t.Fatal(err)
 			}
 			t.Setenv("GOFLAGS", "-mod=mod -trimpath -buildvcs=false")

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 // fencing configures the lab's power switch as the fence device of all machines.
@@ -99,7 +99,7 @@ func (s site) restart(n *lab.Node) {
 	time.Sleep(s.longer() / 2) // only the end of the old lease and its ride-out shows whether it has a new one
 	switch {
 	case s.owner() == n:
-	case took > (s.DetectWithin+stage.RideOut)/2:
+	case took > (s.DetectWithin+labcluster.RideOut)/2:
 		s.Lab.Incomplete("left out, since the daemon needed %v to start: that the service stays", took)
 	default:
 		s.Lab.Missed(began, "the service left %s, although its daemon was back after %v", n.Name, took)
@@ -193,7 +193,7 @@ func (s site) play(f fault) (row string) {
 		s.Lab.Missed(began, "the service moved from %s to %s, but had to stay", owner.Name, now.Name)
 	}
 	took := s.history.outage()
-	s.Lab.Outage(f.name, began, took, s.Target(takeover)+stage.RideOut+f.waits)
+	s.Lab.Outage(f.name, began, took, s.Target(takeover)+labcluster.RideOut+f.waits)
 	s.allBack(owner, now)
 	s.Lab.Recovered()
 	s.judge()

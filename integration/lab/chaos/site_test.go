@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/waittest"
 )
@@ -123,7 +123,7 @@ func (s site) seed() {
 // site is a cluster with the database, and the monitors that check it.
 type site struct {
 	*testing.T
-	*stage.Cluster
+	*labcluster.Cluster
 	storage
 	wire    *netlab.Wire
 	history *history
@@ -133,7 +133,7 @@ type site struct {
 // newSite boots two machines with the storage and a witness, and begins to write to the database.
 // conf is one more line for systole.conf.
 func newSite(t *testing.T, l *lab.Lab, of storage, fencing, conf string) site {
-	c := &stage.Cluster{Lab: l, Prepare: prepare + "\necho '" + conf + "' >> /etc/systole/systole.conf"}
+	c := &labcluster.Cluster{Lab: l, Prepare: prepare + "\necho '" + conf + "' >> /etc/systole/systole.conf"}
 	s := site{T: t, Cluster: c, storage: of, history: newHistory()}
 	if of.mirrored {
 		config, err := mirrorConfig()
@@ -217,7 +217,7 @@ func (s site) sound() {
 }
 
 // longer is long enough for the cluster to notice any fault and to act.
-func (s site) longer() time.Duration { return 8*s.DetectWithin + stage.RideOut }
+func (s site) longer() time.Duration { return 8*s.DetectWithin + labcluster.RideOut }
 
 // owner returns the machine that answers for the database's address now.
 func (s site) owner() (owner *lab.Node) {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 	"systole/integration/waittest"
 )
 
@@ -79,7 +79,7 @@ func TestMySQL(t *testing.T) {
 // story is a cluster of two machines with a database each, and a third that only votes.
 type story struct {
 	*testing.T
-	*stage.Cluster
+	*labcluster.Cluster
 	product
 	clients    *clients
 	stopWrites func()
@@ -91,7 +91,7 @@ func newStory(t *testing.T, c *clients) story {
 	if _, err := os.Stat("/usr/sbin/mariadbd"); err != nil { // also for its client and its user
 		t.Skip("needs mariadb-server")
 	}
-	s := story{T: t, clients: c, Cluster: &stage.Cluster{Lab: l, Nodes: []*lab.Node{l.Node("a"), l.Node("b"), l.Node("c")}}}
+	s := story{T: t, clients: c, Cluster: &labcluster.Cluster{Lab: l, Nodes: []*lab.Node{l.Node("a"), l.Node("b"), l.Node("c")}}}
 	c.db = c.connect(vip)
 	t.Cleanup(func() { c.db.Close() })
 	for _, n := range s.Nodes[:2] {
@@ -180,7 +180,7 @@ func packetsDropped(s story) {
 	primary, replica := s.protected()
 	s.Lab.LAN.DropTCP(primary, replica, 3306)
 	since := time.Now()
-	s.await("commits go on, or the status says why not", reportTimeout+stage.RideOut, func() bool {
+	s.await("commits go on, or the status says why not", reportTimeout+labcluster.RideOut, func() bool {
 		return strings.Contains(s.crm("status"), "commits are blocked") || s.clients.wroteAfter(since)
 	})
 	s.writes(since, waitTimeout)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	sites "systole/integration/lab/story"
+	sites "systole/integration/lab/scenario"
 )
 
 // lampDatabase is the resource of conf/examples/ha-lamp, except that it creates its data directory and retries sooner.

@@ -14,7 +14,7 @@ import (
 
 	"systole/crm/lease"
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/waittest"
 )
@@ -61,13 +61,13 @@ rsc_defaults resource-stickiness=100
 // story is a cluster, and a monitor of its network that records which node answers for the address.
 type story struct {
 	*testing.T
-	*stage.Cluster
+	*labcluster.Cluster
 	wire *netlab.Wire
 }
 
 // begin returns when the page is served. The cluster has the default of detect-within, however slow this computer is.
 func begin(t *testing.T, l *lab.Lab) story {
-	c := &stage.Cluster{Lab: l, Nodes: []*lab.Node{l.Node("a"), l.Node("b"), l.Node("c")}, Prepare: web, DetectWithin: lease.DefaultDetectWithin}
+	c := &labcluster.Cluster{Lab: l, Nodes: []*lab.Node{l.Node("a"), l.Node("b"), l.Node("c")}, Prepare: web, DetectWithin: lease.DefaultDetectWithin}
 	s := story{t, c, l.Wire(vip)}
 	s.must(c.Form(t.Context()))
 	ctx, stop := context.WithCancel(t.Context())
@@ -127,7 +127,7 @@ func frozen(s story) {
 	old := s.owner()
 	since := time.Now()
 	s.must(old.Freeze())
-	s.recovered(old, since, stage.RideOut)
+	s.recovered(old, since, labcluster.RideOut)
 	s.back(old)
 }
 

@@ -12,8 +12,8 @@ import (
 
 	"systole/integration/lab"
 	"systole/integration/lab/editor"
-	"systole/integration/lab/stage"
-	"systole/integration/lab/story"
+	"systole/integration/lab/labcluster"
+	"systole/integration/lab/scenario"
 )
 
 const example = "../../../conf/examples/lvs-gfs2"
@@ -23,7 +23,7 @@ var forTheLab = strings.NewReplacer("-t site:", "-K -J 8 -r 32 -t lab:")
 
 func TestExample(t *testing.T) {
 	l := newLab(t)
-	s := site{t, &stage.Cluster{Lab: l, DetectWithin: l.DetectWithin(3 * time.Second)}}
+	s := site{t, &labcluster.Cluster{Lab: l, DetectWithin: l.DetectWithin(3 * time.Second)}}
 	files, err1 := l.SharedDisk("files", 256)
 	database, err2 := l.SharedDisk("database", 128)
 	readme, err3 := os.ReadFile(example + "/README.md")
@@ -38,21 +38,21 @@ func TestExample(t *testing.T) {
 		s.Nodes = append(s.Nodes, n)
 	}
 	webs := s.Nodes[2:]
-	steps := func(on []*lab.Node, heading, quirks string) stage.Task {
-		return stage.Task{Name: heading, Do: func(ctx context.Context) error {
-			blocks, err := stage.Steps(string(readme), heading)
+	steps := func(on []*lab.Node, heading, quirks string) labcluster.Task {
+		return labcluster.Task{Name: heading, Do: func(ctx context.Context) error {
+			blocks, err := labcluster.Steps(string(readme), heading)
 			if err != nil {
 				return err
 			}
 			ctx, cancel := l.Within(ctx, 3*waitTimeout)
 			defer cancel()
 			return s.Each(on, func(n *lab.Node) error {
-				return stage.Step(ctx, n, quirks+forTheLab.Replace(strings.Join(blocks, "\n")))
+				return labcluster.Step(ctx, n, quirks+forTheLab.Replace(strings.Join(blocks, "\n")))
 			})
 		}}
 	}
 	s.must(s.CopyExample(example, webs...))
-	s.must(stage.Do(t.Context(), t.Logf, []stage.Task{
+	s.must(labcluster.Do(t.Context(), t.Logf, []labcluster.Task{
 		{Name: "cluster formed", Do: s.Form},
 		{Name: "fencing configured", Do: func(ctx context.Context) error { return s.Configure(ctx, s.Nodes[0], s.fencing()) }},
 		steps(webs, "1. The web servers", "echo innodb_buffer_pool_size_max=64M >> files/my.cnf\n"), // the default does not fit these kernels' address space
@@ -64,7 +64,7 @@ func TestExample(t *testing.T) {
 	password := s.run(webs[0], "crm resource secret get wordpress admin_password")
 	e := editor.New("http://10.77.0.100", editor.Account{User: "editor", Password: password}, l.Long(30*time.Second))
 	s.eventually("the editor logs in", func() bool { return e.Login(t.Context()) == nil })
-	owned := story.Owned{Webs: webs, Settings: "/srv/wordpress/.site/settings.php"}
+	owned := scenario.Owned{Webs: webs, Settings: "/srv/wordpress/.site/settings.php"}
 	s.must(owned.Customise(t.Context(), e))
 	var picture bytes.Buffer
 	s.must(png.Encode(&picture, image.NewGray(image.Rect(0, 0, 64, 64))))
@@ -95,6 +95,6 @@ func TestExample(t *testing.T) {
 	if !shown(before) || !shown(after) {
 		lab.Broken(t, "a picture is lost: "+before+", "+after)
 	}
-	owned.Webs = []*lab.Node{story.Other(webs, lost)}
+	owned.Webs = []*lab.Node{scenario.Other(webs, lost)}
 	s.must(owned.Verify(t.Context(), e))
 }

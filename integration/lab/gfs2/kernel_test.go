@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 // This file tests the kernel, on one machine with neither Systole nor a lock manager:
@@ -26,7 +26,7 @@ const (
 // TestKernelLeaksInodes shows the reason for site.doom. It cuts the power until a block has leaked.
 func TestKernelLeaksInodes(t *testing.T) {
 	const cuts = 60
-	s := site{t, &stage.Cluster{Lab: newLab(t)}}
+	s := site{t, &labcluster.Cluster{Lab: newLab(t)}}
 	n := s.Lab.Node("a")
 	s.Nodes = append(s.Nodes, n)
 	disk, err := s.Lab.SharedDisk("gfs2", loneDiskMiB)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 	"systole/integration/waittest"
 )
 
@@ -42,7 +42,7 @@ const waitTimeout = 90 * time.Second
 
 type site struct {
 	*testing.T
-	*stage.Cluster
+	*labcluster.Cluster
 }
 
 // newLab makes a lab whose nodes have the tools of GFS2.
@@ -74,7 +74,7 @@ func (s site) fencing() string {
 func newSite(t *testing.T, names ...string) site {
 	l := newLab(t)
 	// A killed daemon must be back within its lease.
-	s := site{t, &stage.Cluster{Lab: l, DetectWithin: l.DetectWithin(6 * time.Second)}}
+	s := site{t, &labcluster.Cluster{Lab: l, DetectWithin: l.DetectWithin(6 * time.Second)}}
 	disk, err := l.SharedDisk("gfs2", 256)
 	s.must(err)
 	l.KeepOnFailure(disk)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/story"
+	"systole/integration/lab/scenario"
 	"systole/integration/lab/three"
 )
 
@@ -17,10 +17,10 @@ const neededMemory = 3200
 
 // The longest outages that are expected for each kind of fault, with the default of detect-within.
 var (
-	nobodyNotices = story.Targets{Reads: time.Second, Writes: time.Second}
-	webLost       = story.Targets{Reads: time.Second, Writes: 3 * time.Second} // the director's check period
-	directorLost  = story.Targets{Reads: 1500 * time.Millisecond, Writes: 1500 * time.Millisecond}
-	storeLost     = story.Targets{Reads: time.Second, Writes: 5 * time.Second} // pages are served from a cache
+	nobodyNotices = scenario.Targets{Reads: time.Second, Writes: time.Second}
+	webLost       = scenario.Targets{Reads: time.Second, Writes: 3 * time.Second} // the director's check period
+	directorLost  = scenario.Targets{Reads: 1500 * time.Millisecond, Writes: 1500 * time.Millisecond}
+	storeLost     = scenario.Targets{Reads: time.Second, Writes: 5 * time.Second} // pages are served from a cache
 )
 
 // TestLamp lets each machine and program fail once while the editor writes. If this computer is too small or too slow
@@ -37,7 +37,7 @@ func TestLamp(t *testing.T) {
 	story.End()
 }
 
-func inService(t *testing.T, l *lab.Lab) (*site, *story.Story) {
+func inService(t *testing.T, l *lab.Lab) (*site, *scenario.Story) {
 	t.Helper()
 	s, err := newSite(l)
 	if err != nil {
@@ -49,21 +49,21 @@ func inService(t *testing.T, l *lab.Lab) (*site, *story.Story) {
 	if err := s.Build(ctx, t.Logf); err != nil {
 		l.GiveUp(t, "the site: %v", err)
 	}
-	return s, story.Begin(t, s.Site)
+	return s, scenario.Begin(t, s.Site)
 }
 
 // play injects the faults, one after another.
-func (s *site) play(t *story.Story) {
+func (s *site) play(t *scenario.Story) {
 	director := t.Active("vip")
 	t.Play(t.PowerCut("active director", director, directorLost))
-	t.Play(t.PowerCut("standby director", story.Other(s.directors, t.Active("vip")), nobodyNotices))
+	t.Play(t.PowerCut("standby director", scenario.Other(s.directors, t.Active("vip")), nobodyNotices))
 	for _, n := range s.webs {
 		t.Play(t.PowerCut(n.Name, n, webLost))
 	}
 	t.Shot("before")
 	t.Play(t.PowerCut("active storage", t.Active("db-ip"), storeLost))
 	t.Shot("after")
-	t.Play(t.PowerCut("standby storage", story.Other(s.stores, t.Active("db-ip")), storeLost))
+	t.Play(t.PowerCut("standby storage", scenario.Other(s.stores, t.Active("db-ip")), storeLost))
 
 	t.Play(t.Kill("web-1", s.webs[0], "nginx", webLost))
 	t.Play(t.Kill("web-2", s.webs[1], "php-fpm8.2", webLost))
@@ -80,5 +80,5 @@ func (s *site) play(t *story.Story) {
 	for _, n := range s.stores {
 		t.Play(t.Standby(n, storeLost))
 	}
-	t.Play(t.ColdStart(story.Targets{}))
+	t.Play(t.ColdStart(scenario.Targets{}))
 }

@@ -14,8 +14,8 @@ import (
 	"systole/agents/mysql"
 	"systole/integration/lab"
 	"systole/integration/lab/editor"
-	"systole/integration/lab/stage"
-	"systole/integration/lab/story"
+	"systole/integration/lab/labcluster"
+	"systole/integration/lab/scenario"
 )
 
 const example = "../../../conf/examples/ha-lamp"
@@ -29,17 +29,17 @@ var (
 
 // site is the cluster of six machines.
 type site struct {
-	story.Site
+	scenario.Site
 	readme                  string
 	directors, webs, stores []*lab.Node
 }
 
 // newSite defines the machines. They are still off.
 func newSite(l *lab.Lab) (*site, error) {
-	s := &site{Site: story.Site{
-		Cluster: &stage.Cluster{Lab: l}, Name: "HA LAMP on six machines", Address: address, Inner: []netip.Addr{storeAddress, databaseAddress},
+	s := &site{Site: scenario.Site{
+		Cluster: &labcluster.Cluster{Lab: l}, Name: "HA LAMP on six machines", Address: address, Inner: []netip.Addr{storeAddress, databaseAddress},
 		Account: editor.Account{User: "editor"}, Installed: true,
-		Services: []story.Service{story.Primary(), story.Mounted("/srv/site"), story.NFSServer(), story.Address(storeAddress), story.Address(databaseAddress)},
+		Services: []scenario.Service{scenario.Primary(), scenario.Mounted("/srv/site"), scenario.NFSServer(), scenario.Address(storeAddress), scenario.Address(databaseAddress)},
 	}}
 	add := func(part *[]*lab.Node, memory int, modules string, names ...string) {
 		for _, name := range names {
@@ -64,9 +64,9 @@ func newSite(l *lab.Lab) (*site, error) {
 	}
 	// One web server must keep up while the other boots and all is read back. With the default pace, PHP's queue outgrows the editor's timeout.
 	s.Pace = editor.Pace{Comment: 300 * time.Millisecond, Writers: 6}
-	s.Owned = story.Owned{Webs: s.webs, Settings: "/srv/shared/settings.php"}
+	s.Owned = scenario.Owned{Webs: s.webs, Settings: "/srv/shared/settings.php"}
 	s.Candidates, s.Repaired, s.Clean = s.stores, s.redundant, s.clean
-	s.Compare = func(ctx context.Context) error { return story.SameRows(ctx, s.stores[0], s.stores[1]) }
+	s.Compare = func(ctx context.Context) error { return scenario.SameRows(ctx, s.stores[0], s.stores[1]) }
 	return s, nil
 }
 
@@ -98,7 +98,7 @@ func (s *site) Build(ctx context.Context, say func(string, ...any)) error {
 		return err
 	}
 	s.readme = string(text)
-	return stage.Do(ctx, say, []stage.Task{
+	return labcluster.Do(ctx, say, []labcluster.Task{
 		{Name: "machines booted", Do: func(ctx context.Context) error {
 			if err := s.CopyExample(example, s.Nodes...); err != nil {
 				return err
@@ -129,7 +129,7 @@ func (s *site) Build(ctx context.Context, say func(string, ...any)) error {
 
 // steps runs the commands below a heading of the README on these machines.
 func (s *site) steps(ctx context.Context, heading string, nodes ...*lab.Node) error {
-	blocks, err := stage.Steps(s.readme, heading)
+	blocks, err := labcluster.Steps(s.readme, heading)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (s *site) steps(ctx context.Context, heading string, nodes ...*lab.Node) er
 }
 
 func (s *site) step(ctx context.Context, script string, nodes ...*lab.Node) error {
-	return s.Each(nodes, func(n *lab.Node) error { return stage.Step(ctx, n, withoutSSH+script) })
+	return s.Each(nodes, func(n *lab.Node) error { return labcluster.Step(ctx, n, withoutSSH+script) })
 }
 
 // redundant returns an error unless the storage pair can lose either machine: the mirror of the disk is complete, each side
@@ -178,7 +178,7 @@ func (s *site) redundant(ctx context.Context) error {
 
 // clean checks the databases and the file system with their own tools.
 func (s *site) clean(ctx context.Context) error {
-	if err := story.DatabasesSound(ctx, s.stores); err != nil {
+	if err := scenario.DatabasesSound(ctx, s.stores); err != nil {
 		return err
 	}
 	out, err := s.Nodes[0].Run(ctx, "crm", "resource", "locate", "store-ip")

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 // firewall is a program for which the manual has lines.
@@ -28,7 +28,7 @@ const (
 	// resetUFW removes the rules of this computer, whose /etc the nodes see.
 	resetUFW = "cp /usr/share/ufw/iptables/*.rules /etc/ufw; echo ENABLED=no >/etc/ufw/ufw.conf; echo LOGLEVEL=low >>/etc/ufw/ufw.conf\n"
 	startUFW = "/lib/ufw/ufw-init start"
-	keepUFW  = "echo " + startUFW + " >/etc/lab-boot; " + stage.EnableUFW
+	keepUFW  = "echo " + startUFW + " >/etc/lab-boot; " + labcluster.EnableUFW
 )
 
 var firewalls = []firewall{
@@ -58,7 +58,7 @@ func (s site) onAll(nodes []*lab.Node, script string) {
 // directorLines returns the manual's lines. virtual and masqueraded are lists of addresses with ports.
 func (s site) directorLines(program, virtual, masqueraded string) string {
 	s.Helper()
-	lines, err := stage.DirectorFirewall(program, addrPorts(virtual), addrPorts(masqueraded))
+	lines, err := labcluster.DirectorFirewall(program, addrPorts(virtual), addrPorts(masqueraded))
 	s.must(err)
 	return lines
 }

@@ -40,7 +40,7 @@ func TestLVS(t *testing.T) {
 	t.Logf("four nodes are a cluster after %v", time.Since(began).Round(time.Second))
 	for _, story := range []struct {
 		example string
-		tell    func(site)
+		play    func(site)
 	}{
 		{"lvs-dr/site.crm", direct},
 		{"lvs-nat/one-network.crm", withNAT},

@@ -16,7 +16,7 @@ import (
 
 	"systole/agents/ipvs/control"
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/waittest"
 )
@@ -32,7 +32,7 @@ const (
 // site is the cluster of four machines, and a monitor that records which of them answers for the address.
 type site struct {
 	*testing.T
-	*stage.Cluster
+	*labcluster.Cluster
 	directors, webs []*lab.Node
 	behind          *lab.Segment
 	wire            *netlab.Wire
@@ -44,7 +44,7 @@ type site struct {
 func newSite(t *testing.T, detectWithin time.Duration) site {
 	l := lab.New(t)
 	behind := l.Segment("behind")
-	s := site{T: t, Cluster: &stage.Cluster{Lab: l, DetectWithin: l.DetectWithin(detectWithin), Prepare: prepare}, behind: behind, table: &table{}}
+	s := site{T: t, Cluster: &labcluster.Cluster{Lab: l, DetectWithin: l.DetectWithin(detectWithin), Prepare: prepare}, behind: behind, table: &table{}}
 	add := func(part *[]*lab.Node, names ...string) {
 		for _, name := range names {
 			n := l.Node(name)

@@ -8,22 +8,22 @@ import (
 	"os"
 	"path/filepath"
 
-	"systole/integration/namespaces/console/browser"
+	"systole/integration/namespaces/console/chromium"
 )
 
 // owner uses WordPress in Chromium.
 type owner struct {
 	*machines
-	page    *browser.Page
+	page    *chromium.Page
 	url     string
 	article int // its ID
 }
 
 func (m *machines) logIn(url, password string) *owner {
-	page, err := browser.Open(m.Context(), m.TempDir())
+	page, err := chromium.Open(m.Context(), m.TempDir())
 	m.must(err)
 	m.Cleanup(page.Close)
-	m.must(page.Show(browser.View{Width: 1200, Height: 800}))
+	m.must(page.Show(chromium.View{Width: 1200, Height: 800}))
 	o := &owner{machines: m, page: page, url: url}
 	o.visit("/wp-admin", "window.loginform")
 	o.do(fmt.Sprintf("user_login.value = 'admin'; user_pass.value = %q; loginform.submit()", password))

@@ -11,9 +11,9 @@ import (
 
 	"systole/integration/lab"
 	"systole/integration/lab/editor"
-	"systole/integration/lab/stage"
-	"systole/integration/lab/story"
-	releases "systole/integration/namespaces/stage"
+	"systole/integration/lab/labcluster"
+	"systole/integration/lab/scenario"
+	releases "systole/integration/namespaces/nscluster"
 )
 
 // This test follows docs/operating/farm.md.
@@ -79,7 +79,7 @@ func TestFarmGrowsFromAnOldPair(t *testing.T) {
 	m.until(m.a, "sleep 2; grep cli /srv/site/www/wp-content/task")
 	o.writeArticle()
 	s := f.begin("a farm of three")
-	s.Play(s.PowerCut("active machine", m.a, story.Targets{}))
+	s.Play(s.PowerCut("active machine", m.a, scenario.Targets{}))
 	s.End()
 	o.carryOn()
 
@@ -121,18 +121,18 @@ type farm struct {
 	account editor.Account
 }
 
-func (f farm) recipe(heading string) []stage.Typed {
+func (f farm) recipe(heading string) []labcluster.Typed {
 	page, err := os.ReadFile("../../../docs/operating/farm.md")
 	f.must(err)
-	blocks, err := stage.Steps(strings.ReplaceAll(string(page), "192.0.2.11", f.a.Addr.String()), heading)
+	blocks, err := labcluster.Steps(strings.ReplaceAll(string(page), "192.0.2.11", f.a.Addr.String()), heading)
 	f.must(err)
-	return stage.Commands(blocks[0])
+	return labcluster.Commands(blocks[0])
 }
 
 func (f farm) follow(heading string) {
 	commands := f.recipe(heading)
 	f.Logf("%s: %d commands", heading, len(commands))
-	f.machines.follow(slices.DeleteFunc(commands, func(c stage.Typed) bool { return strings.Contains(c.Command, "systole_*.deb") }))
+	f.machines.follow(slices.DeleteFunc(commands, func(c labcluster.Typed) bool { return strings.Contains(c.Command, "systole_*.deb") }))
 }
 
 func (f farm) healthyOn(n *lab.Node) {
@@ -146,10 +146,10 @@ func (f farm) healthyOn(n *lab.Node) {
 // visitors the active machine uses three quarters of a processor.
 var farmPace = editor.Pace{Post: 15 * time.Second, Picture: 2, Comment: 2500 * time.Millisecond, Writers: 2, Visit: 4 * time.Second, Visitors: 1}
 
-func (f farm) begin(name string) *story.Story {
-	return story.Begin(f.T, story.Site{
+func (f farm) begin(name string) *scenario.Story {
+	return scenario.Begin(f.T, scenario.Site{
 		Cluster: f.Cluster, Name: name, Address: address, URL: f.url, Candidates: []*lab.Node{f.a, f.b},
-		Account: f.account, Installed: true, Pace: farmPace, Services: []story.Service{story.Primary()},
+		Account: f.account, Installed: true, Pace: farmPace, Services: []scenario.Service{scenario.Primary()},
 		Repaired: func(context.Context) error {
 			_, err := f.try(f.a, "sleep 5; grep ds:UpToDate/UpToDate /proc/drbd; crm health")
 			return err

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 // TestFarmWithSeparateRoles has a web machine, a PHP machine and two directors beside the pair. It cuts the power of
@@ -53,7 +53,7 @@ func TestFarmWithSeparateRoles(t *testing.T) {
 			s.update("webs=none php=none directors=none")
 			s.php = nil
 			for _, n := range further {
-				s.follow([]stage.Typed{{On: n.Name, Command: "crm cluster leave"}})
+				s.follow([]labcluster.Typed{{On: n.Name, Command: "crm cluster leave"}})
 			}
 		}}))
 		s.expect(s.a, "crm status | grep 'Pair: together' && crm health")

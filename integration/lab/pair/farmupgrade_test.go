@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"systole/integration/lab"
-	releases "systole/integration/namespaces/stage"
+	releases "systole/integration/namespaces/nscluster"
 )
 
 // nextCommand finds the machine and the command with which a template goes on.

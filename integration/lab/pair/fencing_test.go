@@ -9,8 +9,8 @@ import (
 	"systole/integration/lab"
 	"systole/integration/lab/editor"
 	"systole/integration/lab/ipmisim"
-	"systole/integration/lab/stage"
-	releases "systole/integration/namespaces/stage"
+	"systole/integration/lab/labcluster"
+	releases "systole/integration/namespaces/nscluster"
 )
 
 // TestWitnessIsAdded gives fencing to a running mirror whose resource file is that of the first release's lamp-pair.
@@ -30,7 +30,7 @@ func TestWitnessIsAdded(t *testing.T) {
 	}
 	m.until(m.a, "grep cs:Connected /proc/drbd; drbdadm new-current-uuid --clear-bitmap site/0")
 	m.form()
-	m.run(witness, "echo "+stage.Token(m.run(m.a, "crm cluster token"))+" | crm cluster join a --witness --start")
+	m.run(witness, "echo "+labcluster.Token(m.run(m.a, "crm cluster token"))+" | crm cluster join a --witness --start")
 	m.must(m.AwaitMembers(t.Context(), m.a, 3))
 	m.run(m.a, `crm -w configure <<END
 property stonith-enabled=false accept-unfenced-data=2026-01-01

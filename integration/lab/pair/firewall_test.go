@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 // directorLines returns the lines of docs/lvs.md for ufw, for the site's address with these ports.
@@ -14,7 +14,7 @@ func (m *machines) directorLines(ports ...uint16) string {
 	for _, port := range ports {
 		virtual = append(virtual, netip.AddrPortFrom(address, port))
 	}
-	lines, err := stage.DirectorFirewall("ufw", virtual, nil)
+	lines, err := labcluster.DirectorFirewall("ufw", virtual, nil)
 	m.must(err)
 	return lines
 }
@@ -22,7 +22,7 @@ func (m *machines) directorLines(ports ...uint16) string {
 // protect enables ufw on all machines, with the rules that a function returns for each.
 func (m *machines) protect(rules func(*lab.Node) string) {
 	m.must(m.Each(m.Nodes, func(n *lab.Node) error {
-		_, err := m.try(n, rules(n)+stage.EnableUFW)
+		_, err := m.try(n, rules(n)+labcluster.EnableUFW)
 		return err
 	}))
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 // These tests migrate a LAMP pair without STONITH by docs/migrating/heartbeat.md, and cut the active machine's power.
@@ -55,14 +55,14 @@ var blog = "curl -fsS -m 20 http://" + address.String() + "/blog.php"
 func (m *machines) heartbeatSteps(heading string) []string {
 	page, err := os.ReadFile("../../../docs/migrating/heartbeat.md")
 	m.must(err)
-	blocks, err := stage.Steps(string(page), heading)
+	blocks, err := labcluster.Steps(string(page), heading)
 	m.must(err)
 	return blocks
 }
 
 func (m *machines) typeBlocks(blocks ...string) {
 	for _, block := range blocks {
-		for _, c := range stage.Commands(block) {
+		for _, c := range labcluster.Commands(block) {
 			m.run(m.node(c.On), c.Command)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"systole/integration/lab"
 	"systole/integration/lab/editor"
-	"systole/integration/lab/story"
+	"systole/integration/lab/scenario"
 )
 
 // TestHiccups pauses the machines of the README's WordPress, and takes their network away, while an editor writes.
@@ -44,7 +44,7 @@ func (s site) rideOut(name string, lengths ...time.Duration) {
 	const server = "cat /run/mysqld/mysqld.pid"
 	active, began := s.active(), time.Now()
 	before := s.m.run(active, server)
-	s.Play(story.Fault{Name: name, Targets: story.Targets{Writes: slices.Max(lengths) + time.Second}, Harm: func(context.Context) error {
+	s.Play(scenario.Fault{Name: name, Targets: scenario.Targets{Writes: slices.Max(lengths) + time.Second}, Harm: func(context.Context) error {
 		for _, length := range lengths {
 			for _, n := range s.Candidates {
 				s.Must("pause", n.Freeze())
@@ -78,7 +78,7 @@ func (s site) carriesOn(after string) {
 
 // cutPower checks that the survivor does not wait for DRBD's own timeout.
 func (s site) cutPower(role string, n *lab.Node) {
-	survivor := story.Other(s.Candidates, n)
+	survivor := scenario.Other(s.Candidates, n)
 	s.m.run(survivor, "dmesg --read-clear | tail -100")
 	s.Play(s.PowerCut(role, n, aim))
 	s.m.run(survivor, "dmesg; dmesg | grep -q 'Connected -> Disconnecting'")

@@ -11,15 +11,15 @@ import (
 
 	"systole/integration/lab"
 	"systole/integration/lab/editor"
-	"systole/integration/lab/stage"
-	"systole/integration/lab/story"
+	"systole/integration/lab/labcluster"
+	"systole/integration/lab/scenario"
 )
 
 // aim is how soon writes are to be back.
-var aim = story.Targets{Writes: 5 * time.Second}
+var aim = scenario.Targets{Writes: 5 * time.Second}
 
 // byWatchdog is the aim if the survivor must wait until a watchdog has surely fired.
-var byWatchdog = story.Targets{Writes: 30 * time.Second}
+var byWatchdog = scenario.Targets{Writes: 30 * time.Second}
 
 // TestLamp is the README's WordPress with a fence device.
 func TestLamp(t *testing.T) {
@@ -32,7 +32,7 @@ func TestLamp(t *testing.T) {
 	s.Play(s.LinkCut(s.active(), s.idle(), aim))
 	s.Play(s.CableCut("active machine", s.active(), aim))
 	s.Play(s.Freeze("active machine", s.active(), aim))
-	s.Play(s.ColdStart(story.Targets{}))
+	s.Play(s.ColdStart(scenario.Targets{}))
 	s.Play(s.wrongOrder())
 	s.Play(s.confirmed("idle machine and its fence device", s.idle()))
 	s.Play(s.reboot("active machine", s.active()))
@@ -45,8 +45,8 @@ func TestLampWithoutDevice(t *testing.T) {
 	s := m.begin("lamp-pair without a fence device")
 
 	idle := s.idle()
-	s.Play(story.Fault{Name: "power cut, idle machine", Harm: func(context.Context) error { idle.PowerCut(); return nil }, Repair: idle.Boot,
-		Targets: story.Targets{Writes: drbdNotices + aim.Writes}})
+	s.Play(scenario.Fault{Name: "power cut, idle machine", Harm: func(context.Context) error { idle.PowerCut(); return nil }, Repair: idle.Boot,
+		Targets: scenario.Targets{Writes: drbdNotices + aim.Writes}})
 	s.Play(s.confirmed("active machine", s.active()))
 	s.Play(s.reboot("idle machine", s.idle()))
 	s.End()
@@ -67,19 +67,19 @@ func TestLampOnNFS(t *testing.T) {
 	// The server does not fail in this test, and MySQL's thousands of syncs would take these machines many minutes.
 	m.run(server, "mkdir /srv/export; echo '/srv/export *(rw,async,no_root_squash,no_subtree_check)' >> /etc/exports; systemctl restart nfs-server")
 	template := m.form()
-	m.run(server, "echo "+stage.Token(m.run(m.a, "crm cluster token"))+" | crm cluster join a --witness --start")
+	m.run(server, "echo "+labcluster.Token(m.run(m.a, "crm cluster token"))+" | crm cluster join a --witness --start")
 	m.must(m.AwaitMembers(t.Context(), m.a, 3))
 	m.apply(template, fmt.Sprintf("address=%s storage=%s:/srv/export database=/outside%s/bin/mysqld watchdog=/dev/watchdog", address, server.Addr, mysql))
 	s := m.begin("lamp-pair on NFS, with a watchdog")
 
 	active := s.active()
-	s.Play(story.Fault{Name: "power cut, active machine", Harm: func(context.Context) error { active.PowerCut(); return nil }, Repair: active.Boot,
+	s.Play(scenario.Fault{Name: "power cut, active machine", Harm: func(context.Context) error { active.PowerCut(); return nil }, Repair: active.Boot,
 		Targets: byWatchdog})
 	s.End()
 }
 
 // mirrored forms a pair whose machines have Apache, MariaDB and a blank disk each. The disks differ in size.
-func mirrored(t *testing.T) (*machines, []stage.Typed) {
+func mirrored(t *testing.T) (*machines, []labcluster.Typed) {
 	m := newMachines(t, "apache2", "mariadb")
 	for i, n := range m.Nodes {
 		m.blankDisk(n, 416-8*i)
@@ -107,7 +107,7 @@ func (m *machines) adminPassword() string {
 
 // site is WordPress on a pair, while an editor writes.
 type site struct {
-	*story.Story
+	*scenario.Story
 	m *machines
 }
 
@@ -117,16 +117,16 @@ var usualPace = editor.Pace{Post: 2 * time.Second, Picture: 2, Comment: 400 * ti
 func (m *machines) begin(name string) site { return m.beginAt(usualPace, name) }
 
 func (m *machines) beginAt(pace editor.Pace, name string) site {
-	def := story.Site{
+	def := scenario.Site{
 		Cluster: m.Cluster, Name: name, Address: address, Candidates: []*lab.Node{m.a, m.b},
 		Account: editor.Account{User: "admin", Password: m.adminPassword()}, Installed: true,
 		Pace:     pace,
-		Services: []story.Service{story.Primary(), story.Mounted("/srv/site"), story.Address(address)},
+		Services: []scenario.Service{scenario.Primary(), scenario.Mounted("/srv/site"), scenario.Address(address)},
 	}
 	if m.a.Disks != nil {
 		def.Repaired, def.Clean = m.redundant, m.sound
 	}
-	s := site{story.Begin(m.T, def), m}
+	s := site{scenario.Begin(m.T, def), m}
 	s.Must("the new site", s.Whole(m.Context()))
 	return s
 }
@@ -153,7 +153,7 @@ func (m *machines) sound(context.Context) error {
 }
 
 func (s site) active() *lab.Node { return s.Active("vip") }
-func (s site) idle() *lab.Node   { return story.Other(s.Candidates, s.active()) }
+func (s site) idle() *lab.Node   { return scenario.Other(s.Candidates, s.active()) }
 
 // staysBack checks for some time that a machine that waits for proof takes nothing.
 func (s site) staysBack(n *lab.Node) error {
@@ -165,9 +165,9 @@ func (s site) staysBack(n *lab.Node) error {
 }
 
 // wrongOrder lets both machines die, one after the other, and boots the one with the old data first.
-func (s site) wrongOrder() story.Fault {
+func (s site) wrongOrder() scenario.Fault {
 	old, last := s.active(), s.idle()
-	return story.Fault{Name: "both die, and boot in the wrong order", Harm: func(ctx context.Context) error {
+	return scenario.Fault{Name: "both die, and boot in the wrong order", Harm: func(ctx context.Context) error {
 		s.Take(old)
 		old.PowerCut()
 		cut := time.Now().Add(time.Second)
@@ -182,9 +182,9 @@ func (s site) wrongOrder() story.Fault {
 }
 
 // confirmed cuts the power of a machine that cannot be fenced. A person confirms that it is off.
-func (s site) confirmed(role string, n *lab.Node) story.Fault {
-	wasActive, other := n == s.active(), story.Other(s.Candidates, n)
-	return story.Fault{Name: "power cut, " + role + ", confirmed by a person", Harm: func(context.Context) error {
+func (s site) confirmed(role string, n *lab.Node) scenario.Fault {
+	wasActive, other := n == s.active(), scenario.Other(s.Candidates, n)
+	return scenario.Fault{Name: "power cut, " + role + ", confirmed by a person", Harm: func(context.Context) error {
 		s.Lab.Switch.Set(lab.SwitchFails)
 		n.PowerCut()
 		s.m.until(other, "crm cluster status | grep 'stonith_admin --confirm'")
@@ -199,8 +199,8 @@ func (s site) confirmed(role string, n *lab.Node) story.Fault {
 	}, Repair: n.Boot}
 }
 
-func (s site) reboot(role string, n *lab.Node) story.Fault {
-	return story.Fault{Name: "reboot, " + role, Targets: aim, Repair: n.Boot, Harm: func(ctx context.Context) error {
+func (s site) reboot(role string, n *lab.Node) scenario.Fault {
+	return scenario.Fault{Name: "reboot, " + role, Targets: aim, Repair: n.Boot, Harm: func(ctx context.Context) error {
 		if _, err := n.Spawn(ctx, "", "systemctl", "reboot"); err != nil {
 			return err
 		}

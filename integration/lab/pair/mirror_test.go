@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 // The mirror is on a partition, because the lab's disks cannot grow. Sizes are in MiB.
@@ -155,7 +155,7 @@ func (m *machines) mirrorInSync() {
 func (m *machines) mirrorRecipe(heading string, count int) []string {
 	page, err := os.ReadFile("../../../docs/operating/mirror.md")
 	m.must(err)
-	steps, err := stage.Steps(string(page), heading)
+	steps, err := labcluster.Steps(string(page), heading)
 	m.must(err)
 	if len(steps) != count {
 		m.Fatalf("%q has %d scripts, and the test runs %d", heading, len(steps), count)

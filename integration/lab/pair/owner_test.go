@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
-	releases "systole/integration/namespaces/stage"
+	"systole/integration/lab/labcluster"
+	releases "systole/integration/namespaces/nscluster"
 )
 
 // These tests do what a site's owner does over the years, in a browser and with the recipes of the manual.
@@ -116,7 +116,7 @@ func TestOwnerOfAnOldSite(t *testing.T) {
 const offline = "; : > /etc/resolv.conf"
 
 // fenced forms a pair with a fence device, and with room for two copies of a site. The browser takes much of this computer's time.
-func fenced(t *testing.T, web, prepare string) (*machines, []stage.Typed) {
+func fenced(t *testing.T, web, prepare string) (*machines, []labcluster.Typed) {
 	m := newMachines(t, web)
 	m.DetectWithin = m.Lab.DetectWithin(3 * time.Second)
 	for _, n := range m.Nodes {
@@ -129,20 +129,20 @@ func fenced(t *testing.T, web, prepare string) (*machines, []stage.Typed) {
 }
 
 // recipe returns the commands of one block under a heading of the manual.
-func (m *machines) recipe(heading string, block int) []stage.Typed {
+func (m *machines) recipe(heading string, block int) []labcluster.Typed {
 	page, err := os.ReadFile("../../../docs/operating/site.md")
 	m.must(err)
-	blocks, err := stage.Steps(string(page), heading)
+	blocks, err := labcluster.Steps(string(page), heading)
 	m.must(err)
-	return stage.Commands(blocks[block])
+	return labcluster.Commands(blocks[block])
 }
 
 // follow types commands on a terminal. It answers with the token that was printed last, or else with yes.
-func (m *machines) follow(commands []stage.Typed) {
+func (m *machines) follow(commands []labcluster.Typed) {
 	answer := "y"
 	for _, c := range commands {
 		output := m.run(m.node(c.On), "echo "+answer+" | script -qec '"+strings.Replace(c.Command, "apt install", "dpkg-query --show", 1)+"' /dev/null")
-		answer = cmp.Or(stage.Token(strings.TrimPrefix(output, answer)), "y")
+		answer = cmp.Or(labcluster.Token(strings.TrimPrefix(output, answer)), "y")
 	}
 }
 

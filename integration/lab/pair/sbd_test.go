@@ -11,7 +11,7 @@ import (
 
 	"systole/integration/lab"
 	"systole/integration/lab/editor"
-	"systole/integration/lab/story"
+	"systole/integration/lab/scenario"
 )
 
 // TestSbdLamp is the README's WordPress on two machines that have only a shared disk for fencing.
@@ -77,7 +77,7 @@ type sbdSite struct {
 }
 
 // play waits until both machines have marked the disk in this boot. It keeps their state among the logs.
-func (s sbdSite) play(f story.Fault) {
+func (s sbdSite) play(f scenario.Fault) {
 	s.Helper()
 	for _, n := range s.Nodes {
 		s.m.until(n, fmt.Sprintf(`run=$(cibadmin --query | sed -n '/<node_state.* uname="%[1]s"/s/.* incarnation="\([0-9]*\)".*/\1/p')
@@ -96,8 +96,8 @@ func (s sbdSite) keepState(when string) {
 	}
 }
 
-func (s sbdSite) daemonRestarts(n *lab.Node) story.Fault {
-	return story.Fault{Name: "upgrade and restart of the daemon", Harm: func(context.Context) error {
+func (s sbdSite) daemonRestarts(n *lab.Node) scenario.Fault {
+	return scenario.Fault{Name: "upgrade and restart of the daemon", Harm: func(context.Context) error {
 		const sbd = "systemctl is-active systole-sbd; cat /run/systole-sbd/pid"
 		before := s.m.run(n, sbd)
 		s.m.refused(n, "systemctl stop systole-sbd", "refused")
@@ -110,8 +110,8 @@ func (s sbdSite) daemonRestarts(n *lab.Node) story.Fault {
 	}}
 }
 
-func (s sbdSite) cutLink(active, idle *lab.Node) story.Fault {
-	return story.Fault{Name: "cut link between the machines", Harm: func(context.Context) error {
+func (s sbdSite) cutLink(active, idle *lab.Node) scenario.Fault {
+	return scenario.Fault{Name: "cut link between the machines", Harm: func(context.Context) error {
 		active.CutTo(idle)
 		idle.CutTo(active)
 		s.Eventually("a reset", func(context.Context) bool { return !active.Running() || !idle.Running() })
@@ -127,7 +127,7 @@ func (s sbdSite) cutLink(active, idle *lab.Node) story.Fault {
 }
 
 func (s sbdSite) awaitFenced(n *lab.Node) {
-	s.m.until(story.Other(s.Candidates, n), "crm status | grep 'Pair: alone'")
+	s.m.until(scenario.Other(s.Candidates, n), "crm status | grep 'Pair: alone'")
 }
 
 func (s sbdSite) bootWhenFenced(n *lab.Node) func(context.Context) error {
@@ -137,21 +137,21 @@ func (s sbdSite) bootWhenFenced(n *lab.Node) func(context.Context) error {
 	}
 }
 
-func (s sbdSite) powerCut(n *lab.Node) story.Fault {
-	return story.Fault{Name: "power cut, active machine", Harm: func(context.Context) error { n.PowerCut(); return nil }, Repair: n.Boot, Targets: byWatchdog}
+func (s sbdSite) powerCut(n *lab.Node) scenario.Fault {
+	return scenario.Fault{Name: "power cut, active machine", Harm: func(context.Context) error { n.PowerCut(); return nil }, Repair: n.Boot, Targets: byWatchdog}
 }
 
 // frozen stops a machine together with its watchdog. As the manual advises, it is powered off after the takeover.
-func (s sbdSite) frozen(n *lab.Node) story.Fault {
-	return story.Fault{Name: "frozen, active machine", Targets: byWatchdog, Harm: func(context.Context) error { return n.Freeze() }, Repair: func(ctx context.Context) error {
+func (s sbdSite) frozen(n *lab.Node) scenario.Fault {
+	return scenario.Fault{Name: "frozen, active machine", Targets: byWatchdog, Harm: func(context.Context) error { return n.Freeze() }, Repair: func(ctx context.Context) error {
 		n.PowerCut()
 		return n.Boot(ctx)
 	}}
 }
 
 // resumed lets a frozen machine go on after it was fenced. It must then reset itself, and not its peer.
-func (s sbdSite) resumed(n *lab.Node) story.Fault {
-	return story.Fault{Name: "frozen and resumed, idle machine", Repair: s.bootWhenFenced(n), Harm: func(ctx context.Context) error {
+func (s sbdSite) resumed(n *lab.Node) scenario.Fault {
+	return scenario.Fault{Name: "frozen and resumed, idle machine", Repair: s.bootWhenFenced(n), Harm: func(ctx context.Context) error {
 		s.m.must(n.Freeze())
 		s.awaitFenced(n)
 		return errors.Join(n.Thaw(), n.AwaitOff(ctx))
@@ -159,8 +159,8 @@ func (s sbdSite) resumed(n *lab.Node) story.Fault {
 }
 
 // resetBy runs a script after which the machine must reset itself.
-func (s sbdSite) resetBy(name string, n *lab.Node, script string) story.Fault {
-	return story.Fault{Name: name, Repair: s.bootWhenFenced(n), Harm: func(ctx context.Context) error {
+func (s sbdSite) resetBy(name string, n *lab.Node, script string) scenario.Fault {
+	return scenario.Fault{Name: name, Repair: s.bootWhenFenced(n), Harm: func(ctx context.Context) error {
 		if _, err := n.Spawn(ctx, "", "sh", "-c", "sleep 1; "+script); err != nil {
 			return err
 		}
@@ -169,8 +169,8 @@ func (s sbdSite) resetBy(name string, n *lab.Node, script string) story.Fault {
 }
 
 // diskLostEverywhere resets both machines. They serve again without the disk, fence nobody, and start sbd when it is back.
-func (s sbdSite) diskLostEverywhere() story.Fault {
-	return story.Fault{Name: "sbd disk lost, both machines", Harm: func(ctx context.Context) error {
+func (s sbdSite) diskLostEverywhere() scenario.Fault {
+	return scenario.Fault{Name: "sbd disk lost, both machines", Harm: func(ctx context.Context) error {
 		s.m.must(partition(s.image, 0)) // without a header, the starts of fence-sbd fail too
 		s.m.must(s.Each(s.Nodes, func(n *lab.Node) error { return s.resetBy("", n, loseDisk).Harm(ctx) }))
 		return s.Lab.Boot(ctx)
@@ -187,7 +187,7 @@ func (s sbdSite) diskLostEverywhere() story.Fault {
 }
 
 // cleanReboot checks that the shutdown goes on after sbd has stopped, for longer than the watchdog's timeout.
-func (s sbdSite) cleanReboot(n *lab.Node) story.Fault {
+func (s sbdSite) cleanReboot(n *lab.Node) scenario.Fault {
 	s.m.run(n, "systemd-run --remain-after-exit -p Before=systole-sbd.service -p 'ExecStop=/bin/sh -c \"sleep 12; touch /root/clean; sync\"' true")
 	f := s.reboot("active machine", n)
 	f.Repair = func(ctx context.Context) error {

@@ -15,8 +15,8 @@ import (
 	"github.com/lib/pq"
 
 	"systole/integration/lab"
+	"systole/integration/lab/labcluster"
 	"systole/integration/lab/line"
-	"systole/integration/lab/stage"
 )
 
 const (
@@ -61,14 +61,14 @@ func newServices(t *testing.T) *services {
 
 func (s *services) form() {
 	s.boot("true" + offline)
-	token := stage.Token(s.run(s.a, "crm cluster init --start"))
+	token := labcluster.Token(s.run(s.a, "crm cluster init --start"))
 	s.run(s.b, "echo "+token+" | crm cluster join a --start")
 }
 
 // follow types a block of the page. Only its first command gets further arguments.
 func (s *services) follow(heading string, block int, more string) {
 	s.Helper()
-	for _, c := range stage.Commands(s.recipe(heading)[block]) {
+	for _, c := range labcluster.Commands(s.recipe(heading)[block]) {
 		if strings.HasPrefix(c.Command, "crm") {
 			c.Command += " --yes " + more
 		} else {
@@ -80,7 +80,7 @@ func (s *services) follow(heading string, block int, more string) {
 }
 
 func (s *services) recipe(heading string) []string {
-	blocks, err := stage.Recipes("../../../docs/service.md", heading)
+	blocks, err := labcluster.Recipes("../../../docs/service.md", heading)
 	s.must(err)
 	return blocks
 }
@@ -190,7 +190,7 @@ func TestServiceOnNFS(t *testing.T) {
 	s.run(s.client, "mkdir /srv/pg; echo '/srv/pg *(rw,async,no_root_squash,no_subtree_check)' >>/etc/exports; exportfs -r")
 	s.run(s.a, oldDatabase+"; sync")
 	stop := s.sales.write(t, s.a.Addr.String())
-	apply := stage.Commands(s.recipe("PostgreSQL")[0])[0].Command + " --yes storage=" + s.client.Addr.String() + ":/srv/pg"
+	apply := labcluster.Commands(s.recipe("PostgreSQL")[0])[0].Command + " --yes storage=" + s.client.Addr.String() + ":/srv/pg"
 	s.run(s.a, "systemd-run "+apply)
 	s.until(s.client, "test -d /srv/pg/incoming/var")
 	s.a.PowerCut()

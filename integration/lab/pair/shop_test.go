@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"systole/integration/lab"
+	"systole/integration/lab/labcluster"
 	"systole/integration/lab/shop"
-	"systole/integration/lab/stage"
 	"systole/integration/waittest"
 )
 
@@ -75,7 +75,7 @@ func (s *shopSite) watchAddress() {
 // join adds machines to the cluster.
 func (m *machines) join(nodes ...*lab.Node) {
 	for _, n := range nodes {
-		m.run(n, "echo "+stage.Token(m.run(m.a, "crm cluster token"))+" | crm cluster join a --start")
+		m.run(n, "echo "+labcluster.Token(m.run(m.a, "crm cluster token"))+" | crm cluster join a --start")
 	}
 }
 
@@ -240,7 +240,7 @@ func (s *shopSite) rebootStandby() seen {
 			s.shutDownWith(standby, "reboot")
 		},
 		meanwhile: func() {
-			time.Sleep(s.DetectWithin + stage.RideOut) // a lease that nobody renews has ended by then
+			time.Sleep(s.DetectWithin + labcluster.RideOut) // a lease that nobody renews has ended by then
 			if after, _ := s.try(active, database); after != before {
 				s.Lab.Missed(time.Now(), "the database on %s has stopped", active)
 			}

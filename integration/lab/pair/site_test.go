@@ -12,8 +12,8 @@ import (
 
 	"systole/integration/lab"
 	"systole/integration/lab/drive"
-	"systole/integration/lab/stage"
-	releases "systole/integration/namespaces/stage"
+	"systole/integration/lab/labcluster"
+	releases "systole/integration/namespaces/nscluster"
 )
 
 func TestMain(m *testing.M) {
@@ -33,7 +33,7 @@ const commandTime = 4 * time.Minute
 // machines are a and b, and what else a test needs.
 type machines struct {
 	*testing.T
-	*stage.Cluster
+	*labcluster.Cluster
 	a, b *lab.Node
 	deb  string // the package, as the nodes see it
 }
@@ -42,7 +42,7 @@ type machines struct {
 func newMachines(t *testing.T, servers ...string) *machines {
 	needDebian(t)
 	l := lab.New(t)
-	m := &machines{T: t, Cluster: &stage.Cluster{Lab: l, DetectWithin: l.DetectWithin(time.Second)}}
+	m := &machines{T: t, Cluster: &labcluster.Cluster{Lab: l, DetectWithin: l.DetectWithin(time.Second)}}
 	var err error
 	m.deb, err = l.Put(os.Getenv("SYSTOLE_PACKAGE"))
 	m.must(err)
@@ -125,12 +125,12 @@ func (m *machines) network(n *lab.Node) string {
 
 // form types the README's commands for WordPress up to the template, and returns the rest. Its packages must be installed.
 // The machines also have the distribution's WordPress, which the template takes unless it is given an archive.
-func (m *machines) form() []stage.Typed {
+func (m *machines) form() []labcluster.Typed {
 	readme, err := os.ReadFile("../../../README.md")
 	m.must(err)
-	blocks, err := stage.Steps(strings.ReplaceAll(string(readme), "192.0.2.11", m.a.Addr.String()), "Two machines")
+	blocks, err := labcluster.Steps(strings.ReplaceAll(string(readme), "192.0.2.11", m.a.Addr.String()), "Two machines")
 	m.must(err)
-	commands, token := stage.Commands(stage.WithoutMail(blocks[1])), ""
+	commands, token := labcluster.Commands(labcluster.WithoutMail(blocks[1])), ""
 	for i, c := range commands {
 		if strings.HasPrefix(c.Command, "crm template") {
 			return commands[i:]
@@ -138,7 +138,7 @@ func (m *machines) form() []stage.Typed {
 		if packages, ok := strings.CutPrefix(c.Command, "apt install ./systole_*.deb"); ok {
 			c.Command = "dpkg --status systole" + packages + " >/dev/null"
 		}
-		token = stage.Token(m.run(m.node(c.On), "echo '"+token+"' | "+c.Command))
+		token = labcluster.Token(m.run(m.node(c.On), "echo '"+token+"' | "+c.Command))
 	}
 	m.Fatal("the README has no template")
 	return nil
@@ -149,7 +149,7 @@ func (m *machines) node(name string) *lab.Node {
 }
 
 // apply types the commands of a template, with the answers on the first machine only. Typing them again must change nothing.
-func (m *machines) apply(commands []stage.Typed, answers string) {
+func (m *machines) apply(commands []labcluster.Typed, answers string) {
 	for _, c := range commands {
 		m.run(m.node(c.On), c.Command+" --yes "+answers)
 		answers = ""

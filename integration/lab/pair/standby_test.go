@@ -8,7 +8,7 @@ import (
 	"systole/integration/lab"
 	"systole/integration/lab/drive"
 	"systole/integration/lab/line"
-	"systole/integration/lab/story"
+	"systole/integration/lab/scenario"
 )
 
 // These tests let a standby decay, and run drills. TestDirectors has the drill of lvs-pair, and the suite systemd has the
@@ -81,5 +81,5 @@ func TestStandbyOfASite(t *testing.T) {
 
 func (m *machines) roles() (active, standby *lab.Node) {
 	active = m.node(strings.TrimSpace(m.run(m.a, "crm_resource --resource vip --locate --quiet")))
-	return active, story.Other([]*lab.Node{m.a, m.b}, active)
+	return active, scenario.Other([]*lab.Node{m.a, m.b}, active)
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
-	"systole/integration/namespaces/browsers"
+	"systole/integration/lab/labcluster"
+	"systole/integration/namespaces/webload"
 )
 
 // slowPage has nginx take over a second to send /page.
@@ -27,7 +27,7 @@ func TestYearOfDirectors(t *testing.T) {
 	m.boot("")
 	m.form()
 	m.run(m.a, fmt.Sprintf("crm template lvs-pair --apply --yes check=/ address=%s servers=%s,%s", address, servers[0].Addr, servers[1].Addr))
-	advice, err := stage.Steps("## said\n"+m.run(m.b, "crm template lvs-pair --apply --yes"), "said")
+	advice, err := labcluster.Steps("## said\n"+m.run(m.b, "crm template lvs-pair --apply --yes"), "said")
 	m.must(err)
 	for _, n := range servers {
 		m.run(n, advice[0]+slowPage)
@@ -38,7 +38,7 @@ func TestYearOfDirectors(t *testing.T) {
 	measure := func(event string, play func(active *lab.Node)) {
 		m.until(m.a, "crm health --check")
 		active := holder(m.a)
-		stop := browsers.Crowd{URL: "http://" + address.String() + "/page", PerSecond: 5, Pages: 2}.Start(t.Context())
+		stop := webload.Crowd{URL: "http://" + address.String() + "/page", PerSecond: 5, Pages: 2}.Start(t.Context())
 		defer stop()
 		time.Sleep(4 * time.Second)
 		play(active)

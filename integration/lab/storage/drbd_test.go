@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 	"systole/integration/waittest"
 )
 
@@ -53,7 +53,7 @@ rsc_defaults resource-stickiness=100
 // mirror is a cluster with a mirrored disk on its first two nodes.
 type mirror struct {
 	*testing.T
-	*stage.Cluster
+	*labcluster.Cluster
 }
 
 // TestDRBD runs the unchanged agent of drbd-utils as a promotable clone with notifications. After a power cut of
@@ -69,7 +69,7 @@ func TestDRBD(t *testing.T) {
 		}
 		n.Disks, n.Modules, n.Kernel = []string{disk}, []string{"drbd"}, []string{"drbd.usermode_helper=/bin/true"}
 	}
-	s := mirror{t, &stage.Cluster{Lab: l, Nodes: []*lab.Node{a, b, c}, DetectWithin: detectWithin, Prepare: prepare}}
+	s := mirror{t, &labcluster.Cluster{Lab: l, Nodes: []*lab.Node{a, b, c}, DetectWithin: detectWithin, Prepare: prepare}}
 	s.must(s.Form(t.Context()))
 	s.seed(a, b)
 	s.must(s.Configure(t.Context(), a, mirrored))

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 // TestDistributionUpgrade types the manual's upgrade of a lamp-pair site, with Debian's real packages. A directory that both machines
@@ -60,9 +60,9 @@ func healthSays(t *testing.T, m *machine, words ...string) {
 func (s *site) typeUpgrade(t *testing.T, heading string, block int, on *machine) {
 	page, err := os.ReadFile("../../../docs/operating/distribution.md")
 	must(t, err)
-	blocks, err := stage.Steps(string(page), heading)
+	blocks, err := labcluster.Steps(string(page), heading)
 	must(t, err)
-	for _, c := range stage.Commands(blocks[block]) {
+	for _, c := range labcluster.Commands(blocks[block]) {
 		m := on
 		if m == nil {
 			m = s.machines[strings.Index("ab", c.On)]
@@ -98,7 +98,7 @@ func (s *site) installSharedSite(t *testing.T) {
 	}
 	s.everywhere(t, `dpkg -i /root/build/*.deb; echo 'detect-within = 5s' >>/etc/systole/systole.conf
 		printf '#!/bin/sh\nexec mount --bind /mnt /srv/site\n' >/usr/sbin/mount.nfs`)
-	run(t, b, "crm cluster join a --start <<< "+stage.Token(run(t, a, "crm cluster init --start")))
+	run(t, b, "crm cluster join a --start <<< "+labcluster.Token(run(t, a, "crm cluster init --start")))
 	until(t, a, "sleep 1; crm status | grep -c 'Pair: together'")
 	run(t, a, `crm configure property stop-all-resources=true
 		crm template lamp-pair --apply --yes app=wordpress web=apache storage=10.77.0.1:/site address=`+vip.String())

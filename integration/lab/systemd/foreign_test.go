@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 	"systole/integration/namespaces/netlab"
 )
 
@@ -31,7 +31,7 @@ func (s *site) form(t *testing.T, first string, option func(*machine) string) {
 	a := s.machines[0]
 	run(t, a, "crm cluster init --start "+option(a))
 	for _, m := range s.machines[1:] {
-		token := stage.Token(run(t, a, "crm cluster token"))
+		token := labcluster.Token(run(t, a, "crm cluster token"))
 		run(t, m, fmt.Sprintf("crm cluster join %s --start %s <<< '%s'", first, option(m), token))
 		until(t, a, "crm_mon -1 | grep -E 'Online:.* "+m.name+" '")
 	}
@@ -42,15 +42,15 @@ func noOption(*machine) string { return "" }
 // cook types one block of a recipe.
 func (s *site) cook(t *testing.T, heading string, block int) {
 	t.Helper()
-	blocks, err := stage.Recipes("../../../docs/recipes.md", heading)
+	blocks, err := labcluster.Recipes("../../../docs/recipes.md", heading)
 	must(t, err)
 	typed := map[string]int{}
-	for _, c := range stage.Commands(strings.Join(blocks, "\n")) {
+	for _, c := range labcluster.Commands(strings.Join(blocks, "\n")) {
 		if typed[c.On]++; typed[c.On] > 4 {
 			t.Fatalf("%q needs more than four commands on %s", heading, c.On)
 		}
 	}
-	for _, c := range stage.Commands(blocks[block]) {
+	for _, c := range labcluster.Commands(blocks[block]) {
 		output := run(t, s.machines[strings.Index("abc", c.On)], "exec 2>&1\n"+c.Command+" --yes")
 		t.Logf("%s# %s\n%s", c.On, c.Command, output)
 	}

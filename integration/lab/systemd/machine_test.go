@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // rebootStatus is how systemd-nspawn says that its system wants to be booted again.
@@ -84,7 +84,7 @@ func (m *machine) thaw() error {
 
 // attend runs the system. Then it does what the firmware would: it switches the machine off, or resets it.
 func (m *machine) attend(boot int) {
-	out, err := m.node.Run(context.Background(), nil, stage.BootSystemd(m.name, m.root, m.cgroup)...)
+	out, err := m.node.Run(context.Background(), nil, nscluster.BootSystemd(m.name, m.root, m.cgroup)...)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.boots != boot || !m.node.Running() {

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"systole/integration/lab/stage"
-	chromium "systole/integration/namespaces/console/browser"
+	"systole/integration/lab/labcluster"
+	"systole/integration/namespaces/console/chromium"
 )
 
 // officePair runs Debian's servers on a and b. Their client is c.
@@ -74,7 +74,7 @@ func newOfficePair(t *testing.T) officePair {
 		run(t, m, officeAccounts+"\ndpkg -i /root/build/*.deb\n"+slowMachines)
 		run(t, m, "echo 'console = [::]:7738' >>/etc/systole/systole.conf")
 	}
-	run(t, p.b, "crm cluster join a --start <<< "+stage.Token(run(t, p.a, "crm cluster init --start")))
+	run(t, p.b, "crm cluster join a --start <<< "+labcluster.Token(run(t, p.a, "crm cluster init --start")))
 	until(t, p.a, "crm status | grep 'Pair: together'")
 	run(t, p.a, "crm console passwd admin <<< "+consolePassword)
 	return p
@@ -126,7 +126,7 @@ func (p officePair) followHealth() {
 func (p officePair) fixBrokersName() {
 	p.say(p.a, "! crm cluster drill --yes queue", "rabbit@b", "host name")
 	p.say(p.a, "! crm health --check", "Data under the host name")
-	recipe, err := stage.Recipes("../../../docs/service.md", "Data under the host name")
+	recipe, err := labcluster.Recipes("../../../docs/service.md", "Data under the host name")
 	must(p.t, err)
 	p.say(p.a, "crm -w resource maintenance queue on\n"+recipe[0]+"\ncrm -w resource maintenance queue off")
 	p.say(p.a, "crm cluster drill --yes queue")

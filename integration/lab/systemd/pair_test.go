@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 // TestTwoMachines types the README's commands for an address in front of nginx, and then does to the pair what happens to any.
@@ -74,11 +74,11 @@ func (s *site) followReadme(t *testing.T, answers string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks, err := stage.Steps(ourNetwork.Replace(string(page)), "Two machines")
+	blocks, err := labcluster.Steps(ourNetwork.Replace(string(page)), "Two machines")
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands := stage.Commands(stage.WithoutMail(blocks[0]))
+	commands := labcluster.Commands(labcluster.WithoutMail(blocks[0]))
 	if len(commands) > 8 {
 		t.Errorf("the README needs %d commands", len(commands))
 	}
@@ -101,7 +101,7 @@ func (s *site) followReadme(t *testing.T, answers string) {
 		if !strings.HasPrefix(c.Command, "apt") {
 			t.Logf("%s# %s\n%s", m.name, c.Command, output)
 		}
-		token = stage.Token(output)
+		token = labcluster.Token(output)
 	}
 	s.watch(t)
 }

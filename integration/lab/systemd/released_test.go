@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"systole/integration/lab/stage"
-	releases "systole/integration/namespaces/stage"
+	"systole/integration/lab/labcluster"
+	releases "systole/integration/namespaces/nscluster"
 )
 
 // TestServiceOfEarlierRelease updates and removes a service that 1.2.0 has set up, while a still runs that release.
@@ -69,6 +69,6 @@ func (s *site) formWithRelease(t *testing.T, commit string) {
 	for _, m := range s.machines {
 		must(t, exec.Command("install", "-t", m.root+"/usr/sbin", old+"/crm", old+"/systoled").Run())
 	}
-	run(t, b, "crm cluster join a --start <<< "+stage.Token(run(t, a, "crm cluster init --start")))
+	run(t, b, "crm cluster join a --start <<< "+labcluster.Token(run(t, a, "crm cluster init --start")))
 	until(t, a, "crm status | grep -c 'Pair: together'")
 }

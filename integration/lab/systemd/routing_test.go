@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 	"systole/integration/namespaces/netlab"
 )
 
@@ -32,11 +32,11 @@ type routedPair struct {
 func newRoutedPair(t *testing.T, heading string) routedPair {
 	t.Setenv("SYSTOLE_ROOT", os.Getenv("SYSTOLE_ROUTING_ROOT"))
 	s := newSite(t, "a", "b")
-	blocks, err := stage.Recipes("../../../docs/recipes.md", heading)
+	blocks, err := labcluster.Recipes("../../../docs/recipes.md", heading)
 	must(t, err)
 	p := routedPair{s, s.machines[0], s.machines[1], blocks}
 	s.everywhere(t, "apt install /root/build/systole_*.deb\n"+slowMachines)
-	token := stage.Token(run(t, p.a, "crm cluster init --start"))
+	token := labcluster.Token(run(t, p.a, "crm cluster init --start"))
 	run(t, p.b, "crm cluster join 10.77.0.11 --start <<< "+token)
 	until(t, p.a, "crm status | grep -c 'Pair: together'")
 	run(t, router{}, "sysctl -w net.ipv4.ip_forward=1 net.ipv4.conf.{all,"+netlab.Bridge+"}.send_redirects=0")
@@ -58,7 +58,7 @@ func (router) Shell(ctx context.Context, script string) (string, error) {
 // typeCommands runs those of the recipe's last block. Each of them can read input.
 func (p routedPair) typeCommands(t *testing.T, input string) {
 	t.Helper()
-	for _, c := range stage.Commands(p.blocks[len(p.blocks)-1]) {
+	for _, c := range labcluster.Commands(p.blocks[len(p.blocks)-1]) {
 		command := strings.Replace(c.Command, "--apply", "--apply --yes", 1)
 		output := run(t, p.machines[strings.Index("ab", c.On)], "cd /root; exec 2>&1 <<< '"+input+"'\n"+command)
 		t.Logf("%s# %s\n%s", c.On, command, output)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 const (
@@ -87,9 +87,9 @@ func TestServices(t *testing.T) {
 
 	t.Log("Samba")
 	run(t, a, oldOffice)
-	recipe, err := stage.Recipes("../../../docs/service.md", "Samba, or an application")
+	recipe, err := labcluster.Recipes("../../../docs/service.md", "Samba, or an application")
 	must(t, err)
-	commands := stage.Commands(recipe[0])
+	commands := labcluster.Commands(recipe[0])
 	say(a, commands[0].Command+" --yes storage=shared:"+s.loopDisk(t), "Next, on b")
 	say(a, "! crm health", "--apply name=smb")
 	say(b, office+"'put /etc/hostname new'")

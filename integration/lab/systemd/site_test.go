@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 	"systole/integration/namespaces/netlab"
-	releases "systole/integration/namespaces/stage"
+	releases "systole/integration/namespaces/nscluster"
 	"systole/integration/waittest"
 )
 
@@ -191,7 +191,7 @@ func (s *site) follow(t *testing.T) {
 		t.Fatal(err)
 	}
 	blocks := func(heading string) []string {
-		list, err := stage.Steps(ourNetwork.Replace(string(page)), heading)
+		list, err := labcluster.Steps(ourNetwork.Replace(string(page)), heading)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -206,7 +206,7 @@ func (s *site) follow(t *testing.T) {
 	form := blocks("2. Form the cluster")
 	output := run(t, a, form[0])
 	for _, m := range s.machines[1:] {
-		run(t, m, fmt.Sprintf("exec <<< '%s'\n%s", stage.Token(output), form[1]))
+		run(t, m, fmt.Sprintf("exec <<< '%s'\n%s", labcluster.Token(output), form[1]))
 		output = run(t, a, "crm cluster token")
 	}
 	until(t, a, fmt.Sprintf("[ $(%s | grep -c 'online$') = 3 ]", strings.TrimSpace(form[2])))

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 // TestStandalone follows "Run a service without the cluster" for each template, however the daemons have ended.
@@ -30,13 +30,13 @@ func TestStandalone(t *testing.T) {
 
 // withoutCluster gives the services to a, and back to the cluster. The script visit must succeed on b while they run.
 func (s *site) withoutCluster(t *testing.T, dir, visit string) {
-	blocks, err := stage.Recipes("../../../docs/operating/troubleshooting.md", "Run a service without the cluster")
+	blocks, err := labcluster.Recipes("../../../docs/operating/troubleshooting.md", "Run a service without the cluster")
 	must(t, err)
 	maintenance, leave, comeBack := blocks[0], blocks[1], blocks[2]
 	a, b := s.machines[0], s.machines[1]
 	follow := func(block string) (output string) {
 		t.Helper()
-		for _, c := range stage.Commands(block) {
+		for _, c := range labcluster.Commands(block) {
 			command := strings.Replace(c.Command, "standalone start", "standalone start --yes", 1)
 			output += says(t, s.machines[strings.Index("ab", c.On)], command, 0)
 		}

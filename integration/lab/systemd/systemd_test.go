@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 // asUnit replaces the native agent of docs/start.md by the distribution's unit.
@@ -295,7 +295,7 @@ func (s *site) hung(t *testing.T) {
 	})
 	s.whole(t)
 	t.Logf("clients waited %.2f s", s.client.Outage(began).Seconds())
-	s.judge.Outage("hung machine", began, s.client.Outage(began), failover+stage.RideOut+5*time.Second) // the BMC takes some seconds
+	s.judge.Outage("hung machine", began, s.client.Outage(began), failover+labcluster.RideOut+5*time.Second) // the BMC takes some seconds
 }
 
 func reloadOfUnit(t *testing.T, active *machine) {

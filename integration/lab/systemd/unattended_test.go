@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 // says runs a command that must end with a status and print some words.
@@ -119,7 +119,7 @@ func TestUnattended(t *testing.T) {
 	says(t, a, form+" --timeout 2s", 124, "no cluster was formed")
 	run(t, a, "nft delete table inet closed")
 
-	run(t, a, "echo "+stage.Token(run(t, b, "crm cluster remove a; crm cluster token"))+" > /run/token")
+	run(t, a, "echo "+labcluster.Token(run(t, b, "crm cluster remove a; crm cluster token"))+" > /run/token")
 	says(t, a, "crm cluster init --start", 0, "crm cluster join 10.77.0.11 --start")
 	says(t, a, "crm cluster init --start", 0, "nothing changed")
 	says(t, a, join, 108, "is not one of its nodes")

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 // This file has the complete configuration of each contestant of the benchmark. What it does not set has its default.
@@ -70,7 +70,7 @@ func enable(units string) func(*testing.T, *pair) {
 func installSystole(t *testing.T, p *pair) {
 	p.onBoth(t, "dpkg -i /root/systole.deb")
 	output := run(t, p.machines[0], "crm cluster init --start")
-	run(t, p.machines[1], p.expand("crm cluster join {a} --start <<< ")+stage.Token(output))
+	run(t, p.machines[1], p.expand("crm cluster join {a} --start <<< ")+labcluster.Token(output))
 }
 
 func installVIPTemplate(t *testing.T, p *pair) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/namespaces/browsers"
 	"systole/integration/namespaces/netlab"
+	"systole/integration/namespaces/webload"
 )
 
 // This file has the events of the benchmark. Each fails its test unless it has taken effect.
@@ -22,7 +22,7 @@ type event struct {
 	// needs says whether a pair can have the event; nil means that all can.
 	needs func(*pair) bool
 	// crowd visits during the event, and its URL is a path. With endsCrowd, the crowd is the event, and leaves when play returns.
-	crowd     *browsers.Crowd
+	crowd     *webload.Crowd
 	endsCrowd bool
 	// interrupts says that no cluster could hide the event from the visitors.
 	interrupts bool

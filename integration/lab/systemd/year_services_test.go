@@ -14,7 +14,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"systole/integration/namespaces/browsers"
+	"systole/integration/namespaces/webload"
 )
 
 // This file has the two services of the benchmark, and the commands with which an administrator looks after them.
@@ -99,7 +99,7 @@ var mariadb = &service{
 var browser = &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: visitTimeout}).DialContext}}
 
 func getPage(ctx context.Context, address string) (string, error) {
-	return browsers.Get(ctx, browser, "http://"+address)
+	return webload.Get(ctx, browser, "http://"+address)
 }
 
 // query runs a statement on a new connection, and returns its only value.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/namespaces/browsers"
+	"systole/integration/namespaces/webload"
 )
 
 // This file has the second table of the benchmark: web sites with visitors whose pages take a second.
@@ -36,8 +36,8 @@ var (
 
 	oneSiteStart = map[*service]int{apache: 1, lamp: 1}
 
-	readers = &browsers.Crowd{URL: pagePath + "?s=1", PerSecond: 5, Pages: 2}
-	rush    = &browsers.Crowd{URL: pagePath, PerSecond: 45, Pages: 1, Linger: 10 * time.Second}
+	readers = &webload.Crowd{URL: pagePath + "?s=1", PerSecond: 5, Pages: 2}
+	rush    = &webload.Crowd{URL: pagePath, PerSecond: 45, Pages: 1, Linger: 10 * time.Second}
 )
 
 func phpSite(s service) *service {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/namespaces/browsers"
+	"systole/integration/namespaces/webload"
 )
 
 // This file runs "make bench-year" and prints its tables. docs/performance.md describes the method.
@@ -33,7 +33,7 @@ type cost struct {
 	outage             time.Duration
 	restarts, fencings int
 	rescued            bool // the outage lasted until an administrator stepped in
-	seen               browsers.Tally
+	seen               webload.Tally
 }
 
 func (c cost) String() string {
@@ -173,9 +173,9 @@ func (p *pair) measure(t *testing.T, e event) cost {
 }
 
 // admit lets a crowd, which may be nil, visit until leave is called.
-func (p *pair) admit(t *testing.T, crowd *browsers.Crowd) (leave func() browsers.Tally) {
+func (p *pair) admit(t *testing.T, crowd *webload.Crowd) (leave func() webload.Tally) {
 	if crowd == nil {
-		return func() browsers.Tally { return browsers.Tally{} }
+		return func() webload.Tally { return webload.Tally{} }
 	}
 	ours := *crowd
 	ours.URL = "http://" + p.address + crowd.URL

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/story"
+	"systole/integration/lab/scenario"
 )
 
 // buildWithin is how long it may take to set up a site. With shell agents it has taken three minutes.
@@ -19,7 +19,7 @@ const storyTime = 90 * time.Second
 func Play(t *testing.T, l *lab.Lab) { playStory(t, l, variants[0], (*site).play) }
 
 // playStory sets up a site and plays faults on it.
-func playStory(t *testing.T, l *lab.Lab, v variant, play func(*site, *story.Story)) {
+func playStory(t *testing.T, l *lab.Lab, v variant, play func(*site, *scenario.Story)) {
 	t.Helper()
 	if !l.TimeFor(t, "the site of three machines", storyTime) {
 		return
@@ -33,25 +33,25 @@ func playStory(t *testing.T, l *lab.Lab, v variant, play func(*site, *story.Stor
 	if err := s.Build(ctx, t.Logf); err != nil {
 		l.GiveUp(t, "the site: %v", err)
 	}
-	begun := story.Begin(t, s.Site)
+	begun := scenario.Begin(t, s.Site)
 	play(s, begun)
 	begun.End()
 }
 
 // play injects the faults, one after another.
-func (s *site) play(t *story.Story) {
+func (s *site) play(t *scenario.Story) {
 	written := func() *lab.Node { return t.Active(s.single[0]) }
 	t.Play(t.PowerCut("the machine that is written to", written(), newStorage))
 	t.Play(t.PowerCut("a machine that only shows pages", s.idle(t), byCheck))
 	t.Play(t.Kill("a machine that only shows pages", s.idle(t), "nginx", byCheck))
 	t.Play(t.Kill("the machine that is written to", written(), "mariadbd", newStorage, s.Nodes...))
 	t.Play(t.Standby(written(), newStorage))
-	t.Play(t.ColdStart(story.Targets{}))
+	t.Play(t.ColdStart(scenario.Targets{}))
 }
 
 // idle returns a machine that runs no single resource. If there is none, it returns one that does not run the first
 // of them.
-func (s *site) idle(t *story.Story) *lab.Node {
+func (s *site) idle(t *scenario.Story) *lab.Node {
 	var busy []*lab.Node
 	for _, resource := range s.single {
 		busy = append(busy, t.Active(resource))

@@ -10,8 +10,8 @@ import (
 
 	"systole/integration/lab"
 	"systole/integration/lab/editor"
-	"systole/integration/lab/stage"
-	"systole/integration/lab/story"
+	"systole/integration/lab/labcluster"
+	"systole/integration/lab/scenario"
 )
 
 // The directory of the example, and that of ha-lamp, whose files it uses too.
@@ -28,14 +28,14 @@ const (
 
 // site is the cluster of three machines for one variant.
 type site struct {
-	story.Site
+	scenario.Site
 	variant
 }
 
 // newSite defines the machines. They are still off.
 func newSite(l *lab.Lab, v variant) (*site, error) {
-	s := &site{variant: v, Site: story.Site{
-		Cluster: &stage.Cluster{Lab: l, DetectWithin: l.DetectWithin(v.detect)}, Name: "HA LAMP on three machines, " + v.title, Address: address, Inner: v.inner,
+	s := &site{variant: v, Site: scenario.Site{
+		Cluster: &labcluster.Cluster{Lab: l, DetectWithin: l.DetectWithin(v.detect)}, Name: "HA LAMP on three machines, " + v.title, Address: address, Inner: v.inner,
 		Account: editor.Account{User: "editor"}, Installed: true, Services: v.services,
 	}}
 	disk, err := l.SharedDisk("site", 192)
@@ -50,7 +50,7 @@ func newSite(l *lab.Lab, v variant) (*site, error) {
 		}
 		s.Nodes = append(s.Nodes, n)
 	}
-	s.Owned = story.Owned{Webs: s.Nodes, Settings: "/srv/shared/settings.php"}
+	s.Owned = scenario.Owned{Webs: s.Nodes, Settings: "/srv/shared/settings.php"}
 	s.Candidates, s.Clean = s.Nodes, s.sound
 	return s, nil
 }
@@ -75,7 +75,7 @@ func (s *site) Build(ctx context.Context, say func(string, ...any)) error {
 	steps := func(on []*lab.Node, headings ...string) func(context.Context) error {
 		return func(ctx context.Context) error { return s.steps(ctx, string(text), on, headings...) }
 	}
-	return stage.Do(ctx, say, []stage.Task{
+	return labcluster.Do(ctx, say, []labcluster.Task{
 		{Name: "machines booted", Do: func(ctx context.Context) error {
 			return errors.Join(s.CopyExample(sixFold, all...), s.CopyExample(example, all...), s.Lab.Boot(ctx))
 		}},
@@ -98,7 +98,7 @@ func (s *site) Build(ctx context.Context, say func(string, ...any)) error {
 // steps runs the commands below some headings of the README.
 func (s *site) steps(ctx context.Context, readme string, on []*lab.Node, headings ...string) error {
 	for _, h := range headings {
-		blocks, err := stage.Steps(readme, h)
+		blocks, err := labcluster.Steps(readme, h)
 		if err != nil {
 			return err
 		}
@@ -110,12 +110,12 @@ func (s *site) steps(ctx context.Context, readme string, on []*lab.Node, heading
 }
 
 func (s *site) step(ctx context.Context, on []*lab.Node, script string) error {
-	return s.Each(on, func(n *lab.Node) error { return stage.Step(ctx, n, script) })
+	return s.Each(on, func(n *lab.Node) error { return labcluster.Step(ctx, n, script) })
 }
 
 // sound checks the databases and the file system with their own tools.
 func (s *site) sound(ctx context.Context) error {
-	if err := story.DatabasesSound(ctx, s.Nodes); err != nil {
+	if err := scenario.DatabasesSound(ctx, s.Nodes); err != nil {
 		return err
 	}
 	if _, err := s.Nodes[0].Shell(ctx, "crm -w resource stop store"); err != nil {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"systole/integration/lab"
-	"systole/integration/lab/story"
+	"systole/integration/lab/scenario"
 )
 
 func TestMain(m *testing.M) { lab.Main(m) }
@@ -27,7 +27,7 @@ func TestThree(t *testing.T) {
 // TestOnePowerCut is the shortest story with all parts of a site: the machine with the address, the director and the database
 // loses its power while the editor writes.
 func TestOnePowerCut(t *testing.T) {
-	playStory(t, lab.New(t), variants[0], func(_ *site, t *story.Story) {
+	playStory(t, lab.New(t), variants[0], func(_ *site, t *scenario.Story) {
 		active := t.Active("store-ip")
 		_, err := active.Shell(t.Context(), "crm -w configure delete store-apart; crm -w configure location director-here directors rule role=Promoted 5000: '#uname' eq "+active.Name)
 		t.Must("the director joins the database", err)

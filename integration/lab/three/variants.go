@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"time"
 
-	"systole/integration/lab/story"
+	"systole/integration/lab/scenario"
 )
 
 // The site's address, the internal address of the storage, and the address of the pictures in the variant in which
@@ -25,7 +25,7 @@ type variant struct {
 	quirks      string // a shell script that runs first, for what only the lab's machines need
 	limits      string // crm text for what only the lab's cluster needs
 	inner       []netip.Addr
-	services    []story.Service
+	services    []scenario.Service
 	// single are the resources that run on only one machine. Writes go to the machine with the first one.
 	single []string
 }
@@ -38,8 +38,8 @@ const (
 
 // The longest outages that are expected for each kind of fault, with the default of detect-within.
 var (
-	byCheck    = story.Targets{Reads: time.Second, Writes: 3 * time.Second} // found by the director's check
-	newStorage = story.Targets{Reads: time.Second, Writes: 15 * time.Second}
+	byCheck    = scenario.Targets{Reads: time.Second, Writes: 3 * time.Second} // found by the director's check
+	newStorage = scenario.Targets{Reads: time.Second, Writes: 15 * time.Second}
 )
 
 var variants = []variant{sharedDisk(), resourceAgents(), replication()}
@@ -48,7 +48,7 @@ func sharedDisk() variant {
 	return variant{
 		name: "native", title: "shared disk, native agents", config: "site.crm", detect: detectWithin,
 		making: []string{"4. The database, once, on the same machine"}, inner: []netip.Addr{storeAddress},
-		services: []story.Service{story.Mounted("/srv/site"), story.Process("mariadbd"), story.NFSServer(), story.Address(storeAddress)},
+		services: []scenario.Service{scenario.Mounted("/srv/site"), scenario.Process("mariadbd"), scenario.NFSServer(), scenario.Address(storeAddress)},
 		single:   []string{"store-ip", "vip"},
 	}
 }
@@ -88,7 +88,7 @@ func replication() variant {
 		further:  []string{"With replicated databases (all three, in place of step 4)"},
 		making:   []string{"With replicated databases (one machine, afterwards)"},
 		inner:    []netip.Addr{storeAddress, picturesAddress},
-		services: []story.Service{story.Mounted("/srv/site"), story.NFSServer(), story.Address(storeAddress), story.Address(picturesAddress)},
+		services: []scenario.Service{scenario.Mounted("/srv/site"), scenario.NFSServer(), scenario.Address(storeAddress), scenario.Address(picturesAddress)},
 		single:   []string{"db-ip", "store-ip", "vip"},
 	}
 }

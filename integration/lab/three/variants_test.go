@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/integration/lab/stage"
+	"systole/integration/lab/labcluster"
 )
 
 // Each variant must have its file and its steps in the README. Each step of the README must be used by a variant.
@@ -24,7 +24,7 @@ func TestStepsAreInTheReadme(t *testing.T) {
 		used = append(used, slices.Concat(v.further, v.making)...)
 	}
 	for _, heading := range used {
-		if blocks, err := stage.Steps(string(text), heading); err != nil || len(blocks) == 0 {
+		if blocks, err := labcluster.Steps(string(text), heading); err != nil || len(blocks) == 0 {
 			t.Errorf("%q has %d blocks: %v", heading, len(blocks), err)
 		}
 	}

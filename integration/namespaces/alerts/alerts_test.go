@@ -15,11 +15,11 @@ import (
 
 	"systole/crm/service/alerts/alerttest"
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 	"systole/integration/waittest"
 )
 
-func TestMain(m *testing.M) { stage.Main(m) }
+func TestMain(m *testing.M) { nscluster.Main(m) }
 
 const (
 	// waitTimeout is how long to wait for something on a busy machine.
@@ -48,7 +48,7 @@ var wantedAlerts = map[string]map[string]string{
 // site is a cluster whose alerts go to the test.
 type site struct {
 	*testing.T
-	*stage.Cluster
+	*nscluster.Cluster
 	dir   string // where the alert agents write
 	mails <-chan alerttest.Mail
 	noted <-chan alerttest.Notification
@@ -119,7 +119,7 @@ func build(ctx context.Context, t *testing.T) *site {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(top) })
-	c, err := stage.Start(ctx, stage.Options{Dir: top, Bin: stage.Bin(), DetectWithin: calm})
+	c, err := nscluster.Start(ctx, nscluster.Options{Dir: top, Bin: nscluster.Bin(), DetectWithin: calm})
 	if c != nil {
 		t.Cleanup(c.Lab.Close)
 	}
@@ -142,7 +142,7 @@ func build(ctx context.Context, t *testing.T) *site {
 func (s *site) open(ctx context.Context, top string) {
 	s.Helper()
 	for _, err := range []error{
-		os.Mkdir(s.dir, 0o755), os.Chmod(s.dir, 0o777), os.Chmod(top, 0o711), os.Chmod(stage.Bin(), 0o755),
+		os.Mkdir(s.dir, 0o755), os.Chmod(s.dir, 0o777), os.Chmod(top, 0o711), os.Chmod(nscluster.Bin(), 0o755),
 		os.WriteFile(s.file("sendmail"), []byte("#!/bin/sh\ncat >>"+s.file("letters")+"\n"), 0o755),
 		os.WriteFile(s.file("snmptrap"), []byte("#!/bin/sh\necho \"$*\" >>"+s.file("traps")+"\n"), 0o755),
 	} {
@@ -169,7 +169,7 @@ alert letters %[1]salert_smtp.sh.sample attributes PATH=%[2]s:%[3]s:/usr/sbin:/u
 alert traps %[1]salert_snmp.sh.sample select nodes fencing resources attributes to %[5]s
 alert noc snmp select nodes to %[5]s
 alert people mail attributes server=%[4]s select nodes to root@example.org
-`, samples, s.dir, stage.Bin(), server, receiver)
+`, samples, s.dir, nscluster.Bin(), server, receiver)
 }
 
 // must ends the test if a command has failed.

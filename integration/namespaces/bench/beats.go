@@ -14,7 +14,7 @@ import (
 
 	"systole/crm/lease"
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // What an idle daemon costs is mostly what its beats cost. This file measures the beats alone: programs on the nodes send one another as
@@ -48,7 +48,7 @@ func (t *trial) bareBeats(ctx context.Context) error {
 			}
 		}
 		go func() {
-			out, err := n.Run(ctx, []string{stage.DirEnv + "="}, args...)
+			out, err := n.Run(ctx, []string{nscluster.DirEnv + "="}, args...)
 			if err != nil {
 				results <- result{n, 0, err}
 				return

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // Options of [Run].
@@ -61,17 +61,17 @@ func (f figure) String() string {
 
 // trial is one run with its results.
 type trial struct {
-	c       *stage.Cluster
+	c       *nscluster.Cluster
 	o       Options
 	figures []figure
 }
 
 // Run measures everything and prints the table.
-func Run(ctx context.Context, out io.Writer, so stage.Options, o Options) error {
+func Run(ctx context.Context, out io.Writer, so nscluster.Options, o Options) error {
 	if o.Pair {
 		so.Nodes = 2
 	}
-	c, err := stage.Start(ctx, so)
+	c, err := nscluster.Start(ctx, so)
 	if c != nil {
 		defer c.Lab.Close()
 	}
@@ -112,7 +112,7 @@ func Run(ctx context.Context, out io.Writer, so stage.Options, o Options) error 
 func (t *trial) note(f figure) { t.figures = append(t.figures, f) }
 
 func (t *trial) takeAddresses(ctx context.Context) error {
-	return t.c.Configure(ctx, stage.TakeAddresses)
+	return t.c.Configure(ctx, nscluster.TakeAddresses)
 }
 
 // coldStart cuts the power of all nodes of a serving cluster and switches them on together.
@@ -224,7 +224,7 @@ func (t *trial) idle(ctx context.Context) error {
 	if _, err := t.c.Tool(ctx, t.c.Nodes[0], "crm_resource", "--wait"); err != nil {
 		return err
 	}
-	before := map[*netlab.Node]stage.Usage{}
+	before := map[*netlab.Node]nscluster.Usage{}
 	for _, n := range t.c.Nodes {
 		u, err := t.c.DaemonUsage(ctx, n)
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // GrowthOptions of [Growth].
@@ -27,7 +27,7 @@ var alarms = []string{"node lost", "no longer DC", "node lease ended: no DC has 
 
 // Growth forms a cluster of each size and adds resources to it, each step in one commit. That must not disturb what runs
 // already: no lease may end, no node may be lost, and the DC must stay.
-func Growth(ctx context.Context, out io.Writer, so stage.Options, o GrowthOptions) error {
+func Growth(ctx context.Context, out io.Writer, so nscluster.Options, o GrowthOptions) error {
 	fmt.Fprintln(out, "| nodes | resources | all run after | leases lost | idle DC | idle others |")
 	fmt.Fprintln(out, "|---|---|---|---|---|---|")
 	lost, dir := 0, so.Dir
@@ -46,8 +46,8 @@ func Growth(ctx context.Context, out io.Writer, so stage.Options, o GrowthOption
 }
 
 // grow measures one cluster. It returns how many leases have ended.
-func grow(ctx context.Context, out io.Writer, so stage.Options, o GrowthOptions) (lost int, err error) {
-	c, err := stage.Start(ctx, so)
+func grow(ctx context.Context, out io.Writer, so nscluster.Options, o GrowthOptions) (lost int, err error) {
+	c, err := nscluster.Start(ctx, so)
 	if c != nil {
 		defer c.Lab.Close()
 	}
@@ -95,7 +95,7 @@ func grow(ctx context.Context, out io.Writer, so stage.Options, o GrowthOptions)
 }
 
 // startsTake waits until so many resources have started and returns how long after since the last start ended.
-func startsTake(ctx context.Context, c *stage.Cluster, since time.Time, want int, timeout time.Duration) (time.Duration, error) {
+func startsTake(ctx context.Context, c *nscluster.Cluster, since time.Time, want int, timeout time.Duration) (time.Duration, error) {
 	for end := time.Now().Add(timeout); ; {
 		count, _, last := c.StartsSince(since)
 		if count >= want {
@@ -121,8 +121,8 @@ type need struct {
 func (n need) String() string { return fmt.Sprintf("%.2f %%, %d MB", 100*n.share, n.rss/1e6) }
 
 // idle measures all daemons for a while. It returns the need of the DC's daemon and the median of the others.
-func idle(ctx context.Context, c *stage.Cluster, d time.Duration) (dc, others need, _ error) {
-	before := map[*netlab.Node]stage.Usage{}
+func idle(ctx context.Context, c *nscluster.Cluster, d time.Duration) (dc, others need, _ error) {
+	before := map[*netlab.Node]nscluster.Usage{}
 	for _, n := range c.Nodes {
 		u, err := c.DaemonUsage(ctx, n)
 		if err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/vishvananda/netns"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 	"systole/integration/waittest"
 )
 
@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv("SYSTOLE_LONG") == "" && !netlab.Inside() {
 		os.Exit(m.Run()) // all skip, and nothing is built
 	}
-	stage.Main(m)
+	nscluster.Main(m)
 }
 
 const (
@@ -60,7 +60,7 @@ esac
 // site is two machines that run keepalived, and are a cluster without resources.
 type site struct {
 	*testing.T
-	*stage.Cluster
+	*nscluster.Cluster
 	ctx     context.Context
 	a, b    *netlab.Node
 	kernels map[string]*netlink.Handle
@@ -83,8 +83,8 @@ func newSite(t *testing.T, conf func(n, peer *netlab.Node, priority int) string)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	must(t, os.WriteFile(filepath.Join(dir, "systemctl"), []byte(systemctl), 0o755))
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
-	web := stage.FindWeb(ctx)
-	c, err := stage.Start(ctx, stage.Options{Dir: dir, Bin: stage.Bin(), Nodes: 2, DetectWithin: calm, Crowded: true, Web: web, Booted: web.Serve})
+	web := nscluster.FindWeb(ctx)
+	c, err := nscluster.Start(ctx, nscluster.Options{Dir: dir, Bin: nscluster.Bin(), Nodes: 2, DetectWithin: calm, Crowded: true, Web: web, Booted: web.Serve})
 	if c != nil {
 		t.Cleanup(c.Lab.Close)
 	}
@@ -97,7 +97,7 @@ func newSite(t *testing.T, conf func(n, peer *netlab.Node, priority int) string)
 	for i, n := range c.Nodes {
 		s.kernels[n.Name] = kernel(t, n)
 		s.sh(n, fmt.Sprintf("ip address add %s/64 dev eth0 nodad", global(n)))
-		must(t, os.WriteFile(filepath.Join(n.Dir, "keepalived.conf"), []byte(conf(n, stage.Other(c.Nodes, n), 110-10*i)), 0o644))
+		must(t, os.WriteFile(filepath.Join(n.Dir, "keepalived.conf"), []byte(conf(n, nscluster.Other(c.Nodes, n), 110-10*i)), 0o644))
 	}
 	watching.Go(func() {
 		if err := c.Wire.Run(ctx); err != nil {
@@ -148,7 +148,7 @@ func (s *site) showLogs() {
 // sh runs a command line on a node, in the directory that has a/keepalived.conf and b/keepalived.conf.
 func (s *site) sh(n *netlab.Node, line string) string {
 	s.Helper()
-	env := append(stage.Env(stage.Bin(), n.Dir), "NODE="+n.Dir)
+	env := append(nscluster.Env(nscluster.Bin(), n.Dir), "NODE="+n.Dir)
 	out, err := n.Run(s.ctx, env, "/bin/sh", "-c", "cd "+s.Lab.Dir+"; PATH=$PWD:$PATH; "+line)
 	must(s.T, err)
 	return out

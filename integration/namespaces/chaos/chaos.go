@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // Options of [Run].
@@ -32,29 +32,29 @@ const (
 // fault is one kind of fault. undo ends it after a random time.
 type fault struct {
 	name     string
-	strike   func(*stage.Cluster, *netlab.Node) error
-	undo     func(*stage.Cluster, *netlab.Node) error
+	strike   func(*nscluster.Cluster, *netlab.Node) error
+	undo     func(*nscluster.Cluster, *netlab.Node) error
 	min, max time.Duration // how long until undo
 }
 
 func faults() []fault {
-	nothing := func(*stage.Cluster, *netlab.Node) error { return nil }
-	cut := func(d netlab.Direction) func(*stage.Cluster, *netlab.Node) error {
-		return func(_ *stage.Cluster, n *netlab.Node) error { return n.Cut(d) }
+	nothing := func(*nscluster.Cluster, *netlab.Node) error { return nil }
+	cut := func(d netlab.Direction) func(*nscluster.Cluster, *netlab.Node) error {
+		return func(_ *nscluster.Cluster, n *netlab.Node) error { return n.Cut(d) }
 	}
-	repair := func(_ *stage.Cluster, n *netlab.Node) error { return n.Reconnect() }
-	restart := func(c *stage.Cluster, n *netlab.Node) error { return c.StartDaemon(n) }
+	repair := func(_ *nscluster.Cluster, n *netlab.Node) error { return n.Reconnect() }
+	restart := func(c *nscluster.Cluster, n *netlab.Node) error { return c.StartDaemon(n) }
 	return []fault{
-		{"power cut", func(_ *stage.Cluster, n *netlab.Node) error { n.PowerCut(); return nil },
-			(*stage.Cluster).Boot, 500 * time.Millisecond, 3 * time.Second},
+		{"power cut", func(_ *nscluster.Cluster, n *netlab.Node) error { n.PowerCut(); return nil },
+			(*nscluster.Cluster).Boot, 500 * time.Millisecond, 3 * time.Second},
 		{"cable cut", cut(netlab.Both), repair, 200 * time.Millisecond, 3 * time.Second},
 		{"one-way cut, sending", cut(netlab.Sending), repair, 200 * time.Millisecond, 3 * time.Second},
 		{"one-way cut, receiving", cut(netlab.Receiving), repair, 200 * time.Millisecond, 3 * time.Second},
-		{"node frozen", func(_ *stage.Cluster, n *netlab.Node) error { return n.Freeze() },
-			func(_ *stage.Cluster, n *netlab.Node) error { return n.Thaw() }, 50 * time.Millisecond, 3 * time.Second},
-		{"daemon killed", func(c *stage.Cluster, n *netlab.Node) error { return c.SignalDaemon(n, syscall.SIGKILL) },
+		{"node frozen", func(_ *nscluster.Cluster, n *netlab.Node) error { return n.Freeze() },
+			func(_ *nscluster.Cluster, n *netlab.Node) error { return n.Thaw() }, 50 * time.Millisecond, 3 * time.Second},
+		{"daemon killed", func(c *nscluster.Cluster, n *netlab.Node) error { return c.SignalDaemon(n, syscall.SIGKILL) },
 			restart, 10 * time.Millisecond, 2 * time.Second},
-		{"web server killed", func(c *stage.Cluster, n *netlab.Node) error {
+		{"web server killed", func(c *nscluster.Cluster, n *netlab.Node) error {
 			c.KillWeb(n) // no error: the web server may not run there
 			return nil
 		}, nothing, 100 * time.Millisecond, 500 * time.Millisecond},
@@ -62,12 +62,12 @@ func faults() []fault {
 }
 
 // Run causes the faults and prints what happened. It returns an error if the cluster has done something wrong.
-func Run(ctx context.Context, out io.Writer, so stage.Options, o Options) error {
+func Run(ctx context.Context, out io.Writer, so nscluster.Options, o Options) error {
 	if o.Seed == 0 {
 		o.Seed = time.Now().UnixNano() % 1_000_000
 	}
 	fmt.Fprintf(out, "chaos: seed %d, %v; repeat with: make chaos SEED=%d TIME=%v\n", o.Seed, o.Time, o.Seed, o.Time)
-	c, err := stage.Start(ctx, so)
+	c, err := nscluster.Start(ctx, so)
 	if c != nil {
 		defer c.Lab.Close()
 	}
@@ -116,7 +116,7 @@ func Run(ctx context.Context, out io.Writer, so stage.Options, o Options) error 
 
 // strikes causes faults one after another until the time is over, sometimes two at a time on different nodes. At the end
 // it undoes all of them.
-func strikes(ctx context.Context, out io.Writer, c *stage.Cluster, o Options) (map[string]int, error) {
+func strikes(ctx context.Context, out io.Writer, c *nscluster.Cluster, o Options) (map[string]int, error) {
 	random := rand.New(rand.NewPCG(uint64(o.Seed), 0))
 	counts := map[string]int{}
 	kinds := faults()
@@ -154,7 +154,7 @@ func strikes(ctx context.Context, out io.Writer, c *stage.Cluster, o Options) (m
 }
 
 // heal waits until all nodes are online and the page is served.
-func heal(ctx context.Context, c *stage.Cluster) error {
+func heal(ctx context.Context, c *nscluster.Cluster) error {
 	healed, cancel := context.WithTimeoutCause(ctx, healWithin, fmt.Errorf("not healed %v after the last fault", healWithin))
 	defer cancel()
 	if err := c.AwaitOnline(healed); err != nil {
@@ -166,7 +166,7 @@ func heal(ctx context.Context, c *stage.Cluster) error {
 	return nil
 }
 
-func report(out io.Writer, c *stage.Cluster, counts map[string]int, w *writer) {
+func report(out io.Writer, c *nscluster.Cluster, counts map[string]int, w *writer) {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	total := 0
 	for _, f := range faults() {

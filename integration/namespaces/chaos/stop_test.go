@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 	"systole/integration/waittest"
 )
 
-func TestMain(m *testing.M) { stage.Main(m) }
+func TestMain(m *testing.M) { nscluster.Main(m) }
 
 // script is an agent whose service writes to a file ten times a second.
 const script = `#!/bin/sh
@@ -29,7 +29,7 @@ esac
 
 // unfenced is a cluster without fencing in which such a service runs.
 type unfenced struct {
-	*stage.Cluster
+	*nscluster.Cluster
 	t    *testing.T
 	ctx  context.Context
 	life string // directory of the files that the service writes to
@@ -47,7 +47,7 @@ func startUnfenced(t *testing.T, dir, program, stop string, notRunning int) *unf
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(top) })
-	c, err := stage.Start(ctx, stage.Options{Dir: top, Bin: stage.Bin(), DetectWithin: 2 * time.Second})
+	c, err := nscluster.Start(ctx, nscluster.Options{Dir: top, Bin: nscluster.Bin(), DetectWithin: 2 * time.Second})
 	if c != nil {
 		t.Cleanup(c.Lab.Close)
 	}

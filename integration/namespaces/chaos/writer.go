@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // counterName is the cluster property the writer counts in.
@@ -16,12 +16,12 @@ const counterName = "chaos-counter"
 // writer increases a counter in the CIB by one, again and again, through any node. It notes the highest number that was
 // acknowledged. Whatever fails, the counter must never be lower than that.
 type writer struct {
-	c            *stage.Cluster
+	c            *nscluster.Cluster
 	tried        int
 	acknowledged int
 }
 
-func newWriter(c *stage.Cluster) *writer { return &writer{c: c} }
+func newWriter(c *nscluster.Cluster) *writer { return &writer{c: c} }
 
 // writeTimeout is the timeout of one write. After a timeout it is not known whether the write was made.
 const writeTimeout = 5 * time.Second

@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/namespaces/console/browser"
+	"systole/integration/namespaces/console/chromium"
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
-func TestMain(m *testing.M) { stage.Main(m) }
+func TestMain(m *testing.M) { nscluster.Main(m) }
 
 const (
 	// waitTimeout is how long to wait for something on a busy machine.
@@ -33,7 +33,7 @@ property enable-acl=true
 `
 
 func TestConsole(t *testing.T) {
-	if _, err := browser.Path(); err != nil {
+	if _, err := chromium.Path(); err != nil {
 		t.Skipf("needs Chromium: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
@@ -43,7 +43,7 @@ func TestConsole(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	c, err := stage.Start(ctx, stage.Options{Dir: dir, Bin: stage.Bin(), DetectWithin: calm, Console: true, Crowded: true})
+	c, err := nscluster.Start(ctx, nscluster.Options{Dir: dir, Bin: nscluster.Bin(), DetectWithin: calm, Console: true, Crowded: true})
 	if c != nil {
 		t.Cleanup(c.Lab.Close)
 	}
@@ -65,12 +65,12 @@ func TestConsole(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := c.Nodes[0]
-	if out, err := first.Run(ctx, stage.Env(stage.Bin(), first.Dir), "sh", "-c", "echo '"+password+"' | crm console passwd alice"); err != nil {
+	if out, err := first.Run(ctx, nscluster.Env(nscluster.Bin(), first.Dir), "sh", "-c", "echo '"+password+"' | crm console passwd alice"); err != nil {
 		t.Fatal(err, out)
 	}
 
 	profile := filepath.Join(dir, "profile")
-	p, err := browser.Open(t.Context(), profile) // it outlives ctx, so that a failure can show the page
+	p, err := chromium.Open(t.Context(), profile) // it outlives ctx, so that a failure can show the page
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,8 +81,8 @@ func TestConsole(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	do(p.Show(browser.View{Width: 1280, Height: 800}))
-	do(p.Go(fmt.Sprintf("https://%s:%d/", c.Nodes[1].Addr, stage.ConsolePort))) // any node has the console
+	do(p.Show(chromium.View{Width: 1280, Height: 800}))
+	do(p.Go(fmt.Sprintf("https://%s:%d/", c.Nodes[1].Addr, nscluster.ConsolePort))) // any node has the console
 	do(p.Await(ctx, `document.activeElement?.name === "name"`))
 	do(p.Type("alice"))
 	do(p.Press("Tab"))
@@ -163,7 +163,7 @@ func TestConsole(t *testing.T) {
 	soon, stop := context.WithTimeout(ctx, 10*time.Second)
 	defer stop()
 	do(p.Await(soon, `document.title.includes("No contact with b since") && getComputedStyle(document.querySelector("main")).filter.includes("grayscale")`))
-	do(p.Await(ctx, fmt.Sprintf(`document.querySelector("#contact a").href.startsWith("https://%s:%d/")`, first.Addr, stage.ConsolePort)))
+	do(p.Await(ctx, fmt.Sprintf(`document.querySelector("#contact a").href.startsWith("https://%s:%d/")`, first.Addr, nscluster.ConsolePort)))
 	do(c.Nodes[1].Reconnect())
 	do(p.Await(ctx, `document.querySelector("#contact").hidden && document.querySelectorAll(".board thead .is-fine").length === 3`))
 

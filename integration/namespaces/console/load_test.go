@@ -9,9 +9,9 @@ import (
 
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
-	"systole/integration/namespaces/console/browser"
+	"systole/integration/namespaces/console/chromium"
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // pretendDirector puts the socket of an active director on a node. Its only server is down, with a strange error text.
@@ -37,7 +37,7 @@ func pretendDirector(ctx context.Context, t *testing.T, n *netlab.Node) {
 }
 
 // loadPage checks that a user who may only read sees the director of one node in the console of another.
-func loadPage(ctx context.Context, t *testing.T, c *stage.Cluster, p *browser.Page) {
+func loadPage(ctx context.Context, t *testing.T, c *nscluster.Cluster, p *chromium.Page) {
 	t.Helper()
 	pretendDirector(ctx, t, c.Nodes[0])
 	if out, err := c.Crm(ctx, c.Nodes[0], "-F", "configure", "primitive", "lvs", "ocf:systole:ipvs", "meta", "is-managed=false"); err != nil {

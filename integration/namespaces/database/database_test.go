@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 const (
@@ -26,8 +26,8 @@ func TestMain(m *testing.M) {
 	if !wanted {
 		os.Exit(m.Run())
 	}
-	_, _ = stage.Released(stage.Release110) // it must be built outside the lab; the test that needs it reports a failure
-	stage.Main(m)
+	_, _ = nscluster.Released(nscluster.Release110) // it must be built outside the lab; the test that needs it reports a failure
+	nscluster.Main(m)
 }
 
 func needs(t *testing.T) {
@@ -56,7 +56,7 @@ func TestSeedMySQL(t *testing.T) {
 
 // seed makes a pair of one server with a gigabyte of data.
 func seed(t *testing.T, binary, install string) {
-	s := begin(t, stage.Bin())
+	s := begin(t, nscluster.Bin())
 	s.fill(binary, install)
 	s.crm("node standby b")
 	s.must(s.Configure(t.Context(), fmt.Sprintf(server, binary)))
@@ -140,7 +140,7 @@ func (s *site) peakMemory(n *netlab.Node) int {
 // Each release is once the primary of the other, and the upgrade restarts no server.
 func TestRollingUpgrade(t *testing.T) {
 	needs(t)
-	released, err := stage.Released(stage.Release110)
+	released, err := nscluster.Released(nscluster.Release110)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +161,7 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 	}
 	upgrade := func(n *netlab.Node) {
-		s.costs("the upgrade of "+n.Name, time.Second, func() { s.must(s.Upgrade(t.Context(), n, stage.Bin()), s.AwaitOnline(t.Context())) })
+		s.costs("the upgrade of "+n.Name, time.Second, func() { s.must(s.Upgrade(t.Context(), n, nscluster.Bin()), s.AwaitOnline(t.Context())) })
 	}
 	upgrade(s.b)
 	s.switchTo(s.b)
@@ -184,7 +184,7 @@ func TestRollingUpgrade(t *testing.T) {
 // The primary has gone on alone when it is lost. The administrator gives up those writes, and later rebuilds its instance.
 func TestGivingUpThePrimary(t *testing.T) {
 	needs(t)
-	s := begin(t, stage.Bin())
+	s := begin(t, nscluster.Bin())
 	s.must(s.Configure(t.Context(), fmt.Sprintf(server, mariadbd)+"location cli-prefer-dbs dbs role=Promoted inf: a\n"))
 	s.protected(s.b)
 	s.crm("resource clear dbs")

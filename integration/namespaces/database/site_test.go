@@ -15,7 +15,7 @@ import (
 	driver "github.com/go-sql-driver/mysql"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 	"systole/integration/waittest"
 )
 
@@ -44,7 +44,7 @@ const schema = "CREATE DATABASE shop; CREATE TABLE shop.t (n INT PRIMARY KEY); C
 // site is a pair without resources. The data directory of b is a mount point.
 type site struct {
 	*testing.T
-	*stage.Cluster
+	*nscluster.Cluster
 	a, b *netlab.Node
 
 	mu    sync.Mutex
@@ -63,7 +63,7 @@ func begin(t *testing.T, programs string) *site {
 	t.Cleanup(func() { s.must(syscall.Unmount(state, syscall.MNT_DETACH)) })
 	disks := t.TempDir()
 	var err error
-	s.Cluster, err = stage.Start(t.Context(), stage.Options{Dir: state, Bin: programs, Own: true, Nodes: 2, DetectWithin: 2 * time.Second})
+	s.Cluster, err = nscluster.Start(t.Context(), nscluster.Options{Dir: state, Bin: programs, Own: true, Nodes: 2, DetectWithin: 2 * time.Second})
 	s.must(err)
 	t.Cleanup(s.Lab.Close)
 	s.a, s.b = s.Nodes[0], s.Nodes[1]
@@ -144,7 +144,7 @@ func (s *site) protected(replica *netlab.Node) {
 // write has a client insert rows through the virtual IP, each over a new connection, until stop is called.
 func (s *site) write() (stop func()) {
 	cfg := driver.NewConfig()
-	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd = "tcp", stage.VIP.Addr().String()+":3306", "shop", "shop"
+	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd = "tcp", nscluster.VIP.Addr().String()+":3306", "shop", "shop"
 	cfg.Timeout, cfg.ReadTimeout, cfg.Logger = 100*time.Millisecond, 10*time.Second, &driver.NopLogger{}
 	connector, err := driver.NewConnector(cfg)
 	s.must(err)
@@ -203,7 +203,7 @@ func (s *site) switchTo(n *netlab.Node) {
 	s.costs("a switch to "+n.Name, time.Second, func() {
 		s.crm("-w resource move dbs " + n.Name)
 		s.crm("resource clear dbs")
-		s.protected(stage.Other(s.Nodes, n))
+		s.protected(nscluster.Other(s.Nodes, n))
 	})
 }
 

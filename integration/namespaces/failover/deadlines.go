@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // This file measures the failovers of a cluster with fencing. An address that must wait for fencing stands in for data,
@@ -33,11 +33,11 @@ func (s *site) deadlines(mark crashMark, moveEarly func(context.Context) error, 
 }
 
 // requireQuorum is the command that lets the address move before the fencing.
-var requireQuorum = []string{"crm_resource", "--resource", stage.Address, "--meta", "--set-parameter", "requires", "--parameter-value", "quorum"}
+var requireQuorum = []string{"crm_resource", "--resource", nscluster.Address, "--meta", "--set-parameter", "requires", "--parameter-value", "quorum"}
 
 func (u *ours) moveEarly(ctx context.Context) error {
 	if u.nodes == 2 {
-		return u.Configure(ctx, stage.TakeAddresses)
+		return u.Configure(ctx, nscluster.TakeAddresses)
 	}
 	_, err := u.Tool(ctx, u.Nodes[0], requireQuorum[0], requireQuorum[1:]...)
 	return err

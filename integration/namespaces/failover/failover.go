@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // Options of [Run].
@@ -74,7 +74,7 @@ type cause struct {
 }
 
 // Run measures every cause and prints the table.
-func Run(ctx context.Context, out io.Writer, so stage.Options, o Options) error {
+func Run(ctx context.Context, out io.Writer, so nscluster.Options, o Options) error {
 	fmt.Fprintf(out, "A new connection every 5 ms; milliseconds from the last good answer to the first. Failed is the most requests that one trial lost.\nThe phases are those of the median trial.\n")
 	row(out, "", slices.Concat([]any{"trials", "median", "min", "max", "failed"}, names(phaseNames)))
 	if o.Peers || o.Pairs || o.Fencing {

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // keepalived uses VRRP 2 with an advertisement every second by default. Its fast setting is VRRP 3 with one every 50 ms;
@@ -55,7 +55,7 @@ vrrp_instance address {
 		%s
 	}
 }
-`, n.Name, version, priority, interval, stage.VIP), 0o644)
+`, n.Name, version, priority, interval, nscluster.VIP), 0o644)
 		},
 		start: start, stop: terminate("keepalived"),
 		leave: terminate("keepalived"), back: start,

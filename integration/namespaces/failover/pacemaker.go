@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // pacemaker on corosync. A pair has two_node and the stand-in device. It has no delay against a fence race, so it is as
@@ -85,7 +85,7 @@ func newPacemaker(nodes int, s setting, fenced bool) peer {
 			}
 			return tool(ctx, n, "cibadmin", "--create", "--scope", "resources", "--xml-text", fmt.Sprintf(`<primitive id="vip" class="ocf" provider="heartbeat" type="IPaddr2">
 <instance_attributes id="vip-params"><nvpair id="vip-ip" name="ip" value="%s"/><nvpair id="vip-length" name="cidr_netmask" value="%d"/><nvpair id="vip-nic" name="nic" value="eth0"/></instance_attributes>
-<operations><op id="vip-monitor" name="monitor" interval="10s" timeout="20s"/></operations></primitive>`, stage.VIP.Addr(), stage.VIP.Bits()))
+<operations><op id="vip-monitor" name="monitor" interval="10s" timeout="20s"/></operations></primitive>`, nscluster.VIP.Addr(), nscluster.VIP.Bits()))
 		},
 		members: func(ctx context.Context, n *netlab.Node) (int, error) {
 			text, err := n.Run(ctx, nil, "crm_mon", "-1", "--output-as=xml")

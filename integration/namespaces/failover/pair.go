@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // This file has what all pairs are measured with: the same faults, and the same fence device.
@@ -26,7 +26,7 @@ type machines struct {
 // machine until the active one has dealt with it.
 func (s *site) ofAPair(m machines) []cause {
 	onOther := func(do step) step {
-		return func(ctx context.Context, n *netlab.Node) error { return do(ctx, stage.Other(s.nodes, n)) }
+		return func(ctx context.Context, n *netlab.Node) error { return do(ctx, nscluster.Other(s.nodes, n)) }
 	}
 	settle := func(ctx context.Context, _ *netlab.Node) error { return s.settled(ctx) }
 	reboot := inTurn(m.shutDown, onOther(m.alone), m.boot, settle)

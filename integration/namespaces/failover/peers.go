@@ -13,7 +13,7 @@ import (
 
 	"systole/crm/lease"
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 	"systole/integration/waittest"
 )
 
@@ -52,7 +52,7 @@ const (
 
 // compare measures an address without a web server, on three nodes and on pairs: first with Systole, by default and with
 // its fastest setting, then with the others.
-func compare(ctx context.Context, out io.Writer, so stage.Options, o Options) error {
+func compare(ctx context.Context, out io.Writer, so nscluster.Options, o Options) error {
 	var clusters []ours
 	var peers []peer
 	usual, fastest := o.DetectWithin, lease.MinDetectWithin
@@ -105,13 +105,13 @@ func (p peer) missing() string {
 	return ""
 }
 
-func (p peer) run(ctx context.Context, out io.Writer, dir string, web stage.Web, o Options) error {
+func (p peer) run(ctx context.Context, out io.Writer, dir string, web nscluster.Web, o Options) error {
 	lab, err := netlab.New(dir)
 	if err != nil {
 		return err
 	}
 	defer lab.Close()
-	s := &site{client: stage.NewClient()}
+	s := &site{client: nscluster.NewClient()}
 	s.tool = func(ctx context.Context, n *netlab.Node, argv []string) error {
 		_, err := n.Run(ctx, nil, argv...)
 		return err
@@ -123,7 +123,7 @@ func (p peer) run(ctx context.Context, out io.Writer, dir string, web stage.Web,
 		}
 		s.nodes = append(s.nodes, n)
 	}
-	s.wire = lab.NewWire(stage.VIP.Addr())
+	s.wire = lab.NewWire(nscluster.VIP.Addr())
 	boot := func(ctx context.Context, n *netlab.Node) error {
 		n.Binds = map[string]string{}
 		if err := errors.Join(web.Install(n), p.install(n, s.nodes), n.Boot()); err != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // QuietOptions of [Quiet].
@@ -23,9 +23,9 @@ type QuietOptions struct {
 
 // Quiet runs a cluster without any fault, on an idle machine or beside processes that use every core. It counts false
 // alarms: lost nodes, ended leases, new DCs and moves of the address. It fails if there is one.
-func Quiet(ctx context.Context, out io.Writer, so stage.Options, o QuietOptions) error {
+func Quiet(ctx context.Context, out io.Writer, so nscluster.Options, o QuietOptions) error {
 	so.DetectWithin = o.DetectWithin
-	c, err := stage.Start(ctx, so)
+	c, err := nscluster.Start(ctx, so)
 	if c != nil {
 		defer c.Lab.Close()
 	}
@@ -80,7 +80,7 @@ func Quiet(ctx context.Context, out io.Writer, so stage.Options, o QuietOptions)
 }
 
 // printPace prints what the daemons have measured of this machine.
-func printPace(ctx context.Context, out io.Writer, c *stage.Cluster) error {
+func printPace(ctx context.Context, out io.Writer, c *nscluster.Cluster) error {
 	for _, n := range c.Nodes {
 		client := api.NewClient(c.Socket(n))
 		t, err := client.Timing(ctx)

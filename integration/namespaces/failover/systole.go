@@ -10,7 +10,7 @@ import (
 
 	"systole/crm/control/pair"
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // ours is a Systole cluster with an address and a web server.
@@ -21,8 +21,8 @@ type ours struct {
 	fenced       bool      // it has the stand-in device; a pair without one takes addresses without proof
 	crashes      crashMark // if set, the faults are those of [deadlines]
 
-	*stage.Cluster
-	web      stage.Web
+	*nscluster.Cluster
+	web      nscluster.Web
 	resource string // the resource with the address
 }
 
@@ -34,16 +34,16 @@ func withDevice(nodes int) string {
 
 func hostList(nodes int) string { return strings.Join([]string{"a", "b", "c"}[:nodes], " ") }
 
-func (u ours) run(ctx context.Context, out io.Writer, so stage.Options, o Options) error {
+func (u ours) run(ctx context.Context, out io.Writer, so nscluster.Options, o Options) error {
 	so.Nodes, so.DetectWithin = u.nodes, u.detectWithin
-	c, err := stage.Start(ctx, so)
+	c, err := nscluster.Start(ctx, so)
 	if c != nil {
 		defer c.Lab.Close()
 	}
 	if err != nil {
 		return err
 	}
-	u.Cluster, u.web, u.resource = c, so.Web, stage.Group
+	u.Cluster, u.web, u.resource = c, so.Web, nscluster.Group
 	s := &site{wire: c.Wire, client: c.Client, nodes: c.Nodes, marks: c.MarksSince, settled: c.AwaitOnline}
 	s.tool = func(ctx context.Context, n *netlab.Node, argv []string) error {
 		_, err := c.Tool(ctx, n, argv[0], argv[1:]...)
@@ -51,7 +51,7 @@ func (u ours) run(ctx context.Context, out io.Writer, so stage.Options, o Option
 	}
 	name, text, causes := "Systole", c.GroupText(), u.causes()
 	if u.warm {
-		u.resource = stage.Address
+		u.resource = nscluster.Address
 		text, causes = c.AddressText(), u.losses()
 		for _, n := range c.Nodes {
 			if err := so.Web.Serve(n); err != nil {
@@ -61,7 +61,7 @@ func (u ours) run(ctx context.Context, out io.Writer, so stage.Options, o Option
 	}
 	more := ""
 	if u.nodes == 2 {
-		name, more, causes = "Systole, a pair, two-node-takeover=addresses", stage.TakeAddresses, s.ofAPair(machines{u.boot, c.ShutDown, u.alone})
+		name, more, causes = "Systole, a pair, two-node-takeover=addresses", nscluster.TakeAddresses, s.ofAPair(machines{u.boot, c.ShutDown, u.alone})
 	}
 	if u.fenced {
 		if u.nodes == 2 {

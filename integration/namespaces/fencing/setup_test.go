@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) {
 	if os.Getenv("SYSTOLE_LONG") != "" {
-		stage.Main(m)
+		nscluster.Main(m)
 	}
 	m.Run()
 }
@@ -26,7 +26,7 @@ const waitTimeout = 3 * time.Minute
 
 type pair struct {
 	*testing.T
-	*stage.Cluster
+	*nscluster.Cluster
 	dir         string
 	certificate []byte // of the HTTPS stand-ins, for example.com
 
@@ -45,9 +45,9 @@ func begin(t *testing.T) *pair {
 	p.dir, err = os.MkdirTemp("/tmp", "f") // the path must be short, because it has sockets
 	p.must(err)
 	t.Cleanup(func() { os.RemoveAll(p.dir) })
-	p.must(os.Symlink(filepath.Join(stage.Bin(), "crm"), filepath.Join(p.dir, "stonith_admin")))
-	p.Cluster, err = stage.Start(t.Context(),
-		stage.Options{Dir: p.dir, Bin: stage.Bin(), Nodes: 2, DetectWithin: 5 * time.Second, Web: stage.Builtin(), Crowded: true, Booted: p.ownFiles})
+	p.must(os.Symlink(filepath.Join(nscluster.Bin(), "crm"), filepath.Join(p.dir, "stonith_admin")))
+	p.Cluster, err = nscluster.Start(t.Context(),
+		nscluster.Options{Dir: p.dir, Bin: nscluster.Bin(), Nodes: 2, DetectWithin: 5 * time.Second, Web: nscluster.Builtin(), Crowded: true, Booted: p.ownFiles})
 	if p.Cluster != nil {
 		t.Cleanup(p.Lab.Close)
 	}
@@ -103,7 +103,7 @@ func (p *pair) try(node, script string) (string, error) {
 	ctx, cancel := context.WithTimeout(p.Context(), waitTimeout)
 	defer cancel()
 	n := p.Node(node)
-	return n.Run(ctx, stage.Env(stage.Bin()+":"+p.dir, n.Dir), "sh", "-ec", "exec 2>&1\n"+script)
+	return n.Run(ctx, nscluster.Env(nscluster.Bin()+":"+p.dir, n.Dir), "sh", "-ec", "exec 2>&1\n"+script)
 }
 
 // says runs a script that must succeed and print some words.

@@ -15,7 +15,7 @@ import (
 
 	"systole/crm/cli/tools"
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 	"systole/integration/waittest"
 )
 
@@ -32,14 +32,14 @@ func TestMain(m *testing.M) {
 	if !wanted {
 		os.Exit(m.Run())
 	}
-	stage.Required = !netlab.Inside()
-	stage.Main(m)
+	nscluster.Required = !netlab.Inside()
+	nscluster.Main(m)
 }
 
 // site is the cluster with the test.
 type site struct {
 	*testing.T
-	*stage.Cluster
+	*nscluster.Cluster
 	// onBoot is a script that a node runs when it returns, before its daemon starts.
 	onBoot string
 }
@@ -58,12 +58,12 @@ func begin(t *testing.T, programs ...string) *site {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { syscall.Unmount(disks, syscall.MNT_DETACH) })
-	err := errors.Join(stage.CopySystem(disks+"/a"), stage.CopySystem(disks+"/b"), stage.CopySystem(disks+"/c"))
+	err := errors.Join(nscluster.CopySystem(disks+"/a"), nscluster.CopySystem(disks+"/b"), nscluster.CopySystem(disks+"/c"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := &site{T: t}
-	s.Cluster, err = stage.Start(t.Context(), stage.Options{Dir: disks, Bin: stage.Bin(), Own: true, DetectWithin: calm, Crowded: true, Booted: s.booted})
+	s.Cluster, err = nscluster.Start(t.Context(), nscluster.Options{Dir: disks, Bin: nscluster.Bin(), Own: true, DetectWithin: calm, Crowded: true, Booted: s.booted})
 	if s.Cluster != nil {
 		t.Cleanup(s.Lab.Close)
 		t.Cleanup(s.postMortem)
@@ -85,7 +85,7 @@ func begin(t *testing.T, programs ...string) *site {
 
 // booted mounts a node's file systems.
 func (s *site) booted(n *netlab.Node) error {
-	_, err := s.try(n, stage.MountSystem(n)+s.onBoot)
+	_, err := s.try(n, nscluster.MountSystem(n)+s.onBoot)
 	return err
 }
 
@@ -93,7 +93,7 @@ func (s *site) booted(n *netlab.Node) error {
 func (s *site) try(n *netlab.Node, script string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
-	env := append(stage.Env("/usr/sbin", n.Dir), "HOME=/tmp", "TMPDIR=/tmp", "LC_ALL=C.UTF-8")
+	env := append(nscluster.Env("/usr/sbin", n.Dir), "HOME=/tmp", "TMPDIR=/tmp", "LC_ALL=C.UTF-8")
 	return n.Run(ctx, env, "/bin/sh", "-ec", "cd /\n"+script)
 }
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 	"systole/integration/waittest"
 )
 
@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	stage.Main(m)
+	nscluster.Main(m)
 }
 
 const (
@@ -36,7 +36,7 @@ const (
 // life is the cluster with the test.
 type life struct {
 	*testing.T
-	c *stage.Cluster
+	c *nscluster.Cluster
 }
 
 // crm runs a command that must succeed.
@@ -173,14 +173,14 @@ func (l *life) forget(n *netlab.Node) {
 }
 
 // begin forms a cluster in which each node has its own programs.
-func begin(t *testing.T, o stage.Options) *life {
+func begin(t *testing.T, o nscluster.Options) *life {
 	dir, err := os.MkdirTemp("/tmp", "f") // the path must be short, because it has sockets
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	o.Dir, o.Own = dir, true
-	cluster, err := stage.Start(t.Context(), o)
+	cluster, err := nscluster.Start(t.Context(), o)
 	if cluster != nil {
 		t.Cleanup(cluster.Lab.Close)
 	}
@@ -191,7 +191,7 @@ func begin(t *testing.T, o stage.Options) *life {
 }
 
 func TestLifeOfACluster(t *testing.T) {
-	l := begin(t, stage.Options{Bin: stage.Bin(), DetectWithin: calm})
+	l := begin(t, nscluster.Options{Bin: nscluster.Bin(), DetectWithin: calm})
 	a, b, c := l.c.Nodes[0], l.c.Nodes[1], l.c.Nodes[2]
 	l.dieAndReturn(a, b)
 	l.crm(a, "configure", "property", "stonith-enabled=false")

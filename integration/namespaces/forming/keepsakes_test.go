@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // What no change of keys or members may lose: a secret, an account and an event.
@@ -17,7 +17,7 @@ const (
 
 // sh runs a shell command on a node.
 func (l *life) sh(n *netlab.Node, script string) (string, error) {
-	return n.Run(l.Context(), stage.Env(filepath.Join(n.Dir, "bin"), n.Dir), "sh", "-c", script)
+	return n.Run(l.Context(), nscluster.Env(filepath.Join(n.Dir, "bin"), n.Dir), "sh", "-c", script)
 }
 
 func (l *life) leaveKeepsakes(n *netlab.Node) {

@@ -16,7 +16,7 @@ import (
 
 	"systole/crm/api"
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 	"systole/integration/waittest"
 )
 
@@ -38,7 +38,7 @@ func wire(t *testing.T, detectWithin time.Duration) wired {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := stage.Start(t.Context(), stage.Options{Dir: dir, Bin: stage.Bin(), DetectWithin: detectWithin, Web: stage.Builtin()})
+	c, err := nscluster.Start(t.Context(), nscluster.Options{Dir: dir, Bin: nscluster.Bin(), DetectWithin: detectWithin, Web: nscluster.Builtin()})
 	t.Cleanup(func() {
 		if c != nil {
 			c.Lab.Close()
@@ -110,7 +110,7 @@ func TestBrokenLinkIsReported(t *testing.T) {
 	_, output := w.twoLinks()
 	a, b := w.c.Nodes[0], w.c.Nodes[1]
 	cfgtool := filepath.Join(a.Dir, "corosync-cfgtool")
-	w.must(os.Symlink(filepath.Join(stage.Bin(), "crm"), cfgtool))
+	w.must(os.Symlink(filepath.Join(nscluster.Bin(), "crm"), cfgtool))
 	client := api.NewClient(w.c.Socket(a))
 	defer client.Close()
 	metrics := func() string {

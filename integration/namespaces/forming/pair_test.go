@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // pair waits until a machine sees the pair in a state.
@@ -61,7 +61,7 @@ var takesAddresses = "property two-node-takeover=addresses two-node-tiebreaker="
 
 // Two machines without a fence device, with real stores, a real ping and real ARP.
 func TestPair(t *testing.T) {
-	l := begin(t, stage.Options{Bin: stage.Bin(), Nodes: 2, DetectWithin: unhurried})
+	l := begin(t, nscluster.Options{Bin: nscluster.Bin(), Nodes: 2, DetectWithin: unhurried})
 	x, y := l.servePair(takesAddresses)
 	l.pair(y, "together")
 
@@ -82,7 +82,7 @@ func TestPair(t *testing.T) {
 	l.must(y.Cut(netlab.Both))
 	l.servedBy(x)
 	l.await(y, "the tie-breaker is missed", func(s status) bool { return strings.Contains(s.Pair.Sentence, "tie-breaker") })
-	for end := time.Now().Add(waitTimeout); !strings.Contains(l.crm(y, "resource", "status", stage.Address), "NOT running"); time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !strings.Contains(l.crm(y, "resource", "status", nscluster.Address), "NOT running"); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%s does not give the address up\n%s", y.Name, l.logs())
 		}
@@ -102,7 +102,7 @@ func TestPair(t *testing.T) {
 
 // A node that was removed while it was off sends beats again when it boots. They are no sign of the peer.
 func TestPairBesideARemovedNode(t *testing.T) {
-	l := begin(t, stage.Options{Bin: stage.Bin(), Nodes: 3, DetectWithin: unhurried})
+	l := begin(t, nscluster.Options{Bin: nscluster.Bin(), Nodes: 3, DetectWithin: unhurried})
 	a, b, c := l.c.Nodes[0], l.c.Nodes[1], l.c.Nodes[2]
 	l.servePair(takesAddresses)
 	c.PowerCut()
@@ -122,17 +122,17 @@ func TestUpgradeMakesAPair(t *testing.T) {
 	if os.Getenv(upgradeEnv) != "1" {
 		t.Skipf("it builds earlier releases: make upgrade runs it, with %s=1", upgradeEnv)
 	}
-	old, err := stage.Released(withoutPairs)
+	old, err := nscluster.Released(withoutPairs)
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := begin(t, stage.Options{Bin: old, Nodes: 2, DetectWithin: unhurried})
+	l := begin(t, nscluster.Options{Bin: old, Nodes: 2, DetectWithin: unhurried})
 	x, y := l.servePair("")
 	since := time.Now()
 	l.crm(x, "-w", "maintenance", "on")
 	time.Sleep(unhurried) // both nodes must have promised to keep their resources
 	for _, n := range []*netlab.Node{y, x} {
-		l.must(l.c.Install(n, stage.Bin()))
+		l.must(l.c.Install(n, nscluster.Bin()))
 		l.end(n)
 		l.must(l.c.StartDaemon(n))
 		l.await(n, "both are online", func(s status) bool { return s.Quorum && s.online() == "a b" })

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // refusedReloads asks for reloads that cannot work. The daemon must go on, and still reload when all is well.
@@ -40,7 +40,7 @@ func (l *life) refusedReloads(n *netlab.Node) {
 	if started := l.c.CountSince(since, "node started")[0]; started > 0 {
 		l.Errorf("%d daemons were started", started)
 	}
-	l.must(l.c.Upgrade(l.Context(), n, stage.Bin()))
+	l.must(l.c.Upgrade(l.Context(), n, nscluster.Bin()))
 }
 
 // aloneAtOnce reloads and stops the daemon of a node that has no majority. Neither may wait for a DC.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // A pair is upgraded one machine after the other, while clients ask for the page and the configuration is changed. In between, each
@@ -17,17 +17,17 @@ func TestRollingUpgradeOfAPair(t *testing.T) {
 	if os.Getenv(upgradeEnv) != "1" {
 		t.Skipf("it builds earlier releases: make upgrade runs it, with %s=1", upgradeEnv)
 	}
-	for _, commit := range stage.TestedSince(stage.Release100) { // the first with pairs
+	for _, commit := range nscluster.TestedSince(nscluster.Release100) { // the first with pairs
 		t.Run(commit, func(t *testing.T) { rollPair(t, commit) })
 	}
 }
 
 func rollPair(t *testing.T, commit string) {
-	old, err := stage.Released(commit)
+	old, err := nscluster.Released(commit)
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := begin(t, stage.Options{Bin: old, Nodes: 2, DetectWithin: unhurried})
+	l := begin(t, nscluster.Options{Bin: old, Nodes: 2, DetectWithin: unhurried})
 	first, second := l.servePair("property two-node-takeover=addresses\n")
 	l.bothTogether()
 	writing, stop := context.WithCancel(t.Context())
@@ -35,12 +35,12 @@ func rollPair(t *testing.T, commit string) {
 	written := make(chan []string, 1)
 	go func() { written <- l.write(writing) }()
 
-	l.reloadUnnoticed(first, stage.Bin())
+	l.reloadUnnoticed(first, nscluster.Bin())
 	l.failOver(first, second)
 	l.failOver(second, first)
-	l.runs(first, stage.Bin())
+	l.runs(first, nscluster.Bin())
 	l.runs(second, old)
-	l.reloadUnnoticed(second, stage.Bin())
+	l.reloadUnnoticed(second, nscluster.Bin())
 	l.reloadUnnoticed(first, old)
 
 	stop()

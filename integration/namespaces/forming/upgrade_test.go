@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 const (
@@ -34,9 +34,9 @@ func buildReleases() error {
 	if os.Getenv(upgradeEnv) != "1" || netlab.Inside() {
 		return nil
 	}
-	stage.Required = true
-	for _, commit := range stage.Tested() {
-		if _, err := stage.Released(commit); err != nil {
+	nscluster.Required = true
+	for _, commit := range nscluster.Tested() {
+		if _, err := nscluster.Released(commit); err != nil {
 			return err
 		}
 	}
@@ -49,19 +49,19 @@ func TestAllAtOnce(t *testing.T) {
 	if os.Getenv(upgradeEnv) != "1" {
 		t.Skipf("it builds earlier releases: make upgrade runs it, with %s=1", upgradeEnv)
 	}
-	for _, commit := range stage.Tested() {
+	for _, commit := range nscluster.Tested() {
 		t.Run(commit, func(t *testing.T) {
-			old, err := stage.Released(commit)
+			old, err := nscluster.Released(commit)
 			if err != nil {
 				t.Fatal(err)
 			}
-			l := begin(t, stage.Options{Bin: old, DetectWithin: unhurried})
+			l := begin(t, nscluster.Options{Bin: old, DetectWithin: unhurried})
 			l.servePage()
-			l.underLoad("the upgrade", stage.Bin(), func() {
+			l.underLoad("the upgrade", nscluster.Bin(), func() {
 				var all sync.WaitGroup
 				for _, n := range l.c.Nodes {
 					all.Go(func() {
-						if err := l.c.Upgrade(t.Context(), n, stage.Bin()); err != nil {
+						if err := l.c.Upgrade(t.Context(), n, nscluster.Bin()); err != nil {
 							t.Error(err)
 						}
 					})
@@ -81,7 +81,7 @@ func TestAllAtOnce(t *testing.T) {
 func (l *life) servePage() {
 	l.must(l.c.Configure(l.Context(), l.c.GroupText()))
 	l.crm(l.c.Nodes[0], "resource", "secret", "stash", "www", "root")
-	l.crm(l.c.Nodes[0], "-w", "resource", "start", stage.Group)
+	l.crm(l.c.Nodes[0], "-w", "resource", "start", nscluster.Group)
 	go l.c.Wire.Run(l.Context())
 	go l.c.Client.Run(l.Context())
 	if !l.c.Client.Await(l.Context(), time.Now(), waitTimeout, func(string) bool { return true }) {
@@ -185,7 +185,7 @@ func (l *life) movePage(from string) {
 	if strings.TrimSpace(from) == to.Name {
 		to = l.c.Nodes[1]
 	}
-	l.crm(to, "-w", "resource", "move", stage.Group, to.Name)
+	l.crm(to, "-w", "resource", "move", nscluster.Group, to.Name)
 	if !l.c.Client.Await(l.Context(), time.Now(), waitTimeout, func(body string) bool { return strings.TrimSpace(body) == to.Name }) {
 		l.Errorf("node %s does not serve the page", to.Name)
 	}

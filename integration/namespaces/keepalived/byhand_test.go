@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // An address that was configured by hand follows its device too: without a watcher, a failure-timeout or a monitor that is ever due.
 func TestAddressByHand(t *testing.T) {
 	long(t)
-	p, c := systole(t, site{name: "by-hand"}, func(_ *pair, c *stage.Cluster) error {
+	p, c := systole(t, site{name: "by-hand"}, func(_ *pair, c *nscluster.Cluster) error {
 		file := filepath.Join(c.Nodes[0].Dir, "site.crm")
 		must(t, os.WriteFile(file, []byte(`primitive vip ocf:systole:IPaddr2 params ip=10.1.0.101 cidr_netmask=24 nic=eth1 op monitor interval=1h
 location vip-on-a vip 10: a

@@ -19,7 +19,7 @@ import (
 
 	"systole/crm/lease"
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 var (
@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 	case os.Getenv(siteEnv) != "":
 		os.Exit(netlab.Suite(m.Run))
 	}
-	stage.Main(m)
+	nscluster.Main(m)
 }
 
 func TestSameAsKeepalived(t *testing.T) {
@@ -126,7 +126,7 @@ func scratch(t *testing.T, name string) string {
 }
 
 func play(t *testing.T, s site) {
-	ours, cluster := systole(t, s, func(p *pair, c *stage.Cluster) error { // the import must end with 0
+	ours, cluster := systole(t, s, func(p *pair, c *nscluster.Cluster) error { // the import must end with 0
 		_, err := c.Crm(t.Context(), c.Nodes[0], "import", "keepalived", "a="+p.machines[0].file("keepalived.conf"), "b="+p.machines[1].file("keepalived.conf"), "--load")
 		return err
 	})
@@ -170,10 +170,10 @@ func play(t *testing.T, s site) {
 }
 
 // systole forms a cluster, has it configured, and leaves both machines off as after an orderly shutdown.
-func systole(t *testing.T, s site, configure func(*pair, *stage.Cluster) error) (*pair, *stage.Cluster) {
+func systole(t *testing.T, s site, configure func(*pair, *nscluster.Cluster) error) (*pair, *nscluster.Cluster) {
 	ctx := t.Context()
 	p := &pair{}
-	c, err := stage.Start(ctx, stage.Options{Dir: scratch(t, s.name), Bin: stage.Bin(), Nodes: 2, DetectWithin: *detect, Crowded: true, Booted: func(n *netlab.Node) error { return p.prepare(n) }})
+	c, err := nscluster.Start(ctx, nscluster.Options{Dir: scratch(t, s.name), Bin: nscluster.Bin(), Nodes: 2, DetectWithin: *detect, Crowded: true, Booted: func(n *netlab.Node) error { return p.prepare(n) }})
 	must(t, err)
 	t.Cleanup(c.Lab.Close)
 	must(t, c.AwaitOnline(ctx))

@@ -22,11 +22,11 @@ import (
 	"systole/crm/api"
 	"systole/crm/service/lvs/doctor"
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 	"systole/integration/waittest"
 )
 
-func TestMain(m *testing.M) { stage.Main(m) }
+func TestMain(m *testing.M) { nscluster.Main(m) }
 
 const (
 	vip = "10.77.0.100"
@@ -46,7 +46,7 @@ property stonith-enabled=false no-quorum-policy=stop
 // site is a cluster whose three nodes are web nodes.
 type site struct {
 	*testing.T
-	*stage.Cluster
+	*nscluster.Cluster
 	tables chan string
 }
 
@@ -56,7 +56,7 @@ func TestLoop(t *testing.T) {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()
-	c, err := stage.Start(ctx, stage.Options{Dir: dir, Bin: stage.Bin(), DetectWithin: calm})
+	c, err := nscluster.Start(ctx, nscluster.Options{Dir: dir, Bin: nscluster.Bin(), DetectWithin: calm})
 	must(t, err)
 	t.Cleanup(c.Lab.Close)
 	s := &site{T: t, Cluster: c, tables: make(chan string, 100)}
@@ -132,7 +132,7 @@ func TestLoop(t *testing.T) {
 
 // feed reads the weights that a director on a would read, as "NODE WEIGHT, …".
 func (s *site) feed(ctx context.Context) {
-	cmd := exec.CommandContext(ctx, filepath.Join(stage.Bin(), "crm"), "--socket", s.Socket(s.Nodes[0]), "lvs", "feed")
+	cmd := exec.CommandContext(ctx, filepath.Join(nscluster.Bin(), "crm"), "--socket", s.Socket(s.Nodes[0]), "lvs", "feed")
 	out, err := cmd.StdoutPipe()
 	must(s.T, err)
 	must(s.T, cmd.Start())

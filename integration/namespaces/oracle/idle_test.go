@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 const (
@@ -30,7 +30,7 @@ func TestIdleCost(t *testing.T) {
 	}
 	earlier := programs(t, func(dir string) (err error) {
 		if from == "release" {
-			if from, err = stage.Released(stage.Releases[len(stage.Releases)-1]); err != nil {
+			if from, err = nscluster.Released(nscluster.Releases[len(nscluster.Releases)-1]); err != nil {
 				return err
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // This file lets several sites run at once. A process can have only one lab, so each site gets a process.
@@ -63,7 +63,7 @@ func programs(t *testing.T, install func(dir string) error) string {
 }
 
 // built returns [programs] of this source tree.
-func built(t *testing.T) string { return programs(t, stage.Programs) }
+func built(t *testing.T) string { return programs(t, nscluster.Programs) }
 
 // isolate runs body as a subtest in a process and a lab of its own, and returns the output. It is safe for concurrent use.
 func isolate(t *testing.T, name, dir string, k template, body func(*testing.T)) (output string) {

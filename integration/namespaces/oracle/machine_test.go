@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // timeout bounds each command, and each wait for which nothing is promised. It allows for a busy computer.
@@ -57,7 +57,7 @@ func (m *machine) boot() {
 	}
 	must(m.t, os.MkdirAll(m.cgroup, 0o755))
 	must(m.t, m.Boot())
-	_, err := m.Spawn(nil, "console.log", stage.BootSystemd(m.Name, m.root, m.cgroup)...)
+	_, err := m.Spawn(nil, "console.log", nscluster.BootSystemd(m.Name, m.root, m.cgroup)...)
 	must(m.t, err)
 	m.until("systemctl is-active multi-user.target")
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // template is the name of a template, and so a kind of site.
@@ -87,9 +87,9 @@ func (s *site) addMachines(lab *netlab.Lab, names string, detectWithin time.Dura
 }
 
 func (s *site) addWebServers(lab *netlab.Lab, requests ...request) {
-	cgroups, err := stage.MountCgroups(filepath.Join(lab.Dir, "cgroup"))
+	cgroups, err := nscluster.MountCgroups(filepath.Join(lab.Dir, "cgroup"))
 	must(s.t, err)
-	s.t.Cleanup(func() { must(s.t, stage.RemoveCgroups(cgroups)) })
+	s.t.Cleanup(func() { must(s.t, nscluster.RemoveCgroups(cgroups)) })
 	s.pair = s.addMachines(lab, "a b", 3*time.Second, requests)
 	for _, m := range s.pair {
 		m.cgroup = filepath.Join(cgroups, m.Name)

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // wall replaces the rules of a node's firewall.
@@ -16,7 +16,7 @@ func (p pair) wall(node, rules string) {
 }
 
 func TestClientsAreAsked(t *testing.T) {
-	p := begin(t, stage.Bin())
+	p := begin(t, nscluster.Bin())
 	p.within(time.Minute, "b", "health --check -o json", `"state": "OK"`, "b reaches 10.77.0.100 port 80", "b has passed its checks")
 
 	p.wall("a", "tcp dport 80 drop")
@@ -41,7 +41,7 @@ func TestDrillDecidesASuspicion(t *testing.T) {
 	if os.Getenv("SYSTOLE_LONG") == "" {
 		t.Skip("a long test: make verify-all runs it")
 	}
-	p := begin(t, stage.Bin())
+	p := begin(t, nscluster.Bin())
 	for _, node := range []string{"a", "b"} {
 		p.wall(node, "ip daddr != 10.77.0.100 tcp dport 80 drop")
 	}

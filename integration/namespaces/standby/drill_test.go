@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 const stack = `primitive disk ocf:systole:Stateful op monitor interval=2s role=Promoted op monitor interval=3s role=Unpromoted
@@ -29,8 +29,8 @@ func drilled(t *testing.T, nodes int, text string) pair {
 	dir, err := os.MkdirTemp("/tmp", "d")
 	p.must(err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	p.Cluster, err = stage.Start(t.Context(),
-		stage.Options{Dir: dir, Bin: stage.Bin(), Nodes: nodes, DetectWithin: 3 * time.Second, Web: stage.FindWeb(t.Context()), Crowded: true})
+	p.Cluster, err = nscluster.Start(t.Context(),
+		nscluster.Options{Dir: dir, Bin: nscluster.Bin(), Nodes: nodes, DetectWithin: 3 * time.Second, Web: nscluster.FindWeb(t.Context()), Crowded: true})
 	if p.Cluster != nil {
 		t.Cleanup(p.Lab.Close)
 	}
@@ -46,7 +46,7 @@ func drilled(t *testing.T, nodes int, text string) pair {
 func (p pair) halfway(node string) int {
 	p.within(time.Minute, "a", "resource locate vip", "on: a")
 	p.within(time.Minute, node, "health", "OK")
-	pid, err := p.Node(node).Spawn(stage.Env(stage.Bin(), p.Node(node).Dir), "drill.log", stage.Bin()+"/crm", "cluster", "drill", "--yes")
+	pid, err := p.Node(node).Spawn(nscluster.Env(nscluster.Bin(), p.Node(node).Dir), "drill.log", nscluster.Bin()+"/crm", "cluster", "drill", "--yes")
 	p.must(err)
 	p.within(time.Minute, "a", "resource locate vip", "on: b")
 	return pid
@@ -132,7 +132,7 @@ func TestKilledDrillStillChecksTheStandby(t *testing.T) {
 
 // The survivor of a pair cannot change the configuration, so the pin stays until its peer is back.
 func TestDrillLosesTheStandby(t *testing.T) {
-	p := drilled(t, 2, stage.TakeAddresses+"location first vip 500: a\n")
+	p := drilled(t, 2, nscluster.TakeAddresses+"location first vip 500: a\n")
 	p.halfway("b")
 	p.Node("b").PowerCut()
 	p.sh("a", "for i in $(seq 60); do ip address | grep -q 10.77.0.100 && exit; sleep 1; done; exit 1")

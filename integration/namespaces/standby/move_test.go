@@ -4,11 +4,11 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 func TestMovesCheckFirst(t *testing.T) {
-	p := begin(t, stage.Bin())
+	p := begin(t, nscluster.Bin())
 	const refused = "nothing was changed"
 
 	p.sh("b", "mv /run/etc/nginx.conf /run/nginx.conf")

@@ -8,19 +8,19 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 	"systole/integration/waittest"
 )
 
 func TestMain(m *testing.M) {
 	if os.Getenv("SYSTOLE_UPGRADE") != "" {
-		for _, commit := range stage.TestedSince(stage.Release100) {
-			if _, err := stage.Released(commit); err != nil {
+		for _, commit := range nscluster.TestedSince(nscluster.Release100) {
+			if _, err := nscluster.Released(commit); err != nil {
 				log.Fatal(err)
 			}
 		}
 	}
-	stage.Main(m)
+	nscluster.Main(m)
 }
 
 // Apache has its pages on the shared file system, and nginx listens on the virtual IP.
@@ -54,7 +54,7 @@ property accept-unfenced-data=2026-01-01
 
 type pair struct {
 	*testing.T
-	*stage.Cluster
+	*nscluster.Cluster
 }
 
 func begin(t *testing.T, bin string) pair {
@@ -67,8 +67,8 @@ func begin(t *testing.T, bin string) pair {
 	dir, err := os.MkdirTemp("/tmp", "s") // the path must be short, because it has sockets
 	p.must(err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	p.Cluster, err = stage.Start(t.Context(),
-		stage.Options{Dir: dir, Bin: bin, Own: true, Nodes: 2, DetectWithin: 5 * time.Second, Web: stage.FindWeb(t.Context()), Crowded: true})
+	p.Cluster, err = nscluster.Start(t.Context(),
+		nscluster.Options{Dir: dir, Bin: bin, Own: true, Nodes: 2, DetectWithin: 5 * time.Second, Web: nscluster.FindWeb(t.Context()), Crowded: true})
 	if p.Cluster != nil {
 		t.Cleanup(p.Lab.Close)
 	}
@@ -122,14 +122,14 @@ func (p pair) says(node, command string, texts ...string) string {
 }
 
 func (p pair) cib() string {
-	p.sh("a", "ln -sf "+stage.Bin()+"/crm /run/cibadmin")
-	out, err := p.Node("a").Run(p.Context(), stage.Env(stage.Bin(), p.Node("a").Dir), "/run/cibadmin", "--query")
+	p.sh("a", "ln -sf "+nscluster.Bin()+"/crm /run/cibadmin")
+	out, err := p.Node("a").Run(p.Context(), nscluster.Env(nscluster.Bin(), p.Node("a").Dir), "/run/cibadmin", "--query")
 	p.must(err)
 	return out
 }
 
 func TestSpoilAndRepair(t *testing.T) {
-	p := begin(t, stage.Bin())
+	p := begin(t, nscluster.Bin())
 	p.says("a", "health --check", healthy, "proxy on b: it may need vip first")
 	before := p.cib()
 
@@ -161,7 +161,7 @@ func TestAgentThatAlwaysComplains(t *testing.T) {
 	if _, err := os.Stat("/usr/lib/ocf/resource.d/heartbeat/nginx"); err != nil {
 		t.Skip(err)
 	}
-	p := begin(t, stage.Bin())
+	p := begin(t, nscluster.Bin())
 	for _, node := range []string{"a", "b"} {
 		p.sh(node, "sed 's/listen 80/listen 8089/; s/nginx.pid/other.pid/' /run/www/nginx.conf >/run/etc/other.conf")
 	}
@@ -173,7 +173,7 @@ func TestFoundUnasked(t *testing.T) {
 	if os.Getenv("SYSTOLE_LONG") == "" {
 		t.Skip("a long test: make verify-all runs it")
 	}
-	p := begin(t, stage.Bin())
+	p := begin(t, nscluster.Bin())
 	p.sh("b", spoil)
 	p.within(5*time.Minute, "a", "health", "b is not ready to take over site (web)")
 	p.must(p.Reload(t.Context(), p.Node("b")))
@@ -187,7 +187,7 @@ func TestValidationThatHangs(t *testing.T) {
 	if os.Getenv("SYSTOLE_LONG") == "" {
 		t.Skip("a long test: make verify-all runs it")
 	}
-	p := begin(t, stage.Bin())
+	p := begin(t, nscluster.Bin())
 	const include = "; echo 'include /run/extra.conf;' >>/run/etc/nginx.conf"
 	p.sh("a", "touch /run/extra.conf"+include)
 	p.sh("b", "mkfifo /run/extra.conf"+include)
@@ -203,18 +203,18 @@ func halfUpgraded(t *testing.T, release string) pair {
 	if os.Getenv("SYSTOLE_UPGRADE") == "" {
 		t.Skip("it builds an earlier release: make upgrade runs it")
 	}
-	old, err := stage.Released(release)
+	old, err := nscluster.Released(release)
 	if err != nil {
 		t.Fatal(err)
 	}
 	p := begin(t, old)
-	p.must(p.Upgrade(t.Context(), p.Node("b"), stage.Bin()))
+	p.must(p.Upgrade(t.Context(), p.Node("b"), nscluster.Bin()))
 	return p
 }
 
 // Each release asks the other to check, compare and copy.
 func TestChecksAcrossReleases(t *testing.T) {
-	for _, release := range stage.TestedSince(stage.Release110) {
+	for _, release := range nscluster.TestedSince(nscluster.Release110) {
 		t.Run(release, func(t *testing.T) {
 			p := halfUpgraded(t, release)
 			for _, node := range []string{"a", "b"} {
@@ -229,7 +229,7 @@ func TestChecksAcrossReleases(t *testing.T) {
 
 // Release 1.0.0 has no checks.
 func TestBesideOlderRelease(t *testing.T) {
-	p := halfUpgraded(t, stage.Release100)
+	p := halfUpgraded(t, nscluster.Release100)
 	p.within(time.Minute, "b", "health --check", "UNKNOWN: The standby checks did not finish", "node a: ", "the files of site on b", "older release")
 	p.says("b", "cluster copy --yes", "nothing was copied to a", "older release")
 	p.sh("b", spoil)

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 // TestNetwork turns the distribution's WordPress into a network, converts it, imports it, and gives it HTTPS.
@@ -18,7 +18,7 @@ func TestNetwork(t *testing.T) {
 		active := s.active()
 		change := func(answers string) {
 			s.sh(active, update+answers)
-			s.sh(stage.Other(s.Nodes, active), update)
+			s.sh(nscluster.Other(s.Nodes, active), update)
 		}
 		s.sh(active, load+"make_network; crm -w resource restart web; check_pages http; check_tasks; crm health --check")
 

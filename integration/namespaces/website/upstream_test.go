@@ -11,7 +11,7 @@ import (
 
 	"systole/integration/lab/editor"
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 )
 
 const (
@@ -99,7 +99,7 @@ func (s *site) rename() {
 		s.says(active, "curl -sk --connect-to ::127.0.0.1: "+url+"/wp-login.php", `action="`+url+`/wp-login.php"`)
 	}
 	s.sh(active, update+"host=blog.example.org")
-	s.sh(stage.Other(s.Nodes, active), update)
+	s.sh(nscluster.Other(s.Nodes, active), update)
 	login("http://blog.example.org")
 	s.sh(active, `cd /tmp; openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=blog -addext subjectAltName=DNS:blog.example.org -keyout key -out chain
 		crm site https --certificate chain --key key`)
@@ -113,7 +113,7 @@ func TestConversion(t *testing.T) {
 		s.apply(web)
 		ctx := s.Context()
 		first := s.active()
-		second := stage.Other(s.Nodes, first)
+		second := nscluster.Other(s.Nodes, first)
 		s.sh(first, writeSettings+"sleep 3")
 		owner := s.login()
 		s.must(owner.Customise(ctx))

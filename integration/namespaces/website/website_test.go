@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"systole/integration/namespaces/netlab"
-	"systole/integration/namespaces/stage"
+	"systole/integration/namespaces/nscluster"
 	"systole/integration/waittest"
 )
 
@@ -24,7 +24,7 @@ const (
 
 var (
 	wanted = os.Getenv("SYSTOLE_LONG") != ""
-	url    = "http://" + stage.VIP.Addr().String()
+	url    = "http://" + nscluster.VIP.Addr().String()
 )
 
 func TestMain(m *testing.M) {
@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 	if _, err := fetchArchive(); err != nil {
 		os.Exit(1)
 	}
-	stage.Main(m)
+	nscluster.Main(m)
 }
 
 func TestSite(t *testing.T) {
@@ -51,20 +51,20 @@ func TestSite(t *testing.T) {
 
 type site struct {
 	*testing.T
-	*stage.Cluster
+	*nscluster.Cluster
 }
 
 func begin(t *testing.T) *site {
 	s := &site{T: t}
 	s.must(syscall.Mount("disks", disks, "tmpfs", 0, "mode=755"))
 	t.Cleanup(func() { s.must(syscall.Unmount(disks, syscall.MNT_DETACH)) })
-	s.must(stage.CopySystem(disks+"/a"), stage.CopySystem(disks+"/b"), os.Mkdir(disks+"/site", 0o755))
+	s.must(nscluster.CopySystem(disks+"/a"), nscluster.CopySystem(disks+"/b"), os.Mkdir(disks+"/site", 0o755))
 	booted := func(n *netlab.Node) error {
-		_, err := s.try(n, stage.MountSystem(n)+"mount -t tmpfs -o mode=755 srv /srv; mkdir /srv/site")
+		_, err := s.try(n, nscluster.MountSystem(n)+"mount -t tmpfs -o mode=755 srv /srv; mkdir /srv/site")
 		return err
 	}
 	var err error
-	s.Cluster, err = stage.Start(t.Context(), stage.Options{Dir: disks, Bin: stage.Bin(), Own: true, Nodes: 2, DetectWithin: 2 * time.Second, Booted: booted})
+	s.Cluster, err = nscluster.Start(t.Context(), nscluster.Options{Dir: disks, Bin: nscluster.Bin(), Own: true, Nodes: 2, DetectWithin: 2 * time.Second, Booted: booted})
 	s.must(err)
 	t.Cleanup(s.Lab.Close)
 	return s
@@ -80,7 +80,7 @@ func (s *site) must(errs ...error) {
 func (s *site) try(n *netlab.Node, script string) (string, error) {
 	ctx, cancel := context.WithTimeout(s.Context(), waitTimeout)
 	defer cancel()
-	out, err := n.Run(ctx, stage.Env(n.Dir+"/bin", n.Dir), "/bin/sh", "-ec", "cd /\n"+script)
+	out, err := n.Run(ctx, nscluster.Env(n.Dir+"/bin", n.Dir), "/bin/sh", "-ec", "cd /\n"+script)
 	return strings.TrimSpace(out), err
 }
 
@@ -110,7 +110,7 @@ func (s *site) apply(web string, answers ...string) {
 		s.sh(n, `printf '#!/bin/sh\nexec mount --bind `+disks+`/site /srv/site\n' > /usr/sbin/mount.nfs; : > /etc/resolv.conf`)
 	}
 	s.sh(s.Nodes[0], fmt.Sprintf(`crm configure property stop-all-resources=true
-		crm template lamp-pair --apply --yes web=%s address=%s storage=%s:/site %s`, web, stage.VIP.Addr(), server, strings.Join(answers, " ")))
+		crm template lamp-pair --apply --yes web=%s address=%s storage=%s:/site %s`, web, nscluster.VIP.Addr(), server, strings.Join(answers, " ")))
 	s.sh(s.Nodes[1], `crm template lamp-pair --apply --yes || crm configure show site
 		crm -F resource param data set fstype none
 		crm -F resource param data set options bind
@@ -131,7 +131,7 @@ func (s *site) active() *netlab.Node {
 
 // update makes the site as release 1.1.0 did, and follows the advice of crm health.
 func (s *site) update(web string) {
-	former, err := os.ReadFile(rendered(s.T, fmt.Sprintf("edition=2 web=%s address=%s", web, stage.VIP.Addr())) + "/systole-site.conf")
+	former, err := os.ReadFile(rendered(s.T, fmt.Sprintf("edition=2 web=%s address=%s", web, nscluster.VIP.Addr())) + "/systole-site.conf")
 	s.must(err, os.WriteFile(disks+"/former.conf", former, 0o644))
 	for _, n := range s.Nodes {
 		s.sh(n, "cp "+disks+"/former.conf /etc/"+web+"*/*/systole-site.conf; sed -i 's/^edition=.*/edition=2/' /etc/systole/templates/lamp-pair")
@@ -139,7 +139,7 @@ func (s *site) update(web string) {
 	active := s.active()
 	s.sh(active, "crm resource meta site delete template-edition; crm resource reload web")
 	s.sh(active, "until crm health | grep 'lamp-pair --update'; do sleep 1; done; crm template lamp-pair --update --yes")
-	s.sh(stage.Other(s.Nodes, active), "crm template lamp-pair --update --yes")
+	s.sh(nscluster.Other(s.Nodes, active), "crm template lamp-pair --update --yes")
 }
 
 func (s *site) checkPages() {
@@ -179,7 +179,7 @@ func (s *site) measureFailovers() {
 	writer := s.login()
 	for trial := range trials {
 		active := s.active()
-		standby := stage.Other(s.Nodes, active)
+		standby := nscluster.Other(s.Nodes, active)
 		s.sh(standby, "until crm health; do sleep 1; done")
 		active.PowerCut()
 		s.sh(standby, "until crm cluster status | grep 'stonith_admin --confirm'; do sleep 0.2; done; sleep 2; ln -sf $(command -v crm) /tmp/stonith_admin")
@@ -207,7 +207,7 @@ func (s *site) checkModules() {
 func (s *site) bringApplication() {
 	active := s.active()
 	s.sh(active, "crm template lamp-pair --update --yes app=own")
-	s.sh(stage.Other(s.Nodes, active), "crm template lamp-pair --update --yes")
+	s.sh(nscluster.Other(s.Nodes, active), "crm template lamp-pair --update --yes")
 	s.sh(active, "curl -sL "+url+"/?p=1 | grep 'Hello world'")
 	got := s.sh(active, `cd /tmp; mkdir shop; touch shop/.env
 		echo 'CREATE TABLE goods SELECT "tea" AS name;' > shop.sql
@@ -230,7 +230,7 @@ func (s *site) bringFramework() {
 	s.sh(active, `chmod 644 /srv/site/www/index.php
 		crm template lamp-pair --update --yes webroot=public
 		stat -c %a /srv/site/www/index.php | grep 640`)
-	s.sh(stage.Other(s.Nodes, active), "crm template lamp-pair --update --yes")
+	s.sh(nscluster.Other(s.Nodes, active), "crm template lamp-pair --update --yes")
 	got := s.sh(active, bring+"; curl -s "+url+"/notes.txt; stat -c ' %a' /srv/site/www/public/index.php")
 	if want := "imported and running.\ntea 640"; !strings.HasSuffix(got, want) {
 		s.Errorf("want %q at the end of:\n%s", want, got)
@@ -238,7 +238,7 @@ func (s *site) bringFramework() {
 }
 
 func connect() error {
-	conn, err := net.DialTimeout("tcp", stage.VIP.Addr().String()+":80", 20*time.Millisecond)
+	conn, err := net.DialTimeout("tcp", nscluster.VIP.Addr().String()+":80", 20*time.Millisecond)
 	if err != nil {
 		return err
 	}
