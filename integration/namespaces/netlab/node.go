@@ -18,6 +18,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
+
+	"systole/integration/waittest"
 )
 
 // This file starts and stops the nodes of the lab, and runs programs in them.
@@ -118,10 +120,13 @@ func (n *Node) awaitConsole() error {
 	if err := netlink.LinkSetUp(link); err != nil {
 		return err
 	}
-	for end := time.Now().Add(bootTimeout); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
-		if c, err := net.Dial("unix", n.consolePath()); err == nil {
-			return c.Close()
-		}
+	var console net.Conn
+	listens := func() bool {
+		console, err = net.Dial("unix", n.consolePath())
+		return err == nil
+	}
+	if waittest.Within(bootTimeout, 2*time.Millisecond, listens) {
+		return console.Close()
 	}
 	n.PowerCut()
 	return fmt.Errorf("boot %s: no console after %v, see %s/init.log", n.Name, bootTimeout, n.Dir)
@@ -175,16 +180,16 @@ func (n *Node) KillAll(name string, sig syscall.Signal) (int, error) {
 
 // AwaitExit waits until the node has no process with this program name.
 func (n *Node) AwaitExit(ctx context.Context, name string) error {
-	for {
-		if left, err := n.KillAll(name, 0); err != nil || left == 0 {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %s still runs on %s", context.Cause(ctx), name, n.Name)
-		case <-time.After(10 * time.Millisecond):
-		}
+	var err error
+	exited := func() bool {
+		var left int
+		left, err = n.KillAll(name, 0)
+		return err != nil || left == 0
 	}
+	if !waittest.Until(ctx, 10*time.Millisecond, exited) {
+		return fmt.Errorf("%w: %s still runs on %s", context.Cause(ctx), name, n.Name)
+	}
+	return err
 }
 
 // processes returns the process ids of the node's processes in the lab. The first process is left out, so that the
