@@ -326,26 +326,21 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Remember: d.node.Remember, Check: d.standby.Everywhere, Clients: d.standby, SameData: d.standby.SameData,
 		Peers: d.peerClient(), Log: d.log.With("part", "drill")}
 	setup := &fencesetup.Server{Node: d.id.Node, CIB: d.node.CIB, Fence: c.Fencer.Fence, Peers: d.peerClient(), Log: d.log.With("part", "fencing")}
-	moveAdmin, movePeers := d.standby.MoveHandlers()
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}
 	servers := alerts.Servers{Node: d.id.Node, Tell: d.node.Tell}
 	peers := d.admin.PeerMux()
-	for _, service := range []interface{ Mount(*rpc.Mux) }{validator, reporter, d.secrets, d.dlm, databases, machine, lvs, balancing, d.visitors(late)} {
+	for _, service := range []interface{ Mount(*rpc.Mux) }{
+		validator, reporter, d.secrets, d.dlm, databases,
+		machine, lvs, balancing, d.visitors(late), files, d.standby, d.drills,
+	} {
 		service.Mount(peers)
-	}
-	for path, h := range (routes{
-		samefiles.PeerPrefix: files.PeerHandler(), standby.PeerPath: d.standby.PeerHandler(), standby.ControlPath: d.standby.ControlHandler(),
-		standby.NeedsPath: d.standby.NeedsHandler(), conductor.PeerPath: d.drills.PeerHandler(), standby.MovePeerPath: movePeers,
-		standby.QuestionsPrefix: d.standby.QuestionsHandler(),
-	}) {
-		peers.Handle(path, h)
 	}
 	d.node.Mount(node.Administration{
 		Admin: routes{
 			"/": d.admin.AdminHandler(), alerts.AdminPrefix: trial.Handler(), alerts.ServersPath: servers.Handler(), validate.AdminPrefix: validator.AdminHandler(),
 			report.AdminPrefix: reporter.AdminHandler(), doctor.AdminPrefix: lvs.AdminHandler(), secret.AdminPrefix: d.secrets.AdminHandler(), inspect.AdminPath: machine.AdminHandler(),
 			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(), conductor.AdminPrefix: d.drills.AdminHandler(),
-			fencesetup.AdminPrefix: setup.Mount(peers), standby.MoveAdminPath: moveAdmin, database.AdminPath: databases.AdminHandler(),
+			fencesetup.AdminPrefix: setup.Mount(peers), standby.MoveAdminPath: d.standby.MoveHandler(), database.AdminPath: databases.AdminHandler(),
 		}.handler(),
 		Peers: peers, Joining: d.admin.JoinHandler(),
 	})

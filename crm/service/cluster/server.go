@@ -74,9 +74,6 @@ func (s *Server) JoinHandler() http.Handler {
 	return mux
 }
 
-// PeerPrefix begins the paths of requests between nodes.
-const PeerPrefix = rpc.Prefix
-
 // maxPeerBody bounds what nodes send each other here: a trust of many CAs and removals.
 const maxPeerBody = 1 << 20
 

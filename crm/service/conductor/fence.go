@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,15 +21,14 @@ import (
 	"systole/crm/control/pair"
 	"systole/crm/effective"
 	"systole/crm/problem"
-	"systole/crm/service/cluster"
+	"systole/crm/service/rpc"
 	"systole/crm/status"
 )
 
 // This file has the steps of "crm cluster drill --fence": it evacuates a node, resets it with its fence device,
 // verifies that it has really rebooted, and waits for its return.
 
-// PeerPath is where [Conductor.PeerHandler] is mounted.
-const PeerPath = cluster.PeerPrefix + "drill/boot"
+var bootRoute = rpc.Route[bootRequest, string]{Path: rpc.Prefix + "drill/boot"}
 
 const (
 	bootIDTimeout = 3 * time.Second
@@ -46,9 +44,9 @@ type bootRequest struct {
 	Sync bool
 }
 
-// PeerHandler answers with a random token that lasts until this node's next boot. A container has no boot ID of its own.
-func (c *Conductor) PeerHandler() http.Handler {
-	return api.Endpoint(api.MaxBody, func(_ context.Context, r bootRequest) (string, error) {
+// Mount answers other nodes with a random token that lasts until this node's next boot. A container has no boot ID of its own.
+func (c *Conductor) Mount(mux *rpc.Mux) {
+	bootRoute.Mount(mux, func(_ context.Context, r bootRequest) (string, error) {
 		if r.Sync {
 			syscall.Sync()
 		}
@@ -62,7 +60,7 @@ func (c *Conductor) PeerHandler() http.Handler {
 	})
 }
 
-// bootToken fetches a node's token from its [Conductor.PeerHandler].
+// bootToken fetches a node's boot token; see [Conductor.Mount].
 func (r *run) bootToken(ctx context.Context, node string, request bootRequest) (token string, err error) {
 	timeout := bootIDTimeout
 	if request.Sync {
@@ -70,8 +68,7 @@ func (r *run) bootToken(ctx context.Context, node string, request bootRequest) (
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err = api.AskNode(ctx, r.Peers, node, PeerPath, api.MaxBody, request, &token)
-	return token, err
+	return bootRoute.Ask(ctx, r.Peers, node, request)
 }
 
 // evacuate stops the clones and replicas that still run on the node, and has it sync its disks.

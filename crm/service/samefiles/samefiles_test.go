@@ -16,6 +16,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/service/cluster"
+	"systole/crm/service/rpc/rpctest"
 )
 
 // The web server may run on a and b, and not on c.
@@ -46,7 +47,7 @@ func newSite(t *testing.T) site {
 			CIB: func() *cib.CIB { return doc }, Members: func() []cluster.Member { return members }, Peers: &http.Client{Transport: s}}
 		s.nodes[m.Name].CatchUp = func(context.Context) {}
 		s.nodes[m.Name].Services = services{}
-		s.handlers[m.Name] = s.nodes[m.Name].PeerHandler()
+		s.handlers[m.Name] = rpctest.Handler(s.nodes[m.Name].Mount)
 		s.sh(m.Name, "mkdir -p etc/web srv/site state")
 	}
 	return s

@@ -16,6 +16,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/service/cluster"
+	"systole/crm/service/rpc"
 	"systole/crm/view/readiness"
 )
 
@@ -26,8 +27,8 @@ var ErrNoAnswer = errors.New("no answer")
 
 var errOlder = errors.New("runs an older release; upgrade it")
 
-// Server answers for this node's files, and asks the other nodes on behalf of a tool. Fill it in, and serve [Server.PeerHandler] to the
-// other daemons and [Server.AdminHandler] to the tools. It never copies a file unasked, and is safe for concurrent use.
+// Server answers for this node's files, and asks the other nodes on behalf of a tool. Fill it in, call [Server.Mount],
+// and serve [Server.AdminHandler] to the tools. It never copies a file unasked, and is safe for concurrent use.
 type Server struct {
 	Node string
 	// StateDir and RunDir are the daemon's own directories. Old versions are kept below StateDir.
@@ -45,10 +46,15 @@ type Server struct {
 	installing atomic.Bool
 }
 
-// Where the handlers are mounted: below the paths of crm/service/cluster.
-const (
-	PeerPrefix  = cluster.PeerPrefix + "files/"
-	AdminPrefix = api.PathCluster + "files/"
+// AdminPrefix is where [Server.AdminHandler] is mounted.
+const AdminPrefix = api.PathCluster + "files/"
+
+var (
+	scanRoute    = rpc.Route[Scope, Listing]{Path: rpc.Prefix + "files/scan"}
+	readRoute    = rpc.Route[readRequest, file]{Path: rpc.Prefix + "files/read"}
+	installRoute = rpc.Route[Comparison, string]{Path: rpc.Prefix + "files/install"} // apply, for older releases
+	applyRoute   = rpc.Route[Comparison, Outcome]{Path: rpc.Prefix + "files/apply"}
+	namedRoute   = rpc.Route[[]string, []string]{Path: rpc.Prefix + "files/named"}
 )
 
 const (
@@ -56,15 +62,13 @@ const (
 	copyWithin    = 10 * time.Minute // each file is synced, perhaps to a slow disk
 )
 
-// PeerHandler answers other daemons.
-func (s *Server) PeerHandler() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("POST "+PeerPrefix+"scan", api.Endpoint(api.MaxBody, s.scan))
-	mux.Handle("POST "+PeerPrefix+"read", api.Endpoint(api.MaxBody, s.read))
-	mux.Handle("POST "+PeerPrefix+"install", api.Endpoint(api.MaxBody, keptOnly(s.install)))
-	mux.Handle("POST "+PeerPrefix+"apply", api.Endpoint(api.MaxBody, s.install))
-	mux.Handle("POST "+PeerPrefix+"named", api.Endpoint(api.MaxBody, s.Services.Files))
-	return mux
+// Mount adds the routes that other nodes ask.
+func (s *Server) Mount(mux *rpc.Mux) {
+	scanRoute.Mount(mux, s.scan)
+	readRoute.Mount(mux, s.read)
+	installRoute.Mount(mux, keptOnly(s.install))
+	applyRoute.Mount(mux, s.install)
+	namedRoute.Mount(mux, s.Services.Files)
 }
 
 // AdminHandler answers [Diff] and [Copy], for root only.
@@ -93,12 +97,8 @@ func Copy(ctx context.Context, c *api.Client, found Comparison) (outcome Outcome
 }
 
 // ask sends a request to a node, or calls local if that is this node. An unreachable or older node gives [ErrNoAnswer].
-func ask[In, Out any](ctx context.Context, s *Server, node, verb string, local func(context.Context, In) (Out, error), in In) (out Out, err error) {
-	if node == s.Node {
-		out, err = local(ctx, in)
-	} else {
-		err = api.AskNode(ctx, s.Peers, node, PeerPrefix+verb, api.MaxBody, in, &out)
-	}
+func ask[In, Out any](ctx context.Context, s *Server, node string, route rpc.Route[In, Out], local func(context.Context, In) (Out, error), in In) (Out, error) {
+	out, err := route.Local(s.Node, local).Ask(ctx, s.Peers, node, in)
 	refusal, answered := errors.AsType[*api.Error](err)
 	switch {
 	case err == nil:
@@ -137,7 +137,7 @@ func (s *Server) unitFiles(ctx context.Context, units []string, nodes ...string)
 		return nil, nil
 	}
 	for _, node := range nodes {
-		there, err := ask(ctx, s, node, "named", s.Services.Files, units)
+		there, err := ask(ctx, s, node, namedRoute, s.Services.Files, units)
 		if err != nil && !errors.Is(err, errOlder) {
 			return nil, err
 		}
@@ -160,11 +160,11 @@ func (s *Server) Compare(ctx context.Context, from, to string, scope Scope) (Com
 		return c, err
 	}
 	scope.Patterns = slices.Concat(scope.Patterns, named)
-	source, err := ask(ctx, s, from, "scan", s.scan, scope)
+	source, err := ask(ctx, s, from, scanRoute, s.scan, scope)
 	if err != nil {
 		return c, err
 	}
-	target, err := ask(ctx, s, to, "scan", s.scan, scope)
+	target, err := ask(ctx, s, to, scanRoute, s.scan, scope)
 	if err != nil {
 		return c, err
 	}
@@ -259,8 +259,8 @@ func (s *Server) addLines(ctx context.Context, c Comparison) {
 			continue
 		}
 		request := readRequest{Path: d.Path, Display: true}
-		from, fromErr := ask(ctx, s, c.From, "read", s.read, request)
-		to, toErr := ask(ctx, s, c.To, "read", s.read, request)
+		from, fromErr := ask(ctx, s, c.From, readRoute, s.read, request)
+		to, toErr := ask(ctx, s, c.To, readRoute, s.read, request)
 		if fromErr == nil && toErr == nil && from.Kind == File && to.Kind == File {
 			c.Differences[i].Lines = append(linesOnlyIn(c.From, from.Contents, to.Contents), linesOnlyIn(c.To, to.Contents, from.Contents)...)
 		}
@@ -274,11 +274,11 @@ func (s *Server) copy(ctx context.Context, c Comparison) (Outcome, error) {
 	if err := s.checkNodes(c.From, c.To); err != nil {
 		return Outcome{}, err
 	}
-	outcome, err := ask(ctx, s, c.To, "apply", s.install, c)
+	outcome, err := ask(ctx, s, c.To, applyRoute, s.install, c)
 	if !errors.Is(err, errOlder) {
 		return outcome, err
 	}
-	kept, err := ask(ctx, s, c.To, "install", keptOnly(s.install), c)
+	kept, err := ask(ctx, s, c.To, installRoute, keptOnly(s.install), c)
 	return untested(kept), err
 }
 
@@ -290,7 +290,7 @@ func (s *Server) install(ctx context.Context, c Comparison) (Outcome, error) {
 	defer s.installing.Store(false)
 	in := installation{
 		tree:   s.tree(Scope{}.In(readiness.Read(s.CIB().Root(), time.Now()))),
-		fetch:  func(r readRequest) (file, error) { return ask(ctx, s, c.From, "read", s.read, r) },
+		fetch:  func(r readRequest) (file, error) { return ask(ctx, s, c.From, readRoute, s.read, r) },
 		wanted: map[string]file{},
 		old:    map[string]file{},
 	}

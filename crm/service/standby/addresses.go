@@ -399,7 +399,7 @@ func (h *localAddress) inspectStandby(ctx context.Context, s readiness.Standby) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
-	there, err := ask(ctx, h.Checker, s.Node, standbyPath, h.describeStandby, q)
+	there, err := standbyRoute.Local(h.cfg.Node, h.describeStandby).Ask(ctx, h.cfg.Peers, s.Node, q)
 	switch {
 	case isOlderRelease(err):
 		return f.With(readiness.NotChecked, "the ports of "+s.Node+", which runs an earlier release")

@@ -91,7 +91,7 @@ func (c *Checker) lastReport(ctx context.Context, node string) Report {
 	}
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	r, err := ask(ctx, c, node, reportPath, c.report, struct{}{})
+	r, err := reportRoute.Local(c.cfg.Node, c.report).Ask(ctx, c.cfg.Peers, node, struct{}{})
 	if isOlderRelease(err) {
 		known = []readiness.Finding{readiness.Finding{Node: node}.With(readiness.NotChecked, "it runs an earlier release")}
 	}
@@ -130,7 +130,7 @@ func (c *Checker) report(context.Context, struct{}) (Report, error) {
 func (c *Checker) AddressFindings(ctx context.Context, node, resource string) ([]readiness.Finding, error) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	return ask(ctx, c, node, addressesPath, c.addressFindings, []string{resource})
+	return addressesRoute.Local(c.cfg.Node, c.addressFindings).Ask(ctx, c.cfg.Peers, node, []string{resource})
 }
 
 // addressFindings reruns the checks of the given addresses only, because the server behind another one may hang.

@@ -78,7 +78,7 @@ func (c *Checker) peerRecords(ctx context.Context, in *readiness.Cluster) []data
 	peers := slices.DeleteFunc(c.cfg.Workers(), func(node string) bool { return node == c.cfg.Node })
 	return api.FromAll(peers, func(node string) datasearch.Record {
 		if in.Online(node) {
-			if m, err := ask(ctx, c, node, dataRecordPath, c.dataRecord, struct{}{}); err == nil {
+			if m, err := dataRecordRoute.Local(c.cfg.Node, c.dataRecord).Ask(ctx, c.cfg.Peers, node, struct{}{}); err == nil {
 				return m
 			}
 		}
@@ -93,7 +93,7 @@ func (c *Checker) dataRecord(context.Context, struct{}) (datasearch.Record, erro
 // SameData returns an error if a service that has moved to a node has begun a second set of data there.
 // resources are its primitives. A node of an earlier release has no such check, and passes.
 func (c *Checker) SameData(ctx context.Context, node string, resources []string) error {
-	findings, err := ask(ctx, c, node, dataPath, c.searchDataNow, resources)
+	findings, err := dataRoute.Local(c.cfg.Node, c.searchDataNow).Ask(ctx, c.cfg.Peers, node, resources)
 	if isOlderRelease(err) {
 		return nil
 	}

@@ -3,7 +3,6 @@ package standby
 import (
 	"context"
 	"errors"
-	"net/http"
 	"os"
 	"slices"
 	"sync"
@@ -11,7 +10,6 @@ import (
 
 	"systole/agents/footprint"
 	"systole/agents/systemd"
-	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/control/fencing"
 	"systole/crm/service/samefiles"
@@ -198,16 +196,13 @@ func (in *inspector) compareFiles(ctx context.Context, d readiness.Task) readine
 	return f.With(readiness.Passed, "")
 }
 
-// ControlPath is where [Checker.ControlHandler] is mounted.
-const ControlPath = PeerPath + "/control"
-
 // compareWithActive returns the fault f, which another vendor's agent has found, unless the active node gets the same
 // exit code. Some agents fail even where their resource runs well, as ocf:heartbeat:nginx does on Debian.
 func (in *inspector) compareWithActive(ctx context.Context, f readiness.Finding, d readiness.Task, code resources.Code) readiness.Finding {
 	ctx, cancel := context.WithTimeout(ctx, quietTimeout+d.Op.Timeout)
 	defer cancel()
-	var there resources.Code
-	if err := api.AskNode(ctx, in.Peers, d.Peer, ControlPath, api.MaxBody, f.Resource, &there); err != nil {
+	there, err := controlRoute.Ask(ctx, in.Peers, d.Peer, f.Resource)
+	if err != nil {
 		return f.With(readiness.Unanswered, "its agent's complaint ("+f.Detail+") cannot be verified: "+err.Error())
 	}
 	if there == code {
@@ -216,9 +211,7 @@ func (in *inspector) compareWithActive(ctx context.Context, f readiness.Finding,
 	return f
 }
 
-// ControlHandler validates a resource that runs here, for another daemon.
-func (c *Checker) ControlHandler() http.Handler { return api.Endpoint(api.MaxBody, c.control) }
-
+// control validates a resource that runs here, for another node.
 func (c *Checker) control(ctx context.Context, resource string) (code resources.Code, err error) {
 	in := c.newInspector()
 	op, runs := in.cluster.ControlValidation(resource, in.Node)

@@ -12,11 +12,8 @@ import (
 
 // This file runs the checks on which one planned move depends, on the nodes that take part. It opens and closes no problem.
 
-// Where the handlers of [Checker.MoveHandlers] are mounted.
-const (
-	MoveAdminPath = AdminPath + "/move"
-	MovePeerPath  = PeerPath + "/move"
-)
+// MoveAdminPath is where [Checker.MoveHandler] is mounted.
+const MoveAdminPath = AdminPath + "/move"
 
 // moveCheckTimeout bounds the checks of a node, because the move may be urgent. Each step on the way back has a second more.
 const moveCheckTimeout = 5 * time.Second
@@ -29,8 +26,8 @@ func Obstacles(ctx context.Context, c *api.Client, m readiness.Move) (all []read
 	return all, err
 }
 
-// MoveHandlers returns the handlers for [Blockers], and for the requests of other daemons.
-func (c *Checker) MoveHandlers() (admin, peers http.Handler) {
+// MoveHandler serves the requests of [Blockers].
+func (c *Checker) MoveHandler() http.Handler {
 	redacted := func(ctx context.Context, m readiness.Move) ([]readiness.Obstacle, error) {
 		all := c.blockers(ctx, m)
 		for i := range all {
@@ -38,7 +35,7 @@ func (c *Checker) MoveHandlers() (admin, peers http.Handler) {
 		}
 		return all, nil
 	}
-	return api.Endpoint(api.MaxBody, redacted), api.Endpoint(api.MaxBody, c.localBlockers)
+	return api.Endpoint(api.MaxBody, redacted)
 }
 
 // blockers collects the blockers from all nodes of a move.
@@ -47,18 +44,14 @@ func (c *Checker) blockers(ctx context.Context, m readiness.Move) []readiness.Ob
 	defer cancel()
 	workers := c.cfg.Workers()
 	nodes := slices.DeleteFunc(m.Nodes(), func(node string) bool { return !slices.Contains(workers, node) })
-	return slices.Concat(api.FromAll(nodes, func(node string) (found []readiness.Obstacle) {
-		var err error
-		if node == c.cfg.Node {
-			found, err = c.localBlockers(ctx, m)
-		} else {
-			err = api.AskNode(ctx, c.cfg.Peers, node, MovePeerPath, api.MaxBody, m, &found)
+	var all []readiness.Obstacle
+	for _, reply := range moveRoute.Local(c.cfg.Node, c.localBlockers).AskAll(ctx, c.cfg.Peers, nodes, m) {
+		if reply.Err != nil {
+			reply.Answer = c.lastKnownBlockers(m, reply.Node, reply.Err.Error())
 		}
-		if err != nil {
-			return c.lastKnownBlockers(m, node, err.Error())
-		}
-		return found
-	})...)
+		all = append(all, reply.Answer...)
+	}
+	return all
 }
 
 func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []readiness.Obstacle, _ error) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/netip"
 	"os/user"
 	"slices"
@@ -14,15 +13,11 @@ import (
 	"time"
 
 	"systole/agents/footprint"
-	"systole/crm/api"
 	"systole/crm/view/readiness"
 )
 
 // This file compares what a resource uses on its active node (ports, kernel modules, programs, UIDs, a default route)
 // with what this node offers. No agent can validate that.
-
-// NeedsPath is where [Checker.NeedsHandler] is mounted.
-const NeedsPath = PeerPath + "/needs"
 
 const needsTimeout = turnTimeout + 5*time.Second
 
@@ -43,9 +38,7 @@ type needsReply struct {
 	err   error
 }
 
-// NeedsHandler answers another daemon with what the resources that run here use.
-func (c *Checker) NeedsHandler() http.Handler { return api.Endpoint(api.MaxBody, c.needs) }
-
+// needs returns what the resources that run here use, for another node.
 func (c *Checker) needs(ctx context.Context, _ struct{}) (map[string]needs, error) {
 	all := map[string]needs{}
 	collect := func(ctx context.Context) {
@@ -118,7 +111,7 @@ func (in *inspector) needsOn(ctx context.Context, node string) needsReply {
 	if !known {
 		ctx, cancel := context.WithTimeout(ctx, needsTimeout)
 		defer cancel()
-		s.err = api.AskNode(ctx, in.Peers, node, NeedsPath, api.MaxBody, struct{}{}, &s.needs)
+		s.needs, s.err = needsRoute.Ask(ctx, in.Peers, node, struct{}{})
 		in.peerNeeds[node] = s
 	}
 	return s

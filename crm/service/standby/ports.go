@@ -45,7 +45,7 @@ var proxies = []string{"", "docker-proxy", "conmon", "rootlessport"}
 
 // TCPPorts returns the TCP client ports of a virtual IP, as its holder sees them.
 func (c *Checker) TCPPorts(ctx context.Context, f readiness.VirtualIP) ([]readiness.Port, error) {
-	return ask(ctx, c, f.Node, portsPath, c.tcpPorts, f.Resource)
+	return portsRoute.Local(c.cfg.Node, c.tcpPorts).Ask(ctx, c.cfg.Peers, f.Node, f.Resource)
 }
 
 func (c *Checker) tcpPorts(ctx context.Context, resource string) ([]readiness.Port, error) {

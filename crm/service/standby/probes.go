@@ -44,7 +44,8 @@ type probeResponse struct {
 func (h *localAddress) probeFrom(ctx context.Context, node string, ports []readiness.Port) (probeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	return ask(ctx, h.Checker, node, probePath, h.probePorts, probeRequest{h.Resource, ports, node != h.Node && footprint.CountsConnections()})
+	request := probeRequest{h.Resource, ports, node != h.Node && footprint.CountsConnections()}
+	return probeRoute.Local(h.cfg.Node, h.probePorts).Ask(ctx, h.cfg.Peers, node, request)
 }
 
 func (c *Checker) probePorts(ctx context.Context, q probeRequest) (probeResponse, error) {
@@ -121,7 +122,7 @@ func (c *Checker) Visit(ctx context.Context, node, resource string, questions []
 func (c *Checker) visitFrom(ctx context.Context, node string, v visitRequest) ([]client.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
-	return ask(ctx, c, node, visitPath, c.visit, v)
+	return visitRoute.Local(c.cfg.Node, c.visit).Ask(ctx, c.cfg.Peers, node, v)
 }
 
 func (c *Checker) visit(ctx context.Context, v visitRequest) ([]client.Answer, error) {

@@ -9,34 +9,40 @@ import (
 	"slices"
 	"time"
 
+	"systole/agents/client"
 	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/problem"
-	"systole/crm/service/cluster"
+	"systole/crm/service/datasearch"
+	"systole/crm/service/rpc"
+	"systole/crm/service/usage"
 	"systole/crm/view/readiness"
+	"systole/resources"
 )
 
 // This file has the HTTP API: running the checks of all nodes on request, as "crm health --check" does.
 
-// Where the handlers are mounted: below the paths of crm/service/cluster.
-const (
-	PeerPath  = cluster.PeerPrefix + "readiness"
-	AdminPath = api.PathCluster + "readiness"
-	// QuestionsPrefix is for [Checker.QuestionsHandler].
-	QuestionsPrefix = PeerPath + "/ask/"
+// AdminPath is where [Checker.AdminHandler] is mounted.
+const AdminPath = api.PathCluster + "readiness"
 
-	usagePath = QuestionsPrefix + "usage"
-	skewPath  = QuestionsPrefix + "skew"
-	portsPath = QuestionsPrefix + "ports"
-	visitPath = QuestionsPrefix + "visit"
+// checkPath is where other nodes request a round of checks. The routes below it serve single checks.
+const checkPath = rpc.Prefix + "readiness"
 
-	probePath      = QuestionsPrefix + "probe"
-	standbyPath    = QuestionsPrefix + "standby"
-	syncPath       = QuestionsPrefix + "sync"
-	addressesPath  = QuestionsPrefix + "addresses"
-	reportPath     = QuestionsPrefix + "report"
-	dataRecordPath = QuestionsPrefix + "traces"
-	dataPath       = QuestionsPrefix + "left-behind"
+var (
+	controlRoute    = rpc.Route[string, resources.Code]{Path: checkPath + "/control"}
+	needsRoute      = rpc.Route[struct{}, map[string]needs]{Path: checkPath + "/needs"}
+	moveRoute       = rpc.Route[readiness.Move, []readiness.Obstacle]{Path: checkPath + "/move"}
+	usageRoute      = rpc.Route[string, usage.Usage]{Path: checkPath + "/ask/usage"}
+	skewRoute       = rpc.Route[string, string]{Path: checkPath + "/ask/skew"}
+	portsRoute      = rpc.Route[string, []readiness.Port]{Path: checkPath + "/ask/ports"}
+	visitRoute      = rpc.Route[visitRequest, []client.Answer]{Path: checkPath + "/ask/visit"}
+	probeRoute      = rpc.Route[probeRequest, probeResponse]{Path: checkPath + "/ask/probe"}
+	standbyRoute    = rpc.Route[standbyRequest, standbyResponse]{Path: checkPath + "/ask/standby"}
+	syncRoute       = rpc.Route[string, bool]{Path: checkPath + "/ask/sync"}
+	addressesRoute  = rpc.Route[[]string, []readiness.Finding]{Path: checkPath + "/ask/addresses"}
+	reportRoute     = rpc.Route[struct{}, Report]{Path: checkPath + "/ask/report"}
+	dataRecordRoute = rpc.Route[struct{}, datasearch.Record]{Path: checkPath + "/ask/traces"}
+	dataRoute       = rpc.Route[[]string, []readiness.Finding]{Path: checkPath + "/ask/left-behind"}
 )
 
 // roundTimeout bounds the wait for a node's round, which goes on afterwards.
@@ -94,35 +100,23 @@ func With(reports []Report, verdicts ...readiness.Verdict) (all []readiness.Find
 	return slices.DeleteFunc(all, func(f readiness.Finding) bool { return !slices.Contains(verdicts, f.Verdict) })
 }
 
-// PeerHandler answers other daemons.
-func (c *Checker) PeerHandler() http.Handler {
-	return obeyingDeadline(api.Endpoint(api.MaxBody, c.checkNow))
-}
-
-// QuestionsHandler answers what the checks of other daemons want to know.
-func (c *Checker) QuestionsHandler() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("POST "+usagePath, api.Endpoint(api.MaxBody, c.usage))
-	mux.Handle("POST "+skewPath, api.Endpoint(api.MaxBody, c.packageSkew))
-	mux.Handle("POST "+portsPath, api.Endpoint(api.MaxBody, c.tcpPorts))
-	mux.Handle("POST "+visitPath, api.Endpoint(api.MaxBody, c.visit))
-	mux.Handle("POST "+probePath, api.Endpoint(api.MaxBody, c.probePorts))
-	mux.Handle("POST "+standbyPath, api.Endpoint(api.MaxBody, c.describeStandby))
-	mux.Handle("POST "+syncPath, api.Endpoint(api.MaxBody, receivesSync))
-	mux.Handle("POST "+addressesPath, api.Endpoint(api.MaxBody, c.addressFindings))
-	mux.Handle("POST "+reportPath, api.Endpoint(api.MaxBody, c.report))
-	mux.Handle("POST "+dataRecordPath, api.Endpoint(api.MaxBody, c.dataRecord))
-	mux.Handle("POST "+dataPath, api.Endpoint(api.MaxBody, c.searchDataNow))
-	return mux
-}
-
-// ask has a node answer a question. local is how this node answers it.
-func ask[In, Out any](ctx context.Context, c *Checker, node, path string, local func(context.Context, In) (Out, error), in In) (out Out, err error) {
-	if node == c.cfg.Node {
-		return local(ctx, in)
-	}
-	err = api.AskNode(ctx, c.cfg.Peers, node, path, api.MaxBody, in, &out)
-	return out, err
+// Mount adds the routes that other nodes ask.
+func (c *Checker) Mount(mux *rpc.Mux) {
+	mux.Handle(checkPath, obeyingDeadline(api.Endpoint(api.MaxBody, c.checkNow)))
+	controlRoute.Mount(mux, c.control)
+	needsRoute.Mount(mux, c.needs)
+	moveRoute.Mount(mux, c.localBlockers)
+	usageRoute.Mount(mux, c.usage)
+	skewRoute.Mount(mux, c.packageSkew)
+	portsRoute.Mount(mux, c.tcpPorts)
+	visitRoute.Mount(mux, c.visit)
+	probeRoute.Mount(mux, c.probePorts)
+	standbyRoute.Mount(mux, c.describeStandby)
+	syncRoute.Mount(mux, receivesSync)
+	addressesRoute.Mount(mux, c.addressFindings)
+	reportRoute.Mount(mux, c.report)
+	dataRecordRoute.Mount(mux, c.dataRecord)
+	dataRoute.Mount(mux, c.searchDataNow)
 }
 
 // AdminHandler serves the requests of [Cluster].
@@ -166,7 +160,8 @@ func (c *Checker) Everywhere(ctx context.Context) []Report {
 		if node != c.cfg.Node && !command.RecordOf(c.cfg.CIB(), node).Online {
 			return Report{Node: node, Error: "it is offline"}
 		}
-		r, err := ask(ctx, c, node, withDeadline(ctx, PeerPath), c.checkNow, struct{}{})
+		route := rpc.Route[struct{}, Report]{Path: withDeadline(ctx, checkPath)}
+		r, err := route.Local(c.cfg.Node, c.checkNow).Ask(ctx, c.cfg.Peers, node, struct{}{})
 		if err != nil {
 			return Report{Node: node, Error: err.Error()}
 		}

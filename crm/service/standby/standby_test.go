@@ -13,6 +13,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/problem"
+	"systole/crm/service/rpc/rpctest"
 	"systole/crm/view/readiness"
 	"systole/resources"
 )
@@ -77,7 +78,7 @@ func (m *machine) RoundTrip(r *http.Request) (*http.Response, error) {
 	cfg.Node = r.URL.Host
 	w := httptest.NewRecorder()
 	mux := http.NewServeMux()
-	mux.Handle(ControlPath, New(cfg).ControlHandler())
+	mux.Handle(controlRoute.Path, rpctest.Handler(New(cfg).Mount)) // all other paths are unknown, as in an older release
 	mux.ServeHTTP(w, r)
 	return w.Result(), nil
 }

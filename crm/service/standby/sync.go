@@ -28,7 +28,7 @@ func (h *localAddress) checkSync(ctx context.Context, s readiness.Standby, ports
 	go socket.Send(h.Node)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	switch received, err := ask(ctx, h.Checker, s.Node, syncPath, receivesSync, h.Node); {
+	switch received, err := syncRoute.Local(h.cfg.Node, receivesSync).Ask(ctx, h.cfg.Peers, s.Node, h.Node); {
 	case isOlderRelease(err):
 		return ports.With(readiness.NotChecked, "the ports and the connection table of "+s.Node+", which runs an earlier release")
 	case err != nil:

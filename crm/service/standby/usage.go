@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/api"
 	"systole/crm/control/risk"
 	"systole/crm/service/usage"
 	"systole/crm/view/readiness"
@@ -46,7 +45,7 @@ func (in *inspector) localAndActive(ctx context.Context, d readiness.Task) (usag
 	in.watchdog.readsFiles()
 	there, known := in.usages[d.Resource]
 	if !known {
-		there.err = api.AskNode(ctx, in.Peers, d.Peer, usagePath, api.MaxBody, d.Resource, &there.Usage)
+		there.Usage, there.err = usageRoute.Ask(ctx, in.Peers, d.Peer, d.Resource)
 		if isOlderRelease(there.err) {
 			there.err = nil
 		}
@@ -99,8 +98,9 @@ func (in *inspector) compareVersions(ctx context.Context, d readiness.Task) read
 func (c *Checker) Upgrading(ctx context.Context, from, to string) string {
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
-	forward, _ := ask(ctx, c, to, skewPath, c.packageSkew, from) // the check of the versions reports an error
-	backward, _ := ask(ctx, c, from, skewPath, c.packageSkew, to)
+	route := skewRoute.Local(c.cfg.Node, c.packageSkew)
+	forward, _ := route.Ask(ctx, c.cfg.Peers, to, from) // the check of the versions reports an error
+	backward, _ := route.Ask(ctx, c.cfg.Peers, from, to)
 	return cmp.Or(forward, backward)
 }
 
