@@ -8,6 +8,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/nlsock"
 )
 
 // Address is an address on a device.
@@ -37,9 +39,9 @@ func (a Address) Delete() error {
 	header := addressHeader(FamilyOf(a.IP), a.Device)
 	header[1] = uint8(a.Bits)
 	ask := get(unix.RTM_DELADDR, header,
-		attribute(unix.IFA_LOCAL, a.IP.AsSlice()), attribute(unix.IFA_ADDRESS, far.AsSlice()))
-	ask.flags = unix.NLM_F_ACK
-	return ask.each(func([]byte) bool { return true })
+		nlsock.Attribute(unix.IFA_LOCAL, a.IP.AsSlice()), nlsock.Attribute(unix.IFA_ADDRESS, far.AsSlice()))
+	ask.Flags = unix.NLM_F_ACK
+	return ask.Each(func([]byte) bool { return true })
 }
 
 // Addresses returns those of one device, in the kernel's order.
@@ -140,7 +142,7 @@ func absent(ip netip.Addr) bool {
 }
 
 func lookUp6(ip netip.Addr) ([]Address, error) {
-	ask := get(unix.RTM_GETADDR, addressHeader(IPv6, anyDevice), attribute(unix.IFA_ADDRESS, ip.AsSlice()))
+	ask := get(unix.RTM_GETADDR, addressHeader(IPv6, anyDevice), nlsock.Attribute(unix.IFA_ADDRESS, ip.AsSlice()))
 	return collect(ask, parseAddress)
 }
 
@@ -173,7 +175,7 @@ func parseAddress(b []byte) (a Address, ok bool) {
 		return a, false
 	}
 	a = Address{Bits: int(b[1]), Flags: int(b[2]), Scope: b[3], Device: number(b[4:])}
-	for kind, value := range attributes(b[unix.SizeofIfAddrmsg:]) {
+	for kind, value := range nlsock.Attributes(b[unix.SizeofIfAddrmsg:]) {
 		switch kind {
 		case unix.IFA_LOCAL:
 			a.IP = address(value)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/nlsock"
 )
 
 // Ports returns the devices that belong to a bridge, a bond or another master.
@@ -24,7 +26,7 @@ func Ports(master int) ([]netlink.Link, error) {
 	return ports, nil
 }
 
-func listDevices(master int) request {
+func listDevices(master int) nlsock.Request {
 	const skipStatistics = 1 << 3 // RTEXT_FILTER_SKIP_STATS
 	header := make([]byte, unix.SizeofIfInfomsg)
 	brief := optional(unix.IFLA_EXT_MASK, skipStatistics)
@@ -35,7 +37,7 @@ func listDevices(master int) request {
 // for which it keeps a socket open until the process ends. The zero value is ready.
 type MACs struct {
 	mu       sync.Mutex
-	news     *socket
+	news     *nlsock.Socket
 	byDevice map[int][]string // nil while unknown
 	complete bool             // byDevice has all devices
 	sorted   []string         // nil while out of date
@@ -58,13 +60,13 @@ func (m *MACs) All() ([]string, error) {
 
 func (m *MACs) update() error {
 	if m.news == nil {
-		s, err := open(unix.NETLINK_ROUTE)
+		s, err := nlsock.Open(unix.NETLINK_ROUTE)
 		if err != nil {
 			return err
 		}
 		devices := unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: unix.RTMGRP_LINK}
-		if err := unix.Bind(s.fd, &devices); err != nil {
-			s.close()
+		if err := unix.Bind(s.FD, &devices); err != nil {
+			s.Close()
 			return err
 		}
 		m.news = &s
@@ -75,7 +77,7 @@ func (m *MACs) update() error {
 	if m.byDevice == nil {
 		m.byDevice = map[int][]string{}
 	}
-	err := listDevices(0).each(func(reply []byte) bool {
+	err := listDevices(0).Each(func(reply []byte) bool {
 		if device, macs, ok := parseMACs(reply); ok {
 			m.byDevice[device] = macs
 		}
@@ -91,7 +93,7 @@ func (m *MACs) update() error {
 // follow reads the announcements that have come. If some were lost, it forgets all.
 func (m *MACs) follow() error {
 	for {
-		datagram, err := m.news.receive(unix.MSG_DONTWAIT)
+		datagram, err := m.news.Receive(unix.MSG_DONTWAIT)
 		switch {
 		case errors.Is(err, unix.EAGAIN):
 			return nil
@@ -100,13 +102,13 @@ func (m *MACs) follow() error {
 		case err != nil:
 			return err
 		}
-		for news := range messages(datagram) {
-			device, macs, ok := parseMACs(news.body)
+		for news := range nlsock.Messages(datagram) {
+			device, macs, ok := parseMACs(news.Body)
 			if !ok || m.byDevice == nil {
 				continue
 			}
 			m.byDevice[device], m.sorted = macs, nil
-			if news.kind == unix.RTM_DELLINK {
+			if news.Kind == unix.RTM_DELLINK {
 				delete(m.byDevice, device)
 			}
 		}
@@ -119,10 +121,10 @@ func parseMACs(b []byte) (device int, macs []string, ok bool) {
 		return 0, nil, false
 	}
 	all := b[unix.SizeofIfInfomsg:]
-	found := [][]byte{find(all, unix.IFLA_ADDRESS)}
-	info := find(all, unix.IFLA_LINKINFO)
-	if string(find(info, unix.IFLA_INFO_SLAVE_KIND)) == "bond\x00" {
-		found = append(found, find(find(info, unix.IFLA_INFO_SLAVE_DATA), unix.IFLA_BOND_SLAVE_PERM_HWADDR))
+	found := [][]byte{nlsock.Find(all, unix.IFLA_ADDRESS)}
+	info := nlsock.Find(all, unix.IFLA_LINKINFO)
+	if string(nlsock.Find(info, unix.IFLA_INFO_SLAVE_KIND)) == "bond\x00" {
+		found = append(found, nlsock.Find(nlsock.Find(info, unix.IFLA_INFO_SLAVE_DATA), unix.IFLA_BOND_SLAVE_PERM_HWADDR))
 	}
 	var none [6]byte
 	for _, mac := range found {
@@ -131,14 +133,4 @@ func parseMACs(b []byte) (device int, macs []string, ok bool) {
 		}
 	}
 	return number(b[4:]), macs, true
-}
-
-// find returns the value of one attribute, or nil.
-func find(all []byte, wanted uint16) []byte {
-	for kind, value := range attributes(all) {
-		if kind == wanted {
-			return value
-		}
-	}
-	return nil
 }

@@ -4,17 +4,18 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/nlsock"
 )
 
 func FuzzParse(f *testing.F) {
-	route := append([]byte{unix.AF_INET, 8, 11: 0}, attribute(unix.RTA_MULTIPATH, []byte{8, 0, 7: 1})...)
+	route := append([]byte{unix.AF_INET, 8, 11: 0}, nlsock.Attribute(unix.RTA_MULTIPATH, []byte{8, 0, 7: 1})...)
 	f.Add(route)
-	f.Add(dump(unix.RTM_NEWROUTE, route).appendTo(nil))
-	f.Add(append(addressHeader(IPv4, 1), attribute(unix.IFA_LOCAL, []byte{192, 0, 2, 1})...))
-	f.Add(append(make([]byte, sizeofMessage), attribute(attrInfo, make([]byte, 400))...))
+	f.Add(dump(unix.RTM_NEWROUTE, route).AppendTo(nil))
+	f.Add(append(addressHeader(IPv4, 1), nlsock.Attribute(unix.IFA_LOCAL, []byte{192, 0, 2, 1})...))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for m := range messages(b) {
-			_ = m.failure() // must not panic
+		for m := range nlsock.Messages(b) {
+			_ = m.Err() // must not panic
 		}
 		parseMACs(b)
 		if r, ok := parseRoute(b); ok && !r.To.IsValid() {
@@ -22,9 +23,6 @@ func FuzzParse(f *testing.F) {
 		}
 		if a, ok := parseAddress(b); ok && !a.IP.IsValid() {
 			t.Error("an address without one")
-		}
-		if s, ok := parseSocket(b); ok && !s.Local.IsValid() {
-			t.Error("a socket without an address")
 		}
 	})
 }

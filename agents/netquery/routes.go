@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/nlsock"
 )
 
 // Route is an entry of a routing table.
@@ -141,7 +143,7 @@ func (q Routes) lookUp(ip netip.Addr) (Route, bool) {
 		flags |= unix.RTM_F_LOOKUP_TABLE
 	}
 	native.PutUint32(header[8:], flags)
-	ask := get(unix.RTM_GETROUTE, header, attribute(unix.RTA_DST, ip.AsSlice()), optional(unix.RTA_OIF, q.Device))
+	ask := get(unix.RTM_GETROUTE, header, nlsock.Attribute(unix.RTA_DST, ip.AsSlice()), optional(unix.RTA_OIF, q.Device))
 	found, _ := collect(ask, func(reply []byte) (Route, bool) { return parseRoute(slices.Clone(reply)) })
 	if len(found) == 0 { // the kernel reports an unreachable address as an error
 		return Route{}, false
@@ -161,7 +163,7 @@ func (q Routes) scan(last netip.Addr, limit int, keep func(Route) bool) (all []R
 	read := 0
 	for range mostTries {
 		all, read = nil, 0
-		err = ask.each(func(reply []byte) bool {
+		err = ask.Each(func(reply []byte) bool {
 			r, ok := parseRoute(reply)
 			if !ok || !q.selects(r) {
 				return true
@@ -203,7 +205,7 @@ func parseRoute(b []byte) (r Route, ok bool) {
 	}
 	r = Route{Table: int(b[4]), Protocol: b[5], Type: b[7], raw: b}
 	to := Family(b[0]).unspecified()
-	for kind, value := range attributes(b[unix.SizeofRtMsg:]) {
+	for kind, value := range nlsock.Attributes(b[unix.SizeofRtMsg:]) {
 		switch kind {
 		case unix.RTA_DST:
 			to = address(value)
@@ -231,10 +233,10 @@ func parseHops(b []byte) (all []Hop) {
 			break
 		}
 		h := Hop{Device: number(b[4:])}
-		for kind, value := range attributes(b[unix.SizeofRtNexthop:size]) {
+		for kind, value := range nlsock.Attributes(b[unix.SizeofRtNexthop:size]) {
 			h.read(kind, value)
 		}
-		all, b = append(all, h), after(b, size)
+		all, b = append(all, h), nlsock.After(b, size)
 	}
 	return all
 }
@@ -269,13 +271,15 @@ func (r Route) change(kind, flags uint16) error {
 	const nexthopID = 30 // RTA_NH_ID, which excludes the hop that the kernel lists beside it
 	body := slices.Clone(r.raw[:unix.SizeofRtMsg])
 	native.PutUint32(body[8:], native.Uint32(body[8:])&unix.RTNH_F_ONLINK)
-	for kind, value := range attributes(r.raw[unix.SizeofRtMsg:]) {
+	for kind, value := range nlsock.Attributes(r.raw[unix.SizeofRtMsg:]) {
 		if kind != unix.RTA_PREFSRC && kind != unix.RTA_CACHEINFO && kind != nexthopID {
-			body = append(body, attribute(kind, value)...)
+			body = append(body, nlsock.Attribute(kind, value)...)
 		}
 	}
 	if r.Source.IsValid() {
-		body = append(body, attribute(unix.RTA_PREFSRC, r.Source.AsSlice())...)
+		body = append(body, nlsock.Attribute(unix.RTA_PREFSRC, r.Source.AsSlice())...)
 	}
-	return request{unix.NETLINK_ROUTE, kind, flags | unix.NLM_F_ACK, body}.each(func([]byte) bool { return true })
+	ask := get(kind, body)
+	ask.Flags = flags | unix.NLM_F_ACK
+	return ask.Each(func([]byte) bool { return true })
 }

@@ -134,15 +134,6 @@ func TestUnixConnections(t *testing.T) {
 	}
 }
 
-func FuzzParseUnix(f *testing.F) {
-	f.Add([]byte("\x01\x01\x0a\x00inodcookie..\x08\x00\x00\x00/db\x00"))
-	f.Fuzz(func(t *testing.T, message []byte) {
-		if s, ok := parseUnix(message); ok && s.listens && s.connected {
-			t.Errorf("a listener is connected: %+v", s)
-		}
-	})
-}
-
 func TestEndlessLoopIsHung(t *testing.T) {
 	address, pid := occupy(t, "while True: pass")
 	s := Server{Dir: t.TempDir(), Processes: just(pid)}

@@ -48,7 +48,7 @@ type socketTable struct {
 func readListeners() socketTable {
 	t := socketTable{byInode: map[uint32]socket{}, closed: map[uint64]bool{}}
 	tcpErr := sockdiag.TCP(sockdiag.Query{States: sockdiag.Listening}, t.addTCP)
-	local, unixErr := unixSockets(sockdiag.Listening)
+	local, unixErr := sockdiag.Unix(sockdiag.Listening)
 	t.addUnix(local)
 	t.blind = tcpErr != nil || unixErr != nil
 	return t
@@ -74,17 +74,15 @@ func readSockets(inodes []uint32) socketTable {
 			t.addTCP(s)
 		}
 	})
-	local, unixErr := unixSockets(sockdiag.Established)
+	local, unixErr := sockdiag.Unix(sockdiag.Established)
 	t.addUnix(local)
 	t.blind = t.blind || tcpErr != nil || unixErr != nil
 	return t
 }
 
-func cookie(halves [2]uint32) uint64 { return uint64(halves[1])<<32 | uint64(halves[0]) }
-
 func (t socketTable) addTCP(m sockdiag.Socket) {
 	s := socket{
-		cookie:  m.Cookie,
+		cookie:  m.ID.Cookie(),
 		local:   strconv.Itoa(int(m.Local.Port())),
 		remote:  m.Remote.String(),
 		listens: m.State == netlink.TCP_LISTEN,
@@ -97,27 +95,28 @@ func (t socketTable) addTCP(m sockdiag.Socket) {
 	if m.Inode == 0 { // no process has it
 		return
 	}
-	s.written = m.Acked + uint64(m.SendQueue) // this sum stands still while only the kernel sends
-	s.received = m.Received
-	s.idle = m.SinceSent
+	s.written = m.Info.Bytes_acked + uint64(m.SendQueue) // this sum stands still while only the kernel sends
+	s.received = m.Info.Bytes_received
+	s.idle = time.Duration(m.Info.Last_data_sent) * time.Millisecond
 	switch {
-	case m.State == netlink.TCP_SYN_SENT, s.received == 0, m.SinceSent < m.SinceReceived:
+	case m.State == netlink.TCP_SYN_SENT, s.received == 0, m.Info.Last_data_sent < m.Info.Last_data_recv:
 		s.turn = otherEnd
-	case s.written == 0, m.SinceSent > m.SinceReceived:
+	case s.written == 0, m.Info.Last_data_sent > m.Info.Last_data_recv:
 		s.turn = thisEnd
 	}
 	t.byInode[m.Inode] = s
 }
 
-func (t socketTable) addUnix(all []unixSocket) {
+func (t socketTable) addUnix(all []sockdiag.UnixSocket) {
 	paths := map[uint32]string{}
 	for _, s := range all {
-		paths[s.inode] = s.local
+		paths[s.Inode] = s.Path
 	}
 	for _, s := range all {
-		s.remote = paths[s.peer]
-		s.dialled = s.connected && (s.peer == 0 || isBackend(s.remote))
-		t.byInode[s.inode] = s.socket
+		t.byInode[s.Inode] = socket{
+			cookie: s.Cookie, local: s.Path, remote: paths[s.Peer], listens: s.Listening, queue: s.ReceiveQueue > 0,
+			dialled: s.Connected && (s.Peer == 0 || isBackend(paths[s.Peer])),
+		}
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+
+	"systole/agents/internal/nlsock"
 )
 
 // accepted returns the server's end of a connection over which five bytes have come.
@@ -38,7 +40,7 @@ func TestTheKernelLeavesOutPorts(t *testing.T) {
 	if err := TCP(query, func(s Socket) { found[s.Local] = s }); err != nil {
 		t.Fatal(err)
 	}
-	if s := found[wanted]; s.Received != 5 || s.ReceiveQueue != 4 || s.Inode == 0 || found[s.Remote].Remote != wanted {
+	if s := found[wanted]; s.Info.Bytes_received != 5 || s.ReceiveQueue != 4 || s.Inode == 0 || found[s.Remote].Remote != wanted {
 		t.Errorf("the connection is %+v", s)
 	}
 	if found[first].Local.IsValid() || found[second].Local.IsValid() {
@@ -46,11 +48,39 @@ func TestTheKernelLeavesOutPorts(t *testing.T) {
 	}
 }
 
+func TestTheKernelSelectsTheLocalEnd(t *testing.T) {
+	wanted, other := accepted(t), accepted(t)
+	for _, c := range []struct {
+		query         Query
+		wanted, other bool
+	}{
+		{Query{Addr: wanted.Addr()}, true, true},
+		{Query{Addr: wanted.Addr().Next()}, false, false},
+		{Query{Port: wanted.Port()}, true, false},
+		{Query{Addr: wanted.Addr(), NotPorts: []uint16{1, other.Port()}}, true, false},
+		{Query{Addr: wanted.Addr().Next(), NotPorts: []uint16{1, other.Port()}}, false, false},
+	} {
+		found := map[netip.AddrPort]bool{}
+		c.query.States = Connected
+		if err := TCP(c.query, func(s Socket) { found[s.Local] = true }); err != nil {
+			t.Fatal(err)
+		}
+		if found[wanted] != c.wanted || found[other] != c.other {
+			t.Errorf("%+v lists %v: %t, and %v: %t", c.query, wanted, found[wanted], other, found[other])
+		}
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	f.Add(append(make([]byte, messageSize), 8, 0, attrInfo, 0, 1, 2, 3, 4))
+	f.Add(append(make([]byte, messageSize), nlsock.Attribute(attrInfo, make([]byte, 400))...))
+	f.Add([]byte("\x01\x01\x0a\x00inodcookie..\x08\x00\x00\x00/db\x00"))
 	f.Fuzz(func(t *testing.T, message []byte) {
 		if s, ok := parse(message); ok && !s.Local.IsValid() {
 			t.Errorf("no address: %+v", s)
+		}
+		if s, ok := parseUnix(message); ok && s.Listening && s.Connected {
+			t.Errorf("a listener is connected: %+v", s)
 		}
 	})
 }
