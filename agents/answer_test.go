@@ -109,7 +109,7 @@ func TestWrongParametersRunNowhere(t *testing.T) {
 
 // What runs is found, and stopped, in spite of a wrong value that does not matter for it.
 func TestWrongParameterHidesNothing(t *testing.T) {
-	a := frank{Agent: dummy.New("Dummy", dummy.Config{})}
+	a := lenient{Agent: dummy.New("Dummy", dummy.Config{})}
 	op := func(action resources.Action, sleep string) resources.Op {
 		return resources.Op{Resource: "d", Action: action, Params: map[string]string{"op_sleep": sleep}}
 	}

@@ -11,8 +11,8 @@ import (
 	"systole/resources"
 )
 
-// copies is what the instances of a cloned unit know of each other.
-type copies struct{ record }
+// clonePeers is what the instances of a cloned unit know of each other.
+type clonePeers struct{ cibClient }
 
 func cloneName(op resources.Op) string {
 	name, _, _ := strings.Cut(cmp.Or(op.Instance, op.Resource), ":")
@@ -22,7 +22,7 @@ func cloneName(op resources.Op) string {
 func silentAttr(op resources.Op) string { return cloneName(op) + "-silent" }
 
 // Silent sets or removes this node's attribute.
-func (c copies) Silent(ctx context.Context, op resources.Op, silent bool) error {
+func (c clonePeers) Silent(ctx context.Context, op resources.Op, silent bool) error {
 	if silent {
 		return c.Set(ctx, op, silentAttr(op), "true")
 	}
@@ -30,13 +30,13 @@ func (c copies) Silent(ctx context.Context, op resources.Op, silent bool) error 
 }
 
 // Managed tells whether the cluster may restart the instance now.
-func (c copies) Managed(op resources.Op) bool {
+func (c clonePeers) Managed(op resources.Op) bool {
 	leased := c.cfg.Lease == nil || c.cfg.Lease.Remaining() > 0
 	return leased && c.cfg.Manages != nil && c.cfg.Manages(instance(op))
 }
 
 // Spare tells whether another node has an instance that runs and answers.
-func (c copies) Spare(ctx context.Context, op resources.Op) (bool, error) {
+func (c clonePeers) Spare(ctx context.Context, op resources.Op) (bool, error) {
 	doc, err := c.tool(ctx, op, "crm_mon", "--output-as=xml", "--exclude=all", "--include=nodes,resources")
 	if err != nil {
 		return false, err

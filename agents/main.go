@@ -42,7 +42,7 @@ func Main(ctx context.Context, typ string, args, env []string, stdout, stderr io
 	if args[0] == string(resources.ActionMetaData) {
 		data, err := agent.MetaData(ctx)
 		if err == nil {
-			data, err = public(data)
+			data, err = withoutPrivate(data)
 		}
 		if err != nil {
 			fmt.Fprintf(stderr, "ocf-exit-reason:%v\n", err)
@@ -64,9 +64,9 @@ func Main(ctx context.Context, typ string, args, env []string, stdout, stderr io
 	return int(res.Code)
 }
 
-// public is metadata as the DTD of OCF 1.0 allows it, which ocf-tester goes by:
+// withoutPrivate is metadata as the DTD of OCF 1.0 allows it, which ocf-tester goes by:
 // it does not know that a parameter can be private.
-func public(doc []byte) ([]byte, error) {
+func withoutPrivate(doc []byte) ([]byte, error) {
 	m, err := resources.ParseMetadata(doc)
 	if err != nil {
 		return nil, err

@@ -36,16 +36,16 @@ import (
 )
 
 // natives makes the native agents by type.
-func natives(cfg Config, absent *absences) map[string]resources.Agent {
+func natives(cfg Config, waits *deviceWaits) map[string]resources.Agent {
 	tmp := cfg.tmp()
-	cluster := record{cfg}
+	cluster := cibClient{cfg}
 	scripts := script.Config{Dir: tmp, Attribute: cluster.Set, Log: cfg.Log, Hide: cfg.Hide}
 	dummies := dummy.Config{Dir: tmp, Score: cluster.Score}
 	addresses := vip.Config{Lease: cfg.Lease, Guard: cfg.Guard, Log: cfg.Log, Alone: cfg.alone, Leaving: quiesce(cfg.OCF), Claim: claim(tmp), IsProxy: cfg.IsProxy}
 	addresses.LinkPatience = cfg.LinkPatience
 	addresses.Shared = func(ip netip.Addr) bool { return vrrp.Speaks(tmp, ip) }
 	mirrors := drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Active: cluster.Active, NodeDown: cfg.NodeDown, Fencing: cluster.Fencing, Log: cfg.Log}
-	reals := realserver.Config{Dir: tmp, Attribute: drains(cfg), Lease: cfg.Lease, Runs: cfg.Runs, Log: cfg.Log}
+	reals := realserver.Config{Dir: tmp, Attribute: drainAttribute(cfg), Lease: cfg.Lease, Runs: cfg.Runs, Log: cfg.Log}
 	gates := gate.Agent{Dir: tmp}
 	takingTurns := func(a substitute.Watcher) resources.Agent {
 		return substitute.Agent{Watcher: a, Dir: cfg.claims(), Gates: gates}
@@ -66,7 +66,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		"entrance":   cfg.entrances(),
 		"gate":       gates,
 		"httpd":      httpd.New(httpd.Config{Dir: tmp}),
-		"ipvs":       ipvs.New(director(cfg)),
+		"ipvs":       ipvs.New(directorConfig(cfg)),
 		"mysql":      cfg.database(),
 		"nginx":      takingTurns(nginx.Agent{Lease: cfg.Lease, Dir: tmp}),
 		"nfsserver":  nfs.NewServer(nfs.Config{Log: cfg.Log}),
@@ -78,11 +78,11 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		"track":      script.NewTracker(scripts),
 		"vrrp":       vrrp.New(vrrp.Config{Dir: tmp, Attribute: cluster.Set, Log: cfg.Log}),
 		"website":    website.Agent{Dir: tmp},
-		"wordpress":  wordpress.New(wordpress.Config{Cluster: versions(cfg), Dir: tmp}),
+		"wordpress":  wordpress.New(wordpress.Config{Cluster: wordpressCluster(cfg), Dir: tmp}),
 	}
 	restorer := &restorer{cfg: cfg}
 	for name, a := range all {
-		all[name] = frank{a, cfg.Log, absent, restorer}
+		all[name] = lenient{a, cfg.Log, waits, restorer}
 	}
 	return all
 }
@@ -91,7 +91,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 func (r *Registry) Database() mysql.Agent { return r.cfg.database() }
 
 func (cfg Config) database() mysql.Agent {
-	return mysql.Agent{Cluster: record{cfg}, Dir: cfg.tmp(), Log: cfg.Log, Daemon: cfg.Databases}
+	return mysql.Agent{Cluster: cibClient{cfg}, Dir: cfg.tmp(), Log: cfg.Log, Daemon: cfg.Databases}
 }
 
 // tmp is the directory for state that ends with the boot.
@@ -100,20 +100,20 @@ func (cfg Config) tmp() string { return cmp.Or(cfg.OCF.RscTmp, "/run/resource-ag
 // claims is the directory in which substitutes note whose place they have.
 func (cfg Config) claims() string { return filepath.Join(cfg.tmp(), "substitutes") }
 
-// versions is where web nodes tell theirs; a script that runs alone has nobody to tell.
-func versions(cfg Config) wordpress.Cluster {
+// wordpressCluster is where web nodes tell theirs; a script that runs alone has nobody to tell.
+func wordpressCluster(cfg Config) wordpress.Cluster {
 	if cfg.alone {
 		return nil
 	}
-	return record{cfg}
+	return cibClient{cfg}
 }
 
-// drains is how real servers ask for a drain; a script that runs alone has nobody to ask.
-func drains(cfg Config) func(ctx context.Context, op resources.Op, name, value string) error {
+// drainAttribute is how real servers ask for a drain; a script that runs alone has nobody to ask.
+func drainAttribute(cfg Config) func(ctx context.Context, op resources.Op, name, value string) error {
 	if cfg.alone {
 		return nil
 	}
-	return record{cfg}.Set
+	return cibClient{cfg}.Set
 }
 
 // unfence lets the other side of a mirror be promoted; another cluster manager has programs of its own for that.
@@ -123,7 +123,7 @@ func unfence(cfg Config) func(ctx context.Context, op resources.Op, resource str
 	}
 	return func(ctx context.Context, op resources.Op, resource string) error {
 		cfg.OCF.Env = append(slices.Clone(cfg.OCF.Env), "DRBD_RESOURCE="+resource)
-		_, err := record{cfg}.tool(ctx, op, "drbd-unfence-peer")
+		_, err := cibClient{cfg}.tool(ctx, op, "drbd-unfence-peer")
 		return err
 	}
 }
@@ -131,16 +131,16 @@ func unfence(cfg Config) func(ctx context.Context, op resources.Op, resource str
 // Native is the types of the native agents, sorted.
 func Native() []string { return slices.Sorted(maps.Keys(natives(Config{}, nil))) }
 
-// director is what the IPVS director needs of the node.
-func director(cfg Config) ipvs.Config {
+// directorConfig is what the IPVS director needs of the node.
+func directorConfig(cfg Config) ipvs.Config {
 	c, sbin := cfg.OCF, cmp.Or(cfg.OCF.SbinDir, "/usr/sbin")
 	crm := filepath.Join(sbin, "crm")
-	var tell []string
+	var alertCommand []string
 	if !cfg.alone { // another cluster manager has other alerts
-		tell = []string{crm, "lvs", "tell"}
+		alertCommand = []string{crm, "lvs", "tell"}
 	}
 	return ipvs.Config{
-		Dir: c.RscTmp, Score: record{cfg}.ScoreLater, Tell: tell,
+		Dir: c.RscTmp, Score: cibClient{cfg}.ScoreLater, Tell: alertCommand,
 		Feed: []string{crm, "lvs", "feed"}, FeedEnv: append([]string{"PATH=" + sbin + ":/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}, c.Env...),
 	}
 }

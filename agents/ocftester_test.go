@@ -88,9 +88,9 @@ func TestOCFTester(t *testing.T) {
 }
 
 // lacksOnlyOCF11 says that the one failure is due to the tester's DTD, which does not know the reloadable parameters of OCF 1.1.
-func lacksOnlyOCF11(said string) bool {
-	unknown := strings.Count(said, "No declaration for attribute reloadable ") + strings.Count(said, `Value "reload-agent" for attribute name `)
-	return unknown > 0 && unknown == strings.Count(said, " error : ") && strings.Contains(said, " failed 1 tests")
+func lacksOnlyOCF11(output string) bool {
+	unknown := strings.Count(output, "No declaration for attribute reloadable ") + strings.Count(output, `Value "reload-agent" for attribute name `)
+	return unknown > 0 && unknown == strings.Count(output, " error : ") && strings.Contains(output, " failed 1 tests")
 }
 
 // routeTo makes a route whose source address IPsrcaddr can change.

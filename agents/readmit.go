@@ -19,27 +19,27 @@ import (
 // This file lets a resource back onto this node when it has failed for want of a network device, and the device works
 // again. It only asks the cluster to forget the failures and to look again; it never starts or stops anything.
 
-// dependent is a native agent whose resources need a network device.
-type dependent interface {
+// deviceUser is a native agent whose resources need a network device.
+type deviceUser interface {
 	// Ready returns an error that wraps [links.ErrUnusable] while the device is missing or cannot be used.
 	Ready(params map[string]string) error
 }
 
-// absences are the resources that wait for their device. Each is a file, so that a restart of the daemon forgets
+// deviceWaits are the resources that wait for their device. Each is a file, so that a restart of the daemon forgets
 // none; a boot removes the files together with the failures.
-type absences struct {
+type deviceWaits struct {
 	cfg   Config
 	dir   string
-	noted chan struct{} // wakes Readmit
+	added chan struct{} // wakes Readmit
 }
 
-func newAbsences(cfg Config) *absences {
-	return &absences{cfg: cfg, dir: filepath.Join(cfg.tmp(), "awaiting-device"), noted: make(chan struct{}, 1)}
+func newDeviceWaits(cfg Config) *deviceWaits {
+	return &deviceWaits{cfg: cfg, dir: filepath.Join(cfg.tmp(), "awaiting-device"), added: make(chan struct{}, 1)}
 }
 
 // execute runs an operation, and notes the resource if it has failed without its device. The device may come or go during a start.
-func (a *absences) execute(ctx context.Context, agent restoring, op resources.Op) resources.Result {
-	d, ok := agent.Agent.(dependent)
+func (a *deviceWaits) execute(ctx context.Context, agent restoring, op resources.Op) resources.Result {
+	d, ok := agent.Agent.(deviceUser)
 	if !ok || a.cfg.alone {
 		return agent.Execute(ctx, op)
 	}
@@ -52,10 +52,10 @@ func (a *absences) execute(ctx context.Context, agent restoring, op resources.Op
 	case failed && (op.Action == resources.ActionStop || cmp.Or(op.Meta["on_fail"], "restart") != "restart"): // that is for a person to clear
 		os.Remove(a.file(op))
 	case failed && (start || op.Action == resources.ActionMonitor) && (lacked || lacks()):
-		err = a.note(op)
+		err = a.save(op)
 	case !failed && start: // it may have been given another device
 		if _, missing := os.Stat(a.file(op)); missing == nil {
-			err = a.note(op)
+			err = a.save(op)
 		}
 	}
 	if err != nil {
@@ -64,20 +64,20 @@ func (a *absences) execute(ctx context.Context, agent restoring, op resources.Op
 	return res
 }
 
-func (a *absences) file(op resources.Op) string {
+func (a *deviceWaits) file(op resources.Op) string {
 	return filepath.Join(a.dir, url.PathEscape(cmp.Or(op.Instance, op.Resource))+".json")
 }
 
-// absence is the content of a file.
-type absence struct {
+// deviceWait is the content of a file.
+type deviceWait struct {
 	Resource string            `json:"resource"`
 	Node     string            `json:"node"`
 	Type     string            `json:"type"`
 	Params   map[string]string `json:"params"`
 }
 
-func (a *absences) note(op resources.Op) error {
-	doc, err := json.Marshal(absence{cmp.Or(op.Instance, op.Resource), op.Node, op.Agent.Type, op.Params})
+func (a *deviceWaits) save(op resources.Op) error {
+	doc, err := json.Marshal(deviceWait{cmp.Or(op.Instance, op.Resource), op.Node, op.Agent.Type, op.Params})
 	if err == nil {
 		err = os.MkdirAll(a.dir, 0o700)
 	}
@@ -85,25 +85,25 @@ func (a *absences) note(op resources.Op) error {
 		err = renameio.WriteFile(a.file(op), doc, 0o600, renameio.WithTempDir(a.dir))
 	}
 	select {
-	case a.noted <- struct{}{}:
+	case a.added <- struct{}{}:
 	default:
 	}
 	return err
 }
 
 const (
-	// lookEvery is the time between two looks at the devices. A device must work at two in a row, so that
+	// pollEvery is the time between two looks at the devices. A device must work at two in a row, so that
 	// the cluster has recorded the failure before it is asked to forget it.
-	lookEvery = 500 * time.Millisecond
-	// cleanupWithin bounds one request; one that fails is repeated.
-	cleanupWithin = 10 * time.Second
+	pollEvery = 500 * time.Millisecond
+	// cleanupTimeout bounds one request; one that fails is repeated.
+	cleanupTimeout = 10 * time.Second
 )
 
 // Readmit clears the failures of resources whose device works again, until ctx is done. The daemon runs it.
 func (r *Registry) Readmit(ctx context.Context) {
 	worked := map[string]os.FileInfo{} // the files whose device worked at the last look
 	for {
-		files, _ := filepath.Glob(filepath.Join(r.absent.dir, "*.json"))
+		files, _ := filepath.Glob(filepath.Join(r.waits.dir, "*.json"))
 		works := map[string]os.FileInfo{}
 		for _, file := range files {
 			info, err := os.Stat(file)
@@ -114,7 +114,7 @@ func (r *Registry) Readmit(ctx context.Context) {
 			}
 		}
 		worked = works
-		later, noted := time.After(lookEvery), r.absent.noted
+		later, noted := time.After(pollEvery), r.waits.added
 		if len(files) == 0 {
 			later = nil
 		} else {
@@ -136,22 +136,22 @@ func unchanged(file string, was os.FileInfo) bool {
 }
 
 // ready reads a file, and says whether the device of its resource works.
-func (r *Registry) ready(file string) (one absence, ready bool) {
+func (r *Registry) ready(file string) (one deviceWait, ready bool) {
 	doc, err := os.ReadFile(file)
 	if err != nil || json.Unmarshal(doc, &one) != nil {
 		return one, false
 	}
-	f, _ := r.natives[one.Type].(frank)
-	d, ok := f.Agent.(dependent)
+	f, _ := r.natives[one.Type].(lenient)
+	d, ok := f.Agent.(deviceUser)
 	return one, ok && d.Ready(one.Params) == nil
 }
 
 // clear asks the cluster to forget the failures of one resource on this node, and says whether they are gone.
-func (r *Registry) clear(ctx context.Context, one absence) bool {
-	ctx, cancel := context.WithTimeout(ctx, cleanupWithin)
+func (r *Registry) clear(ctx context.Context, one deviceWait) bool {
+	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
 	// With --force, the other members of its group keep their failures.
-	_, err := record{r.cfg}.tool(ctx, resources.Op{Node: one.Node}, "crm_resource", "--cleanup", "--force", "--resource", one.Resource, "--node", one.Node)
+	_, err := cibClient{r.cfg}.tool(ctx, resources.Op{Node: one.Node}, "crm_resource", "--cleanup", "--force", "--resource", one.Resource, "--node", one.Node)
 	if err != nil {
 		r.cfg.Log.Debug("could not clear the failures", "rsc", one.Resource, "err", err)
 		return errors.Is(err, errNoSuch) // the resource was deleted

@@ -38,7 +38,7 @@ func TestReadmit(t *testing.T) {
 		}
 	}
 	next := New(cfg)
-	if _, ready := next.ready(next.absent.dir + "/vip.json"); ready {
+	if _, ready := next.ready(next.waits.dir + "/vip.json"); ready {
 		t.Error("ready without the device")
 	}
 	go next.Readmit(t.Context())
@@ -81,7 +81,7 @@ func TestReadmitLeavesWhatNeedsAPerson(t *testing.T) {
 		"on-fail=block":    {[]resources.Op{monitor("block")}, 0},
 		"a failed stop":    {[]resources.Op{monitor(""), {Resource: "r", Action: resources.ActionStop}}, 0},
 	} {
-		a := newAbsences(Config{OCF: ocf.Config{RscTmp: t.TempDir()}})
+		a := newDeviceWaits(Config{OCF: ocf.Config{RscTmp: t.TempDir()}})
 		for _, op := range c.ops {
 			a.execute(t.Context(), restoring{Agent: failing{}}, op)
 		}

@@ -16,17 +16,17 @@ import (
 	"systole/resources"
 )
 
-// record is what agents keep in the CIB and read there. Whoever is not part of the
+// cibClient is what agents keep in the CIB and read there. Whoever is not part of the
 // daemon uses the tools that scripts use: they work under any cluster manager that has them.
-type record struct{ cfg Config }
+type cibClient struct{ cfg Config }
 
 // Score sets the promotion score on this node; a negative one removes it.
-func (r record) Score(ctx context.Context, op resources.Op, score int) error {
+func (r cibClient) Score(ctx context.Context, op resources.Op, score int) error {
 	return r.ScoreLater(ctx, op, score, 0)
 }
 
 // ScoreLater is Score after a delay, which the tool does not know.
-func (r record) ScoreLater(ctx context.Context, op resources.Op, score int, delay time.Duration) (err error) {
+func (r cibClient) ScoreLater(ctx context.Context, op resources.Op, score int, delay time.Duration) (err error) {
 	value := ""
 	if score >= 0 {
 		value = strconv.Itoa(score)
@@ -43,7 +43,7 @@ func (r record) ScoreLater(ctx context.Context, op resources.Op, score int, dela
 }
 
 // Set sets a transient attribute of this node, or removes it when value is "".
-func (r record) Set(ctx context.Context, op resources.Op, name, value string) error {
+func (r cibClient) Set(ctx context.Context, op resources.Op, name, value string) error {
 	if r.cfg.Attribute != nil {
 		return r.cfg.Attribute(ctx, name, value, 0)
 	}
@@ -61,13 +61,13 @@ func (r record) Set(ctx context.Context, op resources.Op, name, value string) er
 }
 
 // Keep sets a permanent attribute of this node.
-func (r record) Keep(ctx context.Context, op resources.Op, name, value string) error {
+func (r cibClient) Keep(ctx context.Context, op resources.Op, name, value string) error {
 	_, err := r.tool(ctx, op, "crm_attribute", "--lifetime", "forever", "--node", op.Node, "--name", name, "--update", value)
 	return err
 }
 
 // Kept are the permanent attributes of all nodes.
-func (r record) Kept(ctx context.Context, op resources.Op) (map[string]map[string]string, error) {
+func (r cibClient) Kept(ctx context.Context, op resources.Op) (map[string]map[string]string, error) {
 	doc, err := r.tool(ctx, op, "cibadmin", "--query", "--scope", "nodes")
 	if err != nil {
 		return nil, err
@@ -76,7 +76,7 @@ func (r record) Kept(ctx context.Context, op resources.Op) (map[string]map[strin
 }
 
 // Transient are the transient attributes of all nodes.
-func (r record) Transient(ctx context.Context, op resources.Op) (map[string]map[string]string, error) {
+func (r cibClient) Transient(ctx context.Context, op resources.Op) (map[string]map[string]string, error) {
 	doc, err := r.tool(ctx, op, "cibadmin", "--query", "--scope", "status")
 	if err != nil {
 		return nil, err
@@ -85,7 +85,7 @@ func (r record) Transient(ctx context.Context, op resources.Op) (map[string]map[
 }
 
 // Active are the nodes on which the instance is not on record as stopped.
-func (r record) Active(ctx context.Context, op resources.Op) ([]string, error) {
+func (r cibClient) Active(ctx context.Context, op resources.Op) ([]string, error) {
 	doc, err := r.tool(ctx, op, "cibadmin", "--query", "--scope", "status")
 	if err != nil {
 		return nil, err
@@ -93,10 +93,10 @@ func (r record) Active(ctx context.Context, op resources.Op) ([]string, error) {
 	return activeNodes(doc, cmp.Or(op.Instance, op.Resource))
 }
 
-var _ mysql.Roster = record{}
+var _ mysql.Roster = cibClient{}
 
 // Offline are the cluster nodes that are not online.
-func (r record) Offline(ctx context.Context, op resources.Op) (offline []string, err error) {
+func (r cibClient) Offline(ctx context.Context, op resources.Op) (offline []string, err error) {
 	doc, err := r.tool(ctx, op, "crm_mon", "--output-as=xml", "--exclude=all", "--include=nodes")
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (r record) Offline(ctx context.Context, op resources.Op) (offline []string,
 }
 
 // Fencing tells whether the cluster fences nodes. crm_mon knows the option's other names, its rules and its default.
-func (r record) Fencing(ctx context.Context, op resources.Op) (bool, error) {
+func (r cibClient) Fencing(ctx context.Context, op resources.Op) (bool, error) {
 	doc, err := r.tool(ctx, op, "crm_mon", "--output-as=xml", "--exclude=all", "--include=options")
 	if err != nil {
 		return false, err
@@ -136,7 +136,7 @@ func (r record) Fencing(ctx context.Context, op resources.Op) (bool, error) {
 	return result.Options.Fencing, nil
 }
 
-func (r record) tool(ctx context.Context, op resources.Op, name string, args ...string) ([]byte, error) {
+func (r cibClient) tool(ctx context.Context, op resources.Op, name string, args ...string) ([]byte, error) {
 	op.Params = nil // the tool has no use for passwords
 	path, env := filepath.Join(cmp.Or(r.cfg.OCF.SbinDir, "/usr/sbin"), name), r.cfg.OCF.Environ(op)
 	var exit process.Exit

@@ -55,7 +55,7 @@ func TestActiveNodes(t *testing.T) {
 // Agents of the daemon's own process start no process to set an attribute.
 func TestAttributesWithoutProcess(t *testing.T) {
 	var set []string
-	r := record{Config{OCF: ocf.Config{SbinDir: t.TempDir()}, Attribute: func(_ context.Context, name, value string, delay time.Duration) error {
+	r := cibClient{Config{OCF: ocf.Config{SbinDir: t.TempDir()}, Attribute: func(_ context.Context, name, value string, delay time.Duration) error {
 		set = append(set, fmt.Sprint(name, "=", value, " ", delay))
 		return nil
 	}}}
@@ -76,7 +76,7 @@ func TestAttributesWithoutProcess(t *testing.T) {
 // Nor to ask for the CIB, or to write to it.
 func TestToolsWithoutProcess(t *testing.T) {
 	var calls []string
-	r := record{Config{OCF: ocf.Config{SbinDir: t.TempDir()}, Tool: func(_ context.Context, name string, args, env []string) process.Exit {
+	r := cibClient{Config{OCF: ocf.Config{SbinDir: t.TempDir()}, Tool: func(_ context.Context, name string, args, env []string) process.Exit {
 		calls = append(calls, name+" "+strings.Join(args, " "))
 		if !slices.Contains(env, "OCF_RESOURCE_INSTANCE=db") {
 			t.Errorf("%s does not know for whom it is: %q", name, env)
@@ -105,7 +105,7 @@ func TestAttributesByTool(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "crm_attribute"), []byte("#!/bin/sh\necho \"$OCF_RESOURCE_INSTANCE $*\" >>"+calls+"\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	r := record{Config{OCF: ocf.Config{SbinDir: dir}}}
+	r := cibClient{Config{OCF: ocf.Config{SbinDir: dir}}}
 	op := resources.Op{Resource: "db:0", Instance: "db", Node: "a"}
 	for _, err := range []error{
 		r.Score(t.Context(), op, 105), r.Score(t.Context(), op, -1),

@@ -80,7 +80,7 @@ type Config struct {
 type Registry struct {
 	cfg     Config
 	natives map[string]resources.Agent // by type
-	absent  *absences
+	waits   *deviceWaits
 
 	mu     sync.Mutex // guards fences: a leaf cache, since each agent caches its metadata
 	fences map[string]*fence.Agent
@@ -93,10 +93,10 @@ func New(cfg Config) *Registry {
 	}
 	cfg.Systemd.StateDir = cmp.Or(cfg.Systemd.StateDir, cfg.tmp())
 	if cfg.Systemd.Copies == nil {
-		cfg.Systemd.Copies = copies{record{cfg}}
+		cfg.Systemd.Copies = clonePeers{cibClient{cfg}}
 	}
-	absent := newAbsences(cfg)
-	return &Registry{cfg: cfg, natives: natives(cfg, absent), absent: absent, fences: map[string]*fence.Agent{}}
+	waits := newDeviceWaits(cfg)
+	return &Registry{cfg: cfg, natives: natives(cfg, waits), waits: waits, fences: map[string]*fence.Agent{}}
 }
 
 // Close ends what agents do in the background. It stops no resource.
@@ -139,12 +139,12 @@ func (r *Registry) Kill(ctx context.Context, op resources.Op) error {
 	return process.Kill(ctx)
 }
 
-// askSystemd bounds the question whether a unit exists.
-const askSystemd = 5 * time.Second
+// systemdTimeout bounds the question whether a unit exists.
+const systemdTimeout = 5 * time.Second
 
 // lookupService finds what a name means on this node: a unit, else an init script.
 func (r *Registry) lookupService(name string) (resources.Agent, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), askSystemd)
+	ctx, cancel := context.WithTimeout(context.Background(), systemdTimeout)
 	defer cancel()
 	unit, err := r.cfg.Systemd.New(name)
 	if err == nil {
@@ -191,7 +191,7 @@ func (r *Registry) lookupOCF(id resources.AgentID) (resources.Agent, error) {
 		return nil, fmt.Errorf("agent %s is not one of the native agents", id)
 	}
 	if twin := r.Runs(id); twin != id {
-		return &standIn{Agent: r.natives[twin.Type], id: twin, asked: id}, nil
+		return &standIn{Agent: r.natives[twin.Type], id: twin, requested: id}, nil
 	}
 	script, err := r.cfg.OCF.Find(id)
 	if err != nil {
@@ -263,7 +263,7 @@ func (r *Registry) List(class, provider string) ([]string, error) {
 	case resources.ClassStonith:
 		names = r.cfg.Fence.Types()
 	case resources.ClassSystemd, resources.ClassService:
-		ctx, cancel := context.WithTimeout(context.Background(), askSystemd)
+		ctx, cancel := context.WithTimeout(context.Background(), systemdTimeout)
 		defer cancel()
 		units, err := r.cfg.Systemd.Types(ctx)
 		if err != nil && !errors.Is(err, systemd.ErrNoSystemd) {
@@ -292,7 +292,7 @@ func (r *Registry) MetaData(ctx context.Context, id resources.AgentID) ([]byte, 
 // standIn is a native agent running in the place of a script.
 type standIn struct {
 	resources.Agent
-	id, asked resources.AgentID
+	id, requested resources.AgentID
 }
 
 // scriptDefaults are the defaults that a native agent has only under its script's name.
@@ -314,9 +314,9 @@ func (s *standIn) withDefaults(params map[string]string) map[string]string {
 
 func (s *standIn) note() string {
 	if s.id.Type == controld.Metadata.Name {
-		return fmt.Sprintf("%s needs Corosync; %s is used instead.", s.asked, s.id)
+		return fmt.Sprintf("%s needs Corosync; %s is used instead.", s.requested, s.id)
 	}
-	return resources.StandInNote(s.asked)
+	return resources.StandInNote(s.requested)
 }
 
 // MetaData is the native agent's, with the note and the script's defaults and parameters.
@@ -333,7 +333,7 @@ func (s *standIn) MetaData(ctx context.Context) ([]byte, error) {
 	for name, value := range scriptDefaults[s.id.Type] {
 		m.Parameter(name).Default = value
 	}
-	for _, d := range m.DifferencesFrom(s.asked) {
+	for _, d := range m.DifferencesFrom(s.requested) {
 		if d.Ignored {
 			m.Parameters = append(m.Parameters, resources.Parameter{Name: d.With, Type: resources.ParamString, Short: "Ignored", Long: d.Text + "."})
 		}

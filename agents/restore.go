@@ -25,22 +25,22 @@ type restorable interface {
 }
 
 const (
-	// A resource that is removed more than mostRemovals times within removalWindow has failed: the other program insists.
-	mostRemovals  = 10
+	// A resource that is removed more than maxRemovals times within removalWindow has failed: the other program insists.
+	maxRemovals   = 10
 	removalWindow = time.Minute
-	// restoreWithin leaves a network manager the time to get the device's own address back by DHCP.
-	restoreWithin = 5 * time.Second
-	restorePause  = 20 * time.Millisecond
+	// restoreTimeout leaves a network manager the time to get the device's own address back by DHCP.
+	restoreTimeout = 5 * time.Second
+	restorePause   = 20 * time.Millisecond
 )
 
 // restorer knows the resources that may be put back.
 type restorer struct {
-	cfg  Config
-	held sync.Map // *holding by instance
+	cfg    Config
+	states sync.Map // *holding by instance
 }
 
-// holding belongs to the current operation of its resource.
-type holding struct {
+// restoreState belongs to the current operation of its resource.
+type restoreState struct {
 	restore  func(context.Context) error
 	removals []time.Time
 }
@@ -60,21 +60,21 @@ func (r restoring) Execute(ctx context.Context, op resources.Op) resources.Resul
 	if !ok || r.cfg.Manages == nil {
 		return res
 	}
-	held, known := r.held.Load(instance(op))
+	held, known := r.states.Load(instance(op))
 	expected := op.Action == resources.ActionMonitor && !op.IsProbe() && !strings.EqualFold(op.Meta["role"], "Stopped")
 	missing := res.Status == resources.StatusDone && res.Failed(op)
 	if known && expected && missing {
-		res = r.putBack(ctx, op, held.(*holding), res)
+		res = r.restore(ctx, op, held.(*restoreState), res)
 	}
 	running := !res.Failed(op) && res.Code != resources.NotRunning
 	switch {
 	case expected && r.leaseExpired(): // the process guard removes an address then, and the lease may come back without a stop
 	case !running || op.Action == resources.ActionStop:
-		r.held.Delete(instance(op))
+		r.states.Delete(instance(op))
 	case op.Action == resources.ActionStart || expected && !known:
 		restore := agent.Restorer(op)
 		if restore != nil {
-			r.held.Store(instance(op), &holding{restore: restore})
+			r.states.Store(instance(op), &restoreState{restore: restore})
 		}
 	}
 	return res
@@ -82,15 +82,15 @@ func (r restoring) Execute(ctx context.Context, op resources.Op) resources.Resul
 
 func (r *restorer) leaseExpired() bool { return r.cfg.Lease != nil && r.cfg.Lease.Remaining() <= 0 }
 
-// putBack restores a resource, and returns the result that its monitor has in the end.
-func (r restoring) putBack(ctx context.Context, op resources.Op, h *holding, failure resources.Result) resources.Result {
+// restore restores a resource, and returns the result that its monitor has in the end.
+func (r restoring) restore(ctx context.Context, op resources.Op, h *restoreState, failure resources.Result) resources.Result {
 	h.removals = slices.DeleteFunc(h.removals, func(at time.Time) bool { return time.Since(at) > removalWindow })
 	h.removals = append(h.removals, time.Now())
-	if len(h.removals) > mostRemovals {
+	if len(h.removals) > maxRemovals {
 		failure.Reason += fmt.Sprintf("; this has happened %d times within a minute, so check the network manager's settings", len(h.removals))
 		return failure
 	}
-	limited, cancel := context.WithTimeout(ctx, min(restoreWithin, cmp.Or(op.Timeout, resources.DefaultTimeout)/2))
+	limited, cancel := context.WithTimeout(ctx, min(restoreTimeout, cmp.Or(op.Timeout, resources.DefaultTimeout)/2))
 	defer cancel()
 	err := retry.Until(limited, restorePause, func(ctx context.Context) error {
 		if !r.cfg.Manages(instance(op)) {
@@ -108,7 +108,7 @@ func (r restoring) putBack(ctx context.Context, op resources.Op, h *holding, fai
 	r.cfg.Log.Warn("restored a network setting that another program, probably the network manager, had removed", "rsc", op.Resource, "reason", failure.Reason)
 	res := r.Agent.Execute(ctx, op)
 	if res.Code == resources.NotRunning { // a network manager may clean up more than once
-		return r.putBack(ctx, op, h, res)
+		return r.restore(ctx, op, h, res)
 	}
 	return res
 }

@@ -83,7 +83,7 @@ func TestRemovedSettingsArePutBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		h := newHost(t, "ocf:systole:"+c.agent, c.params)
-		for range mostRemovals {
+		for range maxRemovals {
 			c.remove(h)
 			h.expect(resources.ActionMonitor, time.Second, resources.OK)
 		}

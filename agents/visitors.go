@@ -14,9 +14,9 @@ import (
 // This file carries out the orders of an entrance on this node.
 
 // Obey returns when the order has been carried out, or when its time is up.
-func (r *Registry) Obey(ctx context.Context, o entrance.Order) error { return r.cfg.obey(ctx, o) }
+func (r *Registry) Obey(ctx context.Context, o entrance.Order) error { return r.cfg.execute(ctx, o) }
 
-func (cfg Config) obey(ctx context.Context, o entrance.Order) error {
+func (cfg Config) execute(ctx context.Context, o entrance.Order) error {
 	d := drain.Drain{Addr: o.Address, Log: cfg.Log, Urgent: func() bool { return false }}
 	switch o.Step {
 	case entrance.Hold:
@@ -39,7 +39,7 @@ func (cfg Config) obey(ctx context.Context, o entrance.Order) error {
 func (cfg Config) entrances() entrance.Agent {
 	a := entrance.Agent{Dir: cfg.tmp(), Send: cfg.Visitors, Log: cfg.Log}
 	if a.Send == nil {
-		a.Send = cfg.obey
+		a.Send = cfg.execute
 	}
 	return a
 }

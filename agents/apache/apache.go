@@ -65,7 +65,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case op.Action != resources.ActionStop:
 		return ocferr.Result(ctx, err)
 	}
-	care := upkeep.Server{
+	maintenance := upkeep.Server{
 		Dir: a.Dir, Op: op, Test: s.test, Reopen: s.reload, ReopenReloads: true, Certificates: s.needs.certificates, Reload: s.reload,
 		PID:   func() int { return d.PID(ctx) },
 		Files: func() []string { return s.needs.files },
@@ -76,7 +76,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	diagnosis := silence.Server{Dir: a.Dir, Op: op, Kind: silence.Pool, Processes: d.Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
-		err = care.Start(func() error { return d.Start(ctx, s.launch, s.answers) })
+		err = maintenance.Start(func() error { return d.Start(ctx, s.launch, s.checkReady) })
 	case resources.ActionStop:
 		if a.Lease != nil && a.Lease.Remaining() <= 0 {
 			s.graceful = 0
@@ -86,7 +86,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionMonitor, "status":
 		err = s.monitor(ctx, diagnosis)
 	case resources.ActionReload:
-		err = care.Load(func() error { return s.reload(ctx) })
+		err = maintenance.Load(func() error { return s.reload(ctx) })
 	case resources.ActionValidateAll:
 		if err = s.test(ctx); err == nil && s.tests.Path != "" {
 			err = s.tests.Validate()
@@ -94,7 +94,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	default:
 		err = ocferr.Unsupported("apache", op.Action)
 	}
-	return care.Review(ctx, ocferr.Result(ctx, err))
+	return maintenance.Review(ctx, ocferr.Result(ctx, err))
 }
 
 // stop lets the workers finish their requests. The master then checks only once a second whether they have exited,
@@ -160,16 +160,16 @@ func (s server) test(ctx context.Context) error {
 		return err
 	}
 	if master, running := s.daemon().Running(ctx); running {
-		if err := s.needs.portsFree(master.PID); err != nil {
+		if err := s.needs.checkPorts(master.PID); err != nil {
 			return err
 		}
 	}
-	return s.needs.certified()
+	return s.needs.checkCertificates()
 }
 
 // reload is also the only way to have Apache reopen its logs.
 func (s server) reload(ctx context.Context) error {
-	return s.daemon().Reload(ctx, gracefulRestart, s.test, s.answers)
+	return s.daemon().Reload(ctx, gracefulRestart, s.test, s.checkReady)
 }
 
 func (s server) launch(ctx context.Context) error {
@@ -225,13 +225,13 @@ func (s server) url(master proc.Process) string {
 	return settings{listens: s.listening(held)}.base(s.port, s.ipv6)
 }
 
-// answers is what a start and a reload wait for.
-func (s server) answers(ctx context.Context, master proc.Process) error {
+// checkReady is what a start and a reload wait for.
+func (s server) checkReady(ctx context.Context, master proc.Process) error {
 	base := s.url(master)
 	if base == "" {
 		return nil
 	}
-	return s.askStatus(ctx, master, base)
+	return s.checkStatus(ctx, master, base)
 }
 
 func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
@@ -243,34 +243,34 @@ func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
 	if base == "" {
 		return nil
 	}
-	status := func(ctx context.Context) error { return s.askStatus(ctx, master, base) }
+	status := func(ctx context.Context) error { return s.checkStatus(ctx, master, base) }
 	thorough := diagnosis.Op.CheckLevel >= 10
 	if s.status == "" && !thorough {
 		if !diagnosis.Op.IsProbe() {
-			status = func(ctx context.Context) error { return knock(ctx, master, web.Address(base)) }
+			status = func(ctx context.Context) error { return probeWorker(ctx, master, web.Address(base)) }
 		}
 		return diagnosis.Ping(ctx, silence.Most(ctx), status)
 	}
-	return diagnosis.KnockAndAsk(ctx, "tcp", web.Address(base), func(ctx context.Context) error {
+	return diagnosis.ProbeAndAsk(ctx, "tcp", web.Address(base), func(ctx context.Context) error {
 		if !thorough {
 			return status(ctx)
 		}
-		return ocferr.Worst(func() error { return status(ctx) }, func() error { return s.askPage(ctx, base) })
+		return ocferr.Worst(func() error { return status(ctx) }, func() error { return s.checkPage(ctx, base) })
 	})
 }
 
-// knock needs a worker, as a request does, but adds no line to the access log.
-func knock(ctx context.Context, master proc.Process, addr string) error {
+// probeWorker needs a worker, as a request does, but adds no line to the access log.
+func probeWorker(ctx context.Context, master proc.Process, addr string) error {
 	if err := daemon.Listens(ctx, master, "tcp", addr); err != nil {
 		return err
 	}
-	if err := silence.Knock(ctx, "tcp", addr); err != nil {
+	if err := silence.Probe(ctx, "tcp", addr); err != nil {
 		return fmt.Errorf("cannot query %s: %w", addr, err)
 	}
 	return nil
 }
 
-func (s server) askStatus(ctx context.Context, master proc.Process, base string) error {
+func (s server) checkStatus(ctx context.Context, master proc.Process, base string) error {
 	status, err := web.OnServer(s.status, base, "")
 	if err != nil {
 		return err
@@ -285,7 +285,7 @@ func (s server) askStatus(ctx context.Context, master proc.Process, base string)
 	return web.Get(ctx, status, s.regex)
 }
 
-func (s server) askPage(ctx context.Context, base string) error {
+func (s server) checkPage(ctx context.Context, base string) error {
 	if s.tests.Path != "" {
 		s.tests.Base = base
 		return s.tests.Ask(ctx)

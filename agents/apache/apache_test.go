@@ -30,8 +30,8 @@ type site struct {
 	params    map[string]string
 }
 
-// patience bounds what a busy machine may take for something that is to happen.
-const patience = 30 * time.Second
+// testTimeout bounds what a busy machine may take for something that is to happen.
+const testTimeout = 30 * time.Second
 
 const config = `IncludeOptional mods-available/mpm_prefork.load
 Include mods-available/authz_core.load
@@ -90,7 +90,7 @@ func (s *site) run(action resources.Action, want resources.Code, says string) {
 
 func (s *site) execute(op resources.Op, want resources.Code, says string) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if res := (Agent{Dir: s.dir}).Execute(ctx, op); res.Code != want || !strings.Contains(res.Reason, says) || res.Status == resources.StatusTimeout {
 		s.t.Errorf("%s with %v = %+v, want %d and %q", op.Action, op.Params, res, want, says)
@@ -197,7 +197,7 @@ func stopDuringARequest(t *testing.T, mpm string) {
 		defer close(stopped)
 		s.run(resources.ActionStop, resources.OK, "")
 	}()
-	for end := time.Now().Add(patience); s.pid() != 0 && time.Now().Before(end); { // the master removes it when it begins to stop
+	for end := time.Now().Add(testTimeout); s.pid() != 0 && time.Now().Before(end); { // the master removes it when it begins to stop
 	}
 	select {
 	case <-stopped:

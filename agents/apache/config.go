@@ -18,7 +18,7 @@ type settings struct {
 	listens                        []listen
 	statusPath                     string // of mod_status
 	proxyProtocol                  bool   // some port expects it
-	needs                          needs
+	needs                          requirements
 }
 
 // path is a file of the configuration; relative names begin at ServerRoot.
@@ -69,18 +69,18 @@ func parseConfig(text, root string, options, env []string, open func(string) []s
 		name, value, _ := strings.Cut(v, "=")
 		p.variables[name] = value
 	}
-	for _, name := range values(options, "-D") {
+	for _, name := range optionValues(options, "-D") {
 		p.defined[name] = true
 	}
-	for _, dir := range values(options, "-d") {
+	for _, dir := range optionValues(options, "-d") {
 		p.root = dir
 	}
-	err := p.read(strings.Join(slices.Concat(values(options, "-C"), []string{text}, values(options, "-c")), "\n"), 0)
+	err := p.read(strings.Join(slices.Concat(optionValues(options, "-C"), []string{text}, optionValues(options, "-c")), "\n"), 0)
 	return p.settings, err
 }
 
-// values are those of an option, written as -D NAME or as -DNAME.
-func values(options []string, name string) (found []string) {
+// optionValues are those of an option, written as -D NAME or as -DNAME.
+func optionValues(options []string, name string) (found []string) {
 	for i, o := range options {
 		if value, ok := strings.CutPrefix(o, name); ok && value != "" {
 			found = append(found, value)
@@ -114,7 +114,7 @@ func (p *parser) read(text string, depth int) error {
 			if name == "<virtualhost" {
 				p.virtualHosts++
 			}
-			p.sections = append(p.sections, section{name[1:], w[1], p.skipping() || !p.holds(name[1:], w[1])})
+			p.sections = append(p.sections, section{name[1:], w[1], p.skipping() || !p.applies(name[1:], w[1])})
 		case p.skipping():
 		case name == "include" || name == "includeoptional":
 			for _, text := range p.open(p.path(w[1])) {
@@ -151,8 +151,8 @@ func (p *parser) words(line string) []string {
 
 func (p *parser) skipping() bool { return len(p.sections) > 0 && p.sections[len(p.sections)-1].skipped }
 
-// holds tells whether a section counts. Conditions that only Apache can judge are taken to hold.
-func (p *parser) holds(section, argument string) bool {
+// applies tells whether a section counts. Conditions that only Apache can judge are taken to hold.
+func (p *parser) applies(section, argument string) bool {
 	name, negated := strings.CutPrefix(argument, "!")
 	switch section {
 	case "ifdefine":

@@ -28,7 +28,7 @@ func TestParseConfig(t *testing.T) {
 			settings{root: "/r", pidfile: "b", listens: []listen{{"", "82", false}}}},
 	} {
 		got, err := parseConfig(c.text, "/etc/apache2", c.options, c.env, func(p string) []string { return files[p] })
-		got.needs = needs{} // the tests with a real server cover them
+		got.needs = requirements{} // the tests with a real server cover them
 		if err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v, %v\nwant %+v", c.name, got, err, c.want)
 		}

@@ -15,8 +15,8 @@ import (
 
 // This file checks what "apache2 -t" leaves out. A server that finds such a fault while it reloads exits.
 
-// needs is what a configuration requires of the machine.
-type needs struct {
+// requirements is what a configuration requires of the machine.
+type requirements struct {
 	files []string // modules, certificates and the like
 	ports []neededPort
 	hosts []tlsHost // in the order of their first TLS directive
@@ -53,7 +53,7 @@ func (c condition) holds() bool {
 	return !c.unknown && !slices.ContainsFunc(c.present, missing) && !slices.ContainsFunc(c.absent, exists)
 }
 
-func inForce(all []conditional) (values []string) {
+func activeValues(all []conditional) (values []string) {
 	for _, c := range all {
 		if c.when.holds() {
 			values = append(values, c.value)
@@ -122,8 +122,8 @@ func (p *parser) host() *tlsHost {
 	return &p.needs.hosts[i]
 }
 
-// portsFree is an error if the running server with this master could not open one of its ports.
-func (n needs) portsFree(master int) error {
+// checkPorts is an error if the running server with this master could not open one of its ports.
+func (n requirements) checkPorts(master int) error {
 	for _, p := range n.ports {
 		if !p.when.holds() {
 			continue
@@ -135,26 +135,26 @@ func (n needs) portsFree(master int) error {
 	return nil
 }
 
-func (n needs) certificates() (files []string) {
+func (n requirements) certificates() (files []string) {
 	for _, h := range n.hosts {
-		files = append(files, inForce(h.certificates)...)
+		files = append(files, activeValues(h.certificates)...)
 	}
 	return files
 }
 
-// certified is an error if a host with TLS has no certificate, or one that does not go with its key.
-func (n needs) certified() error {
+// checkCertificates is an error if a host with TLS has no certificate, or one that does not go with its key.
+func (n requirements) checkCertificates() error {
 	inherited := slices.ContainsFunc(n.hosts, func(h tlsHost) bool { return h.number == 0 && len(h.certificates) > 0 })
 	for _, h := range n.hosts {
-		engine := inForce(h.engine)
+		engine := activeValues(h.engine)
 		if len(engine) == 0 || engine[len(engine)-1] != "on" {
 			continue
 		}
 		if len(h.certificates) == 0 && !inherited && !n.managed {
 			return fmt.Errorf("%s has \"SSLEngine on\" but no SSLCertificateFile", h.name)
 		}
-		keys := inForce(h.keys)
-		for i, certificate := range inForce(h.certificates) {
+		keys := activeValues(h.keys)
+		for i, certificate := range activeValues(h.certificates) {
 			key := certificate
 			if i < len(keys) {
 				key = keys[i]

@@ -116,11 +116,11 @@ func fromValues(v resources.Values) (server, error) {
 	s.options, err = process.Words(v.String("options"))
 	refuse(err != nil, "options", "%v", err)
 	// Neither a relative name nor -f is refused: a stop goes by the other parameters then, and would find the distribution's server.
-	named := values(s.options, "-f")
+	named := optionValues(s.options, "-f")
 	refuse(len(named) > 0 && v.String("configfile") != "", "options", "the -f option cannot be used together with the configfile parameter; remove -f")
-	root := append([]string{l.root}, values(s.options, "-d")...)
+	root := append([]string{l.root}, optionValues(s.options, "-d")...)
 	s.configfile = settings{root: root[len(root)-1]}.path(cmp.Or(v.String("configfile"), cmp.Or(named...), l.configfile))
-	refuse(slices.Contains(s.options, "-X") || slices.Contains(s.options, "-k") || slices.ContainsFunc(values(s.options, "-D"), staysInForeground),
+	refuse(slices.Contains(s.options, "-X") || slices.Contains(s.options, "-k") || slices.ContainsFunc(optionValues(s.options, "-D"), staysInForeground),
 		"options", "remove -k, -X, FOREGROUND, NO_DETACH and ONE_PROCESS from the options: they conflict with the agent, which starts the server in the background")
 	s.options = append([]string{"-DSTATUS"}, s.options...) // configurations for the well-known agent may ask for it
 	for _, name := range []string{"statusurl", "testurl"} {

@@ -58,7 +58,7 @@ func TestCertificateArrives(t *testing.T) {
 	s.run(resources.ActionReload, resources.OK, "")
 	serves := func(name string) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), patience) // an old worker may take one more connection
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout) // an old worker may take one more connection
 		defer cancel()
 		failure := retry.Until(ctx, 10*time.Millisecond, func(context.Context) error {
 			conn, err := tls.Dial("tcp", secure, &tls.Config{InsecureSkipVerify: true})
@@ -150,7 +150,7 @@ func TestLogrotate(t *testing.T) {
 	s.run(resources.ActionStart, resources.OK, "")
 	logs := func(path, file string) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		defer cancel()
 		failure := retry.Until(ctx, 10*time.Millisecond, func(context.Context) error {
 			s.get(path)

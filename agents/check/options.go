@@ -84,7 +84,7 @@ func (k Kind) SendsDatagrams() bool { return k == DNS || k == UDP || k == Ping }
 
 // has tells whether checks of the kind have the option.
 func (k Kind) has(name string) bool {
-	return slices.ContainsFunc(options, func(o option) bool { return o.name == name && o.of(k) })
+	return slices.ContainsFunc(options, func(o option) bool { return o.name == name && o.appliesTo(k) })
 }
 
 // defaults are what a check of the kind is without options.
@@ -115,28 +115,28 @@ type option struct {
 	field  func(*Spec) value
 }
 
-func (o option) of(k Kind) bool {
+func (o option) appliesTo(k Kind) bool {
 	if o.kinds == nil {
 		return k != None
 	}
 	return slices.Contains(o.kinds, k)
 }
 
-// standard is an option with the texts of its default.
-type standard struct {
+// optionDefault is an option with the texts of its default.
+type optionDefault struct {
 	option
 	texts []string
 }
 
-// standards are the options of each kind, made once: a director asks for the
+// optionDefaults are the options of each kind, made once: a director asks for the
 // text of a thousand checks again and again, and most tools never do.
-var standards = sync.OnceValue(func() map[Kind][]standard {
-	all := map[Kind][]standard{}
+var optionDefaults = sync.OnceValue(func() map[Kind][]optionDefault {
+	all := map[Kind][]optionDefault{}
 	for _, k := range kinds {
 		s := defaults(k.kind)
 		for _, o := range options {
-			if o.of(k.kind) {
-				all[k.kind] = append(all[k.kind], standard{o, o.field(&s).texts()})
+			if o.appliesTo(k.kind) {
+				all[k.kind] = append(all[k.kind], optionDefault{o, o.field(&s).texts()})
 			}
 		}
 	}
@@ -235,7 +235,7 @@ func (o option) scope() string {
 	var with, without []string
 	for _, k := range kinds {
 		name := "`" + string(k.kind) + "`"
-		if o.of(k.kind) {
+		if o.appliesTo(k.kind) {
 			with = append(with, name)
 		} else if k.kind != None {
 			without = append(without, name)
@@ -257,7 +257,7 @@ func Reference() string {
 	for _, k := range kinds {
 		fmt.Fprintf(&b, "- `%s`: %s.", k.kind, k.doc)
 		var own []string
-		for _, o := range standards()[k.kind] {
+		for _, o := range optionDefaults()[k.kind] {
 			if o.common {
 				continue
 			}

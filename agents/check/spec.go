@@ -169,7 +169,7 @@ func (d Defaults) Parse(text string) (Spec, error) {
 		return Spec{}, err
 	}
 	s := defaults(kind)
-	place, has := "check "+string(kind), func(o option) bool { return o.of(kind) }
+	place, has := "check "+string(kind), func(o option) bool { return o.appliesTo(kind) }
 	common := slices.DeleteFunc(slices.Clone(d.words), func(w word) bool { return !kind.has(w.name) })
 	if err = errors.Join(s.set(place, common, has), s.set(place, words[1:], has)); err == nil {
 		err = s.validate()
@@ -251,7 +251,7 @@ func (s Spec) validate() error {
 func (s Spec) String() string {
 	var b strings.Builder
 	b.WriteString(string(s.Kind))
-	for _, o := range standards()[s.Kind] {
+	for _, o := range optionDefaults()[s.Kind] {
 		texts := o.field(&s).texts()
 		if slices.Equal(texts, o.texts) {
 			continue

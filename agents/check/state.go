@@ -81,13 +81,13 @@ func (s Status) starting(now time.Time) bool {
 // State is one check over time. It is a value machine: the caller probes at
 // Due and reports by Observe. It is not safe for concurrent use.
 type State struct {
-	spec    Spec
-	seed    uint64
-	origin  time.Time // slot n is at origin + n × interval
-	due     time.Time
-	heard   time.Time // the last sign of life
-	retries int       // left of the current failure
-	status  Status
+	spec      Spec
+	seed      uint64
+	origin    time.Time // slot n is at origin + n × interval
+	due       time.Time
+	lastAlive time.Time // the last sign of life
+	retries   int       // left of the current failure
+	status    Status
 }
 
 // NewState begins a check. With a verdict known from before (an earlier
@@ -112,7 +112,7 @@ func (s *State) Observe(r Result, now time.Time) (changed bool) {
 	before := s.status
 	s.status.Reason, s.status.Checked, s.status.Took = r.Reason, now, r.Took
 	if r.OK || r.Slow {
-		s.heard = now
+		s.lastAlive = now
 	}
 	switch {
 	case r.OK:
@@ -122,7 +122,7 @@ func (s *State) Observe(r Result, now time.Time) (changed bool) {
 		s.due = now.Add(s.spec.DelayRetry)
 		return false
 	default:
-		s.status.Slow = r.Slow || r.Silent && now.Sub(s.heard) < deadAfter
+		s.status.Slow = r.Slow || r.Silent && now.Sub(s.lastAlive) < deadAfter
 		s.fail(now)
 	}
 	s.retries = s.spec.Retry
@@ -145,7 +145,7 @@ func (s *State) succeed(w Weight, now time.Time) {
 		if s.status.Verdict == Down {
 			slow = s.spec.SlowStart
 		}
-		s.turn(Up, slow, now)
+		s.setVerdict(Up, slow, now)
 	}
 }
 
@@ -155,11 +155,11 @@ func (s *State) fail(now time.Time) {
 		return
 	}
 	if s.status.Streak++; s.status.Verdict == Unknown || s.status.Streak >= s.spec.Fall {
-		s.turn(Down, 0, now)
+		s.setVerdict(Down, 0, now)
 	}
 }
 
-func (s *State) turn(v Verdict, slowStart time.Duration, now time.Time) {
+func (s *State) setVerdict(v Verdict, slowStart time.Duration, now time.Time) {
 	s.status.Verdict, s.status.Since, s.status.Streak, s.status.slowStart = v, now, 0, slowStart
 }
 

@@ -22,7 +22,7 @@ type value interface {
 	texts() []string
 }
 
-func one(text string) []string {
+func textsOf(text string) []string {
 	if text == "" {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (v *textValue) set(s string) error {
 	*v = textValue(s)
 	return nil
 }
-func (v *textValue) texts() []string { return one(string(*v)) }
+func (v *textValue) texts() []string { return textsOf(string(*v)) }
 
 type pathValue string
 
@@ -49,7 +49,7 @@ func (v *pathValue) set(s string) error {
 	*v = pathValue(s)
 	return nil
 }
-func (v *pathValue) texts() []string { return one(string(*v)) }
+func (v *pathValue) texts() []string { return textsOf(string(*v)) }
 
 type listValue []string
 
@@ -105,7 +105,7 @@ func (v *choiceValue) set(s string) error {
 	*v.at = s
 	return nil
 }
-func (v *choiceValue) texts() []string { return one(*v.at) }
+func (v *choiceValue) texts() []string { return textsOf(*v.at) }
 
 // durationValue takes Go's durations, and bare numbers as seconds.
 type durationValue struct {
@@ -282,7 +282,7 @@ func (v *statusValue) set(s string) error {
 	}
 	return nil
 }
-func (v *statusValue) texts() []string { return one(StatusSet(*v).String()) }
+func (v *statusValue) texts() []string { return textsOf(StatusSet(*v).String()) }
 
 // Digest is the checksum a body must have. The zero value asks for none.
 type Digest struct {
@@ -402,4 +402,4 @@ func (v *patternValue) set(s string) error {
 	*v = patternValue{s, re}
 	return nil
 }
-func (v *patternValue) texts() []string { return one(v.text) }
+func (v *patternValue) texts() []string { return textsOf(v.text) }

@@ -52,9 +52,9 @@ type Certificate struct {
 }
 
 const (
-	connectWithin = 2 * time.Second
-	// greetsWithin is how long a server may take to speak first, as those for mail, SSH and MySQL do.
-	greetsWithin = 200 * time.Millisecond
+	connectTimeout = 2 * time.Second
+	// greetingTimeout is how long a server may take to speak first, as those for mail, SSH and MySQL do.
+	greetingTimeout = 200 * time.Millisecond
 	// Within bounds one question.
 	Within = 8 * time.Second
 )
@@ -68,7 +68,7 @@ func Ask(ctx context.Context, address netip.Addr, q Question) Answer {
 	defer cancel()
 	a := Answer{Port: q.Port}
 	target := url.URL{Scheme: "http", Host: netip.AddrPortFrom(address, q.Port).String(), Path: "/"}
-	conn, err := (&net.Dialer{Timeout: connectWithin}).DialContext(ctx, "tcp", target.Host)
+	conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", target.Host)
 	if err != nil {
 		a.Refusal = "no answer"
 		if errno, ok := errors.AsType[syscall.Errno](err); ok {
@@ -96,14 +96,14 @@ func Ask(ctx context.Context, address netip.Addr, q Question) Answer {
 }
 
 func greets(conn net.Conn) bool {
-	_ = conn.SetReadDeadline(time.Now().Add(greetsWithin)) // it fails only if the read does too
+	_ = conn.SetReadDeadline(time.Now().Add(greetingTimeout)) // it fails only if the read does too
 	_, err := conn.Read(make([]byte, 1))
 	return !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // handshake returns nil without TLS. It gets the certificate also from a server that demands one of the client.
 func handshake(ctx context.Context, conn net.Conn, serverName string) (c *Certificate) {
-	_ = conn.SetDeadline(time.Now().Add(connectWithin))
+	_ = conn.SetDeadline(time.Now().Add(connectTimeout))
 	_ = tls.Client(conn, &tls.Config{ServerName: serverName, InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
 		c = describe(s.PeerCertificates)
 		return nil

@@ -18,7 +18,7 @@ import (
 func OpenAndClose(server netip.AddrPort) (netip.AddrPort, error) {
 	var dialer net.Dialer
 	if IsLocal(server.Addr()) {
-		own, err := neighbourOf(server.Addr())
+		own, err := localAddressNear(server.Addr())
 		if err != nil {
 			return netip.AddrPort{}, err
 		}

@@ -28,7 +28,7 @@ func TestSYNAndFINLeaveARealServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer far.Close()
-	own, err := neighbourOf(vip.Addr())
+	own, err := localAddressNear(vip.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}

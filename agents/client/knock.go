@@ -24,7 +24,7 @@ func Knock(ctx context.Context, address netip.Addr, port uint16) (Answer, error)
 	if !address.Is4() {
 		return Answer{}, errors.New("it is an IPv6 address")
 	}
-	own, err := neighbourOf(address)
+	own, err := localAddressNear(address)
 	if err != nil {
 		return Answer{}, err
 	}
@@ -33,19 +33,19 @@ func Knock(ctx context.Context, address netip.Addr, port uint16) (Answer, error)
 		return Answer{}, err
 	}
 	defer nic.Close()
-	k := knock{server: netip.AddrPortFrom(address, port)}
+	probe := synProbe{server: netip.AddrPortFrom(address, port)}
 	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return Answer{}, err
 	}
 	defer unix.Close(socket)
-	if k.client, err = connect(socket, own, k.server); err != nil {
+	if probe.client, err = connect(socket, own, probe.server); err != nil {
 		return Answer{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, connectWithin)
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = nic.SetReadDeadline(time.Now()) })()
-	return k.await(nic), nil
+	return probe.await(nic), nil
 }
 
 // IsOnNIC says whether this machine has an address on a device that announces it, as a real server's devices do not.
@@ -55,8 +55,8 @@ func IsOnNIC(address netip.Addr) bool {
 	return found
 }
 
-// neighbourOf returns this machine's own address in the network of a virtual IP.
-func neighbourOf(address netip.Addr) (netquery.Address, error) {
+// localAddressNear returns this machine's own address in the network of a virtual IP.
+func localAddressNear(address netip.Addr) (netquery.Address, error) {
 	around, err := netquery.Around(address)
 	if err != nil {
 		return netquery.Address{}, err
@@ -120,11 +120,11 @@ func bindToDevice(socket, index int) error {
 	return unix.BindToDevice(socket, device.Attrs().Name)
 }
 
-// knock has the two ends of the connection.
-type knock struct{ client, server netip.AddrPort }
+// synProbe has the two ends of the connection.
+type synProbe struct{ client, server netip.AddrPort }
 
 // await takes the knock itself for an answer too: the director may have chosen this machine, which then drops it.
-func (k knock) await(nic *os.File) Answer {
+func (k synProbe) await(nic *os.File) Answer {
 	a := Answer{Port: k.server.Port(), IsKnock: true}
 	packet := make([]byte, 128)
 	for {
@@ -150,7 +150,7 @@ func (k knock) await(nic *os.File) Answer {
 }
 
 func listens(server netip.AddrPort) bool {
-	conn, err := net.DialTimeout("tcp", server.String(), connectWithin)
+	conn, err := net.DialTimeout("tcp", server.String(), connectTimeout)
 	if err == nil {
 		conn.Close()
 	}

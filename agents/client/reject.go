@@ -24,7 +24,7 @@ func IsRejected(at netip.AddrPort) bool {
 	_ = unix.SetsockoptInt(fd, level, option, 1) // then no error is queued
 	_ = unix.Connect(fd, to)                     // it goes on in the background
 	for {
-		_, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, int(connectWithin.Milliseconds()))
+		_, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, int(connectTimeout.Milliseconds()))
 		if !errors.Is(err, unix.EINTR) {
 			break
 		}

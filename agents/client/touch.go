@@ -20,16 +20,16 @@ var errNoAnswer = errors.New("no answer")
 // Touch says whether a TCP port accepts connections. It resets the connection in place of the handshake's last packet, so
 // the server neither logs it nor counts a failed login.
 func Touch(ctx context.Context, at netip.AddrPort) error {
-	dialer := net.Dialer{Timeout: connectWithin, KeepAlive: -1, Control: halfopen.Control}
+	dialer := net.Dialer{Timeout: connectTimeout, KeepAlive: -1, Control: halfopen.Control}
 	conn, err := dialer.DialContext(ctx, "tcp", at.String())
 	if err != nil {
-		return brief(err)
+		return withoutAddresses(err)
 	}
 	return conn.Close()
 }
 
-// brief drops the addresses, which the caller knows.
-func brief(err error) error {
+// withoutAddresses drops the addresses, which the caller knows.
+func withoutAddresses(err error) error {
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return errno
 	}
@@ -65,7 +65,7 @@ func Exchange(ctx context.Context, at netip.AddrPort, question []byte, isAnswer 
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	for range queries {
 		if _, err := conn.WriteToUDPAddrPort(question, at); err != nil {
-			return netip.Addr{}, brief(err)
+			return netip.Addr{}, withoutAddresses(err)
 		}
 		if sender := awaitAnswer(conn, at.Port(), isAnswer); sender.IsValid() {
 			return sender, nil
@@ -75,7 +75,7 @@ func Exchange(ctx context.Context, at netip.AddrPort, question []byte, isAnswer 
 }
 
 func awaitAnswer(conn *net.UDPConn, port uint16, isAnswer func([]byte) bool) (sender netip.Addr) {
-	_ = conn.SetReadDeadline(time.Now().Add(connectWithin / queries)) // it fails only if the read does too
+	_ = conn.SetReadDeadline(time.Now().Add(connectTimeout / queries)) // it fails only if the read does too
 	for packet := make([]byte, dns.DefaultMsgSize); ; {
 		n, from, err := conn.ReadFromUDPAddrPort(packet)
 		if err != nil {

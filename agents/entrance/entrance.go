@@ -40,8 +40,8 @@ type Order struct {
 	Within time.Duration `json:"within"`
 }
 
-// directorWithin bounds the wait for a director, which itself waits for the handshakes under way.
-const directorWithin = time.Second
+// directorTimeout bounds the wait for a director, which itself waits for the handshakes under way.
+const directorTimeout = time.Second
 
 // Agent has no state of its own, and is safe for concurrent use.
 type Agent struct {
@@ -75,7 +75,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	switch {
 	case op.Action == resources.ActionStop:
 		if now != stopped && wrong == nil {
-			a.shut(ctx, c)
+			a.holdAndDrain(ctx, c)
 		}
 		return ocferr.Result(ctx, os.RemoveAll(file))
 	case op.Action == resources.ActionMonitor && now == stopped:
@@ -93,7 +93,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 // admit leaves it to the next monitor if a director does not answer.
 func (a Agent) admit(ctx context.Context, c config, file string) error {
 	reached := open
-	if err := a.Send(ctx, Order{Admit, c.address, directorWithin}); err != nil {
+	if err := a.Send(ctx, Order{Admit, c.address, directorTimeout}); err != nil {
 		a.Log.Warn("cannot tell a director to admit visitors; the next monitor will try again",
 			"vip", c.address, "err", err)
 		reached = opening
@@ -104,13 +104,13 @@ func (a Agent) admit(ctx context.Context, c config, file string) error {
 	return nofollow.WriteFile(file, []byte(reached), 0o644)
 }
 
-// shut does nothing after a failure, because other machines may still be able to serve.
-func (a Agent) shut(ctx context.Context, c config) {
+// holdAndDrain does nothing after a failure, because other machines may still be able to serve.
+func (a Agent) holdAndDrain(ctx context.Context, c config) {
 	limit := c.drainLimit(ctx)
 	if limit <= 0 || resources.OccasionOf(ctx) != resources.Planned {
 		return
 	}
-	held := a.Send(ctx, Order{Hold, c.address, directorWithin})
+	held := a.Send(ctx, Order{Hold, c.address, directorTimeout})
 	finished := a.Send(ctx, Order{Finish, c.address, limit})
 	if err := errors.Join(held, finished); err != nil {
 		a.Log.Warn("some requests may fail during the move", "vip", c.address, "err", err)

@@ -62,12 +62,12 @@ func loadsNothing(command string) bool {
 	return words[0] == "install" && slices.Contains([]string{"false", "true"}, filepath.Base(words[1]))
 }
 
-// findWithin bounds the look at a huge directory. What has been found by then counts.
-const findWithin = 2 * time.Second
+// findTimeout bounds the look at a huge directory. What has been found by then counts.
+const findTimeout = 2 * time.Second
 
 // find runs find(1). The daemon must not open a file system that the cluster mounts, because it may hang or be unmounted.
 func find(ctx context.Context, dir string, expression ...string) string {
-	ctx, cancel := context.WithTimeout(ctx, findWithin)
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	exit, _ := process.Run(ctx, process.Command{Path: Program("find"), Args: append([]string{"-H", dir, "-xdev"}, expression...)})
 	return string(exit.Stdout)

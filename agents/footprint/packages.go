@@ -37,7 +37,7 @@ func (p *Packages) Of(ctx context.Context, paths ...string) (map[string]Package,
 		p.known, p.changed = map[string]Package{}, changed
 	}
 	if open := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { _, ok := p.known[path]; return ok }); len(open) > 0 {
-		found := askManager(ctx, open)
+		found := queryPackages(ctx, open)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
@@ -64,10 +64,10 @@ func lastChange(files ...string) (last time.Time) {
 // unmerged is the name by which a package may know a file in /usr/bin or /usr/lib.
 func unmerged(path string) string { return strings.TrimPrefix(path, "/usr") }
 
-// askManager returns packages by the unmerged paths.
-func askManager(ctx context.Context, paths []string) map[string]Package {
+// queryPackages returns packages by the unmerged paths.
+func queryPackages(ctx context.Context, paths []string) map[string]Package {
 	if info, err := os.Stat(dpkgStatus); err == nil && info.Size() > 0 {
-		return askDpkg(ctx, paths)
+		return queryDpkg(ctx, paths)
 	}
 	found := map[string]Package{}
 	for _, path := range paths {
@@ -79,7 +79,7 @@ func askManager(ctx context.Context, paths []string) map[string]Package {
 	return found
 }
 
-func askDpkg(ctx context.Context, paths []string) map[string]Package {
+func queryDpkg(ctx context.Context, paths []string) map[string]Package {
 	args := []string{"--search", "--"}
 	for _, path := range paths {
 		args = append(args, unmerged(path), "/usr"+unmerged(path))

@@ -29,12 +29,12 @@ func Listeners() []Listener { return tcpHolders.listeners(daemon.TCPSockets()) }
 // UDPListeners is [Listeners] for UDP. It leaves out the ports that the kernel has chosen, which come and go.
 func UDPListeners() []Listener { return udpHolders.listeners(daemon.UDPSockets()) }
 
-// holders are the processes that the last search has found.
-type holders struct{ last atomic.Pointer[[]int] }
+// holderCache are the processes that the last search has found.
+type holderCache struct{ last atomic.Pointer[[]int] }
 
-var tcpHolders, udpHolders holders
+var tcpHolders, udpHolders holderCache
 
-func (h *holders) listeners(sockets map[string]netip.AddrPort) (all []Listener) {
+func (h *holderCache) listeners(sockets map[string]netip.AddrPort) (all []Listener) {
 	hasOrigin := map[netip.AddrPort]bool{}
 	for _, pid := range h.of(sockets) {
 		for _, name := range proc.EarlySockets(pid) {
@@ -52,7 +52,7 @@ func (h *holders) listeners(sockets map[string]netip.AddrPort) (all []Listener) 
 }
 
 // of searches the machine unless the processes that were found last time still have all the sockets.
-func (h *holders) of(sockets map[string]netip.AddrPort) (pids []int) {
+func (h *holderCache) of(sockets map[string]netip.AddrPort) (pids []int) {
 	if last := h.last.Load(); last != nil && holdAll(*last, sockets) {
 		return *last
 	}

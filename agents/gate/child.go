@@ -31,10 +31,10 @@ func Child() int {
 	if !resident.Begin(kind, func(settings config) error { c = settings; return c.open() }) {
 		return 1
 	}
-	var paths paths
+	var states serverStates
 	for next := time.Tick(testEvery); ctx.Err() == nil; {
-		paths = paths.after(testAll(ctx, c.needs()))
-		if why := paths.complaint(); why != "" {
+		states = states.accumulate(testAll(ctx, c.requiredServers()))
+		if why := states.closeReason(); why != "" {
 			_ = c.close(why) // the next round tries again
 		} else {
 			_ = c.open()
@@ -53,8 +53,8 @@ func Child() int {
 // readMounts is replaced by tests, which cannot mount NFS.
 var readMounts = mounts.Read
 
-// needs are the servers to test.
-func (c config) needs() []netip.AddrPort {
+// requiredServers are the servers to test.
+func (c config) requiredServers() []netip.AddrPort {
 	if c.Mount == "" {
 		return c.Servers
 	}
@@ -70,17 +70,17 @@ func (c config) needs() []netip.AddrPort {
 // filter is ever without one.
 func (c config) close(why string) error {
 	if readNotice(c.Notice) == "" {
-		if err := c.note(why); err != nil {
+		if err := c.writeNotice(why); err != nil {
 			return err
 		}
 	}
 	if err := eachListener(c.Ports, ignoreNewClients); err != nil {
-		return c.note(fmt.Sprintf("%s, but it still gets new clients: %v", why, err))
+		return c.writeNotice(fmt.Sprintf("%s, but it still gets new clients: %v", why, err))
 	}
-	return c.note(why + ", so it takes no new clients")
+	return c.writeNotice(why + ", so it takes no new clients")
 }
 
-func (c config) note(text string) error {
+func (c config) writeNotice(text string) error {
 	if readNotice(c.Notice) == text {
 		return nil
 	}

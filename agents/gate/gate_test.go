@@ -199,11 +199,11 @@ func TestGateIsNeverLeftClosed(t *testing.T) {
 
 func TestOnlyFailuresInARowClose(t *testing.T) {
 	server := netip.MustParseAddrPort("192.0.2.2:2049")
-	var ps paths
+	var ps serverStates
 	var got []bool
 	for _, failures := range []int{1, 1, 0, 1, 1, 1, 1, 0} {
-		ps = ps.after(paths{{server, failures}})
-		got = append(got, ps.complaint() != "")
+		ps = ps.accumulate(serverStates{{server, failures}})
+		got = append(got, ps.closeReason() != "")
 	}
 	if want := []bool{5: true, 6: true, 7: false}; !slices.Equal(got, want) {
 		t.Errorf("closed: %v", got)
@@ -219,7 +219,7 @@ func TestServerOfTheMountIsNeeded(t *testing.T) {
 	for dir, want := range map[string][]netip.AddrPort{
 		"/srv/site": {netip.MustParseAddrPort("[fd00::1]:2049")}, "/": nil, "/srv/other": nil,
 	} {
-		if got := (config{Mount: dir}).needs(); !slices.Equal(got, want) {
+		if got := (config{Mount: dir}).requiredServers(); !slices.Equal(got, want) {
 			t.Errorf("%s needs %v", dir, got)
 		}
 	}

@@ -17,22 +17,22 @@ import (
 
 // The gate closes at most 2.6 s after the packets began to get lost, which leaves a director 2 s to notice.
 const (
-	testEvery    = 500 * time.Millisecond
-	answerWithin = 700 * time.Millisecond
+	testEvery      = 500 * time.Millisecond
+	connectTimeout = 700 * time.Millisecond
 	// fall is the number of failures in a row that close the gate.
 	fall = 3
 )
 
-// path is the way to one server.
-type path struct {
+// serverState is the way to one server.
+type serverState struct {
 	server   netip.AddrPort
 	failures int // in a row
 }
 
-type paths []path
+type serverStates []serverState
 
-// after adds the failures of earlier rounds to those of a new one.
-func (ps paths) after(round paths) paths {
+// accumulate adds the failures of earlier rounds to those of a new one.
+func (ps serverStates) accumulate(round serverStates) serverStates {
 	for i, now := range round {
 		for _, before := range ps {
 			if before.server == now.server && now.failures > 0 {
@@ -43,8 +43,8 @@ func (ps paths) after(round paths) paths {
 	return round
 }
 
-// complaint is "" if all servers count as reachable.
-func (ps paths) complaint() string {
+// closeReason is "" if all servers count as reachable.
+func (ps serverStates) closeReason() string {
 	var lost []string
 	for _, p := range ps {
 		if p.failures >= fall {
@@ -57,13 +57,13 @@ func (ps paths) complaint() string {
 	return "it cannot connect to " + strings.Join(lost, ", ")
 }
 
-func testAll(ctx context.Context, servers []netip.AddrPort) paths {
-	round := make(paths, len(servers))
+func testAll(ctx context.Context, servers []netip.AddrPort) serverStates {
+	round := make(serverStates, len(servers))
 	var all sync.WaitGroup
 	for i, server := range servers {
 		round[i].server = server
 		all.Go(func() {
-			if !answers(ctx, server) {
+			if !reachable(ctx, server) {
 				round[i].failures = 1
 			}
 		})
@@ -72,10 +72,10 @@ func testAll(ctx context.Context, servers []netip.AddrPort) paths {
 	return round
 }
 
-// answers resets the connection in place of the handshake's last packet, so the server's program never sees it. A
+// reachable resets the connection in place of the handshake's last packet, so the server's program never sees it. A
 // database would log each one.
-func answers(ctx context.Context, server netip.AddrPort) bool {
-	dialer := net.Dialer{Timeout: answerWithin, KeepAlive: -1}
+func reachable(ctx context.Context, server netip.AddrPort) bool {
+	dialer := net.Dialer{Timeout: connectTimeout, KeepAlive: -1}
 	dialer.Control = func(_, _ string, s syscall.RawConn) (err error) {
 		refused := s.Control(func(fd uintptr) {
 			err = errors.Join(

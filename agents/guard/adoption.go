@@ -46,14 +46,14 @@ func (n *nft) tables() (map[string]*nftables.Table, error) {
 	all, err := n.conn.ListTablesOfFamily(nftables.TableFamilyNetdev)
 	ours := map[string]*nftables.Table{}
 	for _, t := range all {
-		if strings.HasPrefix(t.Name, tablePrefix) && !n.isNeighbours(t) {
+		if strings.HasPrefix(t.Name, tablePrefix) && !n.ofOtherDaemon(t) {
 			ours[t.Name] = t
 		}
 	}
 	return ours, err
 }
 
-func (n *nft) isNeighbours(t *nftables.Table) bool {
+func (n *nft) ofOtherDaemon(t *nftables.Table) bool {
 	s := n.stampOf(t)
 	return s.boot == n.stamp.boot && s.daemon != n.stamp.daemon
 }
@@ -110,7 +110,7 @@ func (n *nft) protected() (as []Address, err error) {
 			n.frames.add(a)
 			as = append(as, a)
 			if saved {
-				n.doubtful[a] = boottime() + claimTimeout
+				n.unconfirmed[a] = boottime() + claimTimeout
 			}
 		}
 	}
@@ -120,7 +120,7 @@ func (n *nft) protected() (as []Address, err error) {
 	}
 	for _, a := range as {
 		if !present[a.Addr] {
-			n.doubtful[a] = boottime() + claimTimeout
+			n.unconfirmed[a] = boottime() + claimTimeout
 		}
 	}
 	return as, nil

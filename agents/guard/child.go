@@ -29,16 +29,16 @@ func Child() int {
 		fmt.Fprintln(os.Stderr, "guard process:", err)
 		return 1
 	}
-	k := &keeper{addrs: map[Address]time.Duration{}, remove: removeAddress, shorten: shortenAddress}
+	k := &enforcer{addrs: map[Address]time.Duration{}, remove: removeAddress, shorten: shortenAddress}
 	k.serve(listener)
 	return 0
 }
 
-// keeper is what the process guards. serve's goroutine owns it.
-type keeper struct {
-	addrs  map[Address]time.Duration // when valid_lft was last set
-	until  time.Duration
-	remove func(Address) error
+// enforcer is what the process guards. serve's goroutine owns it.
+type enforcer struct {
+	addrs    map[Address]time.Duration // when valid_lft was last set
+	deadline time.Duration
+	remove   func(Address) error
 	// shorten sets the lifetime of an address, if it is there.
 	shorten func(a Address, seconds int) (there bool, err error)
 }
@@ -49,28 +49,28 @@ type command struct {
 	answer chan string
 }
 
-// connectFirst bounds the wait for the daemon that started this process.
-const connectFirst = 10 * time.Second
+// firstConnectTimeout bounds the wait for the daemon that started this process.
+const firstConnectTimeout = 10 * time.Second
 
-// lateWord is what reading a waiting command takes; it is far within lifetimeBound.
-const lateWord = 5 * time.Millisecond
+// lateCommandTimeout is what reading a waiting command takes; it is far within lifetimeBound.
+const lateCommandTimeout = 5 * time.Millisecond
 
-// lookAgain bounds every wait: timers stand still while the machine is
+// pollInterval bounds every wait: timers stand still while the machine is
 // suspended, the lease does not.
-const lookAgain = 250 * time.Millisecond
+const pollInterval = 250 * time.Millisecond
 
-func (k *keeper) serve(listener net.Listener) {
+func (k *enforcer) serve(listener net.Listener) {
 	commands, joined, left := make(chan command), make(chan struct{}), make(chan struct{})
 	go accept(listener, commands, joined, left)
-	connected, idle := 0, time.Now().Add(connectFirst)
+	connected, idle := 0, time.Now().Add(firstConnectTimeout)
 	for {
-		live := boottime() < k.until
+		live := boottime() < k.deadline
 		if connected == 0 && (len(k.addrs) == 0 || !live) && time.Now().After(idle) {
 			return // nothing to guard any more; a new daemon starts a new process
 		}
-		wait := lookAgain
+		wait := pollInterval
 		if live && len(k.addrs) > 0 {
-			wait = min(wait, k.until-boottime())
+			wait = min(wait, k.deadline-boottime())
 		}
 		select {
 		case <-joined:
@@ -79,23 +79,23 @@ func (k *keeper) serve(listener net.Listener) {
 			connected--
 			idle = time.Now()
 		case c := <-commands:
-			c.answer <- k.obey(c.line)
+			c.answer <- k.execute(c.line)
 		case <-time.After(wait):
-			if live && boottime() >= k.until {
-				k.lastWord(commands)
+			if live && boottime() >= k.deadline {
+				k.expireUnlessRenewed(commands)
 			}
 		}
 	}
 }
 
-// lastWord lets the addresses expire, unless a later instant has been waiting to be
+// expireUnlessRenewed lets the addresses expire, unless a later instant has been waiting to be
 // read: this process may have been kept from running longer than the daemon.
-func (k *keeper) lastWord(commands <-chan command) {
-	late := time.After(lateWord)
-	for boottime() >= k.until {
+func (k *enforcer) expireUnlessRenewed(commands <-chan command) {
+	late := time.After(lateCommandTimeout)
+	for boottime() >= k.deadline {
 		select {
 		case c := <-commands:
-			c.answer <- k.obey(c.line)
+			c.answer <- k.execute(c.line)
 		case <-late:
 			k.expire()
 			return
@@ -124,9 +124,9 @@ func accept(listener net.Listener, commands chan<- command, joined, left chan<- 
 	}
 }
 
-// obey carries out one command: protect DEVICE ADDR, release DEVICE ADDR,
+// execute carries out one command: protect DEVICE ADDR, release DEVICE ADDR,
 // until NANOSECONDS (on CLOCK_BOOTTIME), list.
-func (k *keeper) obey(line string) string {
+func (k *enforcer) execute(line string) string {
 	fields := strings.Fields(line)
 	if len(fields) == 3 && (fields[0] == "protect" || fields[0] == "release") {
 		a, err := parse(fields[1], fields[2])
@@ -140,7 +140,7 @@ func (k *keeper) obey(line string) string {
 		if _, known := k.addrs[a]; !known {
 			k.addrs[a] = 0
 		}
-		k.settle()
+		k.applyDeadline()
 		return "ok"
 	}
 	if len(fields) == 2 && fields[0] == "until" {
@@ -148,13 +148,13 @@ func (k *keeper) obey(line string) string {
 		if err != nil {
 			return "error not an instant: " + fields[1]
 		}
-		if longer := time.Duration(ns) - k.until; longer < 0 || longer > endless {
+		if longer := time.Duration(ns) - k.deadline; longer < 0 || longer > endless {
 			for a := range k.addrs {
 				k.addrs[a] = 0 // the lifetime set last is far off
 			}
 		}
-		k.until = time.Duration(ns)
-		k.settle()
+		k.deadline = time.Duration(ns)
+		k.applyDeadline()
 		return "ok"
 	}
 	if len(fields) == 1 && fields[0] == "list" {
@@ -167,7 +167,7 @@ func (k *keeper) obey(line string) string {
 	return "error not a command"
 }
 
-func (k *keeper) sorted() []Address {
+func (k *enforcer) sorted() []Address {
 	return slices.SortedFunc(maps.Keys(k.addrs), func(a, b Address) int {
 		return cmp.Or(cmp.Compare(a.Device, b.Device), a.Addr.Compare(b.Addr))
 	})
@@ -180,14 +180,14 @@ const (
 	lifetimeEarly = 20 * time.Millisecond
 )
 
-// settle brings the kernel in line with the instant.
-func (k *keeper) settle() {
+// applyDeadline brings the kernel in line with the instant.
+func (k *enforcer) applyDeadline() {
 	now := boottime()
-	if now >= k.until {
+	if now >= k.deadline {
 		k.expire()
 		return
 	}
-	left := k.until - now + lifetimeStep + lifetimeEarly
+	left := k.deadline - now + lifetimeStep + lifetimeEarly
 	seconds := int((left + time.Second - 1) / time.Second)
 	for a, set := range k.addrs {
 		if now-set >= lifetimeStep {
@@ -196,13 +196,13 @@ func (k *keeper) settle() {
 			}
 		}
 	}
-	if boottime() >= k.until {
+	if boottime() >= k.deadline {
 		k.expire() // it took so long that one may have been recreated
 	}
 }
 
 // expire removes every protected address. They stay protected.
-func (k *keeper) expire() {
+func (k *enforcer) expire() {
 	for a := range k.addrs {
 		if err := k.remove(a); err != nil {
 			fmt.Fprintf(os.Stderr, "guard process: cannot remove %v from %s: %v\n", a.Addr, a.Device, err)

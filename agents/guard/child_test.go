@@ -13,26 +13,26 @@ import (
 // renewal waiting: the renewal counts.
 func TestLastWord(t *testing.T) {
 	removed := 0
-	k := &keeper{
-		addrs:   map[Address]time.Duration{{"eth0", netipMust(vip4)}: 0},
-		until:   boottime() - 1,
-		remove:  func(Address) error { removed++; return nil },
-		shorten: func(Address, int) (bool, error) { return true, nil },
+	k := &enforcer{
+		addrs:    map[Address]time.Duration{{"eth0", netipMust(vip4)}: 0},
+		deadline: boottime() - 1,
+		remove:   func(Address) error { removed++; return nil },
+		shorten:  func(Address, int) (bool, error) { return true, nil },
 	}
 	commands := make(chan command, 1)
 	commands <- command{fmt.Sprintf("until %d", boottime()+time.Hour), make(chan string, 1)}
-	k.lastWord(commands)
+	k.expireUnlessRenewed(commands)
 	if removed != 0 {
 		t.Error("removed although a renewal was waiting")
 	}
-	k.until = boottime() - 1
-	commands <- command{fmt.Sprintf("until %d", k.until), make(chan string, 1)}
-	k.lastWord(commands)
+	k.deadline = boottime() - 1
+	commands <- command{fmt.Sprintf("until %d", k.deadline), make(chan string, 1)}
+	k.expireUnlessRenewed(commands)
 	if removed == 0 {
 		t.Error("kept although what was waiting had expired as well")
 	}
-	removed, k.until = 0, boottime()-1
-	k.lastWord(commands)
+	removed, k.deadline = 0, boottime()-1
+	k.expireUnlessRenewed(commands)
 	if removed != 1 {
 		t.Errorf("removed %d times without a renewal", removed)
 	}
@@ -42,20 +42,20 @@ func TestLastWord(t *testing.T) {
 // lease, it is undone.
 func TestLateLifetimeIsUndone(t *testing.T) {
 	removed := 0
-	k := &keeper{
+	k := &enforcer{
 		addrs:  map[Address]time.Duration{},
 		remove: func(Address) error { removed++; return nil },
 		shorten: func(Address, int) (bool, error) {
 			<-time.After(20 * time.Millisecond)
 			return true, nil
 		},
-		until: boottime() + 10*time.Millisecond,
+		deadline: boottime() + 10*time.Millisecond,
 	}
-	k.obey("protect eth0 " + vip4)
+	k.execute("protect eth0 " + vip4)
 	if removed == 0 {
 		t.Error("the address stays")
 	}
-	if removed, k.until = 0, boottime()+time.Hour; k.obey("protect eth0 "+vip4) != "ok" || removed > 0 {
+	if removed, k.deadline = 0, boottime()+time.Hour; k.execute("protect eth0 "+vip4) != "ok" || removed > 0 {
 		t.Error("removed within the lease")
 	}
 }
@@ -63,14 +63,14 @@ func TestLateLifetimeIsUndone(t *testing.T) {
 // An address that is to answer without end gets its lifetime at once, and loses it at once.
 func TestLifetimeFollowsTheEnd(t *testing.T) {
 	var lifetimes []int
-	k := &keeper{
+	k := &enforcer{
 		addrs:   map[Address]time.Duration{{"eth0", netipMust(vip4)}: 0},
 		remove:  func(Address) error { return nil },
 		shorten: func(_ Address, seconds int) (bool, error) { lifetimes = append(lifetimes, seconds); return true, nil },
 	}
 	year := 365 * 24 * time.Hour
 	for _, remaining := range []time.Duration{400 * time.Millisecond, year, year, 400 * time.Millisecond} {
-		if answer := k.obey(fmt.Sprintf("until %d", boottime()+remaining)); answer != "ok" {
+		if answer := k.execute(fmt.Sprintf("until %d", boottime()+remaining)); answer != "ok" {
 			t.Fatal(answer)
 		}
 	}
@@ -79,16 +79,16 @@ func TestLifetimeFollowsTheEnd(t *testing.T) {
 	}
 }
 
-// recorder is a backend that remembers what it was told.
+// recorder is a backend that remembers what it was notified.
 type recorder struct {
 	backend
-	told chan time.Duration
+	reported chan time.Duration
 }
 
 func (r recorder) protected() ([]Address, error) { return nil, nil }
 func (r recorder) guards() bool                  { return true }
 func (r recorder) close() error                  { return nil }
-func (r recorder) renew(d time.Duration) error   { r.told <- d; return nil }
+func (r recorder) renew(d time.Duration) error   { r.reported <- d; return nil }
 
 // noLease has ended.
 type noLease struct{}
@@ -98,47 +98,47 @@ func (noLease) Remaining() time.Duration { return 0 }
 // TestRenew: small gains are not worth a word to the kernel, losses always are; and
 // what is not to end does not end with the lease.
 func TestRenew(t *testing.T) {
-	ask := func(l resources.Lease, spans ...time.Duration) (told []time.Duration) {
-		r := recorder{told: make(chan time.Duration, len(spans))}
+	ask := func(l resources.Lease, spans ...time.Duration) (reported []time.Duration) {
+		r := recorder{reported: make(chan time.Duration, len(spans))}
 		g := newGuard(Config{Lease: l}, r)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go g.Run(ctx)
 		for _, d := range spans {
-			before := g.lastTold()
+			before := g.lastKernelEnd()
 			g.Renew(d)
-			if g.lastTold() != before {
-				told = append(told, <-r.told)
+			if g.lastKernelEnd() != before {
+				reported = append(reported, <-r.reported)
 			}
 		}
-		return told
+		return reported
 	}
-	if told := ask(nil, 10*time.Second, 11*time.Second, 13*time.Second, 12*time.Second, 0); len(told) != 4 {
-		t.Errorf("told %v, want all but the second", told)
+	if reported := ask(nil, 10*time.Second, 11*time.Second, 13*time.Second, 12*time.Second, 0); len(reported) != 4 {
+		t.Errorf("told %v, want all but the second", reported)
 	}
-	if told := ask(noLease{}, time.Second, 2*endless); len(told) != 2 || told[0] > 0 || told[1] < endless {
-		t.Errorf("told %v without a lease, want nothing, then no end", told)
+	if reported := ask(noLease{}, time.Second, 2*endless); len(reported) != 2 || reported[0] > 0 || reported[1] < endless {
+		t.Errorf("told %v without a lease, want nothing, then no end", reported)
 	}
 }
 
-func (g *Guard) lastTold() time.Duration {
+func (g *Guard) lastKernelEnd() time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.told
+	return g.kernelEnd
 }
 
 // slow is a kernel that takes its time.
 type slow struct {
 	backend
-	takes time.Duration
-	told  []time.Duration // ends, on CLOCK_BOOTTIME, as the kernel counts them
-	do    func()
+	takes    time.Duration
+	reported []time.Duration // ends, on CLOCK_BOOTTIME, as the kernel counts them
+	do       func()
 }
 
 func (s *slow) renew(remaining time.Duration) error {
 	s.do()
 	<-time.After(s.takes)
-	s.told = append(s.told, boottime()+remaining)
+	s.reported = append(s.reported, boottime()+remaining)
 	return nil
 }
 
@@ -149,29 +149,29 @@ func TestSlowKernel(t *testing.T) {
 	g := newGuard(Config{}, s)
 	newer := boottime() + 2*time.Hour
 	s.do = func() {
-		if len(s.told) == 0 {
+		if len(s.reported) == 0 {
 			g.Renew(newer - boottime())
 		}
 	}
 	g.Renew(time.Hour)
 	g.renew()
-	last := s.told[len(s.told)-1]
-	if last > newer+lateness || last < newer-time.Minute {
+	last := s.reported[len(s.reported)-1]
+	if last > newer+maxExtraDelay || last < newer-time.Minute {
 		t.Errorf("the kernel counts to %v after the end", last-newer)
 	}
-	if g.renew(); len(s.told) > 20 {
-		t.Errorf("told %d times", len(s.told))
+	if g.renew(); len(s.reported) > 20 {
+		t.Errorf("told %d times", len(s.reported))
 	}
 }
 
-// What a renewal adds may wait for the next one; if that says the same, the kernel is told anyway.
-func TestWhatIsLeftOutIsToldInTheEnd(t *testing.T) {
+// What a renewal adds may wait for the next one; if that says the same, the kernel is notified anyway.
+func TestDeferredExtensionReachesTheKernel(t *testing.T) {
 	g := newGuard(Config{}, &slow{do: func() {}})
 	const lease = time.Minute
 	g.Renew(lease)
-	told := func() time.Duration { <-g.due; return g.lastTold() }
-	first := told()
-	<-time.After(2 * same)
+	reported := func() time.Duration { <-g.due; return g.lastKernelEnd() }
+	first := reported()
+	<-time.After(2 * clockTolerance)
 	end := boottime() + lease
 	g.Renew(end - boottime())
 	if len(g.due) > 0 {
@@ -180,11 +180,11 @@ func TestWhatIsLeftOutIsToldInTheEnd(t *testing.T) {
 	for len(g.due) == 0 { // at the first attempt, unless this process is held up just there
 		g.Renew(end - boottime())
 	}
-	if second := told(); second <= first || second < end {
+	if second := reported(); second <= first || second < end {
 		t.Errorf("told %v more", second-first)
 	}
 	g.Renew(0)
-	if end := told(); end > boottime() {
+	if end := reported(); end > boottime() {
 		t.Errorf("the end of the lease was told as %v from now", end-boottime())
 	}
 }

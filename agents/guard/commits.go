@@ -14,7 +14,7 @@ import (
 
 // watchCommits signals every nf_tables transaction except our renewals, until stop is called.
 func (n *nft) watchCommits(committed chan<- struct{}) (stop func(), err error) {
-	renewer, err := unix.Getsockname(n.quick.fd)
+	renewer, err := unix.Getsockname(n.raw.fd)
 	if err != nil {
 		return nil, err
 	}

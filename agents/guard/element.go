@@ -59,7 +59,7 @@ const elementAnswer = unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWSETELEM
 func parseElement(answer []byte) (e element, err error) {
 	const head = unix.NLMSG_HDRLEN + 4 // and struct nfgenmsg
 	if len(answer) < head || binary.NativeEndian.Uint16(answer[4:]) != elementAnswer {
-		if err := refused(answer); !errors.Is(err, unix.ENOENT) {
+		if err := replyError(answer); !errors.Is(err, unix.ENOENT) {
 			return e, errors.Join(errors.New("cannot read an element of a live set"), err)
 		}
 		return e, nil

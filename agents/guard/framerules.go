@@ -23,19 +23,19 @@ import (
 const (
 	frameVersion = 0 // is 0, which the IP stack never sends
 	frameSecret  = 48
-	frameOrder   = 60
+	frameOpcode  = 60
 	frameStep    = 62 // an index of timeouts
 	frameLength  = 64
 )
 
-// order is what a frame asks for.
-type order byte
+// opcode is what a frame asks for.
+type opcode byte
 
 const (
-	orderTicket  order = iota + 1 // issue the ticket
-	orderSilence                  // delete the element
-	orderRenew                    // set the element's timeout
-	orderReplace                  // delete the element, and then renew it
+	opTicket  opcode = iota + 1 // issue the ticket
+	opSilence                   // delete the element
+	opRenew                     // set the element's timeout
+	opReplace                   // delete the element, and then renew it
 )
 
 type secret [8]byte
@@ -79,7 +79,7 @@ func (l lane) live() *nftables.Set {
 
 // request is the contents of one frame.
 type request struct {
-	order  order
+	op     opcode
 	ticket uint32
 	addr   netip.Addr
 	step   int
@@ -89,7 +89,7 @@ func (r request) frame(f family, key secret) (b [frameLength]byte) {
 	binary.BigEndian.PutUint32(b[f.source:], r.ticket)
 	copy(b[f.dest:], r.addr.AsSlice())
 	copy(b[frameSecret:], key[:])
-	b[frameOrder] = byte(r.order)
+	b[frameOpcode] = byte(r.op)
 	b[frameStep] = byte(r.step)
 	return b
 }
@@ -131,7 +131,7 @@ func frameRules(l lane, key secret, jiffy time.Duration) ([]byte, error) {
 		[]expr.Any{&expr.Verdict{Kind: expr.VerdictGoto, Chain: lease}})
 
 	rule := func(parts ...[]expr.Any) { b.addRule(lease, protocol(f.ethertype), slices.Concat(parts...)) }
-	ordered := func(o order) []expr.Any { return equals(frameOrder, byte(o)) }
+	opIs := func(o opcode) []expr.Any { return equals(frameOpcode, byte(o)) }
 	change := func(set string, offset, operation uint32, timeout time.Duration) []expr.Any {
 		dynset := &expr.Dynset{SrcRegKey: 1, SetName: set, Operation: operation, Timeout: timeout}
 		return []expr.Any{load(offset, f.length), dynset}
@@ -142,10 +142,10 @@ func frameRules(l lane, key secret, jiffy time.Duration) ([]byte, error) {
 	oneJiffy := (jiffy + time.Millisecond - 1).Truncate(time.Millisecond) // the kernel rounds down
 	lacksTicket := []expr.Any{load(f.source, f.length), &expr.Lookup{SourceRegister: 1, SetName: tickets, Invert: true}}
 
-	rule(ordered(orderTicket), change(tickets, f.source, unix.NFT_DYNSET_OP_ADD, oneJiffy), drop)
-	rule(ordered(orderSilence), remove, drop)
+	rule(opIs(opTicket), change(tickets, f.source, unix.NFT_DYNSET_OP_ADD, oneJiffy), drop)
+	rule(opIs(opSilence), remove, drop)
 	rule(lacksTicket, drop)
-	rule(ordered(orderReplace), remove)
+	rule(opIs(opReplace), remove)
 	for step, timeout := range timeouts {
 		rule(equals(frameStep, byte(step)), create, change(live.Name, f.dest, unix.NFT_DYNSET_OP_UPDATE, timeout), drop)
 	}

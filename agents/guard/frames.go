@@ -26,24 +26,24 @@ type frames struct {
 	jiffy time.Duration
 
 	mu      sync.Mutex
-	lanes   map[lane]*traffic
+	lanes   map[lane]*laneState
 	sockets *frameSockets // nil until the first frame
 	ticket  uint32        // the last one
 }
 
-// traffic is what is renewed on one lane.
-type traffic struct {
+// laneState is what is renewed on one lane.
+type laneState struct {
 	set set
 	key secret // zero while no rules are known to work
 	// The elements of the doubtful addresses may be missing, or come from a transaction. Each is read back.
-	settled, doubtful []netip.Addr
-	failed            bool // in the last renewal
+	verified, unverified []netip.Addr
+	failed               bool // in the last renewal
 }
 
 func newFrames() *frames {
-	resolution := unix.NsecToTimespec(int64(leastGrain))
+	resolution := unix.NsecToTimespec(int64(minResolution))
 	_ = unix.ClockGetres(unix.CLOCK_MONOTONIC_COARSE, &resolution) // every kernel has this clock
-	return &frames{jiffy: time.Duration(resolution.Nano()), lanes: map[lane]*traffic{}}
+	return &frames{jiffy: time.Duration(resolution.Nano()), lanes: map[lane]*laneState{}}
 }
 
 func (f *frames) add(a Address) {
@@ -52,11 +52,11 @@ func (f *frames) add(a Address) {
 	l := laneOf(a)
 	if f.lanes[l] == nil {
 		live := l.live()
-		f.lanes[l] = &traffic{set: set{live.Table.Name, live.Name}}
+		f.lanes[l] = &laneState{set: set{live.Table.Name, live.Name}}
 	}
 	t := f.lanes[l]
 	t.remove(a.Addr)
-	t.doubtful = append(t.doubtful, a.Addr)
+	t.unverified = append(t.unverified, a.Addr)
 }
 
 // remove returns when no frame can renew the address any more.
@@ -68,29 +68,29 @@ func (f *frames) remove(a Address) {
 		return
 	}
 	t.remove(a.Addr)
-	if len(t.settled)+len(t.doubtful) == 0 {
+	if len(t.verified)+len(t.unverified) == 0 {
 		delete(f.lanes, laneOf(a))
 	}
 }
 
-func (t *traffic) remove(addr netip.Addr) {
+func (t *laneState) remove(addr netip.Addr) {
 	same := func(other netip.Addr) bool { return other == addr }
-	t.settled = slices.DeleteFunc(t.settled, same)
-	t.doubtful = slices.DeleteFunc(t.doubtful, same)
+	t.verified = slices.DeleteFunc(t.verified, same)
+	t.unverified = slices.DeleteFunc(t.unverified, same)
 }
 
-// doubt is called when a transaction may have written the elements.
-func (f *frames) doubt() {
+// markUnverified is called when a transaction may have written the elements.
+func (f *frames) markUnverified() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, t := range f.lanes {
-		t.doubt()
+		t.markUnverified()
 	}
 }
 
-func (t *traffic) doubt() {
-	t.doubtful = append(t.doubtful, t.settled...)
-	t.settled = nil
+func (t *laneState) markUnverified() {
+	t.unverified = append(t.unverified, t.verified...)
+	t.verified = nil
 }
 
 // failing returns the lanes on which the last renewal failed.
@@ -111,7 +111,7 @@ func (f *frames) use(l lane, key secret) {
 	defer f.mu.Unlock()
 	if t := f.lanes[l]; t != nil {
 		t.key = key
-		t.doubt()
+		t.markUnverified()
 	}
 }
 
@@ -129,14 +129,14 @@ func (f *frames) close() error {
 }
 
 // grant is what the kernel got: a timeout, and by how much that falls short of the remaining lease.
-type grant struct{ timeout, short time.Duration }
+type grant struct{ timeout, shortfall time.Duration }
 
 // renew lets all addresses answer for at most the remaining time, and returns the grant that falls shortest.
 func (f *frames) renew(remaining func() time.Duration) (least grant, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for l, t := range f.lanes {
-		r := round{frames: f, family: l.family, traffic: t, remaining: remaining, least: &least}
+		r := round{frames: f, family: l.family, state: t, remaining: remaining, least: &least}
 		failure := r.renewAll()
 		t.failed = failure != nil
 		err = cmp.Or(err, failure)
@@ -148,7 +148,7 @@ func (f *frames) renew(remaining func() time.Duration) (least grant, err error) 
 type round struct {
 	frames    *frames
 	family    family
-	traffic   *traffic
+	state     *laneState
 	remaining func() time.Duration
 	least     *grant
 }
@@ -161,7 +161,7 @@ const (
 )
 
 func (r round) renewAll() (err error) {
-	t := r.traffic
+	t := r.state
 	if t.key == (secret{}) {
 		return errNoRules
 	}
@@ -170,35 +170,35 @@ func (r round) renewAll() (err error) {
 			return err
 		}
 	}
-	for some := range slices.Chunk(t.settled, framesPerTicket) {
+	for some := range slices.Chunk(t.verified, framesPerTicket) {
 		if err := r.renew(some); err != nil {
 			return err
 		}
 	}
-	for len(t.doubtful) > 0 {
-		if err := r.renew(t.doubtful[:1]); err != nil {
+	for len(t.unverified) > 0 {
+		if err := r.renew(t.unverified[:1]); err != nil {
 			return err
 		}
-		t.settled = append(t.settled, t.doubtful[0])
-		t.doubtful = t.doubtful[1:]
+		t.verified = append(t.verified, t.unverified[0])
+		t.unverified = t.unverified[1:]
 	}
 	return nil
 }
 
 // renew tries until the ticket has lasted for all frames, and the element of the last address is right.
 func (r round) renew(addrs []netip.Addr) error {
-	how := orderRenew
+	how := opRenew
 	for range attempts {
 		r.frames.ticket++
 		ticket := r.frames.ticket
-		if err := r.send(request{order: orderTicket, ticket: ticket}); err != nil {
+		if err := r.send(request{op: opTicket, ticket: ticket}); err != nil {
 			return err
 		}
 		now := boottime()
 		remaining := r.remaining() // only after the ticket
-		asked, given := request{order: orderSilence}, grant{}
+		asked, given := request{op: opSilence}, grant{}
 		if step, ok := stepWithin(remaining); ok {
-			asked = request{order: how, ticket: ticket, step: step}
+			asked = request{op: how, ticket: ticket, step: step}
 			given = grant{timeouts[step], remaining - timeouts[step]}
 		}
 		for _, asked.addr = range addrs {
@@ -206,18 +206,18 @@ func (r round) renew(addrs []netip.Addr) error {
 				return err
 			}
 		}
-		if len(addrs) > 1 && !r.lasts(ticket) { // the last element could be right by chance
+		if len(addrs) > 1 && !r.ticketValid(ticket) { // the last element could be right by chance
 			continue
 		}
-		e, err := r.frames.sockets.reader.element(r.traffic.set, asked.addr)
+		e, err := r.frames.sockets.reader.element(r.state.set, asked.addr)
 		switch {
 		case err != nil:
 			return err
-		case !e.shows(given.timeout, boottime()-now, r.frames.jiffy):
+		case !e.matches(given.timeout, boottime()-now, r.frames.jiffy):
 		case e.present && e.timeout < longest-time.Second:
-			how = orderReplace
+			how = opReplace
 		default:
-			if given.short >= r.least.short {
+			if given.shortfall >= r.least.shortfall {
 				*r.least = given
 			}
 			return nil
@@ -226,16 +226,16 @@ func (r round) renew(addrs []netip.Addr) error {
 	return errNoEffect
 }
 
-// lasts says whether a ticket is known to be still valid.
-func (r round) lasts(ticket uint32) bool {
+// ticketValid says whether a ticket is known to be still valid.
+func (r round) ticketValid(ticket uint32) bool {
 	frame := request{ticket: ticket}.frame(r.family, secret{})
 	key, _ := netip.AddrFromSlice(frame[r.family.source:][:r.family.length])
-	e, err := r.frames.sockets.reader.element(set{r.traffic.set.table, r.family.tickets()}, key)
+	e, err := r.frames.sockets.reader.element(set{r.state.set.table, r.family.tickets()}, key)
 	return err == nil && e.present
 }
 
-// shows says whether the element got this timeout at the start of the elapsed time. With the timeout 0 it must be gone.
-func (e element) shows(timeout, elapsed, jiffy time.Duration) bool {
+// matches says whether the element got this timeout at the start of the elapsed time. With the timeout 0 it must be gone.
+func (e element) matches(timeout, elapsed, jiffy time.Duration) bool {
 	if timeout == 0 || !e.present {
 		return timeout == 0 && !e.present
 	}
@@ -245,7 +245,7 @@ func (e element) shows(timeout, elapsed, jiffy time.Duration) bool {
 
 // send returns when the kernel has acted on the frame.
 func (r round) send(asked request) error {
-	frame := asked.frame(r.family, r.traffic.key)
+	frame := asked.frame(r.family, r.state.key)
 	to := unix.RawSockaddrLinklayer{Family: unix.AF_PACKET, Ifindex: loopbackIndex, Halen: 6}
 	to.Protocol = binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, r.family.ethertype))
 	// It never waits, and telling Go's scheduler would wake its supervisor.
@@ -255,7 +255,7 @@ func (r round) send(asked request) error {
 	case unix.ENOBUFS: // a rule has dropped it
 		return nil
 	case 0:
-		r.traffic.key = secret{} // a capture may have seen it
+		r.state.key = secret{} // a capture may have seen it
 		return errNoRules
 	}
 	return fmt.Errorf("cannot send a renewal frame to lo: %w", errno)

@@ -43,7 +43,7 @@ func newBench(t *testing.T) *bench {
 }
 
 func (b *bench) give(remaining time.Duration) {
-	b.toldAtMost(0)
+	b.capKernelEnd(0)
 	b.Renew(remaining)
 	if len(b.due) > 0 {
 		<-b.due
@@ -54,7 +54,7 @@ func (b *bench) give(remaining time.Duration) {
 // left is how long an address may still answer.
 func (b *bench) left(a Address) time.Duration {
 	live := laneOf(a).live()
-	e, err := b.nft.quick.element(set{live.Table.Name, live.Name}, a.Addr)
+	e, err := b.nft.raw.element(set{live.Table.Name, live.Name}, a.Addr)
 	must(b.t, err)
 	return e.expires
 }
@@ -119,8 +119,8 @@ func TestRenewalDoesNotWaitForRun(t *testing.T) {
 	}
 	b := newBench(t)
 	go b.Run(t.Context())
-	must(t, b.ask(context.Background(), func() error {
-		b.give(0) // if Run has adopted the addresses anew
+	must(t, b.submit(context.Background(), func() error {
+		b.give(0) // if Run has adopted the addresses again
 		b.Renew(time.Minute)
 		if b.left(b.addrs[0]) == 0 {
 			return errors.New("no lease while Run is busy")
@@ -180,7 +180,7 @@ func TestOnlyTheDaemonRenews(t *testing.T) {
 			step, _ := stepWithin(time.Minute)
 			for range 20 {
 				b.nft.frames.ticket++
-				for _, o := range []order{orderTicket, orderRenew} {
+				for _, o := range []opcode{opTicket, opRenew} {
 					frame := request{o, b.nft.frames.ticket, a.Addr, step}.frame(l.family, b.nft.frames.lanes[l].key)
 					c.send(l.family, frame[:])
 				}
@@ -244,10 +244,10 @@ func TestFramesAfterAFirewallReload(t *testing.T) {
 	} {
 		runNft(t, script)
 		must(t, b.nft.protect(b.addrs[0]), b.nft.protect(b.addrs[1]))
-		b.mend()
+		b.repair()
 		b.expect(20 * time.Second)
 		b.expectFrames(0, time.Minute)
-		if b.mend() || b.nft.hasDynamicSets(table(b.wire.Near)) {
+		if b.repair() || b.nft.hasDynamicSets(table(b.wire.Near)) {
 			t.Errorf("%.30q: the table stays wrong", script)
 		}
 	}

@@ -69,7 +69,7 @@ type Guard struct {
 	lease   resources.Lease
 	log     *slog.Logger
 	due     chan struct{} // asks Run to renew, where frames could not
-	lapse   *time.Timer   // wakes Run at the end of the lease
+	expiry  *time.Timer   // wakes Run at the end of the lease
 	calls   chan call
 	ended   chan struct{}
 
@@ -77,10 +77,10 @@ type Guard struct {
 	delay   time.Duration // what telling the backend took last
 	retryAt time.Duration // when the rules for frames are written again; 0 while frames work
 
-	mu    sync.Mutex    // guards what follows, and orders the renewals by frames
-	end   time.Duration // the end that Renew was called with last, on CLOCK_BOOTTIME; 0 before the first call
-	told  time.Duration // the end that the kernel has or is about to get, 0 when it may not have it
-	topUp *time.Timer   // adds what frames have rounded off
+	mu        sync.Mutex    // guards what follows, and orders the renewals by frames
+	end       time.Duration // the end that Renew was called with last, on CLOCK_BOOTTIME; 0 before the first call
+	kernelEnd time.Duration // the end that the kernel has or is about to get, 0 when it may not have it
+	topUp     *time.Timer   // adds what frames have rounded off
 }
 
 type call struct {
@@ -129,7 +129,7 @@ func Open(cfg Config) (*Guard, error) {
 func newGuard(cfg Config, b backend) *Guard {
 	g := &Guard{
 		backend: b, lease: cfg.Lease, log: cfg.logger(),
-		due: make(chan struct{}, 1), lapse: time.NewTimer(endless), calls: make(chan call), ended: make(chan struct{}),
+		due: make(chan struct{}, 1), expiry: time.NewTimer(endless), calls: make(chan call), ended: make(chan struct{}),
 	}
 	g.topUp = time.AfterFunc(endless, g.addRest)
 	g.topUp.Stop()
@@ -152,27 +152,27 @@ func (g *Guard) Renew(remaining time.Duration) {
 	until := boottime() + remaining
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	newer := until-g.end > same
+	newer := until-g.end > clockTolerance
 	g.end = until
-	g.lapse.Reset(remaining)
-	if more := until - g.told; more >= 0 && more < remaining/little && newer {
+	g.expiry.Reset(remaining)
+	if extension := until - g.kernelEnd; extension >= 0 && extension < remaining/minExtensionDivisor && newer {
 		return
 	}
-	g.tell()
+	g.pushLease()
 }
 
 // Flush returns when the kernel has been given the end of the last [Guard.Renew], or when ctx is done. Renew itself does not
 // wait for that in a new daemon, or where frames do not work.
 func (g *Guard) Flush(ctx context.Context) {
-	_ = g.ask(ctx, func() error { return nil }) // Run renews before it answers a call
+	_ = g.submit(ctx, func() error { return nil }) // Run renews before it answers a call
 }
 
-// tell gives the end to the kernel by frames, or leaves that to Run. The caller holds mu.
-func (g *Guard) tell() {
+// pushLease gives the end to the kernel by frames, or leaves that to Run. The caller holds mu.
+func (g *Guard) pushLease() {
 	if g.sendFrames() == nil {
 		return
 	}
-	g.told = g.end
+	g.kernelEnd = g.end
 	select {
 	case g.due <- struct{}{}:
 	default:
@@ -192,8 +192,8 @@ func (g *Guard) sendFrames() error {
 	if err != nil {
 		return err
 	}
-	g.told = g.end - given.short
-	if given.short > finestStep && given.timeout < endless {
+	g.kernelEnd = g.end - given.shortfall
+	if given.shortfall > finestStep && given.timeout < endless {
 		g.topUp.Reset(given.timeout / 2)
 	}
 	return nil
@@ -204,7 +204,7 @@ func (g *Guard) addRest() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.end-boottime() >= minLive+finestStep {
-		g.tell()
+		g.pushLease()
 	}
 }
 
@@ -218,17 +218,17 @@ func (g *Guard) remaining(until time.Duration) time.Duration {
 }
 
 const (
-	// little is the part of a lease that is little: of eight beats' lease every second one is told.
-	little = 6
-	// same is how far two sayings of one end may be apart: the clock is read between.
-	same = time.Millisecond
+	// minExtensionDivisor is the part of a lease that is little: of eight beats' lease every second one is told.
+	minExtensionDivisor = 6
+	// clockTolerance is how far two sayings of one end may be apart: the clock is read between.
+	clockTolerance = time.Millisecond
 )
 
-// toldAtMost notes that the kernel may have no later end than this.
-func (g *Guard) toldAtMost(until time.Duration) {
+// capKernelEnd notes that the kernel may have no later end than this.
+func (g *Guard) capKernelEnd(until time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.told = min(g.told, until)
+	g.kernelEnd = min(g.kernelEnd, until)
 }
 
 func (g *Guard) newestEnd() time.Duration {
@@ -244,7 +244,7 @@ func (g *Guard) Protect(ctx context.Context, device, addr string) error {
 	if err != nil {
 		return err
 	}
-	return g.ask(ctx, func() error { return g.backend.protect(a) })
+	return g.submit(ctx, func() error { return g.backend.protect(a) })
 }
 
 // Leaving is called before the address is removed. When it has returned, nothing here
@@ -254,7 +254,7 @@ func (g *Guard) Leaving(ctx context.Context, device, addr string) error {
 	if err != nil {
 		return err
 	}
-	return g.ask(ctx, func() error { return g.backend.leaving(a) })
+	return g.submit(ctx, func() error { return g.backend.leaving(a) })
 }
 
 // Release ends Protect; it is called after the address was removed. Packets in its name
@@ -264,7 +264,7 @@ func (g *Guard) Release(ctx context.Context, device, addr string) error {
 	if err != nil {
 		return err
 	}
-	return g.ask(ctx, func() error { return g.backend.release(a) })
+	return g.submit(ctx, func() error { return g.backend.release(a) })
 }
 
 // Free is the same as [Guard.Release].
@@ -280,7 +280,7 @@ func parse(device, addr string) (Address, error) {
 	return Address{device, ip.Unmap().WithZone("")}, nil
 }
 
-func (g *Guard) ask(ctx context.Context, do func() error) error {
+func (g *Guard) submit(ctx context.Context, do func() error) error {
 	c := call{do: do, done: make(chan error, 1)}
 	select {
 	case g.calls <- c:
@@ -300,7 +300,7 @@ func (g *Guard) Run(ctx context.Context) error {
 	if !g.adopt(ctx) {
 		return nil
 	}
-	g.tellAdopted()
+	g.renewAdopted()
 	inspection := time.NewTimer(0)
 	defer inspection.Stop()
 	committed := make(chan struct{}, 1)
@@ -308,24 +308,24 @@ func (g *Guard) Run(ctx context.Context) error {
 	var inspected time.Duration
 	changed := false // the firewall, since the last inspection
 	for {
-		due, lapse := g.due, g.lapse.C
+		due, expiry := g.due, g.expiry.C
 		if !g.backend.guards() {
-			due, lapse = nil, nil // the first address is followed by a renewal anyway
+			due, expiry = nil, nil // the first address is followed by a renewal anyway
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-due:
 			g.renew()
-		case <-lapse:
+		case <-expiry:
 		case c := <-g.calls:
 			g.serve(c)
 		case <-committed:
 			changed = true
 		case <-inspection.C:
-			mended := g.mend()
-			hasLease := g.newestEnd() != 0       // until then, adopted addresses live on the previous daemon's lease
-			if hasLease && (mended || changed) { // a saved firewall also brings back an old lease
+			repaired := g.repair()
+			hasLease := g.newestEnd() != 0         // until then, adopted addresses live on the previous daemon's lease
+			if hasLease && (repaired || changed) { // a saved firewall also brings back an old lease
 				g.renew()
 			}
 			inspected = boottime()
@@ -378,25 +378,25 @@ const (
 	inspectRarely = 5 * time.Second
 )
 
-// mend restores what somebody else has removed of the guard, and says whether there was something.
-func (g *Guard) mend() bool {
-	m, exposed := g.backend.(interface{ mend() (bool, error) })
-	if !exposed {
+// repair restores what somebody else has removed of the guard, and says whether there was something.
+func (g *Guard) repair() bool {
+	n, ok := g.backend.(*nft)
+	if !ok {
 		return false
 	}
-	mended, err := m.mend()
+	repaired, err := n.repair()
 	if err != nil { // the device may be gone, and its addresses with it
 		g.log.Debug("the address guard, which blocks virtual IPs when the node lease expires, could not be restored", "err", err)
 	}
-	if mended {
+	if repaired {
 		g.retryAt = min(g.retryAt, boottime()) // the rules for frames may have gone too
 		g.log.Warn("the nftables rules that guard the virtual IPs were missing or outdated, and have been rewritten")
 	}
-	return mended
+	return repaired
 }
 
-// adoptAgain is the pause before a guard that did not answer is asked again.
-const adoptAgain = 500 * time.Millisecond
+// adoptRetryDelay is the pause before a guard that did not answer is asked again.
+const adoptRetryDelay = 500 * time.Millisecond
 
 // adopt learns what an earlier daemon left under guard. Until that is known no lease is told to anybody, and
 // no address starts; it is not a reason for the node to end. It is false at the end of ctx.
@@ -413,23 +413,23 @@ func (g *Guard) adopt(ctx context.Context) bool {
 		select {
 		case <-ctx.Done():
 			return false
-		case <-time.After(adoptAgain):
+		case <-time.After(adoptRetryDelay):
 		}
 	}
 }
 
-// tellAdopted gives the adopted addresses a lease that came before they were known.
-func (g *Guard) tellAdopted() {
+// renewAdopted gives the adopted addresses a lease that came before they were known.
+func (g *Guard) renewAdopted() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.end != 0 {
-		g.tell()
+		g.pushLease()
 	}
 }
 
-// lateness is how much longer than expected telling the kernel may take before the
+// maxExtraDelay is how much longer than expected telling the kernel may take before the
 // remaining lease it was told counts as stale.
-const lateness = 2 * time.Millisecond
+const maxExtraDelay = 2 * time.Millisecond
 
 // renew tells the kernel what remains: by frames if possible, and else through the backend.
 func (g *Guard) renew() {
@@ -448,19 +448,19 @@ func (g *Guard) renewByBackend() (done bool) {
 	until, read := g.newestEnd(), boottime()
 	remaining := g.remaining(until)
 	if err := g.backend.renew(remaining - g.delay); err != nil {
-		g.toldAtMost(0)
+		g.capKernelEnd(0)
 		g.log.Error("cannot renew the lease on this node's virtual IPs; they will stop responding when the current lease expires", "err", err)
 		return true
 	}
-	g.toldAtMost(until)
+	g.capKernelEnd(until)
 	took, expected := boottime()-read, g.delay
 	g.delay = took
-	stale := took > expected+lateness || g.newestEnd() < until-same
+	stale := took > expected+maxExtraDelay || g.newestEnd() < until-clockTolerance
 	return remaining <= 0 || !stale
 }
 
-// retryFrames is the pause before rules for frames that did not help are written again.
-const retryFrames = time.Minute
+// framesRetryDelay is the pause before rules for frames that did not help are written again.
+const framesRetryDelay = time.Minute
 
 // renewByFrames says whether frames have renewed all addresses. It writes the rules that they need.
 func (g *Guard) renewByFrames() bool {
@@ -482,12 +482,12 @@ func (g *Guard) renewByFrames() bool {
 	}
 	err := send()
 	if err != nil && boottime() >= g.retryAt {
-		if err = rewrite(); err != nil && g.mend() {
+		if err = rewrite(); err != nil && g.repair() {
 			err = rewrite()
 		}
 		if err != nil {
 			g.warnOfTransactions(err)
-			g.retryAt = boottime() + retryFrames
+			g.retryAt = boottime() + framesRetryDelay
 		}
 	}
 	if err == nil {

@@ -196,7 +196,7 @@ func TestQueuedPacketsStay(t *testing.T) {
 // firstOf returns the text with which a frame ends first, or "" if none comes.
 func firstOf(t *testing.T, s *nstest.Socket, texts ...string) string {
 	t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); {
+	for end := time.Now().Add(testTimeout); time.Now().Before(end); {
 		b, err := s.Receive(10)
 		must(t, err)
 		for _, text := range texts {
@@ -280,7 +280,7 @@ func TestProcessGuard(t *testing.T) {
 	}
 	b.close()
 	for began := time.Now(); alive(child); {
-		if time.Since(began) > patience {
+		if time.Since(began) > testTimeout {
 			t.Fatal("the guard process does not end")
 		}
 	}

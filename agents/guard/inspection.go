@@ -9,9 +9,9 @@ import (
 
 // This file compares the tables with what they should be, and repairs what a reload of the firewall has done to them.
 
-// mend rewrites the tables that are wrong, and says whether there were any. It deletes those that guard nothing.
-func (n *nft) mend() (mended bool, err error) {
-	n.frames.doubt() // somebody else may have written their elements
+// repair rewrites the tables that are wrong, and says whether there were any. It deletes those that guard nothing.
+func (n *nft) repair() (repaired bool, err error) {
+	n.frames.markUnverified() // somebody else may have written their elements
 	errs := []error{n.forgetExpired()}
 	found, err := n.tables()
 	if err != nil {
@@ -25,13 +25,13 @@ func (n *nft) mend() (mended bool, err error) {
 			continue
 		}
 		err := n.rewrite(device, want)
-		mended = mended || err == nil
+		repaired = repaired || err == nil
 		errs = append(errs, err)
 	}
 	for _, unused := range found {
 		errs = append(errs, n.deleteTable(unused))
 	}
-	return mended, errors.Join(errs...)
+	return repaired, errors.Join(errs...)
 }
 
 func (n *nft) deleteTable(t *nftables.Table) error {
@@ -43,7 +43,7 @@ func (n *nft) deleteTable(t *nftables.Table) error {
 
 func (n *nft) forgetExpired() (err error) {
 	now := boottime()
-	for a, end := range n.doubtful {
+	for a, end := range n.unconfirmed {
 		if now > end {
 			err = errors.Join(err, n.release(a))
 		}
@@ -148,7 +148,7 @@ func (n *nft) fill(t *nftables.Table, want []Address, v4 bool) (err error) {
 	}
 	guarded, _ := sets(t, v4)
 	n.conn.FlushSet(guarded)
-	for some := range slices.Chunk(elements, mostElements) {
+	for some := range slices.Chunk(elements, maxElements) {
 		err = errors.Join(err, n.conn.SetAddElements(guarded, some))
 	}
 	return err

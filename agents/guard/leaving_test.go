@@ -23,7 +23,7 @@ func TestRemovedAddressIsNotBroughtBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	found, written := make(chan bool, 10), make(chan bool)
-	k := &keeper{addrs: map[Address]time.Duration{}, remove: removeAddress,
+	k := &enforcer{addrs: map[Address]time.Duration{}, remove: removeAddress,
 		shorten: func(a Address, seconds int) (bool, error) { // held up between finding and writing
 			_, held, err := find(a)
 			if err != nil || len(held) == 0 {
@@ -36,22 +36,22 @@ func TestRemovedAddressIsNotBroughtBack(t *testing.T) {
 	commands := make(chan command)
 	go func() {
 		for c := range commands {
-			c.answer <- k.obey(c.line)
+			c.answer <- k.execute(c.line)
 		}
 	}()
 	defer close(commands)
-	tell := func(format string, args ...any) chan string {
+	send := func(format string, args ...any) chan string {
 		c := command{fmt.Sprintf(format, args...), make(chan string, 1)}
 		commands <- c
 		return c.answer
 	}
 	addVIP(t, w, vip4)
-	<-tell("until %d", boottime()+time.Minute)
-	protected := tell("protect %s %s", a.Device, a.Addr)
+	<-send("until %d", boottime()+time.Minute)
+	protected := send("protect %s %s", a.Device, a.Addr)
 	<-found
 	stopped := make(chan error)
 	go func() { // as the address's agent does
-		<-tell("release %s %s", a.Device, a.Addr)
+		<-send("release %s %s", a.Device, a.Addr)
 		stopped <- removeAddress(a)
 	}()
 	close(written)
@@ -59,7 +59,7 @@ func TestRemovedAddressIsNotBroughtBack(t *testing.T) {
 	if err := <-stopped; err != nil {
 		t.Fatal(err)
 	}
-	<-tell("until %d", boottime()+time.Second) // so much less is written at once
+	<-send("until %d", boottime()+time.Second) // so much less is written at once
 	if _, held, err := find(a); err != nil || len(held) > 0 {
 		t.Errorf("removed, and yet there: %v, %v", held, err)
 	}

@@ -32,15 +32,15 @@ const minLive = 20 * time.Millisecond
 // nft is the nftables guard: one netdev table for each device with guarded
 // addresses. Its goroutine owns it.
 type nft struct {
-	conn   *nftables.Conn
-	quick  *netfilter // for transactions that the watch need not report
-	frames *frames
-	addrs  map[Address]bool
-	grain  time.Duration
-	stamp  stamp
-	// doubtful are the adopted addresses that may come from a saved firewall.
+	conn       *nftables.Conn
+	raw        *netfilter // for transactions that the watch need not report
+	frames     *frames
+	addrs      map[Address]bool
+	resolution time.Duration
+	stamp      stamp
+	// unconfirmed are the adopted addresses that may come from a saved firewall.
 	// Each has the time on CLOCK_BOOTTIME at which it is released.
-	doubtful map[Address]time.Duration
+	unconfirmed map[Address]time.Duration
 }
 
 // openNftables tries everything the guard needs on a table of its own, and
@@ -55,8 +55,8 @@ func openNftables() (*nft, error) {
 		conn.CloseLasting()
 		return nil, err
 	}
-	n := &nft{conn: conn, quick: quick, frames: newFrames(),
-		addrs: map[Address]bool{}, doubtful: map[Address]time.Duration{}}
+	n := &nft{conn: conn, raw: quick, frames: newFrames(),
+		addrs: map[Address]bool{}, unconfirmed: map[Address]time.Duration{}}
 	if err := n.measure(); err != nil {
 		n.close()
 		return nil, err
@@ -65,11 +65,11 @@ func openNftables() (*nft, error) {
 }
 
 func (n *nft) kind() Kind           { return KindNftables }
-func (n *nft) bound() time.Duration { return n.grain }
+func (n *nft) bound() time.Duration { return n.resolution }
 func (n *nft) guards() bool         { return len(n.addrs) > 0 }
 
 func (n *nft) close() error {
-	return errors.Join(n.frames.close(), n.conn.CloseLasting(), n.quick.close())
+	return errors.Join(n.frames.close(), n.conn.CloseLasting(), n.raw.close())
 }
 
 func table(device string) *nftables.Table {
@@ -104,7 +104,7 @@ func (n *nft) protect(a Address) error {
 	}
 	n.addrs[a] = true
 	n.frames.add(a)
-	delete(n.doubtful, a)
+	delete(n.unconfirmed, a)
 	return nil
 }
 
@@ -128,7 +128,7 @@ func (n *nft) release(a Address) error {
 		return fmt.Errorf("cannot stop guarding %v on %s: %w", a.Addr, a.Device, err)
 	}
 	delete(n.addrs, a)
-	delete(n.doubtful, a)
+	delete(n.unconfirmed, a)
 	return nil
 }
 
@@ -204,19 +204,19 @@ func (n *nft) unset(s *nftables.Set, addr netip.Addr) error {
 // renew replaces the live elements of all devices by a transaction. A table that is gone (a
 // firewall that was reloaded has flushed everything) is written again.
 func (n *nft) renew(remaining time.Duration) error {
-	err := n.relive(remaining)
+	err := n.replaceLive(remaining)
 	if !errors.Is(err, syscall.ENOENT) {
 		return err
 	}
-	_, unmended := n.mend()
-	if err := n.relive(remaining); err != nil {
-		return errors.Join(unmended, err)
+	_, repairErr := n.repair()
+	if err := n.replaceLive(remaining); err != nil {
+		return errors.Join(repairErr, err)
 	}
 	return nil
 }
 
-// relive is one transaction. Packets see the old elements or the new ones, never neither.
-func (n *nft) relive(remaining time.Duration) error {
+// replaceLive is one transaction. Packets see the old elements or the new ones, never neither.
+func (n *nft) replaceLive(remaining time.Duration) error {
 	if !n.guards() {
 		return nil
 	}
@@ -224,8 +224,8 @@ func (n *nft) relive(remaining time.Duration) error {
 	if err != nil {
 		return err
 	}
-	defer n.frames.doubt()
-	return n.quick.do(batch)
+	defer n.frames.markUnverified()
+	return n.raw.do(batch)
 }
 
 // writeFrameRules writes the rules, with a new secret, for each live set that frames have failed to renew.
@@ -234,7 +234,7 @@ func (n *nft) writeFrameRules() (err error) {
 		key := newSecret()
 		batch, failed := frameRules(l, key, n.frames.jiffy)
 		if failed == nil {
-			failed = n.quick.do(batch)
+			failed = n.raw.do(batch)
 		}
 		if failed == nil {
 			n.frames.use(l, key)
@@ -250,8 +250,8 @@ func (n *nft) change(f func() error) error {
 	if !errors.Is(err, syscall.EEXIST) {
 		return err
 	}
-	if _, unmended := n.mend(); unmended != nil {
-		return errors.Join(err, unmended)
+	if _, repairErr := n.repair(); repairErr != nil {
+		return errors.Join(err, repairErr)
 	}
 	return n.transaction(f)
 }
@@ -281,11 +281,11 @@ func (n *nft) reopen() {
 // Bounds of the self-test. It is short: a daemon that was killed has only the
 // rest of its lease to come back.
 const (
-	tryTimeout = minLive
-	tryStep    = time.Millisecond
-	leastGrain = 10 * time.Millisecond // one jiffy at 100 Hz
-	mostGrain  = 100 * time.Millisecond
-	anyDevice  = "lo" // is everywhere; nothing is guarded on it meanwhile
+	tryTimeout    = minLive
+	tryStep       = time.Millisecond
+	minResolution = 10 * time.Millisecond // one jiffy at 100 Hz
+	maxResolution = 100 * time.Millisecond
+	anyDevice     = "lo" // is everywhere; nothing is guarded on it meanwhile
 )
 
 // measure lets an element expire and sees how late it goes. The kernel compares
@@ -315,10 +315,10 @@ func (n *nft) measure() error {
 			return err
 		}
 		if len(elements) == 0 {
-			n.grain = max(leastGrain, seen+2*tryStep)
+			n.resolution = max(minResolution, seen+2*tryStep)
 			return nil
 		}
-		if seen = time.Since(began) - tryTimeout; seen > mostGrain {
+		if seen = time.Since(began) - tryTimeout; seen > maxResolution {
 			return fmt.Errorf("an nftables set element with a timeout of %v was still present %v after it should have expired", tryTimeout, seen)
 		}
 	}

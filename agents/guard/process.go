@@ -23,73 +23,73 @@ const ChildName = "guard"
 
 const (
 	childEnv = "SYSTOLE_CHILD=" + ChildName
-	// answerWithin is when a child that is silent is replaced. It only touches memory and netlink, but may
+	// replyTimeout is when a child that is silent is replaced. It only touches memory and netlink, but may
 	// wait for a processor: so the next one has twice as long, up to mostWithin.
-	answerWithin = 10 * time.Second
-	mostWithin   = 80 * time.Second
+	replyTimeout    = 10 * time.Second
+	maxReplyTimeout = 80 * time.Second
 	// lifetimeBound is how late an address goes by valid_lft alone: lifetimeStep,
 	// rounding up to a second, and the second the kernel may wait between two
 	// looks (net/ipv4/devinet.c, check_lifetime).
 	lifetimeBound = 2500 * time.Millisecond
 )
 
-// remote is the process guard seen from the daemon: a connection to the child,
+// processGuard is the process guard seen from the daemon: a connection to the child,
 // which lives on when the daemon dies and is found again by its socket.
-type remote struct {
-	cfg    Config
-	conn   net.Conn
-	lines  *bufio.Reader
-	within time.Duration // for one answer
-	addrs  map[Address]bool
-	until  time.Duration // the instant told last
+type processGuard struct {
+	cfg     Config
+	conn    net.Conn
+	lines   *bufio.Reader
+	timeout time.Duration // for one answer
+	addrs   map[Address]bool
+	until   time.Duration // the instant told last
 }
 
 func openProcess(cfg Config) (backend, error) {
 	if cfg.Dir == "" {
 		return nil, errors.New("no directory is configured for the guard's socket")
 	}
-	r := &remote{cfg: cfg, within: answerWithin, addrs: map[Address]bool{}}
+	r := &processGuard{cfg: cfg, timeout: replyTimeout, addrs: map[Address]bool{}}
 	if err := r.connect(); err != nil {
 		return nil, err
 	}
 	return r, nil
 }
 
-func (r *remote) kind() Kind   { return KindProcess }
-func (r *remote) guards() bool { return len(r.addrs) > 0 }
+func (r *processGuard) kind() Kind   { return KindProcess }
+func (r *processGuard) guards() bool { return len(r.addrs) > 0 }
 
 // bound is that of valid_lft: the process may be starved, stopped or killed
 // together with the daemon, and then only the kernel is left.
-func (r *remote) bound() time.Duration { return lifetimeBound }
+func (r *processGuard) bound() time.Duration { return lifetimeBound }
 
-func (r *remote) close() error { return r.conn.Close() }
+func (r *processGuard) close() error { return r.conn.Close() }
 
-func (r *remote) protect(a Address) error {
-	if _, err := r.tell("protect %s %s", a.Device, a.Addr); err != nil {
+func (r *processGuard) protect(a Address) error {
+	if _, err := r.send("protect %s %s", a.Device, a.Addr); err != nil {
 		return err
 	}
 	r.addrs[a] = true
 	return nil
 }
 
-func (r *remote) leaving(a Address) error {
+func (r *processGuard) leaving(a Address) error {
 	delete(r.addrs, a)
-	_, err := r.tell("release %s %s", a.Device, a.Addr)
+	_, err := r.send("release %s %s", a.Device, a.Addr)
 	return err
 }
 
 // release is leaving, for an address that had gone before.
-func (r *remote) release(a Address) error { return r.leaving(a) }
+func (r *processGuard) release(a Address) error { return r.leaving(a) }
 
 // renew sends an instant, not a length: a pause on the way changes nothing.
-func (r *remote) renew(remaining time.Duration) error {
+func (r *processGuard) renew(remaining time.Duration) error {
 	r.until = boottime() + remaining
-	_, err := r.tell("until %d", r.until)
+	_, err := r.send("until %d", r.until)
 	return err
 }
 
-func (r *remote) protected() ([]Address, error) {
-	answer, err := r.tell("list")
+func (r *processGuard) protected() ([]Address, error) {
+	answer, err := r.send("list")
 	if err != nil {
 		return nil, err
 	}
@@ -106,9 +106,9 @@ func (r *remote) protected() ([]Address, error) {
 	return as, nil
 }
 
-// tell sends one command and returns what follows "ok". A child that is gone or silent
+// send sends one command and returns what follows "ok". A child that is gone or silent
 // is replaced, and the new one told what it must know.
-func (r *remote) tell(format string, args ...any) (string, error) {
+func (r *processGuard) send(format string, args ...any) (string, error) {
 	command := fmt.Sprintf(format, args...)
 	answer, err := r.exchange(command)
 	if _, refused := errors.AsType[refusal](err); err == nil || refused {
@@ -117,8 +117,8 @@ func (r *remote) tell(format string, args ...any) (string, error) {
 	r.cfg.logger().Warn("guard process replaced", "err", err)
 	r.conn.Close()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		r.within = min(2*r.within, mostWithin)
-		if err := r.end(); err != nil {
+		r.timeout = min(2*r.timeout, maxReplyTimeout)
+		if err := r.kill(); err != nil {
 			return "", fmt.Errorf("cannot kill the unresponsive guard process: %w", err)
 		}
 	}
@@ -142,8 +142,8 @@ type refusal string
 
 func (e refusal) Error() string { return "guard process: " + string(e) }
 
-func (r *remote) exchange(command string) (string, error) {
-	r.conn.SetDeadline(time.Now().Add(r.within))
+func (r *processGuard) exchange(command string) (string, error) {
+	r.conn.SetDeadline(time.Now().Add(r.timeout))
 	if _, err := r.conn.Write([]byte(command + "\n")); err != nil {
 		return "", fmt.Errorf("guard process: %w", err)
 	}
@@ -158,10 +158,10 @@ func (r *remote) exchange(command string) (string, error) {
 	return rest, nil
 }
 
-func (r *remote) socket() string { return filepath.Join(r.cfg.Dir, "guard.sock") }
+func (r *processGuard) socket() string { return filepath.Join(r.cfg.Dir, "guard.sock") }
 
 // connect finds the child by its socket, or starts one.
-func (r *remote) connect() error {
+func (r *processGuard) connect() error {
 	path := r.socket()
 	conn, err := net.Dial("unix", path)
 	if err != nil {
@@ -177,7 +177,7 @@ func (r *remote) connect() error {
 }
 
 // spawn listens for the child, so that it can be reached before it runs.
-func (r *remote) spawn(path string) error {
+func (r *processGuard) spawn(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -203,9 +203,9 @@ func (r *remote) spawn(path string) error {
 	return err
 }
 
-// end kills whoever listens at the socket, and removes it. A child that slept must not wake up and take
+// kill kills whoever listens at the socket, and removes it. A child that slept must not wake up and take
 // the addresses that another one guards.
-func (r *remote) end() error {
+func (r *processGuard) kill() error {
 	pid, err := listener(r.socket())
 	if err != nil {
 		return err

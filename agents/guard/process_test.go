@@ -37,7 +37,7 @@ func (mute) protect(Address) error { return nil }
 func TestSilentGuardEndsNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		silent := 3
-		g := newGuard(Config{}, mute{recorder{told: make(chan time.Duration, 10)}, &silent})
+		g := newGuard(Config{}, mute{recorder{reported: make(chan time.Duration, 10)}, &silent})
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- g.Run(ctx) }()
@@ -66,7 +66,7 @@ func TestGuardProcessIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.close()
-	r := b.(*remote)
+	r := b.(*processGuard)
 	if err := errors.Join(r.protect(a), r.renew(time.Hour)); err != nil {
 		t.Fatal(err)
 	}
@@ -84,10 +84,10 @@ func TestGuardProcessIsReplaced(t *testing.T) {
 		if err := syscall.Kill(old, s); err != nil {
 			t.Fatal(err)
 		}
-		for began := time.Now(); s == syscall.SIGSTOP && running(old) && time.Since(began) < patience; {
+		for began := time.Now(); s == syscall.SIGSTOP && running(old) && time.Since(began) < testTimeout; {
 			time.Sleep(time.Millisecond) // a thread of it may answer until the signal has arrived
 		}
-		r.within = 100 * time.Millisecond // doubled for each that is silent
+		r.timeout = 100 * time.Millisecond // doubled for each that is silent
 		var known []Address
 		for try := 0; ; try++ {
 			if known, err = r.protected(); err == nil {
@@ -104,7 +104,7 @@ func TestGuardProcessIsReplaced(t *testing.T) {
 			t.Errorf("%v: the address went with the process: %v", s, err)
 		}
 		for began := time.Now(); alive(old); {
-			if time.Since(began) > patience {
+			if time.Since(began) > testTimeout {
 				t.Fatalf("%v: the old one is there still", s)
 			}
 		}
@@ -140,7 +140,7 @@ func TestGuardProcessRunsAsTheDaemonDoes(t *testing.T) {
 	if _, err := b.protected(); err != nil {
 		t.Fatal(err)
 	}
-	pid, err := listener(b.(*remote).socket())
+	pid, err := listener(b.(*processGuard).socket())
 	if err != nil {
 		t.Fatal(err)
 	}

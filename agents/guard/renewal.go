@@ -35,8 +35,8 @@ func liveSets(addrs map[Address]bool) map[set][]netip.Addr {
 	return out
 }
 
-// mostElements of one message: the length of an attribute has 16 bits, an element takes 44 bytes.
-const mostElements = 1000
+// maxElements of one message: the length of an attribute has 16 bits, an element takes 44 bytes.
+const maxElements = 1000
 
 // renewal is the batch that empties the sets and fills them with elements of this
 // lifetime; with less than minLive they stay empty. The kernel answers the last
@@ -71,7 +71,7 @@ func renewal(live map[set][]netip.Addr, remaining time.Duration) ([]byte, error)
 		if remaining < minLive {
 			continue
 		}
-		for some := range slices.Chunk(addrs, mostElements) {
+		for some := range slices.Chunk(addrs, maxElements) {
 			if err := add(unix.NFT_MSG_NEWSETELEM, netlink.Create, s, some); err != nil {
 				return nil, err
 			}
@@ -147,7 +147,7 @@ func (f *netfilter) do(batch []byte) error {
 			return fmt.Errorf("cannot read the reply from nf_tables: %w", errno)
 		}
 		answered = true
-		if err := refused(answer); err != nil && failed == nil {
+		if err := replyError(answer); err != nil && failed == nil {
 			failed = fmt.Errorf("nf_tables rejected the request: %w", err)
 		}
 	}
@@ -163,8 +163,8 @@ func (f *netfilter) receive() ([]byte, syscall.Errno) {
 	return f.buf[:n], 0
 }
 
-// refused is the error that an answer tells, nil for an acknowledgement.
-func refused(answer []byte) error {
+// replyError is the error that an answer tells, nil for an acknowledgement.
+func replyError(answer []byte) error {
 	if len(answer) < unix.NLMSG_HDRLEN+4 || binary.NativeEndian.Uint16(answer[4:]) != unix.NLMSG_ERROR {
 		return fmt.Errorf("nf_tables sent %d bytes that are not a valid reply: %w", len(answer), unix.EPROTO)
 	}

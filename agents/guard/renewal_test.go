@@ -13,7 +13,7 @@ import (
 )
 
 // TestRenewalOfMany: more addresses than one message holds, of both families, come and go
-// together; and what the kernel refuses is told, and disturbs no later renewal.
+// together; and what the kernel refuses is notified, and disturbs no later renewal.
 func TestRenewalOfMany(t *testing.T) {
 	if !nstest.Isolated(t) {
 		return
@@ -28,7 +28,7 @@ func TestRenewalOfMany(t *testing.T) {
 		t.Fatal(err)
 	}
 	v4 := netipMust("198.18.0.1")
-	for range mostElements + 10 {
+	for range maxElements + 10 {
 		n.addrs[Address{w.Near, v4}] = true // the guarded set plays no part here
 		v4 = v4.Next()
 	}
@@ -56,7 +56,7 @@ func TestRenewalOfMany(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.quick.do(batch); !errors.Is(err, syscall.ENOENT) {
+	if err := n.raw.do(batch); !errors.Is(err, syscall.ENOENT) {
 		t.Errorf("a table that is not there: %v", err)
 	}
 	if err := n.renew(minLive - 1); err != nil {
@@ -73,7 +73,7 @@ func FuzzRefused(f *testing.F) {
 	f.Add([]byte{36, 0, 0, 0, unix.NLMSG_ERROR, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0xfe, 0xff, 0xff, 0xff})
 	f.Add([]byte{16, 0, 0, 0, unix.NLMSG_DONE, 0})
 	f.Fuzz(func(t *testing.T, answer []byte) {
-		err := refused(answer)
+		err := replyError(answer)
 		if short := len(answer) < len(ok); short && err == nil {
 			t.Error("a short answer was taken for an acknowledgement")
 		}

@@ -68,8 +68,8 @@ func TestSavedFirewall(t *testing.T) {
 	for _, script := range []string{"flush ruleset\n" + saved, saved, "add table netdev " + table(w.Near).Name + " { flags dormant; }"} {
 		runNft(t, script)
 		for _, want := range []bool{true, false} {
-			if mended, err := n.mend(); err != nil || mended != want {
-				t.Errorf("%.20q: mended %t, want %t: %v", script, mended, want, err)
+			if repaired, err := n.repair(); err != nil || repaired != want {
+				t.Errorf("%.20q: mended %t, want %t: %v", script, repaired, want, err)
 			}
 		}
 		must(t, n.renew(0)) // as Run does, because the saved lease has come back too
@@ -136,10 +136,10 @@ func TestWhatANewDaemonKeeps(t *testing.T) {
 		n := mustOpen(t)
 		_, err := n.protected()
 		must(t, err)
-		for a := range n.doubtful {
-			n.doubtful[a] = 0
+		for a := range n.unconfirmed {
+			n.unconfirmed[a] = 0
 		}
-		if _, err := n.mend(); err != nil || v.Silenced(a) != c.kept {
+		if _, err := n.repair(); err != nil || v.Silenced(a) != c.kept {
 			t.Errorf("%s: guarded should be %t: %v", c.name, c.kept, err)
 		}
 	}
@@ -159,7 +159,7 @@ func TestAddressReleasedByAnOlderDaemon(t *testing.T) {
 		t.Errorf("adopted %v, want only %v: %v", known, kept, err)
 	}
 	var v View
-	if _, err := n.mend(); err != nil || v.Silenced(released) || !v.Silenced(kept) {
+	if _, err := n.repair(); err != nil || v.Silenced(released) || !v.Silenced(kept) {
 		t.Errorf("silenced: the released one %t, the other %t: %v", v.Silenced(released), v.Silenced(kept), err)
 	}
 }
@@ -175,7 +175,7 @@ func TestOnlyForeignCommitsAreSignalled(t *testing.T) {
 	must(t, err, n.renew(time.Hour), n.renew(time.Hour), n.deleteTable(table(anyDevice)))
 	select {
 	case <-committed:
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Error("the deletion was not signalled")
 	}
 	stop()

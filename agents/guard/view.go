@@ -25,7 +25,7 @@ func (v *View) Silenced(a Address) bool {
 		return slices.ContainsFunc(elements, func(e nftables.SetElement) bool { return slices.Equal(e.Key, a.Addr.AsSlice()) }), err == nil
 	}
 	guarded, live := sets(table(a.Device), a.Addr.Is4())
-	if speaks, known := has(live); speaks || !known {
+	if isLive, known := has(live); isLive || !known {
 		return false
 	}
 	silenced, _ := has(guarded)

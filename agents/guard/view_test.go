@@ -26,7 +26,7 @@ func TestViewSeesTheEndOfTheLease(t *testing.T) {
 			{"without a guard", func() error { return nil }, false},
 			{"without a lease", func() error { return n.protect(a) }, true},
 			{"with a lease", func() error { return n.renew(time.Minute) }, false},
-			{"after its end", func() error { err := n.renew(2 * minLive); <-time.After(2*minLive + 2*n.grain); return err }, true},
+			{"after its end", func() error { err := n.renew(2 * minLive); <-time.After(2*minLive + 2*n.resolution); return err }, true},
 			{"when it is free", func() error { return n.release(a) }, false},
 		} {
 			if err := step.do(); err != nil || v.Silenced(a) != step.silenced {

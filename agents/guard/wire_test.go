@@ -23,8 +23,8 @@ import (
 
 const (
 	lease = 300 * time.Millisecond
-	// patience bounds what a busy machine may take for something that is to happen.
-	patience = 30 * time.Second
+	// testTimeout bounds what a busy machine may take for something that is to happen.
+	testTimeout = 30 * time.Second
 )
 
 // repeatedly tries what a busy machine may spoil: a daemon that renews a lease of
@@ -124,8 +124,8 @@ func (d *daemon) beat() time.Duration {
 			d.t.Fatal("the daemon has ended")
 		}
 		return at
-	case <-time.After(patience):
-		d.t.Fatalf("no renewal for %v", patience)
+	case <-time.After(testTimeout):
+		d.t.Fatalf("no renewal for %v", testTimeout)
 		return 0
 	}
 }
@@ -134,12 +134,12 @@ func (d *daemon) beat() time.Duration {
 func (d *daemon) renewals(n int) {
 	d.t.Helper()
 	d.last(0)
-	for range n + 1 { // the first may be one said before and not yet carried out
+	for range n + 1 { // the first may be one reported before and not yet carried out
 		d.beat()
 	}
 }
 
-// last is the newest renewal said so far.
+// last is the newest renewal reported so far.
 func (d *daemon) last(at time.Duration) time.Duration {
 	for {
 		select {
@@ -205,10 +205,10 @@ func (a *asker) listen(t *testing.T, d time.Duration) (first, last time.Duration
 	return first, last, answers
 }
 
-// answered asks until an answer comes, and gives up after patience.
+// answered asks until an answer comes, and gives up after testTimeout.
 func (a *asker) answered(t *testing.T) bool {
 	t.Helper()
-	for end := boottime() + patience; boottime() < end; {
+	for end := boottime() + testTimeout; boottime() < end; {
 		if _, _, answers := a.listen(t, 20*time.Millisecond); answers > 0 {
 			return true
 		}

@@ -67,21 +67,21 @@ func Child() int {
 	serving := serve(l, handler(os.Getenv(envPage), os.Getenv(envRoot), os.Getenv(envNode), os.Getenv(envPIDFile)))
 	os.NewFile(readyFD, "ready").Close()
 	<-ctx.Done()
-	serving.end()
+	serving.shutdown()
 	return 0
 }
 
-// serving is a running server.
-type serving struct{ srv *http.Server }
+// runningServer is a running server.
+type runningServer struct{ srv *http.Server }
 
-func serve(l net.Listener, h http.Handler) serving {
-	s := serving{&http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: log.New(io.Discard, "", 0)}}
+func serve(l net.Listener, h http.Handler) runningServer {
+	s := runningServer{&http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: log.New(io.Discard, "", 0)}}
 	go s.srv.Serve(l) // returns after end; it has no other error to handle
 	return s
 }
 
-// end accepts no more requests, and waits for those that have begun, at most for drainTime.
-func (s serving) end() {
+// shutdown accepts no more requests, and waits for those that have begun, at most for drainTime.
+func (s runningServer) shutdown() {
 	drain, cancel := context.WithTimeout(context.Background(), drainTime)
 	defer cancel()
 	if s.srv.Shutdown(drain) != nil {

@@ -115,7 +115,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		if _, running := s.running(); !running {
 			return resources.Result{Code: resources.NotRunning}
 		}
-		err = s.answers(ctx)
+		err = s.checkHealth(ctx)
 	case resources.ActionValidateAll:
 	default:
 		code, err = resources.ErrUnimplemented, ocferr.Unsupported("httpd", op.Action)
@@ -147,28 +147,28 @@ func (s server) running() (pid int, ok bool) {
 
 // start does not search the process table, as clients wait. A server that has lost its pid file holds the port, and the start fails.
 func (s server) start(ctx context.Context) error {
-	said, err := process.NewTranscript()
+	output, err := process.NewTranscript()
 	if err != nil {
 		return err
 	}
-	defer said.Close()
+	defer output.Close()
 	if !proc.Began(proc.ReadPIDFile(s.pidfile), envPIDFile+"="+s.pidfile) {
-		if err := s.begin(ctx, said); err != nil {
+		if err := s.spawn(ctx, output); err != nil {
 			return err
 		}
 	}
 	return retry.Until(ctx, 20*time.Millisecond, func(ctx context.Context) error {
-		err := s.answers(ctx)
+		err := s.checkHealth(ctx)
 		if _, running := s.running(); !running { // whoever may have answered
-			return retry.Final(fmt.Errorf("the server (%s) exited: %s", s.self, cmp.Or(said.Text(), "it printed no message")))
+			return retry.Final(fmt.Errorf("the server (%s) exited: %s", s.self, cmp.Or(output.Text(), "it printed no message")))
 		}
 		return err
 	})
 }
 
-// begin opens the socket and starts the server's process on it. Until that answers, which takes as long as
+// spawn opens the socket and starts the server's process on it. Until that answers, which takes as long as
 // a big program needs to begin, requests are answered from here: clients wait for nothing.
-func (s server) begin(ctx context.Context, said *process.Transcript) error {
+func (s server) spawn(ctx context.Context, output *process.Transcript) error {
 	if err := nofollow.MkdirAll(filepath.Dir(s.pidfile), 0o755); err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ func (s server) begin(ctx context.Context, said *process.Transcript) error {
 		return fmt.Errorf("httpd cannot serve on %s (check that the port is free and that this node has the address): %w", s.addr, err)
 	}
 	meanwhile := serve(l, handler(s.page, s.root, s.node, s.pidfile))
-	defer meanwhile.end()
+	defer meanwhile.shutdown()
 	socket, err := inherited(l.(*net.TCPListener))
 	if err != nil {
 		return err
@@ -188,7 +188,7 @@ func (s server) begin(ctx context.Context, said *process.Transcript) error {
 		return err
 	}
 	defer ready.Close()
-	pid, err := process.Spawn(ctx, process.Command{Path: s.self, Env: s.environ(), Files: []*os.File{socket, readyChild}, Said: said, Service: true})
+	pid, err := process.Spawn(ctx, process.Command{Path: s.self, Env: s.environ(), Files: []*os.File{socket, readyChild}, Said: output, Service: true})
 	readyChild.Close()
 	if err != nil {
 		return err
@@ -236,8 +236,8 @@ func inherited(l *net.TCPListener) (*os.File, error) {
 	return os.NewFile(uintptr(socket), "socket"), dup
 }
 
-// answers asks the server whether it is the one: another may have the port.
-func (s server) answers(ctx context.Context) error {
+// checkHealth asks the server whether it is the one: another may have the port.
+func (s server) checkHealth(ctx context.Context) error {
 	host, port, _ := net.SplitHostPort(s.addr)
 	if host == "" {
 		host = "127.0.0.1"

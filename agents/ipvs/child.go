@@ -20,9 +20,9 @@ import (
 const ChildName = "ipvs"
 
 const (
-	envResource = "SYSTOLE_IPVS_RESOURCE"
-	envDir      = "SYSTOLE_IPVS_DIR" // also by what the agent knows its process
-	envAgain    = "SYSTOLE_IPVS_AGAIN"
+	envResource  = "SYSTOLE_IPVS_RESOURCE"
+	envDir       = "SYSTOLE_IPVS_DIR" // also by what the agent knows its process
+	envRespawned = "SYSTOLE_IPVS_AGAIN"
 )
 
 // Child is the director's process. It listens on descriptor 3. On TERM it ends
@@ -50,7 +50,7 @@ func child(log *slog.Logger) error {
 	}
 	defer handle.Close()
 	path := control.Record(dir, resource)
-	k := newKeeper(resource, path, handle, log.With("rsc", resource))
+	k := newReconciler(resource, path, handle, log.With("rsc", resource))
 	k.synced, k.connections = kernel.CountSynced, kernel.Connections
 	r, err := readRecord(path)
 	if err != nil {
@@ -59,7 +59,7 @@ func child(log *slog.Logger) error {
 	if r != nil {
 		k.record = *r
 	}
-	if os.Getenv(envAgain) != "" {
+	if os.Getenv(envRespawned) != "" {
 		k.record.Respawned = time.Now()
 		k.events.add("the director's process died and was restarted")
 		if err := k.record.write(path); err != nil {

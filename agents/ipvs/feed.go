@@ -17,8 +17,8 @@ import (
 
 // Back-off of a feed that ends.
 const (
-	feedAgain     = time.Second
-	feedAgainMost = 30 * time.Second
+	feedMinDelay = time.Second
+	feedMaxDelay = 30 * time.Second
 )
 
 // feed follows the cluster's weights by the program `crm lvs feed`. What it
@@ -31,15 +31,15 @@ type feed struct {
 
 // run starts the program again and again until ctx is done.
 func (f feed) run(ctx context.Context) {
-	wait := feedAgain
+	wait := feedMinDelay
 	for {
 		began := time.Now()
 		err := f.once(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		if time.Since(began) > feedAgainMost {
-			wait = feedAgain
+		if time.Since(began) > feedMaxDelay {
+			wait = feedMinDelay
 		}
 		f.state(fmt.Sprintf("%s exited (%v); the last weights that it reported remain in effect, and the program will be restarted in %s", f.argv[0], err, wait))
 		select {
@@ -47,7 +47,7 @@ func (f feed) run(ctx context.Context) {
 			return
 		case <-time.After(wait):
 		}
-		wait = min(2*wait, feedAgainMost)
+		wait = min(2*wait, feedMaxDelay)
 	}
 }
 

@@ -12,31 +12,31 @@ import (
 
 const (
 	hookTimeout = 30 * time.Second
-	// hooksWaiting bounds the queue: 200 services of 10 servers that all change at
+	// maxQueuedHooks bounds the queue: 200 services of 10 servers that all change at
 	// once, twice. What comes above is dropped, and said.
-	hooksWaiting = 4400
-	// lastHooks is for what waits when the director stops. It has to leave time of
+	maxQueuedHooks = 4400
+	// stopHooksTimeout is for what waits when the director stops. It has to leave time of
 	// the operation's own, or a program that hangs would fail the stop.
-	lastHooks = 10 * time.Second
+	stopHooksTimeout = 10 * time.Second
 )
 
 // hooks runs programs one after the other, outside of the keeper's loop.
 type hooks struct {
-	queue   chan director.Hook
-	done    chan struct{} // closed by run
-	say     func(string)
-	program func(context.Context, director.Hook) error // runs one
+	queue    chan director.Hook
+	done     chan struct{} // closed by run
+	logEvent func(string)
+	program  func(context.Context, director.Hook) error // runs one
 }
 
-func newHooks(say func(string)) *hooks {
-	return &hooks{queue: make(chan director.Hook, hooksWaiting), done: make(chan struct{}), say: say, program: runHook}
+func newHooks(logEvent func(string)) *hooks {
+	return &hooks{queue: make(chan director.Hook, maxQueuedHooks), done: make(chan struct{}), logEvent: logEvent, program: runHook}
 }
 
 func (h *hooks) add(hook director.Hook) {
 	select {
 	case h.queue <- hook:
 	default:
-		h.say(fmt.Sprintf("%s was not run, because the queue is full (%d notification programs are waiting to run)", hook.Argv[0], hooksWaiting))
+		h.logEvent(fmt.Sprintf("%s was not run, because the queue is full (%d notification programs are waiting to run)", hook.Argv[0], maxQueuedHooks))
 	}
 }
 
@@ -52,7 +52,7 @@ func (h *hooks) run(ctx context.Context) {
 				return
 			}
 			if err := h.program(ctx, hook); err != nil {
-				h.say(fmt.Sprintf("%s: %v", hook.Argv[0], err))
+				h.logEvent(fmt.Sprintf("%s: %v", hook.Argv[0], err))
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func (h *hooks) finish(limit time.Duration) {
 	select {
 	case <-h.done:
 	case <-time.After(limit):
-		h.say(fmt.Sprintf("the notification programs were killed, because they were still running %v after the director stopped", limit))
+		h.logEvent(fmt.Sprintf("the notification programs were killed, because they were still running %v after the director stopped", limit))
 	}
 }
 

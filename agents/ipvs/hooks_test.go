@@ -15,17 +15,17 @@ import (
 	"systole/agents/process"
 )
 
-// A planned end is told where the configuration asks for it, and the process does
+// A planned end is notified where the configuration asks for it, and the process does
 // not end before that.
-func TestStopTellsHooks(t *testing.T) {
+func TestStopRunsHooks(t *testing.T) {
 	keep(t, func(d *desk) {
 		var mu sync.Mutex
-		var told []string
+		var reported []string
 		d.hooks.program = func(_ context.Context, h director.Hook) error {
 			time.Sleep(time.Second)
 			mu.Lock()
 			defer mu.Unlock()
-			told = append(told, fmt.Sprint(h.Argv[0], " ", h.Up))
+			reported = append(reported, fmt.Sprint(h.Argv[0], " ", h.Up))
 			return nil
 		}
 		s := shop
@@ -35,8 +35,8 @@ func TestStopTellsHooks(t *testing.T) {
 		d.must(control.Request{Do: control.Stop})
 		d.isTable("")
 		<-d.ended
-		if want := []string{"/up true", "/down false"}; !slices.Equal(told, want) {
-			t.Errorf("told %q, want %q", told, want)
+		if want := []string{"/up true", "/down false"}; !slices.Equal(reported, want) {
+			t.Errorf("told %q, want %q", reported, want)
 		}
 	})
 	keep(t, func(d *desk) { // who did not ask for it does not wait for a program that hangs
@@ -57,16 +57,16 @@ func TestStopTellsHooks(t *testing.T) {
 // A program that hangs holds up the end for its time, and no longer.
 func TestHookHangsAtTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var said []string
-		h := newHooks(func(s string) { said = append(said, s) })
+		var output []string
+		h := newHooks(func(s string) { output = append(output, s) })
 		h.program = func(ctx context.Context, _ director.Hook) error { <-ctx.Done(); return nil }
 		ctx, cancel := context.WithCancel(t.Context())
 		go h.run(ctx)
 		h.add(director.Hook{Argv: []string{"/hangs"}})
 		began := time.Now()
-		h.finish(lastHooks)
-		if took := time.Since(began); took != lastHooks || len(said) != 1 {
-			t.Errorf("the end took %v, want %v; said %q", took, lastHooks, said)
+		h.finish(stopHooksTimeout)
+		if took := time.Since(began); took != stopHooksTimeout || len(output) != 1 {
+			t.Errorf("the end took %v, want %v; said %q", took, stopHooksTimeout, output)
 		}
 		cancel()
 		<-h.done

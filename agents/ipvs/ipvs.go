@@ -143,13 +143,13 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		if i.setup.Promotable {
 			role = control.Standby
 		}
-		code, err = i.become(ctx, role)
+		code, err = i.assumeRole(ctx, role)
 	case resources.ActionPromote:
 		i.setup.Promotable, i.scoreDelay = true, promotedDelay
-		code, err = i.become(ctx, control.Active)
+		code, err = i.assumeRole(ctx, control.Active)
 	case resources.ActionDemote:
 		i.setup.Promotable = true
-		code, err = i.become(ctx, control.Standby)
+		code, err = i.assumeRole(ctx, control.Standby)
 	case resources.ActionStop:
 		code, err = i.stop(ctx)
 	case resources.ActionMonitor, "status":
@@ -193,13 +193,13 @@ func (i instance) validate() (resources.Code, error) {
 	return resources.OK, nil
 }
 
-// become starts the process if need be, and gives it setup and role. It waits
+// assumeRole starts the process if need be, and gives it setup and role. It waits
 // until the checks have said who serves, for half of the time it has.
-func (i instance) become(ctx context.Context, role control.Role) (resources.Code, error) {
+func (i instance) assumeRole(ctx context.Context, role control.Role) (resources.Code, error) {
 	if code, err := i.validate(); err != nil {
 		return code, err
 	}
-	if err := i.ensure(ctx, false); err != nil {
+	if err := i.ensureProcess(ctx, false); err != nil {
 		if errors.Is(err, kernel.ErrNoIPVS) {
 			return resources.ErrInstalled, err
 		}
@@ -255,7 +255,7 @@ func (i instance) monitor(ctx context.Context) (code resources.Code, note string
 		if !left {
 			return resources.NotRunning, "", nil
 		}
-		if err := i.revive(ctx, r); err != nil {
+		if err := i.respawn(ctx, r); err != nil {
 			return resources.ErrGeneric, "", err
 		}
 		note = "the director's process died and was restarted; the kernel kept forwarding in the meantime"
@@ -283,12 +283,12 @@ func (i instance) monitor(ctx context.Context) (code resources.Code, note string
 	return resources.OK, note, nil
 }
 
-// revive starts a process that died, and tells it what it cannot read from the record.
-func (i instance) revive(ctx context.Context, r *record) error {
+// respawn starts a process that died, and tells it what it cannot read from the record.
+func (i instance) respawn(ctx context.Context, r *record) error {
 	if past := time.Since(r.Respawned); past >= 0 && past < respawnWithin {
 		return fmt.Errorf("the director's process died twice within %s", respawnWithin)
 	}
-	if err := i.ensure(ctx, true); err != nil {
+	if err := i.ensureProcess(ctx, true); err != nil {
 		return err
 	}
 	i.setup.Promotable = i.setup.Promotable || r.Promotable
@@ -333,9 +333,9 @@ func (i instance) stop(ctx context.Context) (resources.Code, error) {
 		return resources.ErrGeneric, err
 	}
 	if _, alive := i.process(); r != nil || alive {
-		if err := i.ensure(ctx, false); err != nil {
+		if err := i.ensureProcess(ctx, false); err != nil {
 			if errors.Is(err, kernel.ErrNoIPVS) { // nothing can be left
-				return resources.OK, i.forget()
+				return resources.OK, i.removeFiles()
 			}
 			return resources.ErrGeneric, err
 		}
@@ -351,11 +351,11 @@ func (i instance) stop(ctx context.Context) (resources.Code, error) {
 	if r, err := readRecord(i.record()); err != nil || r != nil {
 		return resources.ErrGeneric, errors.Join(errors.New("the director's process exited before it finished cleaning up"), err)
 	}
-	return resources.OK, i.forget()
+	return resources.OK, i.removeFiles()
 }
 
-// forget removes what a process leaves behind.
-func (i instance) forget() error {
+// removeFiles removes what a process leaves behind.
+func (i instance) removeFiles() error {
 	for _, f := range []string{i.record(), i.socket(), i.pidfile()} {
 		if err := os.Remove(f); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err

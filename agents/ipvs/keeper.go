@@ -32,21 +32,21 @@ type kernelTable interface {
 
 // Bounds of the period in which the kernel is looked at.
 const (
-	lookMin = 250 * time.Millisecond
-	lookMax = 2 * time.Second
+	minPollInterval = 250 * time.Millisecond
+	maxPollInterval = 2 * time.Second
 )
 
-// keeper keeps the kernel as the director decides. Run's goroutine owns it.
-type keeper struct {
-	resource    string
-	recordPath  string
-	kernel      kernelTable
-	sysctls     sysctls
-	firewall    firewall
-	synced      func() (int, error) // connections that came from the active director
-	connections func() ([]table.Connection, error)
-	quietUntil  time.Time // no new connections before
-	heldUntil   time.Time // nor before this, unless an entrance admits them
+// reconciler keeps the kernel as the director decides. Run's goroutine owns it.
+type reconciler struct {
+	resource      string
+	recordPath    string
+	kernel        kernelTable
+	sysctls       sysctls
+	firewall      firewall
+	synced        func() (int, error) // connections that came from the active director
+	connections   func() ([]table.Connection, error)
+	quiescedUntil time.Time // no new connections before
+	heldUntil     time.Time // nor before this, unless an entrance admits them
 	// refusingSince is when the present or last refusal of new connections began.
 	refusingSince time.Time
 	runner        *runner.Runner
@@ -63,26 +63,26 @@ type keeper struct {
 	director   director.Director
 	checks     map[string]*runner.Subscription
 	nodes      map[string]director.Weight
-	own        map[director.ServerID]director.Weight
+	overrides  map[director.ServerID]director.Weight
 	feedStop   context.CancelFunc
 	feedArgv   []string
-	feedSays   string
+	feedState  string
 
-	wanted     *[]table.Virtual // what the last round brought about; nil if it failed or something else was asked for since
-	translated map[table.Family]translation
-	status     control.Status
-	warmth     warmth
-	hooks      *hooks
-	crier      *crier
-	events     events
-	waiting    []waiter
-	stopped    bool
-	farewell   bool // programs are to hear of the stop
+	wanted       *[]table.Virtual // what the last round brought about; nil if it failed or something else was asked for since
+	translated   map[table.Family]translation
+	status       control.Status
+	warmth       warmth
+	hooks        *hooks
+	alerts       *alertSender
+	events       events
+	waiting      []waiter
+	stopped      bool
+	hasStopHooks bool // programs are to hear of the stop
 
-	requests chan request
-	changed  chan struct{}                   // a check's verdict
-	tables   chan map[string]director.Weight // of the feed
-	says     chan string                     // state of the feed
+	requests   chan request
+	changed    chan struct{}                   // a check's verdict
+	tables     chan map[string]director.Weight // of the feed
+	feedStates chan string                     // state of the feed
 }
 
 // request is one that waits for its answer.
@@ -97,65 +97,65 @@ type waiter struct {
 	until time.Time
 }
 
-func newKeeper(resource, recordPath string, k kernelTable, log *slog.Logger) *keeper {
-	kp := &keeper{
+func newReconciler(resource, recordPath string, k kernelTable, log *slog.Logger) *reconciler {
+	kp := &reconciler{
 		resource: resource, recordPath: recordPath, kernel: k, sysctls: sysctls{"/proc/sys"}, log: log,
-		checks:   map[string]*runner.Subscription{},
-		own:      map[director.ServerID]director.Weight{},
-		firewall: machine{}, translated: map[table.Family]translation{},
+		checks:    map[string]*runner.Subscription{},
+		overrides: map[director.ServerID]director.Weight{},
+		firewall:  hostFirewall{}, translated: map[table.Family]translation{},
 		requests: make(chan request), changed: make(chan struct{}, 1),
-		tables: make(chan map[string]director.Weight), says: make(chan string),
+		tables: make(chan map[string]director.Weight), feedStates: make(chan string),
 	}
 	kp.runner = runner.New(runner.Options{New: kp.sources.prober})
 	kp.events.log = log
-	kp.hooks, kp.crier = newHooks(kp.events.add), newCrier(kp.events.add)
+	kp.hooks, kp.alerts = newHooks(kp.events.add), newAlertSender(kp.events.add)
 	return kp
 }
 
 // run keeps the kernel until a request says stop, or ctx is done: then all
 // stays as it is, for the next process.
-func (k *keeper) run(ctx context.Context) error {
+func (k *reconciler) run(ctx context.Context) error {
 	k.began = time.Now()
 	ctx, cancel := context.WithCancel(ctx)
 	defer k.group.Wait()
 	defer cancel()
 	k.group.Go(func() { k.runner.Run(ctx) })
 	k.group.Go(func() { k.hooks.run(ctx) })
-	k.group.Go(func() { k.crier.run(ctx) })
-	tick := time.NewTimer(lookMin)
+	k.group.Go(func() { k.alerts.run(ctx) })
+	tick := time.NewTimer(minPollInterval)
 	defer tick.Stop()
 	for !k.stopped {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case r := <-k.requests:
-			k.obey(ctx, r)
+			k.handle(ctx, r)
 		case nodes := <-k.tables:
 			k.checkReturning(nodes)
 			k.nodes = nodes
-			k.round(time.Now())
-		case says := <-k.says:
-			if says != k.feedSays {
-				k.feedSays = says
-				k.events.add("cluster weights: " + says)
+			k.reconcile(time.Now())
+		case state := <-k.feedStates:
+			if state != k.feedState {
+				k.feedState = state
+				k.events.add("cluster weights: " + state)
 			}
 		case <-k.changed:
-			k.round(time.Now())
+			k.reconcile(time.Now())
 		case <-tick.C: // however often the others come
-			k.round(time.Now())
+			k.reconcile(time.Now())
 			tick.Reset(k.period())
 		}
 		k.answerWaiting(time.Now())
 	}
-	if k.farewell {
-		k.hooks.finish(lastHooks)
+	if k.hasStopHooks {
+		k.hooks.finish(stopHooksTimeout)
 	}
 	return nil
 }
 
 // period is how often the kernel is looked at: as often as the most impatient check.
-func (k *keeper) period() time.Duration {
-	p := lookMax
+func (k *reconciler) period() time.Duration {
+	p := maxPollInterval
 	for _, v := range k.cfg.Virtuals {
 		for _, r := range v.Reals {
 			for _, s := range r.Checks {
@@ -165,11 +165,11 @@ func (k *keeper) period() time.Duration {
 			}
 		}
 	}
-	return max(p, lookMin)
+	return max(p, minPollInterval)
 }
 
-// obey carries out one request and answers it, now or later.
-func (k *keeper) obey(ctx context.Context, r request) {
+// handle carries out one request and answers it, now or later.
+func (k *reconciler) handle(ctx context.Context, r request) {
 	err := k.do(ctx, r.Request)
 	if err == nil && r.Wait > 0 && !k.status.Ready {
 		k.waiting = append(k.waiting, waiter{r, time.Now().Add(r.Wait)})
@@ -178,19 +178,19 @@ func (k *keeper) obey(ctx context.Context, r request) {
 	r.answer <- k.reply(err)
 }
 
-func (k *keeper) reply(err error) control.Answer {
+func (k *reconciler) reply(err error) control.Answer {
 	if err != nil {
 		return control.Answer{Error: err.Error()}
 	}
 	s := k.status
 	s.Resource, s.PID, s.Since = k.resource, os.Getpid(), k.began
-	s.Role, s.Promotable, s.Warm, s.Feed = k.record.Role, k.record.Promotable, k.warmth.warm || k.setup.Sync == nil, k.feedSays
+	s.Role, s.Promotable, s.Warm, s.Feed = k.record.Role, k.record.Promotable, k.warmth.warm || k.setup.Sync == nil, k.feedState
 	s.Holding = k.holding(time.Now())
 	s.Events = k.events.last()
 	return control.Answer{Status: &s}
 }
 
-func (k *keeper) answerWaiting(now time.Time) {
+func (k *reconciler) answerWaiting(now time.Time) {
 	var left []waiter
 	for _, w := range k.waiting {
 		if k.status.Ready || now.After(w.until) {
@@ -202,7 +202,7 @@ func (k *keeper) answerWaiting(now time.Time) {
 	k.waiting = left
 }
 
-func (k *keeper) do(ctx context.Context, r control.Request) error {
+func (k *reconciler) do(ctx context.Context, r control.Request) error {
 	switch r.Do {
 	case control.Show:
 		return nil
@@ -219,14 +219,14 @@ func (k *keeper) do(ctx context.Context, r control.Request) error {
 	case control.SetRole:
 		return k.setRole(r.Role)
 	case control.Drain:
-		return k.setOwn(r.Server, r.Service, director.Weight{Drain: true})
+		return k.setOverride(r.Server, r.Service, director.Weight{Drain: true})
 	case control.Undrain:
-		return k.setOwn(r.Server, r.Service, director.Weight{})
+		return k.setOverride(r.Server, r.Service, director.Weight{})
 	case control.SetWeight:
 		if r.Weight < 0 || r.Weight > table.MaxWeight {
 			return fmt.Errorf("weight %d: expected 0 to %d", r.Weight, table.MaxWeight)
 		}
-		return k.setOwn(r.Server, r.Service, director.Weight{Set: true, N: r.Weight})
+		return k.setOverride(r.Server, r.Service, director.Weight{Set: true, N: r.Weight})
 	case control.Quiesce:
 		return k.quiesce(r.Address)
 	case control.Hold:
@@ -240,7 +240,7 @@ func (k *keeper) do(ctx context.Context, r control.Request) error {
 }
 
 // configure takes a new setup; a faulty one changes nothing.
-func (k *keeper) configure(ctx context.Context, s control.Setup) error {
+func (k *reconciler) configure(ctx context.Context, s control.Setup) error {
 	cfg, err := load(s)
 	if err != nil {
 		return err
@@ -260,21 +260,21 @@ func (k *keeper) configure(ctx context.Context, s control.Setup) error {
 	k.setup, k.cfg, k.wanted, k.configured = s, cfg, nil, true
 	k.warmth.bound = s.Warmup
 	k.record.Promotable = s.Promotable
-	k.follow(ctx)
+	k.updateFeed(ctx)
 	if k.record.Role == "" {
 		return nil // the role comes next
 	}
 	if err := k.record.write(k.recordPath); err != nil {
 		return err
 	}
-	k.round(time.Now())
+	k.reconcile(time.Now())
 	return nil
 }
 
 // subscribe follows the checks of a configuration. Those that stay keep their
 // subscription: of a new one nothing is known for an instant, and in that
 // instant nobody would serve.
-func (k *keeper) subscribe(cfg config.Config, kernel []table.Entry) error {
+func (k *reconciler) subscribe(cfg config.Config, kernel []table.Entry) error {
 	serving := map[director.ServerID]bool{}
 	for _, e := range kernel {
 		for _, s := range e.Servers {
@@ -298,21 +298,21 @@ func (k *keeper) subscribe(cfg config.Config, kernel []table.Entry) error {
 				}
 				s, err := k.runner.Subscribe(c, from, func(check.Status) { k.wake() })
 				if err != nil {
-					cancelBut(next, k.checks)
+					cancelExcept(next, k.checks)
 					return fmt.Errorf("line %d: %w", r.Line, err)
 				}
 				next[c.Key()] = s
 			}
 		}
 	}
-	cancelBut(k.checks, next)
+	cancelExcept(k.checks, next)
 	k.checks = next
 	return nil
 }
 
 // checkReturning repeats at once the failed checks of the nodes that are no longer drained. They have only just
 // started their servers.
-func (k *keeper) checkReturning(nodes map[string]director.Weight) {
+func (k *reconciler) checkReturning(nodes map[string]director.Weight) {
 	for _, v := range k.cfg.Virtuals {
 		for _, r := range v.Reals {
 			if !k.nodes[r.Node].Drain || nodes[r.Node].Drain {
@@ -325,8 +325,8 @@ func (k *keeper) checkReturning(nodes map[string]director.Weight) {
 	}
 }
 
-// cancelBut ends the subscriptions that are not among those kept.
-func cancelBut(some, kept map[string]*runner.Subscription) {
+// cancelExcept ends the subscriptions that are not among those kept.
+func cancelExcept(some, kept map[string]*runner.Subscription) {
 	for key, s := range some {
 		if kept[key] != s {
 			s.Cancel()
@@ -335,22 +335,22 @@ func cancelBut(some, kept map[string]*runner.Subscription) {
 }
 
 // wake asks for a round; it never blocks.
-func (k *keeper) wake() {
+func (k *reconciler) wake() {
 	select {
 	case k.changed <- struct{}{}:
 	default:
 	}
 }
 
-// follow runs the feed while some server has a node.
-func (k *keeper) follow(ctx context.Context) {
+// updateFeed runs the feed while some server has a node.
+func (k *reconciler) updateFeed(ctx context.Context) {
 	needed := len(k.setup.Feed) > 0 && hasNodes(k.cfg)
 	if needed && reflect.DeepEqual(k.feedArgv, k.setup.Feed) {
 		return
 	}
 	if k.feedStop != nil {
 		k.feedStop()
-		k.feedStop, k.feedArgv, k.feedSays = nil, nil, ""
+		k.feedStop, k.feedArgv, k.feedState = nil, nil, ""
 	}
 	if !needed {
 		k.nodes = nil
@@ -361,7 +361,7 @@ func (k *keeper) follow(ctx context.Context) {
 	f := feed{
 		argv: k.setup.Feed, env: k.setup.FeedEnv,
 		table: func(t map[string]director.Weight) { send(ctx, k.tables, t) },
-		state: func(s string) { send(ctx, k.says, s) },
+		state: func(s string) { send(ctx, k.feedStates, s) },
 	}
 	k.group.Go(func() { f.run(ctx) })
 }
@@ -385,7 +385,7 @@ func hasNodes(c config.Config) bool {
 }
 
 // setRole makes the director active or standby.
-func (k *keeper) setRole(r control.Role) error {
+func (k *reconciler) setRole(r control.Role) error {
 	if r != control.Active && r != control.Standby {
 		return fmt.Errorf("unknown role %q: use active or standby", r)
 	}
@@ -401,15 +401,15 @@ func (k *keeper) setRole(r control.Role) error {
 	if before != r {
 		k.events.add("the director is now " + string(r))
 	}
-	k.round(time.Now())
+	k.reconcile(time.Now())
 	if k.status.Problem != "" {
 		return errors.New(k.status.Problem)
 	}
 	return nil
 }
 
-// setOwn sets an operator's weight for the servers that fit.
-func (k *keeper) setOwn(server, service string, w director.Weight) error {
+// setOverride sets an operator's weight for the servers that fit.
+func (k *reconciler) setOverride(server, service string, w director.Weight) error {
 	found := false
 	for _, v := range k.cfg.Virtuals {
 		if service != "" && service != v.Key.String() {
@@ -421,9 +421,9 @@ func (k *keeper) setOwn(server, service string, w director.Weight) error {
 			}
 			found = true
 			id := director.ServerID{Virtual: v.Key, Addr: r.Addr}
-			delete(k.own, id)
+			delete(k.overrides, id)
 			if w != (director.Weight{}) {
-				k.own[id] = w
+				k.overrides[id] = w
 			}
 		}
 	}
@@ -431,6 +431,6 @@ func (k *keeper) setOwn(server, service string, w director.Weight) error {
 		return fmt.Errorf("no real server %q in service %q; specify the server's address as shown by `crm lvs status`, or the name of its node", server, service)
 	}
 	k.wanted = nil
-	k.round(time.Now())
+	k.reconcile(time.Now())
 	return nil
 }

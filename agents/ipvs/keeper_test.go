@@ -33,13 +33,13 @@ type fakeKernel struct {
 	times   table.Timeouts
 	refuse  func(table.Op) error
 	log     []string // what was done, in order
-	looks   int      // at the services
+	polls   int      // at the services
 }
 
 func (f *fakeKernel) Services() ([]table.Entry, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.looks++
+	f.polls++
 	var all []table.Entry
 	for _, e := range f.entries {
 		e.Servers = slices.Clone(e.Servers)
@@ -140,10 +140,10 @@ func (f *fakeKernel) did() string {
 	return strings.Join(f.log, "; ")
 }
 
-// desk is a keeper at work in a bubble.
+// desk is a reconciler at work in a bubble.
 type desk struct {
 	*testing.T
-	*keeper
+	*reconciler
 	kernel   *fakeKernel
 	firewall *fakeFirewall
 	dir      string
@@ -156,7 +156,7 @@ type desk struct {
 	synced int
 }
 
-// keep runs a test with a keeper in virtual time.
+// keep runs a test with a reconciler in virtual time.
 func keep(t *testing.T, test func(d *desk)) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -179,12 +179,12 @@ func (d *desk) put(path, value string) {
 	}
 }
 
-// begin starts a keeper as a new process would: with what the last one left.
+// begin starts a reconciler as a new process would: with what the last one left.
 func (d *desk) begin() {
-	d.keeper = newKeeper("r", filepath.Join(d.dir, "record"), d.kernel, slog.New(slog.DiscardHandler))
+	d.reconciler = newReconciler("r", filepath.Join(d.dir, "record"), d.kernel, slog.New(slog.DiscardHandler))
 	d.sysctls = sysctls{filepath.Join(d.dir, "sys")}
-	d.keeper.firewall = d.firewall
-	d.keeper.synced = func() (int, error) { return d.synced, nil }
+	d.reconciler.firewall = d.firewall
+	d.reconciler.synced = func() (int, error) { return d.synced, nil }
 	d.runner = runner.New(runner.Options{New: func(c check.Check) (probe.Prober, error) {
 		return func(ctx context.Context) check.Result {
 			d.mu.Lock()
@@ -345,7 +345,7 @@ func TestForwardingKeepsTheAdvertisedRoute(t *testing.T) {
 }
 
 // A new process adopts what the dead one left, and touches nothing before it is
-// told what is wanted.
+// notified what is wanted.
 func TestAdopt(t *testing.T) {
 	keep(t, func(d *desk) {
 		d.become(control.Active, shop)
@@ -611,27 +611,27 @@ func TestConfiguredAgain(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		setup control.Setup
-		looks bool
+		polls bool
 	}{{"in the parameters", shop, false}, {"in a file", control.Setup{File: file}, true}} {
 		t.Run(c.name, func(t *testing.T) {
 			keep(t, func(d *desk) {
-				looks := func() int {
+				polls := func() int {
 					synctest.Wait()
 					d.kernel.mu.Lock()
 					defer d.kernel.mu.Unlock()
-					return d.kernel.looks
+					return d.kernel.polls
 				}
 				d.become(control.Active, c.setup)
-				before := looks()
+				before := polls()
 				d.must(control.Request{Do: control.Configure, Setup: &c.setup})
-				if looked := looks() > before; looked != c.looks {
-					d.Errorf("looked at the kernel: %v, want %v", looked, c.looks)
+				if polled := polls() > before; polled != c.polls {
+					d.Errorf("looked at the kernel: %v, want %v", polled, c.polls)
 				}
 				other := c.setup
 				other.CheckDefaults = "rise=2"
-				before = looks()
+				before = polls()
 				d.must(control.Request{Do: control.Configure, Setup: &other})
-				if looks() == before {
+				if polls() == before {
 					d.Error("another configuration was not taken")
 				}
 			})

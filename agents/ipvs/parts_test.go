@@ -108,7 +108,7 @@ func TestWantedSettings(t *testing.T) {
 
 // Linux 6.18: ip_forward=1 sets accept_redirects to 0, ip_forward=0 to 1, also where it was 0.
 func TestRedirectsComeBackLast(t *testing.T) {
-	order := undoing(map[string]string{redirects4: "0", forwarding4: "0", "net/ipv4/vs/backup_only": "0"})
+	order := restoreOrder(map[string]string{redirects4: "0", forwarding4: "0", "net/ipv4/vs/backup_only": "0"})
 	if slices.Index(order, redirects4) < slices.Index(order, forwarding4) {
 		t.Errorf("undone in the order %v", order)
 	}
@@ -202,7 +202,7 @@ func TestPaths(t *testing.T) {
 	}
 }
 
-// The feed's program is followed, what it said holds when it ends, and it is started again.
+// The feed's program is followed, what it reported holds when it ends, and it is started again.
 func TestFeed(t *testing.T) {
 	if _, err := os.Stat("/bin/sh"); err != nil {
 		t.Fatal(err)

@@ -26,7 +26,7 @@ func TestQuiesce(t *testing.T) {
 		dropped string
 	}{
 		{"a handshake is under way", control.Active, address, 30 * time.Millisecond, 30 * time.Millisecond, "3"},
-		{"a flood never ends", control.Active, address, time.Hour, handshakes, "3"},
+		{"a flood never ends", control.Active, address, time.Hour, handshakeTimeout, "3"},
 		{"another's address", control.Active, netip.MustParseAddr("192.0.2.77"), time.Hour, 0, "0"},
 		{"a standby", control.Standby, address, time.Hour, 0, "0"},
 	} {
@@ -49,7 +49,7 @@ func TestQuiesce(t *testing.T) {
 				if got := d.setting("net/ipv4/vs/drop_packet"); got != q.dropped {
 					t.Errorf("drop_packet is %s, want %s", got, q.dropped)
 				}
-				time.Sleep(quiet + lookMax)
+				time.Sleep(quiesceTime + maxPollInterval)
 				synctest.Wait()
 				if drop, rate := d.setting("net/ipv4/vs/drop_packet"), d.setting("net/ipv4/vs/am_droprate"); drop != "0" || rate != "10" {
 					t.Errorf("drop_packet %s at rate %s afterwards, want 0 at 10", drop, rate)
@@ -70,11 +70,11 @@ func TestHandshakesAreAwaitedOncePerMove(t *testing.T) {
 			began := time.Now()
 			d.must(control.Request{Do: control.Hold, Address: address})
 			d.must(control.Request{Do: control.Quiesce, Address: address})
-			if took := time.Since(began); took != handshakes {
-				t.Errorf("a hold and a quiesce took %v, want %v", took, handshakes)
+			if took := time.Since(began); took != handshakeTimeout {
+				t.Errorf("a hold and a quiesce took %v, want %v", took, handshakeTimeout)
 			}
 			d.must(control.Request{Do: control.Admit, Address: address})
-			time.Sleep(quiet)
+			time.Sleep(quiesceTime)
 		}
 	})
 }
@@ -129,6 +129,6 @@ func TestHoldLastsUntilVisitorsAreAdmitted(t *testing.T) {
 		wantAfter("a hold of another address", 0, "0")
 		d.must(control.Request{Do: control.Hold, Address: address})
 		wantAfter("a hold", 0, "3")
-		wantAfter("a hold that nobody ends", longestHold+lookMax, "0")
+		wantAfter("a hold that nobody ends", longestHold+maxPollInterval, "0")
 	})
 }

@@ -16,29 +16,29 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// round looks at the kernel, decides, and changes what differs. What cannot be
+// reconcile looks at the kernel, decides, and changes what differs. What cannot be
 // done is the status's problem, and is tried again in the next round.
 //
 // The order is the safety of the standby: it has services only while backup_only
 // is set and the backup daemon runs. The active director stops that daemon last.
-func (k *keeper) round(now time.Time) {
+func (k *reconciler) reconcile(now time.Time) {
 	if k.record.Role == "" || !k.configured {
 		return // not told yet what to be; what an earlier process made stays
 	}
-	settings := errors.Join(k.keepSettings(), k.keepTimeouts())
+	settings := errors.Join(k.syncSettings(), k.syncTimeouts())
 	var services, daemons error
 	if k.record.Role == control.Active {
-		services = k.keepServices(now, true)
-		daemons = k.keepDaemons(table.Master)
+		services = k.syncServices(now, true)
+		daemons = k.syncDaemons(table.Master)
 	} else {
-		daemons = k.keepDaemons(table.Backup)
-		services = k.keepServices(now, k.setup.Sync != nil && settings == nil && daemons == nil)
+		daemons = k.syncDaemons(table.Backup)
+		services = k.syncServices(now, k.setup.Sync != nil && settings == nil && daemons == nil)
 	}
-	k.take(errors.Join(settings, daemons, services, k.measure(now)), now)
+	k.setProblem(errors.Join(settings, daemons, services, k.updateWarmth(now)), now)
 }
 
-// take notes what a round came to.
-func (k *keeper) take(err error, now time.Time) {
+// setProblem notes what a round came to.
+func (k *reconciler) setProblem(err error, now time.Time) {
 	problem := ""
 	if err != nil {
 		problem = strings.ReplaceAll(err.Error(), "\n", "; ")
@@ -49,22 +49,22 @@ func (k *keeper) take(err error, now time.Time) {
 	k.status.Problem, k.status.Looked = problem, now
 }
 
-// keepServices decides about the services and programs them. Without serve,
+// syncServices decides about the services and programs them. Without serve,
 // none of ours may be there.
-func (k *keeper) keepServices(now time.Time, serve bool) error {
+func (k *reconciler) syncServices(now time.Time, serve bool) error {
 	entries, err := k.kernel.Services()
 	if err != nil {
 		return err
 	}
 	dec := k.director.Decide(director.Inputs{
-		Now: now, Config: k.cfg, Checks: k.results(), Nodes: k.nodes, Own: k.own, Kernel: entries,
+		Now: now, Config: k.cfg, Checks: k.results(), Nodes: k.nodes, Own: k.overrides, Kernel: entries,
 		Active: k.record.Role == control.Active,
 	})
 	for _, h := range dec.Hooks {
 		k.hooks.add(h)
 	}
-	k.crier.add(k.setup.Tell, k.setup.FeedEnv, dec.Changes)
-	translation := k.keepTranslation(entries, now)
+	k.alerts.add(k.setup.Tell, k.setup.FeedEnv, dec.Changes)
+	translation := k.syncTranslation(entries, now)
 	k.reportTranslation(dec.Report)
 	k.status.Services, k.status.Ready = dec.Report, dec.Ready
 	if !serve {
@@ -75,9 +75,9 @@ func (k *keeper) keepServices(now time.Time, serve bool) error {
 
 // program turns what the kernel has into what is wanted. A difference although
 // nothing else is wanted than before was made by somebody else.
-func (k *keeper) program(wanted []table.Virtual, entries []table.Entry) error {
+func (k *reconciler) program(wanted []table.Virtual, entries []table.Entry) error {
 	owned := keys(wanted)
-	if err := k.remember(func(r *record) { r.Owned = union(r.Owned, owned) }); err != nil {
+	if err := k.updateRecord(func(r *record) { r.Owned = union(r.Owned, owned) }); err != nil {
 		return err
 	}
 	ops := table.Diff(wanted, k.record.Owned, entries)
@@ -90,12 +90,12 @@ func (k *keeper) program(wanted []table.Virtual, entries []table.Entry) error {
 		return err
 	}
 	k.wanted = &wanted
-	return k.remember(func(r *record) { r.Owned = owned })
+	return k.updateRecord(func(r *record) { r.Owned = owned })
 }
 
 // applyAll does the operations at once, and what is left of them if some were
 // refused one by one, to learn which and why.
-func (k *keeper) applyAll(ops []table.Op, wanted []table.Virtual) error {
+func (k *reconciler) applyAll(ops []table.Op, wanted []table.Virtual) error {
 	if len(ops) > 1 && k.kernel.ApplyAll(ops) == nil {
 		return nil
 	}
@@ -114,7 +114,7 @@ func (k *keeper) applyAll(ops []table.Op, wanted []table.Virtual) error {
 }
 
 // apply does one operation. The table may have changed since it was read.
-func (k *keeper) apply(op table.Op) error {
+func (k *reconciler) apply(op table.Op) error {
 	err := k.kernel.Apply(op)
 	switch {
 	case errors.Is(err, kernel.ErrExists) && op.Verb == table.AddServer:
@@ -130,7 +130,7 @@ func (k *keeper) apply(op table.Op) error {
 }
 
 // results are the checks' newest, by key.
-func (k *keeper) results() map[string]check.Status {
+func (k *reconciler) results() map[string]check.Status {
 	m := make(map[string]check.Status, len(k.checks))
 	for key, s := range k.checks {
 		m[key] = s.Status()
@@ -138,9 +138,9 @@ func (k *keeper) results() map[string]check.Status {
 	return m
 }
 
-// keepDaemons runs the sync daemon of a state and no other. Where
+// syncDaemons runs the sync daemon of a state and no other. Where
 // synchronisation is configured both daemons are ours.
-func (k *keeper) keepDaemons(state table.DaemonState) error {
+func (k *reconciler) syncDaemons(state table.DaemonState) error {
 	running, err := k.kernel.Daemons()
 	if err != nil {
 		return err
@@ -150,7 +150,7 @@ func (k *keeper) keepDaemons(state table.DaemonState) error {
 		want := *k.setup.Sync
 		want.State = state
 		if i := slices.IndexFunc(running, func(d table.Daemon) bool { return d.State == state }); i >= 0 {
-			there = serves(running[i], want)
+			there = daemonMatches(running[i], want)
 		}
 		if !there {
 			if err := k.restartDaemon(want, running); err != nil {
@@ -175,7 +175,7 @@ func (k *keeper) keepDaemons(state table.DaemonState) error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	return k.remember(func(r *record) {
+	return k.updateRecord(func(r *record) {
 		if r.Daemons = nil; k.setup.Sync != nil {
 			r.Daemons = []table.DaemonState{state}
 		}
@@ -183,8 +183,8 @@ func (k *keeper) keepDaemons(state table.DaemonState) error {
 }
 
 // restartDaemon starts a daemon in the place of one that is set up otherwise.
-func (k *keeper) restartDaemon(want table.Daemon, running []table.Daemon) error {
-	if err := k.remember(func(r *record) { r.Daemons = union(r.Daemons, []table.DaemonState{want.State}) }); err != nil {
+func (k *reconciler) restartDaemon(want table.Daemon, running []table.Daemon) error {
+	if err := k.updateRecord(func(r *record) { r.Daemons = union(r.Daemons, []table.DaemonState{want.State}) }); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(running, func(d table.Daemon) bool { return d.State == want.State }) {
@@ -202,25 +202,25 @@ func (k *keeper) restartDaemon(want table.Daemon, running []table.Daemon) error 
 	return nil
 }
 
-// serves tells whether a daemon that runs is the one wanted; what was left to
+// daemonMatches tells whether a daemon that runs is the one wanted; what was left to
 // the kernel is right in any case.
-func serves(have, want table.Daemon) bool {
+func daemonMatches(have, want table.Daemon) bool {
 	return have.Interface == want.Interface && have.ID == want.ID &&
 		(want.MaxLen == 0 || have.MaxLen == want.MaxLen) && (!want.Group.IsValid() || have.Group == want.Group)
 }
 
-// keepSettings gives the kernel's settings the wanted values, and those no
+// syncSettings gives the kernel's settings the wanted values, and those no
 // longer wanted their former ones.
-func (k *keeper) keepSettings() error {
+func (k *reconciler) syncSettings() error {
 	before4, before6 := k.sysctls.beforeForwarding(k.record.Former)
-	wanted := append(wantedSettings(k.cfg, k.setup.Sync != nil, k.sysctls.interfaces(), before4, before6, k.sysctls.has), k.quietSettings(time.Now())...)
+	wanted := append(wantedSettings(k.cfg, k.setup.Sync != nil, k.sysctls.interfaces(), before4, before6, k.sysctls.has), k.quiesceSettings(time.Now())...)
 	var errs []error
 	k.status.Settings = nil
 	for _, s := range wanted {
-		errs = append(errs, k.keepSetting(s))
+		errs = append(errs, k.syncSetting(s))
 		k.status.Settings = append(k.status.Settings, control.Setting{Name: dotted(s.path), Value: s.value, Former: k.record.Former[s.path]})
 	}
-	for _, path := range undoing(k.record.Former) {
+	for _, path := range restoreOrder(k.record.Former) {
 		if !slices.ContainsFunc(wanted, func(s setting) bool { return s.path == path }) {
 			errs = append(errs, k.restore(path))
 		}
@@ -228,14 +228,14 @@ func (k *keeper) keepSettings() error {
 	return errors.Join(errs...)
 }
 
-func (k *keeper) keepSetting(s setting) error {
+func (k *reconciler) syncSetting(s setting) error {
 	have, err := k.sysctls.read(s.path)
 	if err != nil {
 		return err
 	}
 	_, ours := k.record.Former[s.path]
 	if !ours {
-		if err := k.remember(func(r *record) { r.Former = with(r.Former, s.path, have) }); err != nil {
+		if err := k.updateRecord(func(r *record) { r.Former = with(r.Former, s.path, have) }); err != nil {
 			return err
 		}
 	}
@@ -250,15 +250,15 @@ func (k *keeper) keepSetting(s setting) error {
 }
 
 // restore gives a setting its former value. An interface may have gone with its settings.
-func (k *keeper) restore(path string) error {
+func (k *reconciler) restore(path string) error {
 	if err := k.sysctls.write(path, k.record.Former[path]); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	return k.remember(func(r *record) { r.Former = without(r.Former, path) })
+	return k.updateRecord(func(r *record) { r.Former = without(r.Former, path) })
 }
 
-// keepTimeouts sets the kernel's timeouts of connections.
-func (k *keeper) keepTimeouts() error {
+// syncTimeouts sets the kernel's timeouts of connections.
+func (k *reconciler) syncTimeouts() error {
 	have, err := k.kernel.Timeouts()
 	if err != nil {
 		return err
@@ -268,7 +268,7 @@ func (k *keeper) keepTimeouts() error {
 		return k.restoreTimeouts()
 	}
 	if k.record.Timeouts == nil {
-		if err := k.remember(func(r *record) { r.Timeouts = &have }); err != nil {
+		if err := k.updateRecord(func(r *record) { r.Timeouts = &have }); err != nil {
 			return err
 		}
 	}
@@ -278,18 +278,18 @@ func (k *keeper) keepTimeouts() error {
 	return k.kernel.SetTimeouts(want)
 }
 
-func (k *keeper) restoreTimeouts() error {
+func (k *reconciler) restoreTimeouts() error {
 	if k.record.Timeouts == nil {
 		return nil
 	}
 	if err := k.kernel.SetTimeouts(*k.record.Timeouts); err != nil {
 		return err
 	}
-	return k.remember(func(r *record) { r.Timeouts = nil })
+	return k.updateRecord(func(r *record) { r.Timeouts = nil })
 }
 
-// measure finds out whether a standby's table of connections is warm.
-func (k *keeper) measure(now time.Time) error {
+// updateWarmth finds out whether a standby's table of connections is warm.
+func (k *reconciler) updateWarmth(now time.Time) error {
 	if k.record.Role == control.Active {
 		k.warmth.warm = true // what there is, it knows
 	}
@@ -305,7 +305,7 @@ func (k *keeper) measure(now time.Time) error {
 
 // stop undoes everything. A standby's daemon goes after its services. Programs
 // for what ends by it run when the answer is out.
-func (k *keeper) stop() error {
+func (k *reconciler) stop() error {
 	entries, err := k.kernel.Services()
 	if err != nil {
 		return err
@@ -315,14 +315,14 @@ func (k *keeper) stop() error {
 	}
 	for _, h := range k.director.End(k.cfg) {
 		k.hooks.add(h)
-		k.farewell = true
+		k.hasStopHooks = true
 	}
 	k.setup.Sync, k.cfg.Virtuals = nil, nil
-	if err := k.keepDaemons(0); err != nil {
+	if err := k.syncDaemons(0); err != nil {
 		return err
 	}
 	errs := []error{k.endTranslation(), k.restoreTimeouts()}
-	for _, path := range undoing(k.record.Former) {
+	for _, path := range restoreOrder(k.record.Former) {
 		errs = append(errs, k.restore(path))
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -336,8 +336,8 @@ func (k *keeper) stop() error {
 	return nil
 }
 
-// remember changes the record, in the file first if there is a difference.
-func (k *keeper) remember(change func(*record)) error {
+// updateRecord changes the record, in the file first if there is a difference.
+func (k *reconciler) updateRecord(change func(*record)) error {
 	next := k.record
 	change(&next)
 	if reflect.DeepEqual(next, k.record) {

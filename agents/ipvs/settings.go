@@ -123,8 +123,8 @@ func (s sysctls) beforeForwarding(former map[string]string) (v4, v6 []setting) {
 	return v4, v6
 }
 
-// undoing is the order in which settings get their former values: ip_forward before what its change resets.
-func undoing(former map[string]string) []string {
+// restoreOrder is the order in which settings get their former values: ip_forward before what its change resets.
+func restoreOrder(former map[string]string) []string {
 	paths := slices.Sorted(maps.Keys(former))
 	slices.Reverse(paths)
 	return paths

@@ -38,9 +38,9 @@ func (i instance) process() (pid int, alive bool) {
 	return found[0].PID, true
 }
 
-// ensure makes a process run that answers. Its socket exists before it does, so that the
+// ensureProcess makes a process run that answers. Its socket exists before it does, so that the
 // first question waits for it instead of failing.
-func (i instance) ensure(ctx context.Context, again bool) error {
+func (i instance) ensureProcess(ctx context.Context, respawned bool) error {
 	if err := i.killIfHung(ctx); err != nil {
 		return err
 	}
@@ -61,8 +61,8 @@ func (i instance) ensure(ctx context.Context, again bool) error {
 	}
 	defer file.Close()
 	env := []string{"SYSTOLE_CHILD=" + ChildName, envResource + "=" + i.name, envDir + "=" + i.dir, "PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
-	if again {
-		env = append(env, envAgain+"=1")
+	if respawned {
+		env = append(env, envRespawned+"=1")
 	}
 	pid, err := process.Spawn(ctx, process.Command{Path: cmp.Or(i.cfg.Self, "/proc/self/exe"), Env: env, Files: []*os.File{file}, Service: true})
 	if err != nil {
@@ -89,9 +89,9 @@ func (i instance) killIfHung(ctx context.Context) error {
 		return err
 	}
 	defer h.Close()
-	patience, cancel := context.WithTimeout(ctx, i.halfTime(ctx))
+	limited, cancel := context.WithTimeout(ctx, i.halfTime(ctx))
 	defer cancel()
-	_, err = i.ask(patience, control.Request{Do: control.Show})
+	_, err = i.ask(limited, control.Request{Do: control.Show})
 	if err == nil {
 		return nil
 	}

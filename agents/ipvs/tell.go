@@ -14,22 +14,22 @@ import (
 )
 
 const (
-	// tellTime bounds one call of the program: it only hands the changes on.
-	tellTime = 10 * time.Second
-	// tellAgain is the least time between two calls, so that servers which fail together are
+	// alertTimeout bounds one call of the program: it only hands the changes on.
+	alertTimeout = 10 * time.Second
+	// alertMinDelay is the least time between two calls, so that servers which fail together are
 	// told of together; it doubles up to tellAgainMost while the cluster takes nothing.
-	tellAgain     = time.Second
-	tellAgainMost = 30 * time.Second
-	// changesWaiting and changesKept bound what waits while the cluster cannot be reached.
-	changesWaiting = 1000
-	changesKept    = 10 * time.Minute
+	alertMinDelay = time.Second
+	alertMaxDelay = 30 * time.Second
+	// maxQueuedChanges and changesKept bound what waits while the cluster cannot be reached.
+	maxQueuedChanges = 1000
+	maxChangeAge     = 10 * time.Minute
 )
 
-// crier hands changes to the cluster's alerts by the program `crm lvs tell`, in
+// alertSender hands changes to the cluster's alerts by the program `crm lvs tell`, in
 // order, all that wait at once. The keeper never waits for it.
-type crier struct {
-	say     func(string)
-	program func(ctx context.Context, argv, env []string, lines []byte) error // runs it
+type alertSender struct {
+	logEvent func(string)
+	program  func(ctx context.Context, argv, env []string, lines []byte) error // runs it
 
 	mu        sync.Mutex
 	argv, env []string
@@ -37,27 +37,27 @@ type crier struct {
 	more      chan struct{}
 }
 
-func newCrier(say func(string)) *crier {
-	return &crier{say: say, program: runTell, more: make(chan struct{}, 1)}
+func newAlertSender(logEvent func(string)) *alertSender {
+	return &alertSender{logEvent: logEvent, program: runAlertCommand, more: make(chan struct{}, 1)}
 }
 
 // add takes changes, and the program for them; without one nobody is told.
-func (c *crier) add(argv, env []string, changes []director.Change) {
+func (c *alertSender) add(argv, env []string, changes []director.Change) {
 	if len(argv) == 0 || len(changes) == 0 {
 		return
 	}
 	c.mu.Lock()
 	c.argv, c.env = argv, env
-	room := min(len(changes), changesWaiting-len(c.waiting))
+	room := min(len(changes), maxQueuedChanges-len(c.waiting))
 	c.waiting = append(c.waiting, changes[:room]...)
 	c.mu.Unlock()
 	if over := len(changes) - room; over > 0 {
-		c.say(fmt.Sprintf("alerts for %d real server state changes were dropped, because the queue is full (%d changes are waiting)", over, changesWaiting))
+		c.logEvent(fmt.Sprintf("alerts for %d real server state changes were dropped, because the queue is full (%d changes are waiting)", over, maxQueuedChanges))
 	}
 	c.wake()
 }
 
-func (c *crier) wake() {
+func (c *alertSender) wake() {
 	select {
 	case c.more <- struct{}{}:
 	default:
@@ -65,17 +65,17 @@ func (c *crier) wake() {
 }
 
 // run hands on what is added until ctx is done. What the cluster does not take is tried again.
-func (c *crier) run(ctx context.Context) {
-	wait := tellAgain
+func (c *alertSender) run(ctx context.Context) {
+	wait := alertMinDelay
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.more:
 		}
-		err := c.tell(ctx)
-		if err != nil && wait == tellAgain {
-			c.say(fmt.Sprintf("cannot report real server state changes to the cluster, so alerts are delayed; retrying: %v", err))
+		err := c.flush(ctx)
+		if err != nil && wait == alertMinDelay {
+			c.logEvent(fmt.Sprintf("cannot report real server state changes to the cluster, so alerts are delayed; retrying: %v", err))
 		}
 		select {
 		case <-ctx.Done():
@@ -83,18 +83,18 @@ func (c *crier) run(ctx context.Context) {
 		case <-time.After(wait):
 		}
 		if err == nil {
-			wait = tellAgain
+			wait = alertMinDelay
 			continue
 		}
-		wait = min(2*wait, tellAgainMost)
+		wait = min(2*wait, alertMaxDelay)
 		c.wake()
 	}
 }
 
-// tell hands on what waits now.
-func (c *crier) tell(ctx context.Context) error {
+// flush hands on what waits now.
+func (c *alertSender) flush(ctx context.Context) error {
 	c.mu.Lock()
-	c.waiting = slices.DeleteFunc(c.waiting, func(w director.Change) bool { return time.Since(w.Time) > changesKept })
+	c.waiting = slices.DeleteFunc(c.waiting, func(w director.Change) bool { return time.Since(w.Time) > maxChangeAge })
 	argv, env, changes := c.argv, c.env, slices.Clone(c.waiting)
 	c.mu.Unlock()
 	if len(changes) == 0 {
@@ -116,6 +116,6 @@ func (c *crier) tell(ctx context.Context) error {
 	return nil
 }
 
-func runTell(ctx context.Context, argv, env []string, lines []byte) error {
-	return runWithin(ctx, tellTime, process.Command{Path: argv[0], Args: argv[1:], Env: env, Stdin: lines})
+func runAlertCommand(ctx context.Context, argv, env []string, lines []byte) error {
+	return runWithin(ctx, alertTimeout, process.Command{Path: argv[0], Args: argv[1:], Env: env, Stdin: lines})
 }

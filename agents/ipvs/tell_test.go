@@ -13,18 +13,18 @@ import (
 	"systole/agents/ipvs/director"
 )
 
-// Changes are told in order, those that come together by one call, and again
+// Changes are notified in order, those that come together by one call, and again
 // until the cluster takes them; what nobody takes for long is forgotten.
-func TestCrier(t *testing.T) {
+func TestAlertSender(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var said, told []string
+		var output, reported []string
 		refusing := false
-		c := newCrier(func(s string) { said = append(said, s) })
+		c := newAlertSender(func(s string) { output = append(output, s) })
 		c.program = func(_ context.Context, argv, _ []string, lines []byte) error {
 			if refusing {
 				return errors.New("no daemon")
 			}
-			told = append(told, fmt.Sprintf("%s %d", argv[0], strings.Count(string(lines), "\n")))
+			reported = append(reported, fmt.Sprintf("%s %d", argv[0], strings.Count(string(lines), "\n")))
 			return nil
 		}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -42,34 +42,34 @@ func TestCrier(t *testing.T) {
 		add(3)
 		time.Sleep(2 * time.Second)
 		refusing = true
-		add(changesWaiting + 1)
+		add(maxQueuedChanges + 1)
 		time.Sleep(time.Minute)
 		refusing = false
 		time.Sleep(time.Minute)
 		refusing = true
 		add(1)
-		time.Sleep(changesKept + time.Minute)
+		time.Sleep(maxChangeAge + time.Minute)
 		refusing = false
 		time.Sleep(time.Minute)
 		c.add(nil, nil, make([]director.Change, 1)) // there is no program
 		cancel()
 		synctest.Wait()
-		if got, want := strings.Join(told, ", "), fmt.Sprintf("/tell 1, /tell 5, /tell %d", changesWaiting); got != want {
+		if got, want := strings.Join(reported, ", "), fmt.Sprintf("/tell 1, /tell 5, /tell %d", maxQueuedChanges); got != want {
 			t.Errorf("told %s, want %s", got, want)
 		}
-		if len(said) != 3 || !strings.Contains(said[0], "alerts for 1 real server state changes were dropped") || !strings.Contains(said[1], "no daemon") {
-			t.Errorf("said %q", said)
+		if len(output) != 3 || !strings.Contains(output[0], "alerts for 1 real server state changes were dropped") || !strings.Contains(output[1], "no daemon") {
+			t.Errorf("said %q", output)
 		}
 	})
 }
 
 // The active director reports a server whose checks fail, while nothing waits for the program.
-func TestKeeperTells(t *testing.T) {
+func TestReconcilerSendsAlerts(t *testing.T) {
 	keep(t, func(d *desk) {
-		var told []string
-		d.crier.program = func(_ context.Context, argv, _ []string, lines []byte) error {
+		var reported []string
+		d.alerts.program = func(_ context.Context, argv, _ []string, lines []byte) error {
 			time.Sleep(time.Hour)
-			told = append(told, strings.Join(argv, " ")+" "+string(lines))
+			reported = append(reported, strings.Join(argv, " ")+" "+string(lines))
 			return nil
 		}
 		s := shop
@@ -82,8 +82,8 @@ func TestKeeperTells(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		d.isTable("tcp 192.0.2.10:80 10.0.0.1=1")
 		time.Sleep(2 * time.Hour)
-		if len(told) != 1 || !strings.HasPrefix(told[0], "crm lvs tell r {") || !strings.Contains(told[0], `"service":"tcp 192.0.2.10:80","server":"10.0.0.2:80","up":false`) {
-			t.Errorf("told %q", told)
+		if len(reported) != 1 || !strings.HasPrefix(reported[0], "crm lvs tell r {") || !strings.Contains(reported[0], `"service":"tcp 192.0.2.10:80","server":"10.0.0.2:80","up":false`) {
+			t.Errorf("told %q", reported)
 		}
 	})
 }

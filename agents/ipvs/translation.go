@@ -29,13 +29,13 @@ type firewall interface {
 
 // translation is what this process has written for one family.
 type translation struct {
-	rules  []fullnat.Rule
-	looked time.Time // whether they are still there
+	rules     []fullnat.Rule
+	checkedAt time.Time // whether they are still there
 }
 
-// keepTranslation has the rules in the kernel before the servers that need them are in the table. The standby has
+// syncTranslation has the rules in the kernel before the servers that need them are in the table. The standby has
 // them too: a promotion does not wait for them, and a machine that cannot translate fails before it is needed.
-func (k *keeper) keepTranslation(entries []table.Entry, now time.Time) error {
+func (k *reconciler) syncTranslation(entries []table.Entry, now time.Time) error {
 	var pools []netip.Addr
 	for _, v := range k.cfg.Virtuals {
 		pools = append(pools, v.Local...)
@@ -48,7 +48,7 @@ func (k *keeper) keepTranslation(entries []table.Entry, now time.Time) error {
 	var errs []error
 	for _, f := range []table.Family{table.IPv4, table.IPv6} {
 		rules := append(wantedRules(k.cfg, f, own), leavingRules(k.translated[f].rules, k.cfg, entries)...)
-		errs = append(errs, k.keepRules(f, rules, now))
+		errs = append(errs, k.syncRules(f, rules, now))
 	}
 	return errors.Join(errs...)
 }
@@ -94,8 +94,8 @@ func leavingRules(written []fullnat.Rule, c config.Config, entries []table.Entry
 	return slices.DeleteFunc(slices.Clone(written), func(r fullnat.Rule) bool { return !leaving[director.ServerID{Virtual: r.Service, Addr: r.Server}] })
 }
 
-// keepRules writes the rules of one family if they are new, or if somebody has changed them.
-func (k *keeper) keepRules(f table.Family, rules []fullnat.Rule, now time.Time) error {
+// syncRules writes the rules of one family if they are new, or if somebody has changed them.
+func (k *reconciler) syncRules(f table.Family, rules []fullnat.Rule, now time.Time) error {
 	if len(rules) == 0 {
 		return k.removeRules(f)
 	}
@@ -104,15 +104,15 @@ func (k *keeper) keepRules(f table.Family, rules []fullnat.Rule, now time.Time) 
 		if err != nil {
 			return err
 		}
-		if err := k.remember(func(r *record) { r.FullNAT = with(r.FullNAT, f, backend) }); err != nil {
+		if err := k.updateRecord(func(r *record) { r.FullNAT = with(r.FullNAT, f, backend) }); err != nil {
 			return err
 		}
 	}
 	if last := k.translated[f]; reflect.DeepEqual(last.rules, rules) {
-		if now.Sub(last.looked) < lookMax { // reading iptables takes a process
+		if now.Sub(last.checkedAt) < maxPollInterval { // reading iptables takes a process
 			return nil
 		}
-		names, err := k.firewall.Read(k.place(f))
+		names, err := k.firewall.Read(k.firewallFor(f))
 		if err != nil {
 			return err
 		}
@@ -123,7 +123,7 @@ func (k *keeper) keepRules(f table.Family, rules []fullnat.Rule, now time.Time) 
 		k.status.Repairs++
 		k.events.add("the fullnat firewall rules were changed externally and have been restored")
 	}
-	if err := k.firewall.Write(k.place(f), rules); err != nil {
+	if err := k.firewall.Write(k.firewallFor(f), rules); err != nil {
 		return err
 	}
 	k.translated[f] = translation{rules, now}
@@ -131,19 +131,19 @@ func (k *keeper) keepRules(f table.Family, rules []fullnat.Rule, now time.Time) 
 }
 
 // removeRules removes what the record says may be there.
-func (k *keeper) removeRules(f table.Family) error {
+func (k *reconciler) removeRules(f table.Family) error {
 	if k.record.FullNAT[f] == "" {
 		return nil
 	}
-	if err := k.firewall.Write(k.place(f), nil); err != nil {
+	if err := k.firewall.Write(k.firewallFor(f), nil); err != nil {
 		return err
 	}
 	delete(k.translated, f)
-	return k.remember(func(r *record) { r.FullNAT = without(r.FullNAT, f) })
+	return k.updateRecord(func(r *record) { r.FullNAT = without(r.FullNAT, f) })
 }
 
 // endTranslation removes the rules of all families.
-func (k *keeper) endTranslation() error {
+func (k *reconciler) endTranslation() error {
 	var errs []error
 	for _, f := range slices.Sorted(maps.Keys(k.record.FullNAT)) {
 		errs = append(errs, k.removeRules(f))
@@ -151,12 +151,12 @@ func (k *keeper) endTranslation() error {
 	return errors.Join(errs...)
 }
 
-func (k *keeper) place(f table.Family) fullnat.Firewall {
+func (k *reconciler) firewallFor(f table.Family) fullnat.Firewall {
 	return fullnat.Firewall{Resource: k.resource, Family: f, Backend: k.record.FullNAT[f]}
 }
 
 // reportTranslation adds to the report, which has the order of the configuration, how each service is translated.
-func (k *keeper) reportTranslation(report []director.Virtual) {
+func (k *reconciler) reportTranslation(report []director.Virtual) {
 	for i, v := range k.cfg.Virtuals {
 		rules := k.translated[v.Family].rules
 		if j := slices.IndexFunc(rules, func(r fullnat.Rule) bool { return r.Service == v.Key }); j >= 0 {
@@ -165,16 +165,16 @@ func (k *keeper) reportTranslation(report []director.Virtual) {
 	}
 }
 
-// machine is the real firewall.
-type machine struct{}
+// hostFirewall is the real firewall.
+type hostFirewall struct{}
 
-func (machine) Choose(resource string, f table.Family) (fullnat.Backend, error) {
+func (hostFirewall) Choose(resource string, f table.Family) (fullnat.Backend, error) {
 	return fullnat.Choose(resource, f)
 }
-func (machine) Read(f fullnat.Firewall) ([]string, error)            { return f.Read() }
-func (machine) Write(f fullnat.Firewall, rules []fullnat.Rule) error { return f.Write(rules) }
+func (hostFirewall) Read(f fullnat.Firewall) ([]string, error)            { return f.Read() }
+func (hostFirewall) Write(f fullnat.Firewall, rules []fullnat.Rule) error { return f.Write(rules) }
 
-func (machine) Assigned(all []netip.Addr) (own []netip.Addr, err error) {
+func (hostFirewall) Assigned(all []netip.Addr) (own []netip.Addr, err error) {
 	for _, ip := range all {
 		there, err := netquery.Assigned(ip)
 		if err != nil {

@@ -56,12 +56,12 @@ func (f *fakeFirewall) Assigned([]netip.Addr) ([]netip.Addr, error) {
 	return f.own, nil
 }
 
-// meddle changes the machine, and gives the keeper the time to notice.
+// meddle changes the machine, and gives the reconciler the time to notice.
 func (d *desk) meddle(change func(*fakeFirewall)) {
 	d.firewall.Lock()
 	change(d.firewall)
 	d.firewall.Unlock()
-	time.Sleep(2 * lookMax)
+	time.Sleep(2 * maxPollInterval)
 	synctest.Wait()
 }
 

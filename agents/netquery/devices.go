@@ -37,7 +37,7 @@ func listDevices(master int) nlsock.Request {
 // for which it keeps a socket open until the process ends. The zero value is ready.
 type MACs struct {
 	mu       sync.Mutex
-	news     *nlsock.Socket
+	events   *nlsock.Socket
 	byDevice map[int][]string // nil while unknown
 	complete bool             // byDevice has all devices
 	sorted   []string         // nil while out of date
@@ -59,7 +59,7 @@ func (m *MACs) All() ([]string, error) {
 }
 
 func (m *MACs) update() error {
-	if m.news == nil {
+	if m.events == nil {
 		s, err := nlsock.Open(unix.NETLINK_ROUTE)
 		if err != nil {
 			return err
@@ -69,7 +69,7 @@ func (m *MACs) update() error {
 			s.Close()
 			return err
 		}
-		m.news = &s
+		m.events = &s
 	}
 	if err := m.follow(); err != nil || m.complete {
 		return err
@@ -93,7 +93,7 @@ func (m *MACs) update() error {
 // follow reads the announcements that have come. If some were lost, it forgets all.
 func (m *MACs) follow() error {
 	for {
-		datagram, err := m.news.Receive(unix.MSG_DONTWAIT)
+		datagram, err := m.events.Receive(unix.MSG_DONTWAIT)
 		switch {
 		case errors.Is(err, unix.EAGAIN):
 			return nil
@@ -102,13 +102,13 @@ func (m *MACs) follow() error {
 		case err != nil:
 			return err
 		}
-		for news := range nlsock.Messages(datagram) {
-			device, macs, ok := parseMACs(news.Body)
+		for event := range nlsock.Messages(datagram) {
+			device, macs, ok := parseMACs(event.Body)
 			if !ok || m.byDevice == nil {
 				continue
 			}
 			m.byDevice[device], m.sorted = macs, nil
-			if news.Kind == unix.RTM_DELLINK {
+			if event.Kind == unix.RTM_DELLINK {
 				delete(m.byDevice, device)
 			}
 		}

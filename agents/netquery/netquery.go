@@ -30,13 +30,13 @@ func dump(kind uint16, parts ...[]byte) nlsock.Request {
 	return nlsock.Request{Protocol: unix.NETLINK_ROUTE, Kind: kind, Flags: unix.NLM_F_DUMP, Body: slices.Concat(parts...)}
 }
 
-// mostTries is far more often than a list changes while it is read.
-const mostTries = 20
+// maxTries is far more often than a list changes while it is read.
+const maxTries = 20
 
 // collect returns the replies that parse accepts. It repeats a dump that a change has interrupted, because what is
 // missing from it may be there.
 func collect[T any](r nlsock.Request, parse func(reply []byte) (T, bool)) (all []T, err error) {
-	for range mostTries {
+	for range maxTries {
 		all = nil
 		err = r.Each(func(reply []byte) bool {
 			if one, ok := parse(reply); ok {

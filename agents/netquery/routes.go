@@ -161,7 +161,7 @@ func (q Routes) scan(last netip.Addr, limit int, keep func(Route) bool) (all []R
 	ask := dump(unix.RTM_GETROUTE, header, optional(unix.RTA_TABLE, q.Table), optional(unix.RTA_OIF, q.Device))
 	ordered := last.Is4() && q.Table != 0
 	read := 0
-	for range mostTries {
+	for range maxTries {
 		all, read = nil, 0
 		err = ask.Each(func(reply []byte) bool {
 			r, ok := parseRoute(reply)

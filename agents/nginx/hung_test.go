@@ -33,13 +33,13 @@ func TestHungServerFails(t *testing.T) {
 	}
 }
 
-func TestNoKnockAtAStreamPort(t *testing.T) {
+func TestNoProbeAtAStreamPort(t *testing.T) {
 	file := t.TempDir() + "/nginx.conf"
 	if err := os.WriteFile(file, []byte("stream { server { listen 3306-3307; } } http { server { listen 8080; } }"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	held := []netip.AddrPort{netip.MustParseAddrPort("0.0.0.0:3307"), netip.MustParseAddrPort("0.0.0.0:8080")}
-	if got := (server{configfile: file}).needs().door(held); got != "0.0.0.0:8080" {
+	if got := (server{configfile: file}).needs().httpAddress(held); got != "0.0.0.0:8080" {
 		t.Errorf("it knocks at %q", got)
 	}
 }

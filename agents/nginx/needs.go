@@ -18,8 +18,8 @@ import (
 
 // This file follows a configuration through its included files, to find what a start needs of the machine.
 
-// needs are the files that a start reads and the TCP addresses that it opens, as written.
-type needs struct {
+// requirements are the files that a start reads and the TCP addresses that it opens, as written.
+type requirements struct {
 	files, listens []string
 	certificates   []string // among the files
 	plain          []string // the listens that take plain HTTP
@@ -29,14 +29,14 @@ type needs struct {
 // fileDirectives name a file that nginx reads at a start.
 var fileDirectives = []string{"load_module", "ssl_certificate_key", "ssl_dhparam", "ssl_client_certificate", "ssl_trusted_certificate"}
 
-func (s server) needs() needs {
-	n := needs{files: []string{s.program}}
+func (s server) needs() requirements {
+	n := requirements{files: []string{s.program}}
 	n.read(s.configfile, filepath.Dir(s.configfile), "")
 	return n
 }
 
 // read adds a configuration file, once; outer is the outermost block around its include. What cannot be read is for nginx to report.
-func (n *needs) read(file, dir, outer string) {
+func (n *requirements) read(file, dir, outer string) {
 	if slices.Contains(n.files, file) {
 		return
 	}
@@ -89,12 +89,12 @@ func (s server) statusAddress(port string) string {
 // reading has the configurations that are being read. An included file may be on storage that hangs, and must tie up only one thread.
 var reading sync.Map
 
-// door is an address at which a running server takes HTTP; "" if none is known. A connection to another of its ports would be
+// httpAddress is an address at which a running server takes HTTP; "" if none is known. A connection to another of its ports would be
 // passed on to a backend, which may count it as a failed login.
-func (s server) door(ctx context.Context, master int) string {
-	ctx, cancel := context.WithTimeout(ctx, glanceWithin)
+func (s server) httpAddress(ctx context.Context, master int) string {
+	ctx, cancel := context.WithTimeout(ctx, advisoryTimeout)
 	defer cancel()
-	read := make(chan needs, 1)
+	read := make(chan requirements, 1)
 	if _, stuck := reading.LoadOrStore(s.configfile, true); stuck {
 		return ""
 	}
@@ -105,13 +105,13 @@ func (s server) door(ctx context.Context, master int) string {
 	}()
 	select {
 	case n := <-read:
-		return n.door(daemon.Held(master))
+		return n.httpAddress(daemon.Held(master))
 	case <-ctx.Done():
 		return ""
 	}
 }
 
-func (n needs) door(held []netip.AddrPort) string {
+func (n requirements) httpAddress(held []netip.AddrPort) string {
 	for _, addr := range held {
 		if web.Reachable(addr.Addr()) && !n.relays(int(addr.Port())) {
 			return addr.String() // a wildcard leads to this machine
@@ -120,7 +120,7 @@ func (n needs) door(held []netip.AddrPort) string {
 	return ""
 }
 
-func (n needs) relays(port int) bool {
+func (n requirements) relays(port int) bool {
 	return slices.ContainsFunc(n.relayed, func(ports string) bool {
 		first, last, _ := strings.Cut(ports, "-")
 		from, _ := strconv.Atoi(first)
@@ -129,8 +129,8 @@ func (n needs) relays(port int) bool {
 	})
 }
 
-// portsFree is an error if another program has one of the ports, which "nginx -t" does not mind.
-func (n needs) portsFree(master int) error {
+// checkPorts is an error if another program has one of the ports, which "nginx -t" does not mind.
+func (n requirements) checkPorts(master int) error {
 	for _, addr := range slices.Compact(slices.Sorted(slices.Values(n.listens))) {
 		host, port, err := net.SplitHostPort(addr)
 		if err != nil {

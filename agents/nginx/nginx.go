@@ -160,12 +160,12 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.daemon(ctx).Present(ctx)) {
 		return ocferr.Absent(op, err)
 	}
-	care := s.upkeep(ctx, a.Dir, op)
-	care.Unreadable = err
+	maintenance := s.upkeep(ctx, a.Dir, op)
+	maintenance.Unreadable = err
 	diagnosis := silence.Server{Dir: a.Dir, Op: op, Processes: s.daemon(ctx).Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
-		err = care.Start(func() error { return s.daemon(ctx).Start(ctx, s.launch, s.answers) })
+		err = maintenance.Start(func() error { return s.daemon(ctx).Start(ctx, s.launch, s.checkReady) })
 	case resources.ActionStop:
 		if a.Lease != nil && a.Lease.Remaining() <= 0 {
 			s.graceful = 0
@@ -175,7 +175,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionMonitor, "status":
 		err = s.monitor(ctx, diagnosis)
 	case resources.ActionReload:
-		err = care.Load(func() error { return s.reload(ctx) })
+		err = maintenance.Load(func() error { return s.reload(ctx) })
 	case resources.ActionValidateAll:
 		if err = s.test(ctx); err == nil && s.tests.Path != "" {
 			err = s.tests.Validate()
@@ -183,7 +183,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	default:
 		err = ocferr.Unsupported("nginx", op.Action)
 	}
-	return care.Review(ctx, ocferr.Result(ctx, err))
+	return maintenance.Review(ctx, ocferr.Result(ctx, err))
 }
 
 func (s server) upkeep(ctx context.Context, dir string, op resources.Op) upkeep.Server {
@@ -201,12 +201,12 @@ func (s server) upkeep(ctx context.Context, dir string, op resources.Op) upkeep.
 	}
 }
 
-// glanceWithin bounds a request that can only lead to a warning.
-const glanceWithin = 2 * time.Second
+// advisoryTimeout bounds a request that can only lead to a warning.
+const advisoryTimeout = 2 * time.Second
 
 // stillResponds warns if the server does not respond as a start demands.
 func (s server) stillResponds(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, glanceWithin)
+	ctx, cancel := context.WithTimeout(ctx, advisoryTimeout)
 	defer cancel()
 	err := s.responds(ctx)
 	if ocferr.Is(err, resources.Degraded) {
@@ -228,7 +228,7 @@ func (s server) args() []string { return append([]string{"-c", s.configfile}, s.
 func (s server) test(ctx context.Context) error {
 	_, err := daemon.Run(ctx, process.Command{Path: s.program, Args: append([]string{"-t", "-q"}, s.args()...), Env: environment})
 	if master, running := s.daemon(ctx).Running(ctx); running && err == nil {
-		return s.needs().portsFree(master.PID)
+		return s.needs().checkPorts(master.PID)
 	}
 	return err
 }
@@ -286,7 +286,7 @@ func (s server) listens(ctx context.Context, master proc.Process) error {
 	return err
 }
 
-func (s server) answers(ctx context.Context, master proc.Process) error {
+func (s server) checkReady(ctx context.Context, master proc.Process) error {
 	if err := s.listens(ctx, master); err != nil {
 		return err
 	}
@@ -316,7 +316,7 @@ func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
 	}
 	level := diagnosis.Op.CheckLevel
 	pages := func(ctx context.Context) error { return s.askPages(ctx, level) }
-	checks := []func() error{func() error { return diagnosis.KnockAndAsk(ctx, "tcp", s.door(ctx, master.PID), pages) }}
+	checks := []func() error{func() error { return diagnosis.ProbeAndAsk(ctx, "tcp", s.httpAddress(ctx, master.PID), pages) }}
 	if level >= 30 && len(s.external) > 0 {
 		checks = append(checks, func() error { return s.runExternal(ctx) })
 	}
@@ -330,7 +330,7 @@ func (s server) askPages(ctx context.Context, level int) error {
 		checks = append(checks, func() error { return web.Get(ctx, s.url, s.regex) })
 	}
 	if level >= 20 {
-		checks = append(checks, func() error { return s.deep(ctx) })
+		checks = append(checks, func() error { return s.checkLevel20(ctx) })
 	}
 	return ocferr.Worst(checks...)
 }
@@ -344,8 +344,8 @@ func (s server) runExternal(ctx context.Context) error {
 	return err
 }
 
-// deep asks for what check level 20 asks for.
-func (s server) deep(ctx context.Context) error {
+// checkLevel20 asks for what check level 20 asks for.
+func (s server) checkLevel20(ctx context.Context) error {
 	switch {
 	case s.tests.Path != "":
 		return s.tests.Ask(ctx)

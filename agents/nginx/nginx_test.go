@@ -31,8 +31,8 @@ type site struct {
 	params map[string]string
 }
 
-// patience bounds what a busy machine may take for something that is to happen.
-const patience = 30 * time.Second
+// testTimeout bounds what a busy machine may take for something that is to happen.
+const testTimeout = 30 * time.Second
 
 func newSite(t *testing.T) *site {
 	t.Helper()
@@ -70,7 +70,7 @@ func (s *site) op(action resources.Action) resources.Op {
 
 func (s *site) run(action resources.Action, want resources.Code) resources.Result {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	res := Agent{}.Execute(ctx, s.op(action))
 	if res.Code != want {
@@ -138,7 +138,7 @@ func TestKilledMaster(t *testing.T) {
 	}()
 	pid := s.pid()
 	workers := proc.Session(pid)
-	for end := time.Now().Add(patience); len(workers) != 3; workers = proc.Session(pid) { // the first may answer before the second is there
+	for end := time.Now().Add(testTimeout); len(workers) != 3; workers = proc.Session(pid) { // the first may answer before the second is there
 		if time.Now().After(end) {
 			t.Fatalf("session of the master: %+v, want it and two workers", workers)
 		}
@@ -148,7 +148,7 @@ func TestKilledMaster(t *testing.T) {
 	select {
 	case at := <-noticed:
 		t.Logf("noticed after %v", at.Sub(began))
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Error("not noticed")
 	}
 	for _, alive := proc.Find(pid); alive; _, alive = proc.Find(pid) {
@@ -245,7 +245,7 @@ func TestTestFile(t *testing.T) {
 // monitor runs a monitor of a level; no reason it gives may show a password.
 func (s *site) monitor(level int, want resources.Code, says, what string) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), testTimeout)
 	defer cancel()
 	op := s.op(resources.ActionMonitor)
 	op.CheckLevel = level
@@ -276,7 +276,7 @@ func TestStopWithoutLeaseDoesNotWait(t *testing.T) {
 	s.params["graceful"] = "1h"
 	s.run(resources.ActionStart, resources.OK)
 	s.slowRequest()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	if res := (Agent{Lease: noLease{}}).Execute(ctx, s.op(resources.ActionStop)); res.Code != resources.OK {
 		t.Errorf("stop = %+v", res)

@@ -55,7 +55,7 @@ func TestUpkeep(t *testing.T) {
 		t.Fatal(err)
 	}
 	monitor(resources.OK, "")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	failure := retry.Until(ctx, 10*time.Millisecond, func(context.Context) error {
 		_, err := os.Stat(log)

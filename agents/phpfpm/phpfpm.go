@@ -52,7 +52,7 @@ type server struct {
 	otherPIDFile    string // the configuration's, where the parameter names another
 	options         []string
 	included        []string // the files that the configuration includes
-	ask             []pool   // by every monitor
+	monitored       []pool   // by every monitor
 	maxQueue        int
 	graceful        time.Duration
 }
@@ -93,9 +93,9 @@ func read(params map[string]string) (server, error) {
 	for _, addr := range strings.Fields(v.String("pools")) {
 		i := slices.IndexFunc(s.pools, func(p pool) bool { return p.listen == addr })
 		if i < 0 {
-			s.ask = append(s.ask, pool{name: addr, listen: addr})
+			s.monitored = append(s.monitored, pool{name: addr, listen: addr})
 		} else {
-			s.ask = append(s.ask, s.pools[i])
+			s.monitored = append(s.monitored, s.pools[i])
 		}
 	}
 	return s, nil
@@ -158,7 +158,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		return ocferr.Absent(op, err)
 	}
 	d := s.daemon()
-	care := upkeep.Server{
+	maintenance := upkeep.Server{
 		Dir: a.Dir, Op: op, Test: s.test, Unreadable: err,
 		PID:    func() int { return d.PID(ctx) },
 		Files:  func() []string { return append([]string{s.program, s.config}, s.included...) },
@@ -167,7 +167,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	diagnosis := silence.Server{Dir: a.Dir, Op: op, Kind: silence.Pool, Processes: d.Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
-		err = care.Start(func() error { return d.Start(ctx, s.launch, s.answers) })
+		err = maintenance.Start(func() error { return d.Start(ctx, s.launch, s.checkReady) })
 	case resources.ActionStop:
 		if a.Lease != nil && a.Lease.Remaining() <= 0 {
 			s.graceful = 0
@@ -177,13 +177,13 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionMonitor, "status":
 		err = s.monitor(ctx, diagnosis)
 	case resources.ActionReload:
-		err = care.Load(func() error { return s.reload(ctx) })
+		err = maintenance.Load(func() error { return s.reload(ctx) })
 	case resources.ActionValidateAll:
 		err = s.test(ctx)
 	default:
 		err = ocferr.Unsupported("php-fpm", op.Action)
 	}
-	return care.Review(ctx, ocferr.Result(ctx, err))
+	return maintenance.Review(ctx, ocferr.Result(ctx, err))
 }
 
 // daemon is the server's processes.
@@ -250,7 +250,7 @@ func (s server) reload(ctx context.Context) error {
 		}
 		return s.makeDirectories()
 	}
-	return s.daemon().Reload(ctx, unix.SIGUSR2, prepare, s.answers)
+	return s.daemon().Reload(ctx, unix.SIGUSR2, prepare, s.checkReady)
 }
 
 func (s server) makeDirectories() error {
@@ -276,7 +276,7 @@ func (s server) launch(ctx context.Context) error {
 func (s server) listens(ctx context.Context, master proc.Process) error {
 	for _, p := range s.all() {
 		network, addr := fastcgi.Address(p.listen)
-		if network == "tcp" && len(s.ask) == 0 {
+		if network == "tcp" && len(s.monitored) == 0 {
 			continue // nobody can take a port that the server has: the configuration was edited, and test reports that
 		}
 		if err := daemon.Listens(ctx, master, network, addr); err != nil {
@@ -286,12 +286,12 @@ func (s server) listens(ctx context.Context, master proc.Process) error {
 	return nil
 }
 
-func (s server) answers(ctx context.Context, master proc.Process) error {
+func (s server) checkReady(ctx context.Context, master proc.Process) error {
 	if err := s.listens(ctx, master); err != nil {
 		return err
 	}
-	if len(s.ask) > 0 {
-		return ping(ctx, s.ask)
+	if len(s.monitored) > 0 {
+		return ping(ctx, s.monitored)
 	}
 	return connect(ctx, s.pools)
 }
@@ -323,8 +323,8 @@ func (s server) socketDirs() (dirs []string) {
 
 // all are the pools that start and thorough monitors ask.
 func (s server) all() []pool {
-	if len(s.ask) > 0 {
-		return s.ask
+	if len(s.monitored) > 0 {
+		return s.monitored
 	}
 	return s.pools
 }
@@ -337,19 +337,19 @@ func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
 	if err := s.listens(ctx, master); err != nil {
 		return err
 	}
-	network, addr := s.door()
+	network, addr := s.probeAddress()
 	if diagnosis.Op.CheckLevel < 10 {
-		return diagnosis.KnockAndAsk(ctx, network, addr, func(ctx context.Context) error { return ping(ctx, s.ask) })
+		return diagnosis.ProbeAndAsk(ctx, network, addr, func(ctx context.Context) error { return ping(ctx, s.monitored) })
 	}
 	if s.maxQueue > 0 {
 		addr = "" // the administrator wants a long queue to fail, so the monitor must wait to learn its length
 	}
-	return diagnosis.KnockAndAsk(ctx, network, addr, s.thorough)
+	return diagnosis.ProbeAndAsk(ctx, network, addr, s.checkLevel10)
 }
 
-// door is the address of the first pool that is open to this node; "" if there is none. Knocking at all pools would keep a worker
+// probeAddress is the address of the first pool that is open to this node; "" if there is none. Knocking at all pools would keep a worker
 // alive in each one that starts them on demand.
-func (s server) door() (network, addr string) {
+func (s server) probeAddress() (network, addr string) {
 	for _, p := range s.all() {
 		network, addr = fastcgi.Address(p.listen)
 		host, _, _ := net.SplitHostPort(addr) // a path has none
@@ -360,12 +360,12 @@ func (s server) door() (network, addr string) {
 	return "", ""
 }
 
-// thorough is what monitors of check level 10 ask.
-func (s server) thorough(ctx context.Context) error {
+// checkLevel10 is what monitors of check level 10 ask.
+func (s server) checkLevel10(ctx context.Context) error {
 	if err := ping(ctx, s.all()); err != nil {
 		return err
 	}
-	return s.queues(ctx)
+	return s.checkQueues(ctx)
 }
 
 // ping asks pools whether they answer.
@@ -388,8 +388,8 @@ func ping(ctx context.Context, pools []pool) error {
 
 func clip(b []byte) []byte { return b[:min(len(b), 80)] }
 
-// queues looks how many requests wait in the pools that tell.
-func (s server) queues(ctx context.Context) error {
+// checkQueues looks how many requests wait in the pools that tell.
+func (s server) checkQueues(ctx context.Context) error {
 	for _, p := range s.all() {
 		if p.statusPath == "" || s.maxQueue == 0 {
 			continue

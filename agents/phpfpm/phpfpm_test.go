@@ -156,7 +156,7 @@ func TestQueue(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if res := ocferr.Result(t.Context(), pools.thorough(t.Context())); res.Code != c.want || !strings.Contains(res.Reason, c.says) {
+		if res := ocferr.Result(t.Context(), pools.checkLevel10(t.Context())); res.Code != c.want || !strings.Contains(res.Reason, c.says) {
 			t.Errorf("limit %s, %s: %+v, want %d and %q", c.limit, c.status, res, c.want, c.says)
 		}
 	}

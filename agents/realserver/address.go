@@ -44,8 +44,8 @@ func hostAddr(ip netip.Addr) *netlink.Addr {
 	return a
 }
 
-// hold puts the address on the device; one that is there is fine.
-func hold(ip netip.Addr, device string) error {
+// addAddress puts the address on the device; one that is there is fine.
+func addAddress(ip netip.Addr, device string) error {
 	link, err := netlink.LinkByName(device)
 	if err != nil {
 		return fmt.Errorf("cannot look up device %s: %w", device, err)
@@ -56,8 +56,8 @@ func hold(ip netip.Addr, device string) error {
 	return nil
 }
 
-// drop takes the address from the device; one that is not there is fine.
-func drop(ip netip.Addr, device string) error {
+// removeAddress takes the address from the device; one that is not there is fine.
+func removeAddress(ip netip.Addr, device string) error {
 	link, err := netlink.LinkByName(device)
 	if errors.As(err, &netlink.LinkNotFoundError{}) {
 		return nil
@@ -68,10 +68,10 @@ func drop(ip netip.Addr, device string) error {
 	return addrs.Remove(link, ip)
 }
 
-// raise makes sure that a device is there and up. The two tunnel devices that
+// ensureDevice makes sure that a device is there and up. The two tunnel devices that
 // take packets from any peer come with their kernel module, which asking for
 // one loads.
-func raise(device string) error {
+func ensureDevice(device string) error {
 	link, err := netlink.LinkByName(device)
 	if errors.As(err, &netlink.LinkNotFoundError{}) {
 		var made netlink.Link

@@ -42,25 +42,25 @@ var control = netip.AddrFrom4([4]byte{192, 0, 0, 8})
 // errNoProbe: this kernel cannot be asked in this way. Its settings are checked anyway.
 var errNoProbe = errors.New("cannot test whether the kernel answers ARP requests")
 
-// answers asks the kernel for each IPv4 address and returns one it answers for,
+// testARP asks the kernel for each IPv4 address and returns one it answers for,
 // or an invalid one when it keeps quiet about all.
-func answers(ctx context.Context, dir string, vips []netip.Addr) (netip.Addr, error) {
-	talker, err := askKernel(ctx, dir, vips)
+func testARP(ctx context.Context, dir string, vips []netip.Addr) (netip.Addr, error) {
+	answered, err := askKernel(ctx, dir, vips)
 	if err != nil {
 		err = fmt.Errorf("%w: %w", errNoProbe, err)
 	}
-	return talker, err
+	return answered, err
 }
 
-func askKernel(ctx context.Context, dir string, vips []netip.Addr) (talker netip.Addr, err error) {
-	lock, err := holdFile(ctx, filepath.Join(dir, "systole-realserver.arp.lock"))
+func askKernel(ctx context.Context, dir string, vips []netip.Addr) (answered netip.Addr, err error) {
+	lock, err := lockFile(ctx, filepath.Join(dir, "systole-realserver.arp.lock"))
 	if err != nil {
-		return talker, err
+		return answered, err
 	}
 	defer lock.Close()
 	hw, fd, err := probePair()
 	if err != nil {
-		return talker, err
+		return answered, err
 	}
 	defer removePair()
 	defer unix.Close(fd)
@@ -74,22 +74,22 @@ func askKernel(ctx context.Context, dir string, vips []netip.Addr) (talker netip
 		}
 		return firstAnswer(fd, vips, time.Now().Add(answerWait))
 	}
-	for end := time.Now().Add(pairWait); talker != control; {
-		if talker, err = ask(control); err != nil {
+	for end := time.Now().Add(pairWait); answered != control; {
+		if answered, err = ask(control); err != nil {
 			return netip.Addr{}, err
 		}
-		if talker != control && (time.Now().After(end) || ctx.Err() != nil) {
+		if answered != control && (time.Now().After(end) || ctx.Err() != nil) {
 			return netip.Addr{}, errors.New("no frames pass between the virtual test interfaces")
 		}
 	}
 	vips = slices.DeleteFunc(slices.Clone(vips), netip.Addr.Is6)
-	switch talker, err = ask(append(vips, control)...); {
-	case err != nil || talker == control:
+	switch answered, err = ask(append(vips, control)...); {
+	case err != nil || answered == control:
 		return netip.Addr{}, err
-	case !talker.IsValid():
+	case !answered.IsValid():
 		return netip.Addr{}, errors.New("the kernel did not answer ARP requests, even for the test interface's own address")
 	}
-	return talker, nil
+	return answered, nil
 }
 
 // probePair makes the NICs and a socket on the asking one. A pair left by a
@@ -105,8 +105,8 @@ func probePair() (hw net.HardwareAddr, fd int, err error) {
 			removePair()
 		}
 	}()
-	_ = write(map[string]string{"net/ipv6/conf/" + askedDevice + "/disable_ipv6": "1", "net/ipv6/conf/" + askingDevice + "/disable_ipv6": "1"}) // a kernel without IPv6 has neither
-	if err := write(map[string]string{"net/ipv4/conf/" + askedDevice + "/arp_ignore": "0"}); err != nil {
+	_ = writeSysctls(map[string]string{"net/ipv6/conf/" + askedDevice + "/disable_ipv6": "1", "net/ipv6/conf/" + askingDevice + "/disable_ipv6": "1"}) // a kernel without IPv6 has neither
+	if err := writeSysctls(map[string]string{"net/ipv4/conf/" + askedDevice + "/arp_ignore": "0"}); err != nil {
 		return nil, -1, err
 	}
 	asked, err := up(askedDevice)

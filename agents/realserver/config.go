@@ -107,28 +107,28 @@ func (c config) local() []netip.Addr {
 	return c.vips
 }
 
-// need is one kernel setting (below /proc/sys) and the values that will do. The
+// sysctlRule is one kernel setting (below /proc/sys) and the values that will do. The
 // first is written when the present one is none of them.
-type need struct {
-	key  string
-	will []string
+type sysctlRule struct {
+	key      string
+	accepted []string
 }
 
-// needs are the settings of the mode. towards is the device to the gateway.
+// sysctlRules are the settings of the mode. towards is the device to the gateway.
 //
 // The kernel takes the larger of all and the device for arp_ignore, arp_announce
 // and rp_filter (Documentation/networking/ip-sysctl.rst), so all decides what
 // no device may undercut.
-func (c config) needs(towards string) []need {
-	var ns []need
-	add := func(family, setting string, devices []string, will ...string) {
+func (c config) sysctlRules(towards string) []sysctlRule {
+	var ns []sysctlRule
+	add := func(family, setting string, devices []string, accepted ...string) {
 		for _, d := range devices {
-			ns = append(ns, need{"net/" + family + "/conf/" + d + "/" + setting, will})
+			ns = append(ns, sysctlRule{"net/" + family + "/conf/" + d + "/" + setting, accepted})
 		}
 	}
 	for _, vip := range c.local() {
 		if d := c.device(vip); vip.Is4() {
-			add("ipv4", "arp_ignore", []string{"all", d}, silent...)
+			add("ipv4", "arp_ignore", []string{"all", d}, arpIgnoreValues...)
 			add("ipv4", "arp_announce", []string{"all", d}, "2")
 			if c.mode == tunnel {
 				// The reply's way is not back through the tunnel: a strict filter drops the
@@ -144,10 +144,10 @@ func (c config) needs(towards string) []need {
 	if c.gateway.Is6() && towards != "" {
 		add("ipv6", "accept_redirects", []string{towards}, "0")
 	}
-	slices.SortFunc(ns, func(a, b need) int { return strings.Compare(a.key, b.key) })
-	return slices.CompactFunc(ns, func(a, b need) bool { return a.key == b.key })
+	slices.SortFunc(ns, func(a, b sysctlRule) int { return strings.Compare(a.key, b.key) })
+	return slices.CompactFunc(ns, func(a, b sysctlRule) bool { return a.key == b.key })
 }
 
-// silent are the values of arp_ignore by which a device does not answer for an
+// arpIgnoreValues are the values of arp_ignore by which a device does not answer for an
 // address that another one holds; 3 and above 8 do not keep quiet for one of lo.
-var silent = []string{"1", "2", "8"}
+var arpIgnoreValues = []string{"1", "2", "8"}

@@ -52,8 +52,8 @@ func TestNeeds(t *testing.T) {
 			continue
 		}
 		got := map[string]string{}
-		for _, n := range c.needs("eth1") {
-			got[n.key] = n.will[0]
+		for _, n := range c.sysctlRules("eth1") {
+			got[n.key] = n.accepted[0]
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", params, diff)
@@ -85,8 +85,8 @@ func FuzzRead(f *testing.F) {
 				t.Errorf("vip %v of %q", ip, vip)
 			}
 		}
-		for _, n := range c.needs("eth0") {
-			if !strings.HasPrefix(n.key, "net/ipv") || strings.Contains(n.key, "..") || len(n.will) == 0 {
+		for _, n := range c.sysctlRules("eth0") {
+			if !strings.HasPrefix(n.key, "net/ipv") || strings.Contains(n.key, "..") || len(n.accepted) == 0 {
 				t.Errorf("setting %+v", n)
 			}
 		}

@@ -17,7 +17,7 @@ import (
 const settle = time.Second
 
 const (
-	lookEvery = 100 * time.Millisecond
+	pollEvery = 100 * time.Millisecond
 	// reserve is what a stop needs after draining.
 	reserve = 2 * time.Second
 )
@@ -32,10 +32,10 @@ func (a *Agent) cannotFinish(ctx context.Context, c config) bool {
 }
 
 // awaitRequests gives the director time to hear of the drain. It then ends each connection between two requests.
-func (a *Agent) awaitRequests(ctx context.Context, c config, hearing time.Duration) {
+func (a *Agent) awaitRequests(ctx context.Context, c config, delay time.Duration) {
 	select {
 	case <-ctx.Done():
-	case <-time.After(hearing):
+	case <-time.After(delay):
 	}
 	end, _ := ctx.Deadline() // the drain has set one
 	for _, vip := range c.local() {
@@ -47,7 +47,7 @@ func (a *Agent) awaitRequests(ctx context.Context, c config, hearing time.Durati
 // await waits until count has been 0 for the time quiet, or until ctx ends; what
 // cannot be counted is taken for busy. left is the last count, -1 when unknown.
 func await(ctx context.Context, quiet time.Duration, count func() (int, error)) (left int, err error) {
-	ticker := time.NewTicker(lookEvery)
+	ticker := time.NewTicker(pollEvery)
 	defer ticker.Stop()
 	began := time.Now()
 	idle := began
@@ -86,22 +86,22 @@ const timeWait = 60 * time.Second
 
 // Of a closed connection that is remembered (net/ipv4/inet_diag.c).
 const (
-	stateTimeWait  = 6
-	timerRemembers = 3
+	stateTimeWait = 6
+	timerTimeWait = 3
 )
 
 // busy tells whether data may still go over a connection, or it has been there
 // within the time settle: short ones fall between two looks, and yet say that the
 // director goes on sending. Behind NAT that cannot be told from its own checks.
 func (c config) busy(s netquery.Socket) bool {
-	if s.State == stateTimeWait && s.Timer == timerRemembers && c.mode != nat {
+	if s.State == stateTimeWait && s.Timer == timerTimeWait && c.mode != nat {
 		return s.Expires > timeWait-settle
 	}
 	return slices.Contains(busyStates, s.State)
 }
 
-// mostCounted bounds the work of one look. The number is only reported.
-const mostCounted = 1000
+// maxCounted bounds the work of one look. The number is only reported.
+const maxCounted = 1000
 
 // connections counts the local ends of TCP connections to the service, up to [mostCounted].
 func (c config) connections() (int, error) {
@@ -111,13 +111,13 @@ func (c config) connections() (int, error) {
 			if c.busy(s) && c.serves(s.Local.Addr(), s.Local.Port()) {
 				n++
 			}
-			return n < mostCounted
+			return n < maxCounted
 		})
 		if err != nil {
 			return 0, fmt.Errorf("cannot list TCP connections: %w", err)
 		}
 	}
-	return min(n, mostCounted), nil
+	return min(n, maxCounted), nil
 }
 
 // sockets selects those that may belong to the service.

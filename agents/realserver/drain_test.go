@@ -44,7 +44,7 @@ func TestAwait(t *testing.T) {
 					return 0, tt.fails
 				})
 				took := time.Since(began)
-				if left != tt.left || !errors.Is(err, tt.fails) || took < tt.took-lookEvery || took > tt.took+lookEvery {
+				if left != tt.left || !errors.Is(err, tt.fails) || took < tt.took-pollEvery || took > tt.took+pollEvery {
 					t.Errorf("%d left, %v, after %v; want %d after %v", left, err, took, tt.left, tt.took)
 				}
 			})
@@ -70,22 +70,22 @@ func TestSlowWordIsPartOfTheLimit(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			synctest.Test(t, func(t *testing.T) {
-				var said error
+				var output error
 				a := New(Config{Dir: dir, Log: slog.New(slog.DiscardHandler), Attribute: func(ctx context.Context, _ resources.Op, _, _ string) error {
 					select {
 					case <-time.After(word):
 					case <-ctx.Done():
-						said = ctx.Err()
+						output = ctx.Err()
 					}
-					return said
+					return output
 				}})
 				const whole = 20 * time.Second
 				ctx, cancel := context.WithTimeout(t.Context(), whole)
 				defer cancel()
 				began := time.Now()
 				note := a.drain(ctx, c, resources.Op{}, "rs")
-				if took := time.Since(began); took != whole-reserve || (said != nil) != (word > whole) || !strings.HasSuffix(note, ": 1") {
-					t.Errorf("after %v: %q, the word: %v; want one connection left after %v", took, note, said, whole-reserve)
+				if took := time.Since(began); took != whole-reserve || (output != nil) != (word > whole) || !strings.HasSuffix(note, ": 1") {
+					t.Errorf("after %v: %q, the word: %v; want one connection left after %v", took, note, output, whole-reserve)
 				}
 			})
 		})
@@ -100,8 +100,8 @@ func TestBusy(t *testing.T) {
 	}{
 		{"established", netquery.Socket{State: 1}, true, true},
 		{"listening", netquery.Socket{State: 10}, false, false},
-		{"closed just now", netquery.Socket{State: stateTimeWait, Timer: timerRemembers, Expires: 59_900 * time.Millisecond}, true, false},
-		{"closed two seconds ago", netquery.Socket{State: stateTimeWait, Timer: timerRemembers, Expires: 58_000 * time.Millisecond}, false, false},
+		{"closed just now", netquery.Socket{State: stateTimeWait, Timer: timerTimeWait, Expires: 59_900 * time.Millisecond}, true, false},
+		{"closed two seconds ago", netquery.Socket{State: stateTimeWait, Timer: timerTimeWait, Expires: 58_000 * time.Millisecond}, false, false},
 	} {
 		if dr, nat := (config{}).busy(tt.s), (config{mode: nat}).busy(tt.s); dr != tt.dr || nat != tt.nat {
 			t.Errorf("%s: busy %v, behind NAT %v; want %v, %v", tt.what, dr, nat, tt.dr, tt.nat)

@@ -25,9 +25,9 @@ type ledger struct {
 	Users map[string][]string `json:"users"`
 	// Settings has the changed settings, by their path below /proc/sys.
 	Settings map[string]change `json:"settings"`
-	// Told has the resources that have asked the director for no new connections, with a node attribute. When they run
+	// Draining has the resources that have asked the director for no new connections, with a node attribute. When they run
 	// again, the attribute must be removed.
-	Told map[string]bool `json:"told,omitempty"`
+	Draining map[string]bool `json:"told,omitempty"`
 }
 
 type change struct {
@@ -37,20 +37,20 @@ type change struct {
 
 // enter records that a resource needs settings, and other things by their names. now has the present values of the
 // settings. It returns the values that the caller must write to the kernel.
-func (l *ledger) enter(user string, needs []need, now map[string]string, things ...string) (write map[string]string) {
+func (l *ledger) enter(user string, needs []sysctlRule, now map[string]string, things ...string) (write map[string]string) {
 	write = map[string]string{}
 	keys := append([]string{}, things...)
 	for _, n := range needs {
 		keys = append(keys, n.key)
-		if slices.Contains(n.will, now[n.key]) {
+		if slices.Contains(n.accepted, now[n.key]) {
 			continue
 		}
-		write[n.key] = n.will[0]
+		write[n.key] = n.accepted[0]
 		before := now[n.key]
 		if known, ok := l.Settings[n.key]; ok {
 			before = known.Before // somebody has changed our value; keep the one from before the first start
 		}
-		l.Settings[n.key] = change{Before: before, Set: n.will[0]}
+		l.Settings[n.key] = change{Before: before, Set: n.accepted[0]}
 	}
 	l.Users[user] = keys
 	return write
@@ -59,20 +59,20 @@ func (l *ledger) enter(user string, needs []need, now map[string]string, things 
 // runs says whether the resource was started here and not stopped since.
 func (l *ledger) runs(user string) bool { return l.Users[user] != nil }
 
-// tell records whether the resource has asked for no new connections.
-func (l *ledger) tell(user string, told bool) {
-	if !told {
-		delete(l.Told, user)
+// setDraining records whether the resource has asked for no new connections.
+func (l *ledger) setDraining(user string, draining bool) {
+	if !draining {
+		delete(l.Draining, user)
 		return
 	}
-	if l.Told == nil {
-		l.Told = map[string]bool{}
+	if l.Draining == nil {
+		l.Draining = map[string]bool{}
 	}
-	l.Told[user] = true
+	l.Draining[user] = true
 }
 
-// alone says whether no other resource needs a thing.
-func (l *ledger) alone(user, thing string) bool {
+// onlyUser says whether no other resource needs a thing.
+func (l *ledger) onlyUser(user, thing string) bool {
 	for other, keys := range l.Users {
 		if other != user && slices.Contains(keys, thing) {
 			return false
@@ -87,7 +87,7 @@ func (l *ledger) leave(user string, now map[string]string) (write map[string]str
 	write = map[string]string{}
 	delete(l.Users, user)
 	for key, c := range l.Settings {
-		if !l.alone(user, key) {
+		if !l.onlyUser(user, key) {
 			continue
 		}
 		if now[key] == c.Set {
@@ -98,9 +98,9 @@ func (l *ledger) leave(user string, now map[string]string) (write map[string]str
 	return write
 }
 
-// book is the ledger's file, opened and locked. The lock is needed because the daemon and stand-alone scripts may use the
+// lockedLedger is the ledger's file, opened and locked. The lock is needed because the daemon and stand-alone scripts may use the
 // file at the same time.
-type book struct {
+type lockedLedger struct {
 	path string
 	lock *os.File
 	ledger
@@ -109,12 +109,12 @@ type book struct {
 // errDamaged means that the earlier settings are not known any more. A stop still removes the addresses.
 var errDamaged = errors.New("is damaged (remove the file, then restore the net.ipv4.conf settings with sysctl or by rebooting)")
 
-const bookName = "systole-realserver.json"
+const ledgerName = "systole-realserver.json"
 
-// peek reads the ledger without a lock.
-func peek(dir string) (ledger, error) {
+// readLedger reads the ledger without a lock.
+func readLedger(dir string) (ledger, error) {
 	l := ledger{Users: map[string][]string{}, Settings: map[string]change{}}
-	path := filepath.Join(dir, bookName)
+	path := filepath.Join(dir, ledgerName)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return l, nil
@@ -132,14 +132,14 @@ func peek(dir string) (ledger, error) {
 	return l, nil
 }
 
-// openBook locks the ledger until close, and reads it.
-func openBook(ctx context.Context, dir string) (*book, error) {
-	b := &book{path: filepath.Join(dir, bookName)}
+// lockLedger locks the ledger until close, and reads it.
+func lockLedger(ctx context.Context, dir string) (*lockedLedger, error) {
+	b := &lockedLedger{path: filepath.Join(dir, ledgerName)}
 	var err error
-	if b.lock, err = holdFile(ctx, b.path+".lock"); err != nil {
+	if b.lock, err = lockFile(ctx, b.path+".lock"); err != nil {
 		return nil, err
 	}
-	if b.ledger, err = peek(dir); err != nil {
+	if b.ledger, err = readLedger(dir); err != nil {
 		b.close()
 		return nil, err
 	}
@@ -149,8 +149,8 @@ func openBook(ctx context.Context, dir string) (*book, error) {
 // lockEvery is the time between two attempts to get the lock. Others hold it for a few milliseconds.
 const lockEvery = 10 * time.Millisecond
 
-// holdFile creates the file if necessary, and locks it. The lock ends when the file is closed.
-func holdFile(ctx context.Context, path string) (*os.File, error) {
+// lockFile creates the file if necessary, and locks it. The lock ends when the file is closed.
+func lockFile(ctx context.Context, path string) (*os.File, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func holdFile(ctx context.Context, path string) (*os.File, error) {
 	}
 }
 
-func (b *book) save() error {
+func (b *lockedLedger) save() error {
 	text, err := json.MarshalIndent(b.ledger, "", "  ")
 	if err != nil {
 		return err
@@ -187,8 +187,8 @@ func (b *book) save() error {
 }
 
 // close releases the lock. It does not save: call save before.
-func (b *book) close() { b.lock.Close() }
+func (b *lockedLedger) close() { b.lock.Close() }
 
 func (l *ledger) clone() ledger {
-	return ledger{Users: maps.Clone(l.Users), Settings: maps.Clone(l.Settings), Told: maps.Clone(l.Told)}
+	return ledger{Users: maps.Clone(l.Users), Settings: maps.Clone(l.Settings), Draining: maps.Clone(l.Draining)}
 }

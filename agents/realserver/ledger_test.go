@@ -19,7 +19,7 @@ func newWorld(t *testing.T, kernel map[string]string) *world {
 	return &world{ledger{Users: map[string][]string{}, Settings: map[string]change{}}, t, kernel}
 }
 
-func (w *world) start(user string, needs ...need) {
+func (w *world) start(user string, needs ...sysctlRule) {
 	for k, v := range w.enter(user, needs, w.kernel) {
 		w.kernel[k] = v
 	}
@@ -38,7 +38,7 @@ func (w *world) is(when string, want map[string]string) {
 	}
 }
 
-var ignore, announce = need{"ignore", silent}, need{"announce", []string{"2"}}
+var ignore, announce = sysctlRule{"ignore", arpIgnoreValues}, sysctlRule{"announce", []string{"2"}}
 
 func TestLastUserRestores(t *testing.T) {
 	w := newWorld(t, map[string]string{"ignore": "0", "announce": "1"})
@@ -82,27 +82,27 @@ func TestChangedMeanwhile(t *testing.T) {
 
 func TestBook(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
-	b, err := openBook(t.Context(), dir)
+	b, err := lockLedger(t.Context(), dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.enter("a", []need{ignore}, map[string]string{"ignore": "0"}, "thing")
+	b.enter("a", []sysctlRule{ignore}, map[string]string{"ignore": "0"}, "thing")
 	if err := b.save(); err != nil {
 		t.Fatal(err)
 	}
 	b.close()
-	l, err := peek(dir)
+	l, err := readLedger(dir)
 	if diff := cmp.Diff(b.ledger, l); diff != "" || err != nil {
 		t.Errorf("read back: %v\n%s", err, diff)
 	}
-	if !l.runs("a") || l.runs("b") || l.alone("b", "thing") || !l.alone("a", "thing") {
+	if !l.runs("a") || l.runs("b") || l.onlyUser("b", "thing") || !l.onlyUser("a", "thing") {
 		t.Errorf("who relies on what: %+v", l)
 	}
 	for _, text := range []string{"", "{", "{}", `{"users":[]}`} {
-		if err := os.WriteFile(filepath.Join(dir, bookName), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, ledgerName), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := openBook(t.Context(), dir); err == nil {
+		if _, err := lockLedger(t.Context(), dir); err == nil {
 			t.Errorf("%q was read", text)
 		}
 	}

@@ -47,8 +47,8 @@ type Config struct {
 
 // Agent is safe for concurrent use.
 type Agent struct {
-	cfg    Config
-	talker func(ctx context.Context, dir string, vips []netip.Addr) (netip.Addr, error) // answers
+	cfg     Config
+	arpTest func(ctx context.Context, dir string, vips []netip.Addr) (netip.Addr, error) // answers
 }
 
 // New makes the agent.
@@ -56,7 +56,7 @@ func New(cfg Config) *Agent {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Agent{cfg, answers}
+	return &Agent{cfg, testARP}
 }
 
 // DrainAttribute begins the name of the node attribute by which a real server
@@ -71,7 +71,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	user, note := cmp.Or(op.Instance, op.Resource), ""
 	c, err := read(op.Params)
 	if err != nil {
-		if l, unread := peek(a.cfg.Dir); (op.Action == resources.ActionStop || op.IsProbe()) && (unread != nil || l.runs(user)) {
+		if l, unread := readLedger(a.cfg.Dir); (op.Action == resources.ActionStop || op.IsProbe()) && (unread != nil || l.runs(user)) {
 			return failed("the resource's parameters have changed since it was started, and the new values are not valid: " + err.Error())
 		}
 		return ocferr.Configured(err)
@@ -84,7 +84,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionMonitor, "status":
 		return a.monitor(ctx, c, op, user)
 	case resources.ActionValidateAll:
-		_, err = c.towards()
+		_, err = c.gatewayDevice()
 	default:
 		return resources.Result{Code: resources.ErrUnimplemented, Reason: ocferr.Unsupported(Metadata.Name, op.Action).Error()}
 	}
@@ -94,8 +94,8 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return resources.Result{Output: note}
 }
 
-// things are what the ledger counts besides settings.
-func (c config) things() []string {
+// ledgerItems are what the ledger counts besides settings.
+func (c config) ledgerItems() []string {
 	names := c.routing()
 	for _, vip := range c.local() {
 		names = append(names, addressName(vip, c.device(vip)))
@@ -106,7 +106,7 @@ func (c config) things() []string {
 func addressName(vip netip.Addr, device string) string { return fmt.Sprintf("%v on %s", vip, device) }
 
 func (a *Agent) start(ctx context.Context, c config, op resources.Op, user string) (note string, err error) {
-	if err := a.quieten(ctx, c, user); err != nil {
+	if err := a.applySysctls(ctx, c, user); err != nil {
 		return "", err
 	}
 	for _, vip := range c.local() {
@@ -117,25 +117,25 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op, user strin
 		if len(have) > 0 { // ours from before, or the director's: then it is on its NIC
 			continue
 		}
-		if err := hold(vip, c.device(vip)); err != nil {
+		if err := addAddress(vip, c.device(vip)); err != nil {
 			return "", err
 		}
 	}
-	device, err := c.towards()
+	device, err := c.gatewayDevice()
 	if err == nil {
-		err = c.lead(device)
+		err = c.addRoutes(device)
 	}
 	if err != nil {
 		return "", err
 	}
-	talker, err := a.talker(ctx, a.cfg.Dir, c.local())
-	if talker.IsValid() {
-		return "", errors.Join(fmt.Errorf("the kernel answers ARP requests for the virtual IP %v although the arp_ignore sysctl should prevent this; the agent is removing the address from this node so that clients do not bypass the director", talker), c.withdraw(func(string) bool { return true }))
+	answered, err := a.arpTest(ctx, a.cfg.Dir, c.local())
+	if answered.IsValid() {
+		return "", errors.Join(fmt.Errorf("the kernel answers ARP requests for the virtual IP %v although the arp_ignore sysctl should prevent this; the agent is removing the address from this node so that clients do not bypass the director", answered), c.removeAddresses(func(string) bool { return true }))
 	}
 	if err != nil {
 		note = err.Error()
 	}
-	return join(note, a.takeBack(ctx, op, user)), nil
+	return join(note, a.undrain(ctx, op, user)), nil
 }
 
 // Restorer returns a function that sets the kernel's settings, the addresses and the routes again.
@@ -146,10 +146,10 @@ func (a *Agent) Restorer(op resources.Op) func(context.Context) error {
 	}
 	user := cmp.Or(op.Instance, op.Resource)
 	return func(ctx context.Context) error {
-		if l, err := peek(a.cfg.Dir); err != nil || !l.runs(user) {
+		if l, err := readLedger(a.cfg.Dir); err != nil || !l.runs(user) {
 			return retry.Final(errors.New("the resource is not on record as started"))
 		}
-		if _, err := c.towards(); err != nil {
+		if _, err := c.gatewayDevice(); err != nil {
 			return err // the device may get its address back
 		}
 		if _, err := a.start(ctx, c, op, user); err != nil {
@@ -159,18 +159,18 @@ func (a *Agent) Restorer(op resources.Op) func(context.Context) error {
 	}
 }
 
-// takeBack removes the attribute of the last stop, now that the address is here. When
+// undrain removes the attribute of the last stop, now that the address is here. When
 // the cluster does not take it, the node stays drained, which is safe, and the
 // next monitor tries again.
-func (a *Agent) takeBack(ctx context.Context, op resources.Op, user string) (note string) {
-	l, err := peek(a.cfg.Dir)
-	if err != nil || !l.Told[user] || a.cfg.Attribute == nil {
+func (a *Agent) undrain(ctx context.Context, op resources.Op, user string) (note string) {
+	l, err := readLedger(a.cfg.Dir)
+	if err != nil || !l.Draining[user] || a.cfg.Attribute == nil {
 		return ""
 	}
 	asking, cancel := context.WithTimeout(ctx, attributeWait)
 	defer cancel()
 	if err = a.cfg.Attribute(asking, op, DrainAttribute+user, ""); err == nil {
-		err = a.tell(ctx, user, false)
+		err = a.saveDraining(ctx, user, false)
 	}
 	if err != nil {
 		a.cfg.Log.Warn("cannot tell the director to stop draining this node; the next monitor will try again", "rsc", op.Resource, "err", err)
@@ -179,14 +179,14 @@ func (a *Agent) takeBack(ctx context.Context, op resources.Op, user string) (not
 	return ""
 }
 
-// tell notes in the ledger whether no new connections are wanted.
-func (a *Agent) tell(ctx context.Context, user string, told bool) error {
-	b, err := openBook(ctx, a.cfg.Dir)
+// saveDraining notes in the ledger whether no new connections are wanted.
+func (a *Agent) saveDraining(ctx context.Context, user string, draining bool) error {
+	b, err := lockLedger(ctx, a.cfg.Dir)
 	if err != nil {
 		return err
 	}
 	defer b.close()
-	b.ledger.tell(user, told)
+	b.ledger.setDraining(user, draining)
 	return b.save()
 }
 
@@ -195,61 +195,61 @@ func join(notes ...string) string {
 	return strings.Join(slices.DeleteFunc(notes, func(s string) bool { return s == "" }), "; ")
 }
 
-// quieten makes the kernel keep quiet about the addresses, before they appear.
-func (a *Agent) quieten(ctx context.Context, c config, user string) error {
+// applySysctls makes the kernel keep quiet about the addresses, before they appear.
+func (a *Agent) applySysctls(ctx context.Context, c config, user string) error {
 	for _, vip := range c.local() {
 		if c.mode != tunnel {
 			break
 		}
-		if err := raise(c.device(vip)); err != nil {
+		if err := ensureDevice(c.device(vip)); err != nil {
 			return err
 		}
 	}
-	device, err := c.towards()
+	device, err := c.gatewayDevice()
 	if err != nil {
 		return err
 	}
-	b, err := openBook(ctx, a.cfg.Dir)
+	b, err := lockLedger(ctx, a.cfg.Dir)
 	if err != nil {
 		return err
 	}
 	defer b.close()
-	needs := c.needs(device)
-	now, err := present(keysOf(needs))
+	needs := c.sysctlRules(device)
+	now, err := readSysctls(keysOf(needs))
 	if err != nil {
 		return err
 	}
-	todo := b.enter(user, needs, now, c.things()...)
+	todo := b.enter(user, needs, now, c.ledgerItems()...)
 	if err := b.save(); err != nil {
 		return fmt.Errorf("cannot save the original kernel settings, which must be restored when the resource stops: %w", err)
 	}
-	if err := write(todo); err != nil {
+	if err := writeSysctls(todo); err != nil {
 		return err
 	}
-	wrong, err := c.wrong(needs)
+	wrong, err := c.wrongSetting(needs)
 	if err == nil && wrong != "" {
 		err = errors.New(wrong)
 	}
 	return err
 }
 
-// wrong says which setting lets the kernel answer for an address of another
+// wrongSetting says which setting lets the kernel answer for an address of another
 // device, or else breaks the mode; "" when none does.
-func (c config) wrong(needs []need) (string, error) {
+func (c config) wrongSetting(needs []sysctlRule) (string, error) {
 	wrong, err := unmet(needs)
 	if err != nil || wrong != "" {
 		return wrong, err
 	}
 	if slices.ContainsFunc(c.local(), netip.Addr.Is4) {
-		return talkative()
+		return findAnsweringDevice()
 	}
 	return "", nil
 }
 
 func (a *Agent) stop(ctx context.Context, c config, op resources.Op, user string) (note string, err error) {
-	l, err := peek(a.cfg.Dir)
+	l, err := readLedger(a.cfg.Dir)
 	if errors.Is(err, errDamaged) {
-		return a.abandon(c, err)
+		return a.stopWithoutLedger(c, err)
 	}
 	if err != nil {
 		return "", err
@@ -257,13 +257,13 @@ func (a *Agent) stop(ctx context.Context, c config, op resources.Op, user string
 	if l.runs(user) {
 		note = a.drain(ctx, c, op, user)
 	}
-	b, err := openBook(ctx, a.cfg.Dir)
+	b, err := lockLedger(ctx, a.cfg.Dir)
 	if err != nil {
 		return note, err
 	}
 	defer b.close()
-	alone := func(thing string) bool { return b.alone(user, thing) }
-	if err := errors.Join(c.withdraw(alone), c.removeRoutes(alone)); err != nil {
+	alone := func(thing string) bool { return b.onlyUser(user, thing) }
+	if err := errors.Join(c.removeAddresses(alone), c.removeRoutes(alone)); err != nil {
 		return note, err
 	}
 	now := map[string]string{}
@@ -272,29 +272,29 @@ func (a *Agent) stop(ctx context.Context, c config, op resources.Op, user string
 	}
 	// The kernel first: if this process ends in between, the next stop does it again.
 	before := b.ledger.clone()
-	if err := write(before.leave(user, now)); err != nil {
+	if err := writeSysctls(before.leave(user, now)); err != nil {
 		return note, err
 	}
 	b.ledger = before
 	return note, b.save()
 }
 
-// abandon is a stop without a ledger to go by: what could harm goes, the settings
+// stopWithoutLedger is a stop without a ledger to go by: what could harm goes, the settings
 // that keep the node quiet stay, and the file is put aside.
-func (a *Agent) abandon(c config, why error) (note string, err error) {
+func (a *Agent) stopWithoutLedger(c config, why error) (note string, err error) {
 	everything := func(string) bool { return true }
-	path := filepath.Join(a.cfg.Dir, bookName)
+	path := filepath.Join(a.cfg.Dir, ledgerName)
 	a.cfg.Log.Warn("kernel settings were not restored", "err", why)
-	return why.Error(), errors.Join(c.withdraw(everything), c.removeRoutes(everything), os.Rename(path, path+".damaged"))
+	return why.Error(), errors.Join(c.removeAddresses(everything), c.removeRoutes(everything), os.Rename(path, path+".damaged"))
 }
 
-// withdraw takes the addresses away that nobody else relies on. One that an
+// removeAddresses takes the addresses away that nobody else relies on. One that an
 // active director has on a NIC is not ours.
-func (c config) withdraw(alone func(thing string) bool) error {
+func (c config) removeAddresses(alone func(thing string) bool) error {
 	var errs []error
 	for _, vip := range c.local() {
 		if d := c.device(vip); alone(addressName(vip, d)) {
-			errs = append(errs, drop(vip, d))
+			errs = append(errs, removeAddress(vip, d))
 		}
 	}
 	return errors.Join(errs...)
@@ -319,7 +319,7 @@ func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user strin
 	if a.cfg.Attribute == nil {
 		quiet = 0
 	} else {
-		err := a.tell(ctx, user, true)
+		err := a.saveDraining(ctx, user, true)
 		if err == nil {
 			err = a.cfg.Attribute(ctx, op, DrainAttribute+user, "true")
 		}
@@ -340,14 +340,14 @@ func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user strin
 	}
 	a.cfg.Log.Warn("stopped with connections still open", "rsc", op.Resource, "count", left, "took", took, "err", err)
 	outcome := fmt.Sprintf("waited %v for connections to close; connections still open: %d", took, left)
-	if left == mostCounted {
+	if left == maxCounted {
 		outcome += " or more"
 	}
 	return outcome
 }
 
 func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user string) resources.Result {
-	l, err := peek(a.cfg.Dir)
+	l, err := readLedger(a.cfg.Dir)
 	if err != nil {
 		return unknown(err)
 	}
@@ -369,11 +369,11 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user str
 	} else if n > 0 {
 		return failed("virtual addresses missing from this node: " + strings.Join(gone, ", "))
 	}
-	device, err := c.towards()
+	device, err := c.gatewayDevice()
 	if err != nil {
 		return failed(err.Error())
 	}
-	wrong, err := c.wrong(c.needs(device))
+	wrong, err := c.wrongSetting(c.sysctlRules(device))
 	if err == nil && wrong == "" {
 		wrong, err = c.missing()
 	}
@@ -385,13 +385,13 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user str
 	case op.IsProbe():
 		return resources.Result{}
 	}
-	note := a.takeBack(ctx, op, user)
+	note := a.undrain(ctx, op, user)
 	if !slices.ContainsFunc(c.local(), netip.Addr.Is4) {
 		return resources.Result{Output: note}
 	}
-	talker, err := a.talker(ctx, a.cfg.Dir, c.local())
-	if talker.IsValid() {
-		return failed(fmt.Sprintf("this node answers ARP requests for the virtual IP %v, so clients may bypass the director", talker))
+	answered, err := a.arpTest(ctx, a.cfg.Dir, c.local())
+	if answered.IsValid() {
+		return failed(fmt.Sprintf("this node answers ARP requests for the virtual IP %v, so clients may bypass the director", answered))
 	}
 	if err != nil {
 		note = join(note, err.Error())

@@ -27,14 +27,14 @@ import (
 
 // rig is an agent on the near end of a wire.
 type rig struct {
-	t    *testing.T
-	w    *nstest.Wire
-	s    *nstest.Socket
-	a    *Agent
-	dir  string
-	mu   sync.Mutex
-	said []string // attributes set, "name=value"
-	deaf bool     // the cluster takes none
+	t      *testing.T
+	w      *nstest.Wire
+	s      *nstest.Socket
+	a      *Agent
+	dir    string
+	mu     sync.Mutex
+	output []string // attributes set, "name=value"
+	deaf   bool     // the cluster takes none
 }
 
 func newRig(t *testing.T) *rig {
@@ -52,7 +52,7 @@ func (r *rig) restart() {
 		if r.deaf {
 			return errors.New("no quorum")
 		}
-		r.said = append(r.said, name+"="+value)
+		r.output = append(r.output, name+"="+value)
 		return nil
 	}})
 }
@@ -88,7 +88,7 @@ func settings(t *testing.T) map[string]string {
 			keys = append(keys, "net/ipv4/conf/"+d+"/"+s)
 		}
 	}
-	now, err := present(keys)
+	now, err := readSysctls(keys)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,8 +96,8 @@ func settings(t *testing.T) map[string]string {
 }
 
 const (
-	patience = 30 * time.Second       // something must come; a busy machine takes its time
-	silence  = 200 * time.Millisecond // nothing may come
+	testTimeout = 30 * time.Second       // something must come; a busy machine takes its time
+	silence     = 200 * time.Millisecond // nothing may come
 )
 
 // wireAnswers asks the link who has the address, as a router would, and tells
@@ -153,7 +153,7 @@ func (r *rig) takes(addr string) bool {
 			r.t.Error(err)
 		}
 	})
-	r.must(conn.SetReadDeadline(time.Now().Add(patience)))
+	r.must(conn.SetReadDeadline(time.Now().Add(testTimeout)))
 	n, err := conn.Read(make([]byte, 16))
 	return err == nil && n == 5
 }
@@ -200,7 +200,7 @@ func TestDirectRouting(t *testing.T) {
 	if a, b := addressesOf(t, vip4), addressesOf(t, vip6); len(a)+len(b) != 0 {
 		t.Errorf("after the stop the addresses are on %v and %v", a, b)
 	}
-	// The director is told at a stop, and when the address is back: if the cluster
+	// The director is notified at a stop, and when the address is back: if the cluster
 	// does not take that, the next monitor says it again.
 	r.deaf = true
 	r.run("rs", resources.ActionStart, resources.OK, rs)
@@ -208,8 +208,8 @@ func TestDirectRouting(t *testing.T) {
 	r.deaf = false
 	r.run("rs", resources.ActionMonitor, resources.OK, rs)
 	r.run("rs", resources.ActionMonitor, resources.OK, rs)
-	if want := []string{"lvs-drain-rs=true", "lvs-drain-rs="}; !slices.Equal(r.said, want) {
-		t.Errorf("attributes: %q, want %q", r.said, want)
+	if want := []string{"lvs-drain-rs=true", "lvs-drain-rs="}; !slices.Equal(r.output, want) {
+		t.Errorf("attributes: %q, want %q", r.output, want)
 	}
 	r.run("rs", "promote", resources.ErrUnimplemented, rs)
 	r.run("rs", resources.ActionStart, resources.ErrConfigured, "vip=x")
@@ -224,23 +224,23 @@ func TestAnswersAreHeard(t *testing.T) {
 	r := newRig(t)
 	vips := []netip.Addr{netip.MustParseAddr(vip4), netip.MustParseAddr(vip6)}
 	for _, ip := range vips {
-		r.must(hold(ip, loopback))
+		r.must(addAddress(ip, loopback))
 	}
-	if !r.wireAnswers(vip4, patience) {
+	if !r.wireAnswers(vip4, testTimeout) {
 		t.Error("the kernel does not answer for an address of lo: this test hears nothing")
 	}
 	if r.wireAnswers(vip6, silence) {
 		t.Error("the kernel answers for an IPv6 address of lo: it needs keeping quiet, too")
 	}
-	if talker, err := answers(t.Context(), r.dir, vips); err != nil || talker != vips[0] {
-		t.Errorf("asked itself, the kernel answers for %v, %v", talker, err)
+	if answered, err := testARP(t.Context(), r.dir, vips); err != nil || answered != vips[0] {
+		t.Errorf("asked itself, the kernel answers for %v, %v", answered, err)
 	}
 	if _, err := netlink.LinkByName(askedDevice); err == nil {
 		t.Error("the cards of the test stay")
 	}
-	r.must(write(map[string]string{"net/ipv4/conf/all/arp_ignore": "1"}))
-	if talker, err := answers(t.Context(), r.dir, vips); err != nil || talker.IsValid() {
-		t.Errorf("asked itself with arp_ignore, the kernel answers for %v, %v", talker, err)
+	r.must(writeSysctls(map[string]string{"net/ipv4/conf/all/arp_ignore": "1"}))
+	if answered, err := testARP(t.Context(), r.dir, vips); err != nil || answered.IsValid() {
+		t.Errorf("asked itself with arp_ignore, the kernel answers for %v, %v", answered, err)
 	}
 }
 
@@ -252,7 +252,7 @@ func TestKernelAnswersInSpite(t *testing.T) {
 	r := newRig(t)
 	const rs = "vip=" + vip4
 	talks := func(_ context.Context, _ string, vips []netip.Addr) (netip.Addr, error) { return vips[0], nil }
-	r.a.talker = talks
+	r.a.arpTest = talks
 	if res := r.run("rs", resources.ActionStart, resources.ErrGeneric, rs); !strings.Contains(res.Reason, "answers ARP requests for the virtual IP "+vip4) {
 		t.Errorf("the start failed for another reason: %s", res.Reason)
 	}
@@ -261,7 +261,7 @@ func TestKernelAnswersInSpite(t *testing.T) {
 	}
 	r.restart()
 	r.run("rs", resources.ActionStart, resources.OK, rs)
-	r.a.talker = talks
+	r.a.arpTest = talks
 	if res := r.run("rs", resources.ActionMonitor, resources.ErrGeneric, rs); !strings.Contains(res.Reason, "answers ARP requests for the virtual IP "+vip4) {
 		t.Errorf("the monitor failed for another reason: %s", res.Reason)
 	}
@@ -326,24 +326,24 @@ func TestMonitorSeesWhatBreaksIt(t *testing.T) {
 	} {
 		now, err := sysctl(key)
 		r.must(err)
-		r.must(write(map[string]string{key: value}))
+		r.must(writeSysctls(map[string]string{key: value}))
 		res := r.run("rs", resources.ActionMonitor, resources.ErrGeneric, rs)
 		if name := strings.ReplaceAll(key, "/", "."); !strings.Contains(res.Reason, name) {
 			t.Errorf("%s=%s: the reason is %q", name, value, res.Reason)
 		}
-		r.must(write(map[string]string{key: now}))
+		r.must(writeSysctls(map[string]string{key: now}))
 		r.run("rs", resources.ActionMonitor, resources.OK, rs)
 	}
 	noticed := make(chan bool, 1)
 	go func() {
 		noticed <- r.a.Watch(t.Context(), resources.Op{Resource: "rs", Action: resources.ActionMonitor, Params: parameters(rs)})
 	}()
-	r.must(drop(netip.MustParseAddr(vip4), loopback))
+	r.must(removeAddress(netip.MustParseAddr(vip4), loopback))
 	if !<-noticed {
 		t.Error("the watch does not notice that an address has gone")
 	}
 	r.run("rs", resources.ActionMonitor, resources.ErrGeneric, rs)
-	r.must(drop(netip.MustParseAddr(vip6), loopback))
+	r.must(removeAddress(netip.MustParseAddr(vip6), loopback))
 	r.run("rs", resources.ActionMonitor, resources.NotRunning, rs)
 	r.run("rs", resources.ActionStart, resources.OK, rs)
 	r.run("rs", resources.ActionMonitor, resources.OK, rs)
@@ -357,7 +357,7 @@ func TestDamagedLedger(t *testing.T) {
 	r := newRig(t)
 	const rs = "vip=" + vip4
 	r.run("rs", resources.ActionStart, resources.OK, rs)
-	r.must(os.WriteFile(filepath.Join(r.dir, bookName), []byte("{"), 0o600))
+	r.must(os.WriteFile(filepath.Join(r.dir, ledgerName), []byte("{"), 0o600))
 	r.run("rs", resources.ActionStart, resources.ErrGeneric, rs)
 	if res := r.run("rs", resources.ActionMonitor, resources.ErrGeneric, rs); res.Status != resources.StatusError {
 		t.Errorf("the monitor says %+v", res)
@@ -407,9 +407,9 @@ func TestDirectorOnTheSameNode(t *testing.T) {
 	r.must(err)
 	// As IPaddr2 with lvs_support does it.
 	r.must(netlink.AddrAdd(near, onCard))
-	r.must(drop(netip.MustParseAddr(vip4), loopback))
+	r.must(removeAddress(netip.MustParseAddr(vip4), loopback))
 	r.run("rs", resources.ActionMonitor, resources.OK, rs)
-	if !r.wireAnswers(vip4, patience) {
+	if !r.wireAnswers(vip4, testTimeout) {
 		t.Error("the active director does not answer for its address")
 	}
 	r.run("rs", resources.ActionStop, resources.OK, rs)
@@ -420,7 +420,7 @@ func TestDirectorOnTheSameNode(t *testing.T) {
 	if got := addressesOf(t, vip4); !slices.Equal(got, []string{r.w.Near}) {
 		t.Errorf("after the real server has started the address is on %v", got)
 	}
-	r.must(hold(netip.MustParseAddr(vip4), loopback))
+	r.must(addAddress(netip.MustParseAddr(vip4), loopback))
 	r.must(netlink.AddrDel(near, onCard))
 	r.run("rs", resources.ActionMonitor, resources.OK, rs)
 	if r.wireAnswers(vip4, silence) {
@@ -428,8 +428,8 @@ func TestDirectorOnTheSameNode(t *testing.T) {
 	}
 }
 
-// A stop waits for the connections there are, after it has said that no new
-// ones are wanted, and leaves what it said standing.
+// A stop waits for the connections there are, after it has reported that no new
+// ones are wanted, and leaves that attribute set.
 func TestStopDrains(t *testing.T) {
 	if !nstest.Isolated(t) {
 		return
@@ -462,7 +462,7 @@ func TestStopDrains(t *testing.T) {
 	select {
 	case res := <-stopped:
 		t.Fatalf("stopped with a connection left: %+v", res)
-	case <-time.After(settle + 3*lookEvery):
+	case <-time.After(settle + 3*pollEvery):
 	}
 	if !slices.Equal(addressesOf(t, vip4), []string{loopback}) {
 		t.Error("the address went before the connection")
@@ -472,7 +472,7 @@ func TestStopDrains(t *testing.T) {
 	if res := <-stopped; res.Code != resources.OK || !strings.HasPrefix(res.Output, "drained in ") {
 		t.Errorf("the stop ended with %+v", res)
 	}
-	if last := r.said[len(r.said)-1]; last != "lvs-drain-rs=true" {
+	if last := r.output[len(r.output)-1]; last != "lvs-drain-rs=true" {
 		t.Errorf("what the director was told last: %s", last)
 	}
 }
@@ -580,7 +580,7 @@ func TestNATRoutes(t *testing.T) {
 	_, err = c.WriteTo([]byte("reply"), &net.UDPAddr{IP: net.ParseIP("192.0.2.77"), Port: 4711})
 	r.must(err)
 	asked := ""
-	for end := time.Now().Add(patience); asked == "" && time.Now().Before(end); {
+	for end := time.Now().Add(testTimeout); asked == "" && time.Now().Before(end); {
 		b, err := r.s.Receive(100)
 		r.must(err)
 		if a, err := frame.ParseARP(b); err == nil && a.Op == frame.Request {
@@ -623,7 +623,7 @@ func TestTunnel(t *testing.T) {
 		return
 	}
 	r := newRig(t)
-	if err := raise("tunl0"); err != nil {
+	if err := ensureDevice("tunl0"); err != nil {
 		t.Skip("needs the kernel module ipip: ", err)
 	}
 	const rs = "vip=" + vip4 + ",mode=tun,drain_timeout=0"

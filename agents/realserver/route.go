@@ -40,8 +40,8 @@ func table(gateway netip.Addr) int {
 	return tablesFrom | int(h.Sum32()&0xffffff)
 }
 
-// towards is the device on which the gateway is a neighbour.
-func (c config) towards() (string, error) {
+// gatewayDevice is the device on which the gateway is a neighbour.
+func (c config) gatewayDevice() (string, error) {
 	if !c.gateway.IsValid() {
 		return "", nil
 	}
@@ -50,7 +50,7 @@ func (c config) towards() (string, error) {
 	}
 	routes, err := netlink.RouteGet(c.gateway.AsSlice())
 	if err != nil || len(routes) == 0 {
-		return "", fmt.Errorf("there is no route to the gateway %v: the gateway must be on a directly connected network (%w)", c.gateway, cmpErr(err))
+		return "", fmt.Errorf("there is no route to the gateway %v: the gateway must be on a directly connected network (%w)", c.gateway, orUnreachable(err))
 	}
 	if routes[0].Gw != nil {
 		return "", fmt.Errorf("the gateway %v can be reached only through the router %v: the gateway must be on a directly connected network", c.gateway, routes[0].Gw)
@@ -65,7 +65,7 @@ func (c config) towards() (string, error) {
 	return link.Attrs().Name, nil
 }
 
-func cmpErr(err error) error {
+func orUnreachable(err error) error {
 	if err == nil {
 		return syscall.ENETUNREACH
 	}
@@ -135,8 +135,8 @@ func ruleName(gateway netip.Addr, port uint16) string {
 	return fmt.Sprintf("rule via %v port %d", gateway, port)
 }
 
-// lead sends replies to the gateway.
-func (c config) lead(device string) error {
+// addRoutes sends replies to the gateway.
+func (c config) addRoutes(device string) error {
 	routes, err := c.routes(device)
 	if err != nil {
 		return err

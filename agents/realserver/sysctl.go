@@ -17,8 +17,8 @@ func sysctl(key string) (string, error) {
 	return strings.TrimSpace(string(text)), err
 }
 
-// present reads settings.
-func present(keys []string) (map[string]string, error) {
+// readSysctls reads settings.
+func readSysctls(keys []string) (map[string]string, error) {
 	now := map[string]string{}
 	for _, key := range keys {
 		value, err := sysctl(key)
@@ -30,8 +30,8 @@ func present(keys []string) (map[string]string, error) {
 	return now, nil
 }
 
-// write changes settings, all of them even if one fails.
-func write(values map[string]string) error {
+// writeSysctls changes settings, all of them even if one fails.
+func writeSysctls(values map[string]string) error {
 	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if err := os.WriteFile(filepath.Join(procSys, key), []byte(values[key]+"\n"), 0); err != nil {
@@ -41,7 +41,7 @@ func write(values map[string]string) error {
 	return errors.Join(errs...)
 }
 
-func keysOf(needs []need) []string {
+func keysOf(needs []sysctlRule) []string {
 	var keys []string
 	for _, n := range needs {
 		keys = append(keys, n.key)
@@ -50,23 +50,23 @@ func keysOf(needs []need) []string {
 }
 
 // unmet says which settings are not as needed, "" when all are.
-func unmet(needs []need) (string, error) {
-	now, err := present(keysOf(needs))
+func unmet(needs []sysctlRule) (string, error) {
+	now, err := readSysctls(keysOf(needs))
 	if err != nil {
 		return "", err
 	}
 	var wrong []string
 	for _, n := range needs {
-		if !slices.Contains(n.will, now[n.key]) {
-			wrong = append(wrong, fmt.Sprintf("%s is %s, not %s", strings.ReplaceAll(n.key, "/", "."), now[n.key], n.will[0]))
+		if !slices.Contains(n.accepted, now[n.key]) {
+			wrong = append(wrong, fmt.Sprintf("%s is %s, not %s", strings.ReplaceAll(n.key, "/", "."), now[n.key], n.accepted[0]))
 		}
 	}
 	return strings.Join(wrong, "; "), nil
 }
 
-// talkative names a device that would answer ARP for an address of another one
+// findAnsweringDevice names a device that would answer ARP for an address of another one
 // in spite of conf/all: its own value is larger and means something else.
-func talkative() (string, error) {
+func findAnsweringDevice() (string, error) {
 	devices, err := os.ReadDir(filepath.Join(procSys, "net/ipv4/conf"))
 	if err != nil {
 		return "", err
@@ -79,7 +79,7 @@ func talkative() (string, error) {
 		if err != nil {
 			continue // the device is gone
 		}
-		if value != "0" && !slices.Contains(silent, value) {
+		if value != "0" && !slices.Contains(arpIgnoreValues, value) {
 			return fmt.Sprintf("interface %s has arp_ignore=%s, so it answers ARP requests for the virtual IPs on lo, and clients may bypass the director: set net.ipv4.conf.%s.arp_ignore to 0 or 1", d.Name(), value, d.Name()), nil
 		}
 	}

@@ -22,8 +22,8 @@ type endpoint string
 
 const (
 	// A new attempt finds a moved address sooner than the kernel's own retries, whose pauses double.
-	attemptWithin = time.Second
-	attemptPause  = 100 * time.Millisecond
+	attemptTimeout = time.Second
+	attemptPause   = 100 * time.Millisecond
 )
 
 // keepAlive outlasts a pause that the cluster rides out. A successor answers the first probe with a reset.
@@ -75,9 +75,9 @@ func freeBind(_, _ string, socket syscall.RawConn) (err error) {
 }
 
 // dial keeps trying for some time.
-func (e endpoint) dial(patience time.Duration) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: attemptWithin, KeepAliveConfig: keepAlive}
-	for end := time.Now().Add(patience); ; time.Sleep(attemptPause) {
+func (e endpoint) dial(timeout time.Duration) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: attemptTimeout, KeepAliveConfig: keepAlive}
+	for end := time.Now().Add(timeout); ; time.Sleep(attemptPause) {
 		conn, err := dialer.Dial(e.network(), string(e))
 		if err == nil || time.Now().After(end) {
 			return conn, err

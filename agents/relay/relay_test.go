@@ -57,9 +57,9 @@ func TestClientWaitsForItsServer(t *testing.T) {
 	if status := must(os.ReadFile("/proc/" + strconv.Itoa(kind.Of(a.Dir, op).PID()) + "/status")); strings.Contains(string(status), "Uid:\t0") {
 		t.Error("the relay runs as root")
 	}
-	rival := resources.Op{Resource: "rival", Params: op.Params}
-	expect(rival, resources.ActionStart, resources.ErrGeneric)
-	expect(rival, resources.ActionStop, resources.OK)
+	second := resources.Op{Resource: "rival", Params: op.Params}
+	expect(second, resources.ActionStart, resources.ErrGeneric)
+	expect(second, resources.ActionStop, resources.OK)
 
 	client := must(socket.dial(0)).(*net.UnixConn)
 	defer client.Close()

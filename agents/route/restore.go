@@ -32,7 +32,7 @@ func (Source) Restorer(op resources.Op) func(context.Context) error {
 	if err != nil {
 		return nil
 	}
-	f, err := s.glance()
+	f, err := s.findQuickly()
 	if err != nil || len(f.routes) == 0 {
 		return nil
 	}

@@ -59,7 +59,7 @@ func (Route) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionMonitor, "status":
 		err = r.monitor()
 	case resources.ActionValidateAll:
-		_, err = r.make()
+		_, err = r.toNetlink()
 	default:
 		err = ocferr.Unsupported("Route", op.Action)
 	}
@@ -177,8 +177,8 @@ func (r route) String() string {
 	return words("route to", r.to.String(), "via", gateway, "dev", r.device, "src", source)
 }
 
-// make is the route for the kernel.
-func (r route) make() (netlink.Route, error) {
+// toNetlink is the route for the kernel.
+func (r route) toNetlink() (netlink.Route, error) {
 	n := netlink.Route{Dst: ipNet(r.to), Table: r.table, Family: int(netquery.FamilyOf(r.to.Addr())),
 		Protocol: unix.RTPROT_STATIC, Priority: r.metric}
 	if r.onlink {
@@ -245,7 +245,7 @@ func (r route) competesWith(have netquery.Route) bool {
 }
 
 func (r route) start() error {
-	n, err := r.make()
+	n, err := r.toNetlink()
 	if err != nil {
 		return err
 	}

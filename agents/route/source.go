@@ -95,8 +95,8 @@ func readSource(params map[string]string) (source, error) {
 	return s, errors.Join(errs...)
 }
 
-// found is what the kernel has of it.
-type found struct {
+// sourceState is what the kernel has of it.
+type sourceState struct {
 	here   bool             // the address is on this node
 	routes []netquery.Route // to the destination; one, where metric or proto choose
 	subnet *netquery.Route  // of the address itself; nil without one
@@ -107,18 +107,18 @@ func (s source) routes() netquery.Routes {
 }
 
 // find returns all that the kernel has.
-func (s source) find() (found, error) {
+func (s source) find() (sourceState, error) {
 	all, err := s.routes().To(s.to)
 	if err != nil {
-		return found{}, err
+		return sourceState{}, err
 	}
-	return s.among(all)
+	return s.stateFrom(all)
 }
 
-// glance is like find, but settles for the route in use if that has the address.
-func (s source) glance() (found, error) {
+// findQuickly is like find, but settles for the route in use if that has the address.
+func (s source) findQuickly() (sourceState, error) {
 	if used, ok := s.routes().Used(s.to); ok && s.selects(used) && used.Source == s.ip {
-		return s.among([]netquery.Route{used})
+		return s.stateFrom([]netquery.Route{used})
 	}
 	return s.find()
 }
@@ -128,8 +128,8 @@ func (s source) selects(r netquery.Route) bool {
 	return single && (s.proto < 0 || int(r.Protocol) == s.proto) && (s.metric < 0 || r.Metric == s.metric)
 }
 
-// among chooses from routes to the destination, and adds the address and its subnet.
-func (s source) among(all []netquery.Route) (f found, err error) {
+// stateFrom chooses from routes to the destination, and adds the address and its subnet.
+func (s source) stateFrom(all []netquery.Route) (f sourceState, err error) {
 	f.routes = slices.DeleteFunc(all, func(r netquery.Route) bool { return !s.selects(r) })
 	held, here, err := netquery.Locate(s.ip, func(link netlink.Link) bool { return link.Attrs().Name != "lo" })
 	if err == nil && !here {
@@ -192,7 +192,7 @@ func prefer(r netquery.Route, src netip.Addr) error {
 }
 
 func (s source) monitor() error {
-	f, err := s.glance()
+	f, err := s.findQuickly()
 	if err != nil {
 		return err
 	}

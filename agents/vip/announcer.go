@@ -75,7 +75,7 @@ func (as *announcers) close() {
 
 // repeat announces count times, an interval apart, then once each refresh. It
 // makes sure of the right to before every frame, and ends when it is gone.
-func (c config) repeat(ctx context.Context, log *slog.Logger, p place, count int, mine func() bool) {
+func (c config) repeat(ctx context.Context, log *slog.Logger, p attachPoint, count int, mine func() bool) {
 	s, err := openSocket(p, 0)
 	if err != nil {
 		log.Warn("address is not announced", "vip", c.ip, "dev", p.device(), "err", err)

@@ -27,28 +27,28 @@ var decoy = net.HardwareAddr{0x02, 's', 'y', 's', 't', 0}
 
 const (
 	verifyProbes = 2 // one may get lost
-	verifyWait   = 2 * askWait
-	verifyMost   = 8 // stations; the answers of further ones are believed
+	verifyWait   = 2 * probeTimeout
+	maxVerified  = 8 // stations; the answers of further ones are believed
 )
 
-// turns has a lock for each address that this process has asked for. An answer does not say which probe it is for, and every
+// probeLocks has a lock for each address that this process has asked for. An answer does not say which probe it is for, and every
 // socket receives it. So whoever counts answers holds the lock alone, and all others who send probes share it.
-var turns sync.Map
+var probeLocks sync.Map
 
-func (c config) turn() *sync.RWMutex {
-	lock, _ := turns.LoadOrStore(c.ip, new(sync.RWMutex))
+func (c config) probeLock() *sync.RWMutex {
+	lock, _ := probeLocks.LoadOrStore(c.ip, new(sync.RWMutex))
 	return lock.(*sync.RWMutex)
 }
 
-// stations collects all answers for the address. Without verify it sends only one frame.
-func (c config) stations(ctx context.Context, p place, verify bool) (all []Station, err error) {
+// responders collects all answers for the address. Without verify it sends only one frame.
+func (c config) responders(ctx context.Context, p attachPoint, verify bool) (all []Station, err error) {
 	macs, err := c.askAll(p)
 	if err != nil {
 		return nil, err
 	}
 	for i, mac := range macs {
 		relayed := mac == p.hw().String()
-		if verify && !relayed && i < verifyMost {
+		if verify && !relayed && i < maxVerified {
 			if relayed, err = c.relayed(p, mac); err != nil {
 				return nil, err
 			}
@@ -59,44 +59,44 @@ func (c config) stations(ctx context.Context, p place, verify bool) (all []Stati
 }
 
 // askAll returns the MAC addresses that answer one probe, in order.
-func (c config) askAll(p place) ([]string, error) {
-	c.turn().RLock()
-	defer c.turn().RUnlock()
+func (c config) askAll(p attachPoint) ([]string, error) {
+	c.probeLock().RLock()
+	defer c.probeLock().RUnlock()
 	s, err := openSocket(p, c.protocol())
 	if err != nil {
 		return nil, err
 	}
 	defer func() { go s.close() }()
-	heard, err := c.tally(s, askWait, c.probe(p, nil))
+	heard, err := c.countAnswers(s, probeTimeout, c.probe(p, nil))
 	return slices.Sorted(maps.Keys(heard)), err
 }
 
-func (c config) relayed(p place, mac string) (bool, error) {
-	c.turn().Lock()
-	defer c.turn().Unlock()
+func (c config) relayed(p attachPoint, mac string) (bool, error) {
+	c.probeLock().Lock()
+	defer c.probeLock().Unlock()
 	s, err := openSocket(p, c.protocol()) // only now, or it would have queued the answers to others
 	if err != nil {
 		return false, err
 	}
 	defer func() { go s.close() }()
 	answers := func(to net.HardwareAddr) (int, error) {
-		heard, err := c.tally(s, verifyWait, slices.Repeat([][]byte{c.probe(p, to)}, verifyProbes)...)
+		heard, err := c.countAnswers(s, verifyWait, slices.Repeat([][]byte{c.probe(p, to)}, verifyProbes)...)
 		return heard[mac], err
 	}
-	station, err := net.ParseMAC(mac)
+	target, err := net.ParseMAC(mac)
 	if err != nil {
 		return false, err
 	}
-	direct, err := answers(station)
+	direct, err := answers(target)
 	if err != nil || direct == 0 {
 		return true, err
 	}
-	astray, err := answers(decoy)
-	return astray >= direct, err
+	toDecoy, err := answers(decoy)
+	return toDecoy >= direct, err
 }
 
 // probe asks one station for the address, or all if to is nil.
-func (c config) probe(p place, to net.HardwareAddr) (b []byte) {
+func (c config) probe(p attachPoint, to net.HardwareAddr) (b []byte) {
 	if c.ip.Is6() {
 		b = frame.Detect(p.hw(), c.ip).Marshal()
 	} else {
@@ -106,8 +106,8 @@ func (c config) probe(p place, to net.HardwareAddr) (b []byte) {
 	return b
 }
 
-// tally sends probes, and counts the answers by the MAC address that they name.
-func (c config) tally(s *socket, wait time.Duration, probes ...[]byte) (map[string]int, error) {
+// countAnswers sends probes, and counts the answers by the MAC address that they name.
+func (c config) countAnswers(s *socket, wait time.Duration, probes ...[]byte) (map[string]int, error) {
 	for _, b := range probes {
 		if err := s.send(b); err != nil {
 			return nil, err
@@ -120,7 +120,7 @@ func (c config) tally(s *socket, wait time.Duration, probes ...[]byte) (map[stri
 		if b == nil {
 			return heard, err
 		}
-		if mac := c.named(b); mac != nil {
+		if mac := c.macInAnswer(b); mac != nil {
 			heard[mac.String()]++
 		}
 		if time.Now().After(deadline) {
@@ -133,8 +133,8 @@ func (c config) tally(s *socket, wait time.Duration, probes ...[]byte) (map[stri
 // lateFrames is how many are read after the deadline: all that were queued, but a busy link must not keep the reader for ever.
 const lateFrames = 1024
 
-// named returns the MAC address in an answer for the address; nil for any other frame.
-func (c config) named(b []byte) net.HardwareAddr {
+// macInAnswer returns the MAC address in an answer for the address; nil for any other frame.
+func (c config) macInAnswer(b []byte) net.HardwareAddr {
 	if a, err := frame.ParseARP(b); err == nil && a.Op == frame.Reply && a.Sender == c.ip {
 		return a.SenderHW
 	}
@@ -165,13 +165,13 @@ func (n *Networks) IsProxy(ip netip.Addr, mac string) bool {
 	return proxies != nil && slices.Contains((*proxies)[ip], mac)
 }
 
-// rival is holder without the answers of the network. In doubt, an answer counts.
-func (a *Agent) rival(ctx context.Context, c config, p place, count rivals) (string, error) {
+// conflictingHost is holder without the answers of the network. In doubt, an answer counts.
+func (a *Agent) conflictingHost(ctx context.Context, c config, p attachPoint, count conflictScope) (string, error) {
 	who, err := c.holder(ctx, p, count)
 	if who == "" {
 		return "", err
 	}
-	all, err := c.stations(ctx, p, true)
+	all, err := c.responders(ctx, p, true)
 	if err != nil || len(all) == 0 {
 		return who, nil
 	}

@@ -17,7 +17,7 @@ import (
 	"systole/resources"
 )
 
-// answerAs plays a switch that answers probes in a station's name, until stop is called.
+// answerAs plays a switch that answers probes in a host's name, until stop is called.
 func answerAs(t *testing.T, w *nstest.Wire, mac net.HardwareAddr, unicastToo bool) (stop func()) {
 	s := w.FarSocket(t)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -28,10 +28,10 @@ func answerAs(t *testing.T, w *nstest.Wire, mac net.HardwareAddr, unicastToo boo
 			if b == nil || (b[0]&1 == 0 && !unicastToo) {
 				continue
 			}
-			if a, err := frame.ParseARP(b); err == nil && a.Asks() {
+			if a, err := frame.ParseARP(b); err == nil && a.IsProbe() {
 				_ = s.Send(frame.ARP{Dest: a.Source, Source: mac, Op: frame.Reply, SenderHW: mac, Sender: a.Target, TargetHW: a.Source, Target: a.Sender}.Marshal())
 			}
-			if n, err := frame.ParseNeighbour(b); err == nil && n.Asks() {
+			if n, err := frame.ParseNeighbour(b); err == nil && n.IsProbe() {
 				_ = s.Send(frame.Unsolicited(mac, n.Target).Marshal())
 			}
 		}
@@ -39,7 +39,7 @@ func answerAs(t *testing.T, w *nstest.Wire, mac net.HardwareAddr, unicastToo boo
 	return func() { cancel(); running.Wait() }
 }
 
-func TestAHostIsToldFromTheNetwork(t *testing.T) {
+func TestAHostIsDistinguishedFromTheNetwork(t *testing.T) {
 	if !nstest.Isolated(t) {
 		return
 	}

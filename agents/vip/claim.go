@@ -15,21 +15,21 @@ import (
 // Claim asks the routers that share an address to give it up, until release is called. release is nil if the address is not shared.
 type Claim func(context.Context, netip.Addr) (release func(), err error)
 
-// yieldWithin is how long a router may take to give an address up; keepalived needs some milliseconds.
-const yieldWithin = 3 * time.Second
+// yieldTimeout is how long a router may take to give an address up; keepalived needs some milliseconds.
+const yieldTimeout = 3 * time.Second
 
 // claim returns when nobody else has the address. Without an error, release must be called after it was added.
-func (a *Agent) claim(ctx context.Context, c config, p place) (release func(), err error) {
+func (a *Agent) claim(ctx context.Context, c config, p attachPoint) (release func(), err error) {
 	if a.cfg.Claim != nil {
 		release, err = a.cfg.Claim(ctx, c.ip)
 	}
 	if release == nil {
 		return func() {}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, yieldWithin)
+	ctx, cancel := context.WithTimeout(ctx, yieldTimeout)
 	defer cancel()
 	err = retry.Until(ctx, 10*time.Millisecond, func(ctx context.Context) error {
-		who, err := a.rival(ctx, c, p, holders)
+		who, err := a.conflictingHost(ctx, c, p, holders)
 		if who != "" {
 			err = fmt.Errorf("host %s has not released %v on %s; make sure that it receives this node's VRRP advertisements and has a lower priority", who, c.ip, p.device())
 		}

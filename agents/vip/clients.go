@@ -52,7 +52,7 @@ const handoverTimeout = 3 * time.Second
 // on sending to this machine until the next director announces the address. What it accepted meanwhile would be unknown
 // to that director, and it would reset the connections of the other real servers. So it does neither until then.
 // It does not block, and a start of the address ends it.
-func (a *Agent) awaitSuccessor(c config, p place) error {
+func (a *Agent) awaitSuccessor(c config, p attachPoint) error {
 	if kept, err := netquery.Assigned(c.ip); !kept || a.cfg.Alone || !p.ethernet() || c.count <= 0 {
 		return err
 	}
@@ -70,7 +70,7 @@ func (a *Agent) awaitSuccessor(c config, p place) error {
 		defer release()
 		buf := make([]byte, 2048)
 		for end := time.Now().Add(handoverTimeout); ctx.Err() == nil && time.Now().Before(end); {
-			if b, err := s.receive(time.Now().Add(askWait/4), buf); err != nil || c.claimant(b, p, holders) != "" {
+			if b, err := s.receive(time.Now().Add(probeTimeout/4), buf); err != nil || c.claimant(b, p, holders) != "" {
 				return
 			}
 		}
@@ -85,5 +85,5 @@ func (c config) staysOnLoopback() bool {
 	}
 	c.nic = loopback
 	_, there, _ := c.locate()
-	return there || c.lvs && c.keepsQuiet()
+	return there || c.lvs && c.ignoresARPOnLoopback()
 }

@@ -93,7 +93,7 @@ func read(params map[string]string) (config, error) {
 	if c.ip.Is6() && v.Bool("lvs_ipv6_addrlabel") {
 		c.preferred = 0
 	}
-	for _, name := range elsewhere {
+	for _, name := range unsupportedParams {
 		if b, err := resources.ParseBool(params[name]); params[name] != "" && (err != nil || b) {
 			problem(name, "not supported by this agent; use ocf:heartbeat:IPaddr2 from the resource-agents package")
 		}
@@ -118,8 +118,8 @@ func prefixLength(s string, most int) (int, error) {
 	return n, nil
 }
 
-// lastOf is the broadcast address of an IPv4 subnet, invalid when it has none.
-func lastOf(p netip.Prefix) netip.Addr {
+// broadcastOf is the broadcast address of an IPv4 subnet, invalid when it has none.
+func broadcastOf(p netip.Prefix) netip.Addr {
 	if !p.Addr().Is4() || p.Bits() > 30 {
 		return netip.Addr{}
 	}

@@ -29,7 +29,7 @@ func TestBroadcast(t *testing.T) {
 	for prefix, want := range map[string]string{
 		"192.0.2.100/24": "192.0.2.255", "10.1.2.3/8": "10.255.255.255", "192.0.2.1/30": "192.0.2.3", "192.0.2.1/32": "invalid IP", "2001:db8::1/64": "invalid IP",
 	} {
-		if got := lastOf(netip.MustParsePrefix(prefix)).String(); got != want {
+		if got := broadcastOf(netip.MustParsePrefix(prefix)).String(); got != want {
 			t.Errorf("broadcast of %s is %s, want %s", prefix, got, want)
 		}
 	}

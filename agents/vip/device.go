@@ -17,36 +17,36 @@ import (
 
 const loopback = "lo"
 
-// place is where an address is, or is to be.
-type place struct {
+// attachPoint is where an address is, or is to be.
+type attachPoint struct {
 	link netlink.Link
 	bits int
 }
 
-func (p place) device() string       { return p.link.Attrs().Name }
-func (p place) hw() net.HardwareAddr { return p.link.Attrs().HardwareAddr }
-func (p place) index() int           { return p.link.Attrs().Index }
-func (p place) ethernet() bool       { return len(p.hw()) == 6 && p.device() != loopback }
+func (p attachPoint) device() string       { return p.link.Attrs().Name }
+func (p attachPoint) hw() net.HardwareAddr { return p.link.Attrs().HardwareAddr }
+func (p attachPoint) index() int           { return p.link.Attrs().Index }
+func (p attachPoint) ethernet() bool       { return len(p.hw()) == 6 && p.device() != loopback }
 
 // locate finds the address on the machine: on the nic if one is configured,
 // else on any device but lo.
-func (c config) locate() (place, bool, error) {
+func (c config) locate() (attachPoint, bool, error) {
 	if c.nic == "" {
 		held, there, err := netquery.Locate(c.ip, notLoopback)
-		return place{held.Link, held.Prefix().Bits()}, there, err
+		return attachPoint{held.Link, held.Prefix().Bits()}, there, err
 	}
 	link, err := links.Find(c.nic)
 	if errors.Is(err, links.ErrUnusable) {
-		return place{}, false, nil // an address leaves with its device
+		return attachPoint{}, false, nil // an address leaves with its device
 	}
 	if err != nil {
-		return place{}, false, err
+		return attachPoint{}, false, err
 	}
 	held, err := netquery.On(link.Attrs().Index, c.ip)
 	if len(held) == 0 {
-		return place{}, false, err
+		return attachPoint{}, false, err
 	}
-	return place{link, held[0].Prefix().Bits()}, true, nil
+	return attachPoint{link, held[0].Prefix().Bits()}, true, nil
 }
 
 func notLoopback(link netlink.Link) bool { return link.Attrs().Name != loopback }
@@ -54,10 +54,10 @@ func notLoopback(link netlink.Link) bool { return link.Attrs().Name != loopback 
 // loopbackIndex is the same in every network namespace.
 const loopbackIndex = 1
 
-// destine says where the address is to be added: the configured device, or the
+// chooseDevice says where the address is to be added: the configured device, or the
 // one with the longest direct route to it.
-func (c config) destine() (place, error) {
-	var p place
+func (c config) chooseDevice() (attachPoint, error) {
+	var p attachPoint
 	routes := mainTable(netquery.FamilyOf(c.ip))
 	if c.nic != "" {
 		link, err := links.Find(c.nic)
@@ -91,7 +91,7 @@ func mainTable(family netquery.Family) netquery.Routes {
 }
 
 // add puts the address on the device; one that is there already is fine.
-func (c config) add(p place) error {
+func (c config) add(p attachPoint) error {
 	prefix := netip.PrefixFrom(c.ip, p.bits)
 	addr := &netlink.Addr{IPNet: &net.IPNet{IP: c.ip.AsSlice(), Mask: net.CIDRMask(p.bits, c.ip.BitLen())}}
 	if c.ip.Is4() {
@@ -100,7 +100,7 @@ func (c config) add(p place) error {
 		}
 		switch c.broadcast {
 		case "", "+":
-			if last := lastOf(prefix); last.IsValid() {
+			if last := broadcastOf(prefix); last.IsValid() {
 				addr.Broadcast = last.AsSlice()
 			}
 		case "-":

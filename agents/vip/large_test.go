@@ -13,7 +13,7 @@ import (
 
 // destined returns the device and the prefix length that an address would get.
 func destined(ip, nic string) string {
-	p, err := config{ip: netip.MustParseAddr(ip), nic: nic, bits: -1}.destine()
+	p, err := config{ip: netip.MustParseAddr(ip), nic: nic, bits: -1}.chooseDevice()
 	if err != nil {
 		return "nowhere"
 	}

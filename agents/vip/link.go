@@ -24,32 +24,32 @@ import (
 
 // validate finds the device. For a standby, the device must also be able to carry the address.
 func (c config) validate(op resources.Op) error {
-	p, err := c.destine()
+	p, err := c.chooseDevice()
 	if err != nil || op.CheckLevel < resources.HostLevel {
 		return err
 	}
 	if err := c.provider.installed(); err != nil {
 		return err
 	}
-	return c.linked(p)
+	return c.checkLinkState(p)
 }
 
-// linked returns nil if the device is good enough for the address.
-func (c config) linked(p place) error {
+// checkLinkState returns nil if the device is good enough for the address.
+func (c config) checkLinkState(p attachPoint) error {
 	if !c.checkLink || p.device() == loopback {
 		return nil
 	}
-	if links.Carrier(p.link) != nil && served(p.link) {
+	if links.Carrier(p.link) != nil && isVirtualLink(p.link) {
 		return links.Up(p.link)
 	}
 	return links.Carrier(p.link)
 }
 
-// carrierWithin is how long a NIC may negotiate its link.
-const carrierWithin = 8 * time.Second
+// carrierTimeout is how long a NIC may negotiate its link.
+const carrierTimeout = 8 * time.Second
 
-// raise brings the device up, if link_up asks for that. One that was in use has been taken down on purpose, and stays down.
-func (a *Agent) raise(ctx context.Context, c config) error {
+// setLinkUp brings the device up, if link_up asks for that. One that was in use has been taken down on purpose, and stays down.
+func (a *Agent) setLinkUp(ctx context.Context, c config) error {
 	if !c.linkUp || c.nic == "" {
 		return nil
 	}
@@ -64,17 +64,17 @@ func (a *Agent) raise(ctx context.Context, c config) error {
 	if err := netlink.LinkSetUp(link); err != nil {
 		return fmt.Errorf("cannot bring %s up: %w", c.nic, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, carrierWithin)
+	ctx, cancel := context.WithTimeout(ctx, carrierTimeout)
 	defer cancel()
 	return retry.Until(ctx, 50*time.Millisecond, func(context.Context) error {
-		_, _, err := c.home()
+		_, _, err := c.usableDevice()
 		return err
 	})
 }
 
 // linkFailure is linked for an active address, which may outlast a short outage. [Agent.Watch] has the monitor repeated meanwhile.
-func (a *Agent) linkFailure(c config, p place, resource string) error {
-	down := c.linked(p)
+func (a *Agent) linkFailure(c config, p attachPoint, resource string) error {
+	down := c.checkLinkState(p)
 	lasted := a.outages.note(c.scoped(), down)
 	if down != nil && a.cfg.LinkPatience != nil && lasted < a.cfg.LinkPatience(resource) {
 		return nil
@@ -102,32 +102,32 @@ func (o *outages) note(ip netip.Addr, down error) time.Duration {
 	return time.Since(o.since[ip])
 }
 
-// served says that a device gets its carrier from a program on this node, such as a VPN or a virtual machine, which may
+// isVirtualLink says that a device gets its carrier from a program on this node, such as a VPN or a virtual machine, which may
 // have to start after the address: it is a tun or tap device, or a bridge that has no other ports.
-func served(link netlink.Link) bool {
+func isVirtualLink(link netlink.Link) bool {
 	if link.Type() != "bridge" {
 		return link.Type() == "tuntap"
 	}
 	ports, err := netquery.Ports(link.Attrs().Index)
-	return err == nil && !slices.ContainsFunc(ports, func(port netlink.Link) bool { return !served(port) })
+	return err == nil && !slices.ContainsFunc(ports, func(port netlink.Link) bool { return !isVirtualLink(port) })
 }
 
 // Ready returns nil if this node has a device on which the address can be started.
 func (*Agent) Ready(params map[string]string) error {
 	c, err := read(params)
 	if err == nil {
-		_, _, err = c.home()
+		_, _, err = c.usableDevice()
 	}
 	return err
 }
 
-// home says where the address is or is to be, provided that the device is good enough.
-func (c config) home() (p place, there bool, err error) {
+// usableDevice says where the address is or is to be, provided that the device is good enough.
+func (c config) usableDevice() (p attachPoint, there bool, err error) {
 	if p, there, err = c.locate(); err == nil && !there {
-		p, err = c.destine()
+		p, err = c.chooseDevice()
 	}
 	if err == nil {
-		err = c.linked(p)
+		err = c.checkLinkState(p)
 	}
 	return p, there, err
 }
@@ -148,7 +148,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 		if err != nil || !there {
 			return err == nil
 		}
-		down := c.linked(p)
+		down := c.checkLinkState(p)
 		a.outages.note(c.scoped(), down)
 		return down != nil
 	}

@@ -27,9 +27,9 @@ func TestDeviceFails(t *testing.T) {
 	near := func(do func(netlink.Link) error) func() { return func() { set(r.w.Near, do) } }
 	params := []string{ip4, "nic=" + r.w.Near}
 	for _, c := range []struct {
-		fail, mend func()
-		monitor    resources.Code
-		reason     string
+		fail, repair func()
+		monitor      resources.Code
+		reason       string
 	}{
 		{near(netlink.LinkSetDown), near(netlink.LinkSetUp), resources.ErrGeneric, "near0 is down"},
 		{far(netlink.LinkSetDown), far(netlink.LinkSetUp), resources.ErrGeneric, "near0 has no link"},
@@ -59,13 +59,13 @@ func TestDeviceFails(t *testing.T) {
 		if res := r.run(resources.ActionStart, resources.ErrInstalled, params...); !strings.Contains(res.Reason, c.reason) || r.a.Ready(monitor.Params) == nil {
 			t.Errorf("%s: the start says %+v", c.reason, res)
 		}
-		if c.mend == nil {
+		if c.repair == nil {
 			break
 		}
 		unchecked := append(params, "link_check=false")
 		r.run(resources.ActionStart, resources.OK, unchecked...)
 		r.run(resources.ActionMonitor, resources.OK, unchecked...)
-		if c.mend(); r.a.Ready(monitor.Params) != nil {
+		if c.repair(); r.a.Ready(monitor.Params) != nil {
 			t.Errorf("%s: not ready after the repair", c.reason)
 		}
 	}
@@ -96,8 +96,8 @@ func TestLinkPatience(t *testing.T) {
 		return
 	}
 	r := newRig(t)
-	patience := time.Hour
-	r.a.cfg.LinkPatience = func(string) time.Duration { return patience }
+	tolerated := time.Hour
+	r.a.cfg.LinkPatience = func(string) time.Duration { return tolerated }
 	params := []string{ip4, "nic=" + r.w.Near}
 	r.run(resources.ActionStart, resources.OK, params...)
 	r.w.Do(t, func() {
@@ -109,6 +109,6 @@ func TestLinkPatience(t *testing.T) {
 		t.Fatal("the watch has noticed nothing")
 	}
 	r.run(resources.ActionMonitor, resources.OK, params...)
-	patience = time.Microsecond
+	tolerated = time.Microsecond
 	r.run(resources.ActionMonitor, resources.ErrGeneric, params...)
 }

@@ -64,6 +64,6 @@ var Metadata = resources.Metadata{
 	},
 }
 
-// elsewhere are parameters of the foreign agent that this one has not; ignoring
+// unsupportedParams are parameters of the foreign agent that this one has not; ignoring
 // them would put the address in the wrong place.
-var elsewhere = []string{"mac", "network_namespace", "unique_clone_address"}
+var unsupportedParams = []string{"mac", "network_namespace", "unique_clone_address"}

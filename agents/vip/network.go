@@ -40,11 +40,11 @@ type Attachment struct {
 
 // Of returns the attachment for an IPaddr2 resource, or that of the default route if params is nil. hosts are possible neighbours.
 func (n *Networks) Of(params map[string]string, hosts []string) Attachment {
-	c, p := config{checkLink: true}, place{}
+	c, p := config{checkLink: true}, attachPoint{}
 	if params == nil {
 		p.link = defaultDevice()
 	} else {
-		c, p, _, _ = whereabouts(params) // without a place, the last one counts
+		c, p, _, _ = locateFromParams(params) // without a place, the last one counts
 	}
 	if p.link == nil {
 		p.link = n.lostDevice(c.ip)
@@ -53,7 +53,7 @@ func (n *Networks) Of(params map[string]string, hosts []string) Attachment {
 		return Attachment{}
 	}
 	n.devices.Store(c.ip, p.device())
-	a := Attachment{Device: p.device(), Down: c.linked(p) != nil, Loopback: p.device() == loopback, Neighbours: p.neighbours(hosts)}
+	a := Attachment{Device: p.device(), Down: c.checkLinkState(p) != nil, Loopback: p.device() == loopback, Neighbours: p.neighbours(hosts)}
 	if counts := p.link.Attrs().Statistics; counts != nil {
 		a.Received = counts.RxPackets
 	}
@@ -76,7 +76,7 @@ func (n *Networks) lostDevice(ip netip.Addr) (link netlink.Link) {
 }
 
 // addressNear returns an address of the device whose subnet contains ip.
-func (p place) addressNear(ip netip.Addr) (netquery.Address, bool) {
+func (p attachPoint) addressNear(ip netip.Addr) (netquery.Address, bool) {
 	all, _ := netquery.Addresses(p.index(), netquery.FamilyOf(ip)) // then there is none
 	return netquery.Near(all, ip)
 }
@@ -108,7 +108,7 @@ func defaultDevice() netlink.Link {
 	return nil
 }
 
-func (p place) neighbours(hosts []string) (near []string) {
+func (p attachPoint) neighbours(hosts []string) (near []string) {
 	if !p.ethernet() {
 		return nil
 	}
@@ -136,7 +136,7 @@ func Resolve(ctx context.Context, device, host string) error {
 	if err != nil {
 		return err
 	}
-	c, p := config{ip: ip.WithZone("")}, place{link: link}
+	c, p := config{ip: ip.WithZone("")}, attachPoint{link: link}
 	if !p.ethernet() {
 		return errNoEthernet
 	}
@@ -154,7 +154,7 @@ func Resolve(ctx context.Context, device, host string) error {
 				return err
 			}
 		}
-		b, err := s.receive(time.Now().Add(askWait/4), buf)
+		b, err := s.receive(time.Now().Add(probeTimeout/4), buf)
 		if err != nil || c.claimant(b, p, holders) != "" {
 			return err
 		}
@@ -175,7 +175,7 @@ func (c config) protocol() uint16 {
 }
 
 // request asks for a neighbour from the device's own address if possible, because a router may take a probe for a conflict.
-func (p place) request(ip netip.Addr) []byte {
+func (p attachPoint) request(ip netip.Addr) []byte {
 	own, _ := p.addressNear(ip)
 	from := own.IP
 	if ip.Is4() {

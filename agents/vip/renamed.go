@@ -17,7 +17,7 @@ type binding struct {
 }
 
 // remember notes that the address is on a device.
-func (a *Agent) remember(c config, p place) {
+func (a *Agent) remember(c config, p attachPoint) {
 	a.used.Store(p.index(), true)
 	a.placed.Store(binding{c.ip, c.nic}, p.index())
 }

@@ -36,18 +36,18 @@ func (a *Agent) Restorer(op resources.Op) func(context.Context) error {
 		if err != nil {
 			return retry.Final(err)
 		}
-		p := place{link, was.bits}
+		p := attachPoint{link, was.bits}
 		if err := a.linkFailure(c, p, op.Resource); err != nil {
 			return retry.Final(err)
 		}
-		if err := c.linked(p); err != nil {
+		if err := c.checkLinkState(p); err != nil {
 			return err
 		}
 		// The first address of a subnet becomes the source of the node's own traffic, and takes the others along when it is removed.
 		if secondary && !a.followsOwnAddress(c, p) {
 			return fmt.Errorf("%s has lost its own address too", p.device())
 		}
-		if err := a.takeUp(ctx, c, op, p, false); err != nil {
+		if err := a.activate(ctx, c, op, p, false); err != nil {
 			return retry.Final(err)
 		}
 		return nil
@@ -55,7 +55,7 @@ func (a *Agent) Restorer(op resources.Op) func(context.Context) error {
 }
 
 // followsOwnAddress says whether the device has a primary IPv4 address in the subnet that is not a virtual IP.
-func (a *Agent) followsOwnAddress(c config, p place) bool {
+func (a *Agent) followsOwnAddress(c config, p attachPoint) bool {
 	all, _ := netquery.Addresses(p.index(), netquery.IPv4) // then there is none
 	return slices.ContainsFunc(all, func(other netquery.Address) bool {
 		_, virtual := a.guarded.Load(other.IP)

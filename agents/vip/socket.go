@@ -18,7 +18,7 @@ type socket struct {
 }
 
 // openSocket opens one that receives the protocol, or nothing for 0.
-func openSocket(p place, protocol uint16) (*socket, error) {
+func openSocket(p attachPoint, protocol uint16) (*socket, error) {
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("cannot open a raw socket: %w", err)
@@ -63,38 +63,38 @@ func (s *socket) receive(deadline time.Time, buf []byte) ([]byte, error) {
 // Bounds of the duplicate check. Stations on a LAN answer within a millisecond.
 // One that answers is asked again: it may be just going.
 const (
-	askWait = 20 * time.Millisecond
-	askMost = 3
+	probeTimeout = 20 * time.Millisecond
+	maxProbes    = 3
 )
 
-// rivals says which stations count when the link is asked for an address.
-type rivals int
+// conflictScope says which stations count when the link is asked for an address.
+type conflictScope int
 
 const (
-	holders    rivals = iota // those that have it
-	candidates               // also those that ask for it at the same time, and may be about to take it
+	holders    conflictScope = iota // those that have it
+	candidates                      // also those that ask for it at the same time, and may be about to take it
 )
 
 // holder asks the link who else has the address: the station's MAC address,
 // or "" when nobody answers within askWait.
-func (c config) holder(ctx context.Context, p place, count rivals) (string, error) {
+func (c config) holder(ctx context.Context, p attachPoint, count conflictScope) (string, error) {
 	if !p.ethernet() {
 		return "", nil
 	}
-	c.turn().RLock()
-	defer c.turn().RUnlock()
+	c.probeLock().RLock()
+	defer c.probeLock().RUnlock()
 	s, err := openSocket(p, c.protocol())
 	if err != nil {
 		return "", err
 	}
 	defer func() { go s.close() }()
 	who, buf := "", make([]byte, 2048)
-	for range askMost {
+	for range maxProbes {
 		if err := s.send(c.probe(p, nil)); err != nil {
 			return "", fmt.Errorf("cannot send a probe for %v on %s: %w", c.ip, p.device(), err)
 		}
 		who = ""
-		for deadline := time.Now().Add(askWait); who == "" && ctx.Err() == nil; {
+		for deadline := time.Now().Add(probeTimeout); who == "" && ctx.Err() == nil; {
 			b, err := s.receive(deadline, buf)
 			if err != nil {
 				return "", fmt.Errorf("cannot receive replies to the probe for %v on %s: %w", c.ip, p.device(), err)
@@ -109,14 +109,14 @@ func (c config) holder(ctx context.Context, p place, count rivals) (string, erro
 }
 
 // claimant is the station that claims the address by this frame, "" for none.
-func (c config) claimant(b []byte, p place, count rivals) string {
+func (c config) claimant(b []byte, p attachPoint, count conflictScope) string {
 	if c.ip.Is4() {
-		if a, err := frame.ParseARP(b); err == nil && a.Claims(c.ip, p.hw()) && (count == candidates || !a.Asks()) {
+		if a, err := frame.ParseARP(b); err == nil && a.Claims(c.ip, p.hw()) && (count == candidates || !a.IsProbe()) {
 			return a.SenderHW.String()
 		}
 		return ""
 	}
-	if n, err := frame.ParseNeighbour(b); err == nil && n.Claims(c.ip, p.hw()) && (count == candidates || !n.Asks()) {
+	if n, err := frame.ParseNeighbour(b); err == nil && n.Claims(c.ip, p.hw()) && (count == candidates || !n.IsProbe()) {
 		return n.Source.String()
 	}
 	return ""
@@ -124,7 +124,7 @@ func (c config) claimant(b []byte, p place, count rivals) string {
 
 // announce sends one announcement: for IPv4 as request and as reply, since some
 // stations heed only the one and some only the other.
-func (c config) announce(s *socket, p place) error {
+func (c config) announce(s *socket, p attachPoint) error {
 	if c.ip.Is6() {
 		return s.send(frame.Unsolicited(p.hw(), c.ip).Marshal())
 	}

@@ -113,18 +113,18 @@ func (c config) scoped() netip.Addr {
 const MetaOwnerGone = "owner_gone"
 
 func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
-	if err := a.raise(ctx, c); err != nil {
+	if err := a.setLinkUp(ctx, c); err != nil {
 		return err
 	}
-	p, there, err := c.home()
+	p, there, err := c.usableDevice()
 	if err != nil {
 		return err
 	}
-	return a.takeUp(ctx, c, op, p, there)
+	return a.activate(ctx, c, op, p, there)
 }
 
-// takeUp guards and announces the address, and adds it unless it is there.
-func (a *Agent) takeUp(ctx context.Context, c config, op resources.Op, p place, there bool) error {
+// activate guards and announces the address, and adds it unless it is there.
+func (a *Agent) activate(ctx context.Context, c config, op resources.Op, p attachPoint, there bool) error {
 	if !there {
 		release, err := a.claim(ctx, c, p)
 		if err != nil {
@@ -133,7 +133,7 @@ func (a *Agent) takeUp(ctx context.Context, c config, op resources.Op, p place, 
 		defer release()
 	}
 	if !there && c.duplicate != "off" && op.Meta[MetaOwnerGone] != "true" {
-		if err := a.askFor(ctx, c, p); err != nil {
+		if err := a.checkDuplicate(ctx, c, p); err != nil {
 			return err
 		}
 	}
@@ -154,13 +154,13 @@ func (a *Agent) takeUp(ctx context.Context, c config, op resources.Op, p place, 
 		}
 	}
 	a.remember(c, p)
-	a.begin(ctx, c, p)
+	a.startAnnouncing(ctx, c, p)
 	return nil
 }
 
-// askFor refuses an address another station answers for.
-func (a *Agent) askFor(ctx context.Context, c config, p place) error {
-	who, err := a.rival(ctx, c, p, candidates)
+// checkDuplicate refuses an address another station answers for.
+func (a *Agent) checkDuplicate(ctx context.Context, c config, p attachPoint) error {
+	who, err := a.conflictingHost(ctx, c, p, candidates)
 	if err != nil {
 		a.cfg.Log.Warn("cannot check whether another host has the address", "vip", c.ip, "dev", p.device(), "err", err)
 		return nil
@@ -175,7 +175,7 @@ func (a *Agent) askFor(ctx context.Context, c config, p place) error {
 	return fmt.Errorf("%v is in use on %s by %s; remove the address from that host, or set duplicate_check=warn if it is an ARP proxy", c.ip, p.device(), who)
 }
 
-func (a *Agent) protect(ctx context.Context, c config, p place) error {
+func (a *Agent) protect(ctx context.Context, c config, p attachPoint) error {
 	if !a.guards(p) {
 		return nil
 	}
@@ -188,8 +188,8 @@ func (a *Agent) protect(ctx context.Context, c config, p place) error {
 
 func (a *Agent) leased() bool { return a.cfg.Lease == nil || a.cfg.Lease.Remaining() > 0 }
 
-// begin sends the first announcement now and sees to the others.
-func (a *Agent) begin(ctx context.Context, c config, p place) {
+// startAnnouncing sends the first announcement now and sees to the others.
+func (a *Agent) startAnnouncing(ctx context.Context, c config, p attachPoint) {
 	if !p.ethernet() || c.count <= 0 {
 		return
 	}
@@ -200,21 +200,21 @@ func (a *Agent) begin(ctx context.Context, c config, p place) {
 	if a.cfg.Alone || !c.background {
 		once := c
 		once.refresh = 0
-		once.repeat(ctx, a.cfg.Log, p, c.count-1, a.mine(c, p))
+		once.repeat(ctx, a.cfg.Log, p, c.count-1, a.stillOwned(c, p))
 	}
 	if !a.cfg.Alone {
 		count := c.count - 1
 		if !c.background {
 			count = 0
 		}
-		a.announcing.start(c.scoped(), func(ctx context.Context) { c.repeat(ctx, a.cfg.Log, p, count, a.mine(c, p)) })
+		a.announcing.start(c.scoped(), func(ctx context.Context) { c.repeat(ctx, a.cfg.Log, p, count, a.stillOwned(c, p)) })
 	}
 }
 
 // aloneInterval keeps a stand-alone start short.
 const aloneInterval = 20 * time.Millisecond
 
-func (a *Agent) announceNow(c config, p place) {
+func (a *Agent) announceNow(c config, p attachPoint) {
 	s, err := openSocket(p, 0)
 	if err == nil {
 		defer func() { go s.close() }()
@@ -227,8 +227,8 @@ func (a *Agent) announceNow(c config, p place) {
 	}
 }
 
-// mine looks whether the address is still this node's to announce.
-func (a *Agent) mine(c config, p place) func() bool {
+// stillOwned looks whether the address is still this node's to announce.
+func (a *Agent) stillOwned(c config, p attachPoint) func() bool {
 	return func() bool {
 		now, there, err := c.locate()
 		return err == nil && there && now.index() == p.index() && a.leased()
@@ -247,7 +247,7 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 		return err
 	}
 	if !there { // the process guard or a person has removed it; the guard may still hold it
-		if p, err := c.destine(); err == nil {
+		if p, err := c.chooseDevice(); err == nil {
 			return a.release(ctx, c, p)
 		}
 	}
@@ -259,7 +259,7 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 		ctx = a.urgentAfter(ctx, c, turn.End)
 	}
 	for there { // without nic it may be on several devices
-		if err := a.takeDown(ctx, c, p); err != nil {
+		if err := a.deactivate(ctx, c, p); err != nil {
 			return err
 		}
 		p, there, err = c.locate()
@@ -270,12 +270,12 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 	return err
 }
 
-// takeDown removes the address from one device.
-func (a *Agent) takeDown(ctx context.Context, c config, p place) error {
+// deactivate removes the address from one device.
+func (a *Agent) deactivate(ctx context.Context, c config, p attachPoint) error {
 	if a.cfg.Leaving != nil {
 		a.cfg.Leaving(ctx, c.ip)
 	}
-	if c.lvs && p.device() != loopback && c.keepsQuiet() {
+	if c.lvs && p.device() != loopback && c.ignoresARPOnLoopback() {
 		if err := c.moveToLoopback(); err != nil {
 			return err
 		}
@@ -300,10 +300,10 @@ func (a *Agent) takeDown(ctx context.Context, c config, p place) error {
 }
 
 // guards tells whether addresses of the device are guarded.
-func (a *Agent) guards(p place) bool { return a.cfg.Guard != nil && p.device() != loopback }
+func (a *Agent) guards(p attachPoint) bool { return a.cfg.Guard != nil && p.device() != loopback }
 
 // release tells the guard that the address has left the device.
-func (a *Agent) release(ctx context.Context, c config, p place) error {
+func (a *Agent) release(ctx context.Context, c config, p attachPoint) error {
 	if !a.guards(p) {
 		return nil
 	}
@@ -320,7 +320,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resource
 		res := resources.Result{Code: resources.NotRunning}
 		if !op.IsProbe() {
 			res.Reason = fmt.Sprintf("the address %v is missing", c.ip)
-			if _, _, err := c.home(); errors.Is(err, links.ErrUnusable) {
+			if _, _, err := c.usableDevice(); errors.Is(err, links.ErrUnusable) {
 				res.Reason = err.Error()
 			}
 		}
@@ -341,22 +341,22 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resource
 			a.announceNow(c, p)
 		}
 		if c.refresh > 0 && !a.announcing.active(c.scoped()) && a.leased() { // adopted from an earlier daemon
-			a.announcing.start(c.scoped(), func(ctx context.Context) { c.repeat(ctx, a.cfg.Log, p, 0, a.mine(c, p)) })
+			a.announcing.start(c.scoped(), func(ctx context.Context) { c.repeat(ctx, a.cfg.Log, p, 0, a.stillOwned(c, p)) })
 		}
 	}
 	return resources.Result{}
 }
 
 // onLoopback is where a stopped address of a real server is.
-func (c config) onLoopback() (place, error) {
+func (c config) onLoopback() (attachPoint, error) {
 	link, err := netlink.LinkByName(loopback)
-	return place{link, c.ip.BitLen()}, err
+	return attachPoint{link, c.ip.BitLen()}, err
 }
 
-// keepsQuiet tells whether the kernel keeps from answering for the address when it
+// ignoresARPOnLoopback tells whether the kernel keeps from answering for the address when it
 // is on lo: for IPv4 by conf/all/arp_ignore, as a real server sets it. Where it does
 // not, nothing here is a real server, and the address would have two owners.
-func (c config) keepsQuiet() bool {
+func (c config) ignoresARPOnLoopback() bool {
 	if c.ip.Is6() {
 		return true
 	}

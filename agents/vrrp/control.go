@@ -22,10 +22,10 @@ import (
 type request struct{ Claim bool }
 
 const (
-	// claimMost ends the claim of a daemon that hangs. A start needs a few seconds at most.
-	claimMost = 10 * time.Second
-	// tellWithin keeps a caller that does not read from holding up advertisements.
-	tellWithin = 100 * time.Millisecond
+	// claimTimeout ends the claim of a daemon that hangs. A start needs a few seconds at most.
+	claimTimeout = 10 * time.Second
+	// writeTimeout keeps a caller that does not read from holding up advertisements.
+	writeTimeout = 100 * time.Millisecond
 )
 
 // socketOf is where the speaker for an address listens. For all but its first address that is a link.
@@ -35,9 +35,9 @@ func socketOf(dir string, ip netip.Addr) string {
 
 // caller is a connection as the speaker sees it.
 type caller struct {
-	conn   net.Conn
-	claims bool
-	told   status
+	conn     net.Conn
+	claims   bool
+	lastSent status
 }
 
 // accept reports each caller twice: when its request has come, and when it has gone.
@@ -56,7 +56,7 @@ func accept(l net.Listener) <-chan *caller {
 					return
 				}
 				if r.Claim {
-					conn.SetReadDeadline(time.Now().Add(claimMost))
+					conn.SetReadDeadline(time.Now().Add(claimTimeout))
 				}
 				c := &caller{conn: conn, claims: r.Claim}
 				calls <- c
@@ -68,12 +68,12 @@ func accept(l net.Listener) <-chan *caller {
 	return calls
 }
 
-func (c *caller) tell(s status) {
-	if s == c.told {
+func (c *caller) sendStatus(s status) {
+	if s == c.lastSent {
 		return
 	}
-	c.told = s
-	c.conn.SetWriteDeadline(time.Now().Add(tellWithin))
+	c.lastSent = s
+	c.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
 	if json.NewEncoder(c.conn).Encode(s) != nil {
 		c.conn.Close()
 	}
@@ -82,14 +82,14 @@ func (c *caller) tell(s status) {
 // errNoSpeaker says that no process listens.
 var errNoSpeaker = errors.New("the VRRP process is not running")
 
-// line is a connection as the agent sees it.
-type line struct {
+// clientConn is a connection as the agent sees it.
+type clientConn struct {
 	*net.UnixConn
 	answers *json.Decoder
 }
 
 // dial succeeds even if the speaker hangs.
-func dial(path string) (*line, error) {
+func dial(path string) (*clientConn, error) {
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: path})
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ECONNREFUSED) {
 		return nil, errNoSpeaker
@@ -97,11 +97,11 @@ func dial(path string) (*line, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &line{conn, json.NewDecoder(conn)}, nil
+	return &clientConn{conn, json.NewDecoder(conn)}, nil
 }
 
 // call sends a request and returns the first answer. Without an error the line must be closed.
-func call(ctx context.Context, path string, r request) (*line, status, error) {
+func call(ctx context.Context, path string, r request) (*clientConn, status, error) {
 	l, err := dial(path)
 	if err != nil {
 		return nil, status{}, err
@@ -114,7 +114,7 @@ func call(ctx context.Context, path string, r request) (*line, status, error) {
 	return l, s, err
 }
 
-func (l *line) next(ctx context.Context) (s status, err error) {
+func (l *clientConn) next(ctx context.Context) (s status, err error) {
 	defer context.AfterFunc(ctx, func() { l.SetReadDeadline(time.Now()) })()
 	if l.answers.Decode(&s) != nil {
 		return s, errors.New("the VRRP process is not responding")
@@ -123,7 +123,7 @@ func (l *line) next(ctx context.Context) (s status, err error) {
 }
 
 // pid is that of the speaker.
-func (l *line) pid() (int, error) {
+func (l *clientConn) pid() (int, error) {
 	raw, err := l.SyscallConn()
 	if err != nil {
 		return 0, err

@@ -19,15 +19,15 @@ import (
 
 // This file asks the kernel for the device and the addresses. It removes and announces addresses, and never adds one.
 
-// sight is what the kernel has at one moment.
-type sight struct {
+// snapshot is what the kernel has at one moment.
+type snapshot struct {
 	facts
 	index int // of the device for advertisements
 	held  []netquery.Held
 }
 
-// look returns an error if the kernel has not answered. That says nothing about the addresses.
-func (c config) look(guards *guard.View) (s sight, err error) {
+// takeSnapshot returns an error if the kernel has not answered. That says nothing about the addresses.
+func (c config) takeSnapshot(guards *guard.View) (s snapshot, err error) {
 	var own []netquery.Address
 	up := false
 	link, err := links.Find(c.nic)
@@ -56,13 +56,13 @@ func (c config) look(guards *guard.View) (s sight, err error) {
 	})
 	switch {
 	case s.index == 0:
-		s.trouble = "interface " + c.nic + " does not exist"
+		s.problem = "interface " + c.nic + " does not exist"
 	case !up:
-		s.trouble = c.nic + " has no link"
+		s.problem = c.nic + " has no link"
 	case !s.source.IsValid() && c.source.IsValid():
-		s.trouble = fmt.Sprintf("the source address %v is not configured on this node", c.source)
+		s.problem = fmt.Sprintf("the source address %v is not configured on this node", c.source)
 	case !s.source.IsValid():
-		s.trouble = c.nic + " has no address of its own to send advertisements from"
+		s.problem = c.nic + " has no address of its own to send advertisements from"
 	}
 	return s, nil
 }
@@ -100,14 +100,14 @@ func (c config) sendsFrom(ip netip.Addr) bool {
 }
 
 // remove takes the addresses away. One that stays is seen by the next look.
-func (s sight) remove() {
+func (s snapshot) remove() {
 	for _, h := range s.held {
 		_ = h.Delete()
 	}
 }
 
 // announce tells the neighbours where the addresses are. If that fails, the address agent's next announcement does it.
-func (s sight) announce() {
+func (s snapshot) announce() {
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return

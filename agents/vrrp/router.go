@@ -40,15 +40,15 @@ type status struct {
 
 // facts are what is true on this machine now.
 type facts struct {
-	trouble  string     // why nothing can be sent; "" if it can
+	problem  string     // why nothing can be sent; "" if it can
 	source   netip.Addr // of our advertisements
 	present  bool       // one of the addresses is on a device
 	silenced bool       // the guard has silenced all that are
 	claimed  bool       // one is being started
 }
 
-// heard is an advertisement as it arrived.
-type heard struct {
+// received is an advertisement as it arrived.
+type received struct {
 	advert
 	from netip.Addr
 	ttl  int
@@ -60,7 +60,7 @@ type action int
 const (
 	nothing   action = iota
 	advertise        // send an advertisement
-	insist           // that, and announce the addresses: another master has drawn the neighbours to itself
+	reassert         // that, and announce the addresses: another master has drawn the neighbours to itself
 	resign           // send priority 0
 	remove           // take the addresses from their devices
 )
@@ -71,8 +71,8 @@ type router struct {
 	status
 	due time.Time // the end of waiting, or the next advertisement
 
-	rival    netip.Addr // the master to which it gives way
-	stubborn bool       // only because that one did not give way
+	otherMaster netip.Addr // the master to which it gives way
+	yielded     bool       // only because that one did not give way
 	// first and last are when the present run of another master's advertisements was heard, while this one is master too.
 	first, last time.Time
 }
@@ -80,20 +80,20 @@ type router struct {
 func newRouter(c config) *router { return &router{c: c, status: status{State: fault}} }
 
 // step takes the facts and, unless it is nil, an advertisement that concerns this router.
-func (r *router) step(now time.Time, f facts, h *heard) action {
+func (r *router) step(now time.Time, f facts, h *received) action {
 	switch {
-	case f.trouble != "":
-		r.status = status{fault, f.trouble}
+	case f.problem != "":
+		r.status = status{fault, f.problem}
 	case r.State == fault:
 		r.status, r.due = status{listening, "listening for a master"}, now.Add(r.down(r.c.interval))
 	}
 	answer := nothing
 	if h != nil && r.State != fault {
-		answer = r.hear(now, f, *h)
+		answer = r.receive(now, f, *h)
 	}
 	waits := r.State == listening || r.State == backup || r.State == mismatch
 	if waits && !now.Before(r.due) {
-		r.status, r.rival, r.stubborn = unopposed, netip.Addr{}, false
+		r.status, r.otherMaster, r.yielded = unopposed, netip.Addr{}, false
 	}
 	if r.State == ready && (f.present || f.claimed) || r.State == listening && f.present {
 		r.status, r.due = advertising, now
@@ -133,11 +133,11 @@ func (r *router) hold(now time.Time, f facts, answer action) action {
 	return nothing
 }
 
-// hear changes the state by an advertisement, and returns what a master answers to it.
-func (r *router) hear(now time.Time, f facts, h heard) action {
+// receive changes the state by an advertisement, and returns what a master answers to it.
+func (r *router) receive(now time.Time, f facts, h received) action {
 	giveWay := func(s state, format string, args ...any) action {
-		r.stubborn = r.stubborn && r.rival == h.from
-		r.status, r.rival = status{s, fmt.Sprintf("%v is master ", h.from) + fmt.Sprintf(format, args...)}, h.from
+		r.yielded = r.yielded && r.otherMaster == h.from
+		r.status, r.otherMaster = status{s, fmt.Sprintf("%v is master ", h.from) + fmt.Sprintf(format, args...)}, h.from
 		r.due = now.Add(r.down(h.interval))
 		return nothing
 	}
@@ -146,7 +146,7 @@ func (r *router) hear(now time.Time, f facts, h heard) action {
 	case h.priority == resigning && holds:
 		return advertise
 	case h.priority == resigning:
-		if h.from == r.rival || r.State == listening {
+		if h.from == r.otherMaster || r.State == listening {
 			r.due = now.Add(r.skew(h.interval))
 		}
 		return nothing
@@ -154,7 +154,7 @@ func (r *router) hear(now time.Time, f facts, h heard) action {
 		return giveWay(mismatch, "with %s, so it ignores this cluster's advertisements; use the same VRRP settings on that router and in the cluster", differs)
 	case h.priority > r.c.priority, !r.c.preempt && !own && !holds:
 		return giveWay(backup, "with priority %d; the cluster's priority is %d", h.priority, r.c.priority)
-	case r.stubborn && h.from == r.rival:
+	case r.yielded && h.from == r.otherMaster:
 		r.due = now.Add(r.down(h.interval))
 		return nothing
 	case r.State == listening:
@@ -171,13 +171,13 @@ func (r *router) hear(now time.Time, f facts, h heard) action {
 	r.last = now
 	switch {
 	case own && f.source.Less(h.from):
-		r.rival, r.stubborn = h.from, true
+		r.otherMaster, r.yielded = h.from, true
 		return giveWay(backup, "because it has the same priority as the cluster (%d) and a higher IP address; if that router is not a cluster node, change its priority", h.priority)
 	case now.Sub(r.first) >= r.down(h.interval):
-		r.rival, r.stubborn = h.from, true
+		r.otherMaster, r.yielded = h.from, true
 		return giveWay(backup, "with priority %d and is not receiving this node's advertisements; allow IP protocol %d through its firewall", h.priority, protocol)
 	}
-	return insist
+	return reassert
 }
 
 // down is the master-down interval for a master that advertises this often.
@@ -192,7 +192,7 @@ func (r *router) skew(interval time.Duration) time.Duration {
 }
 
 // concerns says whether an advertisement counts: it names one of the addresses, and is from the link or from a peer that knows the settings.
-func (c config) concerns(h heard) bool {
+func (c config) concerns(h received) bool {
 	return slices.ContainsFunc(h.addresses, c.advertises) && (h.ttl == onLink || slices.Contains(c.peers, h.from) && c.differs(h.advert) == "")
 }
 

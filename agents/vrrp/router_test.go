@@ -44,13 +44,13 @@ type story struct {
 func newStory(t *testing.T, more ...string) story { return story{t, newRouter(configured(t, more...))} }
 
 // from is an advertisement with the router's own settings.
-func (s story) from(ip netip.Addr, priority uint8) *heard {
-	h := heard{s.r.c.advert, ip, onLink}
+func (s story) from(ip netip.Addr, priority uint8) *received {
+	h := received{s.r.c.advert, ip, onLink}
 	h.priority = priority
 	return &h
 }
 
-func (s story) at(millis int, f facts, h *heard, want state, wantAction action) {
+func (s story) at(millis int, f facts, h *received, want state, wantAction action) {
 	s.Helper()
 	if got := s.r.step(time.Unix(1000, 0).Add(time.Duration(millis)*time.Millisecond), f, h); got != wantAction || s.r.State != want {
 		s.Fatalf("at %d ms: %v with action %d, want %s with action %d", millis, s.r.status, got, want, wantAction)
@@ -103,15 +103,15 @@ func TestPreemption(t *testing.T) {
 	s.at(0, idle, s.from(higher, 128), ready, nothing) // another node
 	s.at(1, idle, s.from(higher, 127), backup, nothing)
 	s.at(3501, claimed, nil, master, advertise)
-	s.at(3600, serving, s.from(higher, 127), master, insist)
+	s.at(3600, serving, s.from(higher, 127), master, reassert)
 }
 
 func TestAMasterThatDoesNotHear(t *testing.T) {
 	s := newStory(t)
 	s.at(0, serving, s.from(higher, 100), master, advertise)
-	s.at(1000, serving, s.from(higher, 100), master, insist) // and gives way
+	s.at(1000, serving, s.from(higher, 100), master, reassert) // and gives way
 	for millis := 10_000; millis < 14_000; millis += 1000 {
-		s.at(millis, serving, s.from(higher, 100), master, insist)
+		s.at(millis, serving, s.from(higher, 100), master, reassert)
 	}
 	s.at(14_000, serving, s.from(higher, 100), backup, remove)
 	s.at(17_000, idle, s.from(higher, 100), backup, nothing)
@@ -123,7 +123,7 @@ func TestAMasterThatDoesNotHear(t *testing.T) {
 func TestTwoMastersOfOnePriority(t *testing.T) {
 	s := newStory(t)
 	s.at(0, serving, nil, master, advertise)
-	s.at(1, serving, s.from(lower, 128), master, insist)
+	s.at(1, serving, s.from(lower, 128), master, reassert)
 	s.at(2, serving, s.from(higher, 128), backup, remove)
 	s.at(3000, idle, s.from(higher, 128), backup, nothing)
 	s.at(6000, idle, nil, backup, nothing)
@@ -144,8 +144,8 @@ func TestTheEndOfTheLease(t *testing.T) {
 func TestWithoutALink(t *testing.T) {
 	s := newStory(t)
 	s.at(0, serving, nil, master, advertise)
-	s.at(1, facts{trouble: "no link", present: true}, nil, fault, remove)
-	s.at(9000, facts{trouble: "no link", claimed: true}, nil, fault, nothing)
+	s.at(1, facts{problem: "no link", present: true}, nil, fault, remove)
+	s.at(9000, facts{problem: "no link", claimed: true}, nil, fault, nothing)
 	s.at(9001, claimed, nil, listening, nothing)
 }
 
@@ -162,10 +162,10 @@ func TestOtherSettings(t *testing.T) {
 		{"version=2 password=12345678", "password=123456789", ""},
 	} {
 		s := newStory(t, strings.Fields(c.ours)...)
-		h := heard{configured(t, append(strings.Fields(c.ours), c.theirs, "priority=1")...).advert, lower, onLink}
+		h := received{configured(t, append(strings.Fields(c.ours), c.theirs, "priority=1")...).advert, lower, onLink}
 		s.at(0, serving, nil, master, advertise)
 		if c.want == "" {
-			s.at(1, serving, &h, master, insist)
+			s.at(1, serving, &h, master, reassert)
 			continue
 		}
 		s.at(1, serving, &h, mismatch, remove)
@@ -179,14 +179,14 @@ func TestWhoseAdvertisementCounts(t *testing.T) {
 	c := configured(t, "peers="+higher.String())
 	for _, row := range []struct {
 		what string
-		h    heard
+		h    received
 		want bool
 	}{
-		{"on the link", heard{c.advert, lower, onLink}, true},
-		{"from elsewhere", heard{c.advert, lower, 254}, false},
-		{"from a peer elsewhere", heard{c.advert, higher, 60}, true},
-		{"from there with other settings", heard{configured(t, "router_id=1").advert, higher, 60}, false},
-		{"another site with the same id", heard{configured(t, "addresses=192.0.2.99").advert, lower, onLink}, false},
+		{"on the link", received{c.advert, lower, onLink}, true},
+		{"from elsewhere", received{c.advert, lower, 254}, false},
+		{"from a peer elsewhere", received{c.advert, higher, 60}, true},
+		{"from there with other settings", received{configured(t, "router_id=1").advert, higher, 60}, false},
+		{"another site with the same id", received{configured(t, "addresses=192.0.2.99").advert, lower, onLink}, false},
 	} {
 		if c.concerns(row.h) != row.want {
 			t.Errorf("%s: counts is %v", row.what, !row.want)

@@ -84,7 +84,7 @@ func (s *socket) send(a advert, from netip.Addr, peers []netip.Addr) {
 }
 
 // receive hands on the advertisements that concern this router, until the socket is closed.
-func (s *socket) receive(c config, to chan<- heard) {
+func (s *socket) receive(c config, to chan<- received) {
 	buf := make([]byte, 1<<16)
 	for {
 		n, from, dest, ttl, err := s.read(buf)
@@ -94,7 +94,7 @@ func (s *socket) receive(c config, to chan<- heard) {
 		if err != nil {
 			continue
 		}
-		h := heard{from: addrOf(from.(*net.IPAddr).IP), ttl: ttl}
+		h := received{from: addrOf(from.(*net.IPAddr).IP), ttl: ttl}
 		if h.advert, err = parse(buf[:n], h.from, addrOf(dest)); err == nil && c.concerns(h) {
 			to <- h
 		}

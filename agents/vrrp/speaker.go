@@ -18,35 +18,35 @@ import (
 // ChildName is the value of SYSTOLE_CHILD that makes this program a speaker.
 const ChildName = "vrrp"
 
-// orders are what a speaker reads from the descriptor ordersFD. Arguments and environment are no place for a password.
-type orders struct {
+// startupArgs are what a speaker reads from the descriptor ordersFD. Arguments and environment are no place for a password.
+type startupArgs struct {
 	Socket string
 	Params map[string]string
 }
 
-const ordersFD = 3
+const argsFD = 3
 
 // speaker is owned by the goroutine of run.
 type speaker struct {
 	router  *router
 	guards  guard.View
 	socket  *socket // nil while there is none
-	heard   chan heard
+	adverts chan received
 	callers map[*caller]bool
 }
 
 // Child runs a speaker until it gets SIGTERM or its socket file is gone, and returns the exit status.
 func Child() int {
 	_ = os.WriteFile("/proc/self/comm", []byte(Metadata.Name), 0) // the name in ps, which would be "exe"
-	if err := speak(os.NewFile(ordersFD, "orders")); err != nil {
+	if err := runSpeaker(os.NewFile(argsFD, "orders")); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	return 0
 }
 
-func speak(from io.Reader) error {
-	var o orders
+func runSpeaker(from io.Reader) error {
+	var o startupArgs
 	if err := json.NewDecoder(from).Decode(&o); err != nil {
 		return fmt.Errorf("cannot read the parameters: %w", err)
 	}
@@ -69,7 +69,7 @@ func speak(from io.Reader) error {
 	if err != nil {
 		return err
 	}
-	s := &speaker{router: newRouter(c), heard: make(chan heard), callers: map[*caller]bool{}}
+	s := &speaker{router: newRouter(c), adverts: make(chan received), callers: map[*caller]bool{}}
 	s.run(term, changed, accept(l), func() bool { // without the file nobody could stop this process
 		now, err := os.Stat(o.Socket)
 		return err == nil && os.SameFile(now, mine)
@@ -79,13 +79,13 @@ func speak(from io.Reader) error {
 
 func (s *speaker) run(term <-chan os.Signal, changed <-chan struct{}, calls <-chan *caller, reachable func() bool) {
 	for wait := s.step(nil); reachable(); {
-		var news *heard
+		var advert *received
 		select {
 		case <-term:
 			s.step(nil) // if the last address has just gone, the others are told
 			return
-		case h := <-s.heard:
-			news = &h
+		case h := <-s.adverts:
+			advert = &h
 		case c := <-calls:
 			if s.callers[c] {
 				delete(s.callers, c)
@@ -95,23 +95,23 @@ func (s *speaker) run(term <-chan os.Signal, changed <-chan struct{}, calls <-ch
 		case <-changed:
 		case <-time.After(wait):
 		}
-		wait = s.step(news)
+		wait = s.step(advert)
 	}
 }
 
-// lookAgain is the pause after the kernel has not answered.
-const lookAgain = 10 * time.Millisecond
+// retryDelay is the pause after the kernel has not answered.
+const retryDelay = 10 * time.Millisecond
 
 // step looks, lets the router decide, acts, and returns the time until the next step.
-func (s *speaker) step(h *heard) time.Duration {
+func (s *speaker) step(h *received) time.Duration {
 	c := s.router.c
-	seen, err := c.look(&s.guards)
+	seen, err := c.takeSnapshot(&s.guards)
 	if err != nil {
-		return lookAgain // if it lasts, the monitor gets no answer
+		return retryDelay // if it lasts, the monitor gets no answer
 	}
-	if seen.trouble == "" {
+	if seen.problem == "" {
 		if err := s.connect(seen.index); err != nil {
-			seen.trouble = fmt.Sprintf("cannot run VRRP on %s: %v", c.nic, err)
+			seen.problem = fmt.Sprintf("cannot run VRRP on %s: %v", c.nic, err)
 		}
 	}
 	for caller := range s.callers {
@@ -124,7 +124,7 @@ func (s *speaker) step(h *heard) time.Duration {
 	case nothing:
 	case advertise:
 		s.socket.send(c.advert, seen.source, c.peers)
-	case insist:
+	case reassert:
 		s.socket.send(c.advert, seen.source, c.peers)
 		seen.announce()
 	case resign:
@@ -134,7 +134,7 @@ func (s *speaker) step(h *heard) time.Duration {
 		seen.remove()
 	}
 	for caller := range s.callers {
-		caller.tell(s.router.status)
+		caller.sendStatus(s.router.status)
 	}
 	if r := s.router; r.State != ready && r.State != fault {
 		return time.Until(r.due)
@@ -151,7 +151,7 @@ func (s *speaker) connect(index int) (err error) {
 		s.socket.Close()
 	}
 	if s.socket, err = s.router.c.open(index); err == nil {
-		go s.socket.receive(s.router.c, s.heard)
+		go s.socket.receive(s.router.c, s.adverts)
 	}
 	return err
 }

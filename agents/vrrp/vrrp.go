@@ -88,27 +88,27 @@ func (a *Agent) start(ctx context.Context, op resources.Op, c config) error {
 			return err
 		}
 	}
-	said, err := process.NewTranscript()
+	output, err := process.NewTranscript()
 	if err != nil {
 		return err
 	}
-	defer said.Close()
+	defer output.Close()
 	theirs, ours, err := os.Pipe()
 	if err != nil {
 		return err
 	}
 	defer ours.Close()
 	pid, err := process.Spawn(ctx, process.Command{
-		Path: "/proc/self/exe", Env: []string{"SYSTOLE_CHILD=" + ChildName}, Files: []*os.File{theirs}, Said: said, Service: true, Urgent: true,
+		Path: "/proc/self/exe", Env: []string{"SYSTOLE_CHILD=" + ChildName}, Files: []*os.File{theirs}, Said: output, Service: true, Urgent: true,
 	})
 	theirs.Close()
 	if err != nil {
 		return err
 	}
-	_ = json.NewEncoder(ours).Encode(orders{a.socket(c), op.Params}) // if that fails, the speaker has ended
+	_ = json.NewEncoder(ours).Encode(startupArgs{a.socket(c), op.Params}) // if that fails, the speaker has ended
 	err = retry.Until(ctx, 20*time.Millisecond, func(ctx context.Context) error {
 		if _, alive := proc.Find(pid); !alive {
-			return retry.Final(fmt.Errorf("the VRRP process exited: %s", cmp.Or(said.Text(), "no output")))
+			return retry.Final(fmt.Errorf("the VRRP process exited: %s", cmp.Or(output.Text(), "no output")))
 		}
 		return a.monitor(ctx, op, c)
 	})
@@ -181,12 +181,12 @@ func (a *Agent) monitor(ctx context.Context, op resources.Op, c config) error {
 	return nil
 }
 
-// setWithin bounds the change of the attribute, which needs a DC.
-const setWithin = time.Second
+// attributeTimeout bounds the change of the attribute, which needs a DC.
+const attributeTimeout = time.Second
 
 // set says whether the attribute was written. If not, the speaker is no worse for it: claims go by its own state.
 func (a *Agent) set(ctx context.Context, op resources.Op, c config, value string) bool {
-	ctx, cancel := context.WithTimeout(ctx, setWithin)
+	ctx, cancel := context.WithTimeout(ctx, attributeTimeout)
 	defer cancel()
 	err := a.cfg.Attribute(ctx, op, c.attribute, value)
 	if err != nil {

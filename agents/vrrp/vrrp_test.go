@@ -29,14 +29,14 @@ type rig struct {
 	op    resources.Op
 	c     config
 	far   *socket
-	heard chan heard
+	heard chan received
 
 	attribute string
 }
 
 func newRig(t *testing.T) *rig {
 	w := nstest.NewWire(t)
-	r := &rig{T: t, op: resources.Op{Params: settingsWith("interval=50ms")}, c: configured(t, "interval=50ms"), heard: make(chan heard, 10_000)}
+	r := &rig{T: t, op: resources.Op{Params: settingsWith("interval=50ms")}, c: configured(t, "interval=50ms"), heard: make(chan received, 10_000)}
 	r.agent = New(Config{Dir: t.TempDir(), Attribute: func(_ context.Context, _ resources.Op, _, value string) error {
 		r.attribute = value
 		return nil
@@ -60,11 +60,11 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-const patience = time.Minute
+const testTimeout = time.Minute
 
 func (r *rig) do(action resources.Action, want resources.Code) {
 	r.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	op := r.op
 	op.Action = action
@@ -76,7 +76,7 @@ func (r *rig) do(action resources.Action, want resources.Code) {
 // await monitors whenever the watch asks for it, as the executor does.
 func (r *rig) await(attribute string) {
 	r.Helper()
-	ctx, cancel := context.WithTimeout(r.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.Context(), testTimeout)
 	defer cancel()
 	for r.attribute != attribute {
 		if !r.agent.Watch(ctx, r.op) {
@@ -88,7 +88,7 @@ func (r *rig) await(attribute string) {
 
 func (r *rig) hears(priority uint8) {
 	r.Helper()
-	for end := time.After(patience); ; {
+	for end := time.After(testTimeout); ; {
 		select {
 		case h := <-r.heard:
 			if h.priority == priority {

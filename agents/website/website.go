@@ -117,8 +117,8 @@ func (s site) checkDirectory(ctx context.Context) error {
 
 func (s site) checkServing(ctx context.Context, server silence.Server) error {
 	s.pages.Docroot = filepath.Join(s.directory, PublicDir(s.directory))
-	s.pages = s.pages.Remembering(server)
-	return s.pages.Weigh(server, visitor.Check(ctx, server, s.checkFront))
+	s.pages = s.pages.WithHistory(server)
+	return s.pages.ConfirmOutage(server, visitor.Check(ctx, server, s.checkFront))
 }
 
 func (s site) checkFront(ctx context.Context) error {
@@ -126,7 +126,7 @@ func (s site) checkFront(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return ocferr.Warnings(s.checkInstaller(ctx), s.checkRoot(ctx, front), s.pages.Flaw(front, time.Now()))
+	return ocferr.Warnings(s.checkInstaller(ctx), s.checkRoot(ctx, front), s.pages.Warning(front, time.Now()))
 }
 
 func remove(marker string) error {

@@ -23,8 +23,8 @@ import (
 	"systole/resources"
 )
 
-// written marks the configuration files of this agent.
-const written = "// Written by ocf:systole:wordpress; changes are lost."
+// marker marks the configuration files of this agent.
+const marker = "// Written by ocf:systole:wordpress; changes are lost."
 
 // configure writes the configuration, then the secrets that make it work.
 func (s site) configure() error {
@@ -59,7 +59,7 @@ func (s site) configure() error {
 // foreignConfig says whether somebody else has written the configuration file. Such a file is never overwritten.
 func (s site) foreignConfig() bool {
 	text, _ := s.read(s.config) // the callers report a file that cannot be read
-	return len(text) > 0 && !bytes.Contains(text, []byte(written))
+	return len(text) > 0 && !bytes.Contains(text, []byte(marker))
 }
 
 // checkConfig returns an error unless both files are as they should be. An edit is only a warning, because a restart would erase it.
@@ -118,7 +118,7 @@ func (s site) isUnedited(config string) bool {
 // configWith is the configuration that follows from the parameters, around some lines of PHP.
 func (s site) configWith(settings string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "<?php\n%s\n", written)
+	fmt.Fprintf(&b, "<?php\n%s\n", marker)
 	fmt.Fprintf(&b, "if (!is_readable(%[1]s)) { http_response_code(503); exit('This node does not serve the site.'); }\nrequire %[1]s;\n", phpString(s.secretFile))
 	define := func(name, value string) { fmt.Fprintf(&b, "define('%s', %s);\n", name, phpString(value)) }
 	define("DB_NAME", s.db.name)
@@ -143,7 +143,7 @@ var authKeys = []string{"AUTH_KEY", "SECURE_AUTH_KEY", "LOGGED_IN_KEY", "NONCE_K
 // secretText is the same on all nodes, so that a session outlives its node.
 func (s site) secretText() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "<?php\n%s\ndefine('DB_PASSWORD', %s);\n", written, phpString(s.db.password))
+	fmt.Fprintf(&b, "<?php\n%s\ndefine('DB_PASSWORD', %s);\n", marker, phpString(s.db.password))
 	for _, name := range authKeys {
 		mac := hmac.New(sha256.New, []byte(s.authSecret))
 		mac.Write([]byte("wordpress " + name))
@@ -164,7 +164,7 @@ func (s site) writable() error {
 	if err != nil {
 		return err
 	}
-	if err := as(uid, gid, func() error {
+	if err := asUser(uid, gid, func() error {
 		f, err := os.CreateTemp(s.uploads, ".systole-*") // all web nodes do this in one directory
 		if err != nil {
 			return err
@@ -190,7 +190,7 @@ func (s site) read(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = as(uid, gid, func() error {
+	err = asUser(uid, gid, func() error {
 		f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 		if err != nil {
 			return err
@@ -202,8 +202,8 @@ func (s site) read(path string) ([]byte, error) {
 	return text, err
 }
 
-// as runs f with another user's rights over files (setfsuid(2) holds for one thread).
-func as(uid, gid int, f func() error) error {
+// asUser runs f with another user's rights over files (setfsuid(2) holds for one thread).
+func asUser(uid, gid int, f func() error) error {
 	if os.Getuid() != 0 {
 		return f()
 	}

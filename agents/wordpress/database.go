@@ -21,8 +21,8 @@ import (
 // database is the site's.
 type database struct{ host, name, user, password, prefix string }
 
-// askWithin bounds one question.
-const askWithin = 5 * time.Second
+// queryTimeout bounds one question.
+const queryTimeout = 5 * time.Second
 
 // localSockets are where "localhost" is, as in PHP.
 var localSockets = []string{"/run/mysqld/mysqld.sock", "/var/lib/mysql/mysql.sock"}
@@ -51,7 +51,7 @@ func (d database) open() (*sql.DB, error) {
 	cfg := driver.NewConfig()
 	cfg.Net, cfg.Addr = d.address()
 	cfg.User, cfg.Passwd, cfg.DBName = d.user, d.password, d.name
-	cfg.Timeout = askWithin
+	cfg.Timeout = queryTimeout
 	cfg.Params = map[string]string{"lock_wait_timeout": "1"}
 	cfg.Logger = quiet{}
 	connector, err := driver.NewConnector(cfg)
@@ -70,7 +70,7 @@ func (quiet) Print(...any) {}
 
 // ask connects to the database, and looks for the site.
 func (d database) ask(ctx context.Context) (hasSite bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	db, err := d.open()
 	if err != nil {
@@ -80,8 +80,8 @@ func (d database) ask(ctx context.Context) (hasSite bool, err error) {
 	return d.hasSite(ctx, db)
 }
 
-// occupied returns why the database is busy, if that is what an error says.
-func occupied(err error) error {
+// busyReason returns why the database is busy, if that is what an error says.
+func busyReason(err error) error {
 	e, ok := errors.AsType[*driver.MySQLError](err)
 	if !ok {
 		return nil
@@ -174,8 +174,8 @@ func (s site) runInstaller(ctx context.Context) error {
 		return fmt.Errorf("cannot install the site: %w", err)
 	}
 	if out := strings.TrimSpace(string(exit.Stdout)); exit.Code != 0 || out != "installed" {
-		said := strings.ReplaceAll(out+" "+strings.TrimSpace(string(exit.Stderr)), s.adminPassword, "(secret)")
-		return fmt.Errorf("cannot install the site: %s: exit %d: %s", s.php, exit.Code, strings.ToValidUTF8(said[:min(len(said), 500)], "?"))
+		output := strings.ReplaceAll(out+" "+strings.TrimSpace(string(exit.Stderr)), s.adminPassword, "(secret)")
+		return fmt.Errorf("cannot install the site: %s: exit %d: %s", s.php, exit.Code, strings.ToValidUTF8(output[:min(len(output), 500)], "?"))
 	}
 	return nil
 }

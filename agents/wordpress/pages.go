@@ -29,7 +29,7 @@ func (s site) checkPages(ctx context.Context) error {
 	if err := s.checkPost(ctx); err != nil {
 		return err
 	}
-	return ocferr.Warnings(s.pages.Flaw(front, time.Now()), s.checkLogin(ctx, front))
+	return ocferr.Warnings(s.pages.Warning(front, time.Now()), s.checkLogin(ctx, front))
 }
 
 func (s site) server() string { return cmp.Or(s.pages.FPM, s.pages.Address) }

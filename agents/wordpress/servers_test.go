@@ -68,7 +68,7 @@ func TestLockedTable(t *testing.T) {
 	w.sql("LOCK TABLES wordpress.wp_options WRITE")
 	began := time.Now()
 	w.do(a, resources.ActionStart, 0, resources.OK)
-	if took := time.Since(began); took > 2*askWithin {
+	if took := time.Since(began); took > 2*queryTimeout {
 		t.Errorf("the start has waited %v for the lock", took)
 	}
 	if res := w.do(a, resources.ActionMonitor, 10, resources.Degraded); res.Busy == "" || !strings.Contains(res.Reason, "locked") {

@@ -206,7 +206,7 @@ func (s site) needsInstalling(ctx context.Context) bool {
 	var hasSite bool
 	err := retry.Until(ctx, pollInterval, func(ctx context.Context) (err error) {
 		hasSite, err = s.db.ask(ctx)
-		if occupied(err) != nil {
+		if busyReason(err) != nil {
 			return retry.Final(err)
 		}
 		return err
@@ -241,8 +241,8 @@ func (a Agent) monitor(ctx context.Context, op resources.Op, s site) resources.R
 	}
 	uploads := s.checkUploads(ctx)
 	server := s.pages.Server(a.cfg.Dir, op)
-	s.pages = s.pages.Remembering(server)
-	serving := s.pages.Weigh(server, s.checkServing(ctx, server))
+	s.pages = s.pages.WithHistory(server)
+	serving := s.pages.ConfirmOutage(server, s.checkServing(ctx, server))
 	if isFailure(serving) && op.CheckLevel >= strictLevel {
 		return ocferr.Result(ctx, serving)
 	}
@@ -260,7 +260,7 @@ func (s site) checkUploads(ctx context.Context) error {
 
 // checkServing does not blame this node for pages that fail along with the database.
 func (s site) checkServing(ctx context.Context, server silence.Server) error {
-	database := func() error { return server.Ping(ctx, 2*askWithin, s.checkDatabase) }
+	database := func() error { return server.Ping(ctx, 2*queryTimeout, s.checkDatabase) }
 	if err := database(); err != nil {
 		return err
 	}
@@ -278,8 +278,8 @@ func (s site) checkServing(ctx context.Context, server silence.Server) error {
 func (s site) checkDatabase(ctx context.Context) error {
 	hasSite, err := s.db.ask(ctx)
 	switch {
-	case occupied(err) != nil:
-		return silence.TurnedAway(occupied(err))
+	case busyReason(err) != nil:
+		return silence.TurnedAway(busyReason(err))
 	case silence.Unanswered(err):
 		return silence.TurnedAway(errors.New("it cannot query the database, which does not answer"))
 	case err != nil:

@@ -9,12 +9,12 @@ import (
 
 // Alive asks whether a server attends to its connections, whatever its protocol. It sends no request.
 func Alive(ctx context.Context, server netip.AddrPort) error {
-	return silence.Knock(ctx, "tcp", server.String())
+	return silence.Probe(ctx, "tcp", server.String())
 }
 
-func (q *question) alive(ctx context.Context) (answer, error) {
+func (q *request) alive(ctx context.Context) (success, error) {
 	if err := Alive(ctx, q.server); err != nil {
-		return answer{}, err
+		return success{}, err
 	}
-	return says("the server reacts")
+	return passed("the server reacts")
 }

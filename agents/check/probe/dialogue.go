@@ -20,14 +20,14 @@ type dialogue struct {
 	in *bufio.Reader
 }
 
-func (d dialogue) say(line string) error {
+func (d dialogue) send(line string) error {
 	_, err := io.WriteString(d, line+"\r\n")
 	return err
 }
 
-// line reads one that begins with one of the words, if there are any. A line
+// readLine reads one that begins with one of the words, if there are any. A line
 // without its end does not count, unless it is already wrong.
-func (d dialogue) line(words ...string) (string, error) {
+func (d dialogue) readLine(words ...string) (string, error) {
 	text, err := d.in.ReadString('\n')
 	text = strings.TrimRight(text, "\r\n")
 	begins := func(word string) bool {
@@ -39,14 +39,14 @@ func (d dialogue) line(words ...string) (string, error) {
 	return text, err
 }
 
-// reply reads one of SMTP or FTP (RFC 5321 §4.2.1, RFC 959 §4.2): lines that
+// readReply reads one of SMTP or FTP (RFC 5321 §4.2.1, RFC 959 §4.2): lines that
 // begin with the same three digits, the last with a blank or nothing after them. Its
 // code must be among the wanted.
-func (d dialogue) reply(wanted ...string) (code, text string, err error) {
-	text, err = d.line(wanted...)
+func (d dialogue) readReply(wanted ...string) (code, text string, err error) {
+	text, err = d.readLine(wanted...)
 	code = text[:min(3, len(text))]
 	for more := strings.HasPrefix(text, code+"-"); more; { // also after a wrong code, since the dialogue may go on
-		line, unread := d.line()
+		line, unread := d.readLine()
 		if unread != nil {
 			return "", "", cmp.Or(err, unread)
 		}
@@ -58,23 +58,23 @@ func (d dialogue) reply(wanted ...string) (code, text string, err error) {
 	return code, text, nil
 }
 
-// ask sends a line and reads the reply to it.
-func (d dialogue) ask(line string, wanted ...string) (code, text string, err error) {
-	if err := d.say(line); err != nil {
+// command sends a line and reads the reply to it.
+func (d dialogue) command(line string, wanted ...string) (code, text string, err error) {
+	if err := d.send(line); err != nil {
 		return "", "", err
 	}
-	return d.reply(wanted...)
+	return d.readReply(wanted...)
 }
 
 // smtp: RFC 5321. A server that knows no EHLO gets HELO.
-func (q *question) smtp(ctx context.Context) (answer, error) {
-	return q.converse(ctx, "QUIT", func(d dialogue) (string, error) {
-		_, greeting, err := d.reply("220")
+func (q *request) smtp(ctx context.Context) (success, error) {
+	return q.runDialogue(ctx, "QUIT", func(d dialogue) (string, error) {
+		_, greeting, err := d.readReply("220")
 		if err != nil {
 			return "", err
 		}
-		if _, _, err := d.ask("EHLO "+q.Helo, "250"); err != nil {
-			if _, _, err := d.ask("HELO "+q.Helo, "250"); err != nil {
+		if _, _, err := d.command("EHLO "+q.Helo, "250"); err != nil {
+			if _, _, err := d.command("HELO "+q.Helo, "250"); err != nil {
 				return "", err
 			}
 		}
@@ -83,9 +83,9 @@ func (q *question) smtp(ctx context.Context) (answer, error) {
 }
 
 // ftp: RFC 959.
-func (q *question) ftp(ctx context.Context) (answer, error) {
-	return q.converse(ctx, "QUIT", func(d dialogue) (string, error) {
-		_, text, err := d.reply("220")
+func (q *request) ftp(ctx context.Context) (success, error) {
+	return q.runDialogue(ctx, "QUIT", func(d dialogue) (string, error) {
+		_, text, err := d.readReply("220")
 		if err != nil || q.User == "" {
 			return text, err
 		}
@@ -93,18 +93,18 @@ func (q *question) ftp(ctx context.Context) (answer, error) {
 		if err != nil {
 			return "", err
 		}
-		code, text, err := d.ask("USER "+q.User, "230", "331")
+		code, text, err := d.command("USER "+q.User, "230", "331")
 		if code == "331" {
-			_, text, err = d.ask("PASS "+secret, "230")
+			_, text, err = d.command("PASS "+secret, "230")
 		}
 		return text, err
 	})
 }
 
 // imap: RFC 9051.
-func (q *question) imap(ctx context.Context) (answer, error) {
-	return q.converse(ctx, "z LOGOUT", func(d dialogue) (string, error) {
-		text, err := d.line("* OK", "* PREAUTH")
+func (q *request) imap(ctx context.Context) (success, error) {
+	return q.runDialogue(ctx, "z LOGOUT", func(d dialogue) (string, error) {
+		text, err := d.readLine("* OK", "* PREAUTH")
 		if err != nil || q.User == "" {
 			return text, err
 		}
@@ -112,11 +112,11 @@ func (q *question) imap(ctx context.Context) (answer, error) {
 		if err != nil {
 			return "", err
 		}
-		if err := d.say("a LOGIN " + imapQuoted(q.User) + " " + imapQuoted(secret)); err != nil {
+		if err := d.send("a LOGIN " + imapQuoted(q.User) + " " + imapQuoted(secret)); err != nil {
 			return "", err
 		}
 		for strings.HasPrefix(text, "*") && err == nil {
-			text, err = d.line("*", "a OK")
+			text, err = d.readLine("*", "a OK")
 		}
 		return text, err
 	})
@@ -127,9 +127,9 @@ func imapQuoted(s string) string {
 }
 
 // pop3: RFC 1939.
-func (q *question) pop3(ctx context.Context) (answer, error) {
-	return q.converse(ctx, "QUIT", func(d dialogue) (string, error) {
-		text, err := d.line("+OK")
+func (q *request) pop3(ctx context.Context) (success, error) {
+	return q.runDialogue(ctx, "QUIT", func(d dialogue) (string, error) {
+		text, err := d.readLine("+OK")
 		if err != nil || q.User == "" {
 			return text, err
 		}
@@ -138,10 +138,10 @@ func (q *question) pop3(ctx context.Context) (answer, error) {
 			return "", err
 		}
 		for _, command := range []string{"USER " + q.User, "PASS " + secret} {
-			if err := d.say(command); err != nil {
+			if err := d.send(command); err != nil {
 				return "", err
 			}
-			if text, err = d.line("+OK"); err != nil {
+			if text, err = d.readLine("+OK"); err != nil {
 				return "", err
 			}
 		}
@@ -149,19 +149,19 @@ func (q *question) pop3(ctx context.Context) (answer, error) {
 	})
 }
 
-// converse connects, talks and ends the conversation.
-func (q *question) converse(ctx context.Context, leave string, talk func(dialogue) (string, error)) (answer, error) {
-	conn, err := q.stream(ctx)
+// runDialogue connects, talks and ends the conversation.
+func (q *request) runDialogue(ctx context.Context, leave string, talk func(dialogue) (string, error)) (success, error) {
+	conn, err := q.dialStream(ctx)
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	defer conn.Close()
 	d := dialogue{conn, bufio.NewReader(io.LimitReader(conn, maxAnswer))}
 	text, err := talk(d)
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
-	d.say(leave) // only to be polite: the result is known
+	d.send(leave) // only to be polite: the result is known
 	awaitClose(conn)
-	return answer{text: clip(text)}, nil
+	return success{text: clip(text)}, nil
 }

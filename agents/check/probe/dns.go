@@ -9,7 +9,7 @@ import (
 )
 
 // dns tries the record types until one passes. A failure is reported for the first.
-func (q *question) dns(ctx context.Context) (_ answer, failure error) {
+func (q *request) dns(ctx context.Context) (_ success, failure error) {
 	for _, recordType := range q.recordTypes() {
 		a, err := q.dnsQuery(ctx, recordType)
 		if err == nil || timedOut(ctx, err) {
@@ -17,11 +17,11 @@ func (q *question) dns(ctx context.Context) (_ answer, failure error) {
 		}
 		failure = cmp.Or(failure, err)
 	}
-	return answer{}, failure
+	return success{}, failure
 }
 
 // recordTypes begins with the addresses, because a forwarder passes other queries for its own hosts upstream.
-func (q *question) recordTypes() []string {
+func (q *request) recordTypes() []string {
 	switch {
 	case q.Type != "":
 		return []string{q.Type}
@@ -32,29 +32,29 @@ func (q *question) recordTypes() []string {
 }
 
 // dnsQuery asks one question over UDP. A truncated answer is one: the server is well.
-func (q *question) dnsQuery(ctx context.Context, recordType string) (answer, error) {
+func (q *request) dnsQuery(ctx context.Context, recordType string) (success, error) {
 	conn, err := q.dial(ctx, "udp")
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	defer conn.Close()
 	ask := new(dns.Msg).SetQuestion(dns.Fqdn(q.Name), dns.StringToType[recordType])
 	packet, err := ask.Pack()
 	if err != nil {
-		return answer{}, fmt.Errorf("option \"name\": %w", err)
+		return success{}, fmt.Errorf("option \"name\": %w", err)
 	}
 	if _, err := conn.Write(packet); err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	buf := make([]byte, maxAnswer)
 	for {
 		n, err := conn.Read(buf)
 		if err != nil {
-			return answer{}, err
+			return success{}, err
 		}
 		reply := new(dns.Msg)
 		if err := reply.Unpack(buf[:n]); err != nil {
-			return answer{}, fmt.Errorf("invalid DNS response: %w", err)
+			return success{}, fmt.Errorf("invalid DNS response: %w", err)
 		}
 		if reply.Id == ask.Id {
 			return q.dnsReply(reply, recordType)
@@ -62,20 +62,20 @@ func (q *question) dnsQuery(ctx context.Context, recordType string) (answer, err
 	}
 }
 
-func (q *question) dnsReply(reply *dns.Msg, recordType string) (answer, error) {
+func (q *request) dnsReply(reply *dns.Msg, recordType string) (success, error) {
 	if reply.Rcode != dns.RcodeSuccess {
-		return answer{}, fmt.Errorf("the server replied %s to the query for %s %s; expected NOERROR", dns.RcodeToString[reply.Rcode], q.Name, recordType)
+		return success{}, fmt.Errorf("the server replied %s to the query for %s %s; expected NOERROR", dns.RcodeToString[reply.Rcode], q.Name, recordType)
 	}
 	if len(reply.Answer) == 0 && !reply.Truncated && !q.Empty {
-		return answer{}, fmt.Errorf("no record for %s %s", q.Name, recordType)
+		return success{}, fmt.Errorf("no record for %s %s", q.Name, recordType)
 	}
 	if q.Regex == nil {
-		return says("%d records", len(reply.Answer))
+		return passed("%d records", len(reply.Answer))
 	}
 	for _, record := range reply.Answer {
 		if text := record.String(); q.Regex.MatchString(text) {
-			return answer{text: clip(text)}, nil
+			return success{text: clip(text)}, nil
 		}
 	}
-	return answer{}, fmt.Errorf("none of the %d records matches the regex option", len(reply.Answer))
+	return success{}, fmt.Errorf("none of the %d records matches the regex option", len(reply.Answer))
 }

@@ -32,9 +32,9 @@ func FuzzReply(f *testing.F) {
 	f.Add("22")
 	f.Fuzz(func(t *testing.T, text string) {
 		d := dialogue{in: bufio.NewReader(strings.NewReader(text))}
-		code, said, err := d.reply("220", "250")
-		if err == nil && (code != "220" && code != "250" || !strings.HasPrefix(said, code) || !strings.HasSuffix(text, "\n") && !strings.Contains(text, "\n")) {
-			t.Errorf("%q read as %q, %q", text, code, said)
+		code, output, err := d.readReply("220", "250")
+		if err == nil && (code != "220" && code != "250" || !strings.HasPrefix(output, code) || !strings.HasSuffix(text, "\n") && !strings.Contains(text, "\n")) {
+			t.Errorf("%q read as %q, %q", text, code, output)
 		}
 	})
 }

@@ -23,27 +23,27 @@ const defaultUser = "systole-check"
 const mysqlChallengeSize = 44
 
 // mysqlGreeting judges the server's first packet.
-func (q *question) mysqlGreeting(ctx context.Context) (answer, error) {
+func (q *request) mysqlGreeting(ctx context.Context) (success, error) {
 	conn, err := q.dial(ctx, "tcp")
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	defer conn.Close()
 	header := make([]byte, 4) // length (3 bytes), sequence number
 	if _, err := io.ReadFull(conn, header); err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	size := int(header[0]) | int(header[1])<<8 | int(header[2])<<16
 	if size > maxAnswer {
-		return answer{}, fmt.Errorf("not a MySQL server: its greeting claims to be %d bytes long", size)
+		return success{}, fmt.Errorf("not a MySQL server: its greeting claims to be %d bytes long", size)
 	}
 	packet := make([]byte, size)
 	if _, err := io.ReadFull(conn, packet); err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	a, err := mysqlHandshake(packet)
 	if _, rest, _ := bytes.Cut(packet, []byte{0}); err == nil && len(rest) >= mysqlChallengeSize {
-		mysqlLogin(ctx, unread(conn, append(header, packet...)))
+		mysqlLogin(ctx, replay(conn, append(header, packet...)))
 	}
 	return a, err
 }
@@ -62,69 +62,69 @@ func mysqlLogin(ctx context.Context, conn net.Conn) {
 	}
 }
 
-// rewound is a connection whose first bytes are read again.
-type rewound struct {
+// replayConn is a connection whose first bytes are read again.
+type replayConn struct {
 	net.Conn
 	in io.Reader
 }
 
-func unread(conn net.Conn, first []byte) net.Conn {
-	return rewound{conn, io.MultiReader(bytes.NewReader(first), conn)}
+func replay(conn net.Conn, first []byte) net.Conn {
+	return replayConn{conn, io.MultiReader(bytes.NewReader(first), conn)}
 }
 
-func (r rewound) Read(p []byte) (int, error) { return r.in.Read(p) }
+func (r replayConn) Read(p []byte) (int, error) { return r.in.Read(p) }
 
 // mysqlHandshake judges the first packet of a connection: a handshake of
 // protocol version 9 or 10, or an error ("Protocol::HandshakeV10", "ERR_Packet"
 // of the client/server protocol).
-func mysqlHandshake(packet []byte) (answer, error) {
+func mysqlHandshake(packet []byte) (success, error) {
 	if len(packet) == 0 {
-		return answer{}, errors.New("not a MySQL server: it sent an empty greeting")
+		return success{}, errors.New("not a MySQL server: it sent an empty greeting")
 	}
 	switch body := packet[1:]; packet[0] {
 	case 9, 10:
 		version, _, ok := bytes.Cut(body, []byte{0})
 		if !ok {
-			return answer{}, errors.New("not a MySQL server: it sent a greeting without a version")
+			return success{}, errors.New("not a MySQL server: it sent a greeting without a version")
 		}
-		return answer{text: clip("version " + string(version))}, nil
+		return success{text: clip("version " + string(version))}, nil
 	case 0xff:
 		if len(body) < 2 {
-			return answer{}, errors.New("not a MySQL server: it sent an error packet with no error code")
+			return success{}, errors.New("not a MySQL server: it sent an error packet with no error code")
 		}
 		number := binary.LittleEndian.Uint16(body)
 		refusal := fmt.Errorf("error %d: %s", number, body[2:])
 		if number == mysqlTooManyConnections {
 			refusal = fullError{refusal}
 		}
-		return answer{}, refusal
+		return success{}, refusal
 	}
-	return answer{}, fmt.Errorf("not a MySQL server: it sent a greeting of type %d", packet[0])
+	return success{}, fmt.Errorf("not a MySQL server: it sent a greeting of type %d", packet[0])
 }
 
 // pgsqlStartup asks as nobody in particular. Whoever asks for a password, or
 // refuses the user or database, takes connections (as pg_isready sees it).
-func (q *question) pgsqlStartup(ctx context.Context) (answer, error) {
+func (q *request) pgsqlStartup(ctx context.Context) (success, error) {
 	conn, err := q.pgsqlConnect(ctx)
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	defer conn.Close()
 	const body = "\x00\x03\x00\x00user\x00" + defaultUser + "\x00database\x00postgres\x00\x00" // protocol 3.0
 	if _, err := conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body)+4)), body...)); err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	header := make([]byte, 5) // type, length with itself
 	if _, err := io.ReadFull(conn, header); err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	size := binary.BigEndian.Uint32(header[1:])
 	if size < 4 || size > maxAnswer {
-		return answer{}, fmt.Errorf("not a PostgreSQL server: it sent a message of type %q and length %d", header[0], size)
+		return success{}, fmt.Errorf("not a PostgreSQL server: it sent a message of type %q and length %d", header[0], size)
 	}
 	message := make([]byte, size-4)
 	if _, err := io.ReadFull(conn, message); err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	// A server that asks for a password logs anything but a password or the end of the connection as an error.
 	if loggedIn := header[0] == 'R' && string(message) == "\x00\x00\x00\x00"; loggedIn {
@@ -135,7 +135,7 @@ func (q *question) pgsqlStartup(ctx context.Context) (answer, error) {
 }
 
 // pgsqlConnect prefers TLS, as pg_isready does, because a server with only hostssl rules logs all other clients.
-func (q *question) pgsqlConnect(ctx context.Context) (net.Conn, error) {
+func (q *request) pgsqlConnect(ctx context.Context) (net.Conn, error) {
 	conn, err := q.dial(ctx, "tcp")
 	if err != nil {
 		return nil, err
@@ -157,7 +157,7 @@ func (q *question) pgsqlConnect(ctx context.Context) (net.Conn, error) {
 		conn.Close()
 		return q.dial(ctx, "tcp")
 	case 'E', 'R', 'v':
-		return unread(conn, reply), nil
+		return replay(conn, reply), nil
 	}
 	conn.Close()
 	return nil, fmt.Errorf("not a PostgreSQL server: it sent a message of type %q", reply[0])
@@ -165,13 +165,13 @@ func (q *question) pgsqlConnect(ctx context.Context) (net.Conn, error) {
 
 // pgsqlAnswer judges the first message of the server: Authentication…, or
 // ErrorResponse with its SQLSTATE ("Message Formats", appendix A of the manual).
-func pgsqlAnswer(kind byte, message []byte) (answer, error) {
+func pgsqlAnswer(kind byte, message []byte) (success, error) {
 	switch kind {
 	case 'R', 'v': // Authentication…, NegotiateProtocolVersion
-		return says("accepts connections")
+		return passed("accepts connections")
 	case 'E':
 	default:
-		return answer{}, fmt.Errorf("not a PostgreSQL server: it sent a message of type %q", kind)
+		return success{}, fmt.Errorf("not a PostgreSQL server: it sent a message of type %q", kind)
 	}
 	state, text := "", ""
 	for field := range bytes.SplitSeq(message, []byte{0}) {
@@ -185,11 +185,11 @@ func pgsqlAnswer(kind byte, message []byte) (answer, error) {
 	// 28: invalid authorization, 3D: no such database. All else is trouble of its
 	// own: 57P03 cannot_connect_now, 53300 too_many_connections, …
 	if strings.HasPrefix(state, "28") || strings.HasPrefix(state, "3D") {
-		return says("accepts connections")
+		return passed("accepts connections")
 	}
 	refusal := fmt.Errorf("error %s: %s", state, text)
 	if state == pgsqlTooManyConnections {
 		refusal = fullError{refusal}
 	}
-	return answer{}, refusal
+	return success{}, refusal
 }

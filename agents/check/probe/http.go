@@ -17,10 +17,10 @@ import (
 )
 
 // http asks for one page on a connection of its own.
-func (q *question) http(ctx context.Context) (answer, error) {
-	req, err := q.request(ctx)
+func (q *request) http(ctx context.Context) (success, error) {
+	req, err := q.httpRequest(ctx)
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	transport := &http.Transport{
 		DialContext:            func(ctx context.Context, network, _ string) (net.Conn, error) { return q.dial(ctx, "tcp") },
@@ -40,29 +40,29 @@ func (q *question) http(ctx context.Context) (answer, error) {
 	}}
 	resp, err := client.Do(req)
 	if err != nil {
-		return answer{}, errors.Unwrap(err) // without the URL, whose query may have a token
+		return success{}, errors.Unwrap(err) // without the URL, whose query may have a token
 	}
 	defer resp.Body.Close()
 	// The body is read even if nothing depends on it, or the server would log a broken pipe.
 	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(q.BodyLimit)))
 	if err != nil && q.Status.Has(resp.StatusCode) && q.needsRest(body, timedOut(ctx, err)) {
-		return answer{}, err
+		return success{}, err
 	}
-	if err := q.judge(resp.StatusCode, body); err != nil {
-		return answer{}, silence.Wrong(err)
+	if err := q.checkResponse(resp.StatusCode, body); err != nil {
+		return success{}, silence.Wrong(err)
 	}
-	return says("HTTP status %d", resp.StatusCode)
+	return passed("HTTP status %d", resp.StatusCode)
 }
 
 // needsRest tells whether the result depends on the missing part of a body, whose connection may still be open.
-func (q *question) needsRest(body []byte, open bool) bool {
+func (q *request) needsRest(body []byte, open bool) bool {
 	if q.NoRegex != nil {
 		return !q.NoRegex.Match(body)
 	}
 	return q.Digest.Algorithm != "" || q.Regex != nil && !(open && q.Regex.Match(body))
 }
 
-func (q *question) dialPlain(ctx context.Context, _, _ string) (net.Conn, error) {
+func (q *request) dialPlain(ctx context.Context, _, _ string) (net.Conn, error) {
 	conn, err := q.dial(ctx, "tcp")
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func (q *question) dialPlain(ctx context.Context, _, _ string) (net.Conn, error)
 }
 
 // dialRedirected follows a redirect from HTTP to HTTPS, at the same server.
-func (q *question) dialRedirected(ctx context.Context, _, target string) (net.Conn, error) {
+func (q *request) dialRedirected(ctx context.Context, _, target string) (net.Conn, error) {
 	name, digits, _ := net.SplitHostPort(target) // the transport has joined them
 	port, err := strconv.ParseUint(digits, 10, 16)
 	if err != nil {
@@ -80,10 +80,10 @@ func (q *question) dialRedirected(ctx context.Context, _, target string) (net.Co
 	secure := *q
 	secure.server = netip.AddrPortFrom(q.server.Addr(), uint16(port))
 	secure.tls = web.TLSConfig(name, false) // as for the kind https
-	return secure.stream(ctx)
+	return secure.dialStream(ctx)
 }
 
-func (q *question) request(ctx context.Context) (*http.Request, error) {
+func (q *request) httpRequest(ctx context.Context) (*http.Request, error) {
 	scheme := "http://"
 	if q.tls != nil {
 		scheme = "https://"
@@ -110,8 +110,8 @@ func (q *question) request(ctx context.Context) (*http.Request, error) {
 	return req, nil
 }
 
-// judge compares an answer with what the check asks for.
-func (q *question) judge(status int, body []byte) error {
+// checkResponse compares an answer with what the check asks for.
+func (q *request) checkResponse(status int, body []byte) error {
 	switch {
 	case !q.Status.Has(status) && slices.Contains(overloadStatuses, status):
 		return overloadError{fmt.Errorf("HTTP status %d: expected %s", status, q.Status)}

@@ -8,10 +8,10 @@ import (
 )
 
 // ldap binds, and looks for one entry if the check names it.
-func (q *question) ldap(ctx context.Context) (answer, error) {
-	conn, err := q.stream(ctx)
+func (q *request) ldap(ctx context.Context) (success, error) {
+	conn, err := q.dialStream(ctx)
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	const sequence = "\x30" // the BER tag of every message
 	l := ldap.NewConn(&prefixed{conn, "LDAP", sequence}, q.tls != nil)
@@ -19,23 +19,23 @@ func (q *question) ldap(ctx context.Context) (answer, error) {
 	defer l.Close()
 	defer l.Unbind()
 	if err := q.bindTo(l); err != nil {
-		return answer{}, fmt.Errorf("LDAP bind failed: %w", err)
+		return success{}, fmt.Errorf("LDAP bind failed: %w", err)
 	}
 	if q.Base == "" {
-		return says("bind accepted")
+		return passed("bind accepted")
 	}
 	found, err := l.Search(ldap.NewSearchRequest(q.Base, ldap.ScopeBaseObject, ldap.NeverDerefAliases,
 		1, 0, true, "(objectClass=*)", []string{"1.1"}, nil))
 	if err != nil {
-		return answer{}, fmt.Errorf("LDAP search for %s failed: %w", q.Base, err)
+		return success{}, fmt.Errorf("LDAP search for %s failed: %w", q.Base, err)
 	}
 	if len(found.Entries) == 0 {
-		return answer{}, fmt.Errorf("LDAP entry %s was not found", q.Base)
+		return success{}, fmt.Errorf("LDAP entry %s was not found", q.Base)
 	}
-	return says("entry found")
+	return passed("entry found")
 }
 
-func (q *question) bindTo(l *ldap.Conn) error {
+func (q *request) bindTo(l *ldap.Conn) error {
 	if q.User == "" {
 		return l.UnauthenticatedBind("")
 	}

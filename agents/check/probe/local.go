@@ -20,32 +20,32 @@ import (
 
 // script runs an external program. Its exit status has the same meaning as with keepalived: 0 is up, 1 is down. With
 // dynamic=yes, 2 to 255 are up with the weight 0 to 253.
-func (q *question) script(ctx context.Context) (answer, error) {
+func (q *request) script(ctx context.Context) (success, error) {
 	exit, err := process.Run(ctx, q.command())
 	switch {
 	case err != nil:
-		return answer{}, err
+		return success{}, err
 	case exit.Killed:
-		return answer{}, context.DeadlineExceeded
+		return success{}, context.DeadlineExceeded
 	case exit.Signal != 0:
-		return answer{}, fmt.Errorf("the script was killed by signal %d (%s)", int(exit.Signal), exit.Signal)
+		return success{}, fmt.Errorf("the script was killed by signal %d (%s)", int(exit.Signal), exit.Signal)
 	}
 	text := fmt.Sprintf("exit status %d", exit.Code)
-	if said := exit.Text(); said != "" {
-		text += ": " + clip(said[strings.LastIndexByte(said, '\n')+1:])
+	if output := exit.Text(); output != "" {
+		text += ": " + clip(output[strings.LastIndexByte(output, '\n')+1:])
 	}
 	switch {
 	case q.Regex != nil && !q.Regex.Match(exit.Stdout):
-		return answer{}, fmt.Errorf("the output does not match the regex option; %s", text)
+		return success{}, fmt.Errorf("the output does not match the regex option; %s", text)
 	case exit.Code == 0:
-		return answer{text: text}, nil
+		return success{text: text}, nil
 	case q.Dynamic && exit.Code >= 2:
-		return answer{text, check.Weight{Mode: check.Absolute, Value: exit.Code - 2}}, nil
+		return success{text, check.Weight{Mode: check.Absolute, Value: exit.Code - 2}}, nil
 	}
-	return answer{}, errors.New(text)
+	return success{}, errors.New(text)
 }
 
-func (q *question) command() process.Command {
+func (q *request) command() process.Command {
 	address, port := "", strconv.Itoa(int(q.server.Port()))
 	if q.server.Addr().IsValid() {
 		address = q.server.Addr().String()
@@ -66,17 +66,17 @@ const maxNumber = 64
 
 // file reads a number from a file, like keepalived's track_file. A missing file counts as 0. If the file system hangs,
 // file does not return; the runner allows for that.
-func (q *question) file(context.Context) (answer, error) {
+func (q *request) file(context.Context) (success, error) {
 	n, err := readNumber(q.Path)
 	switch {
 	case err != nil:
-		return answer{}, err
+		return success{}, err
 	case q.Weight != 0:
-		return answer{fmt.Sprintf("found %d in %s", n, q.Path), check.Weight{Mode: check.Relative, Value: n * q.Weight}}, nil
+		return success{fmt.Sprintf("found %d in %s", n, q.Path), check.Weight{Mode: check.Relative, Value: n * q.Weight}}, nil
 	case n != 0:
-		return answer{}, fmt.Errorf("found %d in %s; expected 0", n, q.Path)
+		return success{}, fmt.Errorf("found %d in %s; expected 0", n, q.Path)
 	}
-	return says("found 0 in %s", q.Path)
+	return passed("found 0 in %s", q.Path)
 }
 
 func readNumber(path string) (int, error) {

@@ -31,22 +31,22 @@ func Once(ctx context.Context, spec check.Spec, server netip.AddrPort) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, spec.Timeout)
 	defer cancel()
-	_, err = q.ask(ctx)
+	_, err = q.run(ctx)
 	switch {
 	case err == nil:
 		return nil
 	case timedOut(ctx, err):
-		return failure{q.phrase(ctx, err), context.DeadlineExceeded}
+		return failure{q.describe(ctx, err), context.DeadlineExceeded}
 	}
-	return failure{q.phrase(ctx, err), err}
+	return failure{q.describe(ctx, err), err}
 }
 
 type failure struct {
-	phrase string
-	cause  error
+	text  string
+	cause error
 }
 
-func (f failure) Error() string { return f.phrase }
+func (f failure) Error() string { return f.text }
 func (f failure) Unwrap() error { return f.cause }
 
 // Here is [Once] for the server on this machine that clients reach at an address, which the machine need not have. It

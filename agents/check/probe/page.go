@@ -11,21 +11,21 @@ import (
 )
 
 // page asks as the agents for web servers do, and so needs to be told nothing about the server.
-func (q *question) page(ctx context.Context) (answer, error) {
+func (q *request) page(ctx context.Context) (success, error) {
 	base := "http://" + strings.TrimSuffix(q.server.String(), ":80")
 	if host, secure := strings.CutSuffix(q.server.String(), ":443"); secure {
 		base = "https://" + host
 	}
 	target, err := url.Parse(base + q.Path)
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	response, err := web.Request{URL: target, UserAgent: "systole-check", MaxBody: maxAnswer}.Do(ctx)
 	switch {
 	case response.Status == 0: // an error in the body does not count
-		return answer{}, err
+		return success{}, err
 	case response.Status/100 != 2:
-		return answer{}, silence.Wrong(fmt.Errorf("HTTP status %d: expected 200-299", response.Status))
+		return success{}, silence.Wrong(fmt.Errorf("HTTP status %d: expected 200-299", response.Status))
 	}
-	return says("HTTP status %d", response.Status)
+	return passed("HTTP status %d", response.Status)
 }

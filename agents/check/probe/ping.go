@@ -22,12 +22,12 @@ import (
 
 // ping sends one ICMP echo request, by an unprivileged socket where the
 // kernel has it (net.ipv4.ping_group_range), else by a raw one.
-func (q *question) ping(ctx context.Context) (answer, error) {
+func (q *request) ping(ctx context.Context) (success, error) {
 	conn, err := q.echoSocket()
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
-	c := bind(ctx, conn)
+	c := withContext(ctx, conn)
 	defer c.Close()
 	cookie := binary.BigEndian.AppendUint64(nil, rand.Uint64())
 	request := icmp.Message{Type: ipv4.ICMPTypeEcho, Body: &icmp.Echo{ID: rand.IntN(1 << 16), Seq: 1, Data: cookie}}
@@ -36,27 +36,27 @@ func (q *question) ping(ctx context.Context) (answer, error) {
 	}
 	packet, err := request.Marshal(nil) // the kernel fills in the checksum of ICMPv6
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	began := time.Now()
 	if _, err := c.Write(packet); err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	buf := make([]byte, 1500)
 	for {
 		n, err := c.Read(buf)
 		if err != nil {
-			return answer{}, err
+			return success{}, err
 		}
-		if echoes(buf[:n], cookie, q.server.Addr().Is6()) {
-			return says("echo reply after %s", time.Since(began).Round(10*time.Microsecond))
+		if isEchoReply(buf[:n], cookie, q.server.Addr().Is6()) {
+			return passed("echo reply after %s", time.Since(began).Round(10*time.Microsecond))
 		}
 	}
 }
 
-// echoes tells whether a packet is the reply to ours; the identifier is not
+// isEchoReply tells whether a packet is the reply to ours; the identifier is not
 // looked at, as the kernel chooses that of an unprivileged socket.
-func echoes(packet, cookie []byte, v6 bool) bool {
+func isEchoReply(packet, cookie []byte, v6 bool) bool {
 	protocol := unix.IPPROTO_ICMP
 	if v6 {
 		protocol = unix.IPPROTO_ICMPV6
@@ -72,7 +72,7 @@ func echoes(packet, cookie []byte, v6 bool) bool {
 }
 
 // echoSocket is connected: the kernel hands it the packets of this server only.
-func (q *question) echoSocket() (net.Conn, error) {
+func (q *request) echoSocket() (net.Conn, error) {
 	fd, err := q.openEcho(unix.SOCK_DGRAM)
 	if errors.Is(err, unix.EACCES) || errors.Is(err, unix.EPERM) {
 		fd, err = q.openEcho(unix.SOCK_RAW)
@@ -89,7 +89,7 @@ func (q *question) echoSocket() (net.Conn, error) {
 }
 
 // openEcho opens a socket of the type for ICMP echo, and connects it.
-func (q *question) openEcho(kind int) (fd int, err error) {
+func (q *request) openEcho(kind int) (fd int, err error) {
 	family, protocol := unix.AF_INET, unix.IPPROTO_ICMP
 	if q.server.Addr().Is6() {
 		family, protocol = unix.AF_INET6, unix.IPPROTO_ICMPV6

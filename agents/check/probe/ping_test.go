@@ -37,7 +37,7 @@ func TestPing(t *testing.T) {
 	if err := os.WriteFile("/proc/sys/net/ipv4/ping_group_range", []byte("0 0"), 0); err != nil {
 		t.Fatal(err)
 	}
-	q := question{server: addr("127.0.0.1")}
+	q := request{server: addr("127.0.0.1")}
 	fd, err := q.openEcho(unix.SOCK_DGRAM)
 	if err != nil {
 		t.Fatalf("an unprivileged socket: %v", err)
@@ -89,14 +89,14 @@ func FuzzEchoes(f *testing.F) {
 		if err != nil {
 			f.Fatal(err)
 		}
-		if !echoes(b, cookie, m.Type == ipv6.ICMPTypeEchoReply) {
+		if !isEchoReply(b, cookie, m.Type == ipv6.ICMPTypeEchoReply) {
 			f.Errorf("%v is not seen as an echo", m)
 		}
-		if echoes(b, []byte("87654321"), m.Type == ipv6.ICMPTypeEchoReply) {
+		if isEchoReply(b, []byte("87654321"), m.Type == ipv6.ICMPTypeEchoReply) {
 			f.Error("the echo of another probe is taken for ours")
 		}
 		f.Add(b, true)
 		f.Add(append([]byte{0x45, 19: 0}, b...), false)
 	}
-	f.Fuzz(func(t *testing.T, packet []byte, v6 bool) { echoes(packet, cookie, v6) })
+	f.Fuzz(func(t *testing.T, packet []byte, v6 bool) { isEchoReply(packet, cookie, v6) })
 }

@@ -18,12 +18,12 @@ import (
 // Prober asks one server one time. It is safe for concurrent use.
 type Prober func(ctx context.Context) check.Result
 
-// question is one check with all of it that can be made ready beforehand.
-type question struct {
+// request is one check with all of it that can be made ready beforehand.
+type request struct {
 	check.Spec
 	server netip.AddrPort // where to ask; the port is 0 for kinds without one
 	tls    *tls.Config    // nil: none is spoken
-	ask    func(context.Context) (answer, error)
+	run    func(context.Context) (success, error)
 }
 
 // New makes the prober of a check. An error says what makes it impossible
@@ -34,51 +34,51 @@ func New(c check.Check) (Prober, error) {
 		return nil, err
 	}
 	return func(ctx context.Context) check.Result {
-		ctx, lives := withLife(ctx)
-		a, err := q.ask(ctx)
+		ctx, hostAlive := withAliveFlag(ctx)
+		a, err := q.run(ctx)
 		if err != nil {
 			_, overloaded := errors.AsType[overloadError](err)
-			late, alive := timedOut(ctx, err), lives.Load()
-			return check.Result{Reason: q.phrase(ctx, err), Slow: late && alive || overloaded, Silent: late && !alive}
+			late, alive := timedOut(ctx, err), hostAlive.Load()
+			return check.Result{Reason: q.describe(ctx, err), Slow: late && alive || overloaded, Silent: late && !alive}
 		}
 		return check.Result{OK: true, Weight: a.weight, Reason: a.text}
 	}, nil
 }
 
-func prepare(c check.Check) (*question, error) {
-	q := &question{Spec: c.Spec}
-	q.ask = map[check.Kind]func(context.Context) (answer, error){
+func prepare(c check.Check) (*request, error) {
+	q := &request{Spec: c.Spec}
+	q.run = map[check.Kind]func(context.Context) (success, error){
 		check.None: q.none, check.TCP: q.tcp, check.DNS: q.dns, check.SMTP: q.smtp, check.FTP: q.ftp,
 		check.IMAP: q.imap, check.POP3: q.pop3, check.LDAP: q.ldap, check.MySQL: q.mysql, check.PgSQL: q.pgsql,
 		check.Ping: q.ping, check.UDP: q.udp, check.Script: q.script, check.File: q.file,
 		check.HTTP: q.http, check.HTTPS: q.http, check.Page: q.page, check.Alive: q.alive,
 	}[c.Spec.Kind]
-	if q.ask == nil {
+	if q.run == nil {
 		return nil, fmt.Errorf("check %s: unknown kind of check", c.Spec.Kind)
 	}
-	if err := q.address(c.Target); err != nil {
+	if err := q.setServer(c.Target); err != nil {
 		return nil, fmt.Errorf("check %s of %s: %w", c.Spec.Kind, c.Target, err)
 	}
-	if err := q.secure(); err != nil {
+	if err := q.setUpTLS(); err != nil {
 		return nil, fmt.Errorf("check %s of %s: %w", c.Spec.Kind, c.Target, err)
 	}
 	return q, nil
 }
 
-// answer is a good one: what it was, for people, and the weight it asks for.
-type answer struct {
+// success is a good one: what it was, for people, and the weight it asks for.
+type success struct {
 	text   string
 	weight check.Weight
 }
 
-func says(format string, args ...any) (answer, error) {
-	return answer{text: fmt.Sprintf(format, args...)}, nil
+func passed(format string, args ...any) (success, error) {
+	return success{text: fmt.Sprintf(format, args...)}, nil
 }
 
-func (q *question) none(context.Context) (answer, error) { return says("not checked") }
+func (q *request) none(context.Context) (success, error) { return passed("not checked") }
 
-// address fills in where to ask.
-func (q *question) address(target netip.AddrPort) error {
+// setServer fills in where to ask.
+func (q *request) setServer(target netip.AddrPort) error {
 	addr, port := target.Addr(), target.Port()
 	if q.ConnectTo.IsValid() {
 		addr = q.ConnectTo

@@ -22,7 +22,7 @@ import (
 )
 
 // dial connects to the server. Whatever is done on the connection ends with ctx.
-func (q *question) dial(ctx context.Context, network string) (net.Conn, error) {
+func (q *request) dial(ctx context.Context, network string) (net.Conn, error) {
 	d := net.Dialer{Control: q.control, KeepAlive: -1}
 	if q.Source.IsValid() {
 		if network == "udp" {
@@ -35,11 +35,11 @@ func (q *question) dial(ctx context.Context, network string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return bind(ctx, conn), nil
+	return withContext(ctx, conn), nil
 }
 
-// stream is dial for TCP, with TLS if asked for.
-func (q *question) stream(ctx context.Context) (net.Conn, error) {
+// dialStream is dial for TCP, with TLS if asked for.
+func (q *request) dialStream(ctx context.Context) (net.Conn, error) {
 	conn, err := q.dial(ctx, "tcp")
 	if err != nil || q.tls == nil {
 		return conn, err
@@ -52,17 +52,17 @@ func (q *question) stream(ctx context.Context) (net.Conn, error) {
 	return secured, nil
 }
 
-// closeWithin is how long a server gets to end a connection that the check has said goodbye on.
-const closeWithin = 200 * time.Millisecond
+// closeTimeout is how long a server gets to end a connection that the check has said goodbye on.
+const closeTimeout = 200 * time.Millisecond
 
 // awaitClose reads what the server still sends. Closing with unread data is a reset, which servers log.
 func awaitClose(conn net.Conn) {
-	defer time.AfterFunc(closeWithin, func() { conn.Close() }).Stop()
+	defer time.AfterFunc(closeTimeout, func() { conn.Close() }).Stop()
 	_, _ = io.CopyN(io.Discard, conn, maxAnswer) // the result is known
 }
 
 // control sets what the check says of its packets' way.
-func (q *question) control(network, address string, raw syscall.RawConn) error {
+func (q *request) control(network, address string, raw syscall.RawConn) error {
 	if q.onlyConnects() {
 		if err := halfopen.Control(network, address, raw); err != nil {
 			return err
@@ -75,7 +75,7 @@ func (q *question) control(network, address string, raw syscall.RawConn) error {
 	return err
 }
 
-func (q *question) mark(fd int) error {
+func (q *request) mark(fd int) error {
 	if q.SourceMark != 0 {
 		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, int(q.SourceMark)); err != nil {
 			return fmt.Errorf("option source-mark: %w", err)
@@ -89,28 +89,28 @@ func (q *question) mark(fd int) error {
 	return nil
 }
 
-// bound is a connection whose I/O ends with a context.
-type bound struct {
+// contextConn is a connection whose I/O ends with a context.
+type contextConn struct {
 	net.Conn
 	stop func() bool
 }
 
-func bind(ctx context.Context, conn net.Conn) *bound {
-	return &bound{conn, context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })}
+func withContext(ctx context.Context, conn net.Conn) *contextConn {
+	return &contextConn{conn, context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })}
 }
 
-func (b *bound) Close() error {
+func (b *contextConn) Close() error {
 	b.stop()
 	return b.Conn.Close()
 }
 
 // SetDeadline and its kin belong to the context, not to a protocol's library.
-func (b *bound) SetDeadline(time.Time) error      { return nil }
-func (b *bound) SetReadDeadline(time.Time) error  { return nil }
-func (b *bound) SetWriteDeadline(time.Time) error { return nil }
+func (b *contextConn) SetDeadline(time.Time) error      { return nil }
+func (b *contextConn) SetReadDeadline(time.Time) error  { return nil }
+func (b *contextConn) SetWriteDeadline(time.Time) error { return nil }
 
-// secure makes ready what TLS needs.
-func (q *question) secure() error {
+// setUpTLS makes ready what TLS needs.
+func (q *request) setUpTLS() error {
 	if !q.TLS {
 		return nil
 	}
@@ -138,7 +138,7 @@ func (q *question) secure() error {
 }
 
 // password reads the secret. It never becomes part of an error.
-func (q *question) password() (string, error) {
+func (q *request) password() (string, error) {
 	secret := ""
 	switch {
 	case q.PasswordFile != "":
@@ -160,8 +160,8 @@ func (q *question) password() (string, error) {
 	return secret, nil
 }
 
-// phrase is an error in an administrator's words.
-func (q *question) phrase(ctx context.Context, err error) string {
+// describe is an error in an administrator's words.
+func (q *request) describe(ctx context.Context, err error) string {
 	var call *os.SyscallError
 	var path *fs.PathError
 	switch {
@@ -170,14 +170,14 @@ func (q *question) phrase(ctx context.Context, err error) string {
 	case errors.As(err, &path):
 		return clip(err.Error())
 	case errors.As(err, &call):
-		return clip(call.Err.Error() + " (" + q.place() + ")")
+		return clip(call.Err.Error() + " (" + q.serverName() + ")")
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "the server closed the connection without a complete answer"
 	}
 	return clip(err.Error())
 }
 
-func (q *question) place() string {
+func (q *request) serverName() string {
 	if q.server.Port() == 0 {
 		return q.server.Addr().String()
 	}

@@ -22,17 +22,17 @@ var overloadStatuses = []int{
 	http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
 }
 
-// lifeKey is the key of a question's *atomic.Bool, which says that there was such a sign.
-type lifeKey struct{}
+// aliveKey is the key of a question's *atomic.Bool, which says that there was such a sign.
+type aliveKey struct{}
 
-func withLife(ctx context.Context) (context.Context, *atomic.Bool) {
-	lives := new(atomic.Bool)
-	return context.WithValue(ctx, lifeKey{}, lives), lives
+func withAliveFlag(ctx context.Context) (context.Context, *atomic.Bool) {
+	alive := new(atomic.Bool)
+	return context.WithValue(ctx, aliveKey{}, alive), alive
 }
 
 // connect dials. A TCP connection is a sign of life. A server whose backlog is full accepts none, so it is pinged at half time.
-func (q *question) connect(ctx context.Context, d net.Dialer, network string) (net.Conn, error) {
-	lives, watched := ctx.Value(lifeKey{}).(*atomic.Bool)
+func (q *request) connect(ctx context.Context, d net.Dialer, network string) (net.Conn, error) {
+	alive, watched := ctx.Value(aliveKey{}).(*atomic.Bool)
 	if !watched || network != "tcp" {
 		return d.DialContext(ctx, network, q.server.String())
 	}
@@ -43,7 +43,7 @@ func (q *question) connect(ctx context.Context, d net.Dialer, network string) (n
 		ctx, cancel := context.WithTimeout(ctx, q.Timeout/2)
 		defer cancel()
 		if _, err := q.ping(ctx); err == nil {
-			lives.Store(true)
+			alive.Store(true)
 		}
 	})
 	conn, err := d.DialContext(ctx, network, q.server.String())
@@ -52,7 +52,7 @@ func (q *question) connect(ctx context.Context, d net.Dialer, network string) (n
 		<-pinged
 	}
 	if err == nil {
-		lives.Store(true)
+		alive.Store(true)
 	}
 	return conn, err
 }

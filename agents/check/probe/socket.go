@@ -13,71 +13,71 @@ import (
 )
 
 // onlyConnects says that the check exchanges no data, so that the server need not see it.
-func (q *question) onlyConnects() bool {
+func (q *request) onlyConnects() bool {
 	return q.Kind == check.TCP && !q.TLS && len(q.Send) == 0 && q.Expect.Empty()
 }
 
 // tcp connects; what is sent and expected after that is the check's.
-func (q *question) tcp(ctx context.Context) (answer, error) {
-	conn, err := q.stream(ctx)
+func (q *request) tcp(ctx context.Context) (success, error) {
+	conn, err := q.dialStream(ctx)
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	defer conn.Close()
 	if len(q.Send) > 0 {
 		if _, err := conn.Write(q.Send); err != nil {
-			return answer{}, err
+			return success{}, err
 		}
 	}
 	if q.Expect.Empty() {
-		return says("connected")
+		return passed("connected")
 	}
 	var got []byte
 	chunk := make([]byte, 4<<10)
 	for len(got) < maxAnswer {
 		n, err := conn.Read(chunk)
 		if got = append(got, chunk[:n]...); q.Expect.Match(got) {
-			return says("the answer matches")
+			return passed("the answer matches")
 		}
 		if err != nil && len(got) == 0 {
-			return answer{}, err
+			return success{}, err
 		}
 		if err != nil {
 			break
 		}
 	}
-	return answer{}, mismatch(clip(string(got)))
+	return success{}, mismatch(clip(string(got)))
 }
 
 // udp: silence is a success unless an answer is expected, and an ICMP error is
 // the refusal of the connected socket (ip(7), IP_RECVERR).
-func (q *question) udp(ctx context.Context) (answer, error) {
+func (q *request) udp(ctx context.Context) (success, error) {
 	conn, err := q.dial(ctx, "udp")
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	defer conn.Close()
 	if _, err := conn.Write(q.Send); err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	return q.datagrams(conn)
 }
 
-func (q *question) datagrams(conn net.Conn) (answer, error) {
+func (q *request) datagrams(conn net.Conn) (success, error) {
 	other, buf := "", make([]byte, maxAnswer)
 	for {
 		n, err := conn.Read(buf)
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded) && q.Expect.Empty():
-			return says("no ICMP error within %s", q.Timeout)
+			return passed("no ICMP error within %s", q.Timeout)
 		case errors.Is(err, os.ErrDeadlineExceeded) && other != "":
-			return answer{}, mismatch(other)
+			return success{}, mismatch(other)
 		case err != nil:
-			return answer{}, err
+			return success{}, err
 		case q.Expect.Empty():
-			return says("answered with %d bytes", n)
+			return passed("answered with %d bytes", n)
 		case q.Expect.Match(buf[:n]):
-			return says("the answer matches")
+			return passed("the answer matches")
 		}
 		other = clip(string(buf[:n]))
 	}

@@ -20,7 +20,7 @@ import (
 var errNoRows = errors.New("the query returned no rows")
 
 // mysql reads the greeting, or asks a query as a user.
-func (q *question) mysql(ctx context.Context) (_ answer, err error) {
+func (q *request) mysql(ctx context.Context) (_ success, err error) {
 	defer func() {
 		if cause := recover(); cause != nil { // the driver trusts the length of the server's packets
 			err = fmt.Errorf("not a MySQL server: it sent a malformed packet (%v)", cause)
@@ -31,16 +31,16 @@ func (q *question) mysql(ctx context.Context) (_ answer, err error) {
 	}
 	secret, err := q.password()
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
-	ask := func(secure *tls.Config) (answer, error) {
+	ask := func(secure *tls.Config) (success, error) {
 		c := mysqlConfig(secure, func() (net.Conn, error) { return q.dial(ctx, "tcp") })
 		c.User, c.Passwd, c.DBName = q.User, secret, q.Database
 		connector, err := mysql.NewConnector(c)
 		if err != nil {
-			return answer{}, err
+			return success{}, err
 		}
-		return q.row(ctx, connector)
+		return q.queryRow(ctx, connector)
 	}
 	a, err := ask(web.TLSConfig("", false))
 	_, refused := errors.AsType[*mysql.MySQLError](err)
@@ -59,29 +59,29 @@ func mysqlConfig(secure *tls.Config, dial func() (net.Conn, error)) *mysql.Confi
 }
 
 // pgsql does the start-up exchange, or asks a query as a user.
-func (q *question) pgsql(ctx context.Context) (answer, error) {
+func (q *request) pgsql(ctx context.Context) (success, error) {
 	if q.User == "" {
 		return q.pgsqlStartup(ctx)
 	}
 	secret, err := q.password()
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	connector, err := pq.NewConnectorConfig(pq.Config{
 		Host: q.server.Addr().String(), Port: q.server.Port(), User: q.User, Password: secret,
 		Database: cmp.Or(q.Database, q.User), SSLMode: pq.SSLModePrefer, ApplicationName: "systole-check",
 	})
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	connector.Dialer(pqDialer{ctx, q})
-	return q.row(ctx, connector)
+	return q.queryRow(ctx, connector)
 }
 
 // pqDialer is the driver's view of dial; the context is the one question's.
 type pqDialer struct {
 	ctx context.Context
-	q   *question
+	q   *request
 }
 
 func (d pqDialer) Dial(_, _ string) (net.Conn, error) { return d.q.dial(d.ctx, "tcp") }
@@ -89,17 +89,17 @@ func (d pqDialer) DialTimeout(_, _ string, _ time.Duration) (net.Conn, error) {
 	return d.Dial("", "")
 }
 
-// row asks the query, which must give one, on a connection of its own.
-func (q *question) row(ctx context.Context, connector driver.Connector) (answer, error) {
+// queryRow asks the query, which must give one, on a connection of its own.
+func (q *request) queryRow(ctx context.Context, connector driver.Connector) (success, error) {
 	db := sql.OpenDB(connector)
 	defer db.Close()
 	rows, err := db.QueryContext(ctx, cmp.Or(q.Query, "SELECT 1"))
 	if err != nil {
-		return answer{}, err
+		return success{}, err
 	}
 	defer rows.Close()
 	if !rows.Next() {
-		return answer{}, cmp.Or(rows.Err(), errNoRows)
+		return success{}, cmp.Or(rows.Err(), errNoRows)
 	}
-	return says("the query returned a row")
+	return passed("the query returned a row")
 }

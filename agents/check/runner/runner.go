@@ -31,10 +31,10 @@ const (
 	// silence is good news that comes at the timeout exactly: our own overload must
 	// not turn it into bad.
 	grace = time.Second
-	// lastWait is how long Run waits at its end for probes to notice: as long as
+	// shutdownTimeout is how long Run waits at its end for probes to notice: as long as
 	// a script has between TERM and KILL, and the grace. What is stuck in the
 	// kernel is left behind.
-	lastWait = process.TermGrace + grace
+	shutdownTimeout = process.TermGrace + grace
 )
 
 // Options are what a Runner needs. The zero value is what a daemon wants.
@@ -58,15 +58,15 @@ type Runner struct {
 	// Owned by Run's goroutine.
 	ctx     context.Context // of the probes
 	jobs    map[string]*job // by check.Key
-	queue   timetable
+	queue   jobQueue
 	pools   [2]pool // of network probes and of scripts
 	probing sync.WaitGroup
 }
 
 // pool bounds how many probes run at once; the rest wait in order.
 type pool struct {
-	running, most int
-	waiting       []*job
+	running, limit int
+	waiting        []*job
 }
 
 // New makes a runner without checks. It starts nothing.
@@ -76,7 +76,7 @@ func New(o Options) *Runner {
 	}
 	return &Runner{
 		options: o, wake: make(chan struct{}, 1), jobs: map[string]*job{},
-		pools: [2]pool{{most: maxProbes}, {most: maxScripts}},
+		pools: [2]pool{{limit: maxProbes}, {limit: maxScripts}},
 	}
 }
 
@@ -94,7 +94,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	for {
 		r.takeInbox()
 		for len(r.queue) > 0 && !r.queue[0].at.After(time.Now()) {
-			r.due(r.queue[0])
+			r.handleDue(r.queue[0])
 		}
 		if len(r.queue) > 0 {
 			timer.Reset(time.Until(r.queue[0].at))
@@ -116,7 +116,7 @@ func (r *Runner) await() {
 	}()
 	select {
 	case <-ended:
-	case <-time.After(lastWait):
+	case <-time.After(shutdownTimeout):
 	}
 }
 
@@ -138,7 +138,7 @@ func (r *Runner) Subscribe(c check.Check, from check.Verdict, notify func(check.
 	r.post(func() {
 		j := r.jobs[s.key]
 		if j == nil {
-			j = &job{check: c, ask: ask, state: check.NewState(c, from, time.Now())}
+			j = &job{check: c, probe: ask, state: check.NewState(c, from, time.Now())}
 			r.jobs[s.key] = j
 			j.at = j.state.Due()
 			heap.Push(&r.queue, j)
@@ -186,7 +186,7 @@ func (s *Subscription) Cancel() {
 	if s.cancelled.Swap(true) {
 		return
 	}
-	s.runner.post(func() { s.runner.leave(s) })
+	s.runner.post(func() { s.runner.unsubscribe(s) })
 }
 
 func (s *Subscription) publish(status check.Status, notify bool) {
@@ -218,8 +218,8 @@ func (r *Runner) takeInbox() {
 	}
 }
 
-// due starts a probe, or counts one that is still out as failed.
-func (r *Runner) due(j *job) {
+// handleDue starts a probe, or counts one that is still out as failed.
+func (r *Runner) handleDue(j *job) {
 	if j.cancel != nil {
 		j.late = true
 		r.observe(j, check.Result{Reason: "no answer within " + j.check.Spec.Timeout.String() + ", and the health check itself is stuck", Took: time.Since(j.began)})
@@ -228,12 +228,12 @@ func (r *Runner) due(j *job) {
 	heap.Remove(&r.queue, j.index)
 	p := r.pool(j)
 	p.waiting = append(p.waiting, j)
-	r.serve(p)
+	r.startWaiting(p)
 }
 
-// serve starts what waits, while there is room.
-func (r *Runner) serve(p *pool) {
-	for len(p.waiting) > 0 && p.running < p.most {
+// startWaiting starts what waits, while there is room.
+func (r *Runner) startWaiting(p *pool) {
+	for len(p.waiting) > 0 && p.running < p.limit {
 		j := p.waiting[0]
 		p.waiting = p.waiting[1:]
 		p.running++
@@ -253,7 +253,7 @@ func (r *Runner) start(j *job) {
 			r.options.Started(time.Since(slot))
 		}
 		began := time.Now()
-		result := j.ask(ctx)
+		result := j.probe(ctx)
 		result.Took = time.Since(began)
 		r.post(func() { r.finish(j, result) })
 	})
@@ -263,12 +263,12 @@ func (r *Runner) start(j *job) {
 func (r *Runner) finish(j *job, result check.Result) {
 	j.cancel()
 	j.cancel = nil
-	if !j.left() && !j.late && r.ctx.Err() == nil {
+	if !j.unused() && !j.late && r.ctx.Err() == nil {
 		r.observe(j, result)
 	}
 	p := r.pool(j)
 	p.running--
-	r.serve(p)
+	r.startWaiting(p)
 }
 
 func (r *Runner) observe(j *job, result check.Result) {
@@ -280,11 +280,11 @@ func (r *Runner) observe(j *job, result check.Result) {
 	}
 }
 
-// leave removes a subscription, and the check with its last one.
-func (r *Runner) leave(s *Subscription) {
+// unsubscribe removes a subscription, and the check with its last one.
+func (r *Runner) unsubscribe(s *Subscription) {
 	j := r.jobs[s.key]
 	j.subscriptions = slices.DeleteFunc(j.subscriptions, func(other *Subscription) bool { return other == s })
-	if !j.left() {
+	if !j.unused() {
 		return
 	}
 	delete(r.jobs, s.key)

@@ -24,7 +24,7 @@ func testCheck(t *testing.T, n int, text string) check.Check {
 	return check.Check{Target: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(n >> 8), byte(n)}), 80), Spec: spec}
 }
 
-// farm is real servers that can be told how to behave. It counts what it is asked.
+// farm is real servers that can be notified how to behave. It counts what it is asked.
 type farm struct {
 	mu     sync.Mutex
 	asked  map[string]int // by Key
@@ -120,9 +120,9 @@ func TestVerdicts(t *testing.T) {
 		r, f, stop := begin(t, well)
 		defer stop()
 		began := time.Now()
-		var told []string
+		var reported []string
 		s := mustSubscribe(t, r, testCheck(t, 1, "tcp interval=1s rise=2 fall=2"), check.Unknown, func(s check.Status) {
-			told = append(told, fmt.Sprint(s.Verdict, " ", s.Reason))
+			reported = append(reported, fmt.Sprint(s.Verdict, " ", s.Reason))
 		})
 		synctest.Wait()
 		if !s.Status().Checked.Equal(began) {
@@ -133,8 +133,8 @@ func TestVerdicts(t *testing.T) {
 		f.become(well)
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
-		if want := []string{"up well", "down ill", "up well"}; !slices.Equal(told, want) {
-			t.Errorf("told %q, want %q", told, want)
+		if want := []string{"up well", "down ill", "up well"}; !slices.Equal(reported, want) {
+			t.Errorf("told %q, want %q", reported, want)
 		}
 	})
 }
@@ -144,10 +144,10 @@ func TestOneProbeForManySubscribers(t *testing.T) {
 		r, f, stop := begin(t, well)
 		defer stop()
 		c := testCheck(t, 1, "tcp interval=1s")
-		told := make([]int, 3)
+		reported := make([]int, 3)
 		var all []*Subscription
-		for i := range told {
-			all = append(all, mustSubscribe(t, r, c, check.Unknown, func(check.Status) { told[i]++ }))
+		for i := range reported {
+			all = append(all, mustSubscribe(t, r, c, check.Unknown, func(check.Status) { reported[i]++ }))
 		}
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
@@ -161,8 +161,8 @@ func TestOneProbeForManySubscribers(t *testing.T) {
 			}
 		})
 		synctest.Wait()
-		if !slices.Equal(told, []int{1, 1, 1}) || late != 1 {
-			t.Errorf("told %v and %d times, want once each", told, late)
+		if !slices.Equal(reported, []int{1, 1, 1}) || late != 1 {
+			t.Errorf("told %v and %d times, want once each", reported, late)
 		}
 		// The state outlives all but the last.
 		for _, s := range all {
@@ -187,8 +187,8 @@ func TestCancel(t *testing.T) {
 			return silent(ctx, asked)
 		})
 		defer stop()
-		told := false
-		s := mustSubscribe(t, r, c, check.Unknown, func(check.Status) { told = true })
+		reported := false
+		s := mustSubscribe(t, r, c, check.Unknown, func(check.Status) { reported = true })
 		mustSubscribe(t, r, other, check.Unknown, nil)
 		time.Sleep(time.Second)
 		s.Cancel()
@@ -201,8 +201,8 @@ func TestCancel(t *testing.T) {
 		}
 		before := f.count(other)
 		time.Sleep(30 * time.Second)
-		if told || f.count(c) != 1 {
-			t.Errorf("after its end it was asked %d times, told: %v", f.count(c), told)
+		if reported || f.count(c) != 1 {
+			t.Errorf("after its end it was asked %d times, told: %v", f.count(c), reported)
 		}
 		if n := f.count(other) - before; n < 29 || n > 31 {
 			t.Errorf("the other was asked %d times in 30 s", n)
@@ -357,7 +357,7 @@ func TestRoom(t *testing.T) {
 	})
 }
 
-func TestSlowStartIsTold(t *testing.T) {
+func TestSlowStartIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _, stop := begin(t, well)
 		defer stop()
@@ -384,7 +384,7 @@ func TestRunEnds(t *testing.T) {
 				time.Sleep(time.Second)
 				began := time.Now()
 				stop()
-				if took := time.Since(began); took > lastWait {
+				if took := time.Since(began); took > shutdownTimeout {
 					t.Errorf("it took %s to end", took)
 				}
 				if s.Status().Verdict != check.Up {

@@ -12,7 +12,7 @@ import (
 // its pool; all of it belongs to Run's goroutine.
 type job struct {
 	check         check.Check
-	ask           probe.Prober
+	probe         probe.Prober
 	state         *check.State
 	subscriptions []*Subscription
 
@@ -23,27 +23,27 @@ type job struct {
 	late   bool               // that one has been counted as failed
 }
 
-// left tells whether nobody is interested any more.
-func (j *job) left() bool { return len(j.subscriptions) == 0 }
+// unused tells whether nobody is interested any more.
+func (j *job) unused() bool { return len(j.subscriptions) == 0 }
 
-// timetable is a heap of jobs, the next one first.
-type timetable []*job
+// jobQueue is a heap of jobs, the next one first.
+type jobQueue []*job
 
-func (t timetable) Len() int           { return len(t) }
-func (t timetable) Less(i, j int) bool { return t[i].at.Before(t[j].at) }
+func (t jobQueue) Len() int           { return len(t) }
+func (t jobQueue) Less(i, j int) bool { return t[i].at.Before(t[j].at) }
 
-func (t timetable) Swap(i, j int) {
+func (t jobQueue) Swap(i, j int) {
 	t[i], t[j] = t[j], t[i]
 	t[i].index, t[j].index = i, j
 }
 
-func (t *timetable) Push(x any) {
+func (t *jobQueue) Push(x any) {
 	j := x.(*job)
 	j.index = len(*t)
 	*t = append(*t, j)
 }
 
-func (t *timetable) Pop() any {
+func (t *jobQueue) Pop() any {
 	old := *t
 	j := old[len(old)-1]
 	old[len(old)-1] = nil

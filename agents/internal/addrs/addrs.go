@@ -19,13 +19,13 @@ func Family(ip netip.Addr) int {
 	return netlink.FAMILY_V6
 }
 
-// mostTries is far more often than anything changes addresses while one list is read.
-const mostTries = 20
+// maxTries is far more often than anything changes addresses while one list is read.
+const maxTries = 20
 
 // Dump repeats a netlink dump that a change has interrupted. A list that stays incomplete
 // is an error: what is missing in it may be there, and must not count as stopped.
 func Dump[T any](list func() ([]T, error)) (all []T, err error) {
-	for range mostTries {
+	for range maxTries {
 		if all, err = list(); !errors.Is(err, netlink.ErrDumpInterrupted) {
 			return all, err
 		}
@@ -36,7 +36,7 @@ func Dump[T any](list func() ([]T, error)) (all []T, err error) {
 // Remove takes an address from a device, whatever prefix lengths or peers it has there. It succeeds only if the address is gone.
 func Remove(link netlink.Link, ip netip.Addr) error {
 	var refusal error
-	for range mostTries {
+	for range maxTries {
 		held, err := netquery.On(link.Attrs().Index, ip)
 		if len(held) == 0 {
 			return err

@@ -46,24 +46,24 @@ func IsNamed(p proc.Process, program string) bool {
 
 // Running is the living master. It searches the machine unless the pid file names one.
 func (d Daemon) Running(ctx context.Context) (proc.Process, bool) {
-	if p, ok := d.recorded(); ok {
+	if p, ok := d.ownPIDFileMaster(); ok {
 		return p, true
 	}
-	found := proc.Select(d.masters(ctx))
+	found := proc.Select(d.masterFilter(ctx))
 	if len(found) == 0 {
 		return proc.Process{}, false
 	}
 	return found[0], true
 }
 
-// recorded is this server's master, if the pid file names it.
-func (d Daemon) recorded() (proc.Process, bool) {
-	p, ok := d.named()
+// ownPIDFileMaster is this server's master, if the pid file names it.
+func (d Daemon) ownPIDFileMaster() (proc.Process, bool) {
+	p, ok := d.pidFileMaster()
 	return p, ok && d.Match(p) != Foreign
 }
 
-// masters chooses a master of this server without the help of the pid file.
-func (d Daemon) masters(ctx context.Context) func(pid int) bool {
+// masterFilter chooses a master of this server without the help of the pid file.
+func (d Daemon) masterFilter(ctx context.Context) func(pid int) bool {
 	least, scope := Exact, process.ScopeOf(ctx)
 	if d.PIDFile == "" {
 		least = SameFile
@@ -81,24 +81,24 @@ func (d Daemon) PID(ctx context.Context) int {
 	return master.PID
 }
 
-// named is the master in the pid file, of this server or another.
-func (d Daemon) named() (proc.Process, bool) {
+// pidFileMaster is the master in the pid file, of this server or another.
+func (d Daemon) pidFileMaster() (proc.Process, bool) {
 	p, ok := proc.Find(proc.ReadPIDFile(d.PIDFile))
 	return p, ok && d.Kind(p) && d.Master(p)
 }
 
-// taken is an error if the pid file is another server's.
-func (d Daemon) taken() error {
-	if p, ok := d.named(); ok && d.Match(p) == Foreign {
+// checkPIDFile is an error if the pid file is another server's.
+func (d Daemon) checkPIDFile() error {
+	if p, ok := d.pidFileMaster(); ok && d.Match(p) == Foreign {
 		return fmt.Errorf("the pid file %s belongs to %s, which is running with a different configuration; stop and disable that server, or give this resource a pid file of its own",
 			d.PIDFile, proc.Describe(p))
 	}
 	return nil
 }
 
-// strays chooses what is left of a server outside of its scope: the workers in the session that its master led. It is
+// orphanFilter chooses what is left of a server outside of its scope: the workers in the session that its master led. It is
 // nil if there can be none.
-func (d Daemon) strays(ctx context.Context, session int) func(pid int) bool {
+func (d Daemon) orphanFilter(ctx context.Context, session int) func(pid int) bool {
 	if _, reused := proc.Find(session); reused || session == 0 {
 		return nil
 	}
@@ -109,10 +109,10 @@ func (d Daemon) strays(ctx context.Context, session int) func(pid int) bool {
 	}
 }
 
-// left lists what is left of a server without its master.
-func (d Daemon) left(ctx context.Context, session int) []proc.Process {
+// leftovers lists what is left of a server without its master.
+func (d Daemon) leftovers(ctx context.Context, session int) []proc.Process {
 	left := process.ScopeOf(ctx).Processes()
-	if strays := d.strays(ctx, session); strays != nil {
+	if strays := d.orphanFilter(ctx, session); strays != nil {
 		left = append(left, proc.Select(strays)...)
 	}
 	return left
@@ -123,10 +123,10 @@ func (d Daemon) Monitor(ctx context.Context) (proc.Process, error) {
 	if master, running := d.Running(ctx); running {
 		return master, nil
 	}
-	if n := len(d.left(ctx, proc.ReadPIDFile(d.PIDFile))); n > 0 {
+	if n := len(d.leftovers(ctx, proc.ReadPIDFile(d.PIDFile))); n > 0 {
 		return proc.Process{}, fmt.Errorf("the master process of %s is gone, but %d of its workers are still running", d.Name, n)
 	}
-	if err := d.taken(); err != nil {
+	if err := d.checkPIDFile(); err != nil {
 		return proc.Process{}, ocferr.With(resources.NotRunning, err)
 	}
 	return proc.Process{}, ocferr.Errorf(resources.NotRunning, "the pid file %s does not identify a running master process", d.PIDFile)
@@ -150,18 +150,18 @@ const (
 func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Duration) error {
 	session := proc.ReadPIDFile(d.PIDFile)
 	master, running := d.Running(ctx)
-	enclosed := running && process.ScopeOf(ctx).Has(master.PID)
+	inScope := running && process.ScopeOf(ctx).Has(master.PID)
 	if running {
 		session = master.PID
-		if err := end(ctx, master.PID, quit, graceful); err != nil {
+		if err := terminate(ctx, master.PID, quit, graceful); err != nil {
 			return err
 		}
 	}
-	_, recorded := d.recorded()
-	if !recorded && (enclosed || !d.remains(ctx, session)) {
-		return d.clear(ctx, 0) // which ends the scope, and looks for no session
+	_, recorded := d.ownPIDFileMaster()
+	if !recorded && (inScope || !d.remains(ctx, session)) {
+		return d.cleanUp(ctx, 0) // which ends the scope, and looks for no session
 	}
-	if err := d.clear(ctx, session); err != nil {
+	if err := d.cleanUp(ctx, session); err != nil {
 		return err
 	}
 	if p, running := d.Running(ctx); running {
@@ -173,8 +173,8 @@ func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Durati
 	return nil
 }
 
-// end signals a master until it has exited. The caller finds out whether it has.
-func end(ctx context.Context, master int, quit unix.Signal, graceful time.Duration) error {
+// terminate signals a master until it has exited. The caller finds out whether it has.
+func terminate(ctx context.Context, master int, quit unix.Signal, graceful time.Duration) error {
 	h, err := proc.Open(master)
 	if errors.Is(err, unix.ESRCH) {
 		return nil
@@ -193,20 +193,20 @@ func end(ctx context.Context, master int, quit unix.Signal, graceful time.Durati
 
 // remains searches the machine, once, for a master and for the workers of a session.
 func (d Daemon) remains(ctx context.Context, session int) bool {
-	isMaster, isStray := d.masters(ctx), d.strays(ctx, session)
+	isMaster, isStray := d.masterFilter(ctx), d.orphanFilter(ctx, session)
 	return len(proc.Select(func(pid int) bool { return isMaster(pid) || isStray != nil && isStray(pid) })) > 0
 }
 
-// clear ends what a master left behind, and removes its pid file so that it cannot point at a stranger later.
-func (d Daemon) clear(ctx context.Context, session int) error {
+// cleanUp ends what a master left behind, and removes its pid file so that it cannot point at a stranger later.
+func (d Daemon) cleanUp(ctx context.Context, session int) error {
 	err := process.ScopeOf(ctx).End(ctx)
-	if strays := d.strays(ctx, session); strays != nil {
+	if strays := d.orphanFilter(ctx, session); strays != nil {
 		err = errors.Join(err, process.EndAll(ctx, d.Name, strays))
 	}
 	if err != nil {
 		return err
 	}
-	if _, inUse := d.named(); inUse {
+	if _, inUse := d.pidFileMaster(); inUse {
 		return nil
 	}
 	if err := nofollow.Remove(d.PIDFile); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, nofollow.ErrLink) {

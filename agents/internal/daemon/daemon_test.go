@@ -39,7 +39,7 @@ func TestReached(t *testing.T) {
 	at := netip.MustParseAddrPort
 	all := []listener{{at("0.0.0.0:80"), "any"}, {at("127.0.0.1:80"), "a"}, {at("127.0.0.1:80"), "b"}, {at("[::]:80"), "any6"}, {at("[::]:81"), "both"}}
 	for to, want := range map[string]string{"127.0.0.1:80": "a b", "127.0.0.2:80": "any", "[::1]:80": "any6", "127.0.0.1:81": "both", "127.0.0.1:82": ""} {
-		if got := strings.Join(reached(all, at(to)), " "); got != want {
+		if got := strings.Join(socketsFor(all, at(to)), " "); got != want {
 			t.Errorf("%s reaches %q, want %q", to, got, want)
 		}
 	}
@@ -51,7 +51,7 @@ func TestTheKernelsTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	got := reached(tcpListeners(), netip.MustParseAddrPort(l.Addr().String()))
+	got := socketsFor(tcpListeners(), netip.MustParseAddrPort(l.Addr().String()))
 	if len(got) != 1 || !slices.Contains(proc.Files(os.Getpid()), got[0]) {
 		t.Errorf("at %s listens %q; this test has %q", l.Addr(), got, proc.Files(os.Getpid()))
 	}

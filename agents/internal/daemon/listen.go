@@ -30,7 +30,7 @@ func Listens(ctx context.Context, master proc.Process, network, addr string) err
 		sockets = unixListeners(ctx, addr)
 	} else {
 		for _, local := range web.Local(ctx, addr) {
-			sockets = append(sockets, reached(tcpListeners(), local)...)
+			sockets = append(sockets, socketsFor(tcpListeners(), local)...)
 		}
 	}
 	held := proc.Files(master.PID)
@@ -150,8 +150,8 @@ func parseTCP(table io.Reader) (all []listener) {
 	return all
 }
 
-// reached are the sockets that may get a connection: the kernel prefers the very address to a wildcard.
-func reached(all []listener, to netip.AddrPort) (names []string) {
+// socketsFor are the sockets that may get a connection: the kernel prefers the very address to a wildcard.
+func socketsFor(all []listener, to netip.AddrPort) (names []string) {
 	preferred := []netip.Addr{to.Addr(), netip.IPv4Unspecified(), netip.IPv6Unspecified()}
 	if to.Addr().Is6() {
 		preferred = slices.Delete(preferred, 1, 2)

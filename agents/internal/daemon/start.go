@@ -26,12 +26,12 @@ type Check func(ctx context.Context, master proc.Process) error
 
 // Start has launch run the server's program, unless the server runs, and waits until it works.
 func (d Daemon) Start(ctx context.Context, launch func(context.Context) error, works Check) error {
-	from := d.logged()
+	from := d.logSize()
 	if _, running := d.Running(ctx); !running {
-		if err := d.taken(); err != nil {
+		if err := d.checkPIDFile(); err != nil {
 			return err
 		}
-		if err := d.clear(ctx, proc.ReadPIDFile(d.PIDFile)); err != nil {
+		if err := d.cleanUp(ctx, proc.ReadPIDFile(d.PIDFile)); err != nil {
 			return err
 		}
 		if err := launch(ctx); err != nil {
@@ -44,7 +44,7 @@ func (d Daemon) Start(ctx context.Context, launch func(context.Context) error, w
 // Reload sends a signal at which the master writes its pid file again, and waits until it has done so and works. Until then
 // the workers of before may answer.
 func (d Daemon) Reload(ctx context.Context, sig unix.Signal, test func(context.Context) error, works Check) error {
-	from := d.logged()
+	from := d.logSize()
 	before, _ := os.Stat(d.PIDFile)
 	if err := d.Signal(ctx, sig, test); err != nil {
 		return err
@@ -65,7 +65,7 @@ func (d Daemon) Renew(ctx context.Context, sig unix.Signal, test func(context.Co
 		isOther := func(p proc.Process) bool { return p.Parent != master || !accepting(p) }
 		return slices.DeleteFunc(proc.Living(proc.Family(master)), isOther)
 	}
-	from := d.logged()
+	from := d.logSize()
 	before := workers()
 	if err := d.Signal(ctx, sig, test); err != nil {
 		return err
@@ -119,7 +119,7 @@ const (
 func (d Daemon) await(ctx context.Context, works Check) error {
 	missed := 0
 	return retry.Until(ctx, pollInterval, func(ctx context.Context) error {
-		master, running := d.recorded()
+		master, running := d.ownPIDFileMaster()
 		if !running && (missed >= searchAfter || d.PIDFile == "") {
 			master, running = d.Running(ctx)
 		}
@@ -130,7 +130,7 @@ func (d Daemon) await(ctx context.Context, works Check) error {
 			}
 			return nil
 		}
-		if missed++; missed > searchAfter && d.begun(ctx) {
+		if missed++; missed > searchAfter && d.anyProcess(ctx) {
 			missed = searchAfter // it is on its way into the background
 		} else if missed >= searchAfter+goneAfter {
 			return retry.Final(fmt.Errorf("%s was started but has exited", d.Name))
@@ -139,8 +139,8 @@ func (d Daemon) await(ctx context.Context, works Check) error {
 	})
 }
 
-// begun tells whether any process has the server's configuration file.
-func (d Daemon) begun(ctx context.Context) bool {
+// anyProcess tells whether any process has the server's configuration file.
+func (d Daemon) anyProcess(ctx context.Context) bool {
 	ours := func(p proc.Process) bool { return d.Kind(p) && d.Match(p) >= SameFile && proc.Beside(p.PID) }
 	if slices.ContainsFunc(process.ScopeOf(ctx).Processes(), ours) {
 		return true
@@ -148,8 +148,8 @@ func (d Daemon) begun(ctx context.Context) bool {
 	return slices.ContainsFunc(proc.Select(func(pid int) bool { return proc.Resembles(pid, d.Kind) }), ours)
 }
 
-// logged is the size of the log.
-func (d Daemon) logged() int64 {
+// logSize is the size of the log.
+func (d Daemon) logSize() int64 {
 	if info, err := os.Stat(d.Log); err == nil {
 		return info.Size()
 	}
@@ -161,7 +161,7 @@ const maxLogged = 64 << 10
 
 // loggedSince is what the server has written to its log since that had a size.
 func (d Daemon) loggedSince(from int64) string {
-	if d.logged() <= from { // a device or a pipe has no size
+	if d.logSize() <= from { // a device or a pipe has no size
 		return ""
 	}
 	f, err := nofollow.Open(d.Log)

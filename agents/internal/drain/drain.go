@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// lookEvery is the shortest pause between two looks at the connections.
-	lookEvery = 10 * time.Millisecond
-	// oneReset is a generous estimate of the kernel's work.
-	oneReset = 20 * time.Microsecond
-	// oneRound is the time for the resets between two looks. A step that begins after the deadline gets as much.
-	oneRound = 100 * time.Millisecond
-	// idleWithin is how long new clients wait for the last look and the resets of idle connections.
-	idleWithin = 600 * time.Millisecond
-	// abortWithin bounds the delay of a recovery.
-	abortWithin = time.Second
+	// minPollInterval is the shortest pause between two looks at the connections.
+	minPollInterval = 10 * time.Millisecond
+	// resetCost is a generous estimate of the kernel's work.
+	resetCost = 20 * time.Microsecond
+	// minStepTime is the time for the resets between two looks. A step that begins after the deadline gets as much.
+	minStepTime = 100 * time.Millisecond
+	// idleResetTimeout is how long new clients wait for the last look and the resets of idle connections.
+	idleResetTimeout = 600 * time.Millisecond
+	// abortTimeout bounds the delay of a recovery.
+	abortTimeout = time.Second
 )
 
 // Drain ends the connections of one address on this machine. Before removing the address, call [Drain.Finish] for a planned stop, or
@@ -57,20 +57,20 @@ func (d Drain) await(ctx context.Context, k kernel, t Turn) {
 	if !used {
 		return
 	}
-	defer r.report()
+	defer r.logOutcome()
 	inUse, idle := r.wait(ctx, t)
 	doubtful := inUse[r.unfinished:]
-	_, idle = byDebt(idle)
-	r.reset(ctx, slices.Concat(doubtful, idle), time.Now().Add(idleWithin))
+	_, idle = splitAwaitingAnswer(idle)
+	r.reset(ctx, slices.Concat(doubtful, idle), time.Now().Add(idleResetTimeout))
 }
 
 // Abort resets the connections whose clients wait for an answer.
 func (d Drain) Abort(ctx context.Context) {
-	end := time.Now().Add(abortWithin)
+	end := time.Now().Add(abortTimeout)
 	if r, used := d.begin(linux{}); used {
-		waiting, _ := byDebt(r.look(ctx, end))
-		r.reset(ctx, waiting, orOneRound(end))
-		r.report()
+		waiting, _ := splitAwaitingAnswer(r.poll(ctx, end))
+		r.reset(ctx, waiting, atLeastOneStep(end))
+		r.logOutcome()
 	}
 }
 
@@ -79,17 +79,17 @@ func (d Drain) finish(ctx context.Context, k kernel, t Turn) (release func()) {
 	if !used {
 		return func() {}
 	}
-	defer r.report()
+	defer r.logOutcome()
 	letIn, err := k.hold(d.Addr)
 	if r.holdErr = err; err != nil {
 		letIn = func() {}
 	}
 	inUse, idle := r.wait(ctx, t)
-	longPolls, idle := byDebt(idle)
-	end := orOneRound(t.End)
+	longPolls, idle := splitAwaitingAnswer(idle)
+	end := atLeastOneStep(t.End)
 	left := r.reset(ctx, append(inUse, longPolls...), end)
-	forIdle := time.Until(orOneRound(r.looked.Add(idleWithin)))
-	left = append(left, r.reset(ctx, idle, soonest(end, forIdle))...)
+	forIdle := time.Until(atLeastOneStep(r.polledAt.Add(idleResetTimeout)))
+	left = append(left, r.reset(ctx, idle, deadlineWithin(end, forIdle))...)
 	return func() {
 		letIn()
 		if len(left) > 0 && r.resetErr == nil {
@@ -101,28 +101,28 @@ func (d Drain) finish(ctx context.Context, k kernel, t Turn) (release func()) {
 // run is a drain in progress.
 type run struct {
 	Drain
-	kernel kernel
-	judge  judge
-	ports  map[uint16]bool   // on which a server listens
-	own    map[socketID]bool // this machine's connections at the first look; nil before that
-	looked time.Time         // when the latest look began
+	kernel     kernel
+	classifier classifier
+	ports      map[uint16]bool   // on which a server listens
+	own        map[socketID]bool // this machine's connections at the first look; nil before that
+	polledAt   time.Time         // when the latest look began
 
 	unfinished                 int
-	lookErr, holdErr, resetErr error
+	listErr, holdErr, resetErr error
 }
 
 // begin says whether the address has clients, or has had some in the last minute, so that another may come at any moment.
 func (d Drain) begin(k kernel) (r *run, used bool) {
 	r = &run{Drain: d, kernel: k}
-	r.lookErr = k.connections(d.Addr, func(c connection) bool {
-		used = !c.spared()
+	r.listErr = k.connections(d.Addr, func(c connection) bool {
+		used = !c.exempt()
 		return !used
 	})
 	if used {
-		r.ports, r.lookErr = k.listening(d.Addr)
+		r.ports, r.listErr = k.listening(d.Addr)
 	}
-	if r.lookErr != nil {
-		r.report()
+	if r.listErr != nil {
+		r.logOutcome()
 		return r, false
 	}
 	return r, used
@@ -131,40 +131,40 @@ func (d Drain) begin(k kernel) (r *run, used bool) {
 // wait resets idle connections until no request is worth waiting for, and returns the connections that are open then.
 func (r *run) wait(ctx context.Context, t Turn) (inUse, idle []connection) {
 	for began := time.Now(); !r.interrupted(ctx); {
-		r.looked = time.Now()
-		open := r.look(ctx, orOneRound(t.End))
+		r.polledAt = time.Now()
+		open := r.poll(ctx, atLeastOneStep(t.End))
 		now := time.Now()
-		busy, doubtful, idle := r.judge.divide(open, now.Sub(began))
-		took := now.Sub(r.looked)
-		pause := min(max(took, lookEvery), oneRound) // which leaves the server some processor time
+		busy, doubtful, idle := r.classifier.classify(open, now.Sub(began))
+		took := now.Sub(r.polledAt)
+		pause := min(max(took, minPollInterval), minStepTime) // which leaves the server some processor time
 		// When the drain would end if it went on for one more look.
-		done := now.Add(pause + took + time.Duration(len(busy))*oneReset)
+		done := now.Add(pause + took + time.Duration(len(busy))*resetCost)
 		if !slices.ContainsFunc(busy, func(c connection) bool { return done.Before(t.endFor(c, now)) }) {
 			r.unfinished = len(busy)
 			return append(busy, doubtful...), idle
 		}
 		if r.holdErr == nil { // otherwise their clients would only come back
-			r.reset(ctx, idle, soonest(t.End, max(took, oneRound)))
+			r.reset(ctx, idle, deadlineWithin(t.End, max(took, minStepTime)))
 		}
 		time.Sleep(time.Until(now.Add(pause)))
 	}
 	return nil, nil
 }
 
-// look returns the open connections that the drain has to end, or as many as it finds until the end.
-func (r *run) look(ctx context.Context, end time.Time) (open []connection) {
+// poll returns the open connections that the drain has to end, or as many as it finds until the end.
+func (r *run) poll(ctx context.Context, end time.Time) (open []connection) {
 	const checkEvery = 1024
 	first, seen := r.own == nil, 0
 	if first {
 		r.own = map[socketID]bool{}
 	}
-	r.lookErr = r.kernel.connections(r.Addr, func(c connection) bool {
+	r.listErr = r.kernel.connections(r.Addr, func(c connection) bool {
 		own := c.peer.Addr() == r.Addr
 		if own && first {
 			r.own[c.id] = true
 		}
 		outgoing := !r.ports[c.local.Port()] && c.phase != flushing // a server that has stopped leaves its last answers to the kernel
-		if c.phase != over && !c.spared() && !outgoing && (!own || r.own[c.id]) {
+		if c.phase != finished && !c.exempt() && !outgoing && (!own || r.own[c.id]) {
 			open = append(open, c)
 		}
 		if len(open) == cap(open) {
@@ -191,15 +191,15 @@ func (r *run) reset(ctx context.Context, all []connection, end time.Time) (left 
 // closeAll ends the connections of an address that has gone. If it comes back, they work again, and are left alone.
 func (r *run) closeAll(all []connection) {
 	for batch := range slices.Chunk(all, netquery.ResetBatch) {
-		time.Sleep(lookEvery) // nobody waits for this, and the server has to keep up
+		time.Sleep(minPollInterval) // nobody waits for this, and the server has to keep up
 		if r.kernel.has(r.Addr) || r.kernel.reset(batch) != nil {
 			return
 		}
 	}
 }
 
-// byDebt divides connections into those whose clients wait for an answer, and the others. It reuses the slice.
-func byDebt(all []connection) (waiting, others []connection) {
+// splitAwaitingAnswer divides connections into those whose clients wait for an answer, and the others. It reuses the slice.
+func splitAwaitingAnswer(all []connection) (waiting, others []connection) {
 	others = all[:0]
 	for _, c := range all {
 		if c.owesAnswer() {
@@ -211,16 +211,18 @@ func byDebt(all []connection) (waiting, others []connection) {
 	return waiting, others
 }
 
-// soonest returns the end, or the time after d if that comes first.
-func soonest(end time.Time, d time.Duration) time.Time {
+// deadlineWithin returns the end, or the time after d if that comes first.
+func deadlineWithin(end time.Time, d time.Duration) time.Time {
 	return time.Now().Add(min(time.Until(end), d))
 }
 
-// orOneRound returns the end, or the time after one round if that comes later.
-func orOneRound(end time.Time) time.Time { return time.Now().Add(max(time.Until(end), oneRound)) }
+// atLeastOneStep returns the end, or the time after one round if that comes later.
+func atLeastOneStep(end time.Time) time.Time {
+	return time.Now().Add(max(time.Until(end), minStepTime))
+}
 
-func (r *run) report() {
-	if err := errors.Join(r.lookErr, r.holdErr, r.resetErr); err != nil {
+func (r *run) logOutcome() {
+	if err := errors.Join(r.listErr, r.holdErr, r.resetErr); err != nil {
 		r.Log.Info("this kernel cannot drain the address completely", "vip", r.Addr, "err", err)
 	}
 	if r.unfinished > 0 {

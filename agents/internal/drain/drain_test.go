@@ -49,7 +49,7 @@ func TestInUse(t *testing.T) {
 		{"asks without end", spoke(8*ms, 8*ms, 50, 50), 700 * ms, false},
 		{"slow reader", connection{phase: flushing, unacknowledged: 9, sinceReceived: time.Minute, sinceSent: 2000 * ms}, 0, true},
 		{"client is gone", connection{phase: open, unacknowledged: 9, retransmissions: 2}, 0, false},
-		{"port scan", connection{phase: greeting, retransmissions: 1}, 0, false},
+		{"port scan", connection{phase: handshaking, retransmissions: 1}, 0, false},
 	} {
 		if got := c.inUse(c.lasted); got != c.want {
 			t.Errorf("%s: in use = %v", c.name, got)
@@ -65,11 +65,11 @@ func TestOneResumedAnswerSparesTheOthers(t *testing.T) {
 	resumed.segmentsOut++
 	askedAgain.segmentsIn, askedAgain.segmentsOut = 2, 2
 	for next, wantSpared := range map[connection]bool{other: false, resumed: true, askedAgain: false} {
-		var j judge
-		if busy, _, idle := j.divide([]connection{begun, other}, 0); len(busy)+len(idle) > 0 {
+		var j classifier
+		if busy, _, idle := j.classify([]connection{begun, other}, 0); len(busy)+len(idle) > 0 {
 			t.Fatalf("at first, %v are waited for and %v are reset", busy, idle)
 		}
-		if busy, _, _ := j.divide([]connection{begun, next}, 300*ms); slices.Contains(busy, begun) != wantSpared {
+		if busy, _, _ := j.classify([]connection{begun, next}, 300*ms); slices.Contains(busy, begun) != wantSpared {
 			t.Errorf("beside %+v, the busy ones are %+v", next, busy)
 		}
 	}
@@ -199,15 +199,15 @@ func TestTheLimitIncludesTheResets(t *testing.T) {
 		limit, wantTook time.Duration
 		comesBack       bool
 	}{
-		"idle":       {idle: 20000, limit: time.Minute, wantTook: idleWithin},
-		"waiting":    {idle: 20000, waiting: 100, limit: limit, wantTook: limit + oneRound},
+		"idle":       {idle: 20000, limit: time.Minute, wantTook: idleResetTimeout},
+		"waiting":    {idle: 20000, waiting: 100, limit: limit, wantTook: limit + minStepTime},
 		"comes back": {idle: 20000, limit: limit, wantTook: limit, comesBack: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			k := &crowd{idle: c.idle, waiting: c.waiting, reached: map[socketID]bool{}}
 			began := time.Now()
 			release := unhurried.finish(t.Context(), k, new(move).turn(c.limit, began))
-			if took := time.Since(began); took > c.wantTook+3*lookEvery || k.waitingReset != c.waiting {
+			if took := time.Since(began); took > c.wantTook+3*minPollInterval || k.waitingReset != c.waiting {
 				t.Errorf("%s: %d waiting clients are reset after %v", name, k.waitingReset, took)
 			}
 			k.gone.Store(!c.comesBack)

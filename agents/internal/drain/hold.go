@@ -22,8 +22,8 @@ const (
 	afterIPVS = 150
 	// closeAfter lets the kernel free the table first. Closing the socket would wait for that, with a lock that the guard's renewals need.
 	closeAfter = time.Second
-	// replyWithin is a formality: the kernel has replied when the request returns.
-	replyWithin = time.Second
+	// replyTimeout is a formality: the kernel has replied when the request returns.
+	replyTimeout = time.Second
 )
 
 // TCP's flags.
@@ -133,7 +133,7 @@ func commit(conn *netlink.Conn, changes ...netlink.Message) error {
 	if _, err := conn.SendMessages(slices.Concat(mark(unix.NFNL_MSG_BATCH_BEGIN), changes, mark(unix.NFNL_MSG_BATCH_END))); err != nil {
 		return err
 	}
-	if err := conn.SetReadDeadline(time.Now().Add(replyWithin)); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(replyTimeout)); err != nil {
 		return err
 	}
 	for range changes {

@@ -11,8 +11,8 @@ import (
 type phase int
 
 const (
-	over     phase = iota // the server has nothing more to say
-	greeting              // the handshake is not complete
+	finished    phase = iota // the server has nothing more to say
+	handshaking              // the handshake is not complete
 	open
 	flushing // the server has closed it, and the client has not acknowledged all data
 )
@@ -50,50 +50,50 @@ const (
 	portSSH, portHTTP, portNFS = 22, 80, 2049
 )
 
-func (c connection) spared() bool { return c.local.Port() == portSSH || c.local.Port() == portNFS }
+func (c connection) exempt() bool { return c.local.Port() == portSSH || c.local.Port() == portNFS }
 
-// judge follows the connections through one drain. The zero value has seen none.
-type judge struct {
+// classifier follows the connections through one drain. The zero value has seen none.
+type classifier struct {
 	paused map[socketID]connection // at the last look
 	// streams says that an answer has gone on after a pause, so that others may too.
 	streams bool
 }
 
-// divide sorts the connections of a drain that has lasted for some time. Nobody waits for a doubtful one, but it is not reset early.
+// classify sorts the connections of a drain that has lasted for some time. Nobody waits for a doubtful one, but it is not reset early.
 // It reuses the slice.
-func (j *judge) divide(all []connection, lasted time.Duration) (busy, doubtful, idle []connection) {
-	j.learn(all)
+func (j *classifier) classify(all []connection, lasted time.Duration) (busy, undecided, idle []connection) {
+	j.detectStreaming(all)
 	idle = all[:0]
 	for _, c := range all {
 		switch {
-		case c.inUse(lasted), c.pauses() && j.streams && !c.askedLate(lasted):
+		case c.inUse(lasted), c.mayContinue() && j.streams && !c.requestedLate(lasted):
 			busy = append(busy, c)
-		case c.pauses() && lasted < shortestPause:
-			doubtful = append(doubtful, c)
+		case c.mayContinue() && lasted < shortestPause:
+			undecided = append(undecided, c)
 		default:
 			idle = append(idle, c)
 			delete(j.paused, c.id)
 		}
 	}
-	return busy, doubtful, idle
+	return busy, undecided, idle
 }
 
-// learn looks at what has become of the paused connections. One that is gone may have ended with its last part.
-func (j *judge) learn(all []connection) {
+// detectStreaming looks at what has become of the paused connections. One that is gone may have ended with its last part.
+func (j *classifier) detectStreaming(all []connection) {
 	paused := map[socketID]connection{}
 	for _, c := range all {
 		if was, known := j.paused[c.id]; known && (c.segmentsIn != was.segmentsIn || c.segmentsOut == was.segmentsOut) {
 			delete(j.paused, c.id)
 		}
-		if c.pauses() && c.sinceSent >= shortestPause {
+		if c.mayContinue() && c.sinceSent >= shortestPause {
 			paused[c.id] = c
 		}
 	}
 	j.streams, j.paused = j.streams || len(j.paused) > 0, paused
 }
 
-// pauses says that the server spoke last, and so recently that more may follow.
-func (c connection) pauses() bool {
+// mayContinue says that the server spoke last, and so recently that more may follow.
+func (c connection) mayContinue() bool {
 	return c.segmentsOut > 0 && !c.owesAnswer() && !c.mayOweAnswer() && c.sinceSent < longestPause && c.retransmissions < unreachable
 }
 
@@ -101,7 +101,7 @@ func (c connection) inUse(lasted time.Duration) bool {
 	silence := min(c.sinceReceived, c.sinceSent)
 	pause := min(c.answeringFor()/2, longestPause)
 	switch {
-	case c.phase == greeting:
+	case c.phase == handshaking:
 		return c.retransmissions == 0
 	case c.retransmissions >= unreachable:
 		return false
@@ -109,13 +109,15 @@ func (c connection) inUse(lasted time.Duration) bool {
 		return silence < longPoll
 	case c.mayOweAnswer():
 		return silence < firstAnswer
-	case c.askedLate(lasted):
+	case c.requestedLate(lasted):
 		return silence < pause/5
 	}
 	return silence < max(pause, shortestPause)+2*c.roundTrip
 }
 
-func (c connection) askedLate(lasted time.Duration) bool { return lasted-c.sinceReceived > lateRequest }
+func (c connection) requestedLate(lasted time.Duration) bool {
+	return lasted-c.sinceReceived > lateRequest
+}
 
 // answeringFor is the time from the client's last data to the server's. It is negative if the client spoke last.
 func (c connection) answeringFor() time.Duration { return c.sinceReceived - c.sinceSent }

@@ -12,8 +12,8 @@ import (
 const (
 	// overtime is what a move may add to its limit, for the new requests to addresses whose turn comes late.
 	overtime = 1500 * time.Millisecond
-	// replanWithin is how soon the next stop follows if the DC has had to plan a move again. A person's takes longer.
-	replanWithin = 200 * time.Millisecond
+	// replanDelay is how soon the next stop follows if the DC has had to plan a move again. A person's takes longer.
+	replanDelay = 200 * time.Millisecond
 )
 
 // Turn is the time that one address has for its drain.
@@ -75,7 +75,7 @@ func (m *Moves) Join(addr netip.Addr, transition string, limit time.Duration) (t
 func (m *move) includes(addr netip.Addr, transition string, now time.Time) bool {
 	cameBack := slices.Contains(m.addresses, addr)
 	samePlan := transition != "" && transition == m.transition
-	follows := m.draining > 0 || now.Sub(m.changed) < replanWithin
+	follows := m.draining > 0 || now.Sub(m.changed) < replanDelay
 	return !cameBack && (samePlan || follows)
 }
 

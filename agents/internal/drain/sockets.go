@@ -68,7 +68,7 @@ func connectionOf(s netquery.Socket) connection {
 	}
 	switch s.State {
 	case unix.BPF_TCP_SYN_RECV:
-		c.phase = greeting
+		c.phase = handshaking
 	case unix.BPF_TCP_ESTABLISHED:
 		c.phase = open
 	case unix.BPF_TCP_CLOSE_WAIT:

@@ -24,8 +24,8 @@ const (
 	syncAttribute = 0x8
 	// searchDepth reaches uploads/YEAR/MONTH without listing the files of a month.
 	searchDepth = 2
-	// restoreWithin keeps a huge tree from failing a monitor.
-	restoreWithin = 5 * time.Second
+	// restoreTimeout keeps a huge tree from failing a monitor.
+	restoreTimeout = 5 * time.Second
 )
 
 // Ensure makes new files below a directory synchronous.
@@ -37,7 +37,7 @@ func Ensure(ctx context.Context, dir string) error {
 	if !delaysWrites(mount) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, restoreWithin)
+	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
 	if err := restore(ctx, dir+"/", searchDepth); err != nil {
 		return fmt.Errorf("a power cut would lose the latest uploads in %s (%w); add sync to the options of its file system", dir, err)

@@ -24,8 +24,8 @@ import (
 	"systole/agents/internal/retry"
 )
 
-// askWithin is the least time that a server gets for an answer.
-const askWithin = 10 * time.Second
+// minTimeout is the least time that a server gets for an answer.
+const minTimeout = 10 * time.Second
 
 // maxAnswer is the longest answer, in bytes. A longer one is an error.
 const maxAnswer = 4 << 20
@@ -67,7 +67,7 @@ func Address(listen string) (network, addr string) {
 
 // Ask sends a request over a new connection and returns the answer.
 func Ask(ctx context.Context, listen string, q Request) (Response, error) {
-	ctx, cancel := retry.Patient(ctx, askWithin)
+	ctx, cancel := retry.RequestContext(ctx, minTimeout)
 	defer cancel()
 	network, addr := Address(listen)
 	var d net.Dialer

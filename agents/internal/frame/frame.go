@@ -107,8 +107,8 @@ func ParseARP(b []byte) (ARP, error) {
 	}, nil
 }
 
-// Asks tells whether the packet is a probe: its sender does not have the address.
-func (a ARP) Asks() bool { return a.Sender == netip.IPv4Unspecified() }
+// IsProbe tells whether the packet is a probe: its sender does not have the address.
+func (a ARP) IsProbe() bool { return a.Sender == netip.IPv4Unspecified() }
 
 // Claims tells whether the packet shows that another station than hw has ip:
 // whatever is sent from it, or probes for it at the same time (RFC 5227, 2.1.1).

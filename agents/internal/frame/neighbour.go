@@ -155,8 +155,8 @@ func ParseNeighbour(b []byte) (Neighbour, error) {
 	return n, nil
 }
 
-// Asks tells whether the message is a detection of duplicates: its sender does not have the address.
-func (n Neighbour) Asks() bool { return n.From == netip.IPv6Unspecified() }
+// IsProbe tells whether the message is a detection of duplicates: its sender does not have the address.
+func (n Neighbour) IsProbe() bool { return n.From == netip.IPv6Unspecified() }
 
 // Claims tells whether the message shows that another station than hw has ip:
 // it advertises it, sends from it, or asks for it at the same time.

@@ -117,17 +117,17 @@ func await(ctx context.Context, changed func() bool, concerns func(syscall.Netli
 		}
 	}
 	defer context.AfterFunc(ctx, s.Close)()
-	for look := true; ctx.Err() == nil; {
-		if look && changed() {
+	for recheck := true; ctx.Err() == nil; {
+		if recheck && changed() {
 			return true
 		}
 		messages, _, err := s.Receive()
 		if err != nil && !errors.Is(err, unix.ENOBUFS) {
 			return ctx.Err() == nil
 		}
-		look = err != nil // announcements were lost
+		recheck = err != nil // announcements were lost
 		for _, m := range messages {
-			look = look || concerns == nil || concerns(m)
+			recheck = recheck || concerns == nil || concerns(m)
 		}
 	}
 	return false

@@ -76,14 +76,14 @@ func (p Process) is(pid int) bool {
 	return proc.Name(pid) == p.kind.processName() && proc.Began(pid, p.identity())
 }
 
-func (p Process) isBeside(pid int) bool { return p.is(pid) && proc.Beside(pid) }
+func (p Process) isInOurNamespace(pid int) bool { return p.is(pid) && proc.Beside(pid) }
 
 // PID is 0 if the process does not run.
 func (p Process) PID() int {
 	if pid := proc.ReadPIDFile(p.pidFile()); p.is(pid) {
 		return pid
 	}
-	if found := proc.Select(p.isBeside); len(found) > 0 {
+	if found := proc.Select(p.isInOurNamespace); len(found) > 0 {
 		return found[0].PID
 	}
 	return 0
@@ -113,15 +113,15 @@ func Start[Settings any](ctx context.Context, p Process, settings Settings) erro
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { report.Close() })()
-	if said, _ := io.ReadAll(report); string(said) != ready {
-		return fmt.Errorf("the %s did not start: %s", p.kind, cmp.Or(string(said), "it gave no reason"))
+	if reply, _ := io.ReadAll(report); string(reply) != ready {
+		return fmt.Errorf("the %s did not start: %s", p.kind, cmp.Or(string(reply), "it gave no reason"))
 	}
 	return nofollow.WriteFile(p.pidFile(), []byte(strconv.Itoa(pid)+"\n"), 0o644)
 }
 
 // Stop ends the process.
 func (p Process) Stop(ctx context.Context) error {
-	if err := process.EndAll(ctx, "the "+string(p.kind), p.isBeside); err != nil {
+	if err := process.EndAll(ctx, "the "+string(p.kind), p.isInOurNamespace); err != nil {
 		return err
 	}
 	os.Remove(p.pidFile()) // a stale one does no harm

@@ -27,7 +27,7 @@ func Until(ctx context.Context, longestPause time.Duration, try func(context.Con
 		if _, hopeless := errors.AsType[final](err); hopeless || err == nil {
 			return err
 		}
-		if last == nil || !over(ctx) {
+		if last == nil || !expired(ctx) {
 			last = err
 		}
 		if !Sleep(ctx, pause) {
@@ -46,17 +46,17 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Patient bounds one question to a server. A busy server is not a dead one, so the question gets most of the time that the
+// RequestContext bounds one question to a server. A busy server is not a dead one, so the question gets most of the time that the
 // administrator has given the operation, and at least so long; the rest is for reporting why it failed.
-func Patient(ctx context.Context, least time.Duration) (context.Context, context.CancelFunc) {
+func RequestContext(ctx context.Context, least time.Duration) (context.Context, context.CancelFunc) {
 	if end, bounded := ctx.Deadline(); bounded {
 		least = max(least, time.Until(end)*3/4)
 	}
 	return context.WithTimeout(ctx, least)
 }
 
-// over also reads the clock: a connection's deadline may fire before that of its context.
-func over(ctx context.Context) bool {
+// expired also reads the clock: a connection's deadline may fire before that of its context.
+func expired(ctx context.Context) bool {
 	end, bounded := ctx.Deadline()
 	return ctx.Err() != nil || bounded && !time.Now().Before(end)
 }

@@ -42,7 +42,7 @@ func TestAQuestionGetsMostOfTheOperationsTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for operation, want := range map[time.Duration]time.Duration{time.Minute: 45 * time.Second, 6 * time.Second: 5 * time.Second, time.Second: time.Second} {
 			ctx, cancel := context.WithTimeout(t.Context(), operation)
-			question, done := Patient(ctx, 5*time.Second)
+			question, done := RequestContext(ctx, 5*time.Second)
 			if end, _ := question.Deadline(); time.Until(end) != want {
 				t.Errorf("of %v a question gets %v, want %v", operation, time.Until(end), want)
 			}

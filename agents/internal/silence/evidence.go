@@ -25,12 +25,12 @@ const (
 
 // evidence is what the samples of a round have shown. The zero value has seen none.
 type evidence struct {
-	samples int
-	shown   [stuck]int // in how many samples
-	runs    map[int]run
-	clients map[uint64]socket // of the last sample
-	peak    int               // the most clients at once
-	door    admissions
+	samples    int
+	shown      [stuck]int // in how many samples
+	cpu        map[int]cpuUse
+	clients    map[uint64]socket // of the last sample
+	peak       int               // the most clients at once
+	admissions admissions
 
 	queue    bool // connections waited to be accepted in the last sample
 	turnover bool // a connection has ended, perhaps only because its client gave up
@@ -38,8 +38,8 @@ type evidence struct {
 	backend  string
 }
 
-// run is a thread's use of the processor.
-type run struct {
+// cpuUse is a thread's use of the processor.
+type cpuUse struct {
 	samples  int // in which it could run
 	from, to time.Duration
 }
@@ -47,8 +47,8 @@ type run struct {
 const (
 	// spinTime is far more processor time than it takes to attend to a connection.
 	spinTime = 500 * time.Millisecond
-	// chatter is more than a greeting or a heartbeat, which a server may send although it serves nobody.
-	chatter = 512
+	// maxIdleBytes is more than a greeting or a heartbeat, which a server may send although it serves nobody.
+	maxIdleBytes = 512
 )
 
 func (e *evidence) add(now sample, kind Kind) {
@@ -57,17 +57,17 @@ func (e *evidence) add(now sample, kind Kind) {
 		for _, c := range p.clients {
 			clients[c.cookie] = c
 		}
-		e.addRuns(p.threads)
+		e.addCPUUse(p.threads)
 	}
 	advanced := e.advanced(clients, kind)
 	finished := e.finished(now, clients)
-	e.door.add(clients, advanced, now.closed)
-	backend, waits := now.awaited()
+	e.admissions.add(clients, advanced, now.closed)
+	backend, waits := now.awaitedBackend()
 	for f, shown := range map[finding]bool{
 		serving:    e.samples > 0 && (finished || len(advanced) > 0),
 		onStorage:  now.has(inStorage),
 		onServer:   kind != Database && waits,
-		onClients:  kind != Database && now.heldByClients(),
+		onClients:  kind != Database && now.fullOfIdleClients(),
 		onFileLock: now.lockedOut,
 		working:    kind != Database && now.atWork(kind),
 		frozen:     now.has(suspended),
@@ -84,19 +84,19 @@ func (e *evidence) add(now sample, kind Kind) {
 	e.backend = max(e.backend, backend)
 }
 
-func (e *evidence) addRuns(threads []thread) {
-	if e.runs == nil {
-		e.runs = map[int]run{}
+func (e *evidence) addCPUUse(threads []thread) {
+	if e.cpu == nil {
+		e.cpu = map[int]cpuUse{}
 	}
 	for _, t := range threads {
 		if t.activity != runnable {
 			continue
 		}
-		r, known := e.runs[t.id]
+		r, known := e.cpu[t.id]
 		if !known {
 			r.from = t.cpu
 		}
-		e.runs[t.id] = run{r.samples + 1, r.from, t.cpu}
+		e.cpu[t.id] = cpuUse{r.samples + 1, r.from, t.cpu}
 	}
 }
 
@@ -121,7 +121,7 @@ func (e evidence) advanced(clients map[uint64]socket, kind Kind) map[uint64]bool
 		before, known := e.clients[id]
 		mayBeGreeting := kind == Database && !known
 		replied := c.written > before.written && (before.turn == thisEnd || c.received > before.received)
-		streamed := c.written > before.written+chatter
+		streamed := c.written > before.written+maxIdleBytes
 		onlyHandshake := !known && c.turn == thisEnd
 		if (replied || streamed) && !mayBeGreeting && !onlyHandshake {
 			found[id] = true
@@ -133,7 +133,7 @@ func (e evidence) advanced(clients map[uint64]socket, kind Kind) map[uint64]bool
 func (e evidence) finding() finding {
 	mostly := func(samples int) bool { return 2*samples > e.samples }
 	spins, starves := false, false
-	for _, r := range e.runs {
+	for _, r := range e.cpu {
 		spins = spins || r.to-r.from >= spinTime
 		starves = starves || mostly(r.samples) && r.to-r.from < spinTime
 	}
@@ -177,8 +177,8 @@ func (s sample) has(a activity) bool {
 	return slices.ContainsFunc(s.processes, func(p process) bool { return p.count(a) > 0 })
 }
 
-// awaited finds another server that owes this one an answer. Among several it always names the same.
-func (s sample) awaited() (backend string, found bool) {
+// awaitedBackend finds another server that owes this one an answer. Among several it always names the same.
+func (s sample) awaitedBackend() (backend string, found bool) {
 	for _, p := range s.processes {
 		if len(p.clients) == 0 || p.count(inSocket) == 0 {
 			continue
@@ -194,8 +194,8 @@ func (s sample) awaited() (backend string, found bool) {
 	return backend, found
 }
 
-// heldByClients tells whether the server is full of connections on which it owes nothing.
-func (s sample) heldByClients() bool {
+// fullOfIdleClients tells whether the server is full of connections on which it owes nothing.
+func (s sample) fullOfIdleClients() bool {
 	all, idle := 0, 0
 	for _, p := range s.processes {
 		all += len(p.clients)
@@ -211,7 +211,7 @@ func (s sample) heldByClients() bool {
 
 // atWork tells whether requests may merely be slow. A single thread that holds up a whole server is not given that benefit.
 func (s sample) atWork(kind Kind) bool {
-	if s.blind {
+	if s.noSockets {
 		return !s.has(suspended)
 	}
 	workers, occupied := 0, 0

@@ -7,10 +7,10 @@ import (
 	"systole/agents/internal/ocferr"
 )
 
-// Knock asks whether a server at a "tcp" or "unix" address attends to its connections, whatever its protocol. The kernel accepts
+// Probe asks whether a server at a "tcp" or "unix" address attends to its connections, whatever its protocol. The kernel accepts
 // connections even for a frozen server, but only a working one reacts when the client hangs up. There is no request to log or to
 // pass on to an application.
-func Knock(ctx context.Context, network, address string) error {
+func Probe(ctx context.Context, network, address string) error {
 	conn, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err != nil {
 		return err
@@ -24,22 +24,22 @@ func Knock(ctx context.Context, network, address string) error {
 	return ctx.Err()
 }
 
-// KnockAndAsk is the monitor of a server whose pages are optional: a [Server.Ping] by [Knock], unless the address is "", and then
+// ProbeAndAsk is the monitor of a server whose pages are optional: a [Server.Ping] by [Probe], unless the address is "", and then
 // the pages that the administrator has configured.
-func (s Server) KnockAndAsk(ctx context.Context, network, address string, pages Question) error {
+func (s Server) ProbeAndAsk(ctx context.Context, network, address string, pages Question) error {
 	return ocferr.Worst(
-		func() error { return s.attends(ctx, network, address) },
+		func() error { return s.probeAddress(ctx, network, address) },
 		func() error { return s.Page(ctx, Most(ctx), pages) },
 	)
 }
 
-// attends is a check that nobody has chosen. It therefore does not mind a closed port, and leaves probes alone.
-func (s Server) attends(ctx context.Context, network, address string) error {
+// probeAddress is a check that nobody has chosen. It therefore does not mind a closed port, and leaves probes alone.
+func (s Server) probeAddress(ctx context.Context, network, address string) error {
 	if address == "" || s.Op.IsProbe() {
 		return nil
 	}
 	return s.Ping(ctx, Most(ctx), func(ctx context.Context) error {
-		if err := Knock(ctx, network, address); Unanswered(err) {
+		if err := Probe(ctx, network, address); Unanswered(err) {
 			return err
 		}
 		return nil

@@ -22,22 +22,22 @@ func (s Server) episodeFile(about topic) string {
 	return s.file(fmt.Sprintf("silent-%s%d-", about, s.Op.CheckLevel))
 }
 
-// lateMost is how late a monitor may be, and still continue the episode that the one before it has seen.
-const lateMost = time.Minute
+// maxMonitorDelay is how late a monitor may be, and still continue the episode that the one before it has seen.
+const maxMonitorDelay = time.Minute
 
-func (s Server) recall(about topic, now time.Time) (past episode) {
+func (s Server) loadEpisode(about topic, now time.Time) (past episode) {
 	if s.Dir == "" {
 		return past
 	}
 	text, _ := os.ReadFile(s.episodeFile(about))
 	_ = json.Unmarshal(text, &past)
-	if now.Sub(past.Seen).Abs() > s.Op.Interval+lateMost {
+	if now.Sub(past.Seen).Abs() > s.Op.Interval+maxMonitorDelay {
 		return past.ended()
 	}
 	return past
 }
 
-func (s Server) remember(about topic, past, now episode) {
+func (s Server) saveEpisode(about topic, past, now episode) {
 	if !reflect.DeepEqual(past, now) {
 		text, _ := json.Marshal(now) // it has only numbers, flags and times
 		s.write(s.episodeFile(about), text)
@@ -53,14 +53,14 @@ func (s Server) write(file string, text []byte) {
 
 const (
 	hungPrefix = "hung-"
-	// verdictLasts covers the stops that precede the server's own. A server that nobody has checked since may have recovered.
-	verdictLasts = 5 * time.Minute
+	// hungMarkTTL covers the stops that precede the server's own. A server that nobody has checked since may have recovered.
+	hungMarkTTL = 5 * time.Minute
 )
 
 func (s Server) markHung() { s.write(s.file(hungPrefix), []byte("\n")) }
 
 // Hung tells whether the last monitor has found the server hung. Its stop then gets only [Grace].
-func (s Server) Hung() bool { return s.Dir != "" && newer(s.file(hungPrefix), verdictLasts) }
+func (s Server) Hung() bool { return s.Dir != "" && newer(s.file(hungPrefix), hungMarkTTL) }
 
 // ClearHung withdraws that verdict. A stop calls it, so that the next server does not inherit the verdict.
 func (s Server) ClearHung() {

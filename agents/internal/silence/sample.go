@@ -25,8 +25,8 @@ type sample struct {
 	closed map[uint64]bool
 	// lockedOut says that a process waits for a file lock that is held outside the server.
 	lockedOut bool
-	// blind says that the kernel does not list its sockets.
-	blind bool
+	// noSockets says that the kernel does not list its sockets.
+	noSockets bool
 }
 
 type process struct {
@@ -55,29 +55,29 @@ const (
 // of thousands, so it reads them only if they can tell something, and within a share of the time.
 type sampler struct {
 	Server
-	last reading
+	last socketSnapshot
 	// units are those of the processes that were found to listen at the address.
 	units []string
 }
 
-// reading is what the sockets have shown.
-type reading struct {
+// socketSnapshot is what the sockets have shown.
+type socketSnapshot struct {
 	table socketTable
-	held  holdings
+	held  socketsByPID
 	ran   map[int]time.Duration // the processor time of each process, before its sockets were read
 	cost  time.Duration
 	due   time.Time // of the next one
 }
 
 const (
-	// cheapReading is what a reading may cost in every sample.
-	cheapReading = 30 * time.Millisecond
+	// cheapSnapshot is what a reading may cost in every sample.
+	cheapSnapshot = 30 * time.Millisecond
 	// restFactor keeps costlier readings to a fifth of the time.
 	restFactor = 4
 )
 
-// hurry ends the rest after a costly reading, so that no round ends with an outdated one.
-func (s *sampler) hurry() { s.last.due = time.Time{} }
+// refreshNext ends the rest after a costly reading, so that no round ends with an outdated one.
+func (s *sampler) refreshNext() { s.last.due = time.Time{} }
 
 func (s *sampler) sample() sample {
 	pids := s.processes()
@@ -91,7 +91,7 @@ func (s *sampler) sample() sample {
 	}
 	frozen := len(pids) > 0 && len(awake) == 0 // it serves nobody, whatever its sockets say
 	if !frozen && s.last.isOutdated(awake) {
-		s.last = read(awake, pids)
+		s.last = takeSnapshot(awake, pids)
 	}
 	now := s.last.describe(threads)
 	if now.has(inLock) || now.has(asleep) {
@@ -143,8 +143,8 @@ func (s *sampler) holders(sockets []string) []proc.Process {
 	return found
 }
 
-func (r reading) isOutdated(awake []int) bool {
-	if r.cost <= cheapReading {
+func (r socketSnapshot) isOutdated(awake []int) bool {
+	if r.cost <= cheapSnapshot {
 		return true
 	}
 	hasRun := func(pid int) bool {
@@ -154,10 +154,10 @@ func (r reading) isOutdated(awake []int) bool {
 	return time.Now().After(r.due) && slices.ContainsFunc(awake, hasRun)
 }
 
-// read takes only the first sockets of a suspended process, which are enough to tell that it has clients.
-func read(awake, all []int) reading {
+// takeSnapshot takes only the first sockets of a suspended process, which are enough to tell that it has clients.
+func takeSnapshot(awake, all []int) socketSnapshot {
 	began := processorTime()
-	r := reading{held: holdings{}, ran: map[int]time.Duration{}}
+	r := socketSnapshot{held: socketsByPID{}, ran: map[int]time.Duration{}}
 	for _, pid := range all {
 		r.ran[pid], _ = proc.RunTime(pid)
 		if slices.Contains(awake, pid) {
@@ -179,8 +179,8 @@ func processorTime() time.Duration {
 	return time.Duration(ts.Nano())
 }
 
-func (r reading) describe(threads map[int][]thread) sample {
-	now := sample{closed: r.table.closed, blind: r.table.blind}
+func (r socketSnapshot) describe(threads map[int][]thread) sample {
+	now := sample{closed: r.table.closed, noSockets: r.table.noSockets}
 	for pid := range threads {
 		p := process{threads: threads[pid]}
 		for _, inode := range r.held[pid] {
@@ -202,8 +202,8 @@ func (r reading) describe(threads map[int][]thread) sample {
 	return now
 }
 
-// holdings are the inodes of sockets, by process.
-type holdings map[int][]uint32
+// socketsByPID are the inodes of sockets, by process.
+type socketsByPID map[int][]uint32
 
 // inodes picks the sockets from the files of a process.
 func inodes(files []string) (all []uint32) {

@@ -72,20 +72,20 @@ const (
 	Grace = time.Second
 
 	sampleEvery = 500 * time.Millisecond
-	// clusterWithin bounds a request to the cluster, which may have no DC.
-	clusterWithin = 2 * time.Second
+	// clusterTimeout bounds a request to the cluster, which may have no DC.
+	clusterTimeout = 2 * time.Second
 )
 
 // Ping asks something that costs the server nothing. The monitor's check_timeout overrides the length of the round. It returns
 // the question's own error, a warning that the server is busy, or [ErrHung].
 func (s Server) Ping(ctx context.Context, round time.Duration, ask Question) error {
 	round, _ = Round(s.Op.Params, round) // the agent warns of an invalid one
-	return s.examine(ctx, ping, round, ask)
+	return s.check(ctx, ping, round, ask)
 }
 
 // Page is like Ping for a question that may rightly take long, and so always gets its whole round.
 func (s Server) Page(ctx context.Context, round time.Duration, ask Question) error {
-	return s.examine(ctx, page, round, ask)
+	return s.check(ctx, page, round, ask)
 }
 
 // topic is what a question is about. Its text is part of a file name, which outlasts a reload.
@@ -96,18 +96,18 @@ const (
 	page topic = "page"
 )
 
-func (s Server) examine(ctx context.Context, about topic, length time.Duration, ask Question) error {
+func (s Server) check(ctx context.Context, about topic, length time.Duration, ask Question) error {
 	began := time.Now()
-	past := s.recall(about, began)
+	past := s.loadEpisode(about, began)
 	r := round{Server: s, about: about, length: min(length, remaining(ctx)*11/12), episode: past}
 	r.seen = past.nextRound()
 	r.sampler.Server = s
 	answer := r.await(ctx, ask)
-	defer func() { s.remember(about, past, r.episode) }()
+	defer func() { s.saveEpisode(about, past, r.episode) }()
 	refusal, refused := errors.AsType[turnedAway](answer)
 	switch {
 	case refused:
-		r.glance(ctx)
+		r.sampleBriefly(ctx)
 	case !errors.Is(answer, errSilent):
 		s.ClearHung()
 		r.announce(ctx, false)
@@ -119,7 +119,7 @@ func (s Server) examine(ctx context.Context, about topic, length time.Duration, 
 		spare: s.hasSpare(ctx), began: began, now: time.Now(),
 	}
 	var v verdict
-	v, r.episode = judge(r.seen, r.episode, c)
+	v, r.episode = decide(r.seen, r.episode, c)
 	if v.hung() {
 		s.markHung()
 	} else {
@@ -129,7 +129,7 @@ func (s Server) examine(ctx context.Context, about topic, length time.Duration, 
 }
 
 func (s Server) hasSpare(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, clusterWithin)
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
 	return s.Spare != nil && s.Spare(ctx)
 }
@@ -153,7 +153,7 @@ func (r *round) await(ctx context.Context, ask Question) error {
 	answer := make(chan error, 1)
 	go func() {
 		defer close(answer)
-		answer <- insist(asking, ask)
+		answer <- askUntilAnswered(asking, ask)
 	}()
 	defer func() {
 		cancel()
@@ -169,7 +169,7 @@ func (r *round) await(ctx context.Context, ask Question) error {
 		case <-time.After(min(sampleEvery, r.length-waited)):
 		}
 		if waited+time.Since(began) >= r.length {
-			r.sampler.hurry()
+			r.sampler.refreshNext()
 		}
 		working := processorTime()
 		r.seen.add(r.sampler.sample(), r.Kind)
@@ -200,8 +200,8 @@ func (r *round) isOver(waited time.Duration) bool {
 	return r.about == ping && waited >= Brief && r.seen.clearlyBusy()
 }
 
-// insist asks again while the server's queue is full, or the question gives up by itself.
-func insist(ctx context.Context, ask Question) error {
+// askUntilAnswered asks again while the server's queue is full, or the question gives up by itself.
+func askUntilAnswered(ctx context.Context, ask Question) error {
 	for {
 		err := ask(ctx)
 		if !Unanswered(err) || !retry.Sleep(ctx, sampleEvery/5) {
@@ -228,11 +228,11 @@ func IsWrong(err error) bool {
 	return wrong
 }
 
-// glance looks for progress in a server that has turned the question away.
-func (r *round) glance(ctx context.Context) {
+// sampleBriefly looks for progress in a server that has turned the question away.
+func (r *round) sampleBriefly(ctx context.Context) {
 	r.seen.add(r.sampler.sample(), r.Kind)
 	retry.Sleep(ctx, sampleEvery)
-	r.sampler.hurry()
+	r.sampler.refreshNext()
 	r.seen.add(r.sampler.sample(), r.Kind)
 }
 
@@ -240,7 +240,7 @@ func (r *round) announce(ctx context.Context, silent bool) {
 	if r.Announce == nil || r.episode.Announced == silent {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, clusterWithin)
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
 	err := r.Announce(ctx, silent)
 	r.episode.Announced = silent || err != nil // a request that has timed out may still take effect

@@ -79,7 +79,7 @@ func TestRealProcesses(t *testing.T) {
 			t.Parallel()
 			address, pid := occupy(t, c.code)
 			s := Server{Dir: t.TempDir(), Op: resources.Op{Resource: "web"}, Processes: just(pid)}
-			err := s.Ping(t.Context(), 2*time.Second, func(ctx context.Context) error { return Knock(ctx, "tcp", address) })
+			err := s.Ping(t.Context(), 2*time.Second, func(ctx context.Context) error { return Probe(ctx, "tcp", address) })
 			busy := ocferr.Busy(err) == resources.BusySlow
 			if errors.Is(err, ErrHung) != c.hung || s.Hung() != c.hung || busy == c.hung || !strings.Contains(err.Error(), c.says) {
 				t.Errorf("%v; want hung=%v and %q", err, c.hung, c.says)
@@ -141,14 +141,14 @@ func TestEndlessLoopIsHung(t *testing.T) {
 	defer cancel()
 	var err error
 	for round := 2 * time.Second; round < time.Minute && !s.Hung(); round *= 2 { // on a loaded host, the loop is short of processor time at first
-		err = s.Ping(ctx, round, func(ctx context.Context) error { return Knock(ctx, "tcp", address) })
+		err = s.Ping(ctx, round, func(ctx context.Context) error { return Probe(ctx, "tcp", address) })
 	}
 	if !errors.Is(err, ErrHung) || !strings.Contains(err.Error(), "without serving anyone") {
 		t.Errorf("got %v", err)
 	}
 }
 
-func TestSocketsAreReadOnlyWhileTheyCanTellSomething(t *testing.T) {
+func TestSocketsAreReadOnlyWhileTheyMayChange(t *testing.T) {
 	settles := func(what string, holds func() bool) {
 		t.Helper()
 		if !waittest.Within(20*time.Second, 10*time.Millisecond, holds) {
@@ -174,7 +174,7 @@ func TestSocketsAreReadOnlyWhileTheyCanTellSomething(t *testing.T) {
 
 	deadlocked := samplerOf("l = threading.Lock(); l.acquire(); l.acquire()")
 	settles("a costly reading is repeated although the server has not run", func() bool {
-		deadlocked.hurry()
+		deadlocked.refreshNext()
 		return !isRead(costly(deadlocked))
 	})
 
@@ -183,6 +183,6 @@ func TestSocketsAreReadOnlyWhileTheyCanTellSomething(t *testing.T) {
 	if isRead(costly(working)) {
 		t.Error("a costly reading is repeated without a rest")
 	}
-	working.hurry()
+	working.refreshNext()
 	settles("the last sample of a round has old sockets", func() bool { return isRead(costly(working)) })
 }

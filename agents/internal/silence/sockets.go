@@ -38,10 +38,10 @@ const (
 )
 
 type socketTable struct {
-	byInode map[uint32]socket
-	own     map[string]bool // the ports and paths at which the server listens
-	closed  map[uint64]bool
-	blind   bool
+	byInode   map[uint32]socket
+	own       map[string]bool // the ports and paths at which the server listens
+	closed    map[uint64]bool
+	noSockets bool
 }
 
 // readListeners returns those of the whole machine. The kernel finds TCP's without looking at any connection.
@@ -50,7 +50,7 @@ func readListeners() socketTable {
 	tcpErr := sockdiag.TCP(sockdiag.Query{States: sockdiag.Listening}, t.addTCP)
 	local, unixErr := sockdiag.Unix(sockdiag.Listening)
 	t.addUnix(local)
-	t.blind = tcpErr != nil || unixErr != nil
+	t.noSockets = tcpErr != nil || unixErr != nil
 	return t
 }
 
@@ -76,7 +76,7 @@ func readSockets(inodes []uint32) socketTable {
 	})
 	local, unixErr := sockdiag.Unix(sockdiag.Established)
 	t.addUnix(local)
-	t.blind = t.blind || tcpErr != nil || unixErr != nil
+	t.noSockets = t.noSockets || tcpErr != nil || unixErr != nil
 	return t
 }
 

@@ -16,10 +16,10 @@ import (
 const (
 	// stalledAfter is when that becomes critical: most visitors have given up by then.
 	stalledAfter = 30 * time.Second
-	// doubtFor is the usual timeout of proxies, and twice PHP's max_execution_time.
-	doubtFor = time.Minute
-	// waitFor outlasts the locks of a usual backup, and the templates' failure-timeout.
-	waitFor = 10 * time.Minute
+	// uncertainTimeout is the usual timeout of proxies, and twice PHP's max_execution_time.
+	uncertainTimeout = time.Minute
+	// waitingTimeout outlasts the locks of a usual backup, and the templates' failure-timeout.
+	waitingTimeout = 10 * time.Minute
 )
 
 // episode is an unbroken series of silent rounds.
@@ -36,7 +36,7 @@ type episode struct {
 }
 
 // nextRound is the evidence with which a round begins.
-func (s episode) nextRound() evidence { return evidence{door: admissions{roster: s.Roster}} }
+func (s episode) nextRound() evidence { return evidence{admissions: admissions{roster: s.Roster}} }
 
 func (s episode) ended() episode { return episode{Doubted: s.Doubted, Announced: s.Announced} }
 
@@ -51,9 +51,9 @@ type circumstances struct {
 }
 
 type verdict struct {
-	busy   resources.Busy // "" if the server is hung
-	lapse  string         // what a stalled server has not done
-	reason string
+	busy    resources.Busy // "" if the server is hung
+	missing string         // what a stalled server has not done
+	reason  string
 }
 
 func (v verdict) hung() bool { return v.busy == "" }
@@ -64,17 +64,17 @@ func (v verdict) err() error {
 		return ocferr.Busyf(v.busy, "the server is busy: %s", v.reason)
 	case resources.BusyStalled:
 		return ocferr.Busyf(v.busy, "the server is busy, and has %s for more than %v: %s",
-			v.lapse, stalledAfter, v.reason)
+			v.missing, stalledAfter, v.reason)
 	}
 	return fmt.Errorf("%w: it does not answer, and %s", ErrHung, v.reason)
 }
 
-// judge ends a silent round.
-func judge(e evidence, past episode, c circumstances) (verdict, episode) {
+// decide ends a silent round.
+func decide(e evidence, past episode, c circumstances) (verdict, episode) {
 	f := e.finding()
 	s := past.extended(e, c)
 	shutOut := c.now.Sub(s.Admitted) > stalledAfter
-	reason := f.words(e.backend)
+	reason := f.describe(e.backend)
 	switch {
 	case c.refusal != nil:
 		reason = c.refusal.Error()
@@ -82,7 +82,7 @@ func judge(e evidence, past episode, c circumstances) (verdict, episode) {
 		reason = "it is serving only its earlier clients, and may be full or deadlocked"
 	}
 	if c.refusal == nil && c.kind != Watched && fails(f, e, s, c) {
-		if f.doubtful() {
+		if f.uncertain() {
 			s.Doubted = c.now
 		}
 		return verdict{reason: reason}, s.ended()
@@ -92,9 +92,9 @@ func judge(e evidence, past episode, c circumstances) (verdict, episode) {
 	}
 	switch {
 	case c.now.Sub(s.Served) > stalledAfter:
-		return verdict{busy: resources.BusyStalled, lapse: "served nobody", reason: reason}, s
+		return verdict{busy: resources.BusyStalled, missing: "served nobody", reason: reason}, s
 	case shutOut:
-		return verdict{busy: resources.BusyStalled, lapse: "admitted no new client", reason: reason}, s
+		return verdict{busy: resources.BusyStalled, missing: "admitted no new client", reason: reason}, s
 	}
 	return verdict{busy: resources.BusySlow, reason: reason}, s
 }
@@ -109,40 +109,40 @@ func (s episode) extended(e evidence, c circumstances) episode {
 		s.Admitted = c.began
 	}
 	full := e.queue || c.refusal != nil && c.kind == Database
-	if e.finding() == serving || full && e.door.left {
+	if e.finding() == serving || full && e.admissions.left {
 		s.Served = c.now
 	}
 	questionGotIn := c.refusal != nil && !c.noRoom
-	if questionGotIn || e.door.admitted(full) {
+	if questionGotIn || e.admissions.admitted(full) {
 		s.Admitted = c.now
 	}
 	s.Seen = c.now
 	s.Peak = max(s.Peak, e.peak)
-	s.Roster = e.door.roster
+	s.Roster = e.admissions.roster
 	return s
 }
 
-func (f finding) doubtful() bool { return f == starved || f == onFileLock || f == working }
+func (f finding) uncertain() bool { return f == starved || f == onFileLock || f == working }
 
 func fails(f finding, e evidence, s episode, c circumstances) bool {
 	unserved := c.now.Sub(s.Served)
 	switch {
 	case f == serving:
-		return c.about == page && !e.queue && c.now.Sub(s.Began) > waitFor
+		return c.about == page && !e.queue && c.now.Sub(s.Began) > waitingTimeout
 	case f == onStorage:
 		return c.spare
 	case f == onServer && !e.queue && (c.spare || c.firm):
 		quiet := !e.turnover && s.Served.Equal(s.Began)
 		return quiet || unserved > stalledAfter
 	case f == onServer, f == onClients:
-		return unserved > waitFor
-	case f.doubtful():
-		return c.firm || unserved > doubtFor && c.now.Sub(s.Doubted) > waitFor
+		return unserved > waitingTimeout
+	case f.uncertain():
+		return c.firm || unserved > uncertainTimeout && c.now.Sub(s.Doubted) > waitingTimeout
 	}
 	return true
 }
 
-func (f finding) words(backend string) string {
+func (f finding) describe(backend string) string {
 	return [...]string{
 		serving:    "it is serving other clients",
 		onStorage:  "it is waiting for storage",

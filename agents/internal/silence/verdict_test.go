@@ -14,11 +14,11 @@ func showing(f finding, queue bool) evidence {
 	if f != stuck {
 		e.shown[f] = 1
 	}
-	e.door.answered = f == serving
+	e.admissions.answered = f == serving
 	return e
 }
 
-func TestEveryPatienceEnds(t *testing.T) {
+func TestEveryWaitEnds(t *testing.T) {
 	const never = 0
 	type course struct{ critical, fails, failsAgain int } // in seconds, with rounds of 5
 	for name, c := range map[string]struct {
@@ -44,7 +44,7 @@ func TestEveryPatienceEnds(t *testing.T) {
 			c.in.began = time.Unix(int64(second-5), 0)
 			c.in.now = time.Unix(int64(second), 0)
 			var v verdict
-			v, s = judge(c.seen, s, c.in)
+			v, s = decide(c.seen, s, c.in)
 			switch {
 			case v.hung() && got.fails == never:
 				got.fails = second
@@ -126,7 +126,7 @@ func TestOnlyNewClientsPutOffTheCriticalState(t *testing.T) {
 			}
 			c.in.began = time.Unix(int64(second-5), 0)
 			c.in.now = time.Unix(int64(second), 0)
-			v, next := judge(e, s, c.in)
+			v, next := decide(e, s, c.in)
 			if v.hung() {
 				t.Fatalf("%s: after %d s, %v", name, second, v.err())
 			}
@@ -181,7 +181,7 @@ func TestFindings(t *testing.T) {
 			e.add(sample{processes: []process{c.at(n)}}, c.kind)
 		}
 		if got := e.finding(); got != c.want {
-			t.Errorf("%s: %q, want %q", name, got.words(""), c.want.words(""))
+			t.Errorf("%s: %q, want %q", name, got.describe(""), c.want.describe(""))
 		}
 	}
 }

@@ -38,7 +38,7 @@ func renewed(before, now certificates) string {
 }
 
 // loadCertificates reloads the server once after each renewal, and warns if that fails.
-func (s Server) loadCertificates(ctx context.Context, m *memory) string {
+func (s Server) loadCertificates(ctx context.Context, m *state) string {
 	now := s.certificates()
 	file := renewed(m.Certificates, now)
 	if file == "" {

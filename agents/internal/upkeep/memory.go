@@ -22,8 +22,8 @@ import (
 
 // This file remembers verdicts from one monitor to the next, and decides when a check is repeated.
 
-// memory is the content of a resource's file.
-type memory struct {
+// state is the content of a resource's file.
+type state struct {
 	Params       string // a digest of those with which the verdicts were reached
 	Verdicts     map[string]verdict
 	Logs         logs
@@ -42,18 +42,18 @@ type verdict struct {
 
 const (
 	// A check may depend on more than its files, such as a user or a directory. So it is repeated: rarely if it passed, soon if it did not.
-	passedFor = 30 * time.Minute
-	failedFor = 30 * time.Second
+	passedTTL = 30 * time.Minute
+	failedTTL = 30 * time.Second
 	// A check that takes longer than slowCheck twice in a row rests for restFactor times as long, however often its files change.
 	// Once may be a hiccup of the machine.
 	slowCheck  = 2 * time.Second
 	restFactor = 10
 )
 
-func judged(files, warning string, now time.Time, took time.Duration) verdict {
-	v := verdict{Files: files, Warning: warning, Latest: now.Add(passedFor)}
+func newVerdict(files, warning string, now time.Time, took time.Duration) verdict {
+	v := verdict{Files: files, Warning: warning, Latest: now.Add(passedTTL)}
 	if warning != "" {
-		v.Latest = now.Add(failedFor)
+		v.Latest = now.Add(failedTTL)
 	}
 	if took > slowCheck {
 		v.Earliest = now.Add(restFactor * took)
@@ -61,19 +61,19 @@ func judged(files, warning string, now time.Time, took time.Duration) verdict {
 	return v
 }
 
-func (v verdict) stands(files string, now time.Time) bool {
+func (v verdict) isValid(files string, now time.Time) bool {
 	return now.Before(v.Earliest) || files == v.Files && now.Before(v.Latest)
 }
 
 // check returns the warning of a check, which it runs unless the last verdict stands.
-func (m *memory) check(ctx context.Context, name string, c Check) string {
+func (m *state) check(ctx context.Context, name string, c Check) string {
 	last := m.Verdicts[name]
 	files := ""
 	if c.Files != nil {
 		files = fingerprint(c.Files())
 	}
 	began := time.Now()
-	if ctx.Err() != nil || c.Files != nil && last.stands(files, began) {
+	if ctx.Err() != nil || c.Files != nil && last.isValid(files, began) {
 		return last.Warning
 	}
 	warning := ""
@@ -83,10 +83,10 @@ func (m *memory) check(ctx context.Context, name string, c Check) string {
 		warning = last.Warning
 		files = ""
 	default:
-		warning = steady(err.Error())
+		warning = withoutVolatileText(err.Error())
 	}
 	took := time.Since(began)
-	next := judged(files, warning, time.Now(), min(took, last.Took))
+	next := newVerdict(files, warning, time.Now(), min(took, last.Took))
 	next.Took = took
 	m.Verdicts[name] = next
 	return warning
@@ -103,14 +103,14 @@ func fingerprint(files []string) string {
 	return fmt.Sprintf("%x", sum.Sum(nil))
 }
 
-// fleeting matches the times, process numbers and client ports in the messages of servers.
-var fleeting = sync.OnceValue(func() *regexp.Regexp {
+// volatileText matches the times, process numbers and client ports in the messages of servers.
+var volatileText = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\[[^\[\]]*\d\d:\d\d:\d\d[^\[\]]*\d\] |\[\d\d-\w+-\d+ [\d:]+\] |\d{4}[-/]\d\d[-/]\d\d[ T]+[\d:.]+Z? (\d+ )?` +
 		`|\d+#\d+: |\[pid [^\]]*\] |\S+:\d+->`)
 })
 
-// steady makes a message the same each time: every change of a warning is a write to the cluster.
-func steady(message string) string { return fleeting().ReplaceAllString(message, "") }
+// withoutVolatileText makes a message the same each time: every change of a warning is a write to the cluster.
+func withoutVolatileText(message string) string { return volatileText().ReplaceAllString(message, "") }
 
 func (s Server) file() string {
 	return filepath.Join(s.Dir, "upkeep-"+url.PathEscape(cmp.Or(s.Op.Instance, s.Op.Resource))+".json")
@@ -123,9 +123,9 @@ func (s Server) digest() string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, params)))
 }
 
-// recall reads the file. One that is missing or damaged remembers nothing.
-func (s Server) recall() memory {
-	var m memory
+// loadState reads the file. One that is missing or damaged remembers nothing.
+func (s Server) loadState() state {
+	var m state
 	if s.Dir != "" {
 		text, _ := os.ReadFile(s.file())
 		_ = json.Unmarshal(text, &m)
@@ -137,7 +137,7 @@ func (s Server) recall() memory {
 }
 
 // save writes the file in place, because the file is also the lock. If that fails, checks are repeated.
-func (s Server) save(m memory) {
+func (s Server) save(m state) {
 	if s.Dir == "" {
 		return
 	}

@@ -10,7 +10,7 @@ import (
 
 func TestOnlyACheckThatIsSlowTwiceRests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := memory{Verdicts: map[string]verdict{}}
+		m := state{Verdicts: map[string]verdict{}}
 		runs := 0
 		slow := Check{
 			Files: func() []string { return []string{"version-" + strconv.Itoa(runs)} },

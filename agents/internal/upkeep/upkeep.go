@@ -62,8 +62,8 @@ const (
 	renewalCheck = "renewal"
 )
 
-// reviewWithin bounds what a monitor spends here: a stop or a promotion has to wait for it.
-const reviewWithin = 10 * time.Second
+// reviewTimeout bounds what a monitor spends here: a stop or a promotion has to wait for it.
+const reviewTimeout = 10 * time.Second
 
 // Load runs a start or a reload. If that succeeds, it has proven the files, so the next monitor need not test them.
 func (s Server) Load(load func() error) error {
@@ -72,8 +72,8 @@ func (s Server) Load(load func() error) error {
 	if err := load(); err != nil {
 		return err
 	}
-	s.save(memory{
-		Verdicts:     map[string]verdict{startCheck: judged(files, "", time.Now(), 0)},
+	s.save(state{
+		Verdicts:     map[string]verdict{startCheck: newVerdict(files, "", time.Now(), 0)},
 		Logs:         openLogs(s.PID(), s.IsData),
 		Certificates: loaded,
 	})
@@ -89,14 +89,14 @@ func (s Server) Start(start func() error) error {
 }
 
 // Forget drops what was found out about an earlier run of the server.
-func (s Server) Forget() { s.save(memory{}) }
+func (s Server) Forget() { s.save(state{}) }
 
 // Review adds the warnings to the result of a recurring monitor that has found the server running. Other results stay as they are.
 func (s Server) Review(ctx context.Context, res resources.Result) resources.Result {
 	if !ocferr.MayWarn(s.Op, res) || res.Busy != "" { // a busy server would not answer these checks either
 		return res
 	}
-	within := reviewWithin
+	within := reviewTimeout
 	if end, bounded := ctx.Deadline(); bounded {
 		within = min(within, time.Until(end)/2)
 	}
@@ -108,7 +108,7 @@ func (s Server) Review(ctx context.Context, res resources.Result) resources.Resu
 	select {
 	case warning = <-found:
 	case <-time.After(within + within/4): // a program that is cut off needs a moment to end
-		warning = s.recall().Warning
+		warning = s.loadState().Warning
 	}
 	if warning == "" {
 		return res
@@ -120,7 +120,7 @@ func (s Server) Review(ctx context.Context, res resources.Result) resources.Resu
 func (s Server) review(ctx context.Context) string {
 	unlock, free := s.lock()
 	defer unlock()
-	m := s.recall()
+	m := s.loadState()
 	pid := s.PID()
 	if !free || pid == 0 {
 		return m.Warning
@@ -151,7 +151,7 @@ func (s Server) review(ctx context.Context) string {
 }
 
 // nextStart warns if the server could not be started again.
-func (s Server) nextStart(ctx context.Context, m *memory) string {
+func (s Server) nextStart(ctx context.Context, m *state) string {
 	if s.Unreadable != nil {
 		return ocferr.NextStart(s.Unreadable).Error()
 	}
@@ -159,7 +159,7 @@ func (s Server) nextStart(ctx context.Context, m *memory) string {
 }
 
 // reopenLogs has the logs reopened once after each rotation, and warns if that fails.
-func (s Server) reopenLogs(ctx context.Context, m *memory, pid int) string {
+func (s Server) reopenLogs(ctx context.Context, m *state, pid int) string {
 	open := openLogs(pid, s.IsData)
 	old := rotated(m.Logs, open)
 	if old == "" {

@@ -49,11 +49,11 @@ func TestWhenTheTestIsRepeated(t *testing.T) {
 		monitor("after an edit", resources.DegradedPromoted, 1)
 		monitor("unchanged", resources.DegradedPromoted, 1)
 		fault = ErrUnknown
-		time.Sleep(failedFor)
+		time.Sleep(failedTTL)
 		monitor("without a result", resources.DegradedPromoted, 2)
 		fault = nil
 		monitor("repaired elsewhere", resources.RunningPromoted, 3)
-		time.Sleep(passedFor)
+		time.Sleep(passedTTL)
 		monitor("much later", resources.RunningPromoted, 4)
 	})
 }
@@ -89,7 +89,7 @@ func TestSteady(t *testing.T) {
 		"2026-01-02T08:56:03.556163Z 0 [ERROR] bad":                           "[ERROR] bad",
 		"read tcp 127.0.0.1:43210->127.0.0.1:80: reset":                       "read tcp 127.0.0.1:80: reset",
 	} {
-		if got := steady(message); got != want {
+		if got := withoutVolatileText(message); got != want {
 			t.Errorf("%q: %q, want %q", message, got, want)
 		}
 	}

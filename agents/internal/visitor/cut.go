@@ -31,8 +31,8 @@ var patterns = sync.OnceValue(func() htmlPatterns {
 	}
 })
 
-// breaksOff is stricter with WordPress, whose themes close their elements. A handwritten page may never have done so.
-func (p Page) breaksOff(isWordPress bool) bool {
+// isTruncated is stricter with WordPress, whose themes close their elements. A handwritten page may never have done so.
+func (p Page) isTruncated(isWordPress bool) bool {
 	if p.Status != http.StatusOK || len(p.Body) >= maxPage {
 		return false
 	}

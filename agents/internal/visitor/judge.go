@@ -25,8 +25,8 @@ import (
 const (
 	// settleTime outlasts the 2 to 3 s for which PHP's opcache goes on using a file that has changed.
 	settleTime = 3500 * time.Millisecond
-	// checkWithin bounds a whole check, because the cluster's next transition waits for a resource's first monitor.
-	checkWithin = 15 * time.Second
+	// checkTimeout bounds a whole check, because the cluster's next transition waits for a resource's first monitor.
+	checkTimeout = 15 * time.Second
 )
 
 // Server is the server of the pages, for the monitor of a resource that only watches it.
@@ -38,12 +38,12 @@ func (s Site) Server(dir string, op resources.Op) silence.Server {
 // goes on rendering the abandoned page, so each attempt would be slower than the one before.
 func Check(ctx context.Context, server silence.Server, check silence.Question) error {
 	if wasDown(server) {
-		return server.Page(ctx, min(checkWithin, silence.Most(ctx)), check)
+		return server.Page(ctx, min(checkTimeout, silence.Most(ctx)), check)
 	}
-	return server.Page(ctx, min(checkWithin, silence.Most(ctx)), func(ctx context.Context) error { return settled(ctx, check) })
+	return server.Page(ctx, min(checkTimeout, silence.Most(ctx)), func(ctx context.Context) error { return retryAfterSettling(ctx, check) })
 }
 
-func settled(ctx context.Context, check silence.Question) error {
+func retryAfterSettling(ctx context.Context, check silence.Question) error {
 	settling, cancel := context.WithTimeout(ctx, settleTime)
 	defer cancel()
 	for {
@@ -62,7 +62,7 @@ func settled(ctx context.Context, check silence.Question) error {
 func (s Site) Front(ctx context.Context) (Page, error) {
 	page, err := s.Get(ctx, "/")
 	if err == nil {
-		err = s.judgeFront(page)
+		err = s.checkFront(page)
 	}
 	if lost := s.lostIndex(page); lost != nil {
 		return page, ocferr.Outage(lost)
@@ -77,7 +77,7 @@ func (s Site) Front(ctx context.Context) (Page, error) {
 	return page, ocferr.Outage(err)
 }
 
-func (s Site) judgeFront(page Page) error {
+func (s Site) checkFront(page Page) error {
 	private := page.Status == http.StatusUnauthorized || page.Status == http.StatusForbidden
 	blank := page.Status == http.StatusOK && len(bytes.TrimSpace(page.Body)) == 0
 	switch {
@@ -89,7 +89,7 @@ func (s Site) judgeFront(page Page) error {
 		return page.Failure("the front page")
 	case bytes.HasPrefix(page.Body, []byte("<?php")):
 		return errors.New("the web server sends PHP files as source text; enable its PHP module, and check the handlers in .htaccess")
-	case page.breaksOff(s.isWordPress()):
+	case page.isTruncated(s.isWordPress()):
 		return errors.New("the front page breaks off, probably at a fatal error in PHP; see " + errorLog())
 	case blank && s.isWordPress():
 		return errors.New("the front page is blank; check that the site's theme is installed, and see " + errorLog())
@@ -137,18 +137,18 @@ func (p Page) Failure(name string) error {
 	return fmt.Errorf("%s does not render: status %d; see %s", name, p.Status, errorLog())
 }
 
-// Flaw returns what would trouble a visitor of a front page that does render.
-func (s Site) Flaw(front Page, now time.Time) error {
+// Warning returns what would trouble a visitor of a front page that does render.
+func (s Site) Warning(front Page, now time.Time) error {
 	host := s.URL.Hostname()
 	if away, err := url.Parse(front.Location); err == nil && front.redirects() {
 		return ocferr.Lastingf("the front page of %s redirects to %s; correct the address in the site's settings, or in the url parameter", host, away.Host)
 	}
-	return ocferr.Warnings(s.newRefusal(front), certificateFlaw(host, front, now))
+	return ocferr.Warnings(s.newRefusal(front), certificateWarning(host, front, now))
 }
 
-// certificateFlaw is for what only the site's name and this machine's authorities reveal. The daemon reports the end of a
+// certificateWarning is for what only the site's name and this machine's authorities reveal. The daemon reports the end of a
 // certificate, as for any virtual IP.
-func certificateFlaw(host string, front Page, now time.Time) error {
+func certificateWarning(host string, front Page, now time.Time) error {
 	c := front.Certificate
 	switch {
 	case c == nil, now.After(c.NotAfter):

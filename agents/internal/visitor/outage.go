@@ -18,8 +18,8 @@ import (
 // updateWithin is how long WordPress may close the site for an update of its own. Writing all its files to a mirror takes minutes.
 const updateWithin = 5 * time.Minute
 
-// Weigh returns the verdict of a monitor on the pages. An outage counts as one when two monitors in a row have seen it.
-func (s Site) Weigh(server silence.Server, verdict error) error {
+// ConfirmOutage returns the verdict of a monitor on the pages. An outage counts as one when two monitors in a row have seen it.
+func (s Site) ConfirmOutage(server silence.Server, verdict error) error {
 	switch {
 	case ocferr.Impact(verdict) != resources.ImpactOutage:
 		forgetOutage(server)

@@ -13,8 +13,8 @@ import (
 // This file tells a site that refuses the monitor on purpose from one that has lost its front page. A mark records that the page has
 // been served since the resource started, and holds the path of the index file that the site had then.
 
-// Remembering returns a site whose front page is judged by what earlier monitors have seen too.
-func (s Site) Remembering(server silence.Server) Site {
+// WithHistory returns a site whose front page is judged by what earlier monitors have seen too.
+func (s Site) WithHistory(server silence.Server) Site {
 	s.servedMark = servedMark(server)
 	s.resource = server.Op.Resource
 	return s

@@ -19,8 +19,8 @@ import (
 	"systole/agents/internal/web"
 )
 
-// Site says where the pages are. Set either Address or FPM. A monitor takes the site that [Site.Remembering] returns, checks [Site.Front]
-// and [Site.Flaw] within [Check], and passes the result through [Site.Weigh].
+// Site says where the pages are. Set either Address or FPM. A monitor takes the site that [Site.WithHistory] returns, checks [Site.Front]
+// and [Site.Warning] within [Check], and passes the result through [Site.ConfirmOutage].
 type Site struct {
 	URL     *url.URL // as browsers see it
 	Address string   // HOST:PORT of a web server

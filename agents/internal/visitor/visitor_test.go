@@ -40,7 +40,7 @@ func TestRedirects(t *testing.T) {
 		t.Cleanup(plain.Close)
 		s := site(t, "http://example.com", plain.Listener.Addr().String())
 		page, err := s.Front(t.Context())
-		if got := fmt.Sprintf("%s %v %v", page.Body, err, s.Flaw(page, time.Now())); !strings.Contains(got, want) {
+		if got := fmt.Sprintf("%s %v %v", page.Body, err, s.Warning(page, time.Now())); !strings.Contains(got, want) {
 			t.Errorf("a redirect to %s: got %q, want %q", to, got, want)
 		}
 	}
@@ -74,7 +74,7 @@ func TestCertificate(t *testing.T) {
 		{"example.com", 90, 70, "<nil>"}, {"example.com", 90, 91, "<nil>"}, {"example.org", 90, 1, "not valid for example.com"},
 	} {
 		page := Page{Certificate: &x509.Certificate{DNSNames: []string{c.name}, NotBefore: issued, NotAfter: issued.AddDate(0, 0, c.days)}}
-		if got := site(t, "https://example.com", "").Flaw(page, issued.AddDate(0, 0, c.age)); !strings.Contains(fmt.Sprint(got), c.want) {
+		if got := site(t, "https://example.com", "").Warning(page, issued.AddDate(0, 0, c.age)); !strings.Contains(fmt.Sprint(got), c.want) {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}
@@ -112,14 +112,14 @@ func FuzzBreaksOff(f *testing.F) {
 		"<div>" + strings.Repeat("a", maxPage):               {},
 	} {
 		page := Page{Status: http.StatusOK, Body: []byte(head + rest)}
-		if got := (verdicts{page.breaksOff(true), Site{}.judgeFront(page) != nil}); got != want {
+		if got := (verdicts{page.isTruncated(true), Site{}.checkFront(page) != nil}); got != want {
 			f.Errorf("%.60q: got %+v, want %+v", rest, got, want)
 		}
 	}
 	f.Add(head)
 	f.Fuzz(func(t *testing.T, text string) {
 		page := Page{Status: http.StatusOK, Body: []byte(text)}
-		if page.breaksOff(true) && strings.Contains(text, "</html>") {
+		if page.isTruncated(true) && strings.Contains(text, "</html>") {
 			t.Error("a whole page breaks off")
 		}
 	})
@@ -130,7 +130,7 @@ func TestRefusals(t *testing.T) {
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "text", int(status.Load())) }))
 	defer web.Close()
 	server := silence.Server{Dir: t.TempDir()}
-	s := site(t, "http://example.com", web.Listener.Addr().String()).Remembering(server)
+	s := site(t, "http://example.com", web.Listener.Addr().String()).WithHistory(server)
 	expect := func(answer int32, want resources.Impact, files ...string) {
 		t.Helper()
 		status.Store(answer)
@@ -141,11 +141,11 @@ func TestRefusals(t *testing.T) {
 			}
 		}
 		page, err := s.Front(t.Context())
-		err = ocferr.Warnings(err, s.Flaw(page, time.Now()))
+		err = ocferr.Warnings(err, s.Warning(page, time.Now()))
 		if ocferr.Impact(err) != want || (err == nil) != (want == "") {
 			t.Errorf("got %v, want the impact %q", err, want)
 		}
-		_ = s.Weigh(server, err) // it must not forget that the page was served
+		_ = s.ConfirmOutage(server, err) // it must not forget that the page was served
 	}
 	expect(403, "")
 	expect(403, "", "wp-load.php", "index.php")

@@ -107,7 +107,7 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 	}
 	t.page = u.String()
 	client := cmp.Or(k["client"], f.Client, "curl")
-	toDump, known := dumping[filepath.Base(client)]
+	toDump, known := stdoutOptions[filepath.Base(client)]
 	if known && k["client_opts"] == "" {
 		return t, nil
 	}
@@ -125,9 +125,9 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 	return t, nil
 }
 
-// dumping are the options with which a client writes the page to its output, and
+// stdoutOptions are the options with which a client writes the page to its output, and
 // ends with an error where there is none. Any other client does so by itself.
-var dumping = map[string][]string{
+var stdoutOptions = map[string][]string{
 	"curl": {"--silent", "--show-error", "--fail"},
 	"wget": {"--quiet", "--output-document=-"},
 }

@@ -24,15 +24,15 @@ import (
 )
 
 const (
-	// askWithin is the least time that a server gets for an answer.
-	askWithin = 5 * time.Second
+	// minTimeout is the least time that a server gets for an answer.
+	minTimeout = 5 * time.Second
 	// maxBody is how much of an answer is looked at.
 	maxBody = 256 << 10
 )
 
 // Connect opens and closes a TCP connection.
 func Connect(ctx context.Context, addr string) error {
-	ctx, cancel := retry.Patient(ctx, askWithin)
+	ctx, cancel := retry.RequestContext(ctx, minTimeout)
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	if err != nil {
@@ -47,7 +47,7 @@ func Connect(ctx context.Context, addr string) error {
 //
 // A bad certificate and a redirect to HTTPS are errors with the code Degraded: the server serves, and a restart would not help.
 func Get(ctx context.Context, page string, want *regexp.Regexp) error {
-	ctx, cancel := retry.Patient(ctx, askWithin)
+	ctx, cancel := retry.RequestContext(ctx, minTimeout)
 	defer cancel()
 	target, err := url.Parse(page)
 	if err != nil {
@@ -68,11 +68,11 @@ func Get(ctx context.Context, page string, want *regexp.Regexp) error {
 			return err
 		}
 	}
-	return ocferr.Errorf(resources.Degraded, "the certificate of %s %s", target.Host, flaw(distrust.Err))
+	return ocferr.Errorf(resources.Degraded, "the certificate of %s %s", target.Host, describeCertificateError(distrust.Err))
 }
 
-// flaw says what is wrong with a certificate, without the present time.
-func flaw(err error) string {
+// describeCertificateError says what is wrong with a certificate, without the present time.
+func describeCertificateError(err error) string {
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
 		return "has expired or is not valid yet; renew it"
 	}
@@ -114,8 +114,8 @@ func Address(page string) string {
 	return HostPort(page, cmp.Or(u.Port(), map[string]string{"https": "443"}[u.Scheme], "80"))
 }
 
-// resolveWithin keeps a monitor from waiting for a name server.
-const resolveWithin = time.Second
+// resolveTimeout keeps a monitor from waiting for a name server.
+const resolveTimeout = time.Second
 
 // Local are the addresses of this machine that a host and port stand for.
 func Local(ctx context.Context, addr string) (local []netip.AddrPort) {
@@ -124,7 +124,7 @@ func Local(ctx context.Context, addr string) (local []netip.AddrPort) {
 	if err != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, resolveWithin)
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	for _, ip := range ips {
@@ -146,7 +146,7 @@ func assigned(ip netip.Addr) bool {
 // Alive asks a web server for no page at all (RFC 9110, 9.3.7), so no application has to work. Any answer in HTTP will do. A port
 // that speaks TLS hangs up on that question; it answers HEAD with a complaint, which needs no certificate of either side.
 func Alive(ctx context.Context, addr string) error {
-	ctx, cancel := retry.Patient(ctx, askWithin)
+	ctx, cancel := retry.RequestContext(ctx, minTimeout)
 	defer cancel()
 	proxied := expectsProxy(ctx)
 	err := alive(ctx, addr, proxied)

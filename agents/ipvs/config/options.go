@@ -213,8 +213,8 @@ func setWeight(s *table.Server, v string) (err error) {
 }
 
 func setQuiet(quiet *bool, v string) error {
-	told, err := resources.ParseBool(v)
-	*quiet = !told
+	alerts, err := resources.ParseBool(v)
+	*quiet = !alerts
 	return err
 }
 

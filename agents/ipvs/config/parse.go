@@ -185,11 +185,11 @@ func (p *parser) takeReal(l line) {
 	}
 	p.real.Addr = addr
 	p.options(l, l.words[2:], realOptions, p.real)
-	p.real.Server = p.real.settled()
+	p.real.Server = p.real.withoutUnusedTunnel()
 }
 
-// settled drops what only other forwarding methods have, when it was inherited.
-func (r Real) settled() table.Server {
+// withoutUnusedTunnel drops what only other forwarding methods have, when it was inherited.
+func (r Real) withoutUnusedTunnel() table.Server {
 	s := r.Server
 	if s.Forward != table.Tunneling {
 		s.Tunnel = table.Tunnel{}
@@ -229,7 +229,7 @@ func (p *parser) takeSorry(l line) {
 	}
 	r := Real{Server: table.Server{Addr: addr, Forward: v.server.Forward, Weight: 1, Tunnel: v.server.Tunnel}}
 	p.options(l, l.words[2:], sorryOptions, &r)
-	s := r.settled()
+	s := r.withoutUnusedTunnel()
 	v.Sorry = &s
 }
 
@@ -276,7 +276,7 @@ func (p *parser) finishVirtual() {
 	for i := range v.Reals {
 		r := &v.Reals[i]
 		if len(r.Checks) == 0 && len(v.checks) == 0 && v.Protocol == table.TCP && r.Addr.Port() != 0 {
-			v.checks = p.connects(r.Line)
+			v.checks = p.defaultChecks(r.Line)
 		}
 		if len(r.Checks) == 0 {
 			r.Checks = v.checks
@@ -289,8 +289,8 @@ func (p *parser) finishVirtual() {
 	p.cfg.Virtuals = append(p.cfg.Virtuals, v.Virtual)
 }
 
-// connects are the checks of TCP servers without any.
-func (p *parser) connects(line int) []check.Spec {
+// defaultChecks are the checks of TCP servers without any.
+func (p *parser) defaultChecks(line int) []check.Spec {
 	spec, err := p.defaults.Check.Parse(string(check.TCP))
 	if err != nil {
 		p.problem(line, "%w", err)

@@ -226,12 +226,12 @@ func Serve(l net.Listener, answer func(Request) Answer) {
 		if err != nil {
 			return
 		}
-		go converse(conn, answer)
+		go serveConn(conn, answer)
 	}
 }
 
-// converse answers the requests of one connection until it ends.
-func converse(conn net.Conn, answer func(Request) Answer) {
+// serveConn answers the requests of one connection until it ends.
+func serveConn(conn net.Conn, answer func(Request) Answer) {
 	defer conn.Close()
 	lines := bufio.NewScanner(conn)
 	lines.Buffer(nil, maxLine)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// quiesceWithin bounds how long the stop of an address waits for its directors.
-const quiesceWithin = time.Second
+// quiesceTimeout bounds how long the stop of an address waits for its directors.
+const quiesceTimeout = time.Second
 
 // Quiesced has the directors of this machine take no new connections until the
 // handshakes under way with an address have ended, a moment at most: the address
@@ -21,7 +21,7 @@ func Quiesced(ctx context.Context, dir string, address netip.Addr) { QuiesceAll(
 // finish, and no standby takes over the rest.
 func QuiesceAll(ctx context.Context, dir string, address netip.Addr) (held bool) {
 	for _, resource := range Resources(dir) {
-		ctx, cancel := context.WithTimeout(ctx, quiesceWithin)
+		ctx, cancel := context.WithTimeout(ctx, quiesceTimeout)
 		st, _ := Ask(ctx, Socket(dir, resource), Request{Do: Quiesce, Address: address}) // no answer, no director
 		held = held || st.Holding && len(st.Daemons) == 0
 		cancel()

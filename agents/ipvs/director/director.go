@@ -78,7 +78,7 @@ type Hook struct {
 type Director struct {
 	quorum  map[table.Key]bool
 	up      map[ServerID]bool
-	told    map[ServerID]belief
+	alerted map[ServerID]alertState
 	leaving map[ServerID]time.Time // since when
 	panics  map[table.Key]panicMode
 	settles map[ServerID]time.Time // since when, in either role
@@ -100,12 +100,12 @@ func (d *Director) Decide(in Inputs) Decision {
 	dec := Decision{Ready: true}
 	switch {
 	case in.Active && !d.active:
-		d.quorum, d.up, d.told = nil, nil, nil // hooks hear of everything again, people of what is down
+		d.quorum, d.up, d.alerted = nil, nil, nil // hooks hear of everything again, people of what is down
 	case !in.Active:
 		dec.Hooks = d.End(in.Config)
 	}
 	next := Director{
-		quorum: map[table.Key]bool{}, up: map[ServerID]bool{}, told: map[ServerID]belief{},
+		quorum: map[table.Key]bool{}, up: map[ServerID]bool{}, alerted: map[ServerID]alertState{},
 		leaving: map[ServerID]time.Time{}, panics: map[table.Key]panicMode{}, active: in.Active,
 		settles: map[ServerID]time.Time{},
 	}
@@ -168,21 +168,21 @@ type server struct {
 func (s *service) decide() {
 	s.report = Virtual{Service: s.cfg.Key.String(), Scheduler: string(s.cfg.Scheduler), Servers: make([]Server, len(s.cfg.Reals))}
 	for i, r := range s.cfg.Reals {
-		s.servers = append(s.servers, s.judge(r, &s.report.Servers[i]))
+		s.servers = append(s.servers, s.evaluate(r, &s.report.Servers[i]))
 	}
-	s.panic()
+	s.applyPanic()
 	s.notePanic()
 	quorum := s.decideQuorum()
 	wanted := table.Virtual{Service: s.cfg.Service}
 	sorry := !quorum && s.cfg.Sorry != nil
 	for _, v := range s.servers {
-		wanted.Servers = append(wanted.Servers, s.place(v, sorry)...)
+		wanted.Servers = append(wanted.Servers, s.tableEntry(v, sorry)...)
 	}
 	if sorry {
 		wanted.Servers = append(wanted.Servers, *s.cfg.Sorry)
 		s.report.Sorry = s.cfg.Sorry.Addr.String()
 	}
-	wanted.Servers = append(wanted.Servers, s.leave(wanted.Servers)...)
+	wanted.Servers = append(wanted.Servers, s.leavingServers(wanted.Servers)...)
 	for i, v := range wanted.Servers {
 		wanted.Servers[i].Forward = v.Forward.InKernel()
 	}
@@ -196,8 +196,8 @@ func (s *service) decide() {
 	}
 }
 
-// judge tells what is known of a server and what it would weigh.
-func (s *service) judge(r config.Real, report *Server) server {
+// evaluate tells what is known of a server and what it would weigh.
+func (s *service) evaluate(r config.Real, report *Server) server {
 	v := server{Real: r, report: report, up: true, known: true}
 	base := r.Weight
 	cluster := s.in.Nodes[r.Node]
@@ -245,8 +245,8 @@ func (s *service) judge(r config.Real, report *Server) server {
 			report.Active, report.Inactive = e.Active, e.Inactive
 		}
 	}
-	s.noteChange(v)
-	s.tellServer(v)
+	s.addServerHook(v)
+	s.alertServer(v)
 	return v
 }
 
@@ -260,12 +260,12 @@ func drainedBy(cluster, own Weight) string {
 	return ""
 }
 
-// noteChange makes the hooks of a server whose state is known.
-func (s *service) noteChange(v server) {
+// addServerHook makes the hooks of a server whose state is known.
+func (s *service) addServerHook(v server) {
 	id := ServerID{s.cfg.Key, v.Addr}
-	was, told := s.before.up[id]
+	was, known := s.before.up[id]
 	if !v.known && !v.up {
-		if told {
+		if known {
 			s.next.up[id] = was
 		}
 		return
@@ -275,14 +275,14 @@ func (s *service) noteChange(v server) {
 	if v.up {
 		argv = v.NotifyUp
 	}
-	if s.in.Active && len(argv) > 0 && (!told || was != v.up) {
+	if s.in.Active && len(argv) > 0 && (!known || was != v.up) {
 		s.dec.Hooks = append(s.dec.Hooks, Hook{argv, s.cfg.Key, v.Addr, v.up})
 	}
 }
 
-// panic stops believing the checks when too few servers are left. A server that
+// applyPanic stops believing the checks when too few servers are left. A server that
 // was not checked yet does not count.
-func (s *service) panic() {
+func (s *service) applyPanic() {
 	total, alive := 0, 0
 	for _, v := range s.servers {
 		if v.drain {
@@ -330,9 +330,9 @@ func (s *service) decideQuorum() bool {
 			total += v.weight
 		}
 	}
-	up, told := s.before.quorum[s.cfg.Key]
+	up, known := s.before.quorum[s.cfg.Key]
 	switch {
-	case !told:
+	case !known:
 		up = total >= s.cfg.Quorum
 	case up:
 		up = total > 0 && total >= s.cfg.Quorum-s.cfg.Hysteresis
@@ -340,18 +340,18 @@ func (s *service) decideQuorum() bool {
 		up = total >= s.cfg.Quorum+s.cfg.Hysteresis
 	}
 	s.report.Quorum, s.report.Alive, s.report.Needed = up, total, s.cfg.Quorum
-	pending := !told && !up && s.pending()
-	s.tellQuorum(up, !pending, total)
+	pending := !known && !up && s.pending()
+	s.alertQuorum(up, !pending, total)
 	if pending {
 		return true // nothing is lost that was never there: no sorry server before the first results
 	}
-	was := told && s.before.quorum[s.cfg.Key]
+	was := known && s.before.quorum[s.cfg.Key]
 	s.next.quorum[s.cfg.Key] = up
 	argv := s.cfg.QuorumDown
 	if up {
 		argv = s.cfg.QuorumUp
 	}
-	if s.in.Active && len(argv) > 0 && (!told || was != up) {
+	if s.in.Active && len(argv) > 0 && (!known || was != up) {
 		s.dec.Hooks = append(s.dec.Hooks, Hook{Argv: argv, Virtual: s.cfg.Key, Up: up})
 	}
 	return up
@@ -362,11 +362,11 @@ func (s *service) pending() bool {
 	return slices.ContainsFunc(s.servers, func(v server) bool { return !v.known && !v.failed })
 }
 
-// place is a server as it appears in the table, if it does.
-func (s *service) place(v server, sorry bool) []table.Server {
+// tableEntry is a server as it appears in the table, if it does.
+func (s *service) tableEntry(v server, sorry bool) []table.Server {
 	t := v.Server
 	switch {
-	case !v.up && !v.Inhibit && !s.lingers(v):
+	case !v.up && !v.Inhibit && !s.keepsConnections(v):
 		return nil
 	case !v.up, v.drain, sorry:
 		t.Weight = 0
@@ -377,8 +377,8 @@ func (s *service) place(v server, sorry bool) []table.Server {
 	return []table.Server{t}
 }
 
-// lingers says whether a server that is not up keeps its connections. It does until it is known to be dead.
-func (s *service) lingers(v server) bool {
+// keepsConnections says whether a server that is not up keeps its connections. It does until it is known to be dead.
+func (s *service) keepsConnections(v server) bool {
 	inKernel := slices.ContainsFunc(s.kernel.Servers, func(e table.ServerEntry) bool { return e.Addr == v.Addr })
 	if v.Evict || !inKernel || s.dead(v) {
 		return false
@@ -410,10 +410,10 @@ func (s *service) draining(addr netip.AddrPort) (since time.Time, hasTime bool) 
 	return since, s.in.Now.Sub(since) < s.cfg.DrainTimeout
 }
 
-// leave keeps servers the kernel has but nobody configured, or a sorry server
+// leavingServers keeps servers the kernel has but nobody configured, or a sorry server
 // that is not needed any more, without new connections until theirs are over.
 // A dead server is not kept.
-func (s *service) leave(wanted []table.Server) []table.Server {
+func (s *service) leavingServers(wanted []table.Server) []table.Server {
 	var stay []table.Server
 	for _, e := range s.kernel.Servers {
 		is := func(t table.Server) bool { return t.Addr == e.Addr }

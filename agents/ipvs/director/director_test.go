@@ -271,11 +271,11 @@ func TestLeaving(t *testing.T) {
 	s.want("1=1")
 }
 
-// A director that ends by plan tells that what it told up is down, once, and only where asked to.
+// A director that ends by plan tells that what it notified up is down, once, and only where asked to.
 func TestOmega(t *testing.T) {
 	const hooks = " quorum-up=/q-up quorum-down=/q-down; check tcp; real 10.0.0.1 notify-down=/down-1; real 10.0.0.2 notify-down=/down-2; "
 	s := newSite(t, "virtual tcp 192.0.2.10:80 panic=off omega"+hooks+"virtual tcp 192.0.2.10:81 panic=off"+hooks)
-	told := func(hooks []Hook) string {
+	reported := func(hooks []Hook) string {
 		var names []string
 		for _, h := range hooks {
 			names = append(names, fmt.Sprint(h.Argv[0], " ", h.Virtual, " ", h.Up))
@@ -287,29 +287,29 @@ func TestOmega(t *testing.T) {
 	s.decide()
 	s.in.Active = false
 	want := "/down-1 tcp 192.0.2.10:80 false, /q-down tcp 192.0.2.10:80 false"
-	if _, dec := s.decide(); told(dec.Hooks) != want {
-		t.Errorf("demoted: %s, want %s", told(dec.Hooks), want)
+	if _, dec := s.decide(); reported(dec.Hooks) != want {
+		t.Errorf("demoted: %s, want %s", reported(dec.Hooks), want)
 	}
-	if _, dec := s.decide(); told(dec.Hooks) != "" || told(s.d.End(s.in.Config)) != "" {
-		t.Errorf("a standby tells something: %s", told(dec.Hooks))
+	if _, dec := s.decide(); reported(dec.Hooks) != "" || reported(s.d.End(s.in.Config)) != "" {
+		t.Errorf("a standby tells something: %s", reported(dec.Hooks))
 	}
 	s.in.Active = true
-	if _, dec := s.decide(); !strings.Contains(told(dec.Hooks), "/q-up tcp 192.0.2.10:80 true") {
-		t.Errorf("promoted: %s", told(dec.Hooks))
+	if _, dec := s.decide(); !strings.Contains(reported(dec.Hooks), "/q-up tcp 192.0.2.10:80 true") {
+		t.Errorf("promoted: %s", reported(dec.Hooks))
 	}
-	if got := told(s.d.End(s.in.Config)); got != want {
+	if got := reported(s.d.End(s.in.Config)); got != want {
 		t.Errorf("stopped: %s, want %s", got, want)
 	}
 	s.say(check.Down, ".1")
 	s.decide()
-	if got := told(s.d.End(s.in.Config)); got != "" {
+	if got := reported(s.d.End(s.in.Config)); got != "" {
 		t.Errorf("all was down: %s", got)
 	}
 }
 
 func TestHooksOfServers(t *testing.T) {
 	s := newSite(t, "virtual tcp 192.0.2.10:80 panic=off; real 10.0.0.1 notify-up=/up notify-down=/down")
-	told := func() string {
+	reported := func() string {
 		_, dec := s.decide()
 		var names []string
 		for _, h := range dec.Hooks {
@@ -319,18 +319,18 @@ func TestHooksOfServers(t *testing.T) {
 	}
 	s.in.Active = false
 	s.say(check.Up, ".1")
-	if got := told(); got != "" {
+	if got := reported(); got != "" {
 		t.Errorf("a standby runs %s", got)
 	}
 	s.in.Active = true
-	if got := told(); got != "/up 10.0.0.1:80 true" {
+	if got := reported(); got != "/up 10.0.0.1:80 true" {
 		t.Errorf("after the promotion: %q", got)
 	}
-	if got := told(); got != "" {
+	if got := reported(); got != "" {
 		t.Errorf("nothing happened, and it runs %s", got)
 	}
 	s.say(check.Down, ".1")
-	if got := told(); got != "/down 10.0.0.1:80 false" {
+	if got := reported(); got != "/down 10.0.0.1:80 false" {
 		t.Errorf("down: %q", got)
 	}
 }

@@ -19,56 +19,56 @@ type Change struct {
 // anybody is told: after a start of the whole site, or of a node, it is about to come up.
 const settling = 10 * time.Second
 
-// belief is what people know of a server, or of a service's quorum: a ServerID without an address.
-type belief struct {
+// alertState is what people know of a server, or of a service's quorum: a ServerID without an address.
+type alertState struct {
 	up    bool
 	since time.Time // it is in service
 }
 
-// told is what people know; at first they take all for up.
-func (s *service) told(id ServerID) belief {
-	if t, known := s.before.told[id]; known {
+// lastAlert is what people know; at first they take all for up.
+func (s *service) lastAlert(id ServerID) alertState {
+	if t, known := s.before.alerted[id]; known {
 		return t
 	}
-	return belief{up: true, since: s.in.Now}
+	return alertState{up: true, since: s.in.Now}
 }
 
-// tellServer tells that a server fails or is back, but not while it is drained.
-func (s *service) tellServer(v server) {
+// alertServer tells that a server fails or is back, but not while it is drained.
+func (s *service) alertServer(v server) {
 	if !s.in.Active || v.Quiet {
 		return
 	}
 	id := ServerID{s.cfg.Key, v.Addr}
-	t := s.told(id)
+	t := s.lastAlert(id)
 	switch {
 	case v.drain:
 		t.since = s.in.Now
 	case v.up:
-		t = s.tell(t, Change{Server: v.Addr.String(), Up: true})
+		t = s.alertIfChanged(t, Change{Server: v.Addr.String(), Up: true})
 	case v.known:
-		t = s.tell(t, Change{Server: v.Addr.String(), Reason: v.report.Reason})
+		t = s.alertIfChanged(t, Change{Server: v.Addr.String(), Reason: v.report.Reason})
 	}
-	s.next.told[id] = t
+	s.next.alerted[id] = t
 }
 
-// tellQuorum tells that the quorum, once it is known, is lost or regained.
-func (s *service) tellQuorum(up, known bool, weight int) {
+// alertQuorum tells that the quorum, once it is known, is lost or regained.
+func (s *service) alertQuorum(up, known bool, weight int) {
 	if !s.in.Active || s.cfg.Quiet {
 		return
 	}
 	id := ServerID{Virtual: s.cfg.Key}
-	t := s.told(id)
+	t := s.lastAlert(id)
 	switch {
 	case up:
-		t = s.tell(t, Change{Up: true})
+		t = s.alertIfChanged(t, Change{Up: true})
 	case known:
-		t = s.tell(t, Change{Reason: fmt.Sprintf("the service's healthy servers have a total weight of %d, but its quorum requires %d", weight, s.cfg.Quorum)})
+		t = s.alertIfChanged(t, Change{Reason: fmt.Sprintf("the service's healthy servers have a total weight of %d, but its quorum requires %d", weight, s.cfg.Quorum)})
 	}
-	s.next.told[id] = t
+	s.next.alerted[id] = t
 }
 
-// tell adds a change to the decision if it is news.
-func (s *service) tell(t belief, c Change) belief {
+// alertIfChanged adds a change to the decision if it is news.
+func (s *service) alertIfChanged(t alertState, c Change) alertState {
 	if c.Up == t.up || !c.Up && s.in.Now.Sub(t.since) < settling {
 		return t
 	}

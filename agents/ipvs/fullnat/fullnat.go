@@ -64,9 +64,9 @@ func Choose(resource string, family table.Family) (Backend, error) {
 func (f Firewall) Write(rules []Rule) (err error) {
 	switch f.Backend {
 	case Nftables:
-		err = writeNftables(f, lay(rules))
+		err = writeNftables(f, toSteps(rules))
 	case Iptables:
-		err = writeIptables(f, lay(rules))
+		err = writeIptables(f, toSteps(rules))
 	default:
 		err = errors.ErrUnsupported
 	}
@@ -95,7 +95,7 @@ func (f Firewall) Read() (names []string, err error) {
 
 // Names is what [Firewall.Read] returns after these rules were written.
 func Names(rules []Rule) (names []string) {
-	for _, s := range lay(rules) {
+	for _, s := range toSteps(rules) {
 		names = append(names, s.comment())
 	}
 	slices.Sort(names)
@@ -121,9 +121,9 @@ func Has(comments []string, service string, server netip.AddrPort) bool {
 	return slices.ContainsFunc(comments, func(comment string) bool { return strings.HasPrefix(comment+" ", name+" ") })
 }
 
-// lay makes a step for each local address of a rule; the last takes what the others have left. Each server has its
+// toSteps makes a step for each local address of a rule; the last takes what the others have left. Each server has its
 // own turns: if they were shared, two servers under round robin would each see only one of two addresses.
-func lay(rules []Rule) (steps []step) {
+func toSteps(rules []Rule) (steps []step) {
 	for _, r := range rules {
 		if len(r.Local) == 0 {
 			steps = append(steps, step{r.Service, r.Server, netip.Addr{}, 1})

@@ -92,7 +92,7 @@ func (s *site) build() {
 // connect returns both ends of a new connection of the client.
 func (s site) connect(to netip.AddrPort, mark int) (near, far net.Conn) {
 	s.Helper()
-	dialer := net.Dialer{Timeout: patience, LocalAddr: net.TCPAddrFromAddrPort(s.at(client, 0)), Control: func(_, _ string, c syscall.RawConn) error {
+	dialer := net.Dialer{Timeout: timeout, LocalAddr: net.TCPAddrFromAddrPort(s.at(client, 0)), Control: func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) { s.must(unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, mark)) })
 	}}
 	near, err := dialer.Dial("tcp", to.String())
@@ -156,7 +156,7 @@ func TestTranslation(t *testing.T) {
 		s.sees(s.at(otherVIP, 443), 0, local3)
 		s.sees(web.Addr, 0, client)
 		fmt.Fprint(far, "x")
-		near.SetDeadline(time.Now().Add(patience))
+		near.SetDeadline(time.Now().Add(timeout))
 		if _, err := near.Read(make([]byte, 1)); err != nil {
 			s.Errorf("an established connection after the rules were replaced: %v", err)
 		}

@@ -103,14 +103,14 @@ func iptables(f Firewall, verb, input string, args ...string) (string, error) {
 	if _, err := exec.LookPath(program); err != nil {
 		program = base + "-" + verb
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	var said strings.Builder
+	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &said
+	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", strings.Join(append([]string{program}, strings.Fields(said.String())...), " "), err)
+		return "", fmt.Errorf("%s: %w", strings.Join(append([]string{program}, strings.Fields(stderr.String())...), " "), err)
 	}
 	return string(out), nil
 }

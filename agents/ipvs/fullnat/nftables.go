@@ -23,8 +23,8 @@ const (
 	chainName   = "postrouting"
 	// priority is just before srcnat, so that a general masquerade of the machine does not take our connections.
 	priority = 99
-	// patience bounds one exchange with the kernel or with iptables.
-	patience = 10 * time.Second
+	// timeout bounds one exchange with the kernel or with iptables.
+	timeout = 10 * time.Second
 )
 
 func (f Firewall) tableName() string { return tablePrefix + ruleset.Escape(f.Resource) }
@@ -205,7 +205,7 @@ func exchange(messages ...netlink.Message) ([]netlink.Message, error) {
 	for _, m := range messages {
 		size += unix.NLMSG_HDRLEN + len(m.Data)
 	}
-	if err := errors.Join(conn.SetWriteBuffer(size), conn.SetDeadline(time.Now().Add(patience))); err != nil {
+	if err := errors.Join(conn.SetWriteBuffer(size), conn.SetDeadline(time.Now().Add(timeout))); err != nil {
 		return nil, err
 	}
 	if _, err := conn.SendMessages(messages); err != nil {

@@ -52,14 +52,14 @@ func (h *Handle) command(commands ...genetlink.Message) error {
 		}
 		msgs = append(msgs, netlink.Message{Header: netlink.Header{Type: netlink.HeaderType(h.family), Flags: netlink.Request}, Data: data})
 	}
-	if err := h.raw.SetDeadline(time.Now().Add(answerWithin)); err != nil {
+	if err := h.raw.SetDeadline(time.Now().Add(replyTimeout)); err != nil {
 		return err
 	}
 	sent, err := h.raw.SendMessages(msgs)
 	if err != nil {
 		return err
 	}
-	return h.renew(h.await(sent[len(sent)-1].Header.Sequence, len(sent)))
+	return h.reconnectOnTimeout(h.await(sent[len(sent)-1].Header.Sequence, len(sent)))
 }
 
 // await reads answers, one for each message at most, up to the last one's: none

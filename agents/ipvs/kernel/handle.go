@@ -31,8 +31,8 @@ type Handle struct {
 	family uint16
 }
 
-// answerWithin bounds one exchange with the kernel; netlink answers at once or never.
-const answerWithin = 10 * time.Second
+// replyTimeout bounds one exchange with the kernel; netlink answers at once or never.
+const replyTimeout = 10 * time.Second
 
 func open() (*Handle, error) {
 	h := &Handle{}
@@ -66,13 +66,13 @@ func (h *Handle) dial() error {
 	return err
 }
 
-// renew replaces a connection on which an answer may still arrive, too late.
-func (h *Handle) renew(err error) error {
+// reconnectOnTimeout replaces a connection on which an answer may still arrive, too late.
+func (h *Handle) reconnectOnTimeout(err error) error {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return err
 	}
 	h.conn.Close()
-	return errors.Join(fmt.Errorf("the kernel did not answer within %s", answerWithin), h.dial())
+	return errors.Join(fmt.Errorf("the kernel did not answer within %s", replyTimeout), h.dial())
 }
 
 // loadModule asks modprobe; whether it helped shows at the next look.
@@ -81,7 +81,7 @@ func loadModule() {
 	if err != nil {
 		path = "/sbin/modprobe"
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), answerWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), replyTimeout)
 	defer cancel()
 	process.Run(ctx, process.Command{Path: path, Args: []string{"-q", "ip_vs"}})
 }
@@ -302,12 +302,12 @@ func (h *Handle) request(cmd uint8, flags netlink.HeaderFlags, attrs func(*netli
 		return nil, err
 	}
 	for try := 1; ; try++ {
-		if err := h.conn.SetDeadline(time.Now().Add(answerWithin)); err != nil {
+		if err := h.conn.SetDeadline(time.Now().Add(replyTimeout)); err != nil {
 			return nil, err
 		}
 		msgs, err := h.conn.Execute(m, h.family, netlink.Request|flags)
 		if !errors.Is(err, syscall.EINTR) || try == interruptedTries {
-			return msgs, h.renew(err)
+			return msgs, h.reconnectOnTimeout(err)
 		}
 	}
 }
