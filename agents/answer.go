@@ -9,12 +9,10 @@ import (
 	"systole/resources"
 )
 
-// lenient is a native agent that is asked whether something runs, or told to stop it, with
-// parameters that cannot be right. A complaint would make a failed stop of a typing
-// error, and a failed stop gets one node after the other fenced. So it looks, and
-// stops, by the parameters that can be right. When those do not say what to look
-// for, they have started nothing; what others started before them is stopped by
-// those. All other actions complain.
+// lenient wraps every native agent, so that invalid parameters cannot fail a stop or a probe. Otherwise a typing error
+// would cause a failed stop, which gets one node after the other fenced. A monitor or a stop is retried without the
+// invalid parameters. If the rest does not identify the resource, it cannot have been started, and counts as stopped; a
+// resource that was started earlier is stopped with its earlier parameters. All other actions report the error.
 type lenient struct {
 	resources.Agent
 	log      *slog.Logger
@@ -22,7 +20,7 @@ type lenient struct {
 	restorer *restorer
 }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (f lenient) Execute(ctx context.Context, op resources.Op) resources.Result {
 	ctx = process.WithLog(ctx, f.log)
 	original := f.waits.execute(ctx, restoring{f.Agent, f.restorer}, op)
@@ -42,7 +40,7 @@ func (f lenient) Execute(ctx context.Context, op resources.Op) resources.Result 
 			continue
 		}
 		if !monitor.IsProbe() {
-			return original // it was started: that it is gone would be a guess
+			return original // the resource was started, so "not running" would be a guess
 		}
 		found = resources.Result{Code: resources.NotRunning}
 	}
@@ -58,16 +56,16 @@ func (f lenient) Execute(ctx context.Context, op resources.Op) resources.Result 
 	return found
 }
 
-// rejectedParams tells whether the agent did nothing, for parameters that cannot be right.
+// rejectedParams reports whether the agent did nothing because some parameters are invalid.
 func rejectedParams(r resources.Result) bool {
 	return r.Code == resources.ErrConfigured && len(r.Wrong) > 0
 }
 
-// Watch watches as the agent does, if it does.
+// Watch calls the wrapped agent's Watch, if it has one.
 func (f lenient) Watch(ctx context.Context, op resources.Op) bool {
 	if w, ok := f.Agent.(resources.Watcher); ok {
 		noticed := w.Watch(ctx, op)
-		if !noticed { // the monitors were cancelled, as for maintenance: what disappears from now on may be meant to
+		if !noticed { // the monitors were cancelled, as for maintenance, so a later removal may be intended
 			f.restorer.states.Delete(instance(op))
 		}
 		return noticed

@@ -6,7 +6,7 @@ import (
 	"systole/agents/substitute"
 )
 
-// The commands look there to tell the active machine of a farm from the others.
+// The commands read it to distinguish the active machine of a farm from the others.
 func TestClaimsAreInTheDefaultDirectory(t *testing.T) {
 	if got := (Config{}).claims(); got != substitute.DefaultDir {
 		t.Errorf("claims are in %s, not in %s", got, substitute.DefaultDir)

@@ -11,7 +11,7 @@ import (
 	"systole/resources"
 )
 
-// clonePeers is what the instances of a cloned unit know of each other.
+// clonePeers lets the instances of a cloned systemd unit find out, through the CIB, whether another one still answers.
 type clonePeers struct{ cibClient }
 
 func cloneName(op resources.Op) string {
@@ -21,7 +21,7 @@ func cloneName(op resources.Op) string {
 
 func silentAttr(op resources.Op) string { return cloneName(op) + "-silent" }
 
-// Silent sets or removes this node's attribute.
+// Silent sets or removes the node attribute RESOURCE-silent, which marks this instance as not answering.
 func (c clonePeers) Silent(ctx context.Context, op resources.Op, silent bool) error {
 	if silent {
 		return c.Set(ctx, op, silentAttr(op), "true")
@@ -29,13 +29,13 @@ func (c clonePeers) Silent(ctx context.Context, op resources.Op, silent bool) er
 	return c.Set(ctx, op, silentAttr(op), "")
 }
 
-// Managed tells whether the cluster may restart the instance now.
+// Managed reports whether the cluster may restart the instance now.
 func (c clonePeers) Managed(op resources.Op) bool {
 	leased := c.cfg.Lease == nil || c.cfg.Lease.Remaining() > 0
 	return leased && c.cfg.Manages != nil && c.cfg.Manages(instance(op))
 }
 
-// Spare tells whether another node has an instance that runs and answers.
+// Spare reports whether another node has an instance that runs and answers.
 func (c clonePeers) Spare(ctx context.Context, op resources.Op) (bool, error) {
 	doc, err := c.tool(ctx, op, "crm_mon", "--output-as=xml", "--exclude=all", "--include=nodes,resources")
 	if err != nil {

@@ -35,7 +35,7 @@ import (
 	"systole/resources"
 )
 
-// natives makes the native agents by type.
+// natives builds all native (built-in) agents, by type. To add an agent, add it here.
 func natives(cfg Config, waits *deviceWaits) map[string]resources.Agent {
 	tmp := cfg.tmp()
 	cluster := cibClient{cfg}
@@ -87,20 +87,20 @@ func natives(cfg Config, waits *deviceWaits) map[string]resources.Agent {
 	return all
 }
 
-// Database is the agent mysql, for its work outside of operations.
+// Database returns the agent mysql, for its work outside of operations.
 func (r *Registry) Database() mysql.Agent { return r.cfg.database() }
 
 func (cfg Config) database() mysql.Agent {
 	return mysql.Agent{Cluster: cibClient{cfg}, Dir: cfg.tmp(), Log: cfg.Log, Daemon: cfg.Databases}
 }
 
-// tmp is the directory for state that ends with the boot.
+// tmp returns the directory for state that ends with the boot.
 func (cfg Config) tmp() string { return cmp.Or(cfg.OCF.RscTmp, "/run/resource-agents") }
 
-// claims is the directory in which substitutes note whose place they have.
+// claims returns the directory in which package substitute records the units that an agent has replaced.
 func (cfg Config) claims() string { return filepath.Join(cfg.tmp(), "substitutes") }
 
-// wordpressCluster is where web nodes tell theirs; a script that runs alone has nobody to tell.
+// wordpressCluster returns the store for each node's WordPress version, or nil for a stand-alone script.
 func wordpressCluster(cfg Config) wordpress.Cluster {
 	if cfg.alone {
 		return nil
@@ -108,7 +108,7 @@ func wordpressCluster(cfg Config) wordpress.Cluster {
 	return cibClient{cfg}
 }
 
-// drainAttribute is how real servers ask for a drain; a script that runs alone has nobody to ask.
+// drainAttribute returns the function with which a real server requests a drain, or nil for a stand-alone script.
 func drainAttribute(cfg Config) func(ctx context.Context, op resources.Op, name, value string) error {
 	if cfg.alone {
 		return nil
@@ -116,7 +116,7 @@ func drainAttribute(cfg Config) func(ctx context.Context, op resources.Op, name,
 	return cibClient{cfg}.Set
 }
 
-// unfence lets the other side of a mirror be promoted; another cluster manager has programs of its own for that.
+// unfence returns the function that lets a DRBD peer be promoted again, or nil under another cluster manager.
 func unfence(cfg Config) func(ctx context.Context, op resources.Op, resource string) error {
 	if cfg.alone {
 		return nil
@@ -128,10 +128,10 @@ func unfence(cfg Config) func(ctx context.Context, op resources.Op, resource str
 	}
 }
 
-// Native is the types of the native agents, sorted.
+// Native returns the types of the native agents, sorted.
 func Native() []string { return slices.Sorted(maps.Keys(natives(Config{}, nil))) }
 
-// directorConfig is what the IPVS director needs of the node.
+// directorConfig returns what the IPVS director needs of the node.
 func directorConfig(cfg Config) ipvs.Config {
 	c, sbin := cfg.OCF, cmp.Or(cfg.OCF.SbinDir, "/usr/sbin")
 	crm := filepath.Join(sbin, "crm")
@@ -145,12 +145,12 @@ func directorConfig(cfg Config) ipvs.Config {
 	}
 }
 
-// quiesce tells the directors of this machine that an address is about to leave.
+// quiesce returns the function that notifies this machine's directors before an address leaves.
 func quiesce(c ocf.Config) func(context.Context, netip.Addr) {
 	return func(ctx context.Context, a netip.Addr) { ipvs.HandOver(ctx, c.RscTmp, a) }
 }
 
-// claim asks the VRRP speaker of an address, if this machine has one, before the address is added.
+// claim returns the function that makes this node VRRP master for an address, if it runs VRRP for it.
 func claim(dir string) vip.Claim {
 	return func(ctx context.Context, a netip.Addr) (func(), error) { return vrrp.Claim(ctx, dir, a) }
 }

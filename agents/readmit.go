@@ -16,8 +16,8 @@ import (
 	"systole/resources"
 )
 
-// This file lets a resource back onto this node when it has failed for want of a network device, and the device works
-// again. It only asks the cluster to forget the failures and to look again; it never starts or stops anything.
+// This file lets a resource back onto this node when it has failed because a network device was unusable, and the
+// device works again. It only asks the cluster to clear the failures; it never starts or stops anything.
 
 // deviceUser is a native agent whose resources need a network device.
 type deviceUser interface {
@@ -25,8 +25,8 @@ type deviceUser interface {
 	Ready(params map[string]string) error
 }
 
-// deviceWaits are the resources that wait for their device. Each is a file, so that a restart of the daemon forgets
-// none; a boot removes the files together with the failures.
+// deviceWaits records the resources that wait for their device. Each is a file, so that the record survives a restart
+// of the daemon; a boot removes the files together with the failures.
 type deviceWaits struct {
 	cfg   Config
 	dir   string
@@ -49,7 +49,7 @@ func (a *deviceWaits) execute(ctx context.Context, agent restoring, op resources
 	res := agent.Execute(ctx, op)
 	var err error
 	switch failed := res.Failed(op); {
-	case failed && (op.Action == resources.ActionStop || cmp.Or(op.Meta["on_fail"], "restart") != "restart"): // that is for a person to clear
+	case failed && (op.Action == resources.ActionStop || cmp.Or(op.Meta["on_fail"], "restart") != "restart"): // only an administrator may clear these
 		os.Remove(a.file(op))
 	case failed && (start || op.Action == resources.ActionMonitor) && (lacked || lacks()):
 		err = a.save(op)
@@ -92,8 +92,8 @@ func (a *deviceWaits) save(op resources.Op) error {
 }
 
 const (
-	// pollEvery is the time between two looks at the devices. A device must work at two in a row, so that
-	// the cluster has recorded the failure before it is asked to forget it.
+	// pollEvery is the time between two polls of the devices. A device must work at two in a row, so that the cluster
+	// has recorded the failure before it is asked to clear it.
 	pollEvery = 500 * time.Millisecond
 	// cleanupTimeout bounds one request; one that fails is repeated.
 	cleanupTimeout = 10 * time.Second
@@ -101,7 +101,7 @@ const (
 
 // Readmit clears the failures of resources whose device works again, until ctx is done. The daemon runs it.
 func (r *Registry) Readmit(ctx context.Context) {
-	worked := map[string]os.FileInfo{} // the files whose device worked at the last look
+	worked := map[string]os.FileInfo{} // the files whose device worked at the last poll
 	for {
 		files, _ := filepath.Glob(filepath.Join(r.waits.dir, "*.json"))
 		works := map[string]os.FileInfo{}
@@ -129,13 +129,13 @@ func (r *Registry) Readmit(ctx context.Context) {
 	}
 }
 
-// unchanged says that the resource has not failed again since its file was looked at.
+// unchanged reports whether a file is the same as before, so that its resource has not failed again.
 func unchanged(file string, was os.FileInfo) bool {
 	now, err := os.Stat(file)
 	return err == nil && was != nil && os.SameFile(now, was) && now.ModTime().Equal(was.ModTime())
 }
 
-// ready reads a file, and says whether the device of its resource works.
+// ready reads a file, and reports whether the device of its resource works.
 func (r *Registry) ready(file string) (one deviceWait, ready bool) {
 	doc, err := os.ReadFile(file)
 	if err != nil || json.Unmarshal(doc, &one) != nil {
@@ -146,7 +146,7 @@ func (r *Registry) ready(file string) (one deviceWait, ready bool) {
 	return one, ok && d.Ready(one.Params) == nil
 }
 
-// clear asks the cluster to forget the failures of one resource on this node, and says whether they are gone.
+// clear asks the cluster to forget the failures of one resource on this node, and reports whether they are gone.
 func (r *Registry) clear(ctx context.Context, one deviceWait) bool {
 	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()

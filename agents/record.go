@@ -6,6 +6,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -16,8 +17,8 @@ import (
 	"systole/resources"
 )
 
-// cibClient is what agents keep in the CIB and read there. Whoever is not part of the
-// daemon uses the tools that scripts use: they work under any cluster manager that has them.
+// cibClient reads and writes the CIB (node attributes, promotion scores, status) for the native agents. Outside the
+// daemon it runs tools such as crm_attribute, as a script would, so it works under any cluster manager that has them.
 type cibClient struct{ cfg Config }
 
 // Score sets the promotion score on this node; a negative one removes it.
@@ -25,14 +26,14 @@ func (r cibClient) Score(ctx context.Context, op resources.Op, score int) error 
 	return r.ScoreLater(ctx, op, score, 0)
 }
 
-// ScoreLater is Score after a delay, which the tool does not know.
+// ScoreLater is like Score, but waits for a delay first. Outside the daemon, the delay is ignored.
 func (r cibClient) ScoreLater(ctx context.Context, op resources.Op, score int, delay time.Duration) (err error) {
 	value := ""
 	if score >= 0 {
 		value = strconv.Itoa(score)
 	}
 	switch {
-	case r.cfg.Attribute != nil: // what crm_attribute --promotion calls it
+	case r.cfg.Attribute != nil: // crm_attribute --promotion uses the same name
 		err = r.cfg.Attribute(ctx, "master-"+cmp.Or(op.Instance, op.Resource), value, delay)
 	case value == "":
 		_, err = r.tool(ctx, op, "crm_attribute", "--promotion", "-D")
@@ -66,7 +67,7 @@ func (r cibClient) Keep(ctx context.Context, op resources.Op, name, value string
 	return err
 }
 
-// Kept are the permanent attributes of all nodes.
+// Kept returns the permanent attributes of all nodes, by node and name.
 func (r cibClient) Kept(ctx context.Context, op resources.Op) (map[string]map[string]string, error) {
 	doc, err := r.tool(ctx, op, "cibadmin", "--query", "--scope", "nodes")
 	if err != nil {
@@ -75,7 +76,7 @@ func (r cibClient) Kept(ctx context.Context, op resources.Op) (map[string]map[st
 	return nodeAttributes(doc)
 }
 
-// Transient are the transient attributes of all nodes.
+// Transient returns the transient attributes of all nodes.
 func (r cibClient) Transient(ctx context.Context, op resources.Op) (map[string]map[string]string, error) {
 	doc, err := r.tool(ctx, op, "cibadmin", "--query", "--scope", "status")
 	if err != nil {
@@ -84,7 +85,7 @@ func (r cibClient) Transient(ctx context.Context, op resources.Op) (map[string]m
 	return transientAttributes(doc)
 }
 
-// Active are the nodes on which the instance is not on record as stopped.
+// Active returns the nodes on which the instance is not on record as stopped.
 func (r cibClient) Active(ctx context.Context, op resources.Op) ([]string, error) {
 	doc, err := r.tool(ctx, op, "cibadmin", "--query", "--scope", "status")
 	if err != nil {
@@ -95,7 +96,7 @@ func (r cibClient) Active(ctx context.Context, op resources.Op) ([]string, error
 
 var _ mysql.Roster = cibClient{}
 
-// Offline are the cluster nodes that are not online.
+// Offline returns the cluster nodes that are not online.
 func (r cibClient) Offline(ctx context.Context, op resources.Op) (offline []string, err error) {
 	doc, err := r.tool(ctx, op, "crm_mon", "--output-as=xml", "--exclude=all", "--include=nodes")
 	if err != nil {
@@ -119,7 +120,7 @@ func (r cibClient) Offline(ctx context.Context, op resources.Op) (offline []stri
 	return offline, nil
 }
 
-// Fencing tells whether the cluster fences nodes. crm_mon knows the option's other names, its rules and its default.
+// Fencing reports whether the cluster fences nodes. crm_mon knows the option's other names, its rules and its default.
 func (r cibClient) Fencing(ctx context.Context, op resources.Op) (bool, error) {
 	doc, err := r.tool(ctx, op, "crm_mon", "--output-as=xml", "--exclude=all", "--include=options")
 	if err != nil {
@@ -136,6 +137,7 @@ func (r cibClient) Fencing(ctx context.Context, op resources.Op) (bool, error) {
 	return result.Options.Fencing, nil
 }
 
+// tool runs one of the cluster's command-line tools, and returns its standard output.
 func (r cibClient) tool(ctx context.Context, op resources.Op, name string, args ...string) ([]byte, error) {
 	op.Params = nil // the tool has no use for passwords
 	path, env := filepath.Join(cmp.Or(r.cfg.OCF.SbinDir, "/usr/sbin"), name), r.cfg.OCF.Environ(op)
@@ -148,7 +150,7 @@ func (r cibClient) tool(ctx context.Context, op resources.Op, name string, args 
 	}
 	switch {
 	case err != nil, exit.Code == 0:
-	case exitStatus(exit.Code) == errNoQuorum: // the daemon has said in a sentence why it refuses
+	case exitStatus(exit.Code) == errNoQuorum: // the daemon's own message is clear enough
 		err = errors.New(strings.TrimSuffix(strings.TrimPrefix(exit.Text(), name+": "), "."))
 	default:
 		err = fmt.Errorf("%s: %w: %s", path, exitStatus(exit.Code), exit.Text())
@@ -174,7 +176,7 @@ type attributeSet struct {
 	} `xml:"nvpair"`
 }
 
-// values are the attributes of sets; the first of a name counts.
+// values merges attribute sets into a map. The first value of a name wins.
 func values(sets []attributeSet) map[string]string {
 	out := map[string]string{}
 	for _, s := range sets {
@@ -205,7 +207,7 @@ func nodeAttributes(doc []byte) (map[string]map[string]string, error) {
 	return out, nil
 }
 
-// transientAttributes reads them from the status section.
+// transientAttributes parses the status section of a CIB into attributes by node and name.
 func transientAttributes(doc []byte) (map[string]map[string]string, error) {
 	var section struct {
 		Nodes []struct {
@@ -223,8 +225,8 @@ func transientAttributes(doc []byte) (map[string]map[string]string, error) {
 	return out, nil
 }
 
-// activeNodes reads the status section: a node whose newest operation of the
-// resource is not a stop, or a monitor that found nothing, is active or may be.
+// activeNodes parses the status section, and returns the nodes on which a resource may be active: those whose newest
+// operation is neither a successful stop nor a monitor that returned "not running".
 func activeNodes(doc []byte, resource string) (active []string, err error) {
 	var section struct {
 		Nodes []struct {
@@ -252,7 +254,7 @@ func activeNodes(doc []byte, resource string) (active []string, err error) {
 			for _, op := range rsc.Ops {
 				call, err := strconv.Atoi(op.Call)
 				if op.Status == "-1" || err != nil { // pending
-					newest, stopped = int(^uint(0)>>1), false
+					newest, stopped = math.MaxInt, false
 					break
 				}
 				if op.Operation == "notify" || call < newest {

@@ -41,33 +41,32 @@ type Config struct {
 	Lease resources.Lease
 	// DataLease is Lease and the ride-out after it. No other node touches this node's data before it ends. Nil means Lease.
 	DataLease resources.Lease
-	// LinkPatience says for how long the link of an active address may be down before its monitor fails. Nil means not at all.
+	// LinkPatience returns how long an active address's link may be down before its monitor fails. Nil means 0.
 	LinkPatience func(resource string) time.Duration
-	// Manages says whether the cluster may change an instance on this node. Only then do monitors put back addresses and routes
+	// Manages reports whether the cluster may change an instance on this node. Only then do monitors put back addresses and routes
 	// that another program has removed. Nil means that they never do.
 	Manages func(instance string) bool
-	// NodeDown tells whether any node is proven to be down, and when to ask again. It may be nil.
+	// NodeDown reports whether any node is proven to be down, and when to ask again. It may be nil.
 	NodeDown func() (down bool, changed <-chan struct{})
 	// Guard silences addresses when the lease ends; nil means there is none.
 	Guard resources.AddressGuard
-	// IsProxy says whether a station is known to answer for an address without having it; nil means that none is.
+	// IsProxy reports whether a MAC address is a known ARP proxy for an address. It may be nil.
 	IsProxy func(ip netip.Addr, mac string) bool
-	// Attribute sets a transient attribute of this node, or removes it when value is "";
-	// with a delay it does so later, unless it is set to something else before. Nil means that
-	// crm_attribute is run for it, as a script would: on a busy machine a process costs a
-	// promotion a good part of a second.
+	// Attribute sets a transient attribute of this node, or removes it when value is "". With a delay it does so later,
+	// unless the attribute is set again before. If it is nil, crm_attribute is run instead, which can delay a promotion
+	// by most of a second on a busy machine.
 	Attribute func(ctx context.Context, name, value string, delay time.Duration) error
 	// Tool runs one of the cluster's tools inside this process. Nil means that its program is started, for the same reason.
 	Tool func(ctx context.Context, name string, args, env []string) process.Exit
-	// Visitors takes an entrance's order to the nodes that it concerns; see [Registry.Obey]. It may be nil.
+	// Visitors sends an order of the entrance agent to the nodes concerned; see [Registry.Obey]. It may be nil.
 	Visitors func(context.Context, entrance.Order) error
-	// Runs says whether a primitive is active on any working node. It may be nil.
+	// Runs reports whether a primitive is active on any working node. It may be nil.
 	Runs func(primitive string) bool
 	// Lockspaces does the work of controld; nil means that it cannot start.
 	Lockspaces controld.Service
 	// Databases lets replicated databases seed and compare their instances. It may be nil.
 	Databases *mysql.Daemon
-	// Log; nil discards.
+	// Log may be nil, which discards the log.
 	Log *slog.Logger
 	// Hide takes an operation's secrets out of a text for the log. It may be nil.
 	Hide func(op resources.Op, text string) string
@@ -130,9 +129,9 @@ func (r *Registry) Lookup(id resources.AgentID) (resources.Agent, error) {
 	}
 }
 
-// Kill ends by force what the operations of a resource, whose mark ctx has, have started here.
+// Kill kills the processes that a resource's operations have started here. ctx must identify the resource.
 func (r *Registry) Kill(ctx context.Context, op resources.Op) error {
-	a, _ := r.Lookup(op.Agent) // what was removed meanwhile has left processes too
+	a, _ := r.Lookup(op.Agent) // an agent that was uninstalled may have left processes too
 	if unit, ok := a.(*systemd.Agent); ok {
 		return unit.Kill(ctx)
 	}
@@ -149,7 +148,7 @@ func (r *Registry) lookupService(name string) (resources.Agent, error) {
 	unit, err := r.cfg.Systemd.New(name)
 	if err == nil {
 		there, _ := unit.Installed(ctx)
-		if there || ctx.Err() != nil { // a systemd that is executing itself again has not said that there is no unit
+		if there || ctx.Err() != nil { // no answer, as during daemon-reexec, does not prove that the unit is missing
 			return unit, nil
 		}
 	}
@@ -208,7 +207,7 @@ func (r *Registry) Twin(id resources.AgentID) (resources.AgentID, bool) {
 	return twin, ok && id.Class == resources.ClassOCF && foreign
 }
 
-// Runs is the agent that answers for an id: the native twin where the script is not installed,
+// Runs returns the agent that answers for an id: the native twin where the script is not installed,
 // or cannot work because it needs Corosync, else the one asked for.
 func (r *Registry) Runs(id resources.AgentID) resources.AgentID {
 	twin, ok := r.Twin(id)
@@ -221,12 +220,12 @@ func (r *Registry) Runs(id resources.AgentID) resources.AgentID {
 	return twin
 }
 
-// Classes are the classes agents can be of, sorted.
+// Classes returns the classes agents can be of, sorted.
 func (r *Registry) Classes() []string {
 	return []string{string(resources.ClassLSB), string(resources.ClassOCF), string(resources.ClassService), string(resources.ClassStonith), string(resources.ClassSystemd)}
 }
 
-// Providers are the providers that have the type, or all when typ is "", sorted.
+// Providers returns the providers that have the type, or all when typ is "", sorted.
 func (r *Registry) Providers(typ string) []string {
 	var ps []string
 	for _, p := range append(r.cfg.OCF.Providers(), NativeProvider) {
@@ -238,7 +237,6 @@ func (r *Registry) Providers(typ string) []string {
 	return ps
 }
 
-// types are a provider's types.
 func (r *Registry) types(provider string) []string {
 	if provider == NativeProvider {
 		return Native()
@@ -246,7 +244,7 @@ func (r *Registry) types(provider string) []string {
 	return r.cfg.OCF.Types(provider)
 }
 
-// List is the agents of a class, sorted; of one provider if that is not "".
+// List returns the agents of a class, sorted; of one provider if that is not "".
 func (r *Registry) List(class, provider string) ([]string, error) {
 	var names []string
 	switch resources.Class(class) {
@@ -319,7 +317,7 @@ func (s *standIn) note() string {
 	return resources.StandInNote(s.requested)
 }
 
-// MetaData is the native agent's, with the note and the script's defaults and parameters.
+// MetaData returns the native agent's, with the note and the script's defaults and parameters.
 func (s *standIn) MetaData(ctx context.Context) ([]byte, error) {
 	doc, err := s.Agent.MetaData(ctx)
 	if err != nil {
@@ -341,10 +339,10 @@ func (s *standIn) MetaData(ctx context.Context) ([]byte, error) {
 	return m.XML(), nil
 }
 
-// Execute runs the native agent and says so.
+// Execute runs the native agent, and notes the substitution in the output.
 func (s *standIn) Execute(ctx context.Context, op resources.Op) resources.Result {
 	op.Agent = s.id
-	if op.Action != resources.ActionMonitor { // what release 1.0.0 has started without them must not fail
+	if op.Action != resources.ActionMonitor { // an instance that release 1.0.0 started without these defaults must not fail
 		op.Params = s.withDefaults(op.Params)
 	}
 	res := s.Agent.Execute(ctx, op)
@@ -352,7 +350,7 @@ func (s *standIn) Execute(ctx context.Context, op resources.Op) resources.Result
 	return res
 }
 
-// Watch watches as the native agent does, if it does.
+// Watch calls the native agent's Watch, if it has one.
 func (s *standIn) Watch(ctx context.Context, op resources.Op) bool {
 	if w, ok := s.Agent.(resources.Watcher); ok {
 		return w.Watch(ctx, op)

@@ -25,7 +25,7 @@ type restorable interface {
 }
 
 const (
-	// A resource that is removed more than maxRemovals times within removalWindow has failed: the other program insists.
+	// A resource that is removed more than maxRemovals times within removalWindow has failed.
 	maxRemovals   = 10
 	removalWindow = time.Minute
 	// restoreTimeout leaves a network manager the time to get the device's own address back by DHCP.
@@ -39,7 +39,7 @@ type restorer struct {
 	states sync.Map // *holding by instance
 }
 
-// restoreState belongs to the current operation of its resource.
+// restoreState says how to restore one resource, and when it was last removed. Only its current operation uses it.
 type restoreState struct {
 	restore  func(context.Context) error
 	removals []time.Time
@@ -53,7 +53,7 @@ type restoring struct {
 	*restorer
 }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (r restoring) Execute(ctx context.Context, op resources.Op) resources.Result {
 	res := r.Agent.Execute(ctx, op)
 	agent, ok := r.Agent.(restorable)

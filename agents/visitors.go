@@ -11,7 +11,8 @@ import (
 	"systole/resources"
 )
 
-// This file carries out the orders of an entrance on this node.
+// This file carries out the orders of the entrance agent on this node: it holds back or admits new connections at the
+// directors, and drains real servers.
 
 // Obey returns when the order has been carried out, or when its time is up.
 func (r *Registry) Obey(ctx context.Context, o entrance.Order) error { return r.cfg.execute(ctx, o) }

@@ -42,7 +42,7 @@ type Agent struct {
 	Dir string
 }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
 // The signals of "Stopping and Restarting Apache HTTP Server".
@@ -51,7 +51,7 @@ const (
 	gracefulRestart = unix.SIGUSR1
 )
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := read(ctx, op.Params)
 	d := s.daemon()
@@ -59,7 +59,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case err == nil:
 	case !ocferr.Is(err, resources.ErrInstalled) || !d.Present(ctx):
 		return ocferr.Absent(op, err)
-	case op.Action == resources.ActionMonitor || op.Action == "status": // it runs without its files, and where to ask is not known
+	case op.Action == resources.ActionMonitor || op.Action == "status": // the server runs, but its files are gone, so no request is possible
 		_, failure := d.Monitor(ctx)
 		return ocferr.Warn(op, ocferr.Result(ctx, failure), ocferr.NextStart(err))
 	case op.Action != resources.ActionStop:
@@ -120,7 +120,7 @@ func (s server) stop(ctx context.Context) error {
 // workerPoll is how often a stop checks whether the workers have exited.
 const workerPoll = 20 * time.Millisecond
 
-// daemon is the server's processes. Workers look like their master.
+// daemon describes how to recognise the server's processes. Workers have the same command line as their master.
 func (s server) daemon() daemon.Daemon {
 	kind := func(p proc.Process) bool {
 		return daemon.IsNamed(p, s.program) || slices.ContainsFunc(layouts, func(l layout) bool { return strings.HasPrefix(p.Command, l.program+" ") })
@@ -167,7 +167,7 @@ func (s server) test(ctx context.Context) error {
 	return s.needs.checkCertificates()
 }
 
-// reload is also the only way to have Apache reopen its logs.
+// reload restarts the workers gracefully. That is also the only way to have Apache reopen its logs.
 func (s server) reload(ctx context.Context) error {
 	return s.daemon().Reload(ctx, gracefulRestart, s.test, s.checkReady)
 }
@@ -185,10 +185,10 @@ func (s server) run(ctx context.Context, c process.Command) error {
 	return err
 }
 
-// makeDirectories makes those that are gone after a boot, as all of /run. Workers write to Debian's directory for locks.
+// makeDirectories creates the directories below /run, which a boot empties. Debian's lock directory belongs to the workers.
 func (s server) makeDirectories() error {
 	for _, dir := range []string{filepath.Dir(s.pidfile), s.path(s.runtimeDir)} {
-		if dir != "" && !strings.Contains(dir, "${") { // Apache names a variable that is missing
+		if dir != "" && !strings.Contains(dir, "${") { // Apache itself reports an undefined variable
 			if err := nofollow.MkdirAll(dir, 0o755); err != nil {
 				return err
 			}
@@ -212,7 +212,7 @@ func (s server) variable(name string) string {
 	return ""
 }
 
-// url is where a running server is asked; "" if it listens only at addresses that this node does not have yet.
+// url returns the base URL for checks, or "" if the server listens only at addresses that this node lacks.
 func (s server) url(master proc.Process) string {
 	held := daemon.Held(master.PID)
 	if len(held) == 0 { // its descriptors cannot be seen
@@ -225,7 +225,7 @@ func (s server) url(master proc.Process) string {
 	return settings{listens: s.listening(held)}.base(s.port, s.ipv6)
 }
 
-// checkReady is what a start and a reload wait for.
+// checkReady returns nil once the server answers. A start and a reload wait for that.
 func (s server) checkReady(ctx context.Context, master proc.Process) error {
 	base := s.url(master)
 	if base == "" {
@@ -259,7 +259,7 @@ func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
 	})
 }
 
-// probeWorker needs a worker, as a request does, but adds no line to the access log.
+// probeWorker checks that a worker reacts to a connection. Unlike a request, it adds no line to the access log.
 func probeWorker(ctx context.Context, master proc.Process, addr string) error {
 	if err := daemon.Listens(ctx, master, "tcp", addr); err != nil {
 		return err
@@ -297,7 +297,7 @@ func (s server) checkPage(ctx context.Context, base string) error {
 	return web.Get(ctx, page, s.regex10)
 }
 
-// Watch notices the end of the master process.
+// Watch blocks until ctx is done, or returns true at the exit of the master process.
 func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 	s, err := read(ctx, op.Params)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// settings are what the agent wants to know of a configuration. Paths are as written.
+// settings are the parts of Apache's configuration that the agent uses. Paths are as written.
 type settings struct {
 	root, pidfile, log, runtimeDir string
 	listens                        []listen
@@ -21,7 +21,7 @@ type settings struct {
 	needs                          requirements
 }
 
-// path is a file of the configuration; relative names begin at ServerRoot.
+// path resolves a file name of the configuration; a relative one starts at ServerRoot.
 func (s settings) path(name string) string {
 	if name == "" || filepath.IsAbs(name) {
 		return name
@@ -35,17 +35,17 @@ type listen struct {
 	tls        bool
 }
 
-// parser follows a configuration as Apache does. What Apache would refuse is its own business: it tests the configuration itself.
+// parser reads a configuration as Apache does. It ignores errors, because "apache2 -t" reports them.
 type parser struct {
 	settings
-	open      func(pattern string) (texts []string) // of the files that Include names
-	variables map[string]string                     // of the environment and of Define
+	open      func(pattern string) (texts []string) // returns the texts of the files that an Include names
+	variables map[string]string                     // from the environment and from Define
 	defined   map[string]bool                       // for IfDefine
-	modules   map[string]bool                       // status for mod_status.c and status_module
-	sections  []section                             // that are open, the innermost last
-	included  int
+	modules   map[string]bool                       // loaded modules, by their short name; see module
+	sections  []section                             // the open sections, the innermost last
+	included  int                                   // how many files have been included
 
-	virtualHosts int // begun so far
+	virtualHosts int // how many have begun so far
 }
 
 type section struct {
@@ -79,7 +79,7 @@ func parseConfig(text, root string, options, env []string, open func(string) []s
 	return p.settings, err
 }
 
-// optionValues are those of an option, written as -D NAME or as -DNAME.
+// optionValues returns the values of a command-line option, written as -D NAME or as -DNAME.
 func optionValues(options []string, name string) (found []string) {
 	for i, o := range options {
 		if value, ok := strings.CutPrefix(o, name); ok && value != "" {
@@ -133,7 +133,7 @@ func (p *parser) read(text string, depth int) error {
 	return nil
 }
 
-// words cuts a line, with its variables replaced and without quotes.
+// words returns the first three words of a line, with variables replaced and quotes removed.
 func (p *parser) words(line string) []string {
 	words := word.FindAllString(variable.ReplaceAllStringFunc(line, func(v string) string {
 		if value, ok := p.variables[v[2:len(v)-1]]; ok {
@@ -151,7 +151,7 @@ func (p *parser) words(line string) []string {
 
 func (p *parser) skipping() bool { return len(p.sections) > 0 && p.sections[len(p.sections)-1].skipped }
 
-// applies tells whether a section counts. Conditions that only Apache can judge are taken to hold.
+// applies reports whether a section is in effect. Conditions that only Apache can evaluate count as true.
 func (p *parser) applies(section, argument string) bool {
 	name, negated := strings.CutPrefix(argument, "!")
 	switch section {
@@ -163,7 +163,7 @@ func (p *parser) applies(section, argument string) bool {
 	return section != "macro"
 }
 
-// module is what the two names of a module have in common.
+// module returns a module's short name: "status" for both mod_status.c and status_module.
 func module(name string) string {
 	for _, affix := range []string{"mod_", "mpm_"} {
 		name = strings.TrimPrefix(name, affix)
@@ -171,7 +171,7 @@ func module(name string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(name, ".c"), "_module")
 }
 
-// within is the argument of an open section.
+// within returns the argument of the enclosing section with that name, if there is one.
 func (p *parser) within(name string) (argument string, ok bool) {
 	if i := slices.IndexFunc(p.sections, func(s section) bool { return s.name == name }); i >= 0 {
 		return p.sections[i].argument, true
@@ -214,8 +214,8 @@ func (p *parser) set(directive, first, second string) {
 	}
 }
 
-// listening are the sockets that a server really has, those of its Listen directives first. Apache may have skipped a directive,
-// and the files may have been edited since it read them.
+// listening returns the sockets that a server really holds, with those that match a Listen directive first. Apache may
+// have skipped a directive, and the files may have been edited since it read them.
 func (s settings) listening(held []netip.AddrPort) (found []listen) {
 	for _, l := range s.listens {
 		if slices.ContainsFunc(held, l.opens) {
@@ -232,7 +232,7 @@ func (s settings) listening(held []netip.AddrPort) (found []listen) {
 	return found
 }
 
-// opens tells whether a socket may be that of this directive.
+// opens reports whether a socket may be that of this directive.
 func (l listen) opens(addr netip.AddrPort) bool {
 	if l.port != strconv.Itoa(int(addr.Port())) {
 		return false
@@ -243,7 +243,7 @@ func (l listen) opens(addr netip.AddrPort) bool {
 	return (l.host == "") == addr.Addr().IsUnspecified()
 }
 
-// base is the URL at which the server is asked: the first Listen, or that with a port.
+// base returns the URL for checks. It uses the first Listen directive, or the first with that port if one is given.
 func (s settings) base(port string, ipv6 bool) string {
 	l := listen{port: cmp.Or(port, "80")}
 	if i := slices.IndexFunc(s.listens, func(l listen) bool { return port == "" || l.port == port }); i >= 0 {

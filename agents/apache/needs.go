@@ -13,14 +13,14 @@ import (
 	"systole/agents/internal/daemon"
 )
 
-// This file checks what "apache2 -t" leaves out. A server that finds such a fault while it reloads exits.
+// This file checks what "apache2 -t" does not: ports, certificates and keys. Such a fault makes a reloading server exit.
 
 // requirements is what a configuration requires of the machine.
 type requirements struct {
 	files []string // modules, certificates and the like
 	ports []neededPort
 	hosts []tlsHost // in the order of their first TLS directive
-	// managed says that a module provides certificates.
+	// managed is true if a module, such as mod_md, may provide certificates.
 	managed bool
 }
 
@@ -29,7 +29,7 @@ type neededPort struct {
 	when condition
 }
 
-// tlsHost is the TLS setup of a virtual host, or with the number 0 of the main server.
+// tlsHost is the TLS setup of a virtual host. Number 0 is the main server.
 type tlsHost struct {
 	number             int
 	name               string
@@ -42,9 +42,9 @@ type conditional struct {
 	when  condition
 }
 
-// condition is what the sections around a directive leave open. Files are looked at only in a test: their storage may hang.
+// condition holds the enclosing sections that are evaluated only during a test, because a file's storage may hang.
 type condition struct {
-	present, absent []string // of IfFile
+	present, absent []string // the files that IfFile requires to exist, or not to exist
 	unknown         bool     // only Apache can judge it
 }
 
@@ -62,7 +62,7 @@ func activeValues(all []conditional) (values []string) {
 	return values
 }
 
-// condition is that of the present line.
+// condition returns the condition of the current line.
 func (p *parser) condition() (c condition) {
 	for _, s := range p.sections {
 		path, negated := strings.CutPrefix(s.argument, "!")
@@ -79,7 +79,7 @@ func (p *parser) condition() (c condition) {
 	return c
 }
 
-// require notes what a directive needs.
+// require records the file, port or certificate that a directive needs.
 func (p *parser) require(directive, first, second string) {
 	when := p.condition()
 	for _, file := range slices.Concat(when.present, when.absent) {
@@ -108,7 +108,7 @@ func (p *parser) require(directive, first, second string) {
 	}
 }
 
-// host is the one that the present line is about.
+// host returns the entry of the (virtual) host that the current line belongs to, and adds it if necessary.
 func (p *parser) host() *tlsHost {
 	h := tlsHost{name: "the main server"}
 	if address, virtual := p.within("virtualhost"); virtual {
@@ -122,7 +122,7 @@ func (p *parser) host() *tlsHost {
 	return &p.needs.hosts[i]
 }
 
-// checkPorts is an error if the running server with this master could not open one of its ports.
+// checkPorts returns an error if the running server with this master could not open one of its ports.
 func (n requirements) checkPorts(master int) error {
 	for _, p := range n.ports {
 		if !p.when.holds() {
@@ -142,7 +142,7 @@ func (n requirements) certificates() (files []string) {
 	return files
 }
 
-// checkCertificates is an error if a host with TLS has no certificate, or one that does not go with its key.
+// checkCertificates returns an error if a host with TLS has no certificate, or one that does not go with its key.
 func (n requirements) checkCertificates() error {
 	inherited := slices.ContainsFunc(n.hosts, func(h tlsHost) bool { return h.number == 0 && len(h.certificates) > 0 })
 	for _, h := range n.hosts {
@@ -167,7 +167,7 @@ func (n requirements) checkCertificates() error {
 	return nil
 }
 
-// checkPair refuses only what is certainly wrong: OpenSSL reads more formats than Go, and also keys that are encrypted or in a device.
+// checkPair checks that a certificate matches its key. It accepts what it cannot read, because OpenSSL reads more formats.
 func checkPair(certificateFile, keyFile string) error {
 	text, err := os.ReadFile(certificateFile)
 	if err != nil {

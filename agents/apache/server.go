@@ -20,18 +20,18 @@ import (
 	"systole/resources"
 )
 
-// server is one Apache as configured.
+// server is one Apache instance, as the resource's parameters and the configuration files describe it.
 type server struct {
 	settings
 	program, configfile string
 	options, env        []string
 	graceful            time.Duration
 
-	port           string // at which to ask; "" for any
+	port           string // the port to check; "" for any
 	ipv6           bool
-	status, page   string // of every monitor, and of check level 10; each a URL, a path or ""
+	status, page   string // checked by every monitor, and at check level 10; each a URL, a path or ""
 	regex, regex10 *regexp.Regexp
-	tests          web.TestFile // of check level 10, in place of the page
+	tests          web.TestFile // replaces page at check level 10
 }
 
 // layout is where a distribution has Apache, and the paths that it was built with.
@@ -42,7 +42,7 @@ var layouts = []layout{
 	{"/usr/sbin/httpd", "/etc/httpd", "conf/httpd.conf", "/run/httpd/httpd.pid"},
 }
 
-// layoutOf goes by the program's name; without one, by what is installed.
+// layoutOf chooses a layout by the program's name, or without a name by what is installed.
 func layoutOf(program string) layout {
 	for _, l := range layouts {
 		if program == "" && exists(l.program) || filepath.Base(program) == filepath.Base(l.program) {
@@ -64,7 +64,7 @@ const debianEnvironment = "/etc/apache2/envvars"
 
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C"}
 
-// read works out what is configured. After an error with the code ErrInstalled the server's processes can still be found.
+// read builds the server from parameters and files. After ErrInstalled, the result can still find the processes.
 func read(ctx context.Context, params map[string]string) (server, error) {
 	v, err := Metadata.Resolve(params)
 	if err != nil {
@@ -91,10 +91,10 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 	return s, nil
 }
 
-// fromValues is what the parameters alone say.
+// fromValues validates the parameters, and builds the server from them alone.
 func fromValues(v resources.Values) (server, error) {
 	s := server{program: v.String("httpd"), status: v.String("statusurl"), page: v.String("testurl"), graceful: v.Duration("graceful"), env: environment}
-	if s.program == layouts[1].program && !exists(s.program) { // the default of the well-known agent, also on Debian
+	if s.program == layouts[1].program && !exists(s.program) { // the default of ocf:heartbeat:apache, even on Debian
 		s.program = ""
 	}
 	l := layoutOf(s.program)
@@ -115,14 +115,15 @@ func fromValues(v resources.Values) (server, error) {
 	refuse(err != nil, "testregex10", "%v", err)
 	s.options, err = process.Words(v.String("options"))
 	refuse(err != nil, "options", "%v", err)
-	// Neither a relative name nor -f is refused: a stop goes by the other parameters then, and would find the distribution's server.
+	// A relative name and -f must be accepted: a stop ignores invalid parameters, and would then stop the
+	// distribution's server.
 	named := optionValues(s.options, "-f")
 	refuse(len(named) > 0 && v.String("configfile") != "", "options", "the -f option cannot be used together with the configfile parameter; remove -f")
 	root := append([]string{l.root}, optionValues(s.options, "-d")...)
 	s.configfile = settings{root: root[len(root)-1]}.path(cmp.Or(v.String("configfile"), cmp.Or(named...), l.configfile))
 	refuse(slices.Contains(s.options, "-X") || slices.Contains(s.options, "-k") || slices.ContainsFunc(optionValues(s.options, "-D"), staysInForeground),
 		"options", "remove -k, -X, FOREGROUND, NO_DETACH and ONE_PROCESS from the options: they conflict with the agent, which starts the server in the background")
-	s.options = append([]string{"-DSTATUS"}, s.options...) // configurations for the well-known agent may ask for it
+	s.options = append([]string{"-DSTATUS"}, s.options...) // configurations for ocf:heartbeat:apache may depend on it
 	for _, name := range []string{"statusurl", "testurl"} {
 		page, err := web.OnServer(v.String(name), "", "")
 		refuse(err != nil || page != "" && web.Address(page) == "", name, "expected a path or a URL, such as http://127.0.0.1/server-status")
@@ -167,7 +168,7 @@ func (s *server) readFiles(ctx context.Context, envfiles []string) error {
 	return nil
 }
 
-// source is the environment after a shell has read the files. Debian's goes by the directory of the configuration.
+// source returns the environment after a shell has sourced the files. Debian's envvars needs APACHE_CONFDIR.
 func source(ctx context.Context, files []string, confDir string) ([]string, error) {
 	if len(files) == 0 {
 		return environment, nil

@@ -1,7 +1,7 @@
 package check
 
-// ForAddress returns the defaults of a check that decides where a virtual IP may be. primary says that it passes on one
-// node by design. Its answer then changes on purpose, and every write waits until the address has followed.
+// ForAddress returns the defaults of a check that decides where a virtual IP may be. primary means that only one node
+// passes, like a database's primary. Such a check reacts faster, because writes wait until the address has followed.
 func ForAddress(primary bool) Defaults {
 	if primary {
 		return Defaults{[]word{

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// kinds are the kinds with their port where the target has none.
+// kinds lists each kind of check, with its default port and its entry in the manual.
 var kinds = []struct {
 	kind Kind
 	port uint16
@@ -36,7 +36,7 @@ var kinds = []struct {
 	{File, 0, "a local file either contains the number 0 or does not exist. If the `weight` option is not 0, the check passes with any number in the file. That number is multiplied by the `weight` option, and the result is added to the server's configured weight"},
 }
 
-// Kinds are all kinds.
+// Kinds returns all kinds.
 func Kinds() []Kind {
 	all := make([]Kind, len(kinds))
 	for i, k := range kinds {
@@ -60,7 +60,7 @@ func parseKind(w word) (Kind, error) {
 	return "", fmt.Errorf("check: unknown kind %q; expected one of %s", w.name, kindNames())
 }
 
-// WellKnownPort is the port of the kind's service, 0 if it has none.
+// WellKnownPort returns the port of the kind's service, 0 if it has none.
 func (k Kind) WellKnownPort() uint16 {
 	for _, known := range kinds {
 		if known.kind == k {
@@ -70,7 +70,7 @@ func (k Kind) WellKnownPort() uint16 {
 	return 0
 }
 
-// UsualPort is the port of the service that the check speaks to, with TLS if the check uses it; 0 if there is none.
+// UsualPort returns the port of the service that the check speaks to, with TLS if the check uses it; 0 if there is none.
 func (s Spec) UsualPort() uint16 {
 	tlsPort := map[Kind]uint16{SMTP: 465, FTP: 990, IMAP: 993, POP3: 995, LDAP: 636}[s.Kind]
 	if s.TLS && tlsPort != 0 {
@@ -79,15 +79,15 @@ func (s Spec) UsualPort() uint16 {
 	return s.Kind.WellKnownPort()
 }
 
-// SendsDatagrams tells whether the kind asks without a connection.
+// SendsDatagrams reports whether the kind asks without a connection.
 func (k Kind) SendsDatagrams() bool { return k == DNS || k == UDP || k == Ping }
 
-// has tells whether checks of the kind have the option.
+// has reports whether checks of the kind have the option.
 func (k Kind) has(name string) bool {
 	return slices.ContainsFunc(options, func(o option) bool { return o.name == name && o.appliesTo(k) })
 }
 
-// defaults are what a check of the kind is without options.
+// defaults returns the Spec of a kind before any option is set.
 func defaults(k Kind) Spec {
 	s := Spec{Kind: k, Timing: defaultTiming()}
 	switch k {
@@ -108,11 +108,11 @@ func defaults(k Kind) Spec {
 // option is one row of the table that Parse, String and the reference share.
 type option struct {
 	name   string
-	kinds  []Kind // nil: all
+	kinds  []Kind // the kinds that have it; nil means all
 	common bool   // may appear in defaults
-	repeat bool
+	repeat bool   // may be given several times
 	doc    string
-	field  func(*Spec) value
+	field  func(*Spec) value // returns the option's field in a Spec
 }
 
 func (o option) appliesTo(k Kind) bool {
@@ -122,14 +122,14 @@ func (o option) appliesTo(k Kind) bool {
 	return slices.Contains(o.kinds, k)
 }
 
-// optionDefault is an option with the texts of its default.
+// optionDefault is an option with its default value as text.
 type optionDefault struct {
 	option
 	texts []string
 }
 
-// optionDefaults are the options of each kind, made once: a director asks for the
-// text of a thousand checks again and again, and most tools never do.
+// optionDefaults returns the options of each kind. It is cached, because a director prints a thousand checks again and
+// again, and lazy, because most tools never do.
 var optionDefaults = sync.OnceValue(func() map[Kind][]optionDefault {
 	all := map[Kind][]optionDefault{}
 	for _, k := range kinds {
@@ -250,7 +250,7 @@ func (o option) scope() string {
 	return strings.Join(with, ", ")
 }
 
-// Reference is the manual of kinds and options: two lists in Markdown.
+// Reference returns the manual of kinds and options: two lists in Markdown.
 func Reference() string {
 	var b strings.Builder
 	b.WriteString("The following kinds of check are available. Each entry says when the check passes, and lists the options specific to that kind. Default values are shown after the option names.\n\n")

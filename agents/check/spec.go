@@ -1,7 +1,6 @@
-// Package check describes a health check as values: its [Spec] read from one
-// line of text, and the [State] that decides when to probe and what a run of
-// results means. It reads no clock and opens nothing; package probe asks the
-// servers, package runner does it on time. See DESIGN.md.
+// Package check describes a health check as values: its [Spec], parsed from one line of text, and the [State] that
+// decides when to probe and what a series of results means. It reads no clock and does no I/O. Package probe sends the
+// probes, and package runner schedules them. See DESIGN.md.
 package check
 
 import (
@@ -15,7 +14,7 @@ import (
 	"time"
 )
 
-// Kind is how a server is asked; docs/reference/checks.md lists the options of each.
+// Kind is the protocol or method of a check; docs/reference/checks.md lists the options of each.
 type Kind string
 
 // The kinds.
@@ -40,10 +39,9 @@ const (
 	File   Kind = "file"
 )
 
-// Check is one server asked in one way. Equal checks (by Key) share one probe.
+// Check is a Spec together with the server to probe. Checks with the same Key share one probe.
 type Check struct {
-	// Target is the real server. Its port may be 0: then the spec's port or the
-	// kind's own one is asked.
+	// Target is the real server. If its port is 0, the spec's port or the kind's default port is used.
 	Target netip.AddrPort
 	Spec   Spec
 }
@@ -61,51 +59,51 @@ type Spec struct {
 	Timing
 	Route
 
-	// Probes that speak TLS.
+	// These are for probes that use TLS.
 	TLS    bool // always for https
 	SNI    string
 	Verify bool
 	CAFile string
 
-	// Probes that log in. A secret is never in the text: only where it is.
+	// These are for probes that log in. A Spec never holds the password, only where to find it.
 	User         string
 	PasswordFile string
 	PasswordEnv  string
 
-	Path      string // of http, script, file
+	Path      string // the URL path for http; the file for script and file
 	Host      string
 	Method    string
 	Headers   []Header
 	Status    StatusSet
-	Regex     *regexp.Regexp // http: the body; dns: a record; script: its output
+	Regex     *regexp.Regexp // must match the HTTP body, a DNS record or a script's output
 	NoRegex   *regexp.Regexp
 	Digest    Digest
-	BodyLimit int // bytes
-	Follow    int // redirects
-	Name      string
-	Type      string
-	Empty     bool // dns: an answer without records will do
+	BodyLimit int    // bytes
+	Follow    int    // redirects
+	Name      string // dns: the name to look up
+	Type      string // dns: the record type
+	Empty     bool   // dns: an answer without records passes
 	Helo      string
-	Base      string
+	Base      string // ldap: an entry that must exist
 	Database  string
 	Query     string
 	Send      []byte
 	Expect    Pattern
 	Args      []string
-	Dynamic   bool
-	Weight    int
+	Dynamic   bool // script: the exit status sets the weight
+	Weight    int  // file: the multiplier for the number in the file
 }
 
-// AsksTarget tells whether the check sends something to its target, so that any machine can run it as a client.
+// AsksTarget reports whether the check sends something to its target, so that any machine can run it as a client.
 func (s Spec) AsksTarget() bool {
 	return !slices.Contains([]Kind{None, Script, File}, s.Kind) && !s.ConnectTo.IsValid()
 }
 
-// Timing is when a server is asked and how many results make a verdict.
+// Timing says when a server is probed, and how many results change the verdict.
 type Timing struct {
 	Interval   time.Duration
 	Timeout    time.Duration // of one probe
-	Rise, Fall int           // results in a row that turn the verdict
+	Rise, Fall int           // how many results in a row change the verdict to up, or to down
 	Retry      int           // repetitions of a failed probe before it counts
 	DelayRetry time.Duration
 	Jitter     time.Duration // each probe is up to this much later than its slot
@@ -114,7 +112,7 @@ type Timing struct {
 	Initial    Verdict       // what an unknown server counts as
 }
 
-// Route is how the probe's packets go.
+// Route says where a probe's packets go, and where they come from.
 type Route struct {
 	Port       uint16 // 0 is the target's
 	ConnectTo  netip.Addr
@@ -123,7 +121,7 @@ type Route struct {
 	SourceMark uint32 // SO_MARK
 }
 
-// Timing's defaults: a dead server gets nothing new after 6 s at the latest.
+// defaultTiming returns the defaults, with which a dead server gets no new connections after 6 s at the latest.
 func defaultTiming() Timing {
 	return Timing{
 		Interval: 2 * time.Second, Timeout: 2 * time.Second, Rise: 2, Fall: 2,
@@ -155,7 +153,7 @@ func Parse(text string) (Spec, error) {
 	return Defaults{}.Parse(text)
 }
 
-// Parse is the same with other defaults; those that the kind does not have are left out.
+// Parse is like the function [Parse], but with these defaults. It skips those that the kind does not have.
 func (d Defaults) Parse(text string) (Spec, error) {
 	words, err := splitCheck(text)
 	if err != nil {
@@ -180,7 +178,7 @@ func (d Defaults) Parse(text string) (Spec, error) {
 	return s, nil
 }
 
-// set gives the options their values. Only allowed ones are taken.
+// set stores the words' values in the Spec, and rejects options that are not allowed. place begins each error.
 func (s *Spec) set(place string, words []word, allowed func(option) bool) error {
 	var errs []error
 	seen := map[string]bool{}
@@ -209,7 +207,7 @@ func (s *Spec) set(place string, words []word, allowed func(option) bool) error 
 	return errors.Join(errs...)
 }
 
-// validate checks what no option can say alone.
+// validate checks required options, and combinations of options.
 func (s Spec) validate() error {
 	var errs []error
 	problem := func(option, text string) {
@@ -246,7 +244,7 @@ func (s Spec) validate() error {
 	return errors.Join(errs...)
 }
 
-// String is the canonical text: what differs from the defaults, in the order
+// String returns the canonical text: what differs from the defaults, in the order
 // of the option table. Parse reads it back to an equal Spec.
 func (s Spec) String() string {
 	var b strings.Builder
@@ -263,7 +261,7 @@ func (s Spec) String() string {
 	return b.String()
 }
 
-// Verdict is what is known of a server.
+// Verdict reports whether a server is up or down.
 type Verdict int
 
 // The verdicts.

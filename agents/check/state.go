@@ -9,12 +9,12 @@ import (
 type Result struct {
 	OK     bool
 	Weight Weight
-	// Reason is one phrase for people, with the server's own words where it had some.
+	// Reason is one phrase for people. It may quote the server's response.
 	Reason string
 	Took   time.Duration
-	// Slow says that the probe has timed out although the server's machine is alive, or that the server is overloaded.
+	// Slow is true if the probe has timed out although the server's machine is alive, or that the server is overloaded.
 	Slow bool
-	// Silent says that the probe has timed out without any sign of life.
+	// Silent is true if the probe has timed out without any sign of life.
 	Silent bool
 }
 
@@ -22,8 +22,7 @@ type Result struct {
 // altogether, and its clients would then lose their connections.
 const deadAfter = 5 * time.Second
 
-// Weight is what a check asks for the server's weight. The zero value leaves
-// it as configured.
+// Weight is a check's change to the server's weight. The zero value leaves it as configured.
 type Weight struct {
 	Mode  WeightMode
 	Value int
@@ -35,11 +34,11 @@ type WeightMode int
 // The modes.
 const (
 	Configured WeightMode = iota
-	Absolute              // instead of it
+	Absolute              // replaces the configured weight
 	Relative              // added to it
 )
 
-// Apply is the weight that comes of a configured one, never below 0.
+// Apply returns the weight that results from a configured one, never below 0.
 func (w Weight) Apply(configured int) int {
 	switch w.Mode {
 	case Absolute:
@@ -50,22 +49,21 @@ func (w Weight) Apply(configured int) int {
 	return min(max(configured, 0), maxWeight)
 }
 
-// Status is what is known of a server. The zero value is a server not asked yet.
+// Status is what is known about a server. The zero value describes one that has not been probed yet.
 type Status struct {
 	Verdict Verdict
-	Since   time.Time // of the verdict
+	Since   time.Time // when the verdict last changed
 	Reason  string    // of the newest result
-	Streak  int       // results in a row against the verdict
+	Streak  int       // results in a row that contradict the verdict
 	Weight  Weight
-	Checked time.Time // of the newest result
+	Checked time.Time // when the newest result came
 	Took    time.Duration
 	Slow    bool // the newest failure was [Result.Slow], or came soon after a sign of life
 
-	slowStart time.Duration // 0: at full weight
+	slowStart time.Duration // how long the weight ramps up after Since; 0 for no ramp
 }
 
-// Effective is the weight of a server that is up: the check's own, reduced
-// while the server starts slowly. A weight above 0 stays so.
+// Effective returns the weight of a server that is up: the check's weight, reduced during slow start, but not to 0.
 func (s Status) Effective(configured int, now time.Time) int {
 	w := s.Weight.Apply(configured)
 	if past := now.Sub(s.Since); s.starting(now) && w > 0 {
@@ -78,15 +76,15 @@ func (s Status) starting(now time.Time) bool {
 	return s.Verdict == Up && s.slowStart > 0 && now.Sub(s.Since) < s.slowStart
 }
 
-// State is one check over time. It is a value machine: the caller probes at
-// Due and reports by Observe. It is not safe for concurrent use.
+// State is the state machine of one check. Call [State.Observe] with a probe's result whenever [State.Due] is reached.
+// It is not safe for concurrent use.
 type State struct {
 	spec      Spec
 	seed      uint64
 	origin    time.Time // slot n is at origin + n × interval
 	due       time.Time
 	lastAlive time.Time // the last sign of life
-	retries   int       // left of the current failure
+	retries   int       // retries left before a failure counts
 	status    Status
 }
 
@@ -100,13 +98,13 @@ func NewState(c Check, from Verdict, now time.Time) *State {
 	return s
 }
 
-// Due is when to probe next.
+// Due returns when to probe next.
 func (s *State) Due() time.Time { return s.due }
 
-// Status is what is known now.
+// Status returns what is known now.
 func (s *State) Status() Status { return s.status }
 
-// Observe takes the result of a probe. It tells whether something changed
+// Observe takes the result of a probe. It reports whether something changed
 // that the server's weight depends on.
 func (s *State) Observe(r Result, now time.Time) (changed bool) {
 	before := s.status
@@ -163,7 +161,7 @@ func (s *State) setVerdict(v Verdict, slowStart time.Duration, now time.Time) {
 	s.status.Verdict, s.status.Since, s.status.Streak, s.status.slowStart = v, now, 0, slowStart
 }
 
-// slotAfter is the first slot after now, with its jitter. A probe that took
+// slotAfter returns the first slot after now, with its jitter. A probe that took
 // longer than the interval skips slots rather than pile up.
 func (s *State) slotAfter(now time.Time) time.Time {
 	n := now.Sub(s.origin)/s.spec.Interval + 1
@@ -173,15 +171,14 @@ func (s *State) slotAfter(now time.Time) time.Time {
 	return s.origin.Add(n*s.spec.Interval + spread(s.seed, uint64(n)+2, s.spec.Jitter))
 }
 
-// seed is a number of the check alone, so that every director and every run
-// spreads its probes in the same way.
+// seed hashes a check's key, so that every director and every run spreads its probes in the same way.
 func seed(key string) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(key))
 	return h.Sum64()
 }
 
-// spread is the nth of a seed's evenly distributed times below the bound (by the splitmix64 mixer).
+// spread returns the nth pseudo-random duration below bound for a seed (the splitmix64 mixer).
 func spread(seed, n uint64, bound time.Duration) time.Duration {
 	if bound <= 0 {
 		return 0

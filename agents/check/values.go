@@ -16,7 +16,7 @@ import (
 	"unicode/utf8"
 )
 
-// value reads and prints one option of a Spec. texts is empty for an unset one.
+// value parses and prints one field of a Spec, like flag.Value. texts is empty if the option is not set.
 type value interface {
 	set(string) error
 	texts() []string
@@ -216,8 +216,7 @@ type Header struct{ Name, Value string }
 
 type headersValue []Header
 
-// headerLetters are those of a header's name (RFC 9110 §5.6.2); values have no control
-// characters already, as no option has.
+// headerLetters are the characters allowed in a header's name (RFC 9110 §5.6.2).
 const headerLetters = "!#$%&'*+-.^_`|~0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
 func (v *headersValue) set(s string) error {
@@ -244,10 +243,10 @@ func (v *headersValue) texts() []string {
 // StatusSet is a set of HTTP statuses.
 type StatusSet []StatusRange
 
-// StatusRange is one range of it, both ends in.
+// StatusRange is a range of HTTP statuses, including both ends.
 type StatusRange struct{ First, Last int }
 
-// Has tells whether the status is in the set.
+// Has reports whether the status is in the set.
 func (s StatusSet) Has(status int) bool {
 	return slices.ContainsFunc(s, func(r StatusRange) bool { return r.First <= status && status <= r.Last })
 }
@@ -290,7 +289,7 @@ type Digest struct {
 	Sum       string // lower-case hexadecimal
 }
 
-// Of is the digest of a body by the same algorithm.
+// Of returns the digest of a body by the same algorithm.
 func (d Digest) Of(body []byte) string {
 	if d.Algorithm == "md5" {
 		sum := md5.Sum(body)
@@ -359,13 +358,13 @@ func (v *bytesValue) texts() []string {
 // Pattern is what an answer must match. The zero value asks for no answer.
 type Pattern struct {
 	text  string
-	regex *regexp.Regexp // nil: the hexadecimal digits of text
+	regex *regexp.Regexp // nil if text is a hexadecimal pattern
 }
 
-// Empty tells whether no answer is asked for.
+// Empty reports whether no answer is asked for.
 func (p Pattern) Empty() bool { return p.text == "" }
 
-// Match tells whether the answer matches.
+// Match reports whether the answer matches.
 func (p Pattern) Match(answer []byte) bool {
 	if p.regex != nil {
 		return p.regex.Match(answer)

@@ -72,7 +72,7 @@ func unquote(text string) (v, rest string, err error) {
 	return b.String(), "", nil
 }
 
-// quote is the reverse of unquote: plain where it can be.
+// quote returns the reverse of unquote: plain where it can be.
 func quote(s string) string {
 	if s != "" && !strings.ContainsAny(s, blanks+`"';#`) { // ; and # end a line where checks appear in a director's configuration
 		return s

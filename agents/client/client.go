@@ -1,4 +1,4 @@
-// Package client asks a TCP port as a client would, and compares its answers before and after a move.
+// Package client connects to a service as its clients would, and compares the answers before and after a move.
 package client
 
 import (
@@ -20,7 +20,7 @@ import (
 	"systole/agents/internal/web"
 )
 
-// Question is for one port. Without HTTP or TLS, nothing is sent to it.
+// Question says how to test one port. Without HTTP or TLS, nothing is sent to it.
 type Question struct {
 	Port uint16
 	HTTP bool
@@ -37,11 +37,11 @@ type Answer struct {
 	// Status is that of "GET /"; 0 without HTTP.
 	Status      int
 	Certificate *Certificate
-	// IsKnock says that only the connection was tested; see [Knock].
+	// IsKnock is true if only the connection was tested; see [Knock].
 	IsKnock bool `json:",omitempty"`
 }
 
-// Certificate is what matters about a server's.
+// Certificate is a summary of a server's TLS certificate.
 type Certificate struct {
 	Names []string
 	// Key is a checksum of the public key.
@@ -53,16 +53,16 @@ type Certificate struct {
 
 const (
 	connectTimeout = 2 * time.Second
-	// greetingTimeout is how long a server may take to speak first, as those for mail, SSH and MySQL do.
+	// greetingTimeout is how long to wait for a server that sends first, as those for mail, SSH and MySQL do.
 	greetingTimeout = 200 * time.Millisecond
-	// Within bounds one question.
+	// Within is the timeout of one call of [Ask].
 	Within = 8 * time.Second
 )
 
-// IsLocal says whether this machine would answer for an address itself.
+// IsLocal reports whether this machine would answer for an address itself.
 func IsLocal(address netip.Addr) bool { return web.Reachable(address) }
 
-// Ask connects to a port.
+// Ask connects to a port, and returns what a client sees there.
 func Ask(ctx context.Context, address netip.Addr, q Question) Answer {
 	ctx, cancel := context.WithTimeout(ctx, Within)
 	defer cancel()
@@ -96,7 +96,7 @@ func Ask(ctx context.Context, address netip.Addr, q Question) Answer {
 }
 
 func greets(conn net.Conn) bool {
-	_ = conn.SetReadDeadline(time.Now().Add(greetingTimeout)) // it fails only if the read does too
+	_ = conn.SetReadDeadline(time.Now().Add(greetingTimeout)) // if this fails, the read fails too
 	_, err := conn.Read(make([]byte, 1))
 	return !errors.Is(err, os.ErrDeadlineExceeded)
 }

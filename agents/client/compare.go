@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Again is the question that gets this answer again.
+// Again returns the question with which to repeat this test after a move.
 func (a Answer) Again() Question {
 	return Question{Port: a.Port, HTTP: a.Status != 0 || a.Certificate != nil}
 }
@@ -24,7 +24,8 @@ func (a Answer) String() string {
 	return text
 }
 
-// Regression says how an answer is worse than the one that a node gave before. It continues "port 80", and is "" if nothing is worse.
+// Regression describes how an answer is worse than the one that node gave before, as in "no longer offers TLS", or
+// returns "".
 func (a Answer) Regression(before Answer, node string) string {
 	repaired := before.Status >= http.StatusInternalServerError || before.Status >= http.StatusBadRequest && a.Status < http.StatusBadRequest
 	switch {
@@ -46,7 +47,7 @@ func (a Answer) Regression(before Answer, node string) string {
 	return ""
 }
 
-// regression allows each node a certificate of its own, as long as clients would accept it. They do not ask for the node's own name.
+// regression is like [Answer.Regression] for certificates. Nodes may have different ones, if clients accept each.
 func (c *Certificate) regression(before *Certificate, node string) string {
 	names := slices.DeleteFunc(slices.Clone(before.Names), func(name string) bool { return name == "localhost" || strings.HasPrefix(name+".", node+".") })
 	lost := slices.DeleteFunc(slices.Clone(names), c.covers)

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OpenAndClose sends the SYN and the FIN of a connection, and returns its client's end. A director's table then shows
-// which of them has arrived. The server accepts nothing, because the handshake is not completed. It works from a real
-// server too, and needs CAP_NET_RAW.
+// OpenAndClose sends only the SYN and the FIN of a TCP connection, and returns the client address that it has used. The
+// director's connection table then shows which of the two has arrived. The server accepts nothing, because the
+// handshake is not completed. It works from a real server too, and needs CAP_NET_RAW.
 func OpenAndClose(server netip.AddrPort) (netip.AddrPort, error) {
 	var dialer net.Dialer
 	if IsLocal(server.Addr()) {
@@ -44,7 +44,7 @@ func OpenAndClose(server netip.AddrPort) (netip.AddrPort, error) {
 	return client, nil
 }
 
-// header is that of RFC 9293, without options. The pseudo-headers of IPv4 and IPv6 add the same terms to its checksum.
+// header encodes a TCP header without options (RFC 9293). The checksum code serves both IPv4 and IPv6.
 func (s segment) header(sequence uint32) []byte {
 	const size, window = 20, 1024
 	h := make([]byte, size)

@@ -16,10 +16,10 @@ import (
 	"systole/agents/netquery"
 )
 
-// This file asks a virtual IP through its director from a real server, which has that address on lo. The kernel sends
-// the first packet, but discards the answer, whose sender seems to be itself. So the answer is read from the NIC.
+// This file probes a virtual IP through its director from a real server, which has that address on lo. The kernel sends
+// the SYN, but discards the reply, whose source is a local address. So the reply is read from the NIC.
 
-// Knock says whether a new connection gets through to a server. The error says why this machine cannot find that out.
+// Knock sends a TCP probe to test whether a new connection reaches a server. An error means that no probe was possible.
 func Knock(ctx context.Context, address netip.Addr, port uint16) (Answer, error) {
 	if !address.Is4() {
 		return Answer{}, errors.New("it is an IPv6 address")
@@ -48,10 +48,10 @@ func Knock(ctx context.Context, address netip.Addr, port uint16) (Answer, error)
 	return probe.await(nic), nil
 }
 
-// IsOnNIC says whether this machine has an address on a device that announces it, as a real server's devices do not.
+// IsOnNIC reports whether this machine has an address on a device that announces it, as a real server's devices do not.
 func IsOnNIC(address netip.Addr) bool {
 	announces := func(l netlink.Link) bool { return l.Attrs().RawFlags&(unix.IFF_LOOPBACK|unix.IFF_NOARP) == 0 }
-	_, found, _ := netquery.Locate(address, announces) // then it is not known to be there
+	_, found, _ := netquery.Locate(address, announces) // on an error, found is false
 	return found
 }
 
@@ -123,7 +123,7 @@ func bindToDevice(socket, index int) error {
 // synProbe has the two ends of the connection.
 type synProbe struct{ client, server netip.AddrPort }
 
-// await takes the knock itself for an answer too: the director may have chosen this machine, which then drops it.
+// await reads the reply from the NIC. The probe's own SYN counts too: the director may have chosen this machine.
 func (k synProbe) await(nic *os.File) Answer {
 	a := Answer{Port: k.server.Port(), IsKnock: true}
 	packet := make([]byte, 128)
@@ -159,7 +159,7 @@ func listens(server netip.AddrPort) bool {
 
 const flagFIN, flagSYN, flagReset, flagACK = 0x01, 0x02, 0x04, 0x10
 
-// segment is the zero value for a packet that is not TCP.
+// segment has the addresses and flags of a TCP packet. It is zero for any other packet.
 type segment struct {
 	from, to netip.AddrPort
 	flags    byte

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// IsRejected says whether a port that has refused a connection does so with an ICMP error, as a firewall does. A port on
+// IsRejected reports whether a port that has refused a connection does so with an ICMP error, as a firewall does. A port on
 // which nothing listens sends a reset. connect(2) reports both alike, but only the error is queued (ip(7), IP_RECVERR).
 func IsRejected(at netip.AddrPort) bool {
 	family, level, option := unix.AF_INET6, unix.IPPROTO_IPV6, unix.IPV6_RECVERR
@@ -21,8 +21,8 @@ func IsRejected(at netip.AddrPort) bool {
 		return false
 	}
 	defer unix.Close(fd)
-	_ = unix.SetsockoptInt(fd, level, option, 1) // then no error is queued
-	_ = unix.Connect(fd, to)                     // it goes on in the background
+	_ = unix.SetsockoptInt(fd, level, option, 1) // if this fails, no error is queued
+	_ = unix.Connect(fd, to)                     // the handshake goes on in the background
 	for {
 		_, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, int(connectTimeout.Milliseconds()))
 		if !errors.Is(err, unix.EINTR) {

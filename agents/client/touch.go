@@ -13,11 +13,11 @@ import (
 	"systole/agents/internal/halfopen"
 )
 
-// This file has the questions that may be repeated for ever, because a server has no reason to mind them.
+// This file has the probes that may be repeated indefinitely, because they leave no trace in a server's log.
 
 var errNoAnswer = errors.New("no answer")
 
-// Touch says whether a TCP port accepts connections. It resets the connection in place of the handshake's last packet, so
+// Touch reports whether a TCP port accepts connections. It resets the connection in place of the handshake's last packet, so
 // the server neither logs it nor counts a failed login.
 func Touch(ctx context.Context, at netip.AddrPort) error {
 	dialer := net.Dialer{Timeout: connectTimeout, KeepAlive: -1, Control: halfopen.Control}
@@ -75,7 +75,7 @@ func Exchange(ctx context.Context, at netip.AddrPort, question []byte, isAnswer 
 }
 
 func awaitAnswer(conn *net.UDPConn, port uint16, isAnswer func([]byte) bool) (sender netip.Addr) {
-	_ = conn.SetReadDeadline(time.Now().Add(connectTimeout / queries)) // it fails only if the read does too
+	_ = conn.SetReadDeadline(time.Now().Add(connectTimeout / queries)) // if this fails, the read fails too
 	for packet := make([]byte, dns.DefaultMsgSize); ; {
 		n, from, err := conn.ReadFromUDPAddrPort(packet)
 		if err != nil {

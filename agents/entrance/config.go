@@ -8,9 +8,7 @@ import (
 	"systole/resources"
 )
 
-// This file has the agent's parameters.
-
-// Metadata describes the agent.
+// Metadata describes the agent's parameters and actions.
 var Metadata = resources.Metadata{
 	Name: "entrance", Version: "1.0", API: "1.0",
 	Short: "Lets the visitors of an LVS site wait during a planned move",
@@ -53,7 +51,7 @@ func read(params map[string]string) (config, error) {
 	return config{address.Unmap(), v.Duration("drain_timeout")}, nil
 }
 
-// drainLimit is for how long a stop that begins now may wait for requests.
+// drainLimit returns for how long a stop that begins now may wait for requests.
 func (c config) drainLimit(ctx context.Context) time.Duration {
 	if deadline, bounded := ctx.Deadline(); bounded {
 		return min(c.drainTimeout, time.Until(deadline)/4)

@@ -1,7 +1,8 @@
-// Package entrance is the agent ocf:systole:entrance: while it is stopped for a planned move, the visitors of a
-// load-balanced address wait, and no request is under way on any real server. See DESIGN.md.
+// Package entrance is the agent ocf:systole:entrance, which pauses a load-balanced site during a planned move, for
+// example of its database. Its stop holds back new connections and lets running requests finish; its start admits them
+// again.
 //
-// The agent only gives orders, which the daemons carry out. It never fails because another node does not answer.
+// The agent only sends orders, which the daemons carry out. It never fails because another node does not answer.
 package entrance
 
 import (
@@ -28,7 +29,7 @@ type Step string
 const (
 	Hold   Step = "hold"   // a director holds back new connections
 	Finish Step = "finish" // a real server resets idle connections, and answers when its requests have finished
-	Leave  Step = "leave"  // its own node does the same, and resets the rest, because its server will stop
+	Leave  Step = "leave"  // like Finish, but also resets the rest; for the entrance's own node, whose server will stop
 	Admit  Step = "admit"  // a director accepts new connections again
 )
 
@@ -60,10 +61,10 @@ const (
 	open    state = "open"
 )
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	file := filepath.Join(a.Dir, "entrance-"+url.PathEscape(cmp.Or(op.Instance, op.Resource)))
 	text, err := os.ReadFile(file)
@@ -90,7 +91,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return ocferr.Result(ctx, ocferr.Unsupported(Metadata.Name, op.Action))
 }
 
-// admit leaves it to the next monitor if a director does not answer.
+// admit orders the directors to admit clients, and saves the state. If one does not answer, the next monitor retries.
 func (a Agent) admit(ctx context.Context, c config, file string) error {
 	reached := open
 	if err := a.Send(ctx, Order{Admit, c.address, directorTimeout}); err != nil {
@@ -104,7 +105,7 @@ func (a Agent) admit(ctx context.Context, c config, file string) error {
 	return nofollow.WriteFile(file, []byte(reached), 0o644)
 }
 
-// holdAndDrain does nothing after a failure, because other machines may still be able to serve.
+// holdAndDrain pauses the site for a planned stop. After a failure it does nothing: other machines may still serve.
 func (a Agent) holdAndDrain(ctx context.Context, c config) {
 	limit := c.drainLimit(ctx)
 	if limit <= 0 || resources.OccasionOf(ctx) != resources.Planned {

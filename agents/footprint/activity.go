@@ -13,7 +13,7 @@ import (
 	"systole/agents/internal/proc"
 )
 
-// This file says where processes work. It reads only /proc and the control groups, and touches none of their files.
+// This file finds out which directories and files processes use. It reads only /proc and the control groups.
 
 // UnitProcesses returns the processes of each unit that has any.
 func UnitProcesses() map[string][]int {
@@ -30,7 +30,7 @@ type Activity struct {
 	Writing []string
 }
 
-// ActivityOf reads a sample of the processes: the first and the last, which are a server's master and its newest workers.
+// ActivityOf describes at most sample processes: the first and the last, which are a server's master and newest workers.
 func ActivityOf(pids []int, sample int) (a Activity) {
 	if len(pids) > sample {
 		pids = slices.Concat(pids[:sample-sample/2], pids[len(pids)-sample/2:])
@@ -53,7 +53,7 @@ func ActivityOf(pids []int, sample int) (a Activity) {
 	return a
 }
 
-// writing goes by the mode of each descriptor's link, which shows how it was opened (proc_pid_fd(5)).
+// writing returns the files that a process has open for writing, by the mode of each link in /proc/PID/fd.
 func writing(pid int) (files []string) {
 	const mostDescriptors, ownerWrites = 512, fs.FileMode(0o200)
 	for _, fd := range proc.Descriptors(pid, mostDescriptors) {
@@ -78,7 +78,7 @@ type Mount struct {
 	Whole bool
 }
 
-// Mounts returns those of this machine.
+// Mounts returns the mounted file systems of this machine.
 func Mounts() (all []Mount, _ error) {
 	table, err := mounts.Read()
 	for _, m := range table {

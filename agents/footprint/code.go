@@ -14,9 +14,7 @@ import (
 	"systole/resources"
 )
 
-// This file looks at the processes of a resource.
-
-// Code is what they run.
+// Code describes the programs that a resource's processes run.
 type Code struct {
 	// Programs are their executables. Modules are the plug-ins from /usr/lib that the main processes have loaded.
 	Programs, Modules []string
@@ -26,7 +24,7 @@ type Code struct {
 	Newest time.Time
 }
 
-// CodeOf reads only /proc.
+// CodeOf returns the code that a resource runs now. It reads only /proc.
 func CodeOf(resource string, agent resources.AgentID) (c Code) {
 	all := processesOf(resource, agent)
 	for _, p := range all {
@@ -50,10 +48,10 @@ func CodeOf(resource string, agent resources.AgentID) (c Code) {
 	return c
 }
 
-// origins may be out of date for a process that was moved to another control group in its sleep.
+// origins caches each process's Origin. It may be stale for a sleeping process that was moved to another control group.
 var origins proc.Memo[Origin]
 
-// processesOf searches the machine only for a resource that has no process in its unit or in its scope.
+// processesOf returns a resource's processes. It scans all of /proc only if the resource's unit or scope has none.
 func processesOf(resource string, agent resources.AgentID) []proc.Process {
 	units, _ := proc.Systemd()
 	members := units.MembersOfAny(func(unit string) bool {
@@ -69,7 +67,7 @@ func processesOf(resource string, agent resources.AgentID) []proc.Process {
 	})
 }
 
-// modulesOf leaves out the libraries, which come with the program's package, and their own plug-ins.
+// modulesOf returns the plug-ins that a process has loaded from /usr/lib, without ordinary libraries and their plug-ins.
 func modulesOf(pid int) (files []string) {
 	mapped, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", pid))
 	for word := range strings.FieldsSeq(string(mapped)) {

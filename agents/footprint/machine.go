@@ -14,7 +14,7 @@ import (
 	"systole/agents/process"
 )
 
-// This file looks at programs, kernel modules, routes and the owners of files.
+// This file inspects programs, kernel modules, routes and the owners of files. It changes nothing.
 
 // Program returns the path of an installed program; "" if there is none.
 func Program(name string) string {
@@ -37,7 +37,7 @@ func UsedModules(pattern string) (names []string) {
 	return names
 }
 
-// LacksModule says that a kernel module is not loaded, and certainly cannot be. It loads nothing.
+// LacksModule reports whether a kernel module is not loaded, and certainly cannot be. It loads nothing.
 func LacksModule(ctx context.Context, name string) bool {
 	if _, err := os.Stat("/sys/module/" + name); err == nil {
 		return false
@@ -49,7 +49,7 @@ func LacksModule(ctx context.Context, name string) bool {
 	return exit.Code != 0 || slices.ContainsFunc(strings.Split(string(exit.Stdout), "\n"), loadsNothing)
 }
 
-// loadsNothing judges a command that modprobe would run. "install /bin/false" is the usual way to disable a module.
+// loadsNothing reports whether a command from modprobe's dry run loads no module, like "install /bin/false".
 func loadsNothing(command string) bool {
 	words := strings.Fields(command)
 	if len(words) < 2 {
@@ -62,7 +62,7 @@ func loadsNothing(command string) bool {
 	return words[0] == "install" && slices.Contains([]string{"false", "true"}, filepath.Base(words[1]))
 }
 
-// findTimeout bounds the look at a huge directory. What has been found by then counts.
+// findTimeout bounds the search of a huge directory. What has been found by then counts.
 const findTimeout = 2 * time.Second
 
 // find runs find(1). The daemon must not open a file system that the cluster mounts, because it may hang or be unmounted.
@@ -83,7 +83,7 @@ func Groups(ctx context.Context, dir string) map[string]string {
 	return owners(ctx, dir, "-gid", `%g %G %u\n`)
 }
 
-// owners reads lines of a name, its ID, and other words that the name must not be.
+// owners runs find, and maps names to IDs. It skips a line whose name is repeated after the ID, or equals the ID.
 func owners(ctx context.Context, dir, test, format string) map[string]string {
 	all := map[string]string{}
 	for line := range strings.Lines(find(ctx, dir, "-maxdepth", "2", "!", test, "0", "-printf", format)) {
@@ -95,12 +95,12 @@ func owners(ctx context.Context, dir, test, format string) map[string]string {
 	return all
 }
 
-// HasDefaultRoute says whether any routing table has one for the family of an address. If in doubt, there is one.
+// HasDefaultRoute reports whether any table has a default route for an address's family. If that is unknown, it is true.
 func HasDefaultRoute(address netip.Addr) bool {
 	return netquery.MayHaveDefault(netquery.FamilyOf(address))
 }
 
-// Renews says whether certbot is installed, and has a certificate to renew in a configuration directory.
+// Renews reports whether certbot is installed, and has a certificate to renew in a configuration directory.
 func Renews(ctx context.Context, dir string) bool {
 	return Program("certbot") != "" && find(ctx, dir+"/renewal", "-maxdepth", "1", "-name", "*.conf", "-print", "-quit") != ""
 }

@@ -13,13 +13,13 @@ import (
 
 // This file asks dpkg or rpm to which package a file belongs.
 
-// Package is an installed one. It is zero for a file that belongs to none.
+// Package is an installed package with its configuration files. It is zero for a file that belongs to none.
 type Package struct {
 	Name, Version string
 	Config        []string
 }
 
-// Packages remembers the answers until a package is installed or removed. The zero value is ready, and safe for concurrent use.
+// Packages caches the lookups until a package is installed or removed. The zero value is ready, and safe for concurrent use.
 type Packages struct {
 	mu      sync.Mutex
 	changed time.Time
@@ -61,7 +61,7 @@ func lastChange(files ...string) (last time.Time) {
 	return last
 }
 
-// unmerged is the name by which a package may know a file in /usr/bin or /usr/lib.
+// unmerged strips "/usr", because a package may list /usr/bin/x as /bin/x.
 func unmerged(path string) string { return strings.TrimPrefix(path, "/usr") }
 
 // queryPackages returns packages by the unmerged paths.
@@ -112,7 +112,7 @@ func parsePackage(text string) (p Package) {
 	return p
 }
 
-// Output runs an installed program that only looks. It returns what that has printed, and whether it has succeeded.
+// Output runs a read-only query program, and returns its standard output and whether it succeeded.
 func Output(ctx context.Context, program string, args ...string) (string, bool) {
 	exit, err := process.Run(ctx, process.Command{Path: Program(program), Args: args})
 	return string(exit.Stdout), err == nil && exit.Code == 0

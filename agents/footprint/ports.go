@@ -1,4 +1,4 @@
-// Package footprint finds out what services use on this machine: ports, kernel modules and user accounts. It only looks.
+// Package footprint finds out what services use on this machine: ports, kernel modules and accounts. It changes nothing.
 package footprint
 
 import (
@@ -23,13 +23,13 @@ type Listener struct {
 	origin Origin
 }
 
-// Listeners returns those of this machine for TCP, by address. It leaves out process 1, whose sockets are for the units that it starts.
+// Listeners returns the TCP listeners, sorted by address, except for those of process 1 (socket activation).
 func Listeners() []Listener { return tcpHolders.listeners(daemon.TCPSockets()) }
 
 // UDPListeners is [Listeners] for UDP. It leaves out the ports that the kernel has chosen, which come and go.
 func UDPListeners() []Listener { return udpHolders.listeners(daemon.UDPSockets()) }
 
-// holderCache are the processes that the last search has found.
+// holderCache remembers which processes held the sockets at the last search.
 type holderCache struct{ last atomic.Pointer[[]int] }
 
 var tcpHolders, udpHolders holderCache
@@ -51,7 +51,7 @@ func (h *holderCache) listeners(sockets map[string]netip.AddrPort) (all []Listen
 	return slices.Compact(all)
 }
 
-// of searches the machine unless the processes that were found last time still have all the sockets.
+// of returns the processes that hold the sockets. It scans all processes only if the cached ones lack a socket.
 func (h *holderCache) of(sockets map[string]netip.AddrPort) (pids []int) {
 	if last := h.last.Load(); last != nil && holdAll(*last, sockets) {
 		return *last
@@ -98,23 +98,23 @@ func Bound() (tcp, udp []Listener) {
 	return sorted(daemon.TCPSockets()), sorted(daemon.UDPSockets())
 }
 
-// CountsConnections says whether the firewall keeps a list of recent connections, as it does for "ufw limit".
+// CountsConnections reports whether the firewall keeps a list of recent connections, as it does for "ufw limit".
 func CountsConnections() bool {
 	lists, _ := os.ReadDir("/proc/self/net/xt_recent") // it is absent without the module
 	return len(lists) > 0
 }
 
-// Of says whether the process belongs to a resource.
+// Of reports whether the process belongs to a resource.
 func (l Listener) Of(resource string, agent resources.AgentID) bool {
 	return l.origin.Is(resource, agent)
 }
 
-// Blocks says whether the socket keeps another program from listening on an address.
+// Blocks reports whether the socket keeps another program from listening on an address.
 func (l Listener) Blocks(wanted netip.AddrPort) bool {
 	return l.Addr.Port() == wanted.Port() && (covers(l.Addr.Addr(), wanted.Addr()) || covers(wanted.Addr(), l.Addr.Addr()))
 }
 
-// covers takes IPv6's wildcard for both families, which is Linux's default (ipv6(7), IPV6_V6ONLY).
+// covers reports whether a socket bound to a also gets b's connections. By default, "::" covers IPv4 too (ipv6(7)).
 func covers(a, b netip.Addr) bool {
 	return a == b || a == netip.IPv6Unspecified() || a == netip.IPv4Unspecified() && b.Is4()
 }

@@ -17,15 +17,15 @@ import (
 
 // This file finds where the processes in a unit's control group listen.
 
-// UnitSockets describes their sockets.
+// UnitSockets describes the listening sockets of a systemd unit.
 type UnitSockets struct {
 	// Listens has the TCP addresses of the main process, then of its descendants, then of the rest; each by port.
 	Listens []netip.AddrPort
-	// FollowsAddresses says that the kernel notifies a listening process of each new address of the machine.
+	// FollowsAddresses is true if the kernel notifies a listening process of each new address of the machine.
 	FollowsAddresses bool
 }
 
-// SocketsOfUnit takes a unit's full name, and its main process, which is 0 if systemd knows none.
+// SocketsOfUnit returns the sockets of a unit, given its full name and its main process (0 if systemd knows none).
 func SocketsOfUnit(unit string, main int) (s UnitSockets) {
 	units, _ := proc.Systemd()
 	listening := daemon.TCPSockets()

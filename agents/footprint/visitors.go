@@ -14,15 +14,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file finds out whether other hosts get answers from an address. The kernel drops all other packets, and the
-// content of none is read.
+// This file detects, with a packet filter, whether an address serves other hosts. No packet's content is read.
 
-// Ports are those of a server.
+// Ports are the ports on which a server listens.
 type Ports struct {
 	TCP, UDP []uint16
 }
 
-// AnswersOthers watches an address of this machine for a while. It says whether one of some ports has accepted a
+// AnswersOthers watches an address of this machine for a while. It reports whether one of some ports has accepted a
 // connection from another host, or has sent a datagram to one.
 func AnswersOthers(ctx context.Context, address netip.Addr, ports Ports, span time.Duration) (bool, error) {
 	packets, err := capture(answersFrom(address, ports))
@@ -31,7 +30,7 @@ func AnswersOthers(ctx context.Context, address netip.Addr, ports Ports, span ti
 	}
 	defer packets.Close()
 	defer context.AfterFunc(ctx, func() { packets.Close() })()
-	_ = packets.SetReadDeadline(time.Now().Add(span)) // it fails only if the read does too
+	_ = packets.SetReadDeadline(time.Now().Add(span)) // if this fails, the read fails too
 	_, err = packets.Read(make([]byte, 1))
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return false, nil
@@ -67,7 +66,7 @@ func capture(filter []bpf.Instruction) (*os.File, error) {
 // The verdicts of a filter.
 var accept, drop = bpf.RetConstant{Val: 1}, bpf.RetConstant{Val: 0}
 
-// answersFrom is the filter for the SYN-ACKs and the datagrams that leave some ports of an address.
+// answersFrom returns the filter for the SYN-ACKs and the datagrams that leave some ports of an address.
 func answersFrom(address netip.Addr, ports Ports) []bpf.Instruction {
 	const flagsAt, synAck = 13, 0x12
 	etherType, protocolAt, sourceAt := uint32(unix.ETH_P_IP), uint32(9), uint32(12)
@@ -104,7 +103,7 @@ func require(condition bpf.JumpTest, value uint32, load ...bpf.Instruction) []bp
 	return append(load, bpf.JumpIf{Cond: condition, Val: value, SkipTrue: 1}, drop)
 }
 
-// acceptFrom decides by the source port.
+// acceptFrom returns instructions that accept a packet if its source port is in the list, and drop it otherwise.
 func acceptFrom(ports []uint16) []bpf.Instruction {
 	filter := []bpf.Instruction{bpf.LoadIndirect{Size: 2}}
 	for _, port := range ports {

@@ -23,7 +23,7 @@ import (
 // ChildName is the value of the environment variable SYSTOLE_CHILD for the gate, and the name of its process.
 const ChildName = "systole-" + string(kind)
 
-// Child keeps the gate until a signal ends the process. It returns the exit status.
+// Child tests the servers, and opens or closes the gate, until a signal ends the process. It returns the exit status.
 func Child() int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
@@ -53,7 +53,7 @@ func Child() int {
 // readMounts is replaced by tests, which cannot mount NFS.
 var readMounts = mounts.Read
 
-// requiredServers are the servers to test.
+// requiredServers returns the servers to test, including the NFS server of the mount.
 func (c config) requiredServers() []netip.AddrPort {
 	if c.Mount == "" {
 		return c.Servers
@@ -66,8 +66,8 @@ func (c config) requiredServers() []netip.AddrPort {
 	return c.Servers
 }
 
-// close is repeated in each round, because a server that restarts has new sockets. The notice comes first, so that no
-// filter is ever without one.
+// close makes the ports ignore new clients. It is repeated in each round, because a restarted server has new sockets.
+// The notice file is written first, so that no filter exists without one.
 func (c config) close(why string) error {
 	if readNotice(c.Notice) == "" {
 		if err := c.writeNotice(why); err != nil {
@@ -87,7 +87,7 @@ func (c config) writeNotice(text string) error {
 	return renameio.WriteFile(c.Notice, []byte(text), 0o644, renameio.WithTempDir(filepath.Dir(c.Notice)))
 }
 
-// open does nothing unless the gate is closed.
+// open removes the filters and the notice file, if the gate is closed.
 func (c config) open() error {
 	if _, err := os.Stat(c.Notice); errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -10,9 +10,7 @@ import (
 	"systole/resources"
 )
 
-// This file has the agent's parameters.
-
-// Metadata describes the agent.
+// Metadata describes the agent's parameters and actions.
 var Metadata = resources.Metadata{
 	Name: "gate", Version: "1.0", API: "1.0",
 	Short: "Turns new clients away while this node cannot reach a server that it needs",

@@ -83,6 +83,7 @@ func eachListener(ports []uint16, change func(socket int) error) error {
 	return nil
 }
 
+// withCopy duplicates another process's socket with pidfd_getfd(2), and calls change with the copy.
 func withCopy(pid, fd int, name string, change func(socket int) error) error {
 	holder, err := unix.PidfdOpen(pid, 0)
 	if err != nil {

@@ -25,10 +25,10 @@ type Agent struct {
 	Dir string // for files that end with the boot
 }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	c, err := read(op.Params)
 	if err != nil {
@@ -59,25 +59,25 @@ func (c config) monitor(ctx context.Context, p resident.Process, op resources.Op
 		return resources.Result{Code: resources.Degraded, Reason: why, Impact: resources.ImpactCutOff}
 	case runs:
 		return resources.Result{}
-	case why != "": // "not running" could spare it the stop that opens the ports
+	case why != "": // "not running" could make the cluster skip the stop that opens the ports
 		return resources.Result{Code: resources.ErrGeneric, Reason: "the gate's process has ended while it was closed"}
 	}
 	return ocferr.Result(ctx, ocferr.Errorf(resources.NotRunning, "the gate's process is not running"))
 }
 
-// readNotice returns "" while the gate is open.
+// readNotice returns why the gate is closed, or "" while it is open.
 func readNotice(file string) string {
 	text, _ := os.ReadFile(file)
 	return string(text)
 }
 
-// AnyClosed says whether a gate of this node is closed.
+// AnyClosed reports whether a gate of this node is closed.
 func (a Agent) AnyClosed() bool {
 	notices, _ := filepath.Glob(filepath.Join(a.Dir, string(kind)+"-*"+noticeSuffix))
 	return notices != nil
 }
 
-// Watch notices the end of the process, and that the gate has closed or opened.
+// Watch blocks until ctx is done, or returns true at the exit of the process, and that the gate has closed or opened.
 func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 	p := kind.Of(a.Dir, op)
 	unchanged, changed := context.WithCancel(ctx)

@@ -23,7 +23,7 @@ const (
 	fall = 3
 )
 
-// serverState is the way to one server.
+// serverState counts the failed connections to one server.
 type serverState struct {
 	server   netip.AddrPort
 	failures int // in a row
@@ -31,7 +31,7 @@ type serverState struct {
 
 type serverStates []serverState
 
-// accumulate adds the failures of earlier rounds to those of a new one.
+// accumulate returns the new round, with the earlier failures added for each server that has failed again.
 func (ps serverStates) accumulate(round serverStates) serverStates {
 	for i, now := range round {
 		for _, before := range ps {
@@ -43,7 +43,7 @@ func (ps serverStates) accumulate(round serverStates) serverStates {
 	return round
 }
 
-// closeReason is "" if all servers count as reachable.
+// closeReason returns why the gate must be closed, or "" if all servers count as reachable.
 func (ps serverStates) closeReason() string {
 	var lost []string
 	for _, p := range ps {
@@ -72,8 +72,8 @@ func testAll(ctx context.Context, servers []netip.AddrPort) serverStates {
 	return round
 }
 
-// reachable resets the connection in place of the handshake's last packet, so the server's program never sees it. A
-// database would log each one.
+// reachable reports whether a server accepts a TCP handshake. It sends a reset in place of the last packet, so the
+// server's program never sees the connection, and logs nothing.
 func reachable(ctx context.Context, server netip.AddrPort) bool {
 	dialer := net.Dialer{Timeout: connectTimeout, KeepAlive: -1}
 	dialer.Control = func(_, _ string, s syscall.RawConn) (err error) {

@@ -18,15 +18,16 @@ import (
 	"systole/agents/internal/links"
 )
 
-// This file reads tables back, and tells those of the previous daemon from those of a saved firewall.
+// This file lets a new daemon adopt the nftables tables of the previous one. It distinguishes them from tables that
+// were loaded from a saved firewall, whose addresses may be long out of date.
 
-// stamp says in the comment of a table's first rule who has written it. The tables of release 1.0.0 have the zero stamp.
+// stamp identifies the boot and the daemon that wrote a table. It is the first rule's comment; release 1.0.0 wrote none.
 type stamp struct{ boot, daemon string }
 
 const stampFormat = "do not save this table: boot %s daemon %s"
 
 func newStamp(runDir string) stamp {
-	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, all boots look alike
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, all boots get the same stamp
 	return stamp{boot: fmt.Sprintf("%.4x", sha256.Sum256(boot)), daemon: fmt.Sprintf("%.4x", sha256.Sum256([]byte(runDir)))}
 }
 
@@ -85,7 +86,7 @@ func (n *nft) elements(t *nftables.Table, names ...string) (map[Address]nftables
 	return all, nil
 }
 
-// claimTimeout is how long a doubtful address stays guarded unless an agent protects it.
+// claimTimeout is how long an unconfirmed address stays guarded unless an agent protects it again.
 const claimTimeout = 10 * time.Second
 
 // protected adopts the addresses in our tables.

@@ -19,10 +19,9 @@ import (
 	"systole/agents/netquery"
 )
 
-// Child is the guard process: it reads commands from connections to the socket
-// it inherits as descriptor 3, and removes the protected addresses when the
-// instant it was last told has passed. It ends when it guards nothing and
-// nobody is connected. It returns the exit status.
+// Child is the guard process, the fallback for kernels without the nftables guard. It reads the daemon's commands from
+// the socket on descriptor 3, and removes the protected addresses when the lease's deadline has passed. It exits when
+// it guards nothing and no daemon is connected, and returns the exit status.
 func Child() int {
 	listener, err := net.FileListener(os.NewFile(3, "guard.sock"))
 	if err != nil {
@@ -34,10 +33,10 @@ func Child() int {
 	return 0
 }
 
-// enforcer is what the process guards. serve's goroutine owns it.
+// enforcer is the state of the guard process. serve's goroutine owns it.
 type enforcer struct {
 	addrs    map[Address]time.Duration // when valid_lft was last set
-	deadline time.Duration
+	deadline time.Duration             // the end of the lease, on CLOCK_BOOTTIME
 	remove   func(Address) error
 	// shorten sets the lifetime of an address, if it is there.
 	shorten func(a Address, seconds int) (there bool, err error)
@@ -52,11 +51,10 @@ type command struct {
 // firstConnectTimeout bounds the wait for the daemon that started this process.
 const firstConnectTimeout = 10 * time.Second
 
-// lateCommandTimeout is what reading a waiting command takes; it is far within lifetimeBound.
+// lateCommandTimeout is enough to read a command that is already queued, and far below lifetimeBound.
 const lateCommandTimeout = 5 * time.Millisecond
 
-// pollInterval bounds every wait: timers stand still while the machine is
-// suspended, the lease does not.
+// pollInterval bounds every wait, because timers stop while the machine is suspended, but the lease does not.
 const pollInterval = 250 * time.Millisecond
 
 func (k *enforcer) serve(listener net.Listener) {
@@ -88,8 +86,8 @@ func (k *enforcer) serve(listener net.Listener) {
 	}
 }
 
-// expireUnlessRenewed lets the addresses expire, unless a later instant has been waiting to be
-// read: this process may have been kept from running longer than the daemon.
+// expireUnlessRenewed removes the addresses, unless a later deadline is waiting to be read. That happens if this
+// process has been kept from running for longer than the daemon.
 func (k *enforcer) expireUnlessRenewed(commands <-chan command) {
 	late := time.After(lateCommandTimeout)
 	for boottime() >= k.deadline {
@@ -124,8 +122,7 @@ func accept(listener net.Listener, commands chan<- command, joined, left chan<- 
 	}
 }
 
-// execute carries out one command: protect DEVICE ADDR, release DEVICE ADDR,
-// until NANOSECONDS (on CLOCK_BOOTTIME), list.
+// execute runs one command: "protect DEVICE ADDR", "release DEVICE ADDR", "until NANOSECONDS" or "list".
 func (k *enforcer) execute(line string) string {
 	fields := strings.Fields(line)
 	if len(fields) == 3 && (fields[0] == "protect" || fields[0] == "release") {
@@ -134,7 +131,7 @@ func (k *enforcer) execute(line string) string {
 			return "error " + err.Error()
 		}
 		if fields[0] == "release" {
-			delete(k.addrs, a) // what is there has its lifetime, should nobody remove it
+			delete(k.addrs, a) // if nobody removes the address, its valid_lft ends it
 			return "ok"
 		}
 		if _, known := k.addrs[a]; !known {
@@ -150,7 +147,7 @@ func (k *enforcer) execute(line string) string {
 		}
 		if longer := time.Duration(ns) - k.deadline; longer < 0 || longer > endless {
 			for a := range k.addrs {
-				k.addrs[a] = 0 // the lifetime set last is far off
+				k.addrs[a] = 0 // the last valid_lft no longer fits, so set it again at once
 			}
 		}
 		k.deadline = time.Duration(ns)
@@ -180,7 +177,7 @@ const (
 	lifetimeEarly = 20 * time.Millisecond
 )
 
-// applyDeadline brings the kernel in line with the instant.
+// applyDeadline sets each address's valid_lft to cover the lease, or removes the addresses if it has expired.
 func (k *enforcer) applyDeadline() {
 	now := boottime()
 	if now >= k.deadline {
@@ -197,7 +194,7 @@ func (k *enforcer) applyDeadline() {
 		}
 	}
 	if boottime() >= k.deadline {
-		k.expire() // it took so long that one may have been recreated
+		k.expire() // the lease ended meanwhile, and shorten may have recreated an address
 	}
 }
 
@@ -211,7 +208,7 @@ func (k *enforcer) expire() {
 	}
 }
 
-// find looks the address up on its device alone.
+// find returns an address's device, and its entries on that device. A missing device is no error.
 func find(a Address) (netlink.Link, []netquery.Address, error) {
 	link, err := netlink.LinkByName(a.Device)
 	if errors.As(err, &netlink.LinkNotFoundError{}) {
@@ -235,10 +232,9 @@ func removeAddress(a Address) error {
 	return nil
 }
 
-// shortenAddress sets how long the kernel keeps the address without us. One that is
-// never to be a source address (preferred_lft 0) stays so. The kernel makes an IPv4
-// address that is not there (net/ipv4/devinet.c, inet_rtm_newaddr, whatever the flags),
-// so whoever removes one must have had it released before.
+// shortenAddress sets an address's valid_lft, so that the kernel removes it without us. A deprecated address
+// (preferred_lft 0) stays so. If an IPv4 address has just been removed, the kernel creates it again, whatever the flags
+// (net/ipv4/devinet.c, inet_rtm_newaddr). So an address must be released before it is removed.
 func shortenAddress(a Address, seconds int) (there bool, err error) {
 	link, held, err := find(a)
 	if err != nil || len(held) == 0 {

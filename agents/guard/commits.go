@@ -48,7 +48,7 @@ func (n *nft) watchCommits(committed chan<- struct{}) (stop func(), err error) {
 	}, nil
 }
 
-// commitsExcept is a socket filter for the last message of the transactions of all other sockets, so that a renewal wakes nobody.
+// commitsExcept returns a socket filter that passes only the end of other sockets' transactions, and not our renewals.
 func commitsExcept(port uint32) ([]bpf.RawInstruction, error) {
 	const typeOffset, portOffset = 4, 12 // in struct nlmsghdr, which is in host order; a filter reads in network order
 	newGeneration := binary.NativeEndian.AppendUint16(nil, unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_NEWGEN)

@@ -12,12 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file reads one element of a set. The kernel answers that at once, without the commit lock.
+// This file reads one element of an nftables set, to verify a renewal. The kernel answers without the commit lock.
 
-// element is what the kernel has for an address.
+// element is the state of one address in a set.
 type element struct {
 	present          bool
-	timeout, expires time.Duration // the one that it was made with, and what is left
+	timeout, expires time.Duration // the timeout with which it was created, and the time that is left
 }
 
 func (f *netfilter) element(s set, addr netip.Addr) (element, error) {

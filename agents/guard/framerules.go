@@ -16,12 +16,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file defines the frames that renew a lease, and the rules that act on them. DESIGN.md has the argument.
+// This file defines the renewal frames, and the nftables rules that act on them. A frame is a packet that the daemon
+// sends to lo; a rule there sets the timeout of an address's element in the live set. Unlike a transaction, that never
+// waits for the commit lock. A frame counts only while its ticket, an element that lasts one jiffy, exists. So a daemon
+// that is paused after reading the lease cannot extend it. See DESIGN.md.
 
 // A frame has the layout of an IP header, because nft can read a rule back only if its keys are address fields:
 // the source is the ticket, and the destination is the guarded address. Our own fields follow.
 const (
-	frameVersion = 0 // is 0, which the IP stack never sends
+	frameVersion = 0 // this byte is 0, which the IP stack never sends
 	frameSecret  = 48
 	frameOpcode  = 60
 	frameStep    = 62 // an index of timeouts
@@ -38,6 +41,7 @@ const (
 	opReplace                   // delete the element, and then renew it
 )
 
+// secret authenticates a frame to the rules.
 type secret [8]byte
 
 func newSecret() (s secret) {
@@ -59,7 +63,7 @@ var (
 
 func (f family) tickets() string { return "tickets" + f.suffix }
 
-// lane is the way to one live set.
+// lane identifies one live set, by its device and address family.
 type lane struct {
 	device string
 	family family
@@ -96,9 +100,9 @@ func (r request) frame(f family, key secret) (b [frameLength]byte) {
 
 const (
 	finestStep = 4 * time.Millisecond
-	// longestStepped is the end of the small steps. A longer lease is given in parts.
+	// longestStepped is the largest timeout below longest. A longer lease is renewed in parts.
 	longestStepped = 2 * time.Minute
-	// longest stands for a lease without end, which is told as a year.
+	// longest is the timeout for a lease without end.
 	longest = 364 * 24 * time.Hour
 )
 
@@ -119,7 +123,7 @@ func stepWithin(remaining time.Duration) (step int, ok bool) {
 // dynsetDelete is NFT_DYNSET_OP_DELETE of linux/netfilter/nf_tables.h.
 const dynsetDelete = 2
 
-// frameRules is the transaction that writes the chains of a lane, whatever was in them before.
+// frameRules returns the transaction that writes the chains of a lane, whatever was in them before.
 func frameRules(l lane, key secret, jiffy time.Duration) ([]byte, error) {
 	f, live := l.family, l.live()
 	entry, lease, tickets := "renew"+f.suffix, "lease"+f.suffix, f.tickets()
@@ -178,8 +182,7 @@ func firstOnLoopback(hook *netlink.AttributeEncoder) error {
 	return nil
 }
 
-// changes collects the messages of a transaction on one table. The library would ask for an answer to each, and so
-// many answers do not fit into a socket's buffer.
+// changes collects a transaction on one table. google/nftables would request so many replies that the socket overflows.
 type changes struct {
 	table    string
 	messages []netlink.Message

@@ -14,7 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file renews the live elements by frames. Nothing here waits for the commit lock of nf_tables.
+// This file extends the timeouts of the live addresses by sending renewal frames: packets to lo, on which nftables
+// rules act (framerules.go). Each renewal is verified by reading an element back. Nothing here waits for the commit
+// lock.
 
 var (
 	errNoRules  = errors.New("the rules for renewal frames are missing")
@@ -31,13 +33,13 @@ type frames struct {
 	ticket  uint32        // the last one
 }
 
-// laneState is what is renewed on one lane.
+// laneState has the addresses of one live set.
 type laneState struct {
 	set set
 	key secret // zero while no rules are known to work
-	// The elements of the doubtful addresses may be missing, or come from a transaction. Each is read back.
+	// An unverified address's element may be missing, or come from a transaction, so it is renewed and read back alone.
 	verified, unverified []netip.Addr
-	failed               bool // in the last renewal
+	failed               bool // the last renewal failed
 }
 
 func newFrames() *frames {
@@ -79,7 +81,7 @@ func (t *laneState) remove(addr netip.Addr) {
 	t.unverified = slices.DeleteFunc(t.unverified, same)
 }
 
-// markUnverified is called when a transaction may have written the elements.
+// markUnverified has all elements read back at the next renewal, because a transaction may have written them.
 func (f *frames) markUnverified() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -105,7 +107,7 @@ func (f *frames) failing() (lanes []lane) {
 	return lanes
 }
 
-// use is called when the rules of a lane have been written.
+// use sets the secret of a lane whose rules have just been written.
 func (f *frames) use(l lane, key secret) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -128,10 +130,10 @@ func (f *frames) close() error {
 	return errors.Join(unix.Close(sockets.packet), sockets.reader.close())
 }
 
-// grant is what the kernel got: a timeout, and by how much that falls short of the remaining lease.
+// grant is the timeout that the kernel got, and by how much it is shorter than the remaining lease.
 type grant struct{ timeout, shortfall time.Duration }
 
-// renew lets all addresses answer for at most the remaining time, and returns the grant that falls shortest.
+// renew lets all addresses answer for at most the remaining time, and returns the grant with the largest shortfall.
 func (f *frames) renew(remaining func() time.Duration) (least grant, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -154,9 +156,9 @@ type round struct {
 }
 
 const (
-	// framesPerTicket take a small part of the shortest jiffy.
+	// framesPerTicket is how many frames share a ticket. They take a small part of the shortest jiffy.
 	framesPerTicket = 16
-	// attempts: about one in a hundred fails, because a jiffy ends between the ticket and the frames.
+	// attempts bounds the retries. About one attempt in a hundred fails, because its ticket expires too early.
 	attempts = 8
 )
 
@@ -185,7 +187,7 @@ func (r round) renewAll() (err error) {
 	return nil
 }
 
-// renew tries until the ticket has lasted for all frames, and the element of the last address is right.
+// renew renews some addresses under one ticket. It retries if the ticket expired, or the last element is not as expected.
 func (r round) renew(addrs []netip.Addr) error {
 	how := opRenew
 	for range attempts {
@@ -195,7 +197,7 @@ func (r round) renew(addrs []netip.Addr) error {
 			return err
 		}
 		now := boottime()
-		remaining := r.remaining() // only after the ticket
+		remaining := r.remaining() // read after the ticket is issued, so that a pause voids the frames
 		asked, given := request{op: opSilence}, grant{}
 		if step, ok := stepWithin(remaining); ok {
 			asked = request{op: how, ticket: ticket, step: step}
@@ -226,7 +228,7 @@ func (r round) renew(addrs []netip.Addr) error {
 	return errNoEffect
 }
 
-// ticketValid says whether a ticket is known to be still valid.
+// ticketValid reports whether a ticket is known to be still valid.
 func (r round) ticketValid(ticket uint32) bool {
 	frame := request{ticket: ticket}.frame(r.family, secret{})
 	key, _ := netip.AddrFromSlice(frame[r.family.source:][:r.family.length])
@@ -234,7 +236,7 @@ func (r round) ticketValid(ticket uint32) bool {
 	return err == nil && e.present
 }
 
-// matches says whether the element got this timeout at the start of the elapsed time. With the timeout 0 it must be gone.
+// matches reports whether the element got this timeout, elapsed ago. With the timeout 0, the element must be gone.
 func (e element) matches(timeout, elapsed, jiffy time.Duration) bool {
 	if timeout == 0 || !e.present {
 		return timeout == 0 && !e.present
@@ -248,14 +250,14 @@ func (r round) send(asked request) error {
 	frame := asked.frame(r.family, r.state.key)
 	to := unix.RawSockaddrLinklayer{Family: unix.AF_PACKET, Ifindex: loopbackIndex, Halen: 6}
 	to.Protocol = binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, r.family.ethertype))
-	// It never waits, and telling Go's scheduler would wake its supervisor.
+	// The call never blocks, so RawSyscall avoids waking the Go runtime's monitor thread.
 	_, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(r.frames.sockets.packet), uintptr(unsafe.Pointer(&frame)),
 		frameLength, unix.MSG_DONTWAIT, uintptr(unsafe.Pointer(&to)), unix.SizeofSockaddrLinklayer)
 	switch errno {
 	case unix.ENOBUFS: // a rule has dropped it
 		return nil
 	case 0:
-		r.state.key = secret{} // a capture may have seen it
+		r.state.key = secret{} // no rule dropped the frame, so a capture may have seen the secret
 		return errNoRules
 	}
 	return fmt.Errorf("cannot send a renewal frame to lo: %w", errno)

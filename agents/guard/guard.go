@@ -1,14 +1,12 @@
-// Package guard makes virtual addresses stop responding when the node's lease expires,
-// even if this process is stopped, hangs or is killed.
+// Package guard makes virtual addresses stop responding when the node's lease expires, even if this process is stopped,
+// hangs or is killed.
 //
-// The nftables guard (nftables.go) keeps it in the kernel: an address answers
-// only while it is an element of a set whose elements expire. Where nf_tables
-// has no netdev family, the process guard (process.go) has a small process of
-// its own remove the address, with the kernel's valid_lft behind that. See
-// DESIGN.md for what each holds against, and what neither does.
+// With the nftables guard (nftables.go), an address answers only while it is "live": an element of a set whose elements
+// expire. The daemon renews them with special packets (frames.go), or else with transactions (renewal.go). Where
+// nf_tables has no netdev family, a helper process removes the address instead (process.go), backed by the kernel's
+// valid_lft. DESIGN.md lists the failures that each guard covers.
 //
-// [Guard.Run] owns the backend in one goroutine. Renew does not wait for it; Protect
-// and Release return when the kernel has it.
+// [Guard.Run] owns the backend in one goroutine. Renew does not wait for it; Protect and Release do.
 package guard
 
 import (
@@ -24,6 +22,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -42,21 +41,19 @@ type Address struct {
 	Addr   netip.Addr
 }
 
-// backend holds addresses in the kernel. Its methods are called by one
-// goroutine at a time.
+// backend is the nftables guard or the process guard. Its methods are called by one goroutine at a time.
 type backend interface {
 	// protect makes the address answer only while it is live.
 	protect(a Address) error
 	// release ends protect, for an address that has been removed.
 	release(a Address) error
-	// leaving: the address is about to be removed, and is not to be touched any more.
+	// leaving stops all writes to an address that is about to be removed.
 	leaving(Address) error
-	// renew makes every protected address live for the time from now, or not at
-	// all when that is too short to be told to the kernel.
+	// renew makes every protected address live for that long from now, or silences it if the time is too short.
 	renew(remaining time.Duration) error
-	// guards says whether any address is protected.
+	// guards reports whether any address is protected.
 	guards() bool
-	// protected is what is protected already, by an earlier daemon.
+	// protected adopts and returns the addresses that an earlier daemon has protected.
 	protected() ([]Address, error)
 	kind() Kind
 	bound() time.Duration
@@ -74,13 +71,13 @@ type Guard struct {
 	ended   chan struct{}
 
 	// Run's goroutine owns these.
-	delay   time.Duration // what telling the backend took last
+	delay   time.Duration // how long the last renewal through the backend took
 	retryAt time.Duration // when the rules for frames are written again; 0 while frames work
 
 	mu        sync.Mutex    // guards what follows, and orders the renewals by frames
 	end       time.Duration // the end that Renew was called with last, on CLOCK_BOOTTIME; 0 before the first call
-	kernelEnd time.Duration // the end that the kernel has or is about to get, 0 when it may not have it
-	topUp     *time.Timer   // adds what frames have rounded off
+	kernelEnd time.Duration // the end that the kernel has or is about to get; 0 if that is unknown
+	topUp     *time.Timer   // renews again if a frame's timeout was rounded down
 }
 
 type call struct {
@@ -90,15 +87,15 @@ type call struct {
 
 // Config is what a guard is made of.
 type Config struct {
-	// Lease is asked again during each renewal, also from within Renew, so that a pause between reading
-	// it and telling the kernel cannot lengthen it. nil trusts Renew alone.
+	// Lease is read again during each renewal, also from within Renew, so that a pause of this process cannot lengthen
+	// it. If it is nil, only the argument of Renew counts.
 	Lease resources.Lease
 	// Dir is where the process guard has its socket (/run/systole).
 	Dir string
 	// Self is the program to run as the process guard; it must call
 	// agents.RunChild. "" is this executable.
 	Self string
-	// Log; nil discards.
+	// Log may be nil, which discards the log.
 	Log *slog.Logger
 }
 
@@ -139,15 +136,14 @@ func newGuard(cfg Config, b backend) *Guard {
 // Kind says how addresses are silenced.
 func (g *Guard) Kind() Kind { return g.backend.kind() }
 
-// Bound is how long after the end of the lease every guarded address is
+// Bound returns how long after the end of the lease every guarded address is
 // certainly silent, whatever became of this process. The give-up bound of the
 // node must not be smaller.
 func (g *Guard) Bound() time.Duration { return g.backend.bound() }
 
-// Renew lets protected addresses answer for the remaining time from now; 0 or
-// less silences them. It returns at once; the newest call counts. What lengthens
-// the time by little is left to the next call, which may say the same once more, when nothing
-// else comes: telling the kernel costs more than all else that a beat does.
+// Renew lets protected addresses answer for the remaining time from now; 0 or less silences them. It returns at once,
+// and the newest call counts. A small extension is deferred to the next call, even if that repeats the same end,
+// because updating the kernel is the most expensive part of a heartbeat.
 func (g *Guard) Renew(remaining time.Duration) {
 	until := boottime() + remaining
 	g.mu.Lock()
@@ -167,7 +163,7 @@ func (g *Guard) Flush(ctx context.Context) {
 	_ = g.submit(ctx, func() error { return nil }) // Run renews before it answers a call
 }
 
-// pushLease gives the end to the kernel by frames, or leaves that to Run. The caller holds mu.
+// pushLease sends the lease's end to the kernel by frames or, if that fails, wakes Run to do it. The caller holds mu.
 func (g *Guard) pushLease() {
 	if g.sendFrames() == nil {
 		return
@@ -208,7 +204,7 @@ func (g *Guard) addRest() {
 	}
 }
 
-// remaining is how long the addresses may answer from now.
+// remaining returns how long the addresses may answer from now.
 func (g *Guard) remaining(until time.Duration) time.Duration {
 	remaining := until - boottime()
 	if g.lease != nil && remaining < endless {
@@ -218,13 +214,13 @@ func (g *Guard) remaining(until time.Duration) time.Duration {
 }
 
 const (
-	// minExtensionDivisor is the part of a lease that is little: of eight beats' lease every second one is told.
+	// An extension below 1/minExtensionDivisor of the lease is deferred: with a lease of eight heartbeats, every second one.
 	minExtensionDivisor = 6
-	// clockTolerance is how far two sayings of one end may be apart: the clock is read between.
+	// clockTolerance is how far two calculations of the same end may differ, because each reads the clock.
 	clockTolerance = time.Millisecond
 )
 
-// capKernelEnd notes that the kernel may have no later end than this.
+// capKernelEnd records that the kernel's end of the lease may be as early as until.
 func (g *Guard) capKernelEnd(until time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -280,6 +276,7 @@ func parse(device, addr string) (Address, error) {
 	return Address{device, ip.Unmap().WithZone("")}, nil
 }
 
+// submit runs a function in Run's goroutine, and returns its result.
 func (g *Guard) submit(ctx context.Context, do func() error) error {
 	c := call{do: do, done: make(chan error, 1)}
 	select {
@@ -339,8 +336,8 @@ func (g *Guard) Run(ctx context.Context) error {
 	}
 }
 
-// serve answers a call when the kernel has the lease. The rules for frames take milliseconds to write, which a failover does not wait for:
-// the first address gets its lease by a transaction, before it is configured.
+// serve runs a call, and replies when the kernel has the lease. The first address is renewed by a transaction, because
+// the rules for frames take milliseconds to write, and a failover should not wait for that.
 func (g *Guard) serve(c call) {
 	first := !g.backend.guards()
 	err := c.do()
@@ -378,7 +375,7 @@ const (
 	inspectRarely = 5 * time.Second
 )
 
-// repair restores what somebody else has removed of the guard, and says whether there was something.
+// repair restores what another program has removed from the guard's tables, and reports whether anything was missing.
 func (g *Guard) repair() bool {
 	n, ok := g.backend.(*nft)
 	if !ok {
@@ -398,8 +395,8 @@ func (g *Guard) repair() bool {
 // adoptRetryDelay is the pause before a guard that did not answer is asked again.
 const adoptRetryDelay = 500 * time.Millisecond
 
-// adopt learns what an earlier daemon left under guard. Until that is known no lease is told to anybody, and
-// no address starts; it is not a reason for the node to end. It is false at the end of ctx.
+// adopt retries until it has read what an earlier daemon left under guard. Until then, no lease is renewed and no
+// address starts, but the node goes on. It returns false if ctx ends first.
 func (g *Guard) adopt(ctx context.Context) bool {
 	for {
 		known, err := g.backend.protected()
@@ -410,10 +407,8 @@ func (g *Guard) adopt(ctx context.Context) bool {
 			return true
 		}
 		g.log.Warn("cannot read the address guard's state yet; no virtual IP can start on this node until that state has been read", "err", err)
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, adoptRetryDelay) {
 			return false
-		case <-time.After(adoptRetryDelay):
 		}
 	}
 }
@@ -427,19 +422,18 @@ func (g *Guard) renewAdopted() {
 	}
 }
 
-// maxExtraDelay is how much longer than expected telling the kernel may take before the
-// remaining lease it was told counts as stale.
+// maxExtraDelay is how much longer than expected a transaction may take before the lease in it counts as stale.
 const maxExtraDelay = 2 * time.Millisecond
 
-// renew tells the kernel what remains: by frames if possible, and else through the backend.
+// renew gives the remaining lease to the kernel: by frames if possible, and else through the backend.
 func (g *Guard) renew() {
 	for !g.renewByFrames() && !g.renewByBackend() {
 	}
 }
 
-// renewByBackend returns false if it must be repeated at once. The kernel counts from when it is told, so what telling took the last
-// time is taken off. If it took longer now, because this process was paused between reading the clock and the kernel's commit,
-// what the kernel has is too long.
+// renewByBackend renews through the backend, and returns false if that must be repeated at once. The kernel counts from
+// its commit, so the duration of the last renewal is subtracted. If this one took longer, for example because the
+// process was paused, the kernel now has too long a lease.
 func (g *Guard) renewByBackend() (done bool) {
 	select {
 	case <-g.due: // this renewal answers it
@@ -462,7 +456,7 @@ func (g *Guard) renewByBackend() (done bool) {
 // framesRetryDelay is the pause before rules for frames that did not help are written again.
 const framesRetryDelay = time.Minute
 
-// renewByFrames says whether frames have renewed all addresses. It writes the rules that they need.
+// renewByFrames reports whether frames have renewed all addresses. It writes the rules that they need.
 func (g *Guard) renewByFrames() bool {
 	n, ok := g.backend.(*nft)
 	if !ok {
@@ -503,13 +497,13 @@ func (g *Guard) warnOfTransactions(cause error) {
 	}
 }
 
-// endless is more than any lease: what is longer is not to end with one.
+// endless is longer than any real lease. A longer time stands for a lease without end.
 const endless = 24 * time.Hour
 
 // boottime is a clock that counts suspended time, as leases do.
 func boottime() time.Duration {
 	var ts unix.Timespec
-	// It cannot fail for a clock that every kernel has, and never waits: the Go scheduler need not know.
+	// The call cannot fail and never blocks, so it may bypass the Go scheduler.
 	unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0)
 	return time.Duration(ts.Nano())
 }

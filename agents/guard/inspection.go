@@ -9,7 +9,7 @@ import (
 
 // This file compares the tables with what they should be, and repairs what a reload of the firewall has done to them.
 
-// repair rewrites the tables that are wrong, and says whether there were any. It deletes those that guard nothing.
+// repair rewrites the tables that are wrong, and reports whether there were any. It deletes those that guard nothing.
 func (n *nft) repair() (repaired bool, err error) {
 	n.frames.markUnverified() // somebody else may have written their elements
 	errs := []error{n.forgetExpired()}
@@ -41,6 +41,7 @@ func (n *nft) deleteTable(t *nftables.Table) error {
 	})
 }
 
+// forgetExpired releases the adopted addresses that no agent has confirmed in time.
 func (n *nft) forgetExpired() (err error) {
 	now := boottime()
 	for a, end := range n.unconfirmed {
@@ -60,7 +61,7 @@ func (n *nft) wanted() map[string][]Address {
 	return all
 }
 
-// hasRules says whether a table is active and has its rules once. A file that is loaded without a flush doubles them.
+// hasRules reports whether a table is active and has its rules once. A file that is loaded without a flush doubles them.
 func (n *nft) hasRules(t *nftables.Table, want []Address) bool {
 	if !exists(deviceOf(t)) {
 		return true
@@ -76,7 +77,7 @@ func (n *nft) hasRules(t *nftables.Table, want []Address) bool {
 	return t.Flags == 0 && complete && out[0] == n.stamp.String()
 }
 
-// hasDynamicSets says whether nft has loaded the table from a file, and so changed the flags of a live set.
+// hasDynamicSets reports whether nft has loaded the table from a file, and so changed the flags of a live set.
 // The kernel would refuse our definition of that set from then on.
 func (n *nft) hasDynamicSets(t *nftables.Table) bool {
 	return slices.ContainsFunc([]string{setLive4, setLive6}, func(name string) bool {
@@ -85,7 +86,7 @@ func (n *nft) hasDynamicSets(t *nftables.Table) bool {
 	})
 }
 
-// hasElements says whether exactly the wanted addresses are guarded, all without a timeout.
+// hasElements reports whether exactly the wanted addresses are guarded, all without a timeout.
 func (n *nft) hasElements(t *nftables.Table, want []Address) bool {
 	guarded, err := n.elements(t, setGuarded4, setGuarded6)
 	return err == nil && len(guarded) == len(want) && !slices.ContainsFunc(want, func(a Address) bool {

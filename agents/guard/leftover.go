@@ -7,9 +7,9 @@ import (
 	"github.com/google/nftables"
 )
 
-// Leftover is the guard that a daemon has left in the kernel, for a process that works while no daemon runs. It
-// implements resources.AddressGuard. It changes one address at a time, and never renews or ends a lease. The process
-// guard needs none of this, because it ends with the lease.
+// Leftover is the resources.AddressGuard for a process that runs while the daemon is down. It releases single addresses
+// from the tables that the daemon has left in the kernel, and never renews or ends a lease. The process guard needs
+// none of this, because it ends with the lease.
 type Leftover struct{}
 
 // Protect does nothing: what the daemon has guarded stays guarded.

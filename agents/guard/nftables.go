@@ -29,22 +29,20 @@ const (
 // never expire.
 const minLive = 20 * time.Millisecond
 
-// nft is the nftables guard: one netdev table for each device with guarded
-// addresses. Its goroutine owns it.
+// nft is the nftables guard, owned by Run's goroutine. Each device has a netdev table with two sets per address family:
+// "guarded" has the protected addresses, and "live" those whose lease is valid. Rules drop guarded, non-live traffic.
 type nft struct {
 	conn       *nftables.Conn
-	raw        *netfilter // for transactions that the watch need not report
+	raw        *netfilter // for transactions that watchCommits must not report
 	frames     *frames
 	addrs      map[Address]bool
-	resolution time.Duration
+	resolution time.Duration // how late the kernel may expire an element
 	stamp      stamp
-	// unconfirmed are the adopted addresses that may come from a saved firewall.
-	// Each has the time on CLOCK_BOOTTIME at which it is released.
+	// unconfirmed has the adopted addresses that may be stale, each with the time (CLOCK_BOOTTIME) of its release.
 	unconfirmed map[Address]time.Duration
 }
 
-// openNftables tries everything the guard needs on a table of its own, and
-// measures the grain of the kernel's timeouts.
+// openNftables tests all that the guard needs on a temporary table, and measures the resolution of the timeouts.
 func openNftables() (*nft, error) {
 	conn, err := nftables.New(nftables.AsLasting())
 	if err != nil {
@@ -76,7 +74,7 @@ func table(device string) *nftables.Table {
 	return &nftables.Table{Family: nftables.TableFamilyNetdev, Name: tablePrefix + ruleset.Escape(device)}
 }
 
-// sets are the guarded and the live set for the address's family.
+// sets returns the guarded and the live set for the address's family.
 func sets(t *nftables.Table, v4 bool) (guarded, live *nftables.Set) {
 	g, l, key := setGuarded6, setLive6, nftables.TypeIP6Addr
 	if v4 {
@@ -85,8 +83,7 @@ func sets(t *nftables.Table, v4 bool) (guarded, live *nftables.Set) {
 	return &nftables.Set{Table: t, Name: g, KeyType: key, HasTimeout: true}, &nftables.Set{Table: t, Name: l, KeyType: key, HasTimeout: true}
 }
 
-// protect writes the whole table in one transaction: it is right whatever was
-// there, also when the device was recreated and took the chains with it.
+// protect guards an address. It writes the whole table, because a device that was recreated has lost its chains.
 func (n *nft) protect(a Address) error {
 	if err := n.change(func() error {
 		lacksTarget := a.Addr.Is6() && !slices.Contains(n.comments(table(a.Device), chainTargets), a.Addr.String())
@@ -108,7 +105,7 @@ func (n *nft) protect(a Address) error {
 	return nil
 }
 
-// leaving: this guard touches no address, only packets.
+// leaving does nothing, because this guard only filters packets, and never writes an address.
 func (n *nft) leaving(Address) error { return nil }
 
 // release discards what is queued in the address's name, and then stops guarding the address.
@@ -166,7 +163,7 @@ func flushUnresolved(a Address) error {
 	return err
 }
 
-// addTable queues everything but elements.
+// addTable queues a device's table with its sets and chains, but no elements.
 func (n *nft) addTable(device string) (*nftables.Table, error) {
 	return n.add(table(device), device)
 }
@@ -244,7 +241,7 @@ func (n *nft) writeFrameRules() (err error) {
 	return err
 }
 
-// change is a transaction on a table that a saved firewall may just have replaced with one of other flags.
+// change is like transaction, but repairs the table and retries if a saved firewall has replaced it with a different one.
 func (n *nft) change(f func() error) error {
 	err := n.transaction(f)
 	if !errors.Is(err, syscall.EEXIST) {
@@ -285,7 +282,7 @@ const (
 	tryStep       = time.Millisecond
 	minResolution = 10 * time.Millisecond // one jiffy at 100 Hz
 	maxResolution = 100 * time.Millisecond
-	anyDevice     = "lo" // is everywhere; nothing is guarded on it meanwhile
+	anyDevice     = "lo" // exists on every machine, and is never guarded
 )
 
 // measure lets an element expire and sees how late it goes. The kernel compares
@@ -295,7 +292,7 @@ func (n *nft) measure() error {
 	_, live := sets(t, true)
 	key := []byte{192, 0, 2, 1}
 	defer n.transaction(func() error { n.conn.DelTable(t); return nil })
-	// With its chains: Linux before 5.16 has the family, and no egress hook.
+	// The test includes the chains, because Linux before 5.16 has the netdev family, but no egress hook.
 	if err := n.transaction(func() error { _, err := n.add(t, anyDevice); return err }); err != nil {
 		if first, ok := errors.AsType[syscall.Errno](err); ok { // the others follow from it
 			err = first

@@ -23,25 +23,24 @@ const ChildName = "guard"
 
 const (
 	childEnv = "SYSTOLE_CHILD=" + ChildName
-	// replyTimeout is when a child that is silent is replaced. It only touches memory and netlink, but may
-	// wait for a processor: so the next one has twice as long, up to mostWithin.
+	// replyTimeout is how long the child may take to reply before it is replaced. It may be waiting for a processor, so
+	// each replacement gets twice as long, up to maxReplyTimeout.
 	replyTimeout    = 10 * time.Second
 	maxReplyTimeout = 80 * time.Second
-	// lifetimeBound is how late an address goes by valid_lft alone: lifetimeStep,
-	// rounding up to a second, and the second the kernel may wait between two
-	// looks (net/ipv4/devinet.c, check_lifetime).
+	// lifetimeBound is how late valid_lft alone removes an address: lifetimeStep, the rounding up to a second, and the
+	// second between two of the kernel's checks (net/ipv4/devinet.c, check_lifetime).
 	lifetimeBound = 2500 * time.Millisecond
 )
 
-// processGuard is the process guard seen from the daemon: a connection to the child,
-// which lives on when the daemon dies and is found again by its socket.
+// processGuard is the backend for kernels without the nftables guard. It is the daemon's connection to the child
+// process (child.go), which outlives the daemon and is found again by its socket.
 type processGuard struct {
 	cfg     Config
 	conn    net.Conn
 	lines   *bufio.Reader
 	timeout time.Duration // for one answer
 	addrs   map[Address]bool
-	until   time.Duration // the instant told last
+	until   time.Duration // the last deadline sent, on CLOCK_BOOTTIME
 }
 
 func openProcess(cfg Config) (backend, error) {
@@ -78,10 +77,10 @@ func (r *processGuard) leaving(a Address) error {
 	return err
 }
 
-// release is leaving, for an address that had gone before.
+// release is the same as leaving.
 func (r *processGuard) release(a Address) error { return r.leaving(a) }
 
-// renew sends an instant, not a length: a pause on the way changes nothing.
+// renew sends an absolute deadline, so that a delay on the way cannot extend the lease.
 func (r *processGuard) renew(remaining time.Duration) error {
 	r.until = boottime() + remaining
 	_, err := r.send("until %d", r.until)
@@ -106,8 +105,7 @@ func (r *processGuard) protected() ([]Address, error) {
 	return as, nil
 }
 
-// send sends one command and returns what follows "ok". A child that is gone or silent
-// is replaced, and the new one told what it must know.
+// send sends one command, and returns what follows "ok". A dead or hung child is replaced, and given the state again.
 func (r *processGuard) send(format string, args ...any) (string, error) {
 	command := fmt.Sprintf(format, args...)
 	answer, err := r.exchange(command)
@@ -125,7 +123,7 @@ func (r *processGuard) send(format string, args ...any) (string, error) {
 	if err := r.connect(); err != nil {
 		return "", err
 	}
-	// First the instant: what is protected without one is removed.
+	// The deadline comes first, because the child removes an address that is protected without one.
 	known := []string{fmt.Sprintf("until %d", r.until)}
 	for a := range r.addrs {
 		known = append(known, fmt.Sprintf("protect %s %s", a.Device, a.Addr))
@@ -195,16 +193,14 @@ func (r *processGuard) spawn(path string) error {
 		return err
 	}
 	defer file.Close()
-	// It does a part of the daemon's work, so it runs as the daemon does. An ordinary process gets next
-	// to nothing of a single processor while a real-time daemon starts: it did not answer for 10 s.
+	// The child gets the daemon's priority. Beside a real-time daemon on one processor, it would starve for 10 s otherwise.
 	_, err = process.Spawn(context.Background(), process.Command{
 		Path: cmp.Or(r.cfg.Self, "/proc/self/exe"), Env: []string{childEnv}, Files: []*os.File{file}, Alike: true,
 	})
 	return err
 }
 
-// kill kills whoever listens at the socket, and removes it. A child that slept must not wake up and take
-// the addresses that another one guards.
+// kill kills the child and removes its socket, so that it cannot wake up and remove addresses that its successor guards.
 func (r *processGuard) kill() error {
 	pid, err := listener(r.socket())
 	if err != nil {
@@ -221,8 +217,7 @@ func (r *processGuard) kill() error {
 	return nil
 }
 
-// listener is the child that has the listening socket of this path, 0 if there is none. An
-// earlier daemon may have started it, so nothing is remembered.
+// listener returns the PID of the child that listens at a path, or 0. An earlier daemon may have started it.
 func listener(path string) (pid int, err error) {
 	sockets, err := os.ReadFile("/proc/thread-self/net/unix")
 	if err != nil {

@@ -15,16 +15,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file renews by a transaction, where frames do not work. That happens many times a second, so it is one
-// message to the kernel and one answer, on a socket of its own. The library's connection
-// waits for an answer to every part, each time in another goroutine.
+// This file renews the live sets by an nftables transaction, where frames do not work. That happens many times a
+// second, so it uses a raw socket with one request and one reply. google/nftables would wait for a reply to every part.
 
-// set is where elements of one device and family live.
+// set names an nftables set.
 type set struct {
 	table, name string
 }
 
-// liveSets are the live sets of the addresses, with what belongs into each.
+// liveSets groups addresses by the live set that they belong in.
 func liveSets(addrs map[Address]bool) map[set][]netip.Addr {
 	out := map[set][]netip.Addr{}
 	for a := range addrs {
@@ -35,10 +34,10 @@ func liveSets(addrs map[Address]bool) map[set][]netip.Addr {
 	return out
 }
 
-// maxElements of one message: the length of an attribute has 16 bits, an element takes 44 bytes.
+// maxElements is how many elements fit in a message: an attribute's length has 16 bits, and each takes 44 bytes.
 const maxElements = 1000
 
-// renewal is the batch that empties the sets and fills them with elements of this
+// renewal returns the batch that empties the sets and fills them with elements of this
 // lifetime; with less than minLive they stay empty. The kernel answers the last
 // change, or with an error.
 func renewal(live map[set][]netip.Addr, remaining time.Duration) ([]byte, error) {
@@ -97,7 +96,7 @@ func batchOf(changes []netlink.Message) ([]byte, error) {
 	return out, nil
 }
 
-// message is one of nfnetlink: its body follows family, version and resource (struct nfgenmsg).
+// message builds an nfnetlink message, whose body follows a struct nfgenmsg.
 func message(kind netlink.HeaderType, flags netlink.HeaderFlags, family byte, resource uint16, body []byte) netlink.Message {
 	head := binary.BigEndian.AppendUint16([]byte{family, unix.NFNETLINK_V0}, resource)
 	return netlink.Message{
@@ -109,7 +108,7 @@ func message(kind netlink.HeaderType, flags netlink.HeaderFlags, family byte, re
 // netfilter is a socket for batches that the kernel carries out while they are sent.
 type netfilter struct {
 	fd  int
-	buf [512]byte // of an answer, the longest of which describes one element
+	buf [512]byte // for one reply; the longest describes one element
 }
 
 func openNetfilter() (*netfilter, error) {
@@ -117,7 +116,7 @@ func openNetfilter() (*netfilter, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open netlink: %w", err)
 	}
-	// Answers need not repeat what was asked: they could fill the socket.
+	// NETLINK_CAP_ACK keeps replies from echoing the request, which could fill the socket.
 	err = errors.Join(unix.SetsockoptInt(fd, unix.SOL_NETLINK, unix.NETLINK_CAP_ACK, 1),
 		unix.Connect(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}))
 	if err != nil {
@@ -129,8 +128,7 @@ func openNetfilter() (*netfilter, error) {
 
 func (f *netfilter) close() error { return unix.Close(f.fd) }
 
-// do sends a batch and reads what the kernel said of it: it is there when the sending
-// returns, errors first. Nothing stays unread for the next batch.
+// do sends a batch, reads all replies, and returns the first error. The replies are queued when the write returns.
 func (f *netfilter) do(batch []byte) error {
 	if _, err := unix.Write(f.fd, batch); err != nil { // it may wait for the commit lock, so Go's scheduler must know
 		return fmt.Errorf("cannot send to nf_tables: %w", err)
@@ -163,7 +161,7 @@ func (f *netfilter) receive() ([]byte, syscall.Errno) {
 	return f.buf[:n], 0
 }
 
-// replyError is the error that an answer tells, nil for an acknowledgement.
+// replyError returns the error in a reply, or nil for an acknowledgement.
 func replyError(answer []byte) error {
 	if len(answer) < unix.NLMSG_HDRLEN+4 || binary.NativeEndian.Uint16(answer[4:]) != unix.NLMSG_ERROR {
 		return fmt.Errorf("nf_tables sent %d bytes that are not a valid reply: %w", len(answer), unix.EPROTO)

@@ -33,8 +33,7 @@ const (
 	rulesIn      = 2
 )
 
-// addChains puts the rules of a device in place: drop what speaks for, or is
-// meant for, an address that is guarded and not live.
+// addChains queues a device's rules. They drop every packet from, to or advertising an address that is guarded but not live.
 func (n *nft) addChains(t *nftables.Table, device string) {
 	g4, l4 := sets(t, true)
 	g6, l6 := sets(t, false)
@@ -70,7 +69,7 @@ func (n *nft) addChains(t *nftables.Table, device string) {
 	}
 }
 
-// targets is the chain for neighbour advertisements, whose source may be another address than the one that they advertise.
+// targets returns the chain for neighbour advertisements, whose source may be another address than the one that they advertise.
 func targets(t *nftables.Table) *nftables.Chain { return &nftables.Chain{Name: chainTargets, Table: t} }
 
 // addTarget queues the rule for the advertisements of an IPv6 address. One rule could look up any target, but nft could not read

@@ -10,8 +10,7 @@ import (
 // ready; it keeps one netlink socket, and is not safe for concurrent use.
 type View struct{ conn *nftables.Conn }
 
-// Silenced says whether the kernel drops what is sent in the name of an address. What cannot be read counts as not silenced,
-// since the address may answer then.
+// Silenced reports whether the kernel drops an address's packets. If the sets cannot be read, it returns false.
 func (v *View) Silenced(a Address) bool {
 	if v.conn == nil {
 		conn, err := nftables.New(nftables.AsLasting())

@@ -1,9 +1,7 @@
-// Package httpd is the agent ocf:systole:httpd: a tiny web server built into
-// this program, for demonstrations and for pages that must always be there.
+// Package httpd is the agent ocf:systole:httpd: a tiny built-in web server, for demonstrations and static pages.
 //
-// The server is a process of its own (this program run again, see [Child]), so
-// it outlives the daemon. It is known by the name of its pid file
-// in its environment, so no stranger is ever taken for it.
+// The server is a process of its own (see [Child]), so it outlives the daemon. It is identified by the name of its pid
+// file in its environment, so a process that has reused its PID is never mistaken for it.
 package httpd
 
 import (
@@ -32,7 +30,7 @@ import (
 	"systole/resources"
 )
 
-// Metadata describes the agent.
+// Metadata describes the agent's parameters and actions.
 var Metadata = resources.Metadata{
 	Name: "httpd", Version: "1.0", API: "1.0",
 	Short: "A tiny web server",
@@ -62,10 +60,10 @@ type Config struct {
 // Agent is safe for concurrent use.
 type Agent struct{ cfg Config }
 
-// New makes the agent.
+// New returns an agent with this configuration.
 func New(cfg Config) *Agent { return &Agent{cfg} }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (a *Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
 // server is one server as configured.
@@ -99,7 +97,7 @@ func (a *Agent) read(op resources.Op) (server, error) {
 	return s, nil
 }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := a.read(op)
 	if err != nil {
@@ -130,7 +128,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return resources.Result{}
 }
 
-// running is the living server, also if its pid file was removed or overwritten.
+// running returns the server's PID, even if its pid file was removed or overwritten.
 func (s server) running() (pid int, ok bool) {
 	mine := envPIDFile + "=" + s.pidfile
 	if pid = proc.ReadPIDFile(s.pidfile); proc.Began(pid, mine) {
@@ -145,7 +143,8 @@ func (s server) running() (pid int, ok bool) {
 	return found[0].PID, true
 }
 
-// start does not search the process table, as clients wait. A server that has lost its pid file holds the port, and the start fails.
+// start starts the server and waits for it. For speed it trusts the pid file; without that, a running server fails the
+// start.
 func (s server) start(ctx context.Context) error {
 	output, err := process.NewTranscript()
 	if err != nil {
@@ -159,15 +158,14 @@ func (s server) start(ctx context.Context) error {
 	}
 	return retry.Until(ctx, 20*time.Millisecond, func(ctx context.Context) error {
 		err := s.checkHealth(ctx)
-		if _, running := s.running(); !running { // whoever may have answered
+		if _, running := s.running(); !running { // another server may have answered
 			return retry.Final(fmt.Errorf("the server (%s) exited: %s", s.self, cmp.Or(output.Text(), "it printed no message")))
 		}
 		return err
 	})
 }
 
-// spawn opens the socket and starts the server's process on it. Until that answers, which takes as long as
-// a big program needs to begin, requests are answered from here: clients wait for nothing.
+// spawn opens the socket, and starts the server's process on it. Until that is ready, this process answers requests.
 func (s server) spawn(ctx context.Context, output *process.Transcript) error {
 	if err := nofollow.MkdirAll(filepath.Dir(s.pidfile), 0o755); err != nil {
 		return err
@@ -210,19 +208,13 @@ func (s server) listen(ctx context.Context) (net.Listener, error) {
 	defer cancel()
 	for {
 		l, err := net.Listen("tcp", s.addr)
-		if !errors.Is(err, unix.EADDRINUSE) {
+		if !errors.Is(err, unix.EADDRINUSE) || !retry.Sleep(ctx, 2*time.Millisecond) {
 			return l, err
-		}
-		select {
-		case <-ctx.Done():
-			return nil, err
-		case <-time.After(2 * time.Millisecond):
 		}
 	}
 }
 
-// inherited is a listener's socket to be given to a child. It stays one that does not block, unlike what
-// File returns: whoever accepts here could not be ended.
+// inherited duplicates a listener's socket for a child. File would make it blocking, and Accept could not be interrupted.
 func inherited(l *net.TCPListener) (*os.File, error) {
 	raw, err := l.SyscallConn()
 	if err != nil {
@@ -236,7 +228,7 @@ func inherited(l *net.TCPListener) (*os.File, error) {
 	return os.NewFile(uintptr(socket), "socket"), dup
 }
 
-// checkHealth asks the server whether it is the one: another may have the port.
+// checkHealth requests the health page, which proves that this server, and not another, has the port.
 func (s server) checkHealth(ctx context.Context) error {
 	host, port, _ := net.SplitHostPort(s.addr)
 	if host == "" {
@@ -266,7 +258,7 @@ func (s server) stop(ctx context.Context) error {
 	return nil
 }
 
-// Watch notices the end of the server.
+// Watch blocks until ctx is done, or returns true at the exit of the server.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	s, err := a.read(op)
 	if err != nil {
@@ -274,11 +266,8 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 		return false
 	}
 	pid, running := s.running()
-	if !running {
-		return ctx.Err() == nil
-	}
 	h, err := proc.Open(pid)
-	if err != nil {
+	if !running || err != nil {
 		return ctx.Err() == nil
 	}
 	defer h.Close()

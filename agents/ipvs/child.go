@@ -21,7 +21,7 @@ const ChildName = "ipvs"
 
 const (
 	envResource  = "SYSTOLE_IPVS_RESOURCE"
-	envDir       = "SYSTOLE_IPVS_DIR" // also by what the agent knows its process
+	envDir       = "SYSTOLE_IPVS_DIR" // the agent also identifies its process by this
 	envRespawned = "SYSTOLE_IPVS_AGAIN"
 )
 
@@ -79,7 +79,7 @@ func child(log *slog.Logger) error {
 	return nil
 }
 
-// childLog is the system's log, where there is one.
+// childLog returns the system's log, where there is one.
 func childLog() *slog.Logger {
 	w, err := syslog.New(syslog.LOG_DAEMON|syslog.LOG_INFO, "systole-ipvs")
 	if err != nil {

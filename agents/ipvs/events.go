@@ -9,10 +9,10 @@ import (
 	"systole/agents/ipvs/control"
 )
 
-// eventsKept are shown by status; the log has them all.
+// eventsKept is how many events the status shows. The log has them all.
 const eventsKept = 100
 
-// events are what happened last. Safe for concurrent use.
+// events logs the director's events, and keeps the latest. It is safe for concurrent use.
 type events struct {
 	log *slog.Logger
 

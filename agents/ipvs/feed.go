@@ -11,22 +11,23 @@ import (
 	"syscall"
 	"time"
 
+	"systole/agents/internal/retry"
 	"systole/agents/ipvs/director"
 	"systole/agents/ipvs/table"
 )
 
-// Back-off of a feed that ends.
+// The delay before the feed's program is restarted doubles between these bounds.
 const (
 	feedMinDelay = time.Second
 	feedMaxDelay = 30 * time.Second
 )
 
-// feed follows the cluster's weights by the program `crm lvs feed`. What it
-// said last holds while it does not run.
+// feed runs `crm lvs feed`, which prints the weight that the cluster wants for each node, for example to drain one. The
+// last weights stay in effect while the program is not running.
 type feed struct {
 	argv, env []string
-	table     func(map[string]director.Weight)
-	state     func(string)
+	table     func(map[string]director.Weight) // receives each complete table, by node
+	state     func(string)                     // receives the connection's state, for the status
 }
 
 // run starts the program again and again until ctx is done.
@@ -42,10 +43,8 @@ func (f feed) run(ctx context.Context) {
 			wait = feedMinDelay
 		}
 		f.state(fmt.Sprintf("%s exited (%v); the last weights that it reported remain in effect, and the program will be restarted in %s", f.argv[0], err, wait))
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 		wait = min(2*wait, feedMaxDelay)
 	}

@@ -14,9 +14,9 @@ import (
 
 const (
 	// syncLag is how long a standby may not know of a connection. The kernel sends a message that is not full when it is 2 s old,
-	// looks once a second, and discards it when the sync daemon stops.
+	// checks once a second, and discards it when the sync daemon stops.
 	syncLag = 3200 * time.Millisecond
-	// handOverPoll is well below [quiet], which each round renews.
+	// handOverPoll is well below [quiesceTime], which each poll starts again.
 	handOverPoll = 50 * time.Millisecond
 )
 
@@ -46,7 +46,7 @@ func HandOver(ctx context.Context, dir string, address netip.Addr) {
 	}
 }
 
-// mayBeNew goes by the last packet, because the kernel does not show a connection's age. It rounds Expires down to seconds.
+// mayBeNew reports whether a connection may be younger than syncLag. The kernel shows no age, so its last packet counts.
 func mayBeNew(c table.Connection, address netip.Addr, timeout time.Duration) bool {
 	return c.Virtual.Addr() == address && c.State == "ESTABLISHED" && timeout-c.Expires < syncLag+time.Second
 }

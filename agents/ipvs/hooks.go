@@ -12,15 +12,13 @@ import (
 
 const (
 	hookTimeout = 30 * time.Second
-	// maxQueuedHooks bounds the queue: 200 services of 10 servers that all change at
-	// once, twice. What comes above is dropped, and said.
+	// maxQueuedHooks allows 200 services of 10 servers to change twice at once. Further hooks are dropped and logged.
 	maxQueuedHooks = 4400
-	// stopHooksTimeout is for what waits when the director stops. It has to leave time of
-	// the operation's own, or a program that hangs would fail the stop.
+	// stopHooksTimeout bounds the hooks at a stop, so that a program that hangs cannot fail the operation.
 	stopHooksTimeout = 10 * time.Second
 )
 
-// hooks runs programs one after the other, outside of the keeper's loop.
+// hooks runs the notification programs (notify-up, quorum-down and so on) in order, outside the reconciler's loop.
 type hooks struct {
 	queue    chan director.Hook
 	done     chan struct{} // closed by run
@@ -40,7 +38,7 @@ func (h *hooks) add(hook director.Hook) {
 	}
 }
 
-// run runs what is added until ctx is done, or all of it is after [hooks.finish].
+// run runs queued hooks until ctx is done, or until the queue is empty after [hooks.finish].
 func (h *hooks) run(ctx context.Context) {
 	defer close(h.done)
 	for {
@@ -86,7 +84,7 @@ func runWithin(ctx context.Context, limit time.Duration, c process.Command) erro
 	return fmt.Errorf("exit status %d: %s", exit.Code, exit.Text())
 }
 
-// environ tells a hook what happened.
+// environ returns the environment that describes the event to a hook.
 func environ(h director.Hook) []string {
 	state := "down"
 	if h.Up {

@@ -1,7 +1,6 @@
-// Package ipvs is the agent ocf:systole:ipvs: the director of an LVS site.
-// See DESIGN.md. The agent starts and asks a process of its own, which keeps the
-// kernel's table ([Child]); packages below decide (director), speak with the
-// kernel (kernel) and read the configuration (config).
+// Package ipvs is the agent ocf:systole:ipvs: the director (load balancer) of an LVS site. The agent starts and queries
+// a separate process ([Child]), which keeps the kernel's table up to date. The packages below it decide (director),
+// access the kernel (kernel) and parse the configuration (config). See DESIGN.md.
 package ipvs
 
 import (
@@ -23,8 +22,8 @@ import (
 	"systole/resources"
 )
 
-// Promotion scores. A preference for a node that is smaller than the difference
-// waits until the node's table is warm.
+// These are the promotion scores. A standby is warm once it has a copy of the active director's connections. A location
+// preference below the difference between cold and warm takes effect only then.
 const (
 	scoreCold     = 1
 	scoreWarm     = 100
@@ -32,10 +31,10 @@ const (
 )
 
 const (
-	// respawnWithin: a process that dies twice in this time fails the resource.
+	// A process that dies twice within respawnWithin fails the resource.
 	respawnWithin = time.Minute
-	// promotedDelay: the address waits for the promotion, and a changed score makes the
-	// cluster plan again before it starts anything else. The first monitor writes it sooner.
+	// promotedDelay postpones the score after a promotion, because a changed score makes the cluster compute a new
+	// transition before it starts the address. The first monitor writes it sooner.
 	promotedDelay = time.Second
 )
 
@@ -43,24 +42,22 @@ const (
 type Config struct {
 	Dir  string // for sockets and files; default control.DefaultDir
 	Self string // program to run as the director's process; it must call agents.RunChild; default this one
-	// Score sets the promotion score of a promotable clone, after a delay unless it is set
-	// again before; nil: nobody asks for it.
+	// Score sets a clone's promotion score after a delay, unless it is set again before. It may be nil.
 	Score func(ctx context.Context, op resources.Op, score int, delay time.Duration) error
 	// Feed is the program, with arguments, that prints the cluster's weights
 	// (`crm lvs feed`), and FeedEnv its environment; nil: there is none.
 	Feed, FeedEnv []string
-	// Tell is the program that takes changes of servers for the cluster's alerts (`crm lvs tell`),
-	// in the same environment; nil: nobody is told.
+	// Tell is the command that passes changes to the cluster's alerts (`crm lvs tell`). It gets FeedEnv, and may be nil.
 	Tell []string
 }
 
 // Agent is safe for concurrent use.
 type Agent struct{ cfg Config }
 
-// New makes the agent.
+// New returns an agent with this configuration.
 func New(cfg Config) *Agent { return &Agent{cfg} }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (a *Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
 // instance is one resource on this node.
@@ -74,7 +71,6 @@ type instance struct {
 	scoreDelay time.Duration
 }
 
-// read reads the parameters.
 func (a *Agent) read(op resources.Op) (instance, error) {
 	i := instance{cfg: a.cfg, op: op, name: cmp.Or(op.Instance, op.Resource), dir: cmp.Or(a.cfg.Dir, control.DefaultDir)}
 	v, err := Metadata.Resolve(op.Params)
@@ -129,7 +125,7 @@ func readSync(v resources.Values) (*table.Daemon, error) {
 	return &d, nil
 }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	i, err := a.read(op)
 	if err != nil && op.Action != resources.ActionStop && !op.IsProbe() { // these need no parameters
@@ -193,8 +189,8 @@ func (i instance) validate() (resources.Code, error) {
 	return resources.OK, nil
 }
 
-// assumeRole starts the process if need be, and gives it setup and role. It waits
-// until the checks have said who serves, for half of the time it has.
+// assumeRole starts the process if necessary, and sends it the setup and the role. It waits for the first check results
+// for at most half of the remaining time.
 func (i instance) assumeRole(ctx context.Context, role control.Role) (resources.Code, error) {
 	if code, err := i.validate(); err != nil {
 		return code, err
@@ -237,8 +233,7 @@ func (i instance) reload(ctx context.Context) (resources.Code, error) {
 	return resources.OK, nil
 }
 
-// monitor tells whether the resource runs here, and how. A process that died
-// is started again: the kernel has gone on without it.
+// monitor returns the resource's state. It restarts a process that has died, since the kernel has kept forwarding.
 func (i instance) monitor(ctx context.Context) (code resources.Code, note string, err error) {
 	r, err := readRecord(i.record())
 	if err != nil {
@@ -283,7 +278,7 @@ func (i instance) monitor(ctx context.Context) (code resources.Code, note string
 	return resources.OK, note, nil
 }
 
-// respawn starts a process that died, and tells it what it cannot read from the record.
+// respawn restarts a process that has died, and sends it the setup, which the state file does not have.
 func (i instance) respawn(ctx context.Context, r *record) error {
 	if past := time.Since(r.Respawned); past >= 0 && past < respawnWithin {
 		return fmt.Errorf("the director's process died twice within %s", respawnWithin)
@@ -296,9 +291,9 @@ func (i instance) respawn(ctx context.Context, r *record) error {
 	return err
 }
 
-// leftBehind tells whether the kernel has anything the record names. A standby
-// without synchronisation has nothing there; its record alone says that it runs. So it does
-// where firewall rules may be left, which only a stop removes.
+// leftBehind reports whether a dead process's resource still counts as running: the kernel has a service or sync daemon
+// from its record. It is also true if the record names neither, as for a standby without synchronisation, or if
+// firewall rules may be left, which only a stop removes.
 func leftBehind(r *record) (bool, error) {
 	if len(r.Owned) == 0 && len(r.Daemons) == 0 || len(r.FullNAT) > 0 {
 		return true, nil
@@ -315,12 +310,8 @@ func leftBehind(r *record) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	for _, e := range entries {
-		for _, o := range r.Owned {
-			if e.Key == o {
-				return true, nil
-			}
-		}
+	if slices.ContainsFunc(entries, func(e table.Entry) bool { return slices.Contains(r.Owned, e.Key) }) {
+		return true, nil
 	}
 	daemons, err := k.Daemons()
 	return len(daemons) > 0 && len(r.Daemons) > 0, err
@@ -364,8 +355,7 @@ func (i instance) removeFiles() error {
 	return nil
 }
 
-// score tells the cluster how much this instance ought to be promoted. That it
-// could not is not a failure of the resource, but a note.
+// score sets this instance's promotion score. An error does not fail the resource, and is returned as a note.
 func (i instance) score(ctx context.Context, st control.Status) (note string) {
 	if !st.Promotable || i.cfg.Score == nil {
 		return ""
@@ -383,7 +373,7 @@ func (i instance) score(ctx context.Context, st control.Status) (note string) {
 	return ""
 }
 
-// ask waits as long as the operation may take. On a busy machine the process answers late, while the kernel keeps forwarding.
+// ask sends a request to the process. Only ctx bounds it: on a busy machine the process is slow, but the kernel forwards.
 func (i instance) ask(ctx context.Context, r control.Request) (control.Status, error) {
 	return control.Ask(ctx, i.socket(), r)
 }
@@ -392,7 +382,7 @@ func (i instance) record() string  { return control.Record(i.dir, i.name) }
 func (i instance) socket() string  { return control.Socket(i.dir, i.name) }
 func (i instance) pidfile() string { return control.PIDFile(i.dir, i.name) }
 
-// Watch notices the end of the process.
+// Watch blocks until ctx is done, or returns true at the exit of the process.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	i, _ := a.read(op) // its name is enough
 	pid, alive := i.process()

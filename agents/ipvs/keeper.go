@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// kernelTable is the kernel's table as the keeper sees it (kernel.Handle).
+// kernelTable is the part of kernel.Handle that the reconciler uses. Tests replace it.
 type kernelTable interface {
 	Services() ([]table.Entry, error)
 	Apply(table.Op) error
@@ -30,23 +31,24 @@ type kernelTable interface {
 	SetTimeouts(table.Timeouts) error
 }
 
-// Bounds of the period in which the kernel is looked at.
+// These bound the interval at which the kernel's state is polled.
 const (
 	minPollInterval = 250 * time.Millisecond
 	maxPollInterval = 2 * time.Second
 )
 
-// reconciler keeps the kernel as the director decides. Run's goroutine owns it.
+// reconciler is the main loop of the director's process. It answers the agent's requests, and makes the kernel match
+// the decisions of package director. The goroutine of run owns it.
 type reconciler struct {
 	resource      string
 	recordPath    string
 	kernel        kernelTable
 	sysctls       sysctls
 	firewall      firewall
-	synced        func() (int, error) // connections that came from the active director
+	synced        func() (int, error) // counts the connections received from the active director
 	connections   func() ([]table.Connection, error)
-	quiescedUntil time.Time // no new connections before
-	heldUntil     time.Time // nor before this, unless an entrance admits them
+	quiescedUntil time.Time // new connections are refused until then
+	heldUntil     time.Time // likewise, unless the entrance agent admits them earlier
 	// refusingSince is when the present or last refusal of new connections began.
 	refusingSince time.Time
 	runner        *runner.Runner
@@ -54,21 +56,21 @@ type reconciler struct {
 	log           *slog.Logger
 	began         time.Time
 
-	group sync.WaitGroup // of what run starts
+	group sync.WaitGroup // the goroutines that run starts
 
 	record     record
-	configured bool // setup and cfg say what is wanted
+	configured bool // setup and cfg are valid
 	setup      control.Setup
 	cfg        config.Config
 	director   director.Director
-	checks     map[string]*runner.Subscription
-	nodes      map[string]director.Weight
-	overrides  map[director.ServerID]director.Weight
+	checks     map[string]*runner.Subscription       // by check.Check.Key
+	nodes      map[string]director.Weight            // the cluster's weights, by node
+	overrides  map[director.ServerID]director.Weight // an operator's weights
 	feedStop   context.CancelFunc
 	feedArgv   []string
 	feedState  string
 
-	wanted       *[]table.Virtual // what the last round brought about; nil if it failed or something else was asked for since
+	wanted       *[]table.Virtual // the table that was last written; nil after an error or a new request
 	translated   map[table.Family]translation
 	status       control.Status
 	warmth       warmth
@@ -77,21 +79,21 @@ type reconciler struct {
 	events       events
 	waiting      []waiter
 	stopped      bool
-	hasStopHooks bool // programs are to hear of the stop
+	hasStopHooks bool // the stop has queued hooks, which run waits for
 
 	requests   chan request
-	changed    chan struct{}                   // a check's verdict
-	tables     chan map[string]director.Weight // of the feed
-	feedStates chan string                     // state of the feed
+	changed    chan struct{}                   // signals that a check's verdict has changed
+	tables     chan map[string]director.Weight // new weights from the feed
+	feedStates chan string                     // new states of the feed
 }
 
-// request is one that waits for its answer.
+// request is a control request with the channel for its answer.
 type request struct {
 	control.Request
 	answer chan control.Answer
 }
 
-// waiter is a request answered when the checks have said enough.
+// waiter is a request that is answered when the director is ready, or at until.
 type waiter struct {
 	request
 	until time.Time
@@ -112,8 +114,7 @@ func newReconciler(resource, recordPath string, k kernelTable, log *slog.Logger)
 	return kp
 }
 
-// run keeps the kernel until a request says stop, or ctx is done: then all
-// stays as it is, for the next process.
+// run reconciles until a stop request, or until ctx is done. In the second case, it leaves the kernel to the next process.
 func (k *reconciler) run(ctx context.Context) error {
 	k.began = time.Now()
 	ctx, cancel := context.WithCancel(ctx)
@@ -141,7 +142,7 @@ func (k *reconciler) run(ctx context.Context) error {
 			}
 		case <-k.changed:
 			k.reconcile(time.Now())
-		case <-tick.C: // however often the others come
+		case <-tick.C: // fires however often the other cases do
 			k.reconcile(time.Now())
 			tick.Reset(k.period())
 		}
@@ -153,7 +154,7 @@ func (k *reconciler) run(ctx context.Context) error {
 	return nil
 }
 
-// period is how often the kernel is looked at: as often as the most impatient check.
+// period returns the interval between two polls of the kernel: that of the most frequent check, within bounds.
 func (k *reconciler) period() time.Duration {
 	p := maxPollInterval
 	for _, v := range k.cfg.Virtuals {
@@ -211,7 +212,7 @@ func (k *reconciler) do(ctx context.Context, r control.Request) error {
 			return errors.New("the request to configure the director contains no configuration")
 		}
 		if k.configured && r.Setup.File == "" && reflect.DeepEqual(*r.Setup, k.setup) {
-			return nil // a promotion says it again, and the address waits for that; a file may have changed
+			return nil // a promotion repeats the setup, and must be quick; only a file needs reading again
 		}
 		return k.configure(ctx, *r.Setup)
 	case control.Reload:
@@ -271,9 +272,8 @@ func (k *reconciler) configure(ctx context.Context, s control.Setup) error {
 	return nil
 }
 
-// subscribe follows the checks of a configuration. Those that stay keep their
-// subscription: of a new one nothing is known for an instant, and in that
-// instant nobody would serve.
+// subscribe replaces the check subscriptions with those of a configuration. Unchanged checks keep theirs, because a new
+// subscription has no result for an instant, during which no server would get traffic.
 func (k *reconciler) subscribe(cfg config.Config, kernel []table.Entry) error {
 	serving := map[director.ServerID]bool{}
 	for _, e := range kernel {
@@ -286,7 +286,7 @@ func (k *reconciler) subscribe(cfg config.Config, kernel []table.Entry) error {
 		for _, r := range v.Reals {
 			from := check.Unknown
 			if serving[director.ServerID{Virtual: v.Key, Addr: r.Addr}] {
-				from = check.Up // an earlier process knew
+				from = check.Up // an earlier process found it up
 			}
 			for _, c := range director.Checks(r) {
 				if next[c.Key()] != nil {
@@ -334,7 +334,7 @@ func cancelExcept(some, kept map[string]*runner.Subscription) {
 	}
 }
 
-// wake asks for a round; it never blocks.
+// wake triggers a reconciliation; it never blocks.
 func (k *reconciler) wake() {
 	select {
 	case k.changed <- struct{}{}:
@@ -342,7 +342,7 @@ func (k *reconciler) wake() {
 	}
 }
 
-// updateFeed runs the feed while some server has a node.
+// updateFeed starts or stops the feed, which runs only while some server has the option node.
 func (k *reconciler) updateFeed(ctx context.Context) {
 	needed := len(k.setup.Feed) > 0 && hasNodes(k.cfg)
 	if needed && reflect.DeepEqual(k.feedArgv, k.setup.Feed) {
@@ -374,14 +374,8 @@ func send[T any](ctx context.Context, to chan<- T, v T) {
 }
 
 func hasNodes(c config.Config) bool {
-	for _, v := range c.Virtuals {
-		for _, r := range v.Reals {
-			if r.Node != "" {
-				return true
-			}
-		}
-	}
-	return false
+	hasNode := func(r config.Real) bool { return r.Node != "" }
+	return slices.ContainsFunc(c.Virtuals, func(v config.Virtual) bool { return slices.ContainsFunc(v.Reals, hasNode) })
 }
 
 // setRole makes the director active or standby.

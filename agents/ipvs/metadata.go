@@ -7,7 +7,7 @@ import (
 	"systole/resources"
 )
 
-// Metadata describes the agent.
+// Metadata describes the agent's parameters and actions.
 var Metadata = resources.Metadata{
 	Name: "ipvs", Version: "1.0", API: "1.1",
 	Short: "IPVS director with health checks",
@@ -41,7 +41,7 @@ var Metadata = resources.Metadata{
 	},
 }
 
-// manual is the reference of the configuration's text, made from the table the parser uses.
+// manual returns the reference of the configuration's text, made from the table the parser uses.
 func manual() string {
 	var b strings.Builder
 	b.WriteString(`Define the virtual services with statements, which go into the services parameter or into a file named by the config parameter. Write one statement per line, or separate statements with semicolons. Words are separated by spaces, and "#" begins a comment. Put quotes around a value that contains a space, ";" or "#". The statements are:

@@ -2,20 +2,20 @@ package ipvs
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
+	"systole/agents/ipvs/config"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/table"
 )
 
 const (
-	// quiesceTime is how long new connections are refused at least after an address was to leave.
-	// It leaves at once; one that comes back to this director must not find it quiet for long.
+	// quiesceTime is how long new connections are refused before an address leaves. It is short, as the address may return.
 	quiesceTime = time.Second
-	// handshakeTimeout bounds the wait for those under way. One takes a round trip to the
-	// client; a flood of them that nobody means to end must not hold up a hand-over.
+	// handshakeTimeout bounds the wait for half-open connections, so that a SYN flood cannot delay a handover.
 	handshakeTimeout = 250 * time.Millisecond
-	// longestHold lets the visitors in again if no entrance does. Most have given up by then.
+	// longestHold ends a hold if the entrance agent does not. Most clients have given up by then.
 	longestHold = 30 * time.Second
 )
 
@@ -54,8 +54,7 @@ func (k *reconciler) beginRefusing() time.Time {
 	return now
 }
 
-// quiesce refuses new connections and waits for the handshakes with an address. Packets of connections
-// that stand go on.
+// quiesce refuses new connections, and waits for the handshakes with an address. Established connections go on.
 func (k *reconciler) quiesce(address netip.Addr) error {
 	if k.record.Role != control.Active || !k.directs(address) {
 		return nil
@@ -73,24 +72,14 @@ func (k *reconciler) quiesce(address netip.Addr) error {
 	return nil
 }
 
-// directs says whether packets to the address may be ours: what a mark stands for is not known.
+// directs reports whether a service may use the address. Any firewall-mark service may.
 func (k *reconciler) directs(address netip.Addr) bool {
-	for _, v := range k.cfg.Virtuals {
-		if v.Key.Mark != 0 || v.Key.Addr.Addr() == address {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(k.cfg.Virtuals, func(v config.Virtual) bool { return v.IsMark() || v.Addr.Addr() == address })
 }
 
-// handshaking says whether a connection with the address has not been answered by its client yet.
+// handshaking reports whether a connection with the address has not been answered by its client yet.
 func handshaking(all []table.Connection, address netip.Addr) bool {
-	for _, c := range all {
-		if c.State == "SYN_RECV" && c.Virtual.Addr() == address {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(all, func(c table.Connection) bool { return c.State == "SYN_RECV" && c.Virtual.Addr() == address })
 }
 
 // quiesceSettings have the kernel drop every packet that would make a connection, and

@@ -16,8 +16,8 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// record is what the process must remember over its death. The file is there
-// from the beginning of start to the end of stop.
+// record is the state file that outlasts a crash of the director's process. It lists what a stop must undo, and exists
+// from the beginning of the start to the end of the stop.
 type record struct {
 	Role       control.Role `json:"role"`
 	Promotable bool         `json:"promotable"`
@@ -59,7 +59,7 @@ func (r *record) write(path string) error {
 	return renameio.WriteFile(path, append(data, '\n'), 0o600)
 }
 
-// with is the map with one more value, without one with one less; the old one stays as it is.
+// with returns a copy of a map with one more entry.
 func with[K comparable, V any](m map[K]V, key K, value V) map[K]V {
 	next := maps.Clone(m)
 	if next == nil {

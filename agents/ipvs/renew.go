@@ -47,7 +47,7 @@ func replaced(pid int) bool {
 	return strings.HasSuffix(program, " (deleted)")
 }
 
-// overridesWeights says that the process may have an operator's wish, which a new one would not know.
+// overridesWeights reports whether an operator may have changed a weight, which a new process would not know.
 func overridesWeights(st control.Status) bool {
 	for _, v := range st.Services {
 		for _, s := range v.Servers {

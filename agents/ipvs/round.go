@@ -16,14 +16,14 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// reconcile looks at the kernel, decides, and changes what differs. What cannot be
-// done is the status's problem, and is tried again in the next round.
+// reconcile reads the kernel's state, decides, and changes what differs. An error becomes the status's Problem, and the
+// next call tries again.
 //
-// The order is the safety of the standby: it has services only while backup_only
-// is set and the backup daemon runs. The active director stops that daemon last.
+// The order keeps a standby from forwarding: it has services only while backup_only is set and the backup daemon runs.
+// The active director stops that daemon last.
 func (k *reconciler) reconcile(now time.Time) {
 	if k.record.Role == "" || !k.configured {
-		return // not told yet what to be; what an earlier process made stays
+		return // no role or setup yet, so the changes of an earlier process stay
 	}
 	settings := errors.Join(k.syncSettings(), k.syncTimeouts())
 	var services, daemons error
@@ -37,7 +37,7 @@ func (k *reconciler) reconcile(now time.Time) {
 	k.setProblem(errors.Join(settings, daemons, services, k.updateWarmth(now)), now)
 }
 
-// setProblem notes what a round came to.
+// setProblem records the outcome of a reconciliation, and logs a new error.
 func (k *reconciler) setProblem(err error, now time.Time) {
 	problem := ""
 	if err != nil {
@@ -49,8 +49,7 @@ func (k *reconciler) setProblem(err error, now time.Time) {
 	k.status.Problem, k.status.Looked = problem, now
 }
 
-// syncServices decides about the services and programs them. Without serve,
-// none of ours may be there.
+// syncServices makes a decision, and writes its services to the kernel. If serve is false, it removes ours instead.
 func (k *reconciler) syncServices(now time.Time, serve bool) error {
 	entries, err := k.kernel.Services()
 	if err != nil {
@@ -73,8 +72,7 @@ func (k *reconciler) syncServices(now time.Time, serve bool) error {
 	return errors.Join(translation, k.program(dec.Wanted, entries))
 }
 
-// program turns what the kernel has into what is wanted. A difference although
-// nothing else is wanted than before was made by somebody else.
+// program writes the wanted table to the kernel. If that is unchanged but the kernel differs, it counts a repair.
 func (k *reconciler) program(wanted []table.Virtual, entries []table.Entry) error {
 	owned := keys(wanted)
 	if err := k.updateRecord(func(r *record) { r.Owned = union(r.Owned, owned) }); err != nil {
@@ -93,8 +91,7 @@ func (k *reconciler) program(wanted []table.Virtual, entries []table.Entry) erro
 	return k.updateRecord(func(r *record) { r.Owned = owned })
 }
 
-// applyAll does the operations at once, and what is left of them if some were
-// refused one by one, to learn which and why.
+// applyAll sends the operations as a batch. If that fails, it applies the rest one by one, to get each one's error.
 func (k *reconciler) applyAll(ops []table.Op, wanted []table.Virtual) error {
 	if len(ops) > 1 && k.kernel.ApplyAll(ops) == nil {
 		return nil
@@ -129,7 +126,7 @@ func (k *reconciler) apply(op table.Op) error {
 	return err
 }
 
-// results are the checks' newest, by key.
+// results returns the newest status of each check, by key.
 func (k *reconciler) results() map[string]check.Status {
 	m := make(map[string]check.Status, len(k.checks))
 	for key, s := range k.checks {
@@ -202,8 +199,7 @@ func (k *reconciler) restartDaemon(want table.Daemon, running []table.Daemon) er
 	return nil
 }
 
-// daemonMatches tells whether a daemon that runs is the one wanted; what was left to
-// the kernel is right in any case.
+// daemonMatches reports whether a running sync daemon has the wanted settings. Unset ones match any value.
 func daemonMatches(have, want table.Daemon) bool {
 	return have.Interface == want.Interface && have.ID == want.ID &&
 		(want.MaxLen == 0 || have.MaxLen == want.MaxLen) && (!want.Group.IsValid() || have.Group == want.Group)
@@ -291,7 +287,7 @@ func (k *reconciler) restoreTimeouts() error {
 // updateWarmth finds out whether a standby's table of connections is warm.
 func (k *reconciler) updateWarmth(now time.Time) error {
 	if k.record.Role == control.Active {
-		k.warmth.warm = true // what there is, it knows
+		k.warmth.warm = true // the active director knows all connections
 	}
 	if k.warmth.warm || k.setup.Sync == nil {
 		return nil
@@ -303,8 +299,7 @@ func (k *reconciler) updateWarmth(now time.Time) error {
 	return err
 }
 
-// stop undoes everything. A standby's daemon goes after its services. Programs
-// for what ends by it run when the answer is out.
+// stop undoes all changes to the kernel, a standby's services before its daemon. Its hooks run after the reply.
 func (k *reconciler) stop() error {
 	entries, err := k.kernel.Services()
 	if err != nil {

@@ -17,10 +17,9 @@ import (
 // setting is one kernel setting: its path below the root, and its value.
 type setting struct{ path, value string }
 
-// wantedSettings are what a configuration needs of the kernel. What the
-// configuration's own lines say comes last and so wins. interfaces are those
-// packets may be forwarded over, before4 and before6 what has to be set before this machine
-// forwards (sysctls.beforeForwarding), known says which settings the kernel has.
+// wantedSettings returns the sysctls that a configuration needs. Its own sysctl lines come last, and so win. interfaces
+// are those that may forward packets. before4 and before6 come from sysctls.beforeForwarding. known reports whether the
+// kernel has a setting.
 func wantedSettings(c config.Config, sync bool, interfaces []string, before4, before6 []setting, known func(path string) bool) []setting {
 	var masq4, masq6, full, persistent bool
 	for _, v := range c.Virtuals {
@@ -30,9 +29,8 @@ func wantedSettings(c config.Config, sync bool, interfaces []string, before4, be
 		masq6 = masq6 || masq && v.Family == table.IPv6
 		full = full || v.Translates()
 	}
-	// A client, or the one address of many behind a gateway, uses a port again while the kernel
-	// still has the connection before. Without these the new one goes to that one's
-	// server, or nowhere when that has gone (Documentation/networking/ipvs-sysctl.rst).
+	// A client may reuse a port while the kernel still has its old connection. Without these settings, the new one goes
+	// to the old server, or nowhere if that has gone (Documentation/networking/ipvs-sysctl.rst).
 	all := []setting{
 		{"net/ipv4/vs/conn_reuse_mode", "3"},
 		{"net/ipv4/vs/expire_nodest_conn", "1"},
@@ -42,7 +40,7 @@ func wantedSettings(c config.Config, sync bool, interfaces []string, before4, be
 	}
 	if masq4 {
 		all = append(append(all, before4...), setting{forwarding4, "1"})
-		// On one network a redirect would tell the real server a way around the director.
+		// On a shared network, a redirect would make the real server bypass the director.
 		for _, i := range interfaces {
 			all = append(all, setting{"net/ipv4/conf/" + i + "/send_redirects", "0"})
 		}
@@ -75,10 +73,10 @@ func wantedSettings(c config.Config, sync bool, interfaces []string, before4, be
 	return all
 }
 
-// sysctls reads and writes settings below a directory, /proc/sys but in tests.
+// sysctls reads and writes settings below a directory, which is /proc/sys except in tests.
 type sysctls struct{ root string }
 
-// interfaces are the entries of net/ipv4/conf but the loopback's.
+// interfaces returns the entries of net/ipv4/conf but the loopback's.
 func (s sysctls) interfaces() []string {
 	entries, _ := os.ReadDir(filepath.Join(s.root, "net/ipv4/conf"))
 	var names []string
@@ -96,10 +94,9 @@ const (
 	redirects4  = "net/ipv4/conf/all/accept_redirects"
 )
 
-// beforeForwarding are settings on which the kernel's change from host to router has an effect of its
-// own, if that change is ours; former says how things were before us. IPv4: accept_redirects becomes
-// 0, and at the way back 1, whatever it was. IPv6: an interface forgets the default route that a router
-// has advertised, and takes no new one, unless accept_ra is 2.
+// beforeForwarding returns the settings to write before this process turns forwarding on, because of its side effects.
+// former has the original values. In IPv4, accept_redirects becomes 0, and later 1, whatever it was. In IPv6, an
+// interface loses its advertised default route, and accepts no new one, unless accept_ra is 2.
 func (s sysctls) beforeForwarding(former map[string]string) (v4, v6 []setting) {
 	was := func(path string) string {
 		value, changed := former[path]
@@ -123,14 +120,14 @@ func (s sysctls) beforeForwarding(former map[string]string) (v4, v6 []setting) {
 	return v4, v6
 }
 
-// restoreOrder is the order in which settings get their former values: ip_forward before what its change resets.
+// restoreOrder returns the paths in reverse order, so that ip_forward precedes the settings that it resets.
 func restoreOrder(former map[string]string) []string {
 	paths := slices.Sorted(maps.Keys(former))
 	slices.Reverse(paths)
 	return paths
 }
 
-// has says whether the kernel has a setting.
+// has reports whether the kernel has a setting.
 func (s sysctls) has(path string) bool {
 	_, err := os.Stat(filepath.Join(s.root, path))
 	return err == nil

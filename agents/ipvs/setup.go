@@ -71,8 +71,8 @@ func parseSorry(s string) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(a.Addr().Unmap(), a.Port()), nil
 }
 
-// oneFamily: the synchronisation protocol cannot say that a connection changes
-// its family, and the kernel refuses such servers while a daemon runs.
+// oneFamily returns an error if a server's address family differs from its service's. The sync protocol cannot express
+// that, so the kernel refuses such servers while a sync daemon runs.
 func oneFamily(c config.Config) error {
 	var errs []error
 	for _, v := range c.Virtuals {

@@ -54,7 +54,7 @@ func (s *sources) choose(c check.Check) netip.Addr {
 	}
 	usual, _ := netip.AddrFromSlice(routes[0].Src)
 	usual = usual.Unmap()
-	if !s.isVirtual(netquery.Address{IP: usual, Flags: unix.IFA_F_NODAD}) { // its real flags cost a list
+	if !s.isVirtual(netquery.Address{IP: usual, Flags: unix.IFA_F_NODAD}) { // the real flags would cost a dump, so assume NODAD first
 		return netip.Addr{}
 	}
 	own, _ := netquery.Addresses(routes[0].LinkIndex, netquery.FamilyOf(server))
@@ -73,7 +73,7 @@ func (s *sources) choose(c check.Check) netip.Addr {
 	return netip.Addr{}
 }
 
-// isVirtual says whether the director balances an address. A firewall mark names none, but the cluster adds its IPv6
+// isVirtual reports whether the director balances an address. A firewall mark names none, but the cluster adds its IPv6
 // addresses without duplicate address detection.
 func (s *sources) isVirtual(a netquery.Address) bool {
 	return slices.ContainsFunc(*s.virtuals.Load(), func(v config.Virtual) bool {

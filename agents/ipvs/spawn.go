@@ -38,8 +38,7 @@ func (i instance) process() (pid int, alive bool) {
 	return found[0].PID, true
 }
 
-// ensureProcess makes a process run that answers. Its socket exists before it does, so that the
-// first question waits for it instead of failing.
+// ensureProcess starts the process, unless one runs and answers. The socket is created first, so that requests wait for it.
 func (i instance) ensureProcess(ctx context.Context, respawned bool) error {
 	if err := i.killIfHung(ctx); err != nil {
 		return err
@@ -47,7 +46,7 @@ func (i instance) ensureProcess(ctx context.Context, respawned bool) error {
 	if _, alive := i.process(); alive {
 		return nil
 	}
-	k, err := kernel.Open() // better said here than by a process that ends at once
+	k, err := kernel.Open() // a child would exit with a less useful error
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"systole/agents/internal/retry"
 	"systole/agents/ipvs/director"
 	"systole/agents/process"
 )
@@ -16,17 +17,17 @@ import (
 const (
 	// alertTimeout bounds one call of the program: it only hands the changes on.
 	alertTimeout = 10 * time.Second
-	// alertMinDelay is the least time between two calls, so that servers which fail together are
-	// told of together; it doubles up to tellAgainMost while the cluster takes nothing.
+	// alertMinDelay is the least time between two calls, so that servers that fail together are reported together. It
+	// doubles up to alertMaxDelay while the calls fail.
 	alertMinDelay = time.Second
 	alertMaxDelay = 30 * time.Second
-	// maxQueuedChanges and changesKept bound what waits while the cluster cannot be reached.
+	// maxQueuedChanges and maxChangeAge bound the queue while the cluster cannot be reached.
 	maxQueuedChanges = 1000
 	maxChangeAge     = 10 * time.Minute
 )
 
-// alertSender hands changes to the cluster's alerts by the program `crm lvs tell`, in
-// order, all that wait at once. The keeper never waits for it.
+// alertSender queues the state changes of servers and quorums, and passes them to the cluster's alerts by running `crm
+// lvs tell`. It keeps their order, and sends all queued ones at once. The reconciler never waits for it.
 type alertSender struct {
 	logEvent func(string)
 	program  func(ctx context.Context, argv, env []string, lines []byte) error // runs it
@@ -41,7 +42,7 @@ func newAlertSender(logEvent func(string)) *alertSender {
 	return &alertSender{logEvent: logEvent, program: runAlertCommand, more: make(chan struct{}, 1)}
 }
 
-// add takes changes, and the program for them; without one nobody is told.
+// add queues changes for the command argv. Without a command, they are dropped.
 func (c *alertSender) add(argv, env []string, changes []director.Change) {
 	if len(argv) == 0 || len(changes) == 0 {
 		return
@@ -64,7 +65,7 @@ func (c *alertSender) wake() {
 	}
 }
 
-// run hands on what is added until ctx is done. What the cluster does not take is tried again.
+// run sends queued changes until ctx is done, and retries after a failure.
 func (c *alertSender) run(ctx context.Context) {
 	wait := alertMinDelay
 	for {
@@ -77,10 +78,8 @@ func (c *alertSender) run(ctx context.Context) {
 		if err != nil && wait == alertMinDelay {
 			c.logEvent(fmt.Sprintf("cannot report real server state changes to the cluster, so alerts are delayed; retrying: %v", err))
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 		if err == nil {
 			wait = alertMinDelay
@@ -91,7 +90,7 @@ func (c *alertSender) run(ctx context.Context) {
 	}
 }
 
-// flush hands on what waits now.
+// flush sends the changes that are queued now.
 func (c *alertSender) flush(ctx context.Context) error {
 	c.mu.Lock()
 	c.waiting = slices.DeleteFunc(c.waiting, func(w director.Change) bool { return time.Since(w.Time) > maxChangeAge })

@@ -15,10 +15,10 @@ import (
 	"systole/agents/netquery"
 )
 
-// This file keeps the source translation of forward=fullnat, as part of the keeper's round. It must never touch the
-// firewall of a machine whose configuration has no such server.
+// This file maintains the SNAT rules of forward=fullnat for the reconciler. It must never touch the firewall of a
+// machine whose configuration has no such server.
 
-// firewall is the package fullnat and the machine's addresses, as the keeper sees them.
+// firewall is what the reconciler uses of package fullnat and of the machine's addresses. Tests replace it.
 type firewall interface {
 	Choose(resource string, family table.Family) (fullnat.Backend, error)
 	Read(fullnat.Firewall) ([]string, error)
@@ -30,7 +30,7 @@ type firewall interface {
 // translation is what this process has written for one family.
 type translation struct {
 	rules     []fullnat.Rule
-	checkedAt time.Time // whether they are still there
+	checkedAt time.Time // when the rules were last found in the kernel
 }
 
 // syncTranslation has the rules in the kernel before the servers that need them are in the table. The standby has
@@ -53,7 +53,7 @@ func (k *reconciler) syncTranslation(entries []table.Entry, now time.Time) error
 	return errors.Join(errs...)
 }
 
-// wantedRules are those of the configured servers of one family.
+// wantedRules returns those of the configured servers of one family.
 func wantedRules(c config.Config, f table.Family, own []netip.Addr) (rules []fullnat.Rule) {
 	for _, v := range c.Virtuals {
 		for _, s := range v.Servers() {
@@ -65,8 +65,8 @@ func wantedRules(c config.Config, f table.Family, own []netip.Addr) (rules []ful
 	return rules
 }
 
-// usable are the addresses of a pool that this machine has: the others belong to another director. If it has
-// none, they are addresses that move, and come after the promotion.
+// usable returns the addresses of a pool that this machine has; the others belong to another director. If it has none,
+// it returns all: they are then virtual IPs, which arrive after the promotion.
 func usable(pool, own []netip.Addr) []netip.Addr {
 	if here := slices.DeleteFunc(slices.Clone(pool), func(a netip.Addr) bool { return !slices.Contains(own, a) }); len(here) > 0 {
 		return here
@@ -74,8 +74,8 @@ func usable(pool, own []netip.Addr) []netip.Addr {
 	return pool
 }
 
-// leavingRules are those of servers that are no longer configured and still in the table. Such a server gets
-// connections until this round has set its weight, and the last rule would take the established ones with it.
+// leavingRules returns the rules of servers that are no longer configured, but still in the IPVS table. Such a server
+// gets connections until its weight is 0, and removing the last rule would break the established ones.
 func leavingRules(written []fullnat.Rule, c config.Config, entries []table.Entry) []fullnat.Rule {
 	if len(written) == 0 {
 		return nil

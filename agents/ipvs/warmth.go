@@ -2,22 +2,20 @@ package ipvs
 
 import "time"
 
-// warmth tells when a standby knows the connections there are. The kernel's
-// master sends no table to a newcomer, only what moves; so the table is taken for complete
-// when it stopped growing, at the latest when the bound has passed.
+// warmth estimates when a standby has received the active director's connections. The kernel syncs a connection only
+// when it has traffic, so the table counts as complete ("warm") once it has stopped growing, or when bound has passed.
 type warmth struct {
 	bound time.Duration
-	began time.Time // zero: cold and not waiting
-	grown time.Time // when it last grew by more than a little
-	count int       // then
+	began time.Time // the first observation; zero before it
+	grown time.Time // when the count last grew by more than 5 %
+	count int       // the count at that time
 	warm  bool
 }
 
-// warmSteady is how long the table must not have grown: connections that carry
-// anything send more than the 50 packets of sync_threshold in this time.
+// warmSteady is how long the count must not grow. An active connection sends sync_threshold's 50 packets in this time.
 const warmSteady = 5 * time.Second
 
-// observe takes the number of synchronised connections.
+// observe takes the number of synchronised connections, and reports whether the table is warm.
 func (w *warmth) observe(count int, now time.Time) bool {
 	if w.began.IsZero() {
 		w.began, w.grown, w.count = now, now, count
@@ -30,5 +28,5 @@ func (w *warmth) observe(count int, now time.Time) bool {
 	return w.warm
 }
 
-// reset: the backup daemon did not run for a while.
+// reset starts again, because the backup daemon may have missed connections.
 func (w *warmth) reset() { *w = warmth{bound: w.bound} }

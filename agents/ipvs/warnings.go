@@ -67,7 +67,7 @@ func serverWarning(st control.Status, accepts func(director.Virtual) bool) error
 	return warning
 }
 
-// isDownOutsideCluster says whether a server fails its checks, and is none that the cluster may be starting.
+// isDownOutsideCluster reports whether a server fails its checks, and is none that the cluster may be starting.
 func isDownOutsideCluster(s director.Server) bool {
 	return s.State == director.StateDown && s.Node == ""
 }
@@ -84,7 +84,7 @@ func describe(failed []director.Server) string {
 	return "; " + plaintext.Some(each, namedInWarning) + "; repair the server or its check, or give it weight=0"
 }
 
-// acceptsConnections says whether a real server completes a TCP handshake. If one does, a director that
+// acceptsConnections reports whether a real server completes a TCP handshake. If one does, a director that
 // ignores its checks serves clients.
 func (i instance) acceptsConnections(ctx context.Context, v director.Virtual) bool {
 	cfg, _ := load(i.setup) // the monitor reports an error

@@ -44,17 +44,17 @@ func (a Address) Delete() error {
 	return ask.Each(func([]byte) bool { return true })
 }
 
-// Addresses returns those of one device, in the kernel's order.
+// Addresses returns the addresses of one device, in the kernel's order.
 func Addresses(device int, family Family) ([]Address, error) {
 	return addresses(device, family, func(a Address) bool { return a.Device == device })
 }
 
-// On returns an address as often as a device has it, which may be with several prefix lengths.
+// On returns the entries for an address on one device. There may be several, with different prefix lengths.
 func On(device int, ip netip.Addr) ([]Address, error) {
 	return addresses(device, FamilyOf(ip), func(a Address) bool { return a.Device == device && a.IP == ip })
 }
 
-// Holders returns an address as often as the machine has it. If it has it at all, that takes reading all addresses.
+// Holders returns the entries for an address on all devices. Unless there is none, it reads all addresses.
 func Holders(ip netip.Addr) ([]Address, error) {
 	if absent(ip) {
 		return nil, nil
@@ -85,7 +85,7 @@ func Locate(ip netip.Addr, accept func(netlink.Link) bool) (h Held, found bool, 
 	return firstAccepted(all, accept)
 }
 
-// Assigned says whether any device has the address.
+// Assigned reports whether any device has the address.
 func Assigned(ip netip.Addr) (bool, error) {
 	ip = ip.Unmap().WithZone("")
 	if !ip.IsValid() {
@@ -114,7 +114,7 @@ func firstAccepted(all []Address, accept func(netlink.Link) bool) (Held, bool, e
 	return Held{}, false, nil
 }
 
-// likelyHolders returns an address on one of its devices, if a lookup leads there. It proves nothing by returning none.
+// likelyHolders finds an address by a cheap lookup. An empty result does not prove that the address is absent.
 func likelyHolders(ip netip.Addr) (some []Address) {
 	if ip.Is6() {
 		some, _ = lookUp6(ip)
@@ -124,7 +124,7 @@ func likelyHolders(ip netip.Addr) (some []Address) {
 	return some
 }
 
-// absent says that the kernel's hash table of addresses lacks this one. Unlike a route lookup or a bind, that does not
+// absent reports whether the kernel's hash table of addresses lacks this one. Unlike a route lookup or a bind, that does not
 // depend on rules, VRFs, ip_nonlocal_bind or the state of the device.
 func absent(ip netip.Addr) bool {
 	if ip.Is6() {

@@ -17,7 +17,7 @@ import (
 	"systole/agents/internal/nlsock"
 )
 
-// ErrInterrupted says that a list changed while it was read, so that entries may be missing.
+// ErrInterrupted means that a list changed while it was read, so that entries may be missing.
 var ErrInterrupted = nlsock.ErrInterrupted
 
 var native = binary.NativeEndian

@@ -21,7 +21,7 @@ type Route struct {
 	Hop
 	Multipath []Hop
 
-	raw []byte // as the kernel has described it
+	raw []byte // the kernel's own message
 }
 
 // Hop is where a route leads.
@@ -31,7 +31,7 @@ type Hop struct {
 	foreign bool // the gateway is of the other family, and not in Gateway
 }
 
-// Direct says that the destinations are neighbours on the route's device.
+// Direct reports whether the destinations are neighbours on the route's device.
 func (r Route) Direct() bool {
 	return r.Type == unix.RTN_UNICAST && r.Device != 0 && !r.Gateway.IsValid() && !r.foreign
 }
@@ -54,7 +54,7 @@ type Routes struct {
 // smallTable is how many routes are worth reading for a complete answer. That takes less than a millisecond.
 const smallTable = 500
 
-// errLargeTable says that a list was left after [smallTable] routes.
+// errLargeTable means that a list was left after [smallTable] routes.
 var errLargeTable = errors.New("the routing table is large")
 
 // All returns the routes. Use it only with a table or a protocol that is ours.
@@ -68,7 +68,7 @@ func (q Routes) To(prefix netip.Prefix) ([]Route, error) {
 }
 
 // Used returns the route to exactly this prefix that the machine's own packets take. If there is none, the table may
-// still have such a route, behind a rule, a longer prefix or a lower metric.
+// still have such a route, hidden by a rule, a longer prefix or a lower metric.
 func (q Routes) Used(prefix netip.Prefix) (Route, bool) {
 	for _, ip := range []netip.Addr{prefix.Addr(), middleOf(prefix)} {
 		if r, ok := q.lookUp(ip); ok && r.To == prefix && q.selects(r) {
@@ -78,7 +78,7 @@ func (q Routes) Used(prefix netip.Prefix) (Route, bool) {
 	return Route{}, false
 }
 
-// Unused says that the table has no working route to exactly this prefix, because a shorter one of it is used instead.
+// Unused reports whether the table has no working route to exactly this prefix, because a shorter one of it is used instead.
 func (q Routes) Unused(prefix netip.Prefix) bool {
 	r, ok := q.lookUp(prefix.Addr())
 	return ok && q.selects(r) && r.To.Bits() < prefix.Bits()
@@ -127,7 +127,7 @@ func (q Routes) Defaults() ([]Route, error) {
 	return nil, nil
 }
 
-// MayHaveDefault says whether any table has a unicast default route, or the tables are too large to rule that out.
+// MayHaveDefault reports whether any table has a unicast default route, or the tables are too large to rule that out.
 func MayHaveDefault(family Family) bool {
 	isDefault := func(r Route) bool { return r.Type == unix.RTN_UNICAST && r.To.Addr().IsUnspecified() }
 	all, err := Routes{Family: family}.scan(netip.Addr{}, smallTable, isDefault)

@@ -71,7 +71,7 @@ func (n *requirements) read(file, dir, outer string) {
 	}
 }
 
-// statusAddress is where a status page is requested of which only the path is given: at the port parameter, or at the first listen.
+// statusAddress returns where a status page is requested of which only the path is given: at the port parameter, or at the first listen.
 func (s server) statusAddress(port string) string {
 	s.configfile = cmp.Or(s.configfile, usualFiles[0])
 	listen := cmp.Or(port, cmp.Or(s.needs().plain...), "80")
@@ -86,11 +86,11 @@ func (s server) statusAddress(port string) string {
 	return listen
 }
 
-// reading has the configurations that are being read. An included file may be on storage that hangs, and must tie up only one thread.
+// reading has the configurations that are being read. One on hung storage must tie up only one thread.
 var reading sync.Map
 
-// httpAddress is an address at which a running server takes HTTP; "" if none is known. A connection to another of its ports would be
-// passed on to a backend, which may count it as a failed login.
+// httpAddress returns an address at which the running server takes HTTP, or "". It avoids stream and mail ports, whose
+// connections go to a backend that may count them as failed logins.
 func (s server) httpAddress(ctx context.Context, master int) string {
 	ctx, cancel := context.WithTimeout(ctx, advisoryTimeout)
 	defer cancel()
@@ -129,7 +129,7 @@ func (n requirements) relays(port int) bool {
 	})
 }
 
-// checkPorts is an error if another program has one of the ports, which "nginx -t" does not mind.
+// checkPorts returns an error if another program has one of the ports, which "nginx -t" does not check.
 func (n requirements) checkPorts(master int) error {
 	for _, addr := range slices.Compact(slices.Sorted(slices.Values(n.listens))) {
 		host, port, err := net.SplitHostPort(addr)

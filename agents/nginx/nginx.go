@@ -41,7 +41,7 @@ type Agent struct {
 	Dir string
 }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
 // server is one nginx as configured.
@@ -55,10 +55,10 @@ type server struct {
 	regex      *regexp.Regexp
 	graceful   time.Duration
 
-	page      string // of check level 20
+	page      string // requested at check level 20
 	pageRegex *regexp.Regexp
-	tests     web.TestFile // of check level 20, in place of the page
-	external  []string     // of check level 30
+	tests     web.TestFile // replaces page at check level 20
+	external  []string     // the command of check level 30
 }
 
 // environment is for what the configuration may run (perl, external programs).
@@ -69,7 +69,7 @@ const usualLog = "/var/log/nginx/error.log"
 
 var usualFiles = []string{"/etc/nginx/nginx.conf", "/usr/local/nginx/conf/nginx.conf"}
 
-// read works out what is configured.
+// read builds the server from the parameters and the configuration file.
 func read(ctx context.Context, params map[string]string) (server, error) {
 	v, err := Metadata.Resolve(params)
 	if err != nil {
@@ -113,7 +113,7 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 	}
 	s.pidfile = cmp.Or(globalPID(s.options), directive(string(conf), "pid"))
 	s.log = cmp.Or(directive(string(conf), "error_log"), usualLog)
-	if !filepath.IsAbs(s.pidfile) { // a process each time: name the pid file in the configuration to save it
+	if !filepath.IsAbs(s.pidfile) { // this runs "nginx -V" each time; a pid directive avoids that
 		built, err := s.builtIn(ctx)
 		if err != nil {
 			return s, err
@@ -154,7 +154,7 @@ func (s server) builtIn(ctx context.Context) (builtPaths, error) {
 	}, nil
 }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := read(ctx, op.Params)
 	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.daemon(ctx).Present(ctx)) {
@@ -204,7 +204,7 @@ func (s server) upkeep(ctx context.Context, dir string, op resources.Op) upkeep.
 // advisoryTimeout bounds a request that can only lead to a warning.
 const advisoryTimeout = 2 * time.Second
 
-// stillResponds warns if the server does not respond as a start demands.
+// stillResponds warns if the server would fail the check that follows a start.
 func (s server) stillResponds(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, advisoryTimeout)
 	defer cancel()
@@ -219,7 +219,7 @@ func (s server) reload(ctx context.Context) error {
 	return s.daemon(ctx).Renew(ctx, unix.SIGHUP, s.test, accepting)
 }
 
-// accepting tells a worker from one that "is shutting down".
+// accepting reports whether a worker takes new connections, unlike one that "is shutting down".
 func accepting(p proc.Process) bool { return p.Command == "nginx: worker process" }
 
 func (s server) args() []string { return append([]string{"-c", s.configfile}, s.options...) }
@@ -238,7 +238,7 @@ func (s server) launch(ctx context.Context) error {
 	return err
 }
 
-// daemon is the server's processes.
+// daemon describes how to recognise the server's processes.
 func (s server) daemon(ctx context.Context) daemon.Daemon {
 	builtIn := sync.OnceValue(func() string {
 		built, _ := s.builtIn(ctx)
@@ -274,7 +274,7 @@ func (s server) match(title string, builtIn func() string) daemon.Match {
 	return daemon.MatchFile(shown, s.configfile)
 }
 
-// listens is an error if another server would answer in this one's place. The status URL may lead through a proxy of another kind.
+// listens returns an error if another server would answer in this one's place. The status URL may lead through a proxy of another kind.
 func (s server) listens(ctx context.Context, master proc.Process) error {
 	if err := daemon.Listens(ctx, master, "tcp", s.addr); err != nil {
 		return err
@@ -344,7 +344,7 @@ func (s server) runExternal(ctx context.Context) error {
 	return err
 }
 
-// checkLevel20 asks for what check level 20 asks for.
+// checkLevel20 runs the test file, or else requests the page of check level 20.
 func (s server) checkLevel20(ctx context.Context) error {
 	switch {
 	case s.tests.Path != "":
@@ -355,7 +355,7 @@ func (s server) checkLevel20(ctx context.Context) error {
 	return nil
 }
 
-// Watch notices the end of the master process.
+// Watch blocks until ctx is done, or returns true at the exit of the master process.
 func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 	s, err := read(ctx, op.Params)
 	if err != nil {

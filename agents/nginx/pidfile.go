@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// directive is the first argument of a directive in the main context of a configuration,
+// directive returns the first argument of a directive in the main context of a configuration,
 // "" without one. Included files are not followed: the master is found without its pid file, too.
 func directive(conf, name string) string {
 	for block, words := range statements(conf) {
@@ -52,7 +52,7 @@ func statements(conf string) iter.Seq2[string, []string] {
 // lexer cuts an nginx configuration, or a list of options, into words.
 type lexer struct{ rest string }
 
-// next is the next word; quoted says that it stood in quotes.
+// next returns the next word, and whether it was quoted. ok is false at the end.
 func (l *lexer) next() (word string, quoted, ok bool) {
 	for {
 		l.rest = strings.TrimLeft(l.rest, " \t\r\n")

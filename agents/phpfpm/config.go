@@ -3,10 +3,11 @@ package phpfpm
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
-// settings are what the agent wants to know of a configuration.
+// settings are the parts of php-fpm's configuration that the agent uses.
 type settings struct {
 	pidfile, log string
 	pools        []pool
@@ -22,9 +23,8 @@ type pool struct {
 // maxIncluded bounds the files of a configuration.
 const maxIncluded = 256
 
-// parseConfig reads php-fpm's configuration: sections of "name = value", comments
-// after a semicolon, and include=, whose files open gives the text of. Values
-// that php-fpm would refuse are its business: it tests the configuration itself.
+// parseConfig parses php-fpm's INI-style configuration. open returns the texts of the files that an include= names.
+// Invalid values are ignored, because "php-fpm --test" reports them.
 func parseConfig(text string, open func(pattern string) ([]string, error)) (settings, error) {
 	var s settings
 	included := 0
@@ -88,11 +88,9 @@ func (s *settings) set(section, name, value string) {
 		}
 		return
 	}
-	i := 0
-	for i < len(s.pools) && s.pools[i].name != section {
-		i++
-	}
-	if i == len(s.pools) {
+	i := slices.IndexFunc(s.pools, func(p pool) bool { return p.name == section })
+	if i < 0 {
+		i = len(s.pools)
 		s.pools = append(s.pools, pool{name: section})
 	}
 	p := &s.pools[i]
@@ -108,7 +106,7 @@ func (s *settings) set(section, name, value string) {
 	}
 }
 
-// socketDir is where a pool's socket is made, "" for TCP.
+// socketDir returns where a pool's socket is made, "" for TCP.
 func (p pool) socketDir() string {
 	if !strings.Contains(p.listen, "/") {
 		return ""

@@ -2,7 +2,7 @@ package phpfpm
 
 import "systole/resources"
 
-// Metadata describes the agent.
+// Metadata describes the agent's parameters and actions.
 var Metadata = resources.Metadata{
 	Name: "php-fpm", Version: "1.0", API: "1.0",
 	Short: "Manages PHP's FastCGI process manager",

@@ -42,7 +42,7 @@ type Agent struct {
 	Dir string
 }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
 // server is one php-fpm as configured.
@@ -52,7 +52,7 @@ type server struct {
 	otherPIDFile    string // the configuration's, where the parameter names another
 	options         []string
 	included        []string // the files that the configuration includes
-	monitored       []pool   // by every monitor
+	monitored       []pool   // the pools that every monitor pings
 	maxQueue        int
 	graceful        time.Duration
 }
@@ -61,7 +61,7 @@ var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/b
 
 const defaultPIDFile = "/run/php-fpm.pid"
 
-// read works out what is configured.
+// read builds the server from the parameters and the configuration files.
 func read(params map[string]string) (server, error) {
 	v, err := Metadata.Resolve(params)
 	if err != nil {
@@ -101,7 +101,7 @@ func read(params map[string]string) (server, error) {
 	return s, nil
 }
 
-// program is the configured one, or the newest installed.
+// program returns the configured one, or the newest installed.
 func program(configured string) (string, error) {
 	candidates := []string{configured}
 	if configured == "" {
@@ -151,7 +151,7 @@ func (s *server) include(pattern string) (texts []string, err error) {
 	return texts, err
 }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := read(op.Params)
 	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.daemon().Present(ctx)) {
@@ -186,7 +186,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return maintenance.Review(ctx, ocferr.Result(ctx, err))
 }
 
-// daemon is the server's processes.
+// daemon describes how to recognise the server's processes.
 func (s server) daemon() daemon.Daemon {
 	return daemon.Daemon{
 		Name: "php-fpm", PIDFile: s.pidfile, Log: s.log, Match: s.match,
@@ -224,7 +224,7 @@ func (s server) command(arg string) process.Command {
 	return process.Command{Path: s.program, Args: slices.Concat([]string{"--fpm-config", s.config, "--pid", s.pidfile}, s.options, []string{arg}), Env: environment}
 }
 
-// test has php-fpm check its configuration. That leaves out the ports, although a server that cannot open one at a reload exits.
+// test checks the configuration and the ports. php-fpm's own test skips those, but a reload exits if one is taken.
 func (s server) test(ctx context.Context) error {
 	if _, err := daemon.Run(ctx, s.command("--test")); err != nil {
 		return err
@@ -272,7 +272,7 @@ func (s server) launch(ctx context.Context) error {
 	return err
 }
 
-// listens is an error if another server would answer in the place of a pool.
+// listens returns an error if another server would answer in the place of a pool.
 func (s server) listens(ctx context.Context, master proc.Process) error {
 	for _, p := range s.all() {
 		network, addr := fastcgi.Address(p.listen)
@@ -296,7 +296,7 @@ func (s server) checkReady(ctx context.Context, master proc.Process) error {
 	return connect(ctx, s.pools)
 }
 
-// connect is enough for pools that the monitor does not ask: they may be busy, or closed to this node by listen.allowed_clients.
+// connect opens a connection to each pool. It sends no request, because a pool may be busy, or closed to this node.
 func connect(ctx context.Context, pools []pool) error {
 	for _, p := range pools {
 		if p.listen == "" {
@@ -321,7 +321,7 @@ func (s server) socketDirs() (dirs []string) {
 	return dirs
 }
 
-// all are the pools that start and thorough monitors ask.
+// all returns the pools that start and thorough monitors ask.
 func (s server) all() []pool {
 	if len(s.monitored) > 0 {
 		return s.monitored
@@ -347,8 +347,8 @@ func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
 	return diagnosis.ProbeAndAsk(ctx, network, addr, s.checkLevel10)
 }
 
-// probeAddress is the address of the first pool that is open to this node; "" if there is none. Knocking at all pools would keep a worker
-// alive in each one that starts them on demand.
+// probeAddress returns the address of the first pool that is open to this node, or "". Probing all pools would keep a
+// worker alive in each one that starts them on demand.
 func (s server) probeAddress() (network, addr string) {
 	for _, p := range s.all() {
 		network, addr = fastcgi.Address(p.listen)
@@ -360,7 +360,7 @@ func (s server) probeAddress() (network, addr string) {
 	return "", ""
 }
 
-// checkLevel10 is what monitors of check level 10 ask.
+// checkLevel10 pings the pools, and checks their queues.
 func (s server) checkLevel10(ctx context.Context) error {
 	if err := ping(ctx, s.all()); err != nil {
 		return err
@@ -388,7 +388,7 @@ func ping(ctx context.Context, pools []pool) error {
 
 func clip(b []byte) []byte { return b[:min(len(b), 80)] }
 
-// checkQueues looks how many requests wait in the pools that tell.
+// checkQueues returns an error if a pool with a status page has more than maxQueue waiting requests.
 func (s server) checkQueues(ctx context.Context) error {
 	for _, p := range s.all() {
 		if p.statusPath == "" || s.maxQueue == 0 {
@@ -411,7 +411,7 @@ func (s server) checkQueues(ctx context.Context) error {
 	return nil
 }
 
-// Watch notices the end of the master process.
+// Watch blocks until ctx is done, or returns true at the exit of the master process.
 func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 	s, err := read(op.Params)
 	if err != nil {

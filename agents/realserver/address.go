@@ -19,7 +19,7 @@ const loopback = "lo"
 // lifetimeForever is INFINITY_LIFE_TIME of IFA_CACHEINFO.
 const lifetimeForever = 1<<32 - 1
 
-// holders are the devices that have the address.
+// holders returns the devices that have the address.
 func holders(ip netip.Addr) (devices []string, err error) {
 	held, err := netquery.Holders(ip)
 	for _, a := range held {
@@ -30,7 +30,7 @@ func holders(ip netip.Addr) (devices []string, err error) {
 	return devices, err
 }
 
-// hostAddr is the address as a real server holds it: for this host alone, and
+// hostAddr returns the address as a real server holds it: for this host alone, and
 // never chosen as the source of what the host itself begins.
 func hostAddr(ip netip.Addr) *netlink.Addr {
 	a := &netlink.Addr{IPNet: &net.IPNet{IP: ip.AsSlice(), Mask: net.CIDRMask(ip.BitLen(), ip.BitLen())}}
@@ -39,7 +39,7 @@ func hostAddr(ip netip.Addr) *netlink.Addr {
 		a.Broadcast = net.IPv4zero.To4() // without one the library would work one out
 		return a
 	}
-	a.Flags = unix.IFA_F_NODAD // others have it too; lo asks nobody, a tunnel might
+	a.Flags = unix.IFA_F_NODAD // other nodes have the address too
 	a.PreferedLft, a.ValidLft = 0, lifetimeForever
 	return a
 }
@@ -68,9 +68,7 @@ func removeAddress(ip netip.Addr, device string) error {
 	return addrs.Remove(link, ip)
 }
 
-// ensureDevice makes sure that a device is there and up. The two tunnel devices that
-// take packets from any peer come with their kernel module, which asking for
-// one loads.
+// ensureDevice brings a device up. It creates the tunnel devices tunl0 and ip6tnl0, which loads their kernel module.
 func ensureDevice(device string) error {
 	link, err := netlink.LinkByName(device)
 	if errors.As(err, &netlink.LinkNotFoundError{}) {

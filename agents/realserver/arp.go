@@ -17,16 +17,12 @@ import (
 	"systole/agents/internal/frame"
 )
 
-// Whether the kernel keeps quiet about an address is best asked of the kernel:
-// a question comes in on a device that does not have the address, as it would
-// from the link. A station cannot ask itself over its own NIC, so for a
-// moment there is a pair of virtual NICs; the question is sent from one and
-// the answer, if any, arrives there. The other one's own arp_ignore is 0, so it
-// is conf/all that is tried, which no device can undercut.
+// This file tests that the kernel does not answer ARP for a virtual IP on lo. A host cannot probe itself over its own
+// NIC, so the test creates a temporary veth pair, and sends requests from one end to the other. That end has
+// arp_ignore=0, so the test covers conf/all, the minimum for every device.
 //
-// Silence proves nothing by itself, so the probed NIC has an address that the
-// kernel does answer for. Its answer shows that the pair works, and, since frames
-// keep their order, that every question before has been dealt with.
+// Silence proves nothing by itself, so the last request is for a control address, for which the kernel must answer.
+// That answer shows that the pair works and, since frames keep their order, that all earlier requests were handled.
 const (
 	askedDevice  = "systole-arp0"
 	askingDevice = "systole-arp1"
@@ -39,11 +35,10 @@ const (
 // control is the address the probed NIC has: the dummy address of RFC 7600.
 var control = netip.AddrFrom4([4]byte{192, 0, 0, 8})
 
-// errNoProbe: this kernel cannot be asked in this way. Its settings are checked anyway.
+// errNoProbe means that the test is not possible on this kernel. Its settings are checked anyway.
 var errNoProbe = errors.New("cannot test whether the kernel answers ARP requests")
 
-// testARP asks the kernel for each IPv4 address and returns one it answers for,
-// or an invalid one when it keeps quiet about all.
+// testARP returns an IPv4 address for which the kernel answers ARP requests, or the zero value if there is none.
 func testARP(ctx context.Context, dir string, vips []netip.Addr) (netip.Addr, error) {
 	answered, err := askKernel(ctx, dir, vips)
 	if err != nil {

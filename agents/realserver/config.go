@@ -24,11 +24,11 @@ const (
 type config struct {
 	mode    mode
 	vips    []netip.Addr
-	nic     string // "" is by mode and family
+	nic     string // "" chooses the device by mode and family
 	gateway netip.Addr
 	ports   []uint16
-	drain   time.Duration
-	backend string
+	drain   time.Duration // the parameter drain_timeout
+	backend string        // a resource that the server's requests depend on
 }
 
 // read checks the parameters. Of the machine, it looks up only the main name of the device.
@@ -86,7 +86,7 @@ func words(s string) []string {
 	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r == ' ' || r == '\t' || r == '\n' })
 }
 
-// device is where a virtual address belongs when this node is only a real server.
+// device returns where a virtual address belongs when this node is only a real server.
 func (c config) device(vip netip.Addr) string {
 	switch {
 	case c.nic != "":
@@ -99,7 +99,7 @@ func (c config) device(vip netip.Addr) string {
 	return loopback
 }
 
-// local are the addresses this node must hold: none behind masquerading.
+// local returns the addresses that this node must hold: none in NAT mode.
 func (c config) local() []netip.Addr {
 	if c.mode == nat {
 		return nil
@@ -107,18 +107,14 @@ func (c config) local() []netip.Addr {
 	return c.vips
 }
 
-// sysctlRule is one kernel setting (below /proc/sys) and the values that will do. The
-// first is written when the present one is none of them.
+// sysctlRule is a setting below /proc/sys with its accepted values. The first is written if the present one is not accepted.
 type sysctlRule struct {
 	key      string
 	accepted []string
 }
 
-// sysctlRules are the settings of the mode. towards is the device to the gateway.
-//
-// The kernel takes the larger of all and the device for arp_ignore, arp_announce
-// and rp_filter (Documentation/networking/ip-sysctl.rst), so all decides what
-// no device may undercut.
+// sysctlRules returns the settings that the mode needs. towards is the device that leads to the gateway. For
+// arp_ignore, arp_announce and rp_filter, the kernel uses the larger of conf/all and the device's own value.
 func (c config) sysctlRules(towards string) []sysctlRule {
 	var ns []sysctlRule
 	add := func(family, setting string, devices []string, accepted ...string) {
@@ -131,14 +127,14 @@ func (c config) sysctlRules(towards string) []sysctlRule {
 			add("ipv4", "arp_ignore", []string{"all", d}, arpIgnoreValues...)
 			add("ipv4", "arp_announce", []string{"all", d}, "2")
 			if c.mode == tunnel {
-				// The reply's way is not back through the tunnel: a strict filter drops the
-				// request. 2 on the device also beats a 1 of all.
+				// Replies do not go back through the tunnel, so a strict filter would drop the requests. 2 overrides a
+				// 1 in conf/all.
 				add("ipv4", "rp_filter", []string{d}, "2")
 			}
 		}
 	}
 	if c.gateway.Is4() && towards != "" {
-		// On one network the director tells its senders of the shorter way; replies on it are lost.
+		// On a shared network, the director's redirects would make replies bypass it.
 		add("ipv4", "accept_redirects", []string{"all", towards}, "0")
 	}
 	if c.gateway.Is6() && towards != "" {
@@ -148,6 +144,5 @@ func (c config) sysctlRules(towards string) []sysctlRule {
 	return slices.CompactFunc(ns, func(a, b sysctlRule) bool { return a.key == b.key })
 }
 
-// arpIgnoreValues are the values of arp_ignore by which a device does not answer for an
-// address that another one holds; 3 and above 8 do not keep quiet for one of lo.
+// arpIgnoreValues are the values of arp_ignore with which a device does not answer for an address on lo.
 var arpIgnoreValues = []string{"1", "2", "8"}

@@ -12,8 +12,7 @@ import (
 	"systole/resources"
 )
 
-// settle is how long nothing must be left before the address goes: until then the
-// director may not have heard yet, and still send new connections here.
+// settle is how long there must be no connections before the address goes. The director may not know of the drain yet.
 const settle = time.Second
 
 const (
@@ -22,7 +21,7 @@ const (
 	reserve = 2 * time.Second
 )
 
-// cannotFinish says that the requests of a server with a backend wait in vain, and a drain would delay the recovery.
+// cannotFinish reports whether a drain is pointless, because the backend is down or the stop is a recovery.
 func (a *Agent) cannotFinish(ctx context.Context, c config) bool {
 	if c.backend == "" {
 		return false
@@ -31,7 +30,8 @@ func (a *Agent) cannotFinish(ctx context.Context, c config) bool {
 	return backendDown || resources.OccasionOf(ctx) == resources.Recovery
 }
 
-// awaitRequests gives the director time to hear of the drain. It then ends each connection between two requests.
+// awaitRequests waits for delay, so that the director learns of the drain. It then ends each connection between two
+// requests.
 func (a *Agent) awaitRequests(ctx context.Context, c config, delay time.Duration) {
 	select {
 	case <-ctx.Done():
@@ -84,15 +84,14 @@ var busyStates = []uint8{
 // timeWait is how long the kernel remembers a connection that was closed here (TCP_TIMEWAIT_LEN, net/tcp.h).
 const timeWait = 60 * time.Second
 
-// Of a closed connection that is remembered (net/ipv4/inet_diag.c).
+// These identify a connection in TIME_WAIT (net/ipv4/inet_diag.c).
 const (
 	stateTimeWait = 6
 	timerTimeWait = 3
 )
 
-// busy tells whether data may still go over a connection, or it has been there
-// within the time settle: short ones fall between two looks, and yet say that the
-// director goes on sending. Behind NAT that cannot be told from its own checks.
+// busy reports whether a connection may still carry data, or was closed within settle. A short one falls between two
+// polls, but shows that the director is still sending. Behind NAT, it could be one of the director's checks.
 func (c config) busy(s netquery.Socket) bool {
 	if s.State == stateTimeWait && s.Timer == timerTimeWait && c.mode != nat {
 		return s.Expires > timeWait-settle
@@ -100,7 +99,7 @@ func (c config) busy(s netquery.Socket) bool {
 	return slices.Contains(busyStates, s.State)
 }
 
-// maxCounted bounds the work of one look. The number is only reported.
+// maxCounted bounds the work of one poll. The number is only reported.
 const maxCounted = 1000
 
 // connections counts the local ends of TCP connections to the service, up to [mostCounted].
@@ -134,7 +133,7 @@ func (c config) sockets() (all []netquery.Sockets) {
 	return all
 }
 
-// serves tells whether a connection with this local end belongs to the service.
+// serves reports whether a connection with this local end belongs to the service.
 func (c config) serves(ip netip.Addr, port uint16) bool {
 	if c.mode == nat {
 		return slices.Contains(c.ports, port)

@@ -25,8 +25,7 @@ type ledger struct {
 	Users map[string][]string `json:"users"`
 	// Settings has the changed settings, by their path below /proc/sys.
 	Settings map[string]change `json:"settings"`
-	// Draining has the resources that have asked the director for no new connections, with a node attribute. When they run
-	// again, the attribute must be removed.
+	// Draining has the resources whose drain attribute is set. When they run again, the attribute must be removed.
 	Draining map[string]bool `json:"told,omitempty"`
 }
 
@@ -56,7 +55,7 @@ func (l *ledger) enter(user string, needs []sysctlRule, now map[string]string, t
 	return write
 }
 
-// runs says whether the resource was started here and not stopped since.
+// runs reports whether the resource was started here and not stopped since.
 func (l *ledger) runs(user string) bool { return l.Users[user] != nil }
 
 // setDraining records whether the resource has asked for no new connections.
@@ -71,7 +70,7 @@ func (l *ledger) setDraining(user string, draining bool) {
 	l.Draining[user] = true
 }
 
-// onlyUser says whether no other resource needs a thing.
+// onlyUser reports whether no other resource needs a thing.
 func (l *ledger) onlyUser(user, thing string) bool {
 	for other, keys := range l.Users {
 		if other != user && slices.Contains(keys, thing) {

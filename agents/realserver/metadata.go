@@ -2,7 +2,7 @@ package realserver
 
 import "systole/resources"
 
-// Metadata describes the agent.
+// Metadata describes the agent's parameters and actions.
 var Metadata = resources.Metadata{
 	Name: "realserver", Version: "1.0", API: "1.0",
 	Short: "Makes this node a real server behind an LVS director",

@@ -1,11 +1,8 @@
-// Package realserver is the agent ocf:systole:realserver: a node behind an LVS
-// director. See DESIGN.md.
+// Package realserver is the agent ocf:systole:realserver: a node behind an LVS director. See DESIGN.md.
 //
-// The order is the point. On start the kernel is made to keep quiet about the
-// virtual address before the address appears; on stop the director sends
-// nothing new, then connections end, then the address goes, then the kernel
-// gets its settings back. What was changed is in a ledger in /run, shared by all
-// real servers of the node. No goroutine outlives an operation.
+// The order matters. A start turns off ARP for the virtual IP before it adds the address. A stop has the director send
+// no new connections, waits for the open ones, removes the address, and then restores the sysctls. All changes are
+// recorded in a ledger in /run, which the node's resources share. No goroutine outlives an operation.
 package realserver
 
 import (
@@ -33,25 +30,22 @@ import (
 type Config struct {
 	// Dir is for the ledger (/run/resource-agents).
 	Dir string
-	// Attribute sets a transient attribute of the node, or removes it when value
-	// is "". nil means that nobody would heed it: then a stop does not wait for
-	// the director.
+	// Attribute sets a transient node attribute, or removes it for "". If it is nil, a stop does not wait for the director.
 	Attribute func(ctx context.Context, op resources.Op, name, value string) error
-	// Lease; nil means always. Without it a stop does not drain: there is no
-	// director to tell, and no time.
+	// Lease is the node lease; nil means always valid. After it has expired, a stop does not drain.
 	Lease resources.Lease
-	// Runs says whether a primitive is active on any working node; nil means that it is.
+	// Runs reports whether a primitive is active on any working node; nil means that it is.
 	Runs func(primitive string) bool
-	Log  *slog.Logger // nil discards
+	Log  *slog.Logger // nil discards the log
 }
 
 // Agent is safe for concurrent use.
 type Agent struct {
 	cfg     Config
-	arpTest func(ctx context.Context, dir string, vips []netip.Addr) (netip.Addr, error) // answers
+	arpTest func(ctx context.Context, dir string, vips []netip.Addr) (netip.Addr, error) // testARP, except in tests
 }
 
-// New makes the agent.
+// New returns an agent with this configuration.
 func New(cfg Config) *Agent {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -63,10 +57,10 @@ func New(cfg Config) *Agent {
 // that stops asks for no new connections; the resource's id follows.
 const DrainAttribute = resources.DrainAttribute
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (a *Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	user, note := cmp.Or(op.Instance, op.Resource), ""
 	c, err := read(op.Params)
@@ -94,7 +88,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return resources.Result{Output: note}
 }
 
-// ledgerItems are what the ledger counts besides settings.
+// ledgerItems returns the names of the routes and addresses that the resource records in the ledger.
 func (c config) ledgerItems() []string {
 	names := c.routing()
 	for _, vip := range c.local() {
@@ -114,7 +108,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op, user strin
 		if err != nil {
 			return "", err
 		}
-		if len(have) > 0 { // ours from before, or the director's: then it is on its NIC
+		if len(have) > 0 { // from an earlier start, or on a NIC because this node is the director
 			continue
 		}
 		if err := addAddress(vip, c.device(vip)); err != nil {
@@ -159,9 +153,8 @@ func (a *Agent) Restorer(op resources.Op) func(context.Context) error {
 	}
 }
 
-// undrain removes the attribute of the last stop, now that the address is here. When
-// the cluster does not take it, the node stays drained, which is safe, and the
-// next monitor tries again.
+// undrain removes the drain attribute that the last stop set. If that fails, the node stays drained, which is safe, and
+// the next monitor tries again.
 func (a *Agent) undrain(ctx context.Context, op resources.Op, user string) (note string) {
 	l, err := readLedger(a.cfg.Dir)
 	if err != nil || !l.Draining[user] || a.cfg.Attribute == nil {
@@ -195,7 +188,7 @@ func join(notes ...string) string {
 	return strings.Join(slices.DeleteFunc(notes, func(s string) bool { return s == "" }), "; ")
 }
 
-// applySysctls makes the kernel keep quiet about the addresses, before they appear.
+// applySysctls saves and changes the settings that keep the kernel from answering ARP for the addresses.
 func (a *Agent) applySysctls(ctx context.Context, c config, user string) error {
 	for _, vip := range c.local() {
 		if c.mode != tunnel {
@@ -233,8 +226,7 @@ func (a *Agent) applySysctls(ctx context.Context, c config, user string) error {
 	return err
 }
 
-// wrongSetting says which setting lets the kernel answer for an address of another
-// device, or else breaks the mode; "" when none does.
+// wrongSetting describes a setting that lets the kernel answer ARP, or that breaks the mode. It returns "" if all are right.
 func (c config) wrongSetting(needs []sysctlRule) (string, error) {
 	wrong, err := unmet(needs)
 	if err != nil || wrong != "" {
@@ -268,7 +260,7 @@ func (a *Agent) stop(ctx context.Context, c config, op resources.Op, user string
 	}
 	now := map[string]string{}
 	for key := range b.Settings {
-		now[key], _ = sysctl(key) // of a device that is gone: nothing to restore
+		now[key], _ = sysctl(key) // a device that has gone has nothing to restore
 	}
 	// The kernel first: if this process ends in between, the next stop does it again.
 	before := b.ledger.clone()
@@ -279,8 +271,7 @@ func (a *Agent) stop(ctx context.Context, c config, op resources.Op, user string
 	return note, b.save()
 }
 
-// stopWithoutLedger is a stop without a ledger to go by: what could harm goes, the settings
-// that keep the node quiet stay, and the file is put aside.
+// stopWithoutLedger removes the addresses and routes, leaves the sysctls, and renames the damaged ledger.
 func (a *Agent) stopWithoutLedger(c config, why error) (note string, err error) {
 	everything := func(string) bool { return true }
 	path := filepath.Join(a.cfg.Dir, ledgerName)
@@ -288,8 +279,7 @@ func (a *Agent) stopWithoutLedger(c config, why error) (note string, err error) 
 	return why.Error(), errors.Join(c.removeAddresses(everything), c.removeRoutes(everything), os.Rename(path, path+".damaged"))
 }
 
-// removeAddresses takes the addresses away that nobody else relies on. One that an
-// active director has on a NIC is not ours.
+// removeAddresses removes the addresses that no other resource needs. It leaves one that a director has on a NIC.
 func (c config) removeAddresses(alone func(thing string) bool) error {
 	var errs []error
 	for _, vip := range c.local() {
@@ -300,11 +290,10 @@ func (c config) removeAddresses(alone func(thing string) bool) error {
 	return errors.Join(errs...)
 }
 
-// attributeWait bounds telling the director where the next monitor tells it again.
+// attributeWait bounds the removal of the drain attribute.
 const attributeWait = 5 * time.Second
 
-// drain has the director send nothing new and waits for what is there, within one
-// limit for both. Nothing that goes wrong here keeps the stop from going on.
+// drain asks the director for no new connections, and waits for the open ones, within one limit. It never fails the stop.
 func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user string) (note string) {
 	limit := c.drain
 	if end, ok := ctx.Deadline(); ok {
@@ -407,7 +396,7 @@ func unknown(err error) resources.Result {
 	return resources.Result{Status: resources.StatusError, Code: resources.ErrGeneric, Reason: err.Error()}
 }
 
-// Watch notices that a virtual address has gone.
+// Watch returns true as soon as a virtual address has gone.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	c, err := read(op.Params)
 	if err != nil || len(c.local()) == 0 {

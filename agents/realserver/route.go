@@ -1,6 +1,7 @@
 package realserver
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/fnv"
@@ -16,31 +17,24 @@ import (
 	"systole/agents/netquery"
 )
 
-// Behind a masquerading director every reply must pass it again. Two ways:
-//
-// With ports, rules send replies from these ports to a table of their own whose
-// only route is the director. They hold for clients on this node's own network
-// too, and the node's other traffic is left alone.
-//
-// Without, two routes that together cover everything, each more specific than a
-// default route, lead to the director. The default route stays as it is, so
-// nothing has to be remembered.
-//
-// Rules and routes bear a protocol number, by which they are known as ours.
+// This file routes replies back through a NAT director. If ports are configured, policy rules send the replies from
+// those ports to a separate table, whose only route leads to the director. That covers clients on the local network
+// too, and leaves other traffic alone. Without ports, two /1 routes override the default route, which stays as it is.
+// Our rules and routes are marked with a protocol number.
 const (
 	ownProtocol  = 83   // of routes and rules; not in rtnetlink.h, which leaves 64..185 to anybody
 	rulePriority = 8300 // before main (32766)
 	tablesFrom   = 0x53000000
 )
 
-// table is the routing table of a gateway's replies: the same on every start.
+// table returns the routing table of a gateway's replies: the same on every start.
 func table(gateway netip.Addr) int {
 	h := fnv.New32a()
-	h.Write(gateway.AsSlice()) // a hash takes everything
+	h.Write(gateway.AsSlice()) // a hash never fails
 	return tablesFrom | int(h.Sum32()&0xffffff)
 }
 
-// gatewayDevice is the device on which the gateway is a neighbour.
+// gatewayDevice returns the device on which the gateway is a neighbour.
 func (c config) gatewayDevice() (string, error) {
 	if !c.gateway.IsValid() {
 		return "", nil
@@ -50,7 +44,7 @@ func (c config) gatewayDevice() (string, error) {
 	}
 	routes, err := netlink.RouteGet(c.gateway.AsSlice())
 	if err != nil || len(routes) == 0 {
-		return "", fmt.Errorf("there is no route to the gateway %v: the gateway must be on a directly connected network (%w)", c.gateway, orUnreachable(err))
+		return "", fmt.Errorf("there is no route to the gateway %v: the gateway must be on a directly connected network (%w)", c.gateway, cmp.Or[error](err, syscall.ENETUNREACH))
 	}
 	if routes[0].Gw != nil {
 		return "", fmt.Errorf("the gateway %v can be reached only through the router %v: the gateway must be on a directly connected network", c.gateway, routes[0].Gw)
@@ -65,14 +59,7 @@ func (c config) gatewayDevice() (string, error) {
 	return link.Attrs().Name, nil
 }
 
-func orUnreachable(err error) error {
-	if err == nil {
-		return syscall.ENETUNREACH
-	}
-	return err
-}
-
-// routes are the ones this configuration needs.
+// routes returns the ones this configuration needs.
 func (c config) routes(device string) ([]netlink.Route, error) {
 	if !c.gateway.IsValid() {
 		return nil, nil
@@ -99,7 +86,7 @@ func (c config) routes(device string) ([]netlink.Route, error) {
 	return []netlink.Route{low, high}, nil
 }
 
-// rules are the ones this configuration needs, one for each port and protocol.
+// rules returns the ones this configuration needs, one for each port and protocol.
 func (c config) rules() []netlink.Rule {
 	var rs []netlink.Rule
 	if !c.gateway.IsValid() {
@@ -116,7 +103,7 @@ func (c config) rules() []netlink.Rule {
 	return rs
 }
 
-// things are the names under which the ledger counts who relies on the routing.
+// routing returns the names under which the ledger records the routes and rules.
 func (c config) routing() []string {
 	if !c.gateway.IsValid() {
 		return nil
@@ -135,7 +122,7 @@ func ruleName(gateway netip.Addr, port uint16) string {
 	return fmt.Sprintf("rule via %v port %d", gateway, port)
 }
 
-// addRoutes sends replies to the gateway.
+// addRoutes adds the routes and rules that send replies to the gateway.
 func (c config) addRoutes(device string) error {
 	routes, err := c.routes(device)
 	if err != nil {
@@ -182,7 +169,7 @@ func (c config) missing() (string, error) {
 	return "", nil
 }
 
-// routesThere are our routes through the gateway in the table the configuration uses.
+// routesThere returns our routes through the gateway in the table the configuration uses.
 func (c config) routesThere() ([]netquery.Route, error) {
 	in := unix.RT_TABLE_MAIN
 	if len(c.ports) > 0 {

@@ -64,8 +64,7 @@ func unmet(needs []sysctlRule) (string, error) {
 	return strings.Join(wrong, "; "), nil
 }
 
-// findAnsweringDevice names a device that would answer ARP for an address of another one
-// in spite of conf/all: its own value is larger and means something else.
+// findAnsweringDevice describes a device whose own arp_ignore overrides conf/all and lets it answer, or returns "".
 func findAnsweringDevice() (string, error) {
 	devices, err := os.ReadDir(filepath.Join(procSys, "net/ipv4/conf"))
 	if err != nil {

@@ -53,7 +53,7 @@ func (c config) open() (listeners []net.Listener, err error) {
 	return listeners, dropRoot()
 }
 
-// dropRoot matters because a database admits whoever connects to its Unix socket as root.
+// dropRoot switches to the user nobody, because a database admits whoever connects to its Unix socket as root.
 func dropRoot() error {
 	if os.Geteuid() != 0 {
 		return nil

@@ -9,9 +9,7 @@ import (
 	"systole/resources"
 )
 
-// This file has the agent's parameters.
-
-// Metadata describes the agent.
+// Metadata describes the agent's parameters and actions.
 var Metadata = resources.Metadata{
 	Name: "relay", Version: "1.0", API: "1.0",
 	Short: "Passes connections on to another socket",

@@ -15,8 +15,6 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file opens sockets.
-
 // endpoint is the path of a Unix socket, or ADDRESS:PORT.
 type endpoint string
 
@@ -26,7 +24,7 @@ const (
 	attemptPause   = 100 * time.Millisecond
 )
 
-// keepAlive outlasts a pause that the cluster rides out. A successor answers the first probe with a reset.
+// keepAlive detects a dead server, but outlasts a pause that the cluster rides out. A new owner answers with a reset.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 10}
 
 func (e endpoint) isFile() bool { return filepath.IsAbs(string(e)) }
@@ -43,7 +41,7 @@ func (e endpoint) exists() bool {
 	return err == nil && info.Mode().Type() == fs.ModeSocket
 }
 
-// removeIfStale leaves the socket of a living server alone.
+// removeIfStale removes a socket file at which nobody listens.
 func (e endpoint) removeIfStale() {
 	if !e.isFile() || !e.exists() {
 		return

@@ -24,10 +24,10 @@ type Agent struct {
 	Dir string // for pid files
 }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	c, err := read(op.Params)
 	if err != nil {
@@ -72,5 +72,5 @@ func (c config) stop(ctx context.Context, p resident.Process) error {
 	return nil
 }
 
-// Watch notices the end of the process.
+// Watch blocks until ctx is done, or returns true at the exit of the process.
 func (a Agent) Watch(ctx context.Context, op resources.Op) bool { return kind.Of(a.Dir, op).Wait(ctx) }

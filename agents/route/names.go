@@ -18,7 +18,7 @@ var (
 	protocols = map[string]int{"kernel": unix.RTPROT_KERNEL, "boot": unix.RTPROT_BOOT, "static": unix.RTPROT_STATIC, "dhcp": unix.RTPROT_DHCP, "ra": unix.RTPROT_RA}
 )
 
-// number is a name of a table, or a number.
+// number parses a number, or returns the number of one of the names.
 func number(names map[string]int, s string) (int, error) {
 	if n, ok := names[s]; ok {
 		return n, nil
@@ -30,7 +30,7 @@ func number(names map[string]int, s string) (int, error) {
 	return int(n), nil
 }
 
-// tableNumber also knows the names that the administrator has given to ip-route(8).
+// tableNumber is like number for a routing table, and also knows the names in /etc/iproute2.
 func tableNumber(name string) (int, error) {
 	n, err := number(tables, name)
 	if err == nil {
@@ -58,7 +58,7 @@ func parseTables(text string) map[string]int {
 	return numbers
 }
 
-// anywhere is the destination of a default route.
+// anywhere returns the destination of a default route.
 func anywhere(v6 bool) netip.Prefix {
 	if v6 {
 		return netip.PrefixFrom(netip.IPv6Unspecified(), 0)
@@ -105,7 +105,7 @@ func sameIP(have, want netip.Addr) bool {
 	return have == want
 }
 
-// words joins what is set, for messages.
+// words joins pairs of a label and a value for a message, and skips those without a value.
 func words(pairs ...string) string {
 	var b []string
 	for i := 0; i+1 < len(pairs); i += 2 {

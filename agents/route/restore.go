@@ -53,7 +53,7 @@ func whileUp(device int, start func() error) func(context.Context) error {
 	}
 }
 
-// Watch notices that a route has lost the source address.
+// Watch returns true as soon as a route has lost the source address.
 func (Source) Watch(ctx context.Context, op resources.Op) bool {
 	s, err := readSource(op.Params)
 	if err != nil {

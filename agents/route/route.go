@@ -27,10 +27,10 @@ import (
 // Route is the agent of routes. It has no state and is safe for concurrent use.
 type Route struct{}
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (Route) MetaData(context.Context) ([]byte, error) { return RouteMetadata.XML(), nil }
 
-// route is one as configured.
+// route holds the parameters of a Route resource.
 type route struct {
 	to      netip.Prefix
 	device  string
@@ -39,10 +39,10 @@ type route struct {
 	table   int
 	metric  int  // 0 is the kernel's choice
 	onlink  bool // the gateway is on the device, whatever its subnets are
-	skip    bool // this node does without it
+	skip    bool // the parameter skip: this node needs no such route
 }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (Route) Execute(ctx context.Context, op resources.Op) resources.Result {
 	r, err := readRoute(op.Params)
 	if err != nil {
@@ -66,7 +66,7 @@ func (Route) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return ocferr.Result(ctx, err)
 }
 
-// skipped answers for a route that this node does without: there is nothing to find, and nothing that can fail.
+// skipped returns the result for a skipped route: a probe finds it stopped, and everything else succeeds.
 func skipped(op resources.Op) resources.Result {
 	if op.IsProbe() {
 		return resources.Result{Code: resources.NotRunning}
@@ -177,7 +177,7 @@ func (r route) String() string {
 	return words("route to", r.to.String(), "via", gateway, "dev", r.device, "src", source)
 }
 
-// toNetlink is the route for the kernel.
+// toNetlink converts the route for the kernel.
 func (r route) toNetlink() (netlink.Route, error) {
 	n := netlink.Route{Dst: ipNet(r.to), Table: r.table, Family: int(netquery.FamilyOf(r.to.Addr())),
 		Protocol: unix.RTPROT_STATIC, Priority: r.metric}
@@ -239,7 +239,7 @@ func (r route) find() (*netquery.Route, error) {
 	return nil, err
 }
 
-// competesWith says whether a route to the same destination is of this one's kind and metric.
+// competesWith reports whether a route to the same destination is of this one's kind and metric.
 func (r route) competesWith(have netquery.Route) bool {
 	return have.Type == unix.RTN_UNICAST && (r.metric == 0 || have.Metric == r.metric)
 }
@@ -258,7 +258,7 @@ func (r route) start() error {
 	}
 	err = netlink.RouteAdd(&n)
 	if errors.Is(err, unix.EEXIST) {
-		others, _ := table.To(r.to) // then the kernel's message has to do
+		others, _ := table.To(r.to) // on an error, the kernel's message is used
 		if i := slices.IndexFunc(others, r.competesWith); i >= 0 {
 			return fmt.Errorf("%v: a conflicting route exists: %v; remove that route", r, describe(others[i]))
 		}

@@ -19,20 +19,20 @@ import (
 // concurrent use.
 type Source struct{}
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (Source) MetaData(context.Context) ([]byte, error) { return SourceMetadata.XML(), nil }
 
-// source is one as configured.
+// source holds the parameters of an IPsrcaddr resource.
 type source struct {
 	ip     netip.Addr
-	bits   int // of the subnet; -1 is by its route
+	bits   int // the subnet's prefix length; -1 takes it from the route
 	to     netip.Prefix
 	proto  int // -1 is any
 	metric int // -1 is any
 	table  int
 }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (Source) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := readSource(op.Params)
 	if err != nil {
@@ -95,18 +95,18 @@ func readSource(params map[string]string) (source, error) {
 	return s, errors.Join(errs...)
 }
 
-// sourceState is what the kernel has of it.
+// sourceState is what the kernel has for the resource.
 type sourceState struct {
 	here   bool             // the address is on this node
 	routes []netquery.Route // to the destination; one, where metric or proto choose
-	subnet *netquery.Route  // of the address itself; nil without one
+	subnet *netquery.Route  // the route to the address's own subnet, or nil
 }
 
 func (s source) routes() netquery.Routes {
 	return netquery.Routes{Family: netquery.FamilyOf(s.ip), Table: s.table}
 }
 
-// find returns all that the kernel has.
+// find reads the state from all routes to the destination.
 func (s source) find() (sourceState, error) {
 	all, err := s.routes().To(s.to)
 	if err != nil {
@@ -149,7 +149,7 @@ func (s source) stateFrom(all []netquery.Route) (f sourceState, err error) {
 	return f, err
 }
 
-// usual is the address the kernel prefers on a device without this agent. It is zero if there is none but ours.
+// usual returns the address the kernel prefers on a device without this agent. It is zero if there is none but ours.
 func (s source) usual(device int) (netip.Addr, error) {
 	all, err := netquery.Addresses(device, netquery.FamilyOf(s.ip))
 	for _, a := range all {

@@ -5,12 +5,12 @@ import (
 	"log/slog"
 	"net/netip"
 	"sync"
-	"time"
+
+	"systole/agents/internal/retry"
 )
 
-// announcers tell the link again and again where the addresses of this node
-// are. Each address has at most one, with a goroutine that ends with stop, when
-// the address or the lease is gone, or with close.
+// announcers runs the goroutines that repeat the ARP or neighbour announcements, at most one for each address. A
+// goroutine ends with end or close, or when its address or the lease is gone.
 type announcers struct {
 	mu      sync.Mutex
 	running map[netip.Addr]*announcer
@@ -42,7 +42,7 @@ func (as *announcers) start(ip netip.Addr, run func(context.Context)) {
 	})
 }
 
-// active tells whether the address is being announced.
+// active reports whether the address is being announced.
 func (as *announcers) active(ip netip.Addr) bool {
 	as.mu.Lock()
 	defer as.mu.Unlock()
@@ -73,8 +73,7 @@ func (as *announcers) close() {
 	as.tasks.Wait()
 }
 
-// repeat announces count times, an interval apart, then once each refresh. It
-// makes sure of the right to before every frame, and ends when it is gone.
+// repeat announces count times, an interval apart, and then once per refresh. It ends as soon as mine returns false.
 func (c config) repeat(ctx context.Context, log *slog.Logger, p attachPoint, count int, mine func() bool) {
 	s, err := openSocket(p, 0)
 	if err != nil {
@@ -89,14 +88,7 @@ func (c config) repeat(ctx context.Context, log *slog.Logger, p attachPoint, cou
 				return
 			}
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
-			return
-		case <-timer.C:
-		}
-		if !mine() {
+		if !retry.Sleep(ctx, wait) || !mine() {
 			return
 		}
 		if err := c.announce(s, p); err != nil {

@@ -12,13 +12,13 @@ import (
 	"systole/agents/internal/frame"
 )
 
-// This file tells a host that has an address from a network that answers in a host's name (RFC 9161).
-// A host answers a probe that is sent to its own MAC address, and ignores one that is sent to another. The network answers both or neither.
+// This file distinguishes a host that has an address from a switch that answers ARP on its behalf (RFC 9161). A host
+// answers a probe to its own MAC address, and ignores one to another. A switch answers both, or neither.
 
-// Station is a MAC address that an answer has named.
+// Station is a MAC address that has answered for an address.
 type Station struct {
 	MAC string
-	// Relayed says that the answer has come from the network, so the station itself may be off.
+	// Relayed is true if the network has answered as a proxy, so the host itself may be off.
 	Relayed bool
 }
 
@@ -28,11 +28,11 @@ var decoy = net.HardwareAddr{0x02, 's', 'y', 's', 't', 0}
 const (
 	verifyProbes = 2 // one may get lost
 	verifyWait   = 2 * probeTimeout
-	maxVerified  = 8 // stations; the answers of further ones are believed
+	maxVerified  = 8 // the answers of further hosts count as their own
 )
 
-// probeLocks has a lock for each address that this process has asked for. An answer does not say which probe it is for, and every
-// socket receives it. So whoever counts answers holds the lock alone, and all others who send probes share it.
+// probeLocks has a lock for each address that this process has probed. An answer does not say which probe it is for,
+// and every socket receives it. So counting answers takes the write lock, and all other probes take the read lock.
 var probeLocks sync.Map
 
 func (c config) probeLock() *sync.RWMutex {
@@ -40,7 +40,7 @@ func (c config) probeLock() *sync.RWMutex {
 	return lock.(*sync.RWMutex)
 }
 
-// responders collects all answers for the address. Without verify it sends only one frame.
+// responders returns all who answer for the address. With verify, it also tests whether each answer is relayed.
 func (c config) responders(ctx context.Context, p attachPoint, verify bool) (all []Station, err error) {
 	macs, err := c.askAll(p)
 	if err != nil {
@@ -95,7 +95,7 @@ func (c config) relayed(p attachPoint, mac string) (bool, error) {
 	return toDecoy >= direct, err
 }
 
-// probe asks one station for the address, or all if to is nil.
+// probe builds a probe for the address, to one MAC address, or to all if to is nil.
 func (c config) probe(p attachPoint, to net.HardwareAddr) (b []byte) {
 	if c.ip.Is6() {
 		b = frame.Detect(p.hw(), c.ip).Marshal()
@@ -148,7 +148,7 @@ func (c config) macInAnswer(b []byte) net.HardwareAddr {
 	return n.Source
 }
 
-// SetProxies names, for each address, the stations that answer for it without having it. They do not keep it from starting.
+// SetProxies sets the MAC addresses of the known ARP proxies for each address. They do not keep it from starting.
 func (n *Networks) SetProxies(macs map[string][]string) {
 	proxies := map[netip.Addr][]string{}
 	for text, some := range macs {
@@ -165,7 +165,7 @@ func (n *Networks) IsProxy(ip netip.Addr, mac string) bool {
 	return proxies != nil && slices.Contains((*proxies)[ip], mac)
 }
 
-// conflictingHost is holder without the answers of the network. In doubt, an answer counts.
+// conflictingHost is like holder, but ignores the answers of proxies. An answer that cannot be verified counts.
 func (a *Agent) conflictingHost(ctx context.Context, c config, p attachPoint, count conflictScope) (string, error) {
 	who, err := c.holder(ctx, p, count)
 	if who == "" {

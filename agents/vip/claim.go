@@ -10,7 +10,7 @@ import (
 	"systole/agents/internal/retry"
 )
 
-// This file takes an address over from a router outside the cluster. It never lets the start go on while that one answers.
+// This file takes an address over from a VRRP router outside the cluster. The start never goes on while that router answers.
 
 // Claim asks the routers that share an address to give it up, until release is called. release is nil if the address is not shared.
 type Claim func(context.Context, netip.Addr) (release func(), err error)

@@ -11,7 +11,7 @@ import (
 
 // This file decides what a stop does for the clients of the address. agents/internal/drain/DESIGN.md has the rule.
 
-// drainLimit is for how long a stop that begins now may wait for clients.
+// drainLimit returns for how long a stop that begins now may wait for clients.
 func (c config) drainLimit(ctx context.Context) time.Duration {
 	if deadline, bounded := ctx.Deadline(); bounded {
 		return min(c.drainTimeout, time.Until(deadline)/4)
@@ -19,10 +19,10 @@ func (c config) drainLimit(ctx context.Context) time.Duration {
 	return c.drainTimeout
 }
 
-// contested says that another router may have the address already.
+// contested reports whether another router may have the address already.
 func (a *Agent) contested(c config) bool { return a.cfg.Shared != nil && a.cfg.Shared(c.ip) }
 
-// urgentAfter bounds the wait of [Config.Leaving] like that of the drain.
+// urgentAfter returns a context in which the stop turns urgent at end, or without the lease, or if the address is contested.
 func (a *Agent) urgentAfter(ctx context.Context, c config, end time.Time) context.Context {
 	return resources.WithOccasion(ctx, func() resources.Occasion {
 		if !time.Now().Before(end) || !a.leased() || a.contested(c) {
@@ -48,10 +48,9 @@ func (a *Agent) drain(ctx context.Context, c config, turn drain.Turn) (release f
 // handoverTimeout bounds the wait for the next director's announcement, which usually comes within 0.1 s.
 const handoverTimeout = 3 * time.Second
 
-// awaitSuccessor is for an address that has left the device, but that this machine keeps as a real server. Clients go
-// on sending to this machine until the next director announces the address. What it accepted meanwhile would be unknown
-// to that director, and it would reset the connections of the other real servers. So it does neither until then.
-// It does not block, and a start of the address ends it.
+// awaitSuccessor covers the handover on a director that is also a real server, and so keeps the address on lo. Clients
+// send to this machine until the next director announces the address. Until then, it drops new connections, which that
+// director would not know, and its own resets for other servers' connections. It does not block; a start ends it.
 func (a *Agent) awaitSuccessor(c config, p attachPoint) error {
 	if kept, err := netquery.Assigned(c.ip); !kept || a.cfg.Alone || !p.ethernet() || c.count <= 0 {
 		return err
@@ -78,7 +77,7 @@ func (a *Agent) awaitSuccessor(c config, p attachPoint) error {
 	return nil
 }
 
-// staysOnLoopback says that this machine is a real server, whose connections go on through the next director.
+// staysOnLoopback reports whether this machine is a real server, whose connections go on through the next director.
 func (c config) staysOnLoopback() bool {
 	if c.nic == loopback {
 		return false

@@ -16,31 +16,31 @@ import (
 	"systole/resources"
 )
 
-// config is one address as configured.
+// config holds the parameters of an IPaddr2 resource. Most comments name the parameter.
 type config struct {
 	ip            netip.Addr
-	nic           string // "" is by route
-	bits          int    // prefix length; -1 is by route
+	nic           string // "" chooses the device by route
+	bits          int    // prefix length; -1 takes it from the route
 	broadcast     string // "", "+", "-" or an address
 	label         string
-	lvs           bool
+	lvs           bool // lvs_support: keep the address on lo while it is stopped
 	checkLink     bool
 	linkUp        bool
 	flush         bool
-	count         int
-	interval      time.Duration
-	monitorCount  int
-	refresh       time.Duration
+	count         int           // arp_count: announcements after a start
+	interval      time.Duration // arp_interval: the time between those
+	monitorCount  int           // arp_count_refresh: announcements in each monitor
+	refresh       time.Duration // announce_refresh: the time between later announcements
 	drainTimeout  time.Duration
-	background    bool
-	duplicate     string
+	background    bool   // arp_bg: a start does not wait for the announcements
+	duplicate     string // duplicate_check: "refuse", "warn" or "off"
 	nodad         bool
 	noprefixroute bool
-	preferred     int // seconds; -1 is for ever
+	preferred     int // preferred_lft in seconds; -1 is forever
 	provider      provider
 }
 
-// read checks the parameters. It does not look at the machine.
+// read parses and validates the parameters. It does not access the machine.
 func read(params map[string]string) (config, error) {
 	v, err := Metadata.Resolve(params)
 	if err != nil {
@@ -118,7 +118,7 @@ func prefixLength(s string, most int) (int, error) {
 	return n, nil
 }
 
-// broadcastOf is the broadcast address of an IPv4 subnet, invalid when it has none.
+// broadcastOf returns the broadcast address of an IPv4 subnet, invalid when it has none.
 func broadcastOf(p netip.Prefix) netip.Addr {
 	if !p.Addr().Is4() || p.Bits() > 30 {
 		return netip.Addr{}

@@ -17,7 +17,7 @@ import (
 
 const loopback = "lo"
 
-// attachPoint is where an address is, or is to be.
+// attachPoint is the device and the prefix length that an address has, or will have.
 type attachPoint struct {
 	link netlink.Link
 	bits int

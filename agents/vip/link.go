@@ -34,7 +34,7 @@ func (c config) validate(op resources.Op) error {
 	return c.checkLinkState(p)
 }
 
-// checkLinkState returns nil if the device is good enough for the address.
+// checkLinkState returns an error if link_check is on and the device is down or lacks a carrier that it needs.
 func (c config) checkLinkState(p attachPoint) error {
 	if !c.checkLink || p.device() == loopback {
 		return nil
@@ -48,7 +48,7 @@ func (c config) checkLinkState(p attachPoint) error {
 // carrierTimeout is how long a NIC may negotiate its link.
 const carrierTimeout = 8 * time.Second
 
-// setLinkUp brings the device up, if link_up asks for that. One that was in use has been taken down on purpose, and stays down.
+// setLinkUp brings the device up, if link_up is set. One that was in use has been taken down on purpose, and stays down.
 func (a *Agent) setLinkUp(ctx context.Context, c config) error {
 	if !c.linkUp || c.nic == "" {
 		return nil
@@ -72,7 +72,7 @@ func (a *Agent) setLinkUp(ctx context.Context, c config) error {
 	})
 }
 
-// linkFailure is linked for an active address, which may outlast a short outage. [Agent.Watch] has the monitor repeated meanwhile.
+// linkFailure is like checkLinkState, but tolerates a short outage. [Agent.Watch] has the monitor repeated meanwhile.
 func (a *Agent) linkFailure(c config, p attachPoint, resource string) error {
 	down := c.checkLinkState(p)
 	lasted := a.outages.note(c.scoped(), down)
@@ -102,7 +102,7 @@ func (o *outages) note(ip netip.Addr, down error) time.Duration {
 	return time.Since(o.since[ip])
 }
 
-// isVirtualLink says that a device gets its carrier from a program on this node, such as a VPN or a virtual machine, which may
+// isVirtualLink reports whether a device gets its carrier from a program on this node, such as a VPN or a virtual machine, which may
 // have to start after the address: it is a tun or tap device, or a bridge that has no other ports.
 func isVirtualLink(link netlink.Link) bool {
 	if link.Type() != "bridge" {
@@ -121,7 +121,7 @@ func (*Agent) Ready(params map[string]string) error {
 	return err
 }
 
-// usableDevice says where the address is or is to be, provided that the device is good enough.
+// usableDevice returns the device that has the address or would get it, and an error if its link fails the check.
 func (c config) usableDevice() (p attachPoint, there bool, err error) {
 	if p, there, err = c.locate(); err == nil && !there {
 		p, err = c.chooseDevice()
@@ -132,7 +132,7 @@ func (c config) usableDevice() (p attachPoint, there bool, err error) {
 	return p, there, err
 }
 
-// Watch notices that the address has gone or its device has lost its link.
+// Watch returns true as soon as the address has gone or its device has lost its link.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	c, err := read(op.Params)
 	if err != nil {
@@ -152,7 +152,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 		a.outages.note(c.scoped(), down)
 		return down != nil
 	}
-	// A machine may have thousands of addresses, so each looks only at what may be about itself.
+	// A machine may have thousands of addresses, so each watcher reacts only to messages that may concern it.
 	concerns := func(m syscall.NetlinkMessage) bool {
 		return m.Header.Type == unix.RTM_DELADDR && bytes.Contains(m.Data, c.ip.AsSlice()) || links.Fails(m) && (index == 0 || links.Of(m) == index)
 	}

@@ -2,7 +2,7 @@ package vip
 
 import "systole/resources"
 
-// Metadata describes the agent. The names are those of ocf:heartbeat:IPaddr2,
+// Metadata describes the agent's parameters and actions. The names are those of ocf:heartbeat:IPaddr2,
 // so that its configurations run unchanged.
 var Metadata = resources.Metadata{
 	Name: "IPaddr2", Version: "1.0", API: "1.0",
@@ -64,6 +64,5 @@ var Metadata = resources.Metadata{
 	},
 }
 
-// unsupportedParams are parameters of the foreign agent that this one has not; ignoring
-// them would put the address in the wrong place.
+// unsupportedParams are parameters of ocf:heartbeat:IPaddr2 that are refused: ignoring them would misplace the address.
 var unsupportedParams = []string{"mac", "network_namespace", "unique_clone_address"}

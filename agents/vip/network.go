@@ -17,7 +17,7 @@ import (
 	"systole/agents/netquery"
 )
 
-// This file lets a machine of a pair test its own connection to the network of an address.
+// This file lets a node of a two-node cluster test its own connection to the network of a virtual IP.
 
 // Networks finds the devices of addresses. It remembers them, because a device that is switched off loses its routes.
 // The zero value is ready, and safe for concurrent use.
@@ -30,7 +30,7 @@ type Networks struct {
 type Attachment struct {
 	// Device is "" if none leads there.
 	Device string
-	// Down says that the device fails the agent's link check.
+	// Down is true if the device fails the agent's link check.
 	Down, Loopback bool
 	// Neighbours are the hosts and default routers that the device reaches directly.
 	Neighbours []string
@@ -44,7 +44,7 @@ func (n *Networks) Of(params map[string]string, hosts []string) Attachment {
 	if params == nil {
 		p.link = defaultDevice()
 	} else {
-		c, p, _, _ = locateFromParams(params) // without a place, the last one counts
+		c, p, _, _ = locateFromParams(params) // on an error, the last known device is used
 	}
 	if p.link == nil {
 		p.link = n.lostDevice(c.ip)
@@ -77,7 +77,7 @@ func (n *Networks) lostDevice(ip netip.Addr) (link netlink.Link) {
 
 // addressNear returns an address of the device whose subnet contains ip.
 func (p attachPoint) addressNear(ip netip.Addr) (netquery.Address, bool) {
-	all, _ := netquery.Addresses(p.index(), netquery.FamilyOf(ip)) // then there is none
+	all, _ := netquery.Addresses(p.index(), netquery.FamilyOf(ip)) // on an error, there is none
 	return netquery.Near(all, ip)
 }
 
@@ -87,7 +87,7 @@ func defaultHops(device int) iter.Seq[netquery.Hop] {
 		for _, family := range []netquery.Family{netquery.IPv4, netquery.IPv6} {
 			table := mainTable(family)
 			table.Device = device
-			routes, _ := table.Defaults() // then there is none
+			routes, _ := table.Defaults() // on an error, there is none
 			for _, r := range routes {
 				for _, hop := range r.Hops() {
 					if (device == 0 || hop.Device == device) && !yield(hop) {

@@ -14,8 +14,8 @@ import (
 	"systole/resources"
 )
 
-// This file runs the command that tells a hosting provider where the address is. crm/service/claim says when.
-// The secret goes only into the command's environment, and no error quotes the command's arguments.
+// This file runs the claim command, which has a hosting provider route the address to this node. crm/service/claim
+// decides when. The secret goes only into the command's environment, and no error quotes the command's arguments.
 
 // The parameters of the command.
 const (
@@ -36,7 +36,7 @@ var claimParameters = []resources.Parameter{
 		Long: "After this time, the command is killed and counts as failed."},
 }
 
-// provider is the way to a hosting provider. Without words there is none.
+// provider is the claim command. It has no words if none is configured.
 type provider struct {
 	words   []string
 	secret  string
@@ -75,8 +75,8 @@ func (p provider) installed() error {
 	return nil
 }
 
-// TellProvider runs the claim command of an address once. The command is killed when ctx is done.
-// After a failure, Output has all that the command has said about it, which may include the secret.
+// TellProvider runs the claim command of an address once. The command is killed when ctx is done. After a failure,
+// Output has the command's output, which may include the secret.
 func TellProvider(ctx context.Context, op resources.Op) resources.Result {
 	c, err := read(op.Params)
 	if err != nil {

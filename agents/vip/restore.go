@@ -54,9 +54,9 @@ func (a *Agent) Restorer(op resources.Op) func(context.Context) error {
 	}
 }
 
-// followsOwnAddress says whether the device has a primary IPv4 address in the subnet that is not a virtual IP.
+// followsOwnAddress reports whether the device has a primary IPv4 address in the subnet that is not a virtual IP.
 func (a *Agent) followsOwnAddress(c config, p attachPoint) bool {
-	all, _ := netquery.Addresses(p.index(), netquery.IPv4) // then there is none
+	all, _ := netquery.Addresses(p.index(), netquery.IPv4) // on an error, there is none
 	return slices.ContainsFunc(all, func(other netquery.Address) bool {
 		_, virtual := a.guarded.Load(other.IP)
 		primary := other.Flags&unix.IFA_F_SECONDARY == 0

@@ -11,13 +11,13 @@ import (
 	"systole/agents/internal/frame"
 )
 
-// socket is a raw one on a device.
+// socket is a packet socket on one device, for ARP and neighbour discovery.
 type socket struct {
 	fd    int
 	index int
 }
 
-// openSocket opens one that receives the protocol, or nothing for 0.
+// openSocket opens a socket that receives frames of an EtherType, or none for 0.
 func openSocket(p attachPoint, protocol uint16) (*socket, error) {
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
@@ -32,7 +32,7 @@ func openSocket(p attachPoint, protocol uint16) (*socket, error) {
 	return &socket{fd, p.index()}, nil
 }
 
-// close takes the kernel a grace period of RCU, 10 ms and more: nobody should wait for it.
+// close blocks for an RCU grace period, 10 ms or more, so callers run it in a goroutine.
 func (s *socket) close() { unix.Close(s.fd) }
 
 func (s *socket) send(b []byte) error {
@@ -60,14 +60,13 @@ func (s *socket) receive(deadline time.Time, buf []byte) ([]byte, error) {
 	}
 }
 
-// Bounds of the duplicate check. Stations on a LAN answer within a millisecond.
-// One that answers is asked again: it may be just going.
+// These bound the duplicate check. Hosts on a LAN answer within 1 ms. One that answers is asked again: it may be leaving.
 const (
 	probeTimeout = 20 * time.Millisecond
 	maxProbes    = 3
 )
 
-// conflictScope says which stations count when the link is asked for an address.
+// conflictScope says which hosts count as a conflict for an address.
 type conflictScope int
 
 const (
@@ -75,8 +74,7 @@ const (
 	candidates                      // also those that ask for it at the same time, and may be about to take it
 )
 
-// holder asks the link who else has the address: the station's MAC address,
-// or "" when nobody answers within askWait.
+// holder probes the link, and returns the MAC address of another host that has the address, or "" if none answers.
 func (c config) holder(ctx context.Context, p attachPoint, count conflictScope) (string, error) {
 	if !p.ethernet() {
 		return "", nil
@@ -108,7 +106,7 @@ func (c config) holder(ctx context.Context, p attachPoint, count conflictScope) 
 	return who, nil
 }
 
-// claimant is the station that claims the address by this frame, "" for none.
+// claimant returns the MAC address of the host that claims the address in this frame, or "".
 func (c config) claimant(b []byte, p attachPoint, count conflictScope) string {
 	if c.ip.Is4() {
 		if a, err := frame.ParseARP(b); err == nil && a.Claims(c.ip, p.hw()) && (count == candidates || !a.IsProbe()) {
@@ -122,8 +120,7 @@ func (c config) claimant(b []byte, p attachPoint, count conflictScope) string {
 	return ""
 }
 
-// announce sends one announcement: for IPv4 as request and as reply, since some
-// stations heed only the one and some only the other.
+// announce sends one announcement. For IPv4 it is both a request and a reply, because some hosts heed only one of them.
 func (c config) announce(s *socket, p attachPoint) error {
 	if c.ip.Is6() {
 		return s.send(frame.Unsolicited(p.hw(), c.ip).Marshal())

@@ -1,11 +1,9 @@
-// Package vip is the agent ocf:systole:IPaddr2: a virtual address on a network
-// device, by netlink, announced on the link by gratuitous ARP or unsolicited
-// neighbour advertisements.
+// Package vip is the agent ocf:systole:IPaddr2: a virtual address on a network device, announced by gratuitous ARP or
+// unsolicited neighbour advertisements.
 //
-// Everything is idempotent and adopts what is there. The address is handed to
-// the guard before it is added, so that it falls silent with the node's lease.
-// One goroutine for each active address repeats announcements; it looks at the
-// address and the lease before every frame. It never touches another address.
+// Every operation is idempotent, and adopts an address that is already there. The address is put under the guard before
+// it is added, so that it stops answering when the node's lease expires. One goroutine for each active address repeats
+// the announcements, and checks the address and the lease before each. The agent never touches another address.
 package vip
 
 import (
@@ -32,19 +30,18 @@ import (
 type Config struct {
 	Lease resources.Lease        // nil means always
 	Guard resources.AddressGuard // nil means there is none
-	Log   *slog.Logger           // nil discards
-	// Leaving, if any, is told of an address before it leaves the device: what hands on
-	// connections in its name takes no new ones. It must be quick unless the stop is [resources.Planned].
+	Log   *slog.Logger           // nil discards the log
+	// Leaving, if set, is called before an address is removed, so that a load balancer can stop taking new connections.
+	// It must be quick unless the stop is [resources.Planned].
 	Leaving func(context.Context, netip.Addr)
-	// Alone makes a start send all its announcements before it ends, closer
-	// together: this process ends with it.
+	// Alone is true for a stand-alone script. A start then sends all its announcements, faster, before it returns.
 	Alone bool
 	Claim Claim // nil means that no address is shared with other routers
-	// Shared says whether an address is shared with such routers, which may take it away. It may be nil.
+	// Shared reports whether an address is shared with such routers, which may take it away. It may be nil.
 	Shared func(netip.Addr) bool
-	// IsProxy says whether a station is known to answer for an address without having it; nil means that none is.
+	// IsProxy reports whether a MAC address is a known ARP proxy for an address. It may be nil.
 	IsProxy func(ip netip.Addr, mac string) bool
-	// LinkPatience says for how long the link of an active address may be down before its monitor fails. Nil means not at all.
+	// LinkPatience returns how long an active address's link may be down before its monitor fails. Nil means 0.
 	LinkPatience func(resource string) time.Duration
 }
 
@@ -59,7 +56,7 @@ type Agent struct {
 	moves      drain.Moves
 }
 
-// New makes the agent.
+// New returns an agent with this configuration.
 func New(cfg Config) *Agent {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -70,10 +67,10 @@ func New(cfg Config) *Agent {
 // Close ends all announcing and waits for it.
 func (a *Agent) Close() { a.announcing.close() }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (a *Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	c, err := read(op.Params)
 	if err != nil {
@@ -100,7 +97,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return resources.Result{}
 }
 
-// scoped tells an address from all others on this node: each network may have the same link-local one.
+// scoped returns the address as a map key. A link-local one gets its device, since each network may have the same.
 func (c config) scoped() netip.Addr {
 	if c.ip.IsLinkLocalUnicast() {
 		return c.ip.WithZone(c.nic)
@@ -158,7 +155,7 @@ func (a *Agent) activate(ctx context.Context, c config, op resources.Op, p attac
 	return nil
 }
 
-// checkDuplicate refuses an address another station answers for.
+// checkDuplicate returns an error if another host answers for the address, unless duplicate_check is "warn".
 func (a *Agent) checkDuplicate(ctx context.Context, c config, p attachPoint) error {
 	who, err := a.conflictingHost(ctx, c, p, candidates)
 	if err != nil {
@@ -188,7 +185,7 @@ func (a *Agent) protect(ctx context.Context, c config, p attachPoint) error {
 
 func (a *Agent) leased() bool { return a.cfg.Lease == nil || a.cfg.Lease.Remaining() > 0 }
 
-// startAnnouncing sends the first announcement now and sees to the others.
+// startAnnouncing sends the first announcement now, and the others here or in the background.
 func (a *Agent) startAnnouncing(ctx context.Context, c config, p attachPoint) {
 	if !p.ethernet() || c.count <= 0 {
 		return
@@ -227,7 +224,7 @@ func (a *Agent) announceNow(c config, p attachPoint) {
 	}
 }
 
-// stillOwned looks whether the address is still this node's to announce.
+// stillOwned returns a test for whether this node still has the address on that device, and its lease.
 func (a *Agent) stillOwned(c config, p attachPoint) func() bool {
 	return func() bool {
 		now, there, err := c.locate()
@@ -299,10 +296,10 @@ func (a *Agent) deactivate(ctx context.Context, c config, p attachPoint) error {
 	return a.release(ctx, c, p)
 }
 
-// guards tells whether addresses of the device are guarded.
+// guards reports whether addresses of the device are guarded.
 func (a *Agent) guards(p attachPoint) bool { return a.cfg.Guard != nil && p.device() != loopback }
 
-// release tells the guard that the address has left the device.
+// release notifies the guard that the address has left the device.
 func (a *Agent) release(ctx context.Context, c config, p attachPoint) error {
 	if !a.guards(p) {
 		return nil
@@ -347,15 +344,14 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resource
 	return resources.Result{}
 }
 
-// onLoopback is where a stopped address of a real server is.
+// onLoopback returns where a stopped address of a real server is.
 func (c config) onLoopback() (attachPoint, error) {
 	link, err := netlink.LinkByName(loopback)
 	return attachPoint{link, c.ip.BitLen()}, err
 }
 
-// ignoresARPOnLoopback tells whether the kernel keeps from answering for the address when it
-// is on lo: for IPv4 by conf/all/arp_ignore, as a real server sets it. Where it does
-// not, nothing here is a real server, and the address would have two owners.
+// ignoresARPOnLoopback reports whether the kernel would stay silent for the address on lo, as on a real server.
+// Otherwise, moving the address there would give it two owners.
 func (c config) ignoresARPOnLoopback() bool {
 	if c.ip.Is6() {
 		return true

@@ -7,9 +7,9 @@ import (
 	"systole/agents/netquery"
 )
 
-// This file lets a machine of a pair ask who has an address, whichever agent runs it.
+// This file lets a node of a two-node cluster ask the network who has an address, whichever agent manages it.
 
-// locateFromParams reads only the parameters that say where an address belongs, because other agents have more than this one.
+// locateFromParams finds an address's device, and whether the address is on it. It ignores other agents' extra parameters.
 func locateFromParams(params map[string]string) (config, attachPoint, bool, error) {
 	c, err := read(map[string]string{"ip": params["ip"], "nic": params["nic"], "cidr_netmask": params["cidr_netmask"], "link_check": params["link_check"]})
 	if err != nil {
@@ -22,7 +22,7 @@ func locateFromParams(params map[string]string) (config, attachPoint, bool, erro
 	return c, p, there, err
 }
 
-// Claimed says whether another station on the link answers for the address.
+// Claimed reports whether another host on the link answers for the address.
 func Claimed(ctx context.Context, params map[string]string) (bool, error) {
 	c, p, _, err := locateFromParams(params)
 	if err != nil {
@@ -32,7 +32,8 @@ func Claimed(ctx context.Context, params map[string]string) (bool, error) {
 	return who != "", err
 }
 
-// Stations returns all who answer for the address. verify also tests whether each answer is relayed. An error means that nobody could be asked.
+// Stations returns the MAC addresses that answer for the address. verify also tests whether each answer is relayed. An
+// error means that no probe was possible.
 func Stations(ctx context.Context, params map[string]string, verify bool) ([]Station, error) {
 	c, p, _, err := locateFromParams(params)
 	if err != nil {
@@ -47,7 +48,7 @@ func Stations(ctx context.Context, params map[string]string, verify bool) ([]Sta
 	return c.responders(ctx, p, verify)
 }
 
-// MACs lists those that this machine may answer with, also after a bond has changed its port. It is empty if they cannot be read.
+// MACs returns this machine's MAC addresses, including those of a bond's ports. It is empty if they cannot be read.
 func MACs() (all []string) {
 	all, _ = macs.All()
 	return all
@@ -55,7 +56,7 @@ func MACs() (all []string) {
 
 var macs netquery.MACs
 
-// Announce tells the link once that the address is on this machine, if it is.
+// Announce sends one announcement for the address, if this machine has it.
 func Announce(params map[string]string) error {
 	c, p, there, err := locateFromParams(params)
 	if err != nil || !there || !p.ethernet() {

@@ -12,9 +12,9 @@ import (
 	"systole/resources"
 )
 
-// This file describes and checks the parameters. It never looks at the machine, and never repeats the password.
+// This file describes and validates the parameters. It never accesses the machine, and no error quotes the password.
 
-// Metadata describes the agent.
+// Metadata describes the agent's parameters and actions.
 var Metadata = resources.Metadata{
 	Name: "vrrp", Version: "1.0", API: "1.0",
 	Short: "Shares virtual IPs with VRRP routers",
@@ -60,7 +60,7 @@ type config struct {
 	all       []netip.Addr // advertised and excluded
 	nic       string
 	peers     []netip.Addr // never empty
-	source    netip.Addr   // invalid: one of the device
+	source    netip.Addr   // the zero value chooses an address of the device
 	preempt   bool
 	attribute string
 }

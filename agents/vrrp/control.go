@@ -16,8 +16,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file has both ends of a speaker's Unix socket. The caller sends one request, and gets the status then and after each
-// change, as JSON. A speaker outlives an upgrade of the daemon, so fields may be added but never changed.
+// This file has both ends of the Unix socket between the agent and the speaker, its VRRP process. The agent sends one
+// request, and gets the status as JSON, at once and after each change. A speaker outlives an upgrade of the daemon, so
+// fields may be added but never changed.
 
 type request struct{ Claim bool }
 
@@ -28,12 +29,12 @@ const (
 	writeTimeout = 100 * time.Millisecond
 )
 
-// socketOf is where the speaker for an address listens. For all but its first address that is a link.
+// socketOf returns the path of the speaker's socket for an address. For all but its first address, that is a symlink.
 func socketOf(dir string, ip netip.Addr) string {
 	return filepath.Join(dir, "vrrp-"+ip.String()+".sock")
 }
 
-// caller is a connection as the speaker sees it.
+// caller is the speaker's end of a connection.
 type caller struct {
 	conn     net.Conn
 	claims   bool
@@ -79,16 +80,16 @@ func (c *caller) sendStatus(s status) {
 	}
 }
 
-// errNoSpeaker says that no process listens.
+// errNoSpeaker means that no process listens.
 var errNoSpeaker = errors.New("the VRRP process is not running")
 
-// clientConn is a connection as the agent sees it.
+// clientConn is the agent's end of a connection.
 type clientConn struct {
 	*net.UnixConn
 	answers *json.Decoder
 }
 
-// dial succeeds even if the speaker hangs.
+// dial connects to a speaker. It succeeds even if the speaker hangs.
 func dial(path string) (*clientConn, error) {
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: path})
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ECONNREFUSED) {
@@ -100,7 +101,7 @@ func dial(path string) (*clientConn, error) {
 	return &clientConn{conn, json.NewDecoder(conn)}, nil
 }
 
-// call sends a request and returns the first answer. Without an error the line must be closed.
+// call sends a request, and returns the first answer. Unless it fails, the caller must close the connection.
 func call(ctx context.Context, path string, r request) (*clientConn, status, error) {
 	l, err := dial(path)
 	if err != nil {
@@ -122,7 +123,7 @@ func (l *clientConn) next(ctx context.Context) (s status, err error) {
 	return s, nil
 }
 
-// pid is that of the speaker.
+// pid returns the speaker's PID.
 func (l *clientConn) pid() (int, error) {
 	raw, err := l.SyscallConn()
 	if err != nil {
@@ -154,7 +155,7 @@ func Claim(ctx context.Context, dir string, ip netip.Addr) (release func(), err 
 	return func() { l.Close() }, nil
 }
 
-// Speaks says whether this machine may have a speaker for an address.
+// Speaks reports whether this machine may have a speaker for an address.
 func Speaks(dir string, ip netip.Addr) bool {
 	l, err := dial(socketOf(dir, ip))
 	if err == nil {

@@ -19,14 +19,14 @@ import (
 
 // This file asks the kernel for the device and the addresses. It removes and announces addresses, and never adds one.
 
-// snapshot is what the kernel has at one moment.
+// snapshot is the state of the device and the addresses at one moment.
 type snapshot struct {
 	facts
 	index int // of the device for advertisements
 	held  []netquery.Held
 }
 
-// takeSnapshot returns an error if the kernel has not answered. That says nothing about the addresses.
+// takeSnapshot reads the kernel's state. After an error, nothing is known about the addresses.
 func (c config) takeSnapshot(guards *guard.View) (s snapshot, err error) {
 	var own []netquery.Address
 	up := false
@@ -90,7 +90,7 @@ func (c config) sourceAmong(own []netquery.Address) (source netip.Addr, err erro
 	return source, nil
 }
 
-// sendsFrom says whether an address of the device can be the source.
+// sendsFrom reports whether an address of the device can be the source.
 func (c config) sendsFrom(ip netip.Addr) bool {
 	if c.source.IsValid() {
 		return ip == c.source
@@ -99,14 +99,14 @@ func (c config) sendsFrom(ip netip.Addr) bool {
 	return ip.Is6() == to.Is6() && (ip.Is4() || ip.IsLinkLocalUnicast() == (to.IsMulticast() || to.IsLinkLocalUnicast()))
 }
 
-// remove takes the addresses away. One that stays is seen by the next look.
+// remove deletes the addresses. If that fails, the next snapshot shows them again.
 func (s snapshot) remove() {
 	for _, h := range s.held {
 		_ = h.Delete()
 	}
 }
 
-// announce tells the neighbours where the addresses are. If that fails, the address agent's next announcement does it.
+// announce sends gratuitous ARP or neighbour advertisements. If that fails, the next one from IPaddr2 makes up for it.
 func (s snapshot) announce() {
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
@@ -141,7 +141,7 @@ func changes() (<-chan struct{}, error) {
 	go func() {
 		for {
 			if _, err := conn.Receive(); err != nil && !errors.Is(err, unix.ENOBUFS) {
-				return // the speaker also looks by its timer
+				return // the speaker also polls on a timer
 			}
 			select {
 			case changed <- struct{}{}:

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// This file reads and writes advertisements (RFC 3768 §5, RFC 9568 §5). It never judges what they say.
+// This file encodes and parses VRRP advertisements (RFC 3768 §5, RFC 9568 §5). It does not interpret them.
 
 const (
 	protocol      = 112
@@ -29,7 +29,7 @@ type advert struct {
 	// auth and password are in version 2 only.
 	auth     uint8
 	password [passwordSize]byte
-	// pseudo says that the checksum covers the pseudo-header: never in version 2, always for IPv6. For IPv4 in version 3
+	// pseudo is true if the checksum covers the pseudo-header: never in version 2, always for IPv6. For IPv4 in version 3
 	// RFC 5798 was read both ways, and RFC 9568 says no.
 	pseudo bool
 }

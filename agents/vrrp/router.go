@@ -7,24 +7,24 @@ import (
 	"time"
 )
 
-// This file is the protocol, as DESIGN.md describes it. It never touches the network or reads a clock.
+// This file is the VRRP state machine, as DESIGN.md describes it. It never touches the network or reads a clock.
 
-// state of a speaker. A daemon of a later release reads these words from a speaker of this one.
+// state is the router's state. A daemon of a later release reads these words, so they must not change.
 type state string
 
 const (
-	fault     state = "fault"
-	listening state = "listening"
-	backup    state = "backup"
-	mismatch  state = "mismatch"
-	ready     state = "ready"
-	master    state = "master"
-	silent    state = "silent"
+	fault     state = "fault"     // it cannot send
+	listening state = "listening" // it has just started, and waits for a master
+	backup    state = "backup"    // another master takes precedence
+	mismatch  state = "mismatch"  // another master has different settings
+	ready     state = "ready"     // it may become master, but has no address yet
+	master    state = "master"    // it has or claims an address, and advertises
+	silent    state = "silent"    // it has an address that the guard has silenced
 )
 
 func (s state) holds() bool { return s == master || s == silent }
 
-// attribute is what the scheduler is told.
+// attribute returns the value of the node attribute, which location rules test.
 func (s state) attribute() string {
 	if s.holds() {
 		return string(ready)
@@ -43,8 +43,8 @@ type facts struct {
 	problem  string     // why nothing can be sent; "" if it can
 	source   netip.Addr // of our advertisements
 	present  bool       // one of the addresses is on a device
-	silenced bool       // the guard has silenced all that are
-	claimed  bool       // one is being started
+	silenced bool       // the guard has silenced all present addresses
+	claimed  bool       // a start has claimed one of the addresses
 }
 
 // received is an advertisement as it arrived.
@@ -60,7 +60,7 @@ type action int
 const (
 	nothing   action = iota
 	advertise        // send an advertisement
-	reassert         // that, and announce the addresses: another master has drawn the neighbours to itself
+	reassert         // advertise, and announce the addresses, because neighbours have learned another master's MAC
 	resign           // send priority 0
 	remove           // take the addresses from their devices
 )
@@ -72,8 +72,8 @@ type router struct {
 	due time.Time // the end of waiting, or the next advertisement
 
 	otherMaster netip.Addr // the master to which it gives way
-	yielded     bool       // only because that one did not give way
-	// first and last are when the present run of another master's advertisements was heard, while this one is master too.
+	yielded     bool       // it gives way only because that master did not
+	// first and last are the times of the other master's advertisements, during a period with two masters.
 	first, last time.Time
 }
 
@@ -112,7 +112,7 @@ var (
 	advertising = status{master, "this node is master"}
 )
 
-// hold is the step of a master.
+// hold is the part of a step for a router that is master.
 func (r *router) hold(now time.Time, f facts, answer action) action {
 	due := !now.Before(r.due)
 	switch {
@@ -180,7 +180,7 @@ func (r *router) receive(now time.Time, f facts, h received) action {
 	return reassert
 }
 
-// down is the master-down interval for a master that advertises this often.
+// down returns the master-down interval for a master that advertises this often.
 func (r *router) down(interval time.Duration) time.Duration { return 3*interval + r.skew(interval) }
 
 // skew lets the backup with the highest priority go first.
@@ -191,7 +191,7 @@ func (r *router) skew(interval time.Duration) time.Duration {
 	return interval * time.Duration(256-int(r.c.priority)) / 256
 }
 
-// concerns says whether an advertisement counts: it names one of the addresses, and is from the link or from a peer that knows the settings.
+// concerns reports whether an advertisement counts: it names one of the addresses, and is from the link or from a peer that knows the settings.
 func (c config) concerns(h received) bool {
 	return slices.ContainsFunc(h.addresses, c.advertises) && (h.ttl == onLink || slices.Contains(c.peers, h.from) && c.differs(h.advert) == "")
 }

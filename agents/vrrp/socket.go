@@ -18,7 +18,7 @@ import (
 // networkControl is the traffic class of routing protocols (CS6).
 const networkControl = 0xc0
 
-// socket is a raw one for either family.
+// socket is a raw IPv4 or IPv6 socket for VRRP.
 type socket struct {
 	net.PacketConn
 	index int
@@ -62,7 +62,7 @@ func (c config) open(index int) (*socket, error) {
 	return s, nil
 }
 
-// send reaches each peer that it can. A peer that is off makes errors, which are of no use.
+// send sends an advertisement to each peer. It ignores errors, which a peer that is off would cause.
 func (s *socket) send(a advert, from netip.Addr, peers []netip.Addr) {
 	raw, err := s.PacketConn.(*net.IPConn).SyscallConn()
 	if err != nil {

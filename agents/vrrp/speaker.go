@@ -13,12 +13,13 @@ import (
 	"systole/agents/guard"
 )
 
-// This file is the speaker, the process that drives the router. It never waits for the daemon.
+// This file is the speaker: the process that runs VRRP, by feeding the state machine in router.go. It never waits for
+// the daemon.
 
 // ChildName is the value of SYSTOLE_CHILD that makes this program a speaker.
 const ChildName = "vrrp"
 
-// startupArgs are what a speaker reads from the descriptor ordersFD. Arguments and environment are no place for a password.
+// startupArgs are read from the descriptor argsFD, because a command line or an environment could expose the password.
 type startupArgs struct {
 	Socket string
 	Params map[string]string
@@ -82,7 +83,7 @@ func (s *speaker) run(term <-chan os.Signal, changed <-chan struct{}, calls <-ch
 		var advert *received
 		select {
 		case <-term:
-			s.step(nil) // if the last address has just gone, the others are told
+			s.step(nil) // if the last address has just gone, this resigns
 			return
 		case h := <-s.adverts:
 			advert = &h
@@ -102,7 +103,7 @@ func (s *speaker) run(term <-chan os.Signal, changed <-chan struct{}, calls <-ch
 // retryDelay is the pause after the kernel has not answered.
 const retryDelay = 10 * time.Millisecond
 
-// step looks, lets the router decide, acts, and returns the time until the next step.
+// step reads the kernel's state, lets the router decide, acts, and returns the time until the next step.
 func (s *speaker) step(h *received) time.Duration {
 	c := s.router.c
 	seen, err := c.takeSnapshot(&s.guards)

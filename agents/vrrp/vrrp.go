@@ -32,7 +32,7 @@ type Config struct {
 	Dir string // for sockets
 	// Attribute sets a transient attribute of this node, or removes it when value is "".
 	Attribute func(ctx context.Context, op resources.Op, name, value string) error
-	Log       *slog.Logger // nil discards
+	Log       *slog.Logger // nil discards the log
 }
 
 // Agent is safe for concurrent use.
@@ -41,7 +41,7 @@ type Agent struct {
 	published sync.Map // by socket, the status that the attribute and the log have
 }
 
-// New makes the agent.
+// New returns an agent with this configuration.
 func New(cfg Config) *Agent {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -49,10 +49,10 @@ func New(cfg Config) *Agent {
 	return &Agent{cfg: cfg}
 }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (a *Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	c, err := read(op.Params)
 	if err != nil {
@@ -161,7 +161,7 @@ func (a *Agent) unlink(c config) error {
 	return nil
 }
 
-// monitor asks the speaker and passes on what it says.
+// monitor gets the speaker's status, and publishes it in the node attribute and the log.
 func (a *Agent) monitor(ctx context.Context, op resources.Op, c config) error {
 	l, s, err := call(ctx, a.socket(c), request{})
 	if err != nil {
@@ -184,7 +184,7 @@ func (a *Agent) monitor(ctx context.Context, op resources.Op, c config) error {
 // attributeTimeout bounds the change of the attribute, which needs a DC.
 const attributeTimeout = time.Second
 
-// set says whether the attribute was written. If not, the speaker is no worse for it: claims go by its own state.
+// set writes the attribute, and reports whether that worked. A failure is harmless: claims use the speaker's own state.
 func (a *Agent) set(ctx context.Context, op resources.Op, c config, value string) bool {
 	ctx, cancel := context.WithTimeout(ctx, attributeTimeout)
 	defer cancel()
@@ -195,7 +195,7 @@ func (a *Agent) set(ctx context.Context, op resources.Op, c config, value string
 	return err == nil
 }
 
-// Watch notices that the speaker has ended, or has a status that is not published yet.
+// Watch returns true as soon as the speaker has ended, or has a status that is not published yet.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	c, err := read(op.Params)
 	if err != nil {

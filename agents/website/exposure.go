@@ -30,7 +30,7 @@ func has(tree, name string) bool {
 	return tree != "" && err == nil
 }
 
-// checkRoot tells a site that is closed on purpose from one whose front page is a level further down.
+// checkRoot warns if the front page is forbidden because the document root is the application's top directory.
 func (s site) checkRoot(ctx context.Context, front visitor.Page) error {
 	public := PublicDir(s.directory)
 	if front.Status != http.StatusForbidden || public == "" {
@@ -44,7 +44,7 @@ func (s site) checkRoot(ctx context.Context, front visitor.Page) error {
 		"(with lamp-pair: crm template lamp-pair --update webroot=%[2]s)", s.directory, public)
 }
 
-// checkInstaller does not rely on the front page, which may come from a cache.
+// checkInstaller returns an error if WordPress's installer is open. The front page may be cached, and would not show that.
 func (s site) checkInstaller(ctx context.Context) error {
 	const script = "/wp-admin/install.php"
 	if !has(s.directory, PublicDir(s.directory)+script) {

@@ -10,7 +10,7 @@ import (
 	"systole/resources"
 )
 
-// This file lets a command try its work as the monitor will.
+// This file lets a crm command check a site in the same way as the monitor.
 
 // Visit requests a site's front page from this machine's web server, and returns an error if the site is down. answered is false
 // if no page came at all. docroot may be "".
@@ -32,7 +32,7 @@ func Distrust(chain []*x509.Certificate) error {
 	return visitor.Distrust(chain[0], chain[1:], time.Now())
 }
 
-// ValidUntil is when a client on this machine stops trusting such a chain.
+// ValidUntil returns when a client on this machine stops trusting such a chain.
 func ValidUntil(chain []*x509.Certificate) time.Time {
 	return visitor.FirstToExpire(chain[0], chain[1:], time.Now()).NotAfter
 }

@@ -21,7 +21,7 @@ import (
 	"systole/resources"
 )
 
-// Metadata describes the agent.
+// Metadata describes the agent's parameters and actions.
 var Metadata = resources.Metadata{
 	Name: "website", Version: "1.0", API: "1.0",
 	Short: "Watches a web application",
@@ -54,10 +54,10 @@ type Agent struct {
 	Dir string
 }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	marker := filepath.Join(cmp.Or(a.RunDir, "/run/systole-website"), filepath.Base(cmp.Or(op.Instance, op.Resource, Metadata.Name)))
 	if op.Action == resources.ActionStop {

@@ -56,7 +56,7 @@ func (s site) configure() error {
 	return nil
 }
 
-// foreignConfig says whether somebody else has written the configuration file. Such a file is never overwritten.
+// foreignConfig reports whether somebody else has written the configuration file. Such a file is never overwritten.
 func (s site) foreignConfig() bool {
 	text, _ := s.read(s.config) // the callers report a file that cannot be read
 	return len(text) > 0 && !bytes.Contains(text, []byte(marker))
@@ -115,7 +115,7 @@ func (s site) isUnedited(config string) bool {
 	return withUpdates == s.configText() || config == s.configWith(fixedSettings)
 }
 
-// configWith is the configuration that follows from the parameters, around some lines of PHP.
+// configWith returns the configuration that follows from the parameters, around some lines of PHP.
 func (s site) configWith(settings string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "<?php\n%s\n", marker)
@@ -157,8 +157,7 @@ func phpString(s string) string {
 	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(s) + "'"
 }
 
-// writable tries the uploads as PHP's user: root's own rights say nothing, least
-// of all over NFS.
+// writable creates a test file in the uploads directory as PHP's user. Root's own rights prove nothing, least of all on NFS.
 func (s site) writable() error {
 	uid, gid, err := s.ids()
 	if err != nil {
@@ -210,7 +209,7 @@ func asUser(uid, gid int, f func() error) error {
 	done := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread() // never unlocked: the thread ends with this goroutine
-		// setfsuid returns no error, only the old value: a second call tells.
+		// setfsuid returns only the old value, so a second call verifies the change.
 		_, _ = unix.SetfsgidRetGid(gid)
 		_, _ = unix.SetfsuidRetUid(uid)
 		if now, _ := unix.SetfsuidRetUid(-1); now != uid {

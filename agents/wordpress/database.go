@@ -18,16 +18,16 @@ import (
 	"systole/resources"
 )
 
-// database is the site's.
+// database has the connection settings of the site's MySQL database.
 type database struct{ host, name, user, password, prefix string }
 
-// queryTimeout bounds one question.
+// queryTimeout bounds one query.
 const queryTimeout = 5 * time.Second
 
 // localSockets are where "localhost" is, as in PHP.
 var localSockets = []string{"/run/mysqld/mysqld.sock", "/var/lib/mysql/mysql.sock"}
 
-// address understands DB_HOST as WordPress does.
+// address converts DB_HOST for net.Dial, as WordPress interprets it.
 func (d database) address() (network, addr string) {
 	host, rest, ok := strings.Cut(d.host, ":")
 	switch {
@@ -68,7 +68,7 @@ type quiet struct{}
 
 func (quiet) Print(...any) {}
 
-// ask connects to the database, and looks for the site.
+// ask connects to the database, and reports whether the site is installed in it.
 func (d database) ask(ctx context.Context) (hasSite bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -97,7 +97,7 @@ func busyReason(err error) error {
 	return nil
 }
 
-// hasSite tells whether the site is installed in it.
+// hasSite reports whether the site is installed in it.
 func (d database) hasSite(ctx context.Context, db *sql.DB) (bool, error) {
 	var n int
 	err := db.QueryRowContext(ctx, "SELECT COUNT(*) FROM `"+d.prefix+"options` WHERE option_name = 'siteurl'").Scan(&n)

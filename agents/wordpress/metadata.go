@@ -2,7 +2,7 @@ package wordpress
 
 import "systole/resources"
 
-// Metadata describes the agent.
+// Metadata describes the agent's parameters and actions.
 var Metadata = resources.Metadata{
 	Name: "wordpress", Version: "1.0", API: "1.0",
 	Short: "Prepares a node to serve a WordPress site",

@@ -17,7 +17,7 @@ import (
 
 // This file checks the pages for the monitor. A start requests none, so no page can keep the site from getting its address.
 
-// checkPages returns an error if visitors do not get the site, and one with the code Degraded if they do but something looks wrong.
+// checkPages returns an error if visitors do not get the site, and one with the code Degraded if they do but it has a fault.
 func (s site) checkPages(ctx context.Context) error {
 	if s.server() == "" {
 		return nil
@@ -71,7 +71,7 @@ func (s site) checkLogin(ctx context.Context, front visitor.Page) error {
 
 var formAction = regexp.MustCompile(`id="loginform"[^>]* action="([^"]*)"`)
 
-// formHost is the site that the login form is sent to. WordPress takes it from WP_SITEURL, whatever the request says.
+// formHost returns the site that the login form is sent to. WordPress takes it from WP_SITEURL, whatever the request says.
 func formHost(login visitor.Page) string {
 	if m := formAction.FindSubmatch(login.Body); m != nil {
 		if u, err := url.Parse(string(m[1])); err == nil {

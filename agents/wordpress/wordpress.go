@@ -1,11 +1,11 @@
 // Package wordpress is the agent ocf:systole:wordpress: it makes a node able to
-// serve a site, and says whether it is.
+// serve a site, and reports whether it is.
 //
 // An instance is active while its secret file below /run is there: without it
 // the configuration cannot reach the database, and no page is served. There is
 // no other state.
 //
-// A start fails only if it cannot write the configuration or install a new site. All that merely looks wrong is a warning of the monitor.
+// A start fails only if it cannot write the configuration or install a new site. Any other fault is a warning of the monitor.
 package wordpress
 
 import (
@@ -33,7 +33,7 @@ import (
 	"systole/resources"
 )
 
-// Cluster is what instances say to each other.
+// Cluster gives access to node attributes, through which instances compare their WordPress versions.
 type Cluster interface {
 	// Set sets a transient attribute of this node.
 	Set(ctx context.Context, op resources.Op, name, value string) error
@@ -60,13 +60,13 @@ type Config struct {
 // Agent has no state and is safe for concurrent use.
 type Agent struct{ cfg Config }
 
-// New makes the agent.
+// New returns an agent with this configuration.
 func New(cfg Config) Agent {
 	cfg.RunDir = cmp.Or(cfg.RunDir, "/run/systole-wordpress")
 	return Agent{cfg}
 }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata as XML.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
 // site is one instance as configured.
@@ -88,7 +88,7 @@ type site struct {
 	name       string
 }
 
-// read works out what is configured.
+// read parses and validates the parameters.
 func (a Agent) read(op resources.Op) (site, error) {
 	name := cmp.Or(op.Instance, op.Resource)
 	secretFile := filepath.Join(a.cfg.RunDir, strings.NewReplacer("/", "_", ":", "_").Replace(name)+".php")
@@ -134,7 +134,7 @@ func (a Agent) read(op resources.Op) (site, error) {
 
 var tablePrefix = regexp.MustCompile(`^[A-Za-z0-9_]+$`)
 
-// Execute runs one operation.
+// Execute runs one resource operation, such as start, stop or monitor.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := a.read(op)
 	switch {
@@ -194,7 +194,7 @@ func (s site) start(ctx context.Context) error {
 
 const pollInterval = 250 * time.Millisecond
 
-// needsInstalling says whether the database answers within half of the operation's time, and has no site. The other half is for
+// needsInstalling reports whether the database answers within half of the operation's time, and has no site. The other half is for
 // the installation. A busy database is in use, so the address does not wait for it.
 func (s site) needsInstalling(ctx context.Context) bool {
 	limit := resources.DefaultTimeout
@@ -258,7 +258,7 @@ func (s site) checkUploads(ctx context.Context) error {
 	return cmp.Or(durable.Ensure(ctx, s.uploads), durable.Ensure(ctx, s.contentDir))
 }
 
-// checkServing does not blame this node for pages that fail along with the database.
+// checkServing checks the database, and then the pages. If both fail, it reports the database's error.
 func (s site) checkServing(ctx context.Context, server silence.Server) error {
 	database := func() error { return server.Ping(ctx, 2*queryTimeout, s.checkDatabase) }
 	if err := database(); err != nil {
@@ -290,11 +290,11 @@ func (s site) checkDatabase(ctx context.Context) error {
 	return nil
 }
 
-// versionAttr is the node attribute with the version of the site's files.
+// versionAttr returns the node attribute with the version of the site's files.
 func (s site) versionAttr() string { return s.name + "-version" }
 
-// announce tells the others the version here, and notices another release among the running instances. The standby check
-// compares the nodes that run none.
+// announce publishes this node's WordPress version, and warns if a running instance has another release. The standby
+// check compares the nodes that run none.
 func (a Agent) announce(ctx context.Context, op resources.Op, s site) error {
 	if a.cfg.Cluster == nil || op.Node == "" {
 		return nil
@@ -333,7 +333,7 @@ func (a Agent) announce(ctx context.Context, op resources.Op, s site) error {
 	return nil
 }
 
-// release is 6.1 for 6.1.17. A security update reaches the nodes hours apart, and must not raise an alarm.
+// release returns 6.1 for 6.1.17, because a security update reaches the nodes hours apart, and must not raise an alarm.
 func release(version string) string {
 	numbers := strings.Split(version, ".")
 	return strings.Join(numbers[:min(2, len(numbers))], ".")
@@ -355,7 +355,7 @@ func (s site) version() (string, error) {
 	return string(m[1]), nil
 }
 
-// ids are the numbers of user and group.
+// ids returns the numbers of user and group.
 func (s site) ids() (uid, gid int, err error) {
 	u, err := user.Lookup(s.user)
 	if err != nil {

@@ -13,8 +13,7 @@ import (
 	"systole/agents/internal/silence"
 )
 
-// dialogue is a connection of a protocol that talks in lines. No more than
-// maxAnswer bytes of the server are read.
+// dialogue is a connection for a line-based protocol: SMTP, FTP, IMAP or POP3. It reads at most maxAnswer bytes.
 type dialogue struct {
 	net.Conn
 	in *bufio.Reader
@@ -25,8 +24,8 @@ func (d dialogue) send(line string) error {
 	return err
 }
 
-// readLine reads one that begins with one of the words, if there are any. A line
-// without its end does not count, unless it is already wrong.
+// readLine reads a line, which must begin with one of the words, if any are given. An incomplete line returns the read
+// error, unless its beginning is already wrong.
 func (d dialogue) readLine(words ...string) (string, error) {
 	text, err := d.in.ReadString('\n')
 	text = strings.TrimRight(text, "\r\n")
@@ -39,9 +38,8 @@ func (d dialogue) readLine(words ...string) (string, error) {
 	return text, err
 }
 
-// readReply reads one of SMTP or FTP (RFC 5321 §4.2.1, RFC 959 §4.2): lines that
-// begin with the same three digits, the last with a blank or nothing after them. Its
-// code must be among the wanted.
+// readReply reads a reply of SMTP or FTP (RFC 5321 §4.2.1, RFC 959 §4.2), whose code must be among the wanted. A reply
+// may have several lines, such as "250-first" and "250 last".
 func (d dialogue) readReply(wanted ...string) (code, text string, err error) {
 	text, err = d.readLine(wanted...)
 	code = text[:min(3, len(text))]
@@ -66,7 +64,7 @@ func (d dialogue) command(line string, wanted ...string) (code, text string, err
 	return d.readReply(wanted...)
 }
 
-// smtp: RFC 5321. A server that knows no EHLO gets HELO.
+// smtp checks the greeting and EHLO, or HELO if the server rejects EHLO (RFC 5321).
 func (q *request) smtp(ctx context.Context) (success, error) {
 	return q.runDialogue(ctx, "QUIT", func(d dialogue) (string, error) {
 		_, greeting, err := d.readReply("220")
@@ -82,7 +80,7 @@ func (q *request) smtp(ctx context.Context) (success, error) {
 	})
 }
 
-// ftp: RFC 959.
+// ftp checks the greeting, and the login if a user is set (RFC 959).
 func (q *request) ftp(ctx context.Context) (success, error) {
 	return q.runDialogue(ctx, "QUIT", func(d dialogue) (string, error) {
 		_, text, err := d.readReply("220")
@@ -101,7 +99,7 @@ func (q *request) ftp(ctx context.Context) (success, error) {
 	})
 }
 
-// imap: RFC 9051.
+// imap checks the greeting, and the login if a user is set (RFC 9051).
 func (q *request) imap(ctx context.Context) (success, error) {
 	return q.runDialogue(ctx, "z LOGOUT", func(d dialogue) (string, error) {
 		text, err := d.readLine("* OK", "* PREAUTH")
@@ -126,7 +124,7 @@ func imapQuoted(s string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(s) + `"`
 }
 
-// pop3: RFC 1939.
+// pop3 checks the greeting, and the login if a user is set (RFC 1939).
 func (q *request) pop3(ctx context.Context) (success, error) {
 	return q.runDialogue(ctx, "QUIT", func(d dialogue) (string, error) {
 		text, err := d.readLine("+OK")
@@ -149,7 +147,7 @@ func (q *request) pop3(ctx context.Context) (success, error) {
 	})
 }
 
-// runDialogue connects, talks and ends the conversation.
+// runDialogue connects, runs talk, and then sends the command leave.
 func (q *request) runDialogue(ctx context.Context, leave string, talk func(dialogue) (string, error)) (success, error) {
 	conn, err := q.dialStream(ctx)
 	if err != nil {
@@ -161,7 +159,7 @@ func (q *request) runDialogue(ctx context.Context, leave string, talk func(dialo
 	if err != nil {
 		return success{}, err
 	}
-	d.send(leave) // only to be polite: the result is known
+	d.send(leave) // an error here does not change the result
 	awaitClose(conn)
 	return success{text: clip(text)}, nil
 }

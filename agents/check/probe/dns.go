@@ -20,7 +20,7 @@ func (q *request) dns(ctx context.Context) (_ success, failure error) {
 	return success{}, failure
 }
 
-// recordTypes begins with the addresses, because a forwarder passes other queries for its own hosts upstream.
+// recordTypes returns the types to try. A and AAAA come first, because a forwarder passes other queries upstream.
 func (q *request) recordTypes() []string {
 	switch {
 	case q.Type != "":
@@ -31,7 +31,7 @@ func (q *request) recordTypes() []string {
 	return []string{"A", "AAAA", "SOA"}
 }
 
-// dnsQuery asks one question over UDP. A truncated answer is one: the server is well.
+// dnsQuery sends one query over UDP. A truncated response counts as a success.
 func (q *request) dnsQuery(ctx context.Context, recordType string) (success, error) {
 	conn, err := q.dial(ctx, "udp")
 	if err != nil {

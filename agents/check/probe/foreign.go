@@ -10,11 +10,11 @@ import (
 	"systole/agents/netquery"
 )
 
-// Foreign is [Here] for a server that the cluster does not run. Nothing else tells whether that server is up, so a port
-// that is out of reach counts as closed.
+// Foreign is like [Here] for a server that the cluster does not run. Nothing else shows whether that server is up, so
+// [ErrOutOfReach] counts as a closed port.
 //
-// The check of a primary often asks a manager beside the server, which listens only on the machine's own address. So
-// with primary, the machine's addresses in the network of at are tried too.
+// With primary, this machine's own addresses in the network of at are tried too. Such a check often queries a database
+// manager, which listens only there.
 func Foreign(ctx context.Context, spec check.Spec, at netip.AddrPort, primary bool) error {
 	err := Here(ctx, spec, at)
 	if errors.Is(err, ErrOutOfReach) {
@@ -23,7 +23,7 @@ func Foreign(ctx context.Context, spec check.Spec, at netip.AddrPort, primary bo
 	if !primary || !errors.Is(err, syscall.ECONNREFUSED) || spec.ConnectTo.IsValid() {
 		return err
 	}
-	own, _ := netquery.Around(at.Addr()) // without them, the refusal stands
+	own, _ := netquery.Around(at.Addr()) // on an error, the refusal is returned
 	for _, a := range own {
 		if answer := Once(ctx, spec, netip.AddrPortFrom(a.IP, at.Port())); !errors.Is(answer, syscall.ECONNREFUSED) {
 			return answer

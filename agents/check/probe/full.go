@@ -9,16 +9,16 @@ import (
 
 // This file recognises a database that works, but takes no more clients.
 
-// The errors by which databases say so.
+// The error codes for "too many connections".
 const (
 	mysqlTooManyConnections = 1040
 	pgsqlTooManyConnections = "53300"
 )
 
-// fullError is such an answer to a probe without a login.
+// fullError marks such an error in the reply to a probe without a login.
 type fullError struct{ error }
 
-// IsFull tells whether an error of [Once] or [Here] says that the server has no room for another client.
+// IsFull reports whether an error of [Once] or [Here] says that the server has no room for another client.
 func IsFull(err error) bool {
 	if refusal, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		return refusal.Number == mysqlTooManyConnections

@@ -16,13 +16,15 @@ import (
 	"systole/agents/internal/web"
 )
 
+// This file checks MySQL and PostgreSQL without credentials, by the first messages of their protocols.
+
 // defaultUser is the name under which a database is asked if the check has no user. It need not exist.
 const defaultUser = "systole-check"
 
-// mysqlChallengeSize is the least that follows the version in a greeting that can be answered with a login.
+// mysqlChallengeSize is how many bytes must follow the version in a greeting for a login to be possible.
 const mysqlChallengeSize = 44
 
-// mysqlGreeting judges the server's first packet.
+// mysqlGreeting reads and checks the server's first packet.
 func (q *request) mysqlGreeting(ctx context.Context) (success, error) {
 	conn, err := q.dial(ctx, "tcp")
 	if err != nil {
@@ -74,9 +76,7 @@ func replay(conn net.Conn, first []byte) net.Conn {
 
 func (r replayConn) Read(p []byte) (int, error) { return r.in.Read(p) }
 
-// mysqlHandshake judges the first packet of a connection: a handshake of
-// protocol version 9 or 10, or an error ("Protocol::HandshakeV10", "ERR_Packet"
-// of the client/server protocol).
+// mysqlHandshake parses the first packet: a handshake of protocol version 9 or 10, or an error (ERR_Packet).
 func mysqlHandshake(packet []byte) (success, error) {
 	if len(packet) == 0 {
 		return success{}, errors.New("not a MySQL server: it sent an empty greeting")
@@ -102,8 +102,8 @@ func mysqlHandshake(packet []byte) (success, error) {
 	return success{}, fmt.Errorf("not a MySQL server: it sent a greeting of type %d", packet[0])
 }
 
-// pgsqlStartup asks as nobody in particular. Whoever asks for a password, or
-// refuses the user or database, takes connections (as pg_isready sees it).
+// pgsqlStartup sends a startup message for a made-up user. As with pg_isready, a request for a password, or a refusal
+// of the user or database, shows that the server accepts connections.
 func (q *request) pgsqlStartup(ctx context.Context) (success, error) {
 	conn, err := q.pgsqlConnect(ctx)
 	if err != nil {
@@ -141,7 +141,7 @@ func (q *request) pgsqlConnect(ctx context.Context) (net.Conn, error) {
 		return nil, err
 	}
 	const sslRequest = "\x00\x00\x00\x08\x04\xd2\x16\x2f"
-	conn.Write([]byte(sslRequest)) // it fails only if the read does too
+	conn.Write([]byte(sslRequest)) // if this fails, the read fails too
 	reply := make([]byte, 1)
 	if _, err := io.ReadFull(conn, reply); err != nil {
 		conn.Close()
@@ -163,8 +163,7 @@ func (q *request) pgsqlConnect(ctx context.Context) (net.Conn, error) {
 	return nil, fmt.Errorf("not a PostgreSQL server: it sent a message of type %q", reply[0])
 }
 
-// pgsqlAnswer judges the first message of the server: Authentication…, or
-// ErrorResponse with its SQLSTATE ("Message Formats", appendix A of the manual).
+// pgsqlAnswer checks the server's first message: Authentication…, or ErrorResponse with its SQLSTATE.
 func pgsqlAnswer(kind byte, message []byte) (success, error) {
 	switch kind {
 	case 'R', 'v': // Authentication…, NegotiateProtocolVersion
@@ -182,8 +181,7 @@ func pgsqlAnswer(kind byte, message []byte) (success, error) {
 			text = string(field[1:])
 		}
 	}
-	// 28: invalid authorization, 3D: no such database. All else is trouble of its
-	// own: 57P03 cannot_connect_now, 53300 too_many_connections, …
+	// Class 28 is invalid authorization, and 3D an unknown database. Any other is a fault of the server, such as 57P03.
 	if strings.HasPrefix(state, "28") || strings.HasPrefix(state, "3D") {
 		return passed("accepts connections")
 	}

@@ -26,7 +26,7 @@ func (q *request) http(ctx context.Context) (success, error) {
 		DialContext:            func(ctx context.Context, network, _ string) (net.Conn, error) { return q.dial(ctx, "tcp") },
 		TLSClientConfig:        q.tls.Clone(),
 		DisableKeepAlives:      true,
-		DisableCompression:     true, // a digest is of what is sent
+		DisableCompression:     true, // a digest applies to the bytes as sent
 		MaxResponseHeaderBytes: maxAnswer,
 	}
 	if q.tls == nil {
@@ -54,7 +54,7 @@ func (q *request) http(ctx context.Context) (success, error) {
 	return passed("HTTP status %d", resp.StatusCode)
 }
 
-// needsRest tells whether the result depends on the missing part of a body, whose connection may still be open.
+// needsRest reports whether the result depends on the rest of an incomplete body. open means that more may still come.
 func (q *request) needsRest(body []byte, open bool) bool {
 	if q.NoRegex != nil {
 		return !q.NoRegex.Match(body)

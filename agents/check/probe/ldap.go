@@ -7,7 +7,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 )
 
-// ldap binds, and looks for one entry if the check names it.
+// ldap binds, and searches for one entry if the check names it.
 func (q *request) ldap(ctx context.Context) (success, error) {
 	conn, err := q.dialStream(ctx)
 	if err != nil {

@@ -13,12 +13,12 @@ import (
 	"systole/agents/internal/web"
 )
 
-// This file asks one time, for callers that have a timetable of their own.
+// This file runs a check a single time, for callers that do their own scheduling.
 
 var (
 	// ErrUnusable is in the error of a check that cannot be run, whatever the server does.
 	ErrUnusable = errors.New("the check cannot be run")
-	// ErrOutOfReach says that the server may be listening at an address that this machine does not have yet.
+	// ErrOutOfReach means that the server may be listening at an address that this machine does not have yet.
 	ErrOutOfReach = errors.New("the server cannot be asked until this machine has the address")
 )
 
@@ -71,12 +71,12 @@ func Here(ctx context.Context, spec check.Spec, at netip.AddrPort) error {
 	return err
 }
 
-// IsLocal tells whether this machine has an address.
+// IsLocal reports whether this machine has an address.
 func IsLocal(address netip.Addr) bool { return !address.IsUnspecified() && web.Reachable(address) }
 
 // isBound finds a server that listens at an address which the machine lacks, as IP_FREEBIND allows.
 func isBound(at netip.AddrPort) (found bool) {
-	_ = sockdiag.TCP(sockdiag.Query{States: sockdiag.Listening}, func(s sockdiag.Socket) { // then none is found
+	_ = sockdiag.TCP(sockdiag.Query{States: sockdiag.Listening}, func(s sockdiag.Socket) { // on an error, none is found
 		found = found || s.Local == at
 	})
 	return found

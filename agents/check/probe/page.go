@@ -10,7 +10,7 @@ import (
 	"systole/agents/internal/web"
 )
 
-// page asks as the agents for web servers do, and so needs to be told nothing about the server.
+// page requests a page as the web server agents do: with HTTPS on port 443, and with the PROXY protocol if needed.
 func (q *request) page(ctx context.Context) (success, error) {
 	base := "http://" + strings.TrimSuffix(q.server.String(), ":80")
 	if host, secure := strings.CutSuffix(q.server.String(), ":443"); secure {

@@ -54,8 +54,7 @@ func (q *request) ping(ctx context.Context) (success, error) {
 	}
 }
 
-// isEchoReply tells whether a packet is the reply to ours; the identifier is not
-// looked at, as the kernel chooses that of an unprivileged socket.
+// isEchoReply reports whether a packet is our reply. It compares the payload, because the kernel may choose the identifier.
 func isEchoReply(packet, cookie []byte, v6 bool) bool {
 	protocol := unix.IPPROTO_ICMP
 	if v6 {
@@ -71,7 +70,7 @@ func isEchoReply(packet, cookie []byte, v6 bool) bool {
 	return ok && slices.Equal(echo.Data, cookie)
 }
 
-// echoSocket is connected: the kernel hands it the packets of this server only.
+// echoSocket returns a connected ICMP socket, which receives only this server's packets.
 func (q *request) echoSocket() (net.Conn, error) {
 	fd, err := q.openEcho(unix.SOCK_DGRAM)
 	if errors.Is(err, unix.EACCES) || errors.Is(err, unix.EPERM) {

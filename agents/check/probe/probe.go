@@ -1,8 +1,6 @@
-// Package probe checks the health of servers: one prober for each kind
-// of agents/check. Each question uses a connection of its own, ends at the
-// context's deadline whatever the server does, and is answered by one phrase
-// that an administrator understands. It keeps no state between questions and
-// starts nothing that outlives one.
+// Package probe checks the health of servers, with one prober for each kind of agents/check. Each probe uses a
+// connection of its own, ends at the context's deadline whatever the server does, and describes its result in one
+// phrase for an administrator. It keeps no state between probes, and starts nothing that outlives one.
 package probe
 
 import (
@@ -15,19 +13,18 @@ import (
 	"systole/agents/check"
 )
 
-// Prober asks one server one time. It is safe for concurrent use.
+// Prober probes one server once. It is safe for concurrent use.
 type Prober func(ctx context.Context) check.Result
 
-// request is one check with all of it that can be made ready beforehand.
+// request is a check that is prepared for probing. It has one method for each kind of check.
 type request struct {
 	check.Spec
-	server netip.AddrPort // where to ask; the port is 0 for kinds without one
-	tls    *tls.Config    // nil: none is spoken
+	server netip.AddrPort // the port is 0 for kinds without one
+	tls    *tls.Config    // nil without TLS
 	run    func(context.Context) (success, error)
 }
 
-// New makes the prober of a check. An error says what makes it impossible
-// whatever the server does.
+// New returns the prober of a check, or an error if the check cannot work whatever the server does.
 func New(c check.Check) (Prober, error) {
 	q, err := prepare(c)
 	if err != nil {
@@ -65,7 +62,7 @@ func prepare(c check.Check) (*request, error) {
 	return q, nil
 }
 
-// success is a good one: what it was, for people, and the weight it asks for.
+// success is the result of a probe that has passed: a description for people, and the server's weight.
 type success struct {
 	text   string
 	weight check.Weight
@@ -77,7 +74,7 @@ func passed(format string, args ...any) (success, error) {
 
 func (q *request) none(context.Context) (success, error) { return passed("not checked") }
 
-// setServer fills in where to ask.
+// setServer chooses the address and port to probe, from the target and the options connect-to and port.
 func (q *request) setServer(target netip.AddrPort) error {
 	addr, port := target.Addr(), target.Port()
 	if q.ConnectTo.IsValid() {
@@ -94,7 +91,7 @@ func (q *request) setServer(target netip.AddrPort) error {
 	case check.None, check.File, check.Script:
 		return nil
 	case check.Ping:
-		port = 1 // it has none
+		port = 1 // ping needs no port
 	}
 	if !addr.IsValid() {
 		return errors.New("no address to check: specify a server or set connect-to=…")

@@ -21,6 +21,8 @@ import (
 	"systole/agents/internal/web"
 )
 
+// This file has what all probes share: connections, TLS, passwords and the wording of errors.
+
 // dial connects to the server. Whatever is done on the connection ends with ctx.
 func (q *request) dial(ctx context.Context, network string) (net.Conn, error) {
 	d := net.Dialer{Control: q.control, KeepAlive: -1}
@@ -38,7 +40,7 @@ func (q *request) dial(ctx context.Context, network string) (net.Conn, error) {
 	return withContext(ctx, conn), nil
 }
 
-// dialStream is dial for TCP, with TLS if asked for.
+// dialStream opens a TCP connection, with TLS if the check uses it.
 func (q *request) dialStream(ctx context.Context) (net.Conn, error) {
 	conn, err := q.dial(ctx, "tcp")
 	if err != nil || q.tls == nil {
@@ -52,7 +54,7 @@ func (q *request) dialStream(ctx context.Context) (net.Conn, error) {
 	return secured, nil
 }
 
-// closeTimeout is how long a server gets to end a connection that the check has said goodbye on.
+// closeTimeout is how long a server gets to close the connection after the check's last command.
 const closeTimeout = 200 * time.Millisecond
 
 // awaitClose reads what the server still sends. Closing with unread data is a reset, which servers log.
@@ -61,7 +63,7 @@ func awaitClose(conn net.Conn) {
 	_, _ = io.CopyN(io.Discard, conn, maxAnswer) // the result is known
 }
 
-// control sets what the check says of its packets' way.
+// control applies the check's socket options before connecting.
 func (q *request) control(network, address string, raw syscall.RawConn) error {
 	if q.onlyConnects() {
 		if err := halfopen.Control(network, address, raw); err != nil {
@@ -104,12 +106,12 @@ func (b *contextConn) Close() error {
 	return b.Conn.Close()
 }
 
-// SetDeadline and its kin belong to the context, not to a protocol's library.
+// SetDeadline and the next two methods do nothing, so that a protocol's library cannot override the context.
 func (b *contextConn) SetDeadline(time.Time) error      { return nil }
 func (b *contextConn) SetReadDeadline(time.Time) error  { return nil }
 func (b *contextConn) SetWriteDeadline(time.Time) error { return nil }
 
-// setUpTLS makes ready what TLS needs.
+// setUpTLS builds the TLS configuration, if the check uses TLS.
 func (q *request) setUpTLS() error {
 	if !q.TLS {
 		return nil
@@ -160,7 +162,7 @@ func (q *request) password() (string, error) {
 	return secret, nil
 }
 
-// describe is an error in an administrator's words.
+// describe turns an error into one short phrase for an administrator.
 func (q *request) describe(ctx context.Context, err error) string {
 	var call *os.SyscallError
 	var path *fs.PathError
@@ -187,7 +189,7 @@ func (q *request) serverName() string {
 // maxReason bounds a phrase: it goes into status displays.
 const maxReason = 200
 
-// clip makes one bounded line of text that a server may have chosen.
+// clip turns untrusted text from a server into one line of bounded length.
 func clip(text string) string {
 	text = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text, "?"), func(r rune) bool { return r < ' ' || r == 0x7f }), " ")
 	if len(text) > maxReason {

@@ -12,17 +12,18 @@ import (
 	"systole/agents/internal/silence"
 )
 
-// This file tells a slow server from a dead one: its machine shows a sign of life, although the answer does not come in time.
+// This file distinguishes a slow server from a dead one. A slow one misses the timeout, but its machine shows a sign of
+// life.
 
 // overloadError is an answer by which a server says that it has no room for another request.
 type overloadError struct{ error }
 
-// overloadStatuses are those answers in HTTP. nginx gives 502 when the backlog of php-fpm is full.
+// overloadStatuses are the HTTP statuses that mean overload. nginx returns 502 when php-fpm's backlog is full.
 var overloadStatuses = []int{
 	http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
 }
 
-// aliveKey is the key of a question's *atomic.Bool, which says that there was such a sign.
+// aliveKey is the context key of an *atomic.Bool, which is set at the first sign of life during a probe.
 type aliveKey struct{}
 
 func withAliveFlag(ctx context.Context) (context.Context, *atomic.Bool) {
@@ -30,7 +31,7 @@ func withAliveFlag(ctx context.Context) (context.Context, *atomic.Bool) {
 	return context.WithValue(ctx, aliveKey{}, alive), alive
 }
 
-// connect dials. A TCP connection is a sign of life. A server whose backlog is full accepts none, so it is pinged at half time.
+// connect dials, and records a sign of life: the connection, or else the reply to a ping after half of the timeout.
 func (q *request) connect(ctx context.Context, d net.Dialer, network string) (net.Conn, error) {
 	alive, watched := ctx.Value(aliveKey{}).(*atomic.Bool)
 	if !watched || network != "tcp" {
@@ -57,7 +58,7 @@ func (q *request) connect(ctx context.Context, d net.Dialer, network string) (ne
 	return conn, err
 }
 
-// timedOut says that no answer has come. It looks at the error too, because dialling may notice the deadline first.
+// timedOut reports whether no answer came. It checks the error too, because a dial may notice the deadline first.
 func timedOut(ctx context.Context, err error) bool {
 	if silence.IsWrong(err) {
 		return false

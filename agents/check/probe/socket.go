@@ -12,12 +12,12 @@ import (
 	"systole/agents/internal/silence"
 )
 
-// onlyConnects says that the check exchanges no data, so that the server need not see it.
+// onlyConnects reports whether the check exchanges no data, so that the server need not see it.
 func (q *request) onlyConnects() bool {
 	return q.Kind == check.TCP && !q.TLS && len(q.Send) == 0 && q.Expect.Empty()
 }
 
-// tcp connects; what is sent and expected after that is the check's.
+// tcp connects, and then sends and expects data if the check has the options send and expect.
 func (q *request) tcp(ctx context.Context) (success, error) {
 	conn, err := q.dialStream(ctx)
 	if err != nil {
@@ -49,8 +49,7 @@ func (q *request) tcp(ctx context.Context) (success, error) {
 	return success{}, mismatch(clip(string(got)))
 }
 
-// udp: silence is a success unless an answer is expected, and an ICMP error is
-// the refusal of the connected socket (ip(7), IP_RECVERR).
+// udp sends a datagram. It fails on an ICMP error, or if the check expects an answer and none matches.
 func (q *request) udp(ctx context.Context) (success, error) {
 	conn, err := q.dial(ctx, "udp")
 	if err != nil {
@@ -100,7 +99,7 @@ func (c *prefixed) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// mismatch is the error of an answer other than the expected.
+// mismatch returns the error of an answer other than the expected.
 func mismatch(got string) error {
 	return silence.Wrong(fmt.Errorf("the response %q does not match the expect option", got))
 }

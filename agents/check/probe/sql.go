@@ -19,7 +19,7 @@ import (
 
 var errNoRows = errors.New("the query returned no rows")
 
-// mysql reads the greeting, or asks a query as a user.
+// mysql checks the server's greeting or, if a user is set, runs a query.
 func (q *request) mysql(ctx context.Context) (_ success, err error) {
 	defer func() {
 		if cause := recover(); cause != nil { // the driver trusts the length of the server's packets
@@ -58,7 +58,7 @@ func mysqlConfig(secure *tls.Config, dial func() (net.Conn, error)) *mysql.Confi
 	return c
 }
 
-// pgsql does the start-up exchange, or asks a query as a user.
+// pgsql checks the startup exchange or, if a user is set, runs a query.
 func (q *request) pgsql(ctx context.Context) (success, error) {
 	if q.User == "" {
 		return q.pgsqlStartup(ctx)
@@ -78,7 +78,7 @@ func (q *request) pgsql(ctx context.Context) (success, error) {
 	return q.queryRow(ctx, connector)
 }
 
-// pqDialer is the driver's view of dial; the context is the one question's.
+// pqDialer adapts request.dial to the PostgreSQL driver.
 type pqDialer struct {
 	ctx context.Context
 	q   *request
@@ -89,7 +89,7 @@ func (d pqDialer) DialTimeout(_, _ string, _ time.Duration) (net.Conn, error) {
 	return d.Dial("", "")
 }
 
-// queryRow asks the query, which must give one, on a connection of its own.
+// queryRow runs the query on a new connection, and fails unless it returns a row.
 func (q *request) queryRow(ctx context.Context, connector driver.Connector) (success, error) {
 	db := sql.OpenDB(connector)
 	defer db.Close()

@@ -1,10 +1,9 @@
-// Package runner runs health checks on time: it asks each distinct check once
-// per slot, however many subscribe to it, and tells them what changed.
+// Package runner schedules health checks. It probes each distinct check once per interval, however many subscribe to
+// it, and notifies the subscribers of changes.
 //
-// [Runner.Run] owns all jobs in one goroutine with one timer; each probe has a
-// goroutine while it runs. A probe that does not return by its timeout counts
-// as failed and is not repeated until it has returned, so that nothing a server
-// or disk does stops the clock of the others.
+// [Runner.Run] owns all jobs in one goroutine with one timer; each probe has a goroutine while it runs. A probe that
+// does not return by its timeout counts as failed, and is not repeated until it has returned. So a server or disk that
+// hangs never delays the other checks.
 package runner
 
 import (
@@ -21,19 +20,14 @@ import (
 )
 
 const (
-	// maxProbes run at once: as many as there are sockets in reason. It is far
-	// above a thousand servers that all fall silent, so that the silent ones never
-	// keep the others from being asked.
+	// maxProbes limits concurrent probes. It is far above a thousand servers that all time out together.
 	maxProbes = 4096
-	// maxScripts run at once, as each is a process or several.
+	// maxScripts limits concurrent scripts, each of which is at least one process.
 	maxScripts = 64
-	// grace is what a probe has to return after its timeout. A UDP server's
-	// silence is good news that comes at the timeout exactly: our own overload must
-	// not turn it into bad.
+	// grace is how long a probe may take to return after its timeout. A UDP check passes by reaching its timeout, and
+	// must not fail because this machine is overloaded.
 	grace = time.Second
-	// shutdownTimeout is how long Run waits at its end for probes to notice: as long as
-	// a script has between TERM and KILL, and the grace. What is stuck in the
-	// kernel is left behind.
+	// shutdownTimeout is how long Run waits for cancelled probes. One that is stuck in the kernel is left behind.
 	shutdownTimeout = process.TermGrace + grace
 )
 
@@ -41,8 +35,7 @@ const (
 type Options struct {
 	// New makes the prober of a check; nil is probe.New.
 	New func(check.Check) (probe.Prober, error)
-	// Started, if not nil, is told as each probe starts how late it is. It is
-	// called from many goroutines.
+	// Started, if not nil, is called with each probe's delay as the probe starts, from many goroutines.
 	Started func(late time.Duration)
 }
 
@@ -149,7 +142,7 @@ func (r *Runner) Subscribe(c check.Check, from check.Verdict, notify func(check.
 	return s, nil
 }
 
-// Subscription is one interest in a check.
+// Subscription is one subscriber's handle on a check.
 type Subscription struct {
 	runner    *Runner
 	key       string
@@ -158,7 +151,7 @@ type Subscription struct {
 	cancelled atomic.Bool
 }
 
-// Status is the newest result, also where notify had no reason to be called.
+// Status returns the newest result, also where notify had no reason to be called.
 func (s *Subscription) Status() check.Status {
 	if known := s.status.Load(); known != nil {
 		return *known
@@ -181,7 +174,7 @@ func (s *Subscription) RepeatIfDown() {
 	})
 }
 
-// Cancel ends it. A notification under way may still arrive.
+// Cancel ends the subscription. A notification under way may still arrive.
 func (s *Subscription) Cancel() {
 	if s.cancelled.Swap(true) {
 		return
@@ -196,8 +189,7 @@ func (s *Subscription) publish(status check.Status, notify bool) {
 	}
 }
 
-// post hands work to Run's goroutine. The inbox holds at most one result for
-// each check and what subscribers have asked since the last turn.
+// post queues a function for Run's goroutine. The inbox holds at most one result per check, and subscribers' calls.
 func (r *Runner) post(f func()) {
 	r.mu.Lock()
 	r.inbox = append(r.inbox, f)
@@ -218,7 +210,7 @@ func (r *Runner) takeInbox() {
 	}
 }
 
-// handleDue starts a probe, or counts one that is still out as failed.
+// handleDue queues a job's next probe or, if the last one has still not returned, counts that as failed.
 func (r *Runner) handleDue(j *job) {
 	if j.cancel != nil {
 		j.late = true
@@ -231,7 +223,7 @@ func (r *Runner) handleDue(j *job) {
 	r.startWaiting(p)
 }
 
-// startWaiting starts what waits, while there is room.
+// startWaiting starts waiting probes until the pool is full.
 func (r *Runner) startWaiting(p *pool) {
 	for len(p.waiting) > 0 && p.running < p.limit {
 		j := p.waiting[0]
@@ -259,7 +251,7 @@ func (r *Runner) start(j *job) {
 	})
 }
 
-// finish takes a probe's result, unless its time was over already.
+// finish records a probe's result, unless the probe has been counted as failed already.
 func (r *Runner) finish(j *job, result check.Result) {
 	j.cancel()
 	j.cancel = nil
@@ -295,7 +287,7 @@ func (r *Runner) unsubscribe(s *Subscription) {
 	}
 	heap.Remove(&r.queue, j.index)
 	if j.cancel != nil {
-		j.cancel() // finish will come
+		j.cancel() // the probe returns, and finish frees its place in the pool
 	}
 }
 

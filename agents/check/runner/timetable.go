@@ -8,22 +8,21 @@ import (
 	"systole/agents/check/probe"
 )
 
-// job is one distinct check. It is in the timetable unless it waits for room in
-// its pool; all of it belongs to Run's goroutine.
+// job is one distinct check, owned by Run's goroutine. It is in the jobQueue unless it waits for room in its pool.
 type job struct {
 	check         check.Check
 	probe         probe.Prober
 	state         *check.State
 	subscriptions []*Subscription
 
-	at     time.Time // the next slot; while a probe is out, when that counts as failed
-	index  int       // in the timetable
+	at     time.Time // when to probe next; during a probe, when that counts as failed
+	index  int       // its position in the jobQueue
 	began  time.Time
-	cancel context.CancelFunc // of the probe that is out; nil if none is
-	late   bool               // that one has been counted as failed
+	cancel context.CancelFunc // cancels the running probe; nil if there is none
+	late   bool               // the running probe has been counted as failed
 }
 
-// unused tells whether nobody is interested any more.
+// unused reports whether the job has no subscribers left.
 func (j *job) unused() bool { return len(j.subscriptions) == 0 }
 
 // jobQueue is a heap of jobs, the next one first.

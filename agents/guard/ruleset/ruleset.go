@@ -1,4 +1,4 @@
-// Package ruleset deals with the text form of the firewall, in which administrators save our tables together with their own.
+// Package ruleset handles saved firewall files, in which administrators may have saved our tables along with their own.
 package ruleset
 
 import (
@@ -13,7 +13,7 @@ import (
 
 var unreadable = regexp.MustCompile(`[^A-Za-z0-9_.-]`)
 
-// Escape makes a name fit to end the name of a table. nft prints any name, but reads only a few characters.
+// Escape encodes a name for use in a table's name. nft prints any name, but reads back only a few characters.
 func Escape(name string) string {
 	return unreadable.ReplaceAllStringFunc(name, func(character string) (escaped string) {
 		for _, b := range []byte(character) {

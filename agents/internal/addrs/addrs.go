@@ -11,7 +11,7 @@ import (
 	"systole/agents/netquery"
 )
 
-// Family is the netlink family of an address.
+// Family returns the netlink family of an address.
 func Family(ip netip.Addr) int {
 	if ip.Is4() {
 		return netlink.FAMILY_V4

@@ -1,8 +1,8 @@
-// Package daemon manages servers that daemonize themselves: a master
-// process that writes a pid file and leads a session of workers.
+// Package daemon manages servers that daemonize themselves, such as Apache, nginx and php-fpm: a master process that
+// writes a pid file and leads a session of workers. The "scope" is the set of processes that the resource has started.
 //
-// A server is known by its configuration file, whoever started it. The pid file only says where to look first: another
-// server may use the same one, overwrite it or remove it. Such a server is never signalled, and its pid file stays.
+// A server is identified by its configuration file, whoever started it. The pid file is only a hint: another server may
+// use the same one, overwrite it or remove it. Such a server is never signalled, and its pid file stays.
 package daemon
 
 import (
@@ -31,20 +31,19 @@ type Daemon struct {
 	PIDFile string
 	// Log is where the server says why it has ended; "" if that is not known.
 	Log string
-	// Kind tells the processes of this program from a stranger that got the pid of one after a
-	// crash, by their name and the beginning of their command. Master tells a master from workers.
+	// Kind reports whether a process runs this program, and has not just reused a PID. Master is false for workers.
 	Kind, Master func(proc.Process) bool
 	// Match compares what a process shows of its configuration with this server's.
 	Match func(proc.Process) Match
 }
 
-// IsNamed tells whether a process has a program's name (comm has 15 bytes).
+// IsNamed reports whether a process has a program's name (comm has 15 bytes).
 func IsNamed(p proc.Process, program string) bool {
 	name := filepath.Base(program)
 	return p.Name == name[:min(len(name), 15)]
 }
 
-// Running is the living master. It searches the machine unless the pid file names one.
+// Running returns the master process, if there is one. It scans all processes unless the pid file names it.
 func (d Daemon) Running(ctx context.Context) (proc.Process, bool) {
 	if p, ok := d.ownPIDFileMaster(); ok {
 		return p, true
@@ -62,7 +61,7 @@ func (d Daemon) ownPIDFileMaster() (proc.Process, bool) {
 	return p, ok && d.Match(p) != Foreign
 }
 
-// masterFilter chooses a master of this server without the help of the pid file.
+// masterFilter returns a test for whether a PID is this server's master. It does not read the pid file.
 func (d Daemon) masterFilter(ctx context.Context) func(pid int) bool {
 	least, scope := Exact, process.ScopeOf(ctx)
 	if d.PIDFile == "" {
@@ -75,7 +74,7 @@ func (d Daemon) masterFilter(ctx context.Context) func(pid int) bool {
 	}
 }
 
-// PID is that of the living master; 0 without one.
+// PID returns the master's PID, or 0 if there is none.
 func (d Daemon) PID(ctx context.Context) int {
 	master, _ := d.Running(ctx)
 	return master.PID
@@ -87,7 +86,7 @@ func (d Daemon) pidFileMaster() (proc.Process, bool) {
 	return p, ok && d.Kind(p) && d.Master(p)
 }
 
-// checkPIDFile is an error if the pid file is another server's.
+// checkPIDFile returns an error if the pid file is another server's.
 func (d Daemon) checkPIDFile() error {
 	if p, ok := d.pidFileMaster(); ok && d.Match(p) == Foreign {
 		return fmt.Errorf("the pid file %s belongs to %s, which is running with a different configuration; stop and disable that server, or give this resource a pid file of its own",
@@ -96,8 +95,8 @@ func (d Daemon) checkPIDFile() error {
 	return nil
 }
 
-// orphanFilter chooses what is left of a server outside of its scope: the workers in the session that its master led. It is
-// nil if there can be none.
+// orphanFilter returns a test for workers that a dead master has left in its session, outside the scope. It returns nil
+// if there can be none.
 func (d Daemon) orphanFilter(ctx context.Context, session int) func(pid int) bool {
 	if _, reused := proc.Find(session); reused || session == 0 {
 		return nil
@@ -132,7 +131,7 @@ func (d Daemon) Monitor(ctx context.Context) (proc.Process, error) {
 	return proc.Process{}, ocferr.Errorf(resources.NotRunning, "the pid file %s does not identify a running master process", d.PIDFile)
 }
 
-// Present tells whether anything of the server lives, perhaps although its program or configuration is gone.
+// Present reports whether anything of the server lives, perhaps although its program or configuration is gone.
 func (d Daemon) Present(ctx context.Context) bool {
 	_, err := d.Monitor(ctx)
 	return !ocferr.Is(err, resources.NotRunning)
@@ -144,9 +143,8 @@ const (
 	killGrace = 2 * time.Second
 )
 
-// Stop asks the master with quit to finish what it does, for as long as
-// graceful (not at all when that is 0), then to end, then kills it, and ends
-// what it left behind. Only a server that was not in its scope is searched for afterwards.
+// Stop sends the master the signal quit and waits for graceful, unless that is 0. It then sends TERM and KILL, and ends
+// leftover workers. It scans all processes afterwards only if the server was outside its scope.
 func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Duration) error {
 	session := proc.ReadPIDFile(d.PIDFile)
 	master, running := d.Running(ctx)
@@ -159,13 +157,13 @@ func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Durati
 	}
 	_, recorded := d.ownPIDFileMaster()
 	if !recorded && (inScope || !d.remains(ctx, session)) {
-		return d.cleanUp(ctx, 0) // which ends the scope, and looks for no session
+		return d.cleanUp(ctx, 0) // session 0: end only the scope
 	}
 	if err := d.cleanUp(ctx, session); err != nil {
 		return err
 	}
 	if p, running := d.Running(ctx); running {
-		if p.PID != session && ctx.Err() == nil { // it has forked into the background since the first look
+		if p.PID != session && ctx.Err() == nil { // it has forked into the background meanwhile
 			return d.Stop(ctx, quit, graceful)
 		}
 		return fmt.Errorf("%s (%d) did not exit", d.Name, p.PID)
@@ -191,13 +189,13 @@ func terminate(ctx context.Context, master int, quit unix.Signal, graceful time.
 	return nil
 }
 
-// remains searches the machine, once, for a master and for the workers of a session.
+// remains reports whether a master, or a worker of the session, is still running. It scans all processes once.
 func (d Daemon) remains(ctx context.Context, session int) bool {
 	isMaster, isStray := d.masterFilter(ctx), d.orphanFilter(ctx, session)
 	return len(proc.Select(func(pid int) bool { return isMaster(pid) || isStray != nil && isStray(pid) })) > 0
 }
 
-// cleanUp ends what a master left behind, and removes its pid file so that it cannot point at a stranger later.
+// cleanUp ends leftover processes, and removes the pid file, whose PID could be reused.
 func (d Daemon) cleanUp(ctx context.Context, session int) error {
 	err := process.ScopeOf(ctx).End(ctx)
 	if strays := d.orphanFilter(ctx, session); strays != nil {
@@ -215,14 +213,11 @@ func (d Daemon) cleanUp(ctx context.Context, session int) error {
 	return nil
 }
 
-// Watch waits for the end of the master: true if it ended before ctx did.
+// Watch waits until the master exits, and returns false if ctx ends first.
 func (d Daemon) Watch(ctx context.Context) bool {
 	master, running := d.Running(ctx)
-	if !running {
-		return ctx.Err() == nil
-	}
 	h, err := proc.Open(master.PID)
-	if err != nil {
+	if !running || err != nil {
 		return ctx.Err() == nil
 	}
 	defer h.Close()

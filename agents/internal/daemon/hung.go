@@ -10,13 +10,13 @@ import (
 	"systole/agents/process"
 )
 
-// Processes lists the master that runs when it is first asked, and that master's workers.
+// Processes returns a function that lists the master and its workers. The master is found at the first call.
 func (d Daemon) Processes(ctx context.Context) func() []int {
 	master := sync.OnceValue(func() int { return d.PID(ctx) })
 	return func() []int { return proc.Family(master()) }
 }
 
-// EndIfHung precedes [Daemon.Stop]. It does not wait for the requests of a server that a monitor has found hung.
+// EndIfHung kills a server that a monitor has found hung, so that [Daemon.Stop] does not wait for its requests.
 func (d Daemon) EndIfHung(ctx context.Context, server silence.Server) {
 	if !server.Hung() {
 		return

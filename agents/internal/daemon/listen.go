@@ -22,8 +22,8 @@ import (
 	"systole/agents/internal/web"
 )
 
-// Listens is an error if another program than this master would answer at an address of "tcp" or "unix". A master holds all
-// listening sockets of its server. Where nobody listens, or on another machine, there is nothing to tell.
+// Listens returns an error if a process outside this master's server listens at a "tcp" or "unix" address. It returns
+// nil if nobody listens there, or if the address is on another machine.
 func Listens(ctx context.Context, master proc.Process, network, addr string) error {
 	var sockets []string
 	if network == "unix" {
@@ -35,17 +35,17 @@ func Listens(ctx context.Context, master proc.Process, network, addr string) err
 	}
 	held := proc.Files(master.PID)
 	sockets = slices.DeleteFunc(sockets, func(s string) bool { return slices.Contains(held, s) })
-	if len(sockets) == 0 || len(held) == 0 { // it has just ended
+	if len(sockets) == 0 || len(held) == 0 { // no foreign socket, or the master has just exited
 		return nil
 	}
 	others := slices.DeleteFunc(proc.Holders(sockets), func(p proc.Process) bool { return p.Session == master.PID })
 	if len(others) == 0 {
-		return nil // workers of before a reload
+		return nil // only old workers from before a reload
 	}
 	return retry.Final(TakenError{others[0], addr})
 }
 
-// Held are the TCP addresses at which a process listens, sorted.
+// Held returns the TCP addresses at which a process listens, sorted.
 func Held(pid int) (addrs []netip.AddrPort) {
 	files := proc.Files(pid)
 	for _, l := range tcpListeners() {
@@ -57,7 +57,7 @@ func Held(pid int) (addrs []netip.AddrPort) {
 	return addrs
 }
 
-// CanListen is an error if a running master could certainly not open a TCP port that it does not have yet. The host "" is every address.
+// CanListen returns an error if a running master could certainly not open a TCP port that it does not have yet. The host "" is every address.
 func CanListen(master int, host, port string) error {
 	number, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
@@ -117,6 +117,7 @@ type listener struct {
 	name string
 }
 
+// tcpListeners reads /proc rather than sock_diag, so that it also works on a kernel without tcp_diag.
 func tcpListeners() (all []listener) {
 	for _, table := range []string{"/proc/self/net/tcp", "/proc/self/net/tcp6"} {
 		if f, err := os.Open(table); err == nil {
@@ -150,7 +151,7 @@ func parseTCP(table io.Reader) (all []listener) {
 	return all
 }
 
-// socketsFor are the sockets that may get a connection: the kernel prefers the very address to a wildcard.
+// socketsFor returns the listeners that may get a connection to an address. An exact match beats a wildcard.
 func socketsFor(all []listener, to netip.AddrPort) (names []string) {
 	preferred := []netip.Addr{to.Addr(), netip.IPv4Unspecified(), netip.IPv6Unspecified()}
 	if to.Addr().Is6() {
@@ -169,8 +170,8 @@ func socketsFor(all []listener, to netip.AddrPort) (names []string) {
 	return names
 }
 
-// unixListeners are the sockets that may get a connection to a path. A socket keeps its name when another takes its file, so
-// among several, that of the process counts which the kernel names as the peer.
+// unixListeners returns the sockets that may get a connection to a path. A socket keeps its name when its file is
+// replaced. So if there are several, it connects, and keeps those of the process that answers.
 func unixListeners(ctx context.Context, path string) []string {
 	table, _ := os.ReadFile("/proc/self/net/unix")
 	names := parseUnix(string(table), func(bound string) bool { return samePath(bound, path) })
@@ -192,7 +193,7 @@ func parseUnix(table string, chosen func(path string) bool) (names []string) {
 	return names
 }
 
-// peer is the process that began to listen at a path; 0 if nobody answers.
+// peer returns the process that began to listen at a path; 0 if nobody answers.
 func peer(ctx context.Context, path string) (pid int) {
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Match is how far a process is known to belong to a server, from the least to the most.
+// Match says how certain it is that a process belongs to a server, in ascending order.
 type Match int
 
 const (
@@ -20,8 +20,8 @@ const (
 	Exact
 )
 
-// MatchFile compares the file at the beginning of a part of a command line with the configuration files that a server may have.
-// The part does not show where a name with blanks ends, nor the directory of a relative one.
+// MatchFile compares a server's possible configuration files with shown, the rest of a command line from the file name
+// on. It tries each blank as the end of the name. A relative name gives [Unknown].
 func MatchFile(shown string, files ...string) Match {
 	if !filepath.IsAbs(shown) {
 		return Unknown

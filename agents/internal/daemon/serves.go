@@ -25,7 +25,7 @@ func UDPSockets() map[string]netip.AddrPort {
 	return sockets
 }
 
-// AnyListens says whether one of some processes has a TCP or UDP port open for clients.
+// AnyListens reports whether one of some processes has a TCP or UDP port open for clients.
 func AnyListens(pids []int) bool {
 	var held []string
 	for _, pid := range pids {

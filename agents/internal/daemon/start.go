@@ -41,8 +41,7 @@ func (d Daemon) Start(ctx context.Context, launch func(context.Context) error, w
 	return d.explain(d.await(ctx, works), from)
 }
 
-// Reload sends a signal at which the master writes its pid file again, and waits until it has done so and works. Until then
-// the workers of before may answer.
+// Reload signals the master, and waits until it has rewritten its pid file and works. Until then, old workers may answer.
 func (d Daemon) Reload(ctx context.Context, sig unix.Signal, test func(context.Context) error, works Check) error {
 	from := d.logSize()
 	before, _ := os.Stat(d.PIDFile)
@@ -57,8 +56,8 @@ func (d Daemon) Reload(ctx context.Context, sig unix.Signal, test func(context.C
 	}), from)
 }
 
-// Renew is Reload for a master that shows the reload only by replacing its workers, and that goes on as before if it fails.
-// accepting tells the workers that take new connections.
+// Renew is like Reload for a master that shows a reload only by replacing its workers, and keeps the old ones if it
+// fails. accepting reports whether a worker takes new connections.
 func (d Daemon) Renew(ctx context.Context, sig unix.Signal, test func(context.Context) error, accepting func(proc.Process) bool) error {
 	master := d.PID(ctx)
 	workers := func() []proc.Process {
@@ -108,10 +107,9 @@ func (d Daemon) Signal(ctx context.Context, sig unix.Signal, test func(context.C
 
 const (
 	pollInterval = 50 * time.Millisecond
-	// goneAfter is how often in a row a server must be missed. One look may miss a process that forks and exits, or begins a program.
+	// goneAfter is how many polls in a row must miss a server. One poll may miss a process during fork or exec.
 	goneAfter = 6
-	// searchAfter is how many polls pass before a server is searched for. Most servers have written their pid file by
-	// then.
+	// searchAfter is how many polls rely on the pid file before all processes are scanned.
 	searchAfter = 4
 )
 
@@ -139,7 +137,7 @@ func (d Daemon) await(ctx context.Context, works Check) error {
 	})
 }
 
-// anyProcess tells whether any process has the server's configuration file.
+// anyProcess reports whether any process has the server's configuration file.
 func (d Daemon) anyProcess(ctx context.Context) bool {
 	ours := func(p proc.Process) bool { return d.Kind(p) && d.Match(p) >= SameFile && proc.Beside(p.PID) }
 	if slices.ContainsFunc(process.ScopeOf(ctx).Processes(), ours) {
@@ -148,7 +146,7 @@ func (d Daemon) anyProcess(ctx context.Context) bool {
 	return slices.ContainsFunc(proc.Select(func(pid int) bool { return proc.Resembles(pid, d.Kind) }), ours)
 }
 
-// logSize is the size of the log.
+// logSize returns the size of the log.
 func (d Daemon) logSize() int64 {
 	if info, err := os.Stat(d.Log); err == nil {
 		return info.Size()
@@ -159,7 +157,7 @@ func (d Daemon) logSize() int64 {
 // maxLogged bounds how much of a log is searched for a reason.
 const maxLogged = 64 << 10
 
-// loggedSince is what the server has written to its log since that had a size.
+// loggedSince returns what the server has logged after the offset from.
 func (d Daemon) loggedSince(from int64) string {
 	if d.logSize() <= from { // a device or a pipe has no size
 		return ""
@@ -173,7 +171,7 @@ func (d Daemon) loggedSince(from int64) string {
 	return string(text)
 }
 
-// explain adds to an error what the server has complained of in its log since that had a size.
+// explain adds to an error the gravest line that the server has logged after the offset from.
 func (d Daemon) explain(err error, from int64) error {
 	if err == nil {
 		return nil
@@ -185,7 +183,7 @@ func (d Daemon) explain(err error, from int64) error {
 	return fmt.Errorf("%w; %s says: %s", err, d.Log, line)
 }
 
-// Run runs the program of a server to its end: to start it, or to ask it something. A failure has the program's own reason.
+// Run runs a server's program until it exits. If that fails, the error includes the program's own message.
 func Run(ctx context.Context, c process.Command) (process.Exit, error) {
 	exit, err := process.Run(ctx, c)
 	switch {

@@ -1,5 +1,10 @@
-// Package drain ends the TCP connections of an address that is about to leave this machine, so that no client is left
-// waiting. It never touches the address itself. See DESIGN.md.
+// Package drain ends the TCP connections of an address that is about to leave this machine. Once the address is gone,
+// not even a reset can be sent from it, and a client that waits for a response would hang. The package never touches
+// the address itself. The agents IPaddr2, realserver and entrance use it. See DESIGN.md.
+//
+// For example, a planned stop finds an idle keep-alive connection, a page that needs one more second, and an endless
+// download. [Drain.Finish] drops new SYNs, and polls the connections. It resets the idle one at once, the second one
+// after its page has been sent, and the download just before the deadline.
 package drain
 
 import (
@@ -14,33 +19,28 @@ import (
 )
 
 const (
-	// minPollInterval is the shortest pause between two looks at the connections.
-	minPollInterval = 10 * time.Millisecond
-	// resetCost is a generous estimate of the kernel's work.
-	resetCost = 20 * time.Microsecond
-	// minStepTime is the time for the resets between two looks. A step that begins after the deadline gets as much.
-	minStepTime = 100 * time.Millisecond
-	// idleResetTimeout is how long new clients wait for the last look and the resets of idle connections.
-	idleResetTimeout = 600 * time.Millisecond
-	// abortTimeout bounds the delay of a recovery.
-	abortTimeout = time.Second
+	minPollInterval  = 10 * time.Millisecond  // the shortest pause between two polls of the connections
+	resetCost        = 20 * time.Microsecond  // a generous estimate of the kernel's time for one reset
+	minStepTime      = 100 * time.Millisecond // what a poll or a series of resets gets even after the deadline
+	idleResetTimeout = 600 * time.Millisecond // for the last poll and the resets of idle connections; new clients wait
+	abortTimeout     = time.Second            // how long Abort may delay a recovery
 )
 
 // Drain ends the connections of one address on this machine. Before removing the address, call [Drain.Finish] for a planned stop, or
 // [Drain.Abort] after a failure. Neither can fail the stop. It belongs to one goroutine.
 type Drain struct {
 	Addr netip.Addr
-	// Urgent says that the address must go now. It is asked between all steps.
+	// Urgent is true if the address must go now. It is asked between all steps.
 	Urgent func() bool
 	Log    *slog.Logger
 }
 
-// kernel is what a drain asks of the machine. Each method fails on a kernel that lacks its feature.
+// kernel is what a drain needs from Linux; tests replace it. Each method fails on a kernel that lacks its feature.
 type kernel interface {
 	connections(addr netip.Addr, take func(connection) (more bool)) error
 	listening(netip.Addr) (ports map[uint16]bool, err error)
 	reset(batch []connection) error
-	hold(netip.Addr) (release func(), err error)
+	hold(netip.Addr) (release func(), err error) // drops new connections
 	has(netip.Addr) bool
 }
 
@@ -48,8 +48,8 @@ type kernel interface {
 // the address is gone. That closes any connections that are left over in the background.
 func (d Drain) Finish(ctx context.Context, t Turn) (release func()) { return d.finish(ctx, linux{}, t) }
 
-// Await is for an address that stays, while a director keeps new connections away. It resets idle connections, and
-// gives the requests under way some time. Those that outlast it go on.
+// Await drains an address that stays, while a director keeps new connections away. It resets idle connections, and
+// waits for the requests under way. Those that outlast the turn go on.
 func (d Drain) Await(ctx context.Context, t Turn) { d.await(ctx, linux{}, t) }
 
 func (d Drain) await(ctx context.Context, k kernel, t Turn) {
@@ -58,10 +58,9 @@ func (d Drain) await(ctx context.Context, k kernel, t Turn) {
 		return
 	}
 	defer r.logOutcome()
-	inUse, idle := r.wait(ctx, t)
-	doubtful := inUse[r.unfinished:]
+	_, undecided, idle := r.wait(ctx, t)
 	_, idle = splitAwaitingAnswer(idle)
-	r.reset(ctx, slices.Concat(doubtful, idle), time.Now().Add(idleResetTimeout))
+	r.reset(ctx, slices.Concat(undecided, idle), time.Now().Add(idleResetTimeout))
 }
 
 // Abort resets the connections whose clients wait for an answer.
@@ -80,18 +79,19 @@ func (d Drain) finish(ctx context.Context, k kernel, t Turn) (release func()) {
 		return func() {}
 	}
 	defer r.logOutcome()
-	letIn, err := k.hold(d.Addr)
+	admit, err := k.hold(d.Addr)
 	if r.holdErr = err; err != nil {
-		letIn = func() {}
+		admit = func() {}
 	}
-	inUse, idle := r.wait(ctx, t)
+	busy, undecided, idle := r.wait(ctx, t)
+	// Clients that wait for an answer are reset first, because they would hang otherwise.
 	longPolls, idle := splitAwaitingAnswer(idle)
 	end := atLeastOneStep(t.End)
-	left := r.reset(ctx, append(inUse, longPolls...), end)
-	forIdle := time.Until(atLeastOneStep(r.polledAt.Add(idleResetTimeout)))
-	left = append(left, r.reset(ctx, idle, deadlineWithin(end, forIdle))...)
+	left := r.reset(ctx, slices.Concat(busy, undecided, longPolls), end)
+	idleEnd := atLeastOneStep(r.polledAt.Add(idleResetTimeout))
+	left = append(left, r.reset(ctx, idle, deadlineWithin(end, time.Until(idleEnd)))...)
 	return func() {
-		letIn()
+		admit()
 		if len(left) > 0 && r.resetErr == nil {
 			go r.closeAll(left)
 		}
@@ -103,15 +103,15 @@ type run struct {
 	Drain
 	kernel     kernel
 	classifier classifier
-	ports      map[uint16]bool   // on which a server listens
-	own        map[socketID]bool // this machine's connections at the first look; nil before that
-	polledAt   time.Time         // when the latest look began
+	ports      map[uint16]bool   // the ports on which a server listens
+	own        map[socketID]bool // this machine's connections to itself at the first poll; nil before that
+	polledAt   time.Time         // when the latest poll began
 
-	unfinished                 int
+	unfinished                 int // busy connections at the deadline
 	listErr, holdErr, resetErr error
 }
 
-// begin says whether the address has clients, or has had some in the last minute, so that another may come at any moment.
+// begin starts a run. used is false if no client has connected within the last minute (TIME_WAIT), or after an error.
 func (d Drain) begin(k kernel) (r *run, used bool) {
 	r = &run{Drain: d, kernel: k}
 	r.listErr = k.connections(d.Addr, func(c connection) bool {
@@ -128,32 +128,34 @@ func (d Drain) begin(k kernel) (r *run, used bool) {
 	return r, used
 }
 
-// wait resets idle connections until no request is worth waiting for, and returns the connections that are open then.
-func (r *run) wait(ctx context.Context, t Turn) (inUse, idle []connection) {
+// wait polls the connections and resets the idle ones, until none is busy or the time is up. It returns the connections
+// of the last poll, or none if the drain was interrupted.
+func (r *run) wait(ctx context.Context, t Turn) (busy, undecided, idle []connection) {
 	for began := time.Now(); !r.interrupted(ctx); {
 		r.polledAt = time.Now()
 		open := r.poll(ctx, atLeastOneStep(t.End))
 		now := time.Now()
-		busy, doubtful, idle := r.classifier.classify(open, now.Sub(began))
-		took := now.Sub(r.polledAt)
-		pause := min(max(took, minPollInterval), minStepTime) // which leaves the server some processor time
-		// When the drain would end if it went on for one more look.
-		done := now.Add(pause + took + time.Duration(len(busy))*resetCost)
-		if !slices.ContainsFunc(busy, func(c connection) bool { return done.Before(t.endFor(c, now)) }) {
+		busy, undecided, idle = r.classifier.classify(open, now.Sub(began))
+		pollTime := now.Sub(r.polledAt)
+		pause := min(max(pollTime, minPollInterval), minStepTime) // leaves the server some processor time
+		// Go on only if there is time for a pause, another poll, and the resets after that.
+		nextEnd := now.Add(pause + pollTime + time.Duration(len(busy))*resetCost)
+		hasTime := func(c connection) bool { return nextEnd.Before(t.endFor(c, now)) }
+		if !slices.ContainsFunc(busy, hasTime) {
 			r.unfinished = len(busy)
-			return append(busy, doubtful...), idle
+			return busy, undecided, idle
 		}
-		if r.holdErr == nil { // otherwise their clients would only come back
-			r.reset(ctx, idle, deadlineWithin(t.End, max(took, minStepTime)))
+		if r.holdErr == nil { // without the hold, their clients would only reconnect
+			r.reset(ctx, idle, deadlineWithin(t.End, max(pollTime, minStepTime)))
 		}
 		time.Sleep(time.Until(now.Add(pause)))
 	}
-	return nil, nil
+	return nil, nil, nil
 }
 
-// poll returns the open connections that the drain has to end, or as many as it finds until the end.
+// poll lists the connections that the drain has to end. The list is incomplete if end is reached first.
 func (r *run) poll(ctx context.Context, end time.Time) (open []connection) {
-	const checkEvery = 1024
+	const checkEvery = 1024 // connections between two checks of the deadline
 	first, seen := r.own == nil, 0
 	if first {
 		r.own = map[socketID]bool{}
@@ -163,8 +165,10 @@ func (r *run) poll(ctx context.Context, end time.Time) (open []connection) {
 		if own && first {
 			r.own[c.id] = true
 		}
-		outgoing := !r.ports[c.local.Port()] && c.phase != flushing // a server that has stopped leaves its last answers to the kernel
-		if c.phase != finished && !c.exempt() && !outgoing && (!own || r.own[c.id]) {
+		newOwn := own && !r.own[c.id] // such as a monitor's, which must see no outage
+		// A flushing connection may be that of a server which has exited, and so has no listening port.
+		outgoing := !r.ports[c.local.Port()] && c.phase != flushing
+		if c.phase != finished && !c.exempt() && !outgoing && !newOwn {
 			open = append(open, c)
 		}
 		if len(open) == cap(open) {
@@ -178,7 +182,7 @@ func (r *run) poll(ctx context.Context, end time.Time) (open []connection) {
 
 func (r *run) interrupted(ctx context.Context) bool { return ctx.Err() != nil || r.Urgent() }
 
-// reset returns the connections that it has not got to.
+// reset resets connections in batches until end, and returns those for which there was no time.
 func (r *run) reset(ctx context.Context, all []connection, end time.Time) (left []connection) {
 	for len(all) > 0 && r.resetErr == nil && time.Now().Before(end) && !r.interrupted(ctx) {
 		n := min(len(all), netquery.ResetBatch)
@@ -188,7 +192,7 @@ func (r *run) reset(ctx context.Context, all []connection, end time.Time) (left 
 	return all
 }
 
-// closeAll ends the connections of an address that has gone. If it comes back, they work again, and are left alone.
+// closeAll resets the remaining connections after the address has gone. It stops if the address comes back.
 func (r *run) closeAll(all []connection) {
 	for batch := range slices.Chunk(all, netquery.ResetBatch) {
 		time.Sleep(minPollInterval) // nobody waits for this, and the server has to keep up
@@ -211,12 +215,12 @@ func splitAwaitingAnswer(all []connection) (waiting, others []connection) {
 	return waiting, others
 }
 
-// deadlineWithin returns the end, or the time after d if that comes first.
+// deadlineWithin returns the earlier of end and d from now.
 func deadlineWithin(end time.Time, d time.Duration) time.Time {
 	return time.Now().Add(min(time.Until(end), d))
 }
 
-// atLeastOneStep returns the end, or the time after one round if that comes later.
+// atLeastOneStep returns the later of end and minStepTime from now.
 func atLeastOneStep(end time.Time) time.Time {
 	return time.Now().Add(max(time.Until(end), minStepTime))
 }

@@ -14,7 +14,8 @@ import (
 	"systole/agents/netquery"
 )
 
-// This file holds back new connections. It writes its own messages, because google/nftables cannot give a table an owner.
+// This file drops new connections with an nftables table. It encodes the messages itself, because google/nftables
+// cannot give a table an owner, which makes the kernel delete it when this process exits.
 
 const (
 	tableOwner = 2 // NFT_TABLE_F_OWNER
@@ -22,7 +23,7 @@ const (
 	afterIPVS = 150
 	// closeAfter lets the kernel free the table first. Closing the socket would wait for that, with a lock that the guard's renewals need.
 	closeAfter = time.Second
-	// replyTimeout is a formality: the kernel has replied when the request returns.
+	// replyTimeout should never expire: the kernel has replied by the time the request returns.
 	replyTimeout = time.Second
 )
 

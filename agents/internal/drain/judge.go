@@ -5,19 +5,19 @@ import (
 	"time"
 )
 
-// This file decides whether a connection is in use. DESIGN.md gives the reasons for its times.
+// This file guesses from TCP's counters whether a connection has a request in progress. DESIGN.md explains the times.
 
 // phase is what a drain needs to know of a TCP state.
 type phase int
 
 const (
-	finished    phase = iota // the server has nothing more to say
+	finished    phase = iota // the server has nothing more to send
 	handshaking              // the handshake is not complete
 	open
 	flushing // the server has closed it, and the client has not acknowledged all data
 )
 
-// connection is the server's end of one.
+// connection is the server's end of a TCP connection.
 type connection struct {
 	id          socketID
 	local, peer netip.AddrPort
@@ -27,19 +27,19 @@ type connection struct {
 	retransmissions        uint8  // in a row
 	roundTrip              time.Duration
 
-	sinceReceived, sinceSent time.Duration // the last data, to a jiffy
-	segmentsIn, segmentsOut  uint32        // with data
+	sinceReceived, sinceSent time.Duration // since the last data, to a jiffy
+	segmentsIn, segmentsOut  uint32        // only those with data
 	bytesOut                 uint64
 }
 
 const (
-	longPoll      = 10 * time.Second
-	firstAnswer   = 3 * time.Second
-	shortestPause = 250 * time.Millisecond
+	longPoll      = 10 * time.Second        // a request that is unanswered for longer is not waited for
+	firstAnswer   = 3 * time.Second         // the wait for a response after a TLS handshake
+	shortestPause = 250 * time.Millisecond  // the least and the most time allowed between parts of a response:
 	longestPause  = 1200 * time.Millisecond // rate limits send once a second
 	// lateRequest lets a drain of quick requests end before the first dropped SYN is repeated.
 	lateRequest = 600 * time.Millisecond
-	// unreachable is after how many retransmissions nobody waits for a client. The address may be leaving a broken network.
+	// unreachable is the number of retransmissions after which a client counts as gone.
 	unreachable = 2
 
 	// The most that TLS and HTTP/2 exchange before the first answer, and how soon they reply by themselves.
@@ -50,17 +50,18 @@ const (
 	portSSH, portHTTP, portNFS = 22, 80, 2049
 )
 
+// exempt reports whether a connection must never be reset: SSH and NFS may survive the stop.
 func (c connection) exempt() bool { return c.local.Port() == portSSH || c.local.Port() == portNFS }
 
-// classifier follows the connections through one drain. The zero value has seen none.
+// classifier sorts the connections during one drain. The zero value is ready.
 type classifier struct {
-	paused map[socketID]connection // at the last look
-	// streams says that an answer has gone on after a pause, so that others may too.
+	paused map[socketID]connection // those whose response had paused at the last poll
+	// streams is true once a response has resumed after a pause, so that others may too.
 	streams bool
 }
 
-// classify sorts the connections of a drain that has lasted for some time. Nobody waits for a doubtful one, but it is not reset early.
-// It reuses the slice.
+// classify sorts the connections of a drain that began lasted ago, and reuses the slice. The drain waits for busy ones,
+// and resets idle ones. It neither waits for an undecided one nor resets it early.
 func (j *classifier) classify(all []connection, lasted time.Duration) (busy, undecided, idle []connection) {
 	j.detectStreaming(all)
 	idle = all[:0]
@@ -78,7 +79,7 @@ func (j *classifier) classify(all []connection, lasted time.Duration) (busy, und
 	return busy, undecided, idle
 }
 
-// detectStreaming looks at what has become of the paused connections. One that is gone may have ended with its last part.
+// detectStreaming sets streams if a paused connection has sent more without a new request, or has gone.
 func (j *classifier) detectStreaming(all []connection) {
 	paused := map[socketID]connection{}
 	for _, c := range all {
@@ -92,11 +93,12 @@ func (j *classifier) detectStreaming(all []connection) {
 	j.streams, j.paused = j.streams || len(j.paused) > 0, paused
 }
 
-// mayContinue says that the server spoke last, and so recently that more may follow.
+// mayContinue reports whether the server sent last, and so recently that more may follow.
 func (c connection) mayContinue() bool {
 	return c.segmentsOut > 0 && !c.owesAnswer() && !c.mayOweAnswer() && c.sinceSent < longestPause && c.retransmissions < unreachable
 }
 
+// inUse reports whether a request seems to be in progress. The time that a connection may be silent depends on its state.
 func (c connection) inUse(lasted time.Duration) bool {
 	silence := min(c.sinceReceived, c.sinceSent)
 	pause := min(c.answeringFor()/2, longestPause)
@@ -119,14 +121,14 @@ func (c connection) requestedLate(lasted time.Duration) bool {
 	return lasted-c.sinceReceived > lateRequest
 }
 
-// answeringFor is the time from the client's last data to the server's. It is negative if the client spoke last.
+// answeringFor returns the time from the client's last data to the server's. It is negative if the client sent last.
 func (c connection) answeringFor() time.Duration { return c.sinceReceived - c.sinceSent }
 
 func (c connection) owesAnswer() bool {
 	return c.unread > 0 || c.segmentsIn > 0 && (c.segmentsOut == 0 || c.answeringFor() < 0)
 }
 
-// mayOweAnswer says that the server's last data may have been no answer to the client's last request.
+// mayOweAnswer reports whether the server's last data may have been only a handshake, or an earlier response.
 func (c connection) mayOweAnswer() bool {
 	askedAgainAtOnce := c.answeringFor() == 0 && c.segmentsIn > c.segmentsOut
 	onlyHandshake := c.segmentsIn > 1 && c.segmentsIn <= handshakeSegments && c.bytesOut <= handshakeBytes

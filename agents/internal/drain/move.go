@@ -7,24 +7,25 @@ import (
 	"time"
 )
 
-// This file shares one time limit among the addresses that leave a node together.
+// This file shares one time limit among the addresses that leave a node together (a move). For example, with a limit of
+// 5 s, if the first address drains for 4 s, the second gets 1 s for requests that are older than the move.
 
 const (
 	// overtime is what a move may add to its limit, for the new requests to addresses whose turn comes late.
 	overtime = 1500 * time.Millisecond
-	// replanDelay is how soon the next stop follows if the DC has had to plan a move again. A person's takes longer.
+	// replanDelay is the longest gap between two stops of one move, when the DC has had to compute a new transition.
 	replanDelay = 200 * time.Millisecond
 )
 
 // Turn is the time that one address has for its drain.
 type Turn struct {
-	// End is the deadline, which includes the resets. It may have passed for the requests that are older than the move.
+	// End is the deadline, including the resets, for requests that are younger than the move.
 	End time.Time
-	// oldEnd is the deadline for those, and moveBegan is when the move began, without its pauses.
+	// oldEnd is the deadline for older requests. moveBegan is when the move began, not counting its pauses.
 	oldEnd, moveBegan time.Time
 }
 
-// Until is the turn of an address that shares its time with no other.
+// Until returns the turn of an address that shares its time with no other.
 func Until(end time.Time) Turn { return Turn{End: end, oldEnd: end} }
 
 // endFor returns until when a connection is waited for, if it is in use now.
@@ -46,8 +47,8 @@ type move struct {
 	transition string
 	addresses  []netip.Addr
 	draining   int
-	longest    time.Duration // of their limits
-	spent      time.Duration // up to changed
+	longest    time.Duration // the longest of the addresses' limits
+	spent      time.Duration // the drain time so far, as of changed
 	changed    time.Time
 }
 
@@ -88,7 +89,7 @@ func (m *move) count(change int, now time.Time) {
 	m.changed = now
 }
 
-// turn gives a late address only half of the remaining overtime, so that some is left for each of the others.
+// turn returns what is left of limit. A late address gets half of the remaining overtime, so that others get some too.
 func (m *move) turn(limit time.Duration, now time.Time) Turn {
 	left := max(limit-m.spent, 0)
 	share := min((m.longest+overtime-m.spent)/2, limit)

@@ -10,11 +10,9 @@ import (
 	"systole/agents/netquery"
 )
 
-// This file lists and resets the connections of the real kernel.
-
 type socketID = netquery.SocketID
 
-// linux is the real kernel.
+// linux implements the interface kernel with sock_diag(7). Tests replace it.
 type linux struct{}
 
 func (linux) connections(addr netip.Addr, take func(connection) bool) error {

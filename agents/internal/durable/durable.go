@@ -45,7 +45,7 @@ func Ensure(ctx context.Context, dir string) error {
 	return nil
 }
 
-// delaysWrites is false for NFS, which commits a file when it is closed.
+// delaysWrites reports whether a mount caches writes. NFS does not count: it commits a file when it is closed.
 func delaysWrites(mount unix.Statfs_t) bool {
 	switch uint32(mount.Type) {
 	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC:
@@ -54,8 +54,8 @@ func delaysWrites(mount unix.Statfs_t) bool {
 	return false
 }
 
-// restore looks for directories without the attribute down to a depth, and to any depth below one that lacks it. A parent gets the
-// attribute last, so the next call finishes an interrupted one.
+// restore sets the attribute on directories down to a depth, and to any depth below one that lacks it. A parent gets
+// the attribute last, so the next call finishes an interrupted one.
 func restore(ctx context.Context, path string, depth int) error {
 	dir, err := nofollow.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
 	if err != nil {

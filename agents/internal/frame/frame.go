@@ -1,6 +1,5 @@
-// Package frame makes and reads the link-layer frames by which an IP address
-// is claimed and asked for: ARP (RFC 826, 5227) and the neighbour messages of
-// IPv6 (RFC 4861), on Ethernet. It is pure; sockets are its users'.
+// Package frame encodes and parses the Ethernet frames that announce an IP address or ask who has it: ARP (RFC 826,
+// 5227) and IPv6 neighbour discovery (RFC 4861). It does no I/O.
 package frame
 
 import (
@@ -23,7 +22,7 @@ const (
 	Reply   = 2
 )
 
-// Broadcast is every station of the link.
+// Broadcast is the Ethernet broadcast address.
 var Broadcast = net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
 
 var zero = net.HardwareAddr{0, 0, 0, 0, 0, 0}
@@ -47,8 +46,7 @@ type ARP struct {
 	Target   netip.Addr
 }
 
-// Gratuitous announces that ip is at hw, as a request or as a reply; some
-// stations heed only the one, some only the other.
+// Gratuitous returns an ARP request or reply that announces that ip is at hw. Some hosts heed only one of the two.
 func Gratuitous(op uint16, hw net.HardwareAddr, ip netip.Addr) ARP {
 	target := zero
 	if op == Reply {
@@ -62,7 +60,7 @@ func Probe(hw net.HardwareAddr, ip netip.Addr) ARP {
 	return ARP{Dest: Broadcast, Source: hw, Op: Request, SenderHW: hw, Sender: netip.IPv4Unspecified(), TargetHW: zero, Target: ip}
 }
 
-// Marshal is the whole frame.
+// Marshal returns the whole frame.
 func (a ARP) Marshal() []byte {
 	b := make([]byte, 0, etherLen+arpLen)
 	b = ether(b, a.Dest, a.Source, TypeARP)
@@ -82,7 +80,7 @@ func ether(b []byte, dest, source net.HardwareAddr, typ uint16) []byte {
 	return binary.BigEndian.AppendUint16(b, typ)
 }
 
-// ErrOther: the frame is whole, but of another protocol.
+// ErrOther means that a frame is complete, but of another protocol.
 var ErrOther = errors.New("a frame of another protocol")
 
 // ParseARP reads a frame.
@@ -107,11 +105,10 @@ func ParseARP(b []byte) (ARP, error) {
 	}, nil
 }
 
-// IsProbe tells whether the packet is a probe: its sender does not have the address.
+// IsProbe reports whether the packet is a probe: its sender does not have the address.
 func (a ARP) IsProbe() bool { return a.Sender == netip.IPv4Unspecified() }
 
-// Claims tells whether the packet shows that another station than hw has ip:
-// whatever is sent from it, or probes for it at the same time (RFC 5227, 2.1.1).
+// Claims reports whether a host other than hw sends from ip, or is probing for it too (RFC 5227, 2.1.1).
 func (a ARP) Claims(ip netip.Addr, hw net.HardwareAddr) bool {
 	if string(a.SenderHW) == string(hw) {
 		return false

@@ -46,7 +46,7 @@ func Detect(hw net.HardwareAddr, ip netip.Addr) Neighbour {
 	return Neighbour{Dest: multicast(to), Source: hw, From: netip.IPv6Unspecified(), To: to, Target: ip}
 }
 
-// solicited is the multicast address the owner of ip listens on.
+// solicited returns the multicast address the owner of ip listens on.
 func solicited(ip netip.Addr) netip.Addr {
 	b := netip.MustParseAddr("ff02::1:ff00:0").As16()
 	a := ip.As16()
@@ -54,13 +54,13 @@ func solicited(ip netip.Addr) netip.Addr {
 	return netip.AddrFrom16(b)
 }
 
-// multicast is the Ethernet address of an IPv6 multicast address (RFC 2464, 7).
+// multicast returns the Ethernet address of an IPv6 multicast address (RFC 2464, 7).
 func multicast(ip netip.Addr) net.HardwareAddr {
 	b := ip.As16()
 	return net.HardwareAddr{0x33, 0x33, b[12], b[13], b[14], b[15]}
 }
 
-// Marshal is the whole frame.
+// Marshal returns the whole frame.
 func (n Neighbour) Marshal() []byte {
 	msg := make([]byte, 24, naLen)
 	msg[0] = typeSolicitation
@@ -155,11 +155,10 @@ func ParseNeighbour(b []byte) (Neighbour, error) {
 	return n, nil
 }
 
-// IsProbe tells whether the message is a detection of duplicates: its sender does not have the address.
+// IsProbe reports whether the message is duplicate address detection, whose sender does not have the address.
 func (n Neighbour) IsProbe() bool { return n.From == netip.IPv6Unspecified() }
 
-// Claims tells whether the message shows that another station than hw has ip:
-// it advertises it, sends from it, or asks for it at the same time.
+// Claims reports whether a host other than hw advertises ip, sends from it, or is probing for it too.
 func (n Neighbour) Claims(ip netip.Addr, hw net.HardwareAddr) bool {
 	if string(n.Source) == string(hw) {
 		return false

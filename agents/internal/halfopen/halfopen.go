@@ -1,4 +1,4 @@
-// Package halfopen tests a TCP port without the server's noticing.
+// Package halfopen tests a TCP port without the server's program noticing, for health checks and port probes.
 package halfopen
 
 import (

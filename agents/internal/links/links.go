@@ -18,7 +18,7 @@ import (
 // ErrUnusable is wrapped by the errors for a device that is missing, is down or has no carrier.
 var ErrUnusable = errors.New("the device cannot be used")
 
-// unusable is such an error in its own words.
+// unusable is an error that matches ErrUnusable, with a message of its own.
 type unusable string
 
 func (u unusable) Error() string { return string(u) }
@@ -42,7 +42,7 @@ func Find(name string) (netlink.Link, error) {
 // longestName is that of an alternative name (ALTIFNAMSIZ of linux/if.h).
 const longestName = 127
 
-// ValidName says whether a device could have the name.
+// ValidName reports whether a device could have the name.
 func ValidName(name string) bool {
 	return len(name) <= longestName && !strings.ContainsAny(name, "/ :")
 }
@@ -83,9 +83,9 @@ const (
 	Addresses6 = unix.RTNLGRP_IPV6_IFADDR
 )
 
-// Await returns true as soon as changed does, and false when ctx is done. It calls changed at once, and
-// again after each announcement of the groups that concerns accepts; a nil concerns accepts all.
-// If the kernel cannot be listened to, it only waits for ctx: the caller's monitor has to find the change.
+// Await returns true as soon as changed does, and false when ctx is done. It calls changed at once, and again after
+// each netlink message of the groups for which concerns is true or nil. If it cannot subscribe, it only waits for ctx,
+// and the caller's monitor has to find the change.
 func Await(ctx context.Context, changed func() bool, concerns func(syscall.NetlinkMessage) bool, groups ...uint) bool {
 	return await(ctx, changed, concerns, nil, groups)
 }
@@ -133,7 +133,7 @@ func await(ctx context.Context, changed func() bool, concerns func(syscall.Netli
 	return false
 }
 
-// Fails says whether an announcement is that of a device that is deleted, is down or has no carrier.
+// Fails reports whether an announcement is that of a device that is deleted, is down or has no carrier.
 func Fails(m syscall.NetlinkMessage) bool {
 	const works = unix.IFF_UP | unix.IFF_LOWER_UP
 	return m.Header.Type == unix.RTM_DELLINK ||

@@ -23,7 +23,7 @@ import (
 
 const inside = "SYSTOLE_TEST_ISOLATED"
 
-// Isolated tells whether this is the child. In the parent it runs the child,
+// Isolated reports whether this is the child. In the parent it runs the child,
 // passes its verdict on and returns false: the test must return at once.
 func Isolated(t *testing.T) bool {
 	t.Helper()
@@ -238,8 +238,7 @@ func (s *Socket) Receive(millis int) ([]byte, error) {
 	return b, err
 }
 
-// ReceiveAt is Receive with the time at which the kernel got the frame, however
-// late this program looks.
+// ReceiveAt is like Receive, and also returns when the kernel got the frame.
 func (s *Socket) ReceiveAt(millis int) ([]byte, time.Time, error) {
 	buf, control := make([]byte, 2048), make([]byte, 128)
 	for {
@@ -262,7 +261,7 @@ func (s *Socket) ReceiveAt(millis int) ([]byte, time.Time, error) {
 	}
 }
 
-// stamp is the SCM_TIMESTAMPNS of a received frame.
+// stamp returns the SCM_TIMESTAMPNS of a received frame.
 func stamp(control []byte) (time.Time, error) {
 	messages, err := unix.ParseSocketControlMessage(control)
 	if err != nil {

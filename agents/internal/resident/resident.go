@@ -35,8 +35,8 @@ const (
 	ready    = "ready"
 )
 
-// Begin is the first call of the process. It passes the settings of [Start] to open, and tells the agent the
-// result. After false, the process must exit.
+// Begin is the child process's first call. It passes the settings of [Start] to open, and reports the result to the
+// agent. If it returns false, the process must exit.
 func Begin[Settings any](k Kind, open func(Settings) error) bool {
 	_ = os.WriteFile("/proc/self/comm", []byte(k.processName()), 0) // without its name, the first monitor fails
 	report := os.NewFile(reportFD, "report")
@@ -54,7 +54,7 @@ func Begin[Settings any](k Kind, open func(Settings) error) bool {
 	return true
 }
 
-// Process is that of one resource, whether it runs or not.
+// Process is the child process of one resource, whether it runs or not.
 type Process struct {
 	kind Kind
 	stem string
@@ -65,7 +65,7 @@ func (k Kind) Of(dir string, op resources.Op) Process {
 	return Process{k, filepath.Join(dir, string(k)+"-"+url.PathEscape(cmp.Or(op.Instance, op.Resource)))}
 }
 
-// File is the path of the resource's file with a suffix.
+// File returns the path of the resource's file with a suffix.
 func (p Process) File(suffix string) string { return p.stem + suffix }
 
 func (p Process) pidFile() string { return p.File(".pid") }
@@ -78,7 +78,7 @@ func (p Process) is(pid int) bool {
 
 func (p Process) isInOurNamespace(pid int) bool { return p.is(pid) && proc.Beside(pid) }
 
-// PID is 0 if the process does not run.
+// PID returns 0 if the process does not run.
 func (p Process) PID() int {
 	if pid := proc.ReadPIDFile(p.pidFile()); p.is(pid) {
 		return pid

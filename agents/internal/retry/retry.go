@@ -18,8 +18,8 @@ func Final(err error) error { return final{err} }
 // firstPause is short because most servers are ready within milliseconds.
 const firstPause = 2 * time.Millisecond
 
-// Until tries until it succeeds or ctx is done, with pauses that grow up to a limit. Its error is that of the last attempt that
-// came to an end by itself: the one that ctx has cut off only says that the time is over.
+// Until calls try until it succeeds, returns a [Final] error, or ctx is done. The pauses double up to longestPause. It
+// returns the error of the last attempt that ctx did not cut off, which says more than a timeout.
 func Until(ctx context.Context, longestPause time.Duration, try func(context.Context) error) error {
 	var last error
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
@@ -46,8 +46,8 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// RequestContext bounds one question to a server. A busy server is not a dead one, so the question gets most of the time that the
-// administrator has given the operation, and at least so long; the rest is for reporting why it failed.
+// RequestContext limits one request to a server to 3/4 of the operation's remaining time, but no less than least. A
+// busy server thus gets most of the time, and the rest is for reporting a failure.
 func RequestContext(ctx context.Context, least time.Duration) (context.Context, context.CancelFunc) {
 	if end, bounded := ctx.Deadline(); bounded {
 		least = max(least, time.Until(end)*3/4)
@@ -55,7 +55,7 @@ func RequestContext(ctx context.Context, least time.Duration) (context.Context, 
 	return context.WithTimeout(ctx, least)
 }
 
-// expired also reads the clock: a connection's deadline may fire before that of its context.
+// expired reports whether ctx is done or past its deadline. A connection's deadline may fire before the context's.
 func expired(ctx context.Context) bool {
 	end, bounded := ctx.Deadline()
 	return ctx.Err() != nil || bounded && !time.Now().Before(end)

@@ -1,20 +1,20 @@
 package silence
 
-// This file tells new clients from those that a server was serving already.
+// This file finds out whether a server that does not answer the monitor still lets new clients in.
 
-// roster has the open connections by cookie, and whether each has had an answer. It is nil until the first sample
-// of an episode.
+// roster maps each open connection's cookie to whether it has had an answer. It is nil before the first sample.
 type roster map[uint64]bool
 
-// admissions is what has happened to the roster in one round.
+// admissions records how the set of open connections has changed during one round.
 type admissions struct {
 	roster   roster
 	answered bool // a connection has had its first answer
 	left     bool // a connection has ended, perhaps only because its client gave up
-	arrived  bool
+	arrived  bool // a new connection has been accepted
 }
 
-// add takes in a sample. advanced are the connections on which the server has made progress.
+// add compares a sample with the roster. advanced has the connections with progress, and closed those that the server
+// closed.
 func (a *admissions) add(clients map[uint64]socket, advanced, closed map[uint64]bool) {
 	before := a.roster
 	a.roster = roster{}
@@ -39,6 +39,6 @@ func (a *admissions) add(clients map[uint64]socket, advanced, closed map[uint64]
 	}
 }
 
-// admitted tells whether a new client has got in. A server that is not full may accept any number without
-// attending to them.
+// admitted reports whether a new client got an answer or, in a full server, took another's place. Accepting alone
+// proves nothing, because a deadlocked server may do that too.
 func (a admissions) admitted(full bool) bool { return a.answered || full && a.left && a.arrived }

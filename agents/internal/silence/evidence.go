@@ -5,43 +5,44 @@ import (
 	"time"
 )
 
-// This file reduces the samples of one round to a finding.
+// This file works out why a server does not answer. While a monitor waits (a round), the server's threads and sockets
+// are sampled twice a second, and the samples are reduced to one finding. It does no I/O.
 
-// finding is what a silent server is doing. The better excuses come first.
+// finding is what a server is doing while it does not answer. If several apply, the first one counts.
 type finding int
 
 const (
-	serving finding = iota
-	onStorage
-	onServer
-	onClients
-	starved
-	onFileLock
-	working
-	frozen
-	spinning
-	stuck
+	serving    finding = iota // it answers other clients
+	onStorage                 // a thread is in uninterruptible sleep
+	onServer                  // it waits for a backend
+	onClients                 // it is full of idle keep-alive connections
+	starved                   // it gets hardly any processor time
+	onFileLock                // another program holds a file lock
+	working                   // its workers are busy with requests
+	frozen                    // its threads are suspended
+	spinning                  // it uses the processor without progress
+	stuck                     // none of the above
 )
 
 // evidence is what the samples of a round have shown. The zero value has seen none.
 type evidence struct {
 	samples    int
-	shown      [stuck]int // in how many samples
-	cpu        map[int]cpuUse
+	shown      [stuck]int        // by finding, how many samples showed it
+	cpu        map[int]cpuUse    // by thread ID
 	clients    map[uint64]socket // of the last sample
 	peak       int               // the most clients at once
 	admissions admissions
 
-	queue    bool // connections waited to be accepted in the last sample
-	turnover bool // a connection has ended, perhaps only because its client gave up
-	program  string
-	backend  string
+	queue    bool   // connections waited to be accepted in the last sample
+	turnover bool   // a connection has ended, perhaps only because its client gave up
+	program  string // the name of the listening process
+	backend  string // the address of the backend that it waits for
 }
 
 // cpuUse is a thread's use of the processor.
 type cpuUse struct {
-	samples  int // in which it could run
-	from, to time.Duration
+	samples  int           // in which it was runnable
+	from, to time.Duration // its total processor time in the first and the last of those
 }
 
 const (
@@ -100,7 +101,7 @@ func (e *evidence) addCPUUse(threads []thread) {
 	}
 }
 
-// finished tells whether the server has finished with a client since the last sample. It also notes turnover.
+// finished reports whether the server has finished with a client since the last sample. It also notes turnover.
 func (e *evidence) finished(now sample, clients map[uint64]socket) bool {
 	for id := range e.clients {
 		if _, open := clients[id]; open {
@@ -143,14 +144,14 @@ func (e evidence) finding() finding {
 			return f
 		}
 	}
-	// A server that alternates between excuses shows none of them most of the time.
+	// A server that alternates between these findings shows none of them in most samples.
 	if mostly(e.shown[onStorage] + e.shown[onServer] + e.shown[onClients] + e.shown[working]) {
 		return working
 	}
 	return stuck
 }
 
-// clearlyBusy tells whether the rest of a round could be spared.
+// clearlyBusy reports whether the evidence is strong enough to end the round early.
 func (e evidence) clearlyBusy() bool {
 	f := e.finding()
 	return f == serving || e.queue && (f == onServer || f == onClients)
@@ -165,7 +166,8 @@ func (p process) count(activities ...activity) (n int) {
 	return n
 }
 
-// occupied counts the threads that may have a request in hand. Where others wait for a lock, one that loops and a timer that sleeps are not two workers.
+// occupied counts the threads that may be handling a request. If others wait for a lock, a looping thread and a
+// sleeping timer do not count as two workers.
 func (p process) occupied() int {
 	if p.count(inLock) > 0 {
 		return max(p.count(runnable), p.count(asleep))
@@ -177,7 +179,7 @@ func (s sample) has(a activity) bool {
 	return slices.ContainsFunc(s.processes, func(p process) bool { return p.count(a) > 0 })
 }
 
-// awaitedBackend finds another server that owes this one an answer. Among several it always names the same.
+// awaitedBackend returns a backend that owes this server an answer. Among several, it always picks the same.
 func (s sample) awaitedBackend() (backend string, found bool) {
 	for _, p := range s.processes {
 		if len(p.clients) == 0 || p.count(inSocket) == 0 {
@@ -194,7 +196,7 @@ func (s sample) awaitedBackend() (backend string, found bool) {
 	return backend, found
 }
 
-// fullOfIdleClients tells whether the server is full of connections on which it owes nothing.
+// fullOfIdleClients reports whether connections queue while most of the accepted ones have had their answer.
 func (s sample) fullOfIdleClients() bool {
 	all, idle := 0, 0
 	for _, p := range s.processes {
@@ -209,7 +211,7 @@ func (s sample) fullOfIdleClients() bool {
 	return s.queue && 2*idle > all
 }
 
-// atWork tells whether requests may merely be slow. A single thread that holds up a whole server is not given that benefit.
+// atWork reports whether requests may merely be slow. One busy thread in a General server's only worker does not count.
 func (s sample) atWork(kind Kind) bool {
 	if s.noSockets {
 		return !s.has(suspended)

@@ -7,9 +7,9 @@ import (
 	"systole/agents/internal/ocferr"
 )
 
-// Probe asks whether a server at a "tcp" or "unix" address attends to its connections, whatever its protocol. The kernel accepts
-// connections even for a frozen server, but only a working one reacts when the client hangs up. There is no request to log or to
-// pass on to an application.
+// Probe checks that a server at a "tcp" or "unix" address handles connections, whatever its protocol. The kernel
+// accepts connections even for a frozen server, but only a working one reacts when the client hangs up. There is no
+// request to log or to pass on to an application.
 func Probe(ctx context.Context, network, address string) error {
 	conn, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err != nil {
@@ -24,8 +24,7 @@ func Probe(ctx context.Context, network, address string) error {
 	return ctx.Err()
 }
 
-// ProbeAndAsk is the monitor of a server whose pages are optional: a [Server.Ping] by [Probe], unless the address is "", and then
-// the pages that the administrator has configured.
+// ProbeAndAsk runs a [Probe] through [Server.Ping], unless the address is "", and then requests the configured pages.
 func (s Server) ProbeAndAsk(ctx context.Context, network, address string, pages Question) error {
 	return ocferr.Worst(
 		func() error { return s.probeAddress(ctx, network, address) },
@@ -33,7 +32,7 @@ func (s Server) ProbeAndAsk(ctx context.Context, network, address string, pages 
 	)
 }
 
-// probeAddress is a check that nobody has chosen. It therefore does not mind a closed port, and leaves probes alone.
+// probeAddress runs a [Probe], except in the first monitor. Nobody has configured this check, so a closed port passes.
 func (s Server) probeAddress(ctx context.Context, network, address string) error {
 	if address == "" || s.Op.IsProbe() {
 		return nil

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// This file carries findings from one operation to the next. A file that cannot be read or written remembers nothing.
+// This file saves findings in files, from one operation to the next. A file that cannot be read or written is ignored.
 
 func (s Server) file(prefix string) string {
 	return filepath.Join(s.Dir, prefix+url.PathEscape(cmp.Or(s.Op.Instance, s.Op.Resource)))
@@ -53,13 +53,13 @@ func (s Server) write(file string, text []byte) {
 
 const (
 	hungPrefix = "hung-"
-	// hungMarkTTL covers the stops that precede the server's own. A server that nobody has checked since may have recovered.
+	// hungMarkTTL is how long a server stays marked as hung: enough for the stops that precede its own.
 	hungMarkTTL = 5 * time.Minute
 )
 
 func (s Server) markHung() { s.write(s.file(hungPrefix), []byte("\n")) }
 
-// Hung tells whether the last monitor has found the server hung. Its stop then gets only [Grace].
+// Hung reports whether the last monitor has found the server hung. Its stop then gets only [Grace].
 func (s Server) Hung() bool { return s.Dir != "" && newer(s.file(hungPrefix), hungMarkTTL) }
 
 // ClearHung withdraws that verdict. A stop calls it, so that the next server does not inherit the verdict.
@@ -69,7 +69,7 @@ func (s Server) ClearHung() {
 	}
 }
 
-// recoveryWaits tells whether a server on this node has just been found hung. Its restart has to wait for the monitors of the
+// recoveryWaits reports whether a server on this node has just been found hung. Its restart has to wait for the monitors of the
 // resources that depend on it.
 func (s Server) recoveryWaits() bool {
 	verdicts, _ := filepath.Glob(filepath.Join(s.Dir, hungPrefix+"*"))

@@ -8,7 +8,7 @@ import (
 	"systole/resources"
 )
 
-// Parameter is the parameter of a monitor that sets the length of a round.
+// Parameter is the monitor parameter that sets the length of a round: how long a monitor waits for an answer.
 const Parameter = "check_timeout"
 
 // Round returns the length of a round that a monitor's parameters ask for. It is the usual one if they name none, or an invalid one.
@@ -24,7 +24,7 @@ func Round(params map[string]string, usual time.Duration) (time.Duration, error)
 	return length, nil
 }
 
-// Most is a round with most of the time that the administrator has given the operation.
+// Most returns a round length of 3/4 of the operation's remaining time, but at least [Brief].
 func Most(ctx context.Context) time.Duration { return max(Brief, remaining(ctx)*3/4) }
 
 func remaining(ctx context.Context) time.Duration {

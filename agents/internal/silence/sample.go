@@ -23,9 +23,9 @@ type sample struct {
 	queue     bool   // connections wait to be accepted
 	// closed are the TCP connections, by cookie, that this machine was the first to close.
 	closed map[uint64]bool
-	// lockedOut says that a process waits for a file lock that is held outside the server.
+	// lockedOut is true if a process waits for a file lock that is held outside the server.
 	lockedOut bool
-	// noSockets says that the kernel does not list its sockets.
+	// noSockets is true if the kernel cannot list sockets.
 	noSockets bool
 }
 
@@ -51,32 +51,32 @@ const (
 	inLock
 )
 
-// sampler takes the samples of one round. It reads the threads every time. The sockets cost more, and there may be tens
-// of thousands, so it reads them only if they can tell something, and within a share of the time.
+// sampler takes the samples of one round. It reads the threads every time. There may be tens of thousands of sockets,
+// so it reads those only if they may have changed, and within a share of the time.
 type sampler struct {
 	Server
 	last socketSnapshot
-	// units are those of the processes that were found to listen at the address.
+	// units are the systemd units whose processes were found to listen at the address.
 	units []string
 }
 
-// socketSnapshot is what the sockets have shown.
+// socketSnapshot is one reading of the server's sockets.
 type socketSnapshot struct {
 	table socketTable
 	held  socketsByPID
 	ran   map[int]time.Duration // the processor time of each process, before its sockets were read
 	cost  time.Duration
-	due   time.Time // of the next one
+	due   time.Time // the earliest time for the next snapshot
 }
 
 const (
-	// cheapSnapshot is what a reading may cost in every sample.
+	// cheapSnapshot is the processor time up to which a snapshot is taken for every sample.
 	cheapSnapshot = 30 * time.Millisecond
-	// restFactor keeps costlier readings to a fifth of the time.
+	// restFactor keeps costlier snapshots to a fifth of the time.
 	restFactor = 4
 )
 
-// refreshNext ends the rest after a costly reading, so that no round ends with an outdated one.
+// refreshNext ends the pause after a costly snapshot, so that no round ends with an outdated one.
 func (s *sampler) refreshNext() { s.last.due = time.Time{} }
 
 func (s *sampler) sample() sample {
@@ -89,7 +89,7 @@ func (s *sampler) sample() sample {
 			awake = append(awake, pid)
 		}
 	}
-	frozen := len(pids) > 0 && len(awake) == 0 // it serves nobody, whatever its sockets say
+	frozen := len(pids) > 0 && len(awake) == 0 // a frozen server serves nobody, so its sockets do not matter
 	if !frozen && s.last.isOutdated(awake) {
 		s.last = takeSnapshot(awake, pids)
 	}
@@ -123,7 +123,7 @@ func (s *sampler) processes() (pids []int) {
 	return pids
 }
 
-// holders searches the machine only once in a round, if what it finds is in units.
+// holders returns the processes that hold some sockets. It remembers their units, to avoid another scan of all processes.
 func (s *sampler) holders(sockets []string) []proc.Process {
 	units, _ := proc.Systemd()
 	isWanted := func(held string) bool { return slices.Contains(sockets, held) }
@@ -154,7 +154,7 @@ func (r socketSnapshot) isOutdated(awake []int) bool {
 	return time.Now().After(r.due) && slices.ContainsFunc(awake, hasRun)
 }
 
-// takeSnapshot takes only the first sockets of a suspended process, which are enough to tell that it has clients.
+// takeSnapshot reads the processes' sockets. Of a suspended process it reads only the first, which show that it has clients.
 func takeSnapshot(awake, all []int) socketSnapshot {
 	began := processorTime()
 	r := socketSnapshot{held: socketsByPID{}, ran: map[int]time.Duration{}}
@@ -247,7 +247,7 @@ func parseThread(stat, wchan string) (t thread, alive bool) {
 	return t, true
 }
 
-// activityOf goes by parts of names, because kernels differ in what they inline.
+// activityOf classifies a thread by its state and wchan. It matches parts of names, because kernels inline differently.
 func activityOf(state, wchan string) activity {
 	in := func(parts ...string) bool {
 		return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(wchan, part) })
@@ -267,7 +267,7 @@ func activityOf(state, wchan string) activity {
 	return asleep
 }
 
-// lockedOut reads proc_locks(5), in which the waiters for a lock follow its holder.
+// lockedOut reports whether the server waits for a file lock held outside it. In proc_locks(5), waiters follow the holder.
 func lockedOut(locks string, server []int) bool {
 	const pidField = 4
 	heldOutside := false

@@ -1,6 +1,8 @@
-// Package silence tells a busy server from a hung one, for the monitors of all agents that ask a server. DESIGN.md has the rule.
+// Package silence distinguishes a busy server from a hung one, for the monitors of all agents. A monitor sends one
+// request (a [Question]), and waits for one "round". Meanwhile, the server's threads and sockets are sampled. Without
+// an answer, the samples decide between a warning and a failure. DESIGN.md has the rules.
 //
-// It only looks: it never signals a process. No goroutine outlives a call.
+// It only observes: it never signals a process. No goroutine outlives a call.
 package silence
 
 import (
@@ -14,27 +16,26 @@ import (
 	"systole/resources"
 )
 
-// Server is a resource's server, as one operation sees it. A monitor puts its questions through [Server.Ping] or [Server.Page], which
-// tell busy from hung if no answer comes. A stop asks [Server.Hung] whether to shorten its grace period, and ends with
-// [Server.ClearHung].
+// Server is a resource's server during one operation. A monitor sends its requests through [Server.Ping] or
+// [Server.Page]. A stop asks [Server.Hung] whether to shorten its grace period, and ends with [Server.ClearHung].
 type Server struct {
-	// Dir is for state that ends with the boot. With "" nothing is remembered, so a server in doubt fails after one round.
+	// Dir is for state until the next boot. With "", nothing is saved, and an uncertain case fails after one round.
 	Dir  string
 	Op   resources.Op
 	Kind Kind
-	// Processes lists the server's, and may be nil. If none of them listens, those that listen at Address count.
+	// Processes lists the server's PIDs, and may be nil. If none of them listens, those that listen at Address count.
 	Processes func() []int
 	// Address is a local HOST:PORT or the path of a socket; it may be "".
 	Address string
-	// Firm says that the administrator has limited the silence to one round, unless the server is clearly busy.
+	// Firm is true if the administrator has limited the silence to one round, unless the server is clearly busy.
 	Firm bool
-	// Spare tells whether another copy could take over. Nil means that there is none.
+	// Spare reports whether another instance of the clone could take over. Nil means that there is none.
 	Spare func(context.Context) bool
-	// Announce tells the other copies whether this one is silent. It may be nil.
+	// Announce publishes to the other instances whether this one is silent. It may be nil.
 	Announce func(ctx context.Context, silent bool) error
 }
 
-// Kind says which excuses a server has.
+// Kind is the type of a server, which decides the findings that make it count as busy.
 type Kind int
 
 const (
@@ -66,7 +67,7 @@ type turnedAway struct {
 }
 
 const (
-	// Brief is the silence after which a server is reported as busy, and the round of a unit.
+	// Brief is the silence after which a server is reported as busy, and the round length for a systemd unit.
 	Brief = 4 * time.Second
 	// Grace is how long a hung server has to stop by itself.
 	Grace = time.Second
@@ -88,7 +89,7 @@ func (s Server) Page(ctx context.Context, round time.Duration, ask Question) err
 	return s.check(ctx, page, round, ask)
 }
 
-// topic is what a question is about. Its text is part of a file name, which outlasts a reload.
+// topic is the kind of request. Its text is part of a file name, and so must not change between releases.
 type topic string
 
 const (
@@ -96,6 +97,7 @@ const (
 	page topic = "page"
 )
 
+// check runs one round. It returns the answer if there is one, and otherwise the verdict: busy or hung.
 func (s Server) check(ctx context.Context, about topic, length time.Duration, ask Question) error {
 	began := time.Now()
 	past := s.loadEpisode(about, began)
@@ -210,7 +212,7 @@ func askUntilAnswered(ctx context.Context, ask Question) error {
 	}
 }
 
-// Unanswered tells whether an error only says that the server was silent.
+// Unanswered reports whether an error means only that the server did not answer.
 func Unanswered(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.ETIMEDOUT)
 }
@@ -222,13 +224,13 @@ func (w wrongAnswer) Unwrap() error { return w.error }
 // Wrong marks a wrong answer. It does not count as silence, even if the question has waited for more until its end.
 func Wrong(err error) error { return wrongAnswer{err} }
 
-// IsWrong tells whether an error is from [Wrong].
+// IsWrong reports whether an error is from [Wrong].
 func IsWrong(err error) bool {
 	_, wrong := errors.AsType[wrongAnswer](err)
 	return wrong
 }
 
-// sampleBriefly looks for progress in a server that has turned the question away.
+// sampleBriefly takes two samples, to detect progress in a server that has refused the request.
 func (r *round) sampleBriefly(ctx context.Context) {
 	r.seen.add(r.sampler.sample(), r.Kind)
 	retry.Sleep(ctx, sampleEvery)

@@ -14,13 +14,14 @@ import (
 
 // This file reads a server's stream sockets through sock_diag(7).
 
+// socket is one TCP or Unix stream socket of the server.
 type socket struct {
 	cookie  uint64 // unique until the next boot
 	local   string // a port or a path
 	remote  string // HOST:PORT or a path; "" if it is not known
 	listens bool
-	queue   bool // of a listener: connections wait to be accepted
-	dialled bool // it may lead to another server
+	queue   bool // for a listener: connections wait to be accepted
+	dialled bool // it may be a connection to a backend
 
 	// The kernel counts these only for TCP.
 	written, received uint64
@@ -28,11 +29,11 @@ type socket struct {
 	idle              time.Duration // since it last sent data
 }
 
-// turn says which end of a connection is to speak next.
+// turn says which end of a connection is expected to send next.
 type turn int
 
 const (
-	eitherEnd turn = iota // both spoke within one tick of the kernel's clock, or it is not known
+	eitherEnd turn = iota // both sent within one tick of the kernel's clock, or it is not known
 	thisEnd
 	otherEnd
 )
@@ -40,11 +41,11 @@ const (
 type socketTable struct {
 	byInode   map[uint32]socket
 	own       map[string]bool // the ports and paths at which the server listens
-	closed    map[uint64]bool
-	noSockets bool
+	closed    map[uint64]bool // by cookie, the connections that this machine closed first
+	noSockets bool            // the kernel cannot list sockets
 }
 
-// readListeners returns those of the whole machine. The kernel finds TCP's without looking at any connection.
+// readListeners returns the listening sockets of the whole machine. The kernel need not scan connections for TCP's.
 func readListeners() socketTable {
 	t := socketTable{byInode: map[uint32]socket{}, closed: map[uint64]bool{}}
 	tcpErr := sockdiag.TCP(sockdiag.Query{States: sockdiag.Listening}, t.addTCP)
@@ -95,7 +96,7 @@ func (t socketTable) addTCP(m sockdiag.Socket) {
 	if m.Inode == 0 { // no process has it
 		return
 	}
-	s.written = m.Info.Bytes_acked + uint64(m.SendQueue) // this sum stands still while only the kernel sends
+	s.written = m.Info.Bytes_acked + uint64(m.SendQueue) // this sum grows only when the server's program writes
 	s.received = m.Info.Bytes_received
 	s.idle = time.Duration(m.Info.Last_data_sent) * time.Millisecond
 	switch {
@@ -120,7 +121,7 @@ func (t socketTable) addUnix(all []sockdiag.UnixSocket) {
 	}
 }
 
-// isBackend leaves out socket pairs, and the system's services, to which idle processes stay connected.
+// isBackend reports whether a socket's path may be a backend's. Idle processes stay connected to system services.
 func isBackend(path string) bool {
 	return path != "" && !slices.ContainsFunc([]string{"/systemd/", "/dbus/", "/sss/"}, func(dir string) bool { return strings.Contains(path, dir) })
 }
@@ -136,7 +137,7 @@ func (t socketTable) listeners(inodes []uint32) map[string]bool {
 	return found
 }
 
-// at names the sockets that listen at an address, as descriptors do.
+// at returns the sockets that listen at an address, in the form "socket:[INODE]" of /proc/PID/fd.
 func (t socketTable) at(address string) (names []string) {
 	local := address[strings.LastIndexByte(address, ':')+1:]
 	for inode, s := range t.byInode {

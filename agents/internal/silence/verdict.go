@@ -10,43 +10,44 @@ import (
 	"systole/resources"
 )
 
-// This file decides what follows from a finding, and words it.
+// This file decides whether a server that has not answered is busy or hung. It combines the finding of the last round
+// (one monitor's wait) with the earlier rounds, and does no I/O.
 
 // How long a server may serve nobody.
 const (
 	// stalledAfter is when that becomes critical: most visitors have given up by then.
 	stalledAfter = 30 * time.Second
-	// uncertainTimeout is the usual timeout of proxies, and twice PHP's max_execution_time.
+	// uncertainTimeout applies to uncertain findings. It is the usual timeout of proxies, and twice PHP's time limit.
 	uncertainTimeout = time.Minute
-	// waitingTimeout outlasts the locks of a usual backup, and the templates' failure-timeout.
+	// waitingTimeout applies to a server that waits for others. It outlasts a backup's locks, and failure-timeout.
 	waitingTimeout = 10 * time.Minute
 )
 
-// episode is an unbroken series of silent rounds.
+// episode is an unbroken series of rounds without an answer. It is saved as JSON between monitors.
 type episode struct {
-	Began, Seen time.Time
+	Began, Seen time.Time // when the first round began, and the last one ended
 	Served      time.Time // when any client last made progress
 	Admitted    time.Time // when a new client last got in
 	Roster      roster    // at the end of the last round
-	Peak        int
+	Peak        int       // the most clients at once
 
 	// These outlast the episode.
-	Doubted   time.Time // when the server last failed in doubt
-	Announced bool
+	Doubted   time.Time // when the server last failed on an uncertain finding
+	Announced bool      // the other instances may have been notified of the silence
 }
 
-// nextRound is the evidence with which a round begins.
+// nextRound returns the evidence with which a round begins.
 func (s episode) nextRound() evidence { return evidence{admissions: admissions{roster: s.Roster}} }
 
 func (s episode) ended() episode { return episode{Doubted: s.Doubted, Announced: s.Announced} }
 
-// circumstances are what counts besides the evidence.
+// circumstances are the inputs of a decision besides the evidence.
 type circumstances struct {
 	kind        Kind
 	about       topic
-	firm, spare bool
-	refusal     error // the server's own word that it is busy
-	noRoom      bool  // that word is that it takes no more clients
+	firm, spare bool  // see Server.Firm and Server.Spare
+	refusal     error // the server's own reply that it is busy, if any
+	noRoom      bool  // that reply was "too many clients"
 	began, now  time.Time
 }
 
@@ -69,7 +70,7 @@ func (v verdict) err() error {
 	return fmt.Errorf("%w: it does not answer, and %s", ErrHung, v.reason)
 }
 
-// decide ends a silent round.
+// decide returns the verdict after a round without an answer, and the updated episode.
 func decide(e evidence, past episode, c circumstances) (verdict, episode) {
 	f := e.finding()
 	s := past.extended(e, c)
@@ -124,6 +125,7 @@ func (s episode) extended(e evidence, c circumstances) episode {
 
 func (f finding) uncertain() bool { return f == starved || f == onFileLock || f == working }
 
+// fails reports whether the server counts as hung. DESIGN.md has a table of these cases.
 func fails(f finding, e evidence, s episode, c circumstances) bool {
 	unserved := c.now.Sub(s.Served)
 	switch {

@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// This file has a server load a renewed certificate. The usual hook reloads the distribution's unit, which is not active.
+// This file reloads a server after its certificate was renewed. The usual renewal hook only reloads the distribution's unit.
 
 // certificates are digests of the contents, by file.
 type certificates map[string]string
@@ -27,7 +27,7 @@ func (s Server) certificates() certificates {
 	return found
 }
 
-// renewed is a certificate whose contents have changed; "" if there is none. A new file is part of an edit, which its author reloads.
+// renewed returns a certificate file whose contents have changed, or "". A new file does not count: its author reloads.
 func renewed(before, now certificates) string {
 	for _, file := range slices.Sorted(maps.Keys(now)) {
 		if before[file] != "" && before[file] != now[file] {

@@ -48,7 +48,7 @@ func appends(pid int, fd string) bool {
 // rotatedName matches the names that logrotate leaves by default, with dateext, and with compress.
 var rotatedName = regexp.MustCompile(`(log|err)(\.\d+|-\d{8,10})$| \(deleted\)$`)
 
-// rotated is an open log that has been renamed or removed; "" if there is none. One that was not seen before is judged by its name.
+// rotated returns an open log that has been renamed or removed, or "". For a newly seen log, its name decides.
 func rotated(before, now logs) string {
 	for _, id := range slices.Sorted(maps.Keys(now)) {
 		was, seen := before[id]
@@ -69,7 +69,7 @@ func programReplaced(pid int) bool {
 	return replaced
 }
 
-// ReplacedCode is the program or a module of a process that is no longer the one on disk; "" if there is none.
+// ReplacedCode returns the program or a module of a process that is no longer the one on disk; "" if there is none.
 func ReplacedCode(pid int) string {
 	if path, replaced := program(pid); replaced {
 		return path

@@ -20,20 +20,20 @@ import (
 	"systole/agents/internal/silence"
 )
 
-// This file remembers verdicts from one monitor to the next, and decides when a check is repeated.
+// This file caches the results of costly checks from one monitor to the next, and decides when a check is repeated.
 
 // state is the content of a resource's file.
 type state struct {
-	Params       string // a digest of those with which the verdicts were reached
+	Params       string // a digest of the parameters that the verdicts apply to
 	Verdicts     map[string]verdict
 	Logs         logs
 	Certificates certificates
-	Warning      string // all that the last review said
+	Warning      string // all warnings of the last review
 }
 
 // verdict is the outcome of a check.
 type verdict struct {
-	Files   string // their fingerprint
+	Files   string // the fingerprint of the files that the check depends on
 	Warning string
 	Took    time.Duration
 	// The check is not repeated before Earliest, and at Latest even if its files are the same.
@@ -44,8 +44,7 @@ const (
 	// A check may depend on more than its files, such as a user or a directory. So it is repeated: rarely if it passed, soon if it did not.
 	passedTTL = 30 * time.Minute
 	failedTTL = 30 * time.Second
-	// A check that takes longer than slowCheck twice in a row rests for restFactor times as long, however often its files change.
-	// Once may be a hiccup of the machine.
+	// A check that takes longer than slowCheck twice in a row pauses for restFactor times its duration.
 	slowCheck  = 2 * time.Second
 	restFactor = 10
 )
@@ -65,7 +64,7 @@ func (v verdict) isValid(files string, now time.Time) bool {
 	return now.Before(v.Earliest) || files == v.Files && now.Before(v.Latest)
 }
 
-// check returns the warning of a check, which it runs unless the last verdict stands.
+// check returns the warning of a check, which it runs unless the last verdict is still valid.
 func (m *state) check(ctx context.Context, name string, c Check) string {
 	last := m.Verdicts[name]
 	files := ""
@@ -109,7 +108,7 @@ var volatileText = sync.OnceValue(func() *regexp.Regexp {
 		`|\d+#\d+: |\[pid [^\]]*\] |\S+:\d+->`)
 })
 
-// withoutVolatileText makes a message the same each time: every change of a warning is a write to the cluster.
+// withoutVolatileText makes a message the same each time, because every change of a warning is a write to the CIB.
 func withoutVolatileText(message string) string { return volatileText().ReplaceAllString(message, "") }
 
 func (s Server) file() string {
@@ -147,7 +146,7 @@ func (s Server) save(m state) {
 	_ = os.WriteFile(s.file(), text, 0o600)
 }
 
-// lock says whether no earlier review is still under way.
+// lock locks the state file. free is false if an earlier review is still running.
 func (s Server) lock() (unlock func(), free bool) {
 	if s.Dir == "" {
 		return func() {}, true

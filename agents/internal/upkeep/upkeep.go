@@ -20,7 +20,7 @@ import (
 	"systole/resources"
 )
 
-// ErrUnknown is the answer of a check that could not find out. Its last verdict stands.
+// ErrUnknown is returned by a check that came to no result. Its last verdict is kept.
 var ErrUnknown = errors.New("the check came to no result")
 
 // Server is a resource's server, as one operation sees it.
@@ -36,18 +36,18 @@ type Server struct {
 	Unreadable error
 	// Reopen has the server open its logs again.
 	Reopen func(context.Context) error
-	// ReopenReloads says that the server then also loads its configuration and its modules, and exits if it cannot.
+	// ReopenReloads is true if the server then also loads its configuration and its modules, and exits if it cannot.
 	ReopenReloads bool
 	// Certificates are the files after whose renewal the server must Reload; nil if it has none.
 	Certificates func() []string
 	Reload       func(context.Context) error
-	// IsData tells the open files that are certainly no logs; nil if there are few.
+	// IsData reports whether an open file is certainly no log. It may be nil.
 	IsData func(path string) bool
 	// Checks are the agent's own, by name.
 	Checks map[string]Check
 }
 
-// Check looks for one reason to warn.
+// Check tests for one reason to warn.
 type Check struct {
 	// Files are the files and directories on which the verdict depends. With nil, every monitor runs the check.
 	Files func() []string
@@ -184,7 +184,7 @@ func (s Server) reopenLogs(ctx context.Context, m *state, pid int) string {
 	return warning
 }
 
-// restart is the command that restarts this instance, and no other of a clone.
+// restart returns the command that restarts this instance, and no other of a clone.
 func restart(op resources.Op) string {
 	if op.Meta["clone"] != "" {
 		return fmt.Sprintf("crm -w node standby %s && crm -w node online %[1]s", op.Node)

@@ -31,7 +31,7 @@ var patterns = sync.OnceValue(func() htmlPatterns {
 	}
 })
 
-// isTruncated is stricter with WordPress, whose themes close their elements. A handwritten page may never have done so.
+// isTruncated reports whether a page breaks off. It is stricter for WordPress, whose themes close their elements.
 func (p Page) isTruncated(isWordPress bool) bool {
 	if p.Status != http.StatusOK || len(p.Body) >= maxPage {
 		return false

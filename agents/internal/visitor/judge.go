@@ -29,13 +29,13 @@ const (
 	checkTimeout = 15 * time.Second
 )
 
-// Server is the server of the pages, for the monitor of a resource that only watches it.
+// Server describes the web server to package silence, as one that belongs to another resource.
 func (s Site) Server(dir string, op resources.Op) silence.Server {
 	return silence.Server{Dir: dir, Op: op, Kind: silence.Watched, Address: cmp.Or(s.FPM, s.Address)}
 }
 
-// Check runs a check of pages, and repeats it for a moment if it fails. It never gives up on a slow page in order to ask again: PHP
-// goes on rendering the abandoned page, so each attempt would be slower than the one before.
+// Check runs a check of pages, and repeats it after settleTime if it fails. It never abandons a slow page to ask again:
+// PHP goes on rendering that page, so each attempt would be slower than the one before.
 func Check(ctx context.Context, server silence.Server, check silence.Question) error {
 	if wasDown(server) {
 		return server.Page(ctx, min(checkTimeout, silence.Most(ctx)), check)
@@ -137,7 +137,7 @@ func (p Page) Failure(name string) error {
 	return fmt.Errorf("%s does not render: status %d; see %s", name, p.Status, errorLog())
 }
 
-// Warning returns what would trouble a visitor of a front page that does render.
+// Warning returns the faults of a front page that does render: a redirect to another site, status 403, or its certificate.
 func (s Site) Warning(front Page, now time.Time) error {
 	host := s.URL.Hostname()
 	if away, err := url.Parse(front.Location); err == nil && front.redirects() {
@@ -146,8 +146,7 @@ func (s Site) Warning(front Page, now time.Time) error {
 	return ocferr.Warnings(s.newRefusal(front), certificateWarning(host, front, now))
 }
 
-// certificateWarning is for what only the site's name and this machine's authorities reveal. The daemon reports the end of a
-// certificate, as for any virtual IP.
+// certificateWarning checks a certificate's name and chain. The daemon reports its expiry, as for any virtual IP.
 func certificateWarning(host string, front Page, now time.Time) error {
 	c := front.Certificate
 	switch {

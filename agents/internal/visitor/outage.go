@@ -13,12 +13,12 @@ import (
 	"systole/resources"
 )
 
-// This file tells an outage that lasts from a passing error, and from an update.
+// This file distinguishes a lasting outage from a passing error, and from a WordPress update.
 
 // updateWithin is how long WordPress may close the site for an update of its own. Writing all its files to a mirror takes minutes.
 const updateWithin = 5 * time.Minute
 
-// ConfirmOutage returns the verdict of a monitor on the pages. An outage counts as one when two monitors in a row have seen it.
+// ConfirmOutage returns the result of a check, but lets it count as an outage only if two monitors in a row have seen it.
 func (s Site) ConfirmOutage(server silence.Server, verdict error) error {
 	switch {
 	case ocferr.Impact(verdict) != resources.ImpactOutage:
@@ -60,7 +60,7 @@ func has(dir, name string) bool {
 	return dir != "" && err == nil
 }
 
-// updating reads the file with which WordPress closes the site.
+// updating reports whether WordPress has recently closed the site for an update, with the file .maintenance.
 func (s Site) updating(now time.Time) bool {
 	if !s.isWordPress() {
 		return false

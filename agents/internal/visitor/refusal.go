@@ -10,10 +10,11 @@ import (
 	"systole/agents/internal/silence"
 )
 
-// This file tells a site that refuses the monitor on purpose from one that has lost its front page. A mark records that the page has
-// been served since the resource started, and holds the path of the index file that the site had then.
+// This file distinguishes a site that refuses the monitor on purpose from one that has lost its front page. A marker
+// file records that the page has been served since the resource started, and holds the path of the index file at that
+// time.
 
-// WithHistory returns a site whose front page is judged by what earlier monitors have seen too.
+// WithHistory returns a copy of the site whose checks read and write the marker file.
 func (s Site) WithHistory(server silence.Server) Site {
 	s.servedMark = servedMark(server)
 	s.resource = server.Op.Resource
@@ -66,7 +67,7 @@ func (s Site) lostIndex(front Page) error {
 	return fmt.Errorf("the front page has status %d, and %s is missing; restore the site's files", front.Status, expected)
 }
 
-// newRefusal is only a warning, because the owner may have closed the site to all but some addresses.
+// newRefusal warns of status 403 on a page that used to work. It is no outage, because the owner may have restricted access.
 func (s Site) newRefusal(front Page) error {
 	if _, ever := s.served(); !ever || front.Status != http.StatusForbidden {
 		return nil

@@ -12,7 +12,7 @@ import (
 
 // This file verifies a certificate chain as a client on this machine would.
 
-// Distrust says why this machine does not trust a certificate. A machine without a list of authorities has no opinion.
+// Distrust returns why this machine does not trust a certificate. On a machine without CA certificates, it returns nil.
 func Distrust(leaf *x509.Certificate, issuers []*x509.Certificate, now time.Time) error {
 	last := leaf
 	if len(issuers) > 0 {

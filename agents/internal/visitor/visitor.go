@@ -19,15 +19,15 @@ import (
 	"systole/agents/internal/web"
 )
 
-// Site says where the pages are. Set either Address or FPM. A monitor takes the site that [Site.WithHistory] returns, checks [Site.Front]
-// and [Site.Warning] within [Check], and passes the result through [Site.ConfirmOutage].
+// Site says where the pages are. Set either Address or FPM. A monitor takes the result of [Site.WithHistory], calls
+// [Site.Front] and [Site.Warning] within [Check], and passes the result through [Site.ConfirmOutage].
 type Site struct {
 	URL     *url.URL // as browsers see it
 	Address string   // HOST:PORT of a web server
 	FPM     string   // the address of a php-fpm pool
 	Docroot string   // where the scripts are; only a pool needs it
 
-	servedMark, resource string // see [Site.Remembering]
+	servedMark, resource string // see [Site.WithHistory]
 }
 
 // ParseURL reads the address of a site.

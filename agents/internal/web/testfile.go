@@ -18,32 +18,31 @@ import (
 	"systole/resources"
 )
 
-// TestFile is where the test of a thorough monitor is written when there is more to
-// it than a page and what it must contain. It is read when it is needed: a
-// mistake in it keeps the server from being found good, never from being stopped.
+// TestFile is a file of page tests for a deep monitor, as in Apache's parameter testconffile. It is read only when a
+// test runs, so a mistake in it can fail a monitor, but never a stop.
 type TestFile struct {
 	Path, Name string   // without a name, the first test
 	Base, Port string   // of the server, for a path in place of a URL
-	Client     string   // whose options a test has that names no client
-	Env        []string // of a client
+	Client     string   // the default client program
+	Env        []string // the client's environment
 	// Agent, PathParam and NameParam are for messages.
 	Agent, PathParam, NameParam string
 }
 
-// pageTest is one test, ready to be made.
+// pageTest is one test, ready to run.
 type pageTest struct {
 	page   string
 	match  *regexp.Regexp
-	client []string // program and options; none: this agent asks by itself
+	client []string // the program and its options; empty for the built-in client
 }
 
-// Validate tells whether the test can be made.
+// Validate returns an error unless the test can be run.
 func (f TestFile) Validate() error {
 	_, err := f.read()
 	return err
 }
 
-// Ask makes the test.
+// Ask runs the test.
 func (f TestFile) Ask(ctx context.Context) error {
 	t, err := f.read()
 	if err != nil {
@@ -85,8 +84,7 @@ func (f TestFile) read() (pageTest, error) {
 	return t, err
 }
 
-// prepare makes a test of what is written. The agent asks by itself, unless
-// the client is one it cannot stand for, or has options.
+// prepare builds a test from its keywords. The built-in client replaces curl and wget, unless the test has options.
 func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 	if k["url"] == "" {
 		return t, errors.New("the test has no url line")
@@ -125,8 +123,7 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 	return t, nil
 }
 
-// stdoutOptions are the options with which a client writes the page to its output, and
-// ends with an error where there is none. Any other client does so by itself.
+// stdoutOptions make a client write the page to its standard output, and fail on an HTTP error.
 var stdoutOptions = map[string][]string{
 	"curl": {"--silent", "--show-error", "--fail"},
 	"wget": {"--quiet", "--output-document=-"},

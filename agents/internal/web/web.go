@@ -26,7 +26,7 @@ import (
 const (
 	// minTimeout is the least time that a server gets for an answer.
 	minTimeout = 5 * time.Second
-	// maxBody is how much of an answer is looked at.
+	// maxBody is how much of a response is read.
 	maxBody = 256 << 10
 )
 
@@ -51,7 +51,7 @@ func Get(ctx context.Context, page string, want *regexp.Regexp) error {
 	defer cancel()
 	target, err := url.Parse(page)
 	if err != nil {
-		return errors.New("the URL of the page to check is not valid") // the cause quotes it
+		return errors.New("the URL of the page to check is not valid") // the parser's error would quote a password
 	}
 	ask := func(verify bool) error {
 		return fetch(ctx, Request{URL: target, Verify: verify, MaxBody: maxBody}, want)
@@ -97,7 +97,7 @@ func fetch(ctx context.Context, req Request, want *regexp.Regexp) error {
 	return fmt.Errorf("get %s: the response does not match %q", page, want)
 }
 
-// HostPort is the host of a URL with another port; the local host if it has none.
+// HostPort returns the host of a URL with another port; the local host if it has none.
 func HostPort(page, port string) string {
 	if u, err := url.Parse(page); err == nil && u.Hostname() != "" {
 		return net.JoinHostPort(u.Hostname(), port)
@@ -105,7 +105,7 @@ func HostPort(page, port string) string {
 	return net.JoinHostPort("127.0.0.1", port)
 }
 
-// Address is the host and port at which a page is asked for; "" if it is no URL.
+// Address returns the host and port at which a page is asked for; "" if it is no URL.
 func Address(page string) string {
 	u, err := url.Parse(page)
 	if err != nil || u.Hostname() == "" {
@@ -117,7 +117,7 @@ func Address(page string) string {
 // resolveTimeout keeps a monitor from waiting for a name server.
 const resolveTimeout = time.Second
 
-// Local are the addresses of this machine that a host and port stand for.
+// Local returns the addresses of this machine that a host and port stand for.
 func Local(ctx context.Context, addr string) (local []netip.AddrPort) {
 	host, port, _ := net.SplitHostPort(addr)
 	number, err := strconv.ParseUint(port, 10, 16)
@@ -135,16 +135,16 @@ func Local(ctx context.Context, addr string) (local []netip.AddrPort) {
 	return local
 }
 
-// Reachable tells whether this machine can ask a server that listens at an address. It cannot before a virtual IP has arrived.
+// Reachable reports whether this machine can ask a server that listens at an address. It cannot before a virtual IP has arrived.
 func Reachable(ip netip.Addr) bool { return ip.IsUnspecified() || ip.IsLoopback() || assigned(ip) }
 
 func assigned(ip netip.Addr) bool {
-	there, _ := netquery.Assigned(ip) // then nobody is asked there
+	there, _ := netquery.Assigned(ip) // on an error, the address counts as missing
 	return there
 }
 
-// Alive asks a web server for no page at all (RFC 9110, 9.3.7), so no application has to work. Any answer in HTTP will do. A port
-// that speaks TLS hangs up on that question; it answers HEAD with a complaint, which needs no certificate of either side.
+// Alive sends "OPTIONS *" (RFC 9110, 9.3.7), which runs no application, and accepts any HTTP response. A TLS port hangs
+// up on that, but answers a plain HEAD with an error page, so no certificate is needed.
 func Alive(ctx context.Context, addr string) error {
 	ctx, cancel := retry.RequestContext(ctx, minTimeout)
 	defer cancel()

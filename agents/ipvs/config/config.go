@@ -38,9 +38,9 @@ type Sysctl struct{ Name, Value string }
 // Virtual is a virtual service. Its options have the defaults given here.
 type Virtual struct {
 	table.Service
-	Line  int // where it stands, from 1
+	Line  int // its line in the configuration, from 1
 	Reals []Real
-	// Sorry answers when the quorum is lost; nil: nobody does.
+	// Sorry is the server that answers when the quorum is lost, or nil.
 	Sorry *table.Server
 	// Local is the pool of source addresses for its servers with forward=fullnat.
 	Local []netip.Addr
@@ -50,20 +50,18 @@ type Virtual struct {
 	Quorum, Hysteresis int
 	// QuorumUp and QuorumDown are programs run at the change, as argv.
 	QuorumUp, QuorumDown []string
-	// Omega has a director that ends by plan, by a stop or a demotion, tell QuorumDown and
-	// its servers' NotifyDown what was told up.
+	// Omega makes a planned stop or demotion run QuorumDown and NotifyDown for all that is up.
 	Omega bool
-	// Panic is a share in percent: when fewer servers are alive, health is
-	// not believed and all of them serve. 0 believes always; PanicLast, the default
-	// without a sorry server, does not believe that all are dead.
+	// Panic is a percentage: when fewer servers are alive, the checks are ignored and all servers get traffic. 0 never
+	// ignores them. PanicLast, the default without a sorry server, ignores them when all fail.
 	Panic int
-	// Quiet keeps the cluster's alerts from hearing of the quorum.
+	// Quiet suppresses cluster alerts about the quorum.
 	Quiet bool
 	// DrainTimeout bounds how long a slow server, or one taken from the configuration, keeps its connections. Default 60s.
 	DrainTimeout time.Duration
 }
 
-// Servers are the real servers, and the sorry server.
+// Servers returns the real servers, and the sorry server.
 func (v Virtual) Servers() (all []table.Server) {
 	for _, r := range v.Reals {
 		all = append(all, r.Server)
@@ -74,7 +72,7 @@ func (v Virtual) Servers() (all []table.Server) {
 	return all
 }
 
-// Translates says whether a server has forward=fullnat.
+// Translates reports whether a server has forward=fullnat.
 func (v Virtual) Translates() bool {
 	return slices.ContainsFunc(v.Servers(), func(s table.Server) bool { return s.Forward == table.FullNAT })
 }
@@ -95,7 +93,7 @@ type Real struct {
 	Evict bool
 	// NotifyUp and NotifyDown are programs run at the change, as argv.
 	NotifyUp, NotifyDown []string
-	// Quiet keeps the cluster's alerts from hearing of it.
+	// Quiet suppresses cluster alerts about this server.
 	Quiet bool
 }
 
@@ -106,9 +104,3 @@ type Defaults struct {
 	// none; its port may be 0: the service's. The zero value: none.
 	Sorry netip.AddrPort
 }
-
-// Parse reads a configuration.
-func Parse(text string, d Defaults) (Config, error) { return parse(text, d) }
-
-// String is the canonical text: Parse reads it back to an equal Config except for the line numbers.
-func (c Config) String() string { return c.text() }

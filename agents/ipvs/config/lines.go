@@ -7,10 +7,8 @@ import (
 	"systole/resources/plaintext"
 )
 
-// Bounds: 200 services of 10 servers with checks are about 300 kB of text.
-const (
-	maxText = 16 << 20
-)
+// maxText bounds a configuration. 200 services of 10 servers with checks are about 300 kB of text.
+const maxText = 16 << 20
 
 // line is one statement: its words, and the text after its first word as written.
 type line struct {
@@ -112,7 +110,7 @@ func readWord(text string) (w word, rest string, err error) {
 	return w, "", nil
 }
 
-// quote is the reverse of readWord for a value.
+// quote returns the reverse of readWord for a value.
 func quote(s string) string {
 	if s != "" && !strings.ContainsAny(s, " \t\r;#\"'") {
 		return s

@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -42,7 +41,8 @@ type virtual struct {
 	panicSet bool
 }
 
-func parse(text string, d Defaults) (Config, error) {
+// Parse reads a configuration.
+func Parse(text string, d Defaults) (Config, error) {
 	ls, err := lines(text)
 	if err != nil {
 		return Config{}, err
@@ -130,21 +130,11 @@ func (p *parser) takeVirtual(l line) {
 		return
 	}
 	v.Key = key
-	// What masks and flags of the scheduler mean depends on these.
+	// These options come first, because the meaning of netmask and flags depends on them.
 	early := func(w word) bool { return w.name == "family" || w.name == "scheduler" }
-	options := rest[2:]
-	p.options(l, slices.Collect(filter(options, early)), virtualOptions, v)
-	p.options(l, slices.Collect(filter(options, func(w word) bool { return !early(w) })), virtualOptions, v)
-}
-
-func filter(words []word, keep func(word) bool) iter.Seq[word] {
-	return func(yield func(word) bool) {
-		for _, w := range words {
-			if keep(w) && !yield(w) {
-				return
-			}
-		}
-	}
+	late := func(w word) bool { return !early(w) }
+	p.options(l, slices.DeleteFunc(slices.Clone(rest[2:]), late), virtualOptions, v)
+	p.options(l, slices.DeleteFunc(slices.Clone(rest[2:]), early), virtualOptions, v)
 }
 
 func parseKey(kind, where string) (table.Key, error) {
@@ -188,7 +178,7 @@ func (p *parser) takeReal(l line) {
 	p.real.Server = p.real.withoutUnusedTunnel()
 }
 
-// withoutUnusedTunnel drops what only other forwarding methods have, when it was inherited.
+// withoutUnusedTunnel returns the server without tunnel options, which it may have inherited, unless it uses a tunnel.
 func (r Real) withoutUnusedTunnel() table.Server {
 	s := r.Server
 	if s.Forward != table.Tunneling {
@@ -289,7 +279,7 @@ func (p *parser) finishVirtual() {
 	p.cfg.Virtuals = append(p.cfg.Virtuals, v.Virtual)
 }
 
-// defaultChecks are the checks of TCP servers without any.
+// defaultChecks returns the check of a TCP server that has none configured: a plain connection.
 func (p *parser) defaultChecks(line int) []check.Spec {
 	spec, err := p.defaults.Check.Parse(string(check.TCP))
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// text writes every service with all that differs from the built-in defaults.
-// Servers say everything themselves; they inherit only that nobody is told.
-func (c Config) text() string {
+// String returns the canonical text, which Parse reads back to an equal Config except for the line numbers. It omits
+// options that have their default. Each server lists its own options, and inherits only alerts=no.
+func (c Config) String() string {
 	var b strings.Builder
 	if c.Timeouts != (table.Timeouts{}) {
 		b.WriteString("timeouts")

@@ -24,13 +24,13 @@ import (
 // DefaultDir is where sockets and files are.
 const DefaultDir = "/run/resource-agents"
 
-// Socket is the path of a resource's socket.
+// Socket returns the path of a resource's socket.
 func Socket(dir, resource string) string { return path(dir, resource, ".sock") }
 
-// Record is the path of the file in which a resource's process remembers.
+// Record returns the path of the state file of a resource's process.
 func Record(dir, resource string) string { return path(dir, resource, ".json") }
 
-// PIDFile is the path of its pid file.
+// PIDFile returns the path of its pid file.
 func PIDFile(dir, resource string) string { return path(dir, resource, ".pid") }
 
 func path(dir, resource, end string) string {
@@ -40,7 +40,7 @@ func path(dir, resource, end string) string {
 	return filepath.Join(dir, "ipvs-"+strings.ReplaceAll(resource, "/", "_")+end)
 }
 
-// Resources are the resources with a socket in the directory, sorted.
+// Resources returns the resources with a socket in the directory, sorted.
 func Resources(dir string) []string {
 	if dir == "" {
 		dir = DefaultDir
@@ -57,8 +57,8 @@ func Resources(dir string) []string {
 // Verb is what a request asks for.
 type Verb string
 
-// The verbs. Drain, Undrain and Weight are this director's own: they end with
-// its process, and stand above what the cluster says (`crm lvs drain`).
+// The verbs. Drain, Undrain and SetWeight affect only this director, last until its process ends, and override the
+// cluster's weights (`crm lvs drain`). A comment names the fields of [Request] that a verb uses.
 const (
 	Show      Verb = "status"
 	Configure Verb = "configure" // Setup
@@ -115,7 +115,7 @@ type Setup struct {
 	// Feed is the program, with arguments, that prints the cluster's weights, and its environment.
 	Feed    []string `json:"feed,omitempty"`
 	FeedEnv []string `json:"feed_env,omitempty"`
-	// Tell is the program, with arguments, that takes changes for the cluster's alerts; its environment is the same.
+	// Tell is the command that passes changes to the cluster's alerts. It gets FeedEnv too.
 	Tell []string `json:"tell,omitempty"`
 }
 
@@ -170,7 +170,7 @@ type Event struct {
 	Text string    `json:"text"`
 }
 
-// ErrNoProcess: nobody listens.
+// ErrNoProcess means that no process listens at the socket.
 var ErrNoProcess = errors.New("the director's process is not running")
 
 // maxLine bounds a line: a status of 1000 servers has some 400 kB.

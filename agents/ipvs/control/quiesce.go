@@ -10,15 +10,13 @@ import (
 // quiesceTimeout bounds how long the stop of an address waits for its directors.
 const quiesceTimeout = time.Second
 
-// Quiesced has the directors of this machine take no new connections until the
-// handshakes under way with an address have ended, a moment at most: the address
-// is about to leave. A connection whose handshake it cuts short is in nobody's
-// table, and the next director would answer it by a reset. What cannot be reached
-// directs nothing that matters here; the address leaves in any case.
+// Quiesced makes this machine's directors refuse new connections, and waits briefly for the handshakes with an address
+// that is about to leave. The next director would not know a half-open connection, and would reset it. A director that
+// does not answer is skipped, because the address leaves in any case.
 func Quiesced(ctx context.Context, dir string, address netip.Addr) { QuiesceAll(ctx, dir, address) }
 
-// QuiesceAll is [Quiesced] with a result. held says that there is nothing to wait for: an entrance has let the requests
-// finish, and no standby takes over the rest.
+// QuiesceAll is like [Quiesced]. held is true if the caller need not wait for connections to be synchronised: the
+// entrance agent has let the requests finish, and there is no sync daemon.
 func QuiesceAll(ctx context.Context, dir string, address netip.Addr) (held bool) {
 	for _, resource := range Resources(dir) {
 		ctx, cancel := context.WithTimeout(ctx, quiesceTimeout)

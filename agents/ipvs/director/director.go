@@ -1,10 +1,7 @@
-// Package director decides what the kernel's IPVS table should be: it turns
-// the configuration, the results of the checks, the weights operators and the
-// cluster ask for, and what the kernel has, into the wanted services, a
-// report for people, and the hooks to run.
+// Package director decides what the kernel's IPVS table should be. From the configuration, the check results, the
+// requested weights and the present table, it computes the wanted services, a status report, and the hooks to run.
 //
-// It is pure: it reads no clock and opens nothing. [Director] remembers only
-// what a decision depends on from before: quorums, who was up, who is leaving.
+// It is pure: it reads no clock and does no I/O. [Director] keeps only the history that a decision depends on.
 package director
 
 import (
@@ -23,7 +20,7 @@ type ServerID struct {
 	Addr    netip.AddrPort
 }
 
-// Weight is what somebody asks for a server's weight. The zero value is the configured one.
+// Weight overrides a server's weight. The zero value keeps the configured one.
 type Weight struct {
 	Drain bool `json:"drain,omitempty"` // no new connections
 	Set   bool `json:"set,omitempty"`   // N instead of the configured weight
@@ -34,19 +31,19 @@ type Weight struct {
 type Inputs struct {
 	Now    time.Time
 	Config config.Config
-	// Checks are what is known, by [Checks]' key; a missing one is unknown.
+	// Checks are the results, by check.Check.Key. A missing one is unknown.
 	Checks map[string]check.Status
-	// Nodes are the cluster's wishes, by node.
+	// Nodes are the weights that the cluster requests, by node.
 	Nodes map[string]Weight
-	// Own are an operator's wishes for this director.
+	// Own are the weights that an operator has set on this director.
 	Own map[ServerID]Weight
 	// Kernel is the table as it is.
 	Kernel []table.Entry
-	// Active: it forwards, so hooks run.
+	// Active is true for the director that forwards. Only that one runs hooks.
 	Active bool
 }
 
-// Checks are the checks of a real server, as the runner knows them.
+// Checks returns the checks of a real server, as the runner knows them.
 func Checks(r config.Real) []check.Check {
 	cs := make([]check.Check, len(r.Checks))
 	for i, s := range r.Checks {
@@ -55,14 +52,14 @@ func Checks(r config.Real) []check.Check {
 	return cs
 }
 
-// Decision is what comes of them.
+// Decision is the result of [Director.Decide].
 type Decision struct {
 	Wanted []table.Virtual
 	Report []Virtual
 	Hooks  []Hook
 	// Changes are for the cluster's alerts.
 	Changes []Change
-	// Ready: every service has a server that takes connections, or nothing is unknown any more.
+	// Ready is true if each service has a server that takes connections, or waits for no first check result.
 	Ready bool
 }
 
@@ -76,12 +73,12 @@ type Hook struct {
 
 // Director decides. It belongs to one goroutine; the zero value has decided nothing yet.
 type Director struct {
-	quorum  map[table.Key]bool
-	up      map[ServerID]bool
-	alerted map[ServerID]alertState
-	leaving map[ServerID]time.Time // since when
+	quorum  map[table.Key]bool      // whether each service had quorum at the last decision
+	up      map[ServerID]bool       // whether each server was up
+	alerted map[ServerID]alertState // what the last alert reported
+	leaving map[ServerID]time.Time  // since when a server has been draining
 	panics  map[table.Key]panicMode
-	settles map[ServerID]time.Time // since when, in either role
+	settles map[ServerID]time.Time // when the settling time began, in either role
 	active  bool
 }
 
@@ -100,7 +97,7 @@ func (d *Director) Decide(in Inputs) Decision {
 	dec := Decision{Ready: true}
 	switch {
 	case in.Active && !d.active:
-		d.quorum, d.up, d.alerted = nil, nil, nil // hooks hear of everything again, people of what is down
+		d.quorum, d.up, d.alerted = nil, nil, nil // after a promotion, all hooks run again, and alerts report what is down
 	case !in.Active:
 		dec.Hooks = d.End(in.Config)
 	}
@@ -117,8 +114,7 @@ func (d *Director) Decide(in Inputs) Decision {
 	return dec
 }
 
-// End makes the hooks of a director that forwards no more, by plan: services that
-// want it hear that what was up is down.
+// End returns the "down" hooks of all that is up, for services with the option omega, when an active director stops by plan.
 func (d *Director) End(c config.Config) (hooks []Hook) {
 	if !d.active {
 		return nil
@@ -158,9 +154,9 @@ type server struct {
 	config.Real
 	report *Server
 	up     bool
-	known  bool // its checks have said something
-	weight int  // it takes part with, if it is up
-	full   int  // the same if checks were not believed
+	known  bool // all its checks have a result
+	weight int  // its weight while it is up
+	full   int  // its weight if the checks are ignored
 	drain  bool
 	failed bool // a check has found it down, whatever the others will say
 }
@@ -196,7 +192,7 @@ func (s *service) decide() {
 	}
 }
 
-// evaluate tells what is known of a server and what it would weigh.
+// evaluate combines a server's checks and weight overrides, fills in its report, and adds its hook and alert.
 func (s *service) evaluate(r config.Real, report *Server) server {
 	v := server{Real: r, report: report, up: true, known: true}
 	base := r.Weight
@@ -260,7 +256,7 @@ func drainedBy(cluster, own Weight) string {
 	return ""
 }
 
-// addServerHook makes the hooks of a server whose state is known.
+// addServerHook adds a server's notify-up or notify-down hook when its state first becomes known, or changes.
 func (s *service) addServerHook(v server) {
 	id := ServerID{s.cfg.Key, v.Addr}
 	was, known := s.before.up[id]
@@ -280,8 +276,7 @@ func (s *service) addServerHook(v server) {
 	}
 }
 
-// applyPanic stops believing the checks when too few servers are left. A server that
-// was not checked yet does not count.
+// applyPanic treats all servers as up when too few pass their checks. It waits until each has been checked.
 func (s *service) applyPanic() {
 	total, alive := 0, 0
 	for _, v := range s.servers {
@@ -299,7 +294,7 @@ func (s *service) applyPanic() {
 	few := alive*100 < s.cfg.Panic*total
 	none := alive == 0 && total > 0
 	switch {
-	case none && s.cfg.Sorry != nil, s.cfg.Panic == 0: // somebody answers; or told to believe always
+	case none && s.cfg.Sorry != nil, s.cfg.Panic == 0: // the sorry server takes over, or panic=off
 		return
 	case s.cfg.Panic == config.PanicLast && !none, s.cfg.Panic > 0 && !few && !none:
 		return
@@ -343,7 +338,7 @@ func (s *service) decideQuorum() bool {
 	pending := !known && !up && s.pending()
 	s.alertQuorum(up, !pending, total)
 	if pending {
-		return true // nothing is lost that was never there: no sorry server before the first results
+		return true // no sorry server before the first results
 	}
 	was := known && s.before.quorum[s.cfg.Key]
 	s.next.quorum[s.cfg.Key] = up
@@ -357,12 +352,12 @@ func (s *service) decideQuorum() bool {
 	return up
 }
 
-// pending says whether a server may still turn out to be up.
+// pending reports whether a server may still turn out to be up.
 func (s *service) pending() bool {
 	return slices.ContainsFunc(s.servers, func(v server) bool { return !v.known && !v.failed })
 }
 
-// tableEntry is a server as it appears in the table, if it does.
+// tableEntry returns the server's entry in the IPVS table, or nothing if it must be removed.
 func (s *service) tableEntry(v server, sorry bool) []table.Server {
 	t := v.Server
 	switch {
@@ -377,7 +372,7 @@ func (s *service) tableEntry(v server, sorry bool) []table.Server {
 	return []table.Server{t}
 }
 
-// keepsConnections says whether a server that is not up keeps its connections. It does until it is known to be dead.
+// keepsConnections reports whether a server that is not up keeps its connections. It does until it is known to be dead.
 func (s *service) keepsConnections(v server) bool {
 	inKernel := slices.ContainsFunc(s.kernel.Servers, func(e table.ServerEntry) bool { return e.Addr == v.Addr })
 	if v.Evict || !inKernel || s.dead(v) {
@@ -387,7 +382,7 @@ func (s *service) keepsConnections(v server) bool {
 	return hasTime
 }
 
-// dead says whether a server's newest check has failed for another reason than slowness. A failure during panic mode does
+// dead reports whether a server's newest check has failed for another reason than slowness. A failure during panic mode does
 // not count: the server got clients nevertheless, and may have returned together with the one that ended the panic.
 func (s *service) dead(v server) bool {
 	panicEnded := s.next.panics[s.cfg.Key].ended
@@ -410,9 +405,8 @@ func (s *service) draining(addr netip.AddrPort) (since time.Time, hasTime bool) 
 	return since, s.in.Now.Sub(since) < s.cfg.DrainTimeout
 }
 
-// leavingServers keeps servers the kernel has but nobody configured, or a sorry server
-// that is not needed any more, without new connections until theirs are over.
-// A dead server is not kept.
+// leavingServers returns the servers that are in the kernel but no longer configured, and an unneeded sorry server.
+// They keep weight 0 until their connections end or drain-timeout expires.
 func (s *service) leavingServers(wanted []table.Server) []table.Server {
 	var stay []table.Server
 	for _, e := range s.kernel.Servers {

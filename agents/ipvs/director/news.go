@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// Change is what people want to be told: a server fails or is back, a service has
-// lost its quorum or has it again.
+// Change is an event for the cluster's alerts: a server has failed or recovered, or a service has lost or regained quorum.
 type Change struct {
 	Time    time.Time `json:"time"`
 	Service string    `json:"service"`          // "tcp 192.0.2.10:80"
@@ -15,17 +14,16 @@ type Change struct {
 	Reason  string    `json:"reason,omitempty"`
 }
 
-// settling is how long what is new to an active director, or was drained, may be down before
-// anybody is told: after a start of the whole site, or of a node, it is about to come up.
+// settling is how long a new or just undrained server may be down without an alert, because it is probably starting.
 const settling = 10 * time.Second
 
-// alertState is what people know of a server, or of a service's quorum: a ServerID without an address.
+// alertState is what alerts last reported about a server, or about a service's quorum (a ServerID without an address).
 type alertState struct {
 	up    bool
-	since time.Time // it is in service
+	since time.Time // when it entered service
 }
 
-// lastAlert is what people know; at first they take all for up.
+// lastAlert returns the last reported state. At first, everything counts as up.
 func (s *service) lastAlert(id ServerID) alertState {
 	if t, known := s.before.alerted[id]; known {
 		return t
@@ -33,7 +31,7 @@ func (s *service) lastAlert(id ServerID) alertState {
 	return alertState{up: true, since: s.in.Now}
 }
 
-// alertServer tells that a server fails or is back, but not while it is drained.
+// alertServer reports that a server has failed or recovered, unless it is drained.
 func (s *service) alertServer(v server) {
 	if !s.in.Active || v.Quiet {
 		return
@@ -51,7 +49,7 @@ func (s *service) alertServer(v server) {
 	s.next.alerted[id] = t
 }
 
-// alertQuorum tells that the quorum, once it is known, is lost or regained.
+// alertQuorum reports that the quorum, once it is known, is lost or regained.
 func (s *service) alertQuorum(up, known bool, weight int) {
 	if !s.in.Active || s.cfg.Quiet {
 		return
@@ -67,7 +65,7 @@ func (s *service) alertQuorum(up, known bool, weight int) {
 	s.next.alerted[id] = t
 }
 
-// alertIfChanged adds a change to the decision if it is news.
+// alertIfChanged adds a change to the decision, unless it is already reported, or a failure within the settling time.
 func (s *service) alertIfChanged(t alertState, c Change) alertState {
 	if c.Up == t.up || !c.Up && s.in.Now.Sub(t.since) < settling {
 		return t
@@ -78,7 +76,7 @@ func (s *service) alertIfChanged(t alertState, c Change) alertState {
 	return t
 }
 
-// settles says whether the settling time of a server or service is still running. restart begins it again.
+// settles reports whether the settling time of a server or service is still running. restart begins it again.
 func (s *service) settles(id ServerID, restart bool) bool {
 	since, known := s.before.settles[id]
 	if !known || restart {

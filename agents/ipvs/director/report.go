@@ -71,7 +71,7 @@ const (
 
 func (s *Server) note(reason string, since time.Time) { s.Reason, s.Since = reason, since }
 
-// HasLiveServer says whether a real server passes its checks and gets new connections.
+// HasLiveServer reports whether a real server passes its checks and gets new connections.
 func (v Virtual) HasLiveServer() bool {
 	return slices.ContainsFunc(v.Servers, func(s Server) bool { return s.State == StateUp && s.Weight > 0 })
 }

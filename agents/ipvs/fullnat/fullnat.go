@@ -39,7 +39,7 @@ const (
 	Iptables Backend = "iptables"
 )
 
-// Firewall is the place of one resource's rules for one address family.
+// Firewall identifies one resource's rules for one address family.
 type Firewall struct {
 	Resource string
 	Family   table.Family
@@ -93,7 +93,7 @@ func (f Firewall) Read() (names []string, err error) {
 	return names, nil
 }
 
-// Names is what [Firewall.Read] returns after these rules were written.
+// Names returns what [Firewall.Read] returns after these rules were written.
 func Names(rules []Rule) (names []string) {
 	for _, s := range toSteps(rules) {
 		names = append(names, s.comment())
@@ -102,7 +102,7 @@ func Names(rules []Rule) (names []string) {
 	return names
 }
 
-// step is one rule of the kernel. Of the connections that reach it, it takes one in every.
+// step is one firewall rule. It translates every nth connection that reaches it, where n is every.
 type step struct {
 	service table.Key
 	server  netip.AddrPort
@@ -110,19 +110,20 @@ type step struct {
 	every   int
 }
 
-// comment tells the step from one with another source, which a saved firewall may bring back. nft reads at most 128 characters.
+// comment identifies the rule, with a checksum of its source, so that a stale one is noticed. nft reads at most 128
+// characters.
 func (s step) comment() string {
 	return fmt.Sprintf("%s pool %08x", Name(s.service.String(), s.server), crc32.ChecksumIEEE(s.source.AsSlice()))
 }
 
-// Has says whether the comments from [Firewall.Read] include a rule for a service and a server.
+// Has reports whether the comments from [Firewall.Read] include a rule for a service and a server.
 func Has(comments []string, service string, server netip.AddrPort) bool {
 	name := Name(service, server)
 	return slices.ContainsFunc(comments, func(comment string) bool { return strings.HasPrefix(comment+" ", name+" ") })
 }
 
-// toSteps makes a step for each local address of a rule; the last takes what the others have left. Each server has its
-// own turns: if they were shared, two servers under round robin would each see only one of two addresses.
+// toSteps spreads each rule over its local addresses: with three, the steps take 1 in 3, 1 in 2, and the rest. Each
+// server counts separately, or two servers under round robin would each see only one of two addresses.
 func toSteps(rules []Rule) (steps []step) {
 	for _, r := range rules {
 		if len(r.Local) == 0 {

@@ -15,7 +15,7 @@ import (
 // This file keeps the rules in a chain of iptables' table nat, for kernels whose nftables cannot translate. Of other
 // chains it changes only POSTROUTING, by the one rule that leads to ours.
 
-// chainOf is at most 28 characters long, which a resource's name need not be.
+// chainOf returns the resource's chain. Its name is a hash, because iptables allows only 28 characters.
 func chainOf(f Firewall) string {
 	sum := sha256.Sum256([]byte(f.Resource))
 	return fmt.Sprintf("SYSTOLE-FULLNAT-%X", sum[:6])
@@ -30,7 +30,7 @@ func writeIptables(f Firewall, steps []step) error {
 	return err
 }
 
-// script is the input of iptables-restore that turns the saved table into one with these steps.
+// script returns the input of iptables-restore that turns the saved table into one with these steps.
 func script(chain string, steps []step, saved string) string {
 	lines := []string{"*nat", ":" + chain + " - [0:0]"} // makes the chain, or empties it
 	for l := range strings.SplitSeq(saved, "\n") {

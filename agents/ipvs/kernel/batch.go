@@ -13,11 +13,13 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// batchSize is how many operations go to the kernel in one message of messages: at
-// most 200 bytes each, far below a socket's 208 kB.
+// batchSize is how many operations are sent at once. Each has at most 200 bytes, far below a socket's 208 kB.
 const batchSize = 128
 
-func (h *Handle) applyAll(ops []table.Op) error {
+// ApplyAll does many operations, many times faster than one after the other.
+// Its error says that some of a batch were refused; read the table again and Apply what is left to
+// learn which, and why.
+func (h *Handle) ApplyAll(ops []table.Op) error {
 	for batch := range slices.Chunk(ops, batchSize) {
 		msgs := make([]genetlink.Message, len(batch))
 		for i, op := range batch {
@@ -33,12 +35,9 @@ func (h *Handle) applyAll(ops []table.Op) error {
 	return nil
 }
 
-// command sends commands and waits until they are done. They ask for no
-// acknowledgement: the kernel works in order and reports a refusal in any case. A
-// question at the end, which it always answers, tells that all was done. For one
-// command an acknowledgement would not do: a sync daemon stopped before
-// its thread ran makes the command end with EINTR, and netlink says nothing at
-// all then (netlink_rcv_skb).
+// command sends commands, and waits until they are done. Instead of acknowledgements, it appends a query, which the
+// kernel answers after all commands and their errors. An acknowledgement may never come: stopping a sync daemon before
+// its thread has run ends with EINTR, for which netlink sends nothing (netlink_rcv_skb).
 func (h *Handle) command(commands ...genetlink.Message) error {
 	end, err := message(cmdGetInfo, nil)
 	if err != nil {
@@ -62,8 +61,7 @@ func (h *Handle) command(commands ...genetlink.Message) error {
 	return h.reconnectOnTimeout(h.await(sent[len(sent)-1].Header.Sequence, len(sent)))
 }
 
-// await reads answers, one for each message at most, up to the last one's: none
-// is left for the next question.
+// await reads at most most replies, up to that with the sequence number last, and returns the errors among them.
 func (h *Handle) await(last uint32, most int) error {
 	var refused []error
 	for range most {
@@ -80,7 +78,7 @@ func (h *Handle) await(last uint32, most int) error {
 	return errors.Join(append(refused, errors.New("the kernel did not answer"))...)
 }
 
-// message is a command with what is encoded for it.
+// message builds a command with the attributes that encode adds. encode may be nil.
 func message(cmd uint8, encode func(*netlink.AttributeEncoder)) (genetlink.Message, error) {
 	ae := netlink.NewAttributeEncoder()
 	if encode != nil {

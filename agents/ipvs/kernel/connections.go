@@ -19,13 +19,15 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// The thread's own network namespace, not the process's.
+// These paths are in the calling thread's network namespace, not the process's.
 const (
 	connPath = "/proc/thread-self/net/ip_vs_conn"
 	syncPath = "/proc/thread-self/net/ip_vs_conn_sync"
 )
 
-func connections() ([]table.Connection, error) {
+// Connections returns the connection table. It is one pass over /proc and may miss
+// or repeat what changes meanwhile.
+func Connections() ([]table.Connection, error) {
 	synced := map[string]bool{}
 	if err := eachLine(syncPath, func(f []string) error {
 		if len(f) >= 9 && f[8] == "SYNC" {
@@ -45,7 +47,7 @@ func connections() ([]table.Connection, error) {
 	return conns, err
 }
 
-// CountSynced is how many connections came from another director.
+// CountSynced returns how many connections came from another director.
 func CountSynced() (int, error) {
 	n := 0
 	err := eachLine(syncPath, func(f []string) error {
@@ -57,7 +59,7 @@ func CountSynced() (int, error) {
 	return n, err
 }
 
-// States returns those of the connections of some clients. It keeps nothing else of the table, which may be huge.
+// States returns the TCP state of some clients' connections. It keeps nothing else of the table, which may be huge.
 func States(ctx context.Context, clients []netip.AddrPort) (map[netip.AddrPort]string, error) {
 	states := map[netip.AddrPort]string{}
 	return states, eachLine(connPath, func(f []string) error {

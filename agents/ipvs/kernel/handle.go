@@ -34,7 +34,8 @@ type Handle struct {
 // replyTimeout bounds one exchange with the kernel; netlink answers at once or never.
 const replyTimeout = 10 * time.Second
 
-func open() (*Handle, error) {
+// Open loads the module if need be and connects.
+func Open() (*Handle, error) {
 	h := &Handle{}
 	if err := h.dial(); err != nil {
 		return nil, fmt.Errorf("cannot open IPVS: %w", err)
@@ -49,7 +50,7 @@ func open() (*Handle, error) {
 	}
 	if err == nil {
 		h.family = family.ID
-		h.moby, err = ipvs.New("") // only now: it remembers for good that the family was missing
+		h.moby, err = ipvs.New("") // only now, because moby/ipvs caches a missing family for good
 	}
 	if err != nil {
 		h.conn.Close()
@@ -66,7 +67,7 @@ func (h *Handle) dial() error {
 	return err
 }
 
-// reconnectOnTimeout replaces a connection on which an answer may still arrive, too late.
+// reconnectOnTimeout replaces the connection after a timeout, because the late reply may still arrive on it.
 func (h *Handle) reconnectOnTimeout(err error) error {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return err
@@ -75,7 +76,7 @@ func (h *Handle) reconnectOnTimeout(err error) error {
 	return errors.Join(fmt.Errorf("the kernel did not answer within %s", replyTimeout), h.dial())
 }
 
-// loadModule asks modprobe; whether it helped shows at the next look.
+// loadModule runs modprobe. The caller finds out whether that has helped.
 func loadModule() {
 	path, err := exec.LookPath("modprobe")
 	if err != nil {
@@ -86,12 +87,14 @@ func loadModule() {
 	process.Run(ctx, process.Command{Path: path, Args: []string{"-q", "ip_vs"}})
 }
 
-func (h *Handle) close() {
+// Close releases the sockets.
+func (h *Handle) Close() {
 	h.moby.Close()
 	h.conn.Close()
 }
 
-func (h *Handle) apply(op table.Op) error {
+// Apply carries out one operation. Its error may wrap ErrExists or ErrNotFound.
+func (h *Handle) Apply(op table.Op) error {
 	s, err := mobyService(op.Service), error(nil)
 	switch op.Verb {
 	case table.AddService:
@@ -122,7 +125,7 @@ func mobyService(s table.Service) *ipvs.Service {
 	return m
 }
 
-// wireFlags are the flags in the kernel's sense, which has persistence among them.
+// wireFlags returns the flags in the kernel's sense, which has persistence among them.
 func wireFlags(s table.Service) uint32 {
 	f := s.Flags & (table.OnePacket | table.SchedMask)
 	if s.Persistent > 0 {
@@ -131,7 +134,7 @@ func wireFlags(s table.Service) uint32 {
 	return uint32(f)
 }
 
-// wireMask is the mask in the kernel's order: IPv4 as the bytes of an address.
+// wireMask returns the mask in the kernel's order: IPv4 as the bytes of an address.
 func wireMask(s table.Service) uint32 {
 	m := cmp.Or(s.Mask, table.FullMask(s.Family))
 	if s.Family == table.IPv6 {
@@ -168,14 +171,16 @@ func explain(err error, op table.Op) error {
 	return err
 }
 
-func (h *Handle) clear() error {
+// Clear deletes every service and server, whoever made them.
+func (h *Handle) Clear() error {
 	if err := h.moby.Flush(); err != nil {
 		return fmt.Errorf("cannot clear the IPVS table: %w", explain(err, table.Op{}))
 	}
 	return nil
 }
 
-func (h *Handle) timeouts() (table.Timeouts, error) {
+// Timeouts returns the timeouts of connections.
+func (h *Handle) Timeouts() (table.Timeouts, error) {
 	c, err := h.moby.GetConfig()
 	if err != nil {
 		return table.Timeouts{}, fmt.Errorf("cannot read IPVS timeouts: %w", err)
@@ -183,7 +188,8 @@ func (h *Handle) timeouts() (table.Timeouts, error) {
 	return table.Timeouts{TCP: c.TimeoutTCP, TCPFin: c.TimeoutTCPFin, UDP: c.TimeoutUDP}, nil
 }
 
-func (h *Handle) setTimeouts(t table.Timeouts) error {
+// SetTimeouts sets those that are not 0.
+func (h *Handle) SetTimeouts(t table.Timeouts) error {
 	// All three must be there; a 0 leaves its value as it is.
 	err := h.moby.SetConfig(&ipvs.Config{TimeoutTCP: t.TCP, TimeoutTCPFin: t.TCPFin, TimeoutUDP: t.UDP})
 	if err != nil {
@@ -192,7 +198,8 @@ func (h *Handle) setTimeouts(t table.Timeouts) error {
 	return nil
 }
 
-func (h *Handle) services() ([]table.Entry, error) {
+// Services returns the whole table, sorted by key, servers in the kernel's order.
+func (h *Handle) Services() ([]table.Entry, error) {
 	msgs, err := h.request(cmdGetService, netlink.Dump, nil)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read IPVS services: %w", err)
@@ -212,7 +219,7 @@ func (h *Handle) services() ([]table.Entry, error) {
 	return entries, nil
 }
 
-// servers are none for a service that went meanwhile.
+// servers returns the real servers of a service, or none if the service has gone meanwhile.
 func (h *Handle) servers(k table.Key) ([]table.ServerEntry, error) {
 	msgs, err := h.request(cmdGetDest, netlink.Dump, func(ae *netlink.AttributeEncoder) { encodeKey(ae, k) })
 	if errors.Is(err, syscall.ESRCH) {
@@ -230,7 +237,8 @@ func (h *Handle) servers(k table.Key) ([]table.ServerEntry, error) {
 	return servers, nil
 }
 
-func (h *Handle) zero(key *table.Key) error {
+// Zero sets the counters of one service to 0, or of all when key is nil.
+func (h *Handle) Zero(key *table.Key) error {
 	err := h.do(message(cmdZero, func(ae *netlink.AttributeEncoder) {
 		if key != nil {
 			encodeKey(ae, *key)
@@ -242,7 +250,8 @@ func (h *Handle) zero(key *table.Key) error {
 	return nil
 }
 
-func (h *Handle) daemons() ([]table.Daemon, error) {
+// Daemons returns the sync daemons that run, the master first.
+func (h *Handle) Daemons() ([]table.Daemon, error) {
 	msgs, err := h.request(cmdGetDaemon, netlink.Dump, nil)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read IPVS sync daemons: %w", err)
@@ -257,7 +266,8 @@ func (h *Handle) daemons() ([]table.Daemon, error) {
 	return daemons, nil
 }
 
-func (h *Handle) startDaemon(d table.Daemon) error {
+// StartDaemon starts a sync daemon; ErrExists if one of the state runs already.
+func (h *Handle) StartDaemon(d table.Daemon) error {
 	err := h.do(message(cmdNewDaemon, func(ae *netlink.AttributeEncoder) { encodeDaemon(ae, d) }))
 	switch {
 	case errors.Is(err, syscall.ENODEV):
@@ -273,7 +283,8 @@ func (h *Handle) startDaemon(d table.Daemon) error {
 	return nil
 }
 
-func (h *Handle) stopDaemon(s table.DaemonState) error {
+// StopDaemon stops the sync daemon of a state; ErrNotFound if none runs.
+func (h *Handle) StopDaemon(s table.DaemonState) error {
 	err := h.do(message(cmdDelDaemon, func(ae *netlink.AttributeEncoder) { encodeDaemon(ae, table.Daemon{State: s}) }))
 	if err != nil {
 		return fmt.Errorf("cannot stop the IPVS sync daemon (%s): %w", s, explain(err, table.Op{}))
@@ -281,7 +292,8 @@ func (h *Handle) stopDaemon(s table.DaemonState) error {
 	return nil
 }
 
-func (h *Handle) info() (table.Info, error) {
+// Info returns the version and the size of the connection table.
+func (h *Handle) Info() (table.Info, error) {
 	msgs, err := h.request(cmdGetInfo, 0, nil)
 	if err == nil && len(msgs) == 0 {
 		err = errors.New("the kernel did not answer")
@@ -320,7 +332,7 @@ func (h *Handle) do(m genetlink.Message, err error) error {
 	return h.command(m)
 }
 
-// address of a family from the kernel's bytes, which are always 16.
+// address decodes an address of a family. The kernel always sends 16 bytes.
 func address(b []byte, f table.Family) (netip.Addr, error) {
 	if f == table.IPv4 && len(b) >= 4 {
 		return netip.AddrFrom4([4]byte(b[:4])), nil

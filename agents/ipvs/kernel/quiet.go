@@ -6,6 +6,5 @@ import (
 	"github.com/sirupsen/logrus"
 )
 
-// moby/ipvs writes to logrus, which nothing else in the program uses. All it would say is that modprobe
-// has failed, also where IPVS is built in; open has found out by then whether IPVS is there.
+// init silences logrus, which only moby/ipvs uses. It would log that modprobe has failed, even if IPVS is built in.
 func init() { logrus.SetOutput(io.Discard) }

@@ -333,8 +333,7 @@ func decodeServer(data []byte, family table.Family) (table.ServerEntry, error) {
 	return s, nil
 }
 
-// counters decodes statistics; in the older set only bytes have 64 bits. A look
-// at 200 services of 10 servers does this 4400 times, so it makes no garbage.
+// counters decodes statistics; in the older set only bytes have 64 bits. It runs thousands of times per poll.
 func counters[N uint32 | uint64](c *table.Counters, number func(*netlink.AttributeDecoder) N) func(*netlink.AttributeDecoder) error {
 	return func(ad *netlink.AttributeDecoder) error {
 		for ad.Next() {

@@ -1,4 +1,4 @@
-// Package syncprobe tests the path of the connection table between directors, also while there is no connection to copy.
+// Package syncprobe tests whether IPVS sync messages get from one director to another, even while there is no traffic.
 // A probe is a sync message without connections, which the kernel ignores. The sender's name follows its header.
 package syncprobe
 
@@ -52,7 +52,7 @@ type Socket struct {
 	id    byte
 }
 
-// Open takes no message away from the daemon.
+// Open joins the daemon's multicast group. The daemon still receives all its messages.
 func Open(d table.Daemon) (*Socket, error) {
 	link, err := netlink.LinkByName(d.Interface)
 	if err != nil {
@@ -94,9 +94,9 @@ func (s *Socket) Send(sender string) {
 	}
 }
 
-// Receives says whether a probe arrives from one of the senders, with an ID that the daemon accepts.
+// Receives reports whether a probe arrives from one of the senders, with an ID that the daemon accepts.
 func (s *Socket) Receives(senders ...string) bool {
-	_ = s.SetReadDeadline(time.Now().Add(Within)) // it fails only if the read does too
+	_ = s.SetReadDeadline(time.Now().Add(Within)) // if this fails, the read fails too
 	for m := make([]byte, 512); ; {
 		n, _, err := s.ReadFrom(m)
 		if err != nil {

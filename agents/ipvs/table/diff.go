@@ -25,13 +25,10 @@ type Op struct {
 	Server  Server
 }
 
-// Diff is the operations that turn the kernel's table into the one desired, in
-// the order in which traffic suffers least: within a service servers are added and
-// changed before others go, and services go last. Services in the kernel
-// that are neither desired nor owned belong to somebody else and are left
-// alone; an owned one that is no longer desired goes. It gives no operation
-// for what is as it should be, so counters stay. The order of desired services
-// is kept; a second Diff after the operations is empty.
+// Diff returns the operations that turn the kernel's table into the desired one. To disturb traffic least, it adds and
+// changes servers before it deletes others, and deletes services last. It deletes a service only if that is owned; the
+// rest belong to somebody else. Entries that are right get no operation, so their counters stay. The order of the
+// desired services is kept.
 func Diff(desired []Virtual, owned []Key, kernel []Entry) []Op {
 	have := make(map[Key]Entry, len(kernel))
 	for _, e := range kernel {
@@ -81,7 +78,7 @@ func diffServers(v Virtual, kernel []ServerEntry) []Op {
 	return ops
 }
 
-// normal is the service with every way to say the same made one.
+// normal returns the service in a canonical form, for comparison.
 func (s Service) normal() Service {
 	s.Flags &= OnePacket | SchedMask
 	if s.Mask == 0 || s.Persistent == 0 {
@@ -90,8 +87,7 @@ func (s Service) normal() Service {
 	return s
 }
 
-// is tells whether the kernel's server is the one wanted. What the kernel calls local
-// was asked for as something else.
+// is reports whether the kernel's server equals the wanted one. The kernel's method LocalNode matches any.
 func (s Server) is(want Server) bool {
 	if s.Forward == LocalNode {
 		s.Forward = want.Forward
@@ -102,7 +98,7 @@ func (s Server) is(want Server) bool {
 	return s == want
 }
 
-// FullMask is the mask of one client.
+// FullMask returns the mask of one client.
 func FullMask(f Family) uint32 {
 	if f == IPv6 {
 		return 128

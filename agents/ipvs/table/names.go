@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Family of addresses.
+// Family is an address family.
 type Family uint16
 
 // The families (AF_INET, AF_INET6).
@@ -16,7 +16,7 @@ const (
 	IPv6 Family = 10
 )
 
-// FamilyOf is an address's.
+// FamilyOf returns the family of an address.
 func FamilyOf(a netip.Addr) Family {
 	if a.Is4() || a.Is4In6() {
 		return IPv4
@@ -32,7 +32,7 @@ func ParseFamily(s string) (Family, error) { return parse(families, "address fam
 
 var families = []name[Family]{{IPv4, "ipv4"}, {IPv6, "ipv6"}, {IPv4, "inet"}, {IPv6, "inet6"}}
 
-// Protocol of a service with an address.
+// Protocol is the transport protocol of a service with an address.
 type Protocol uint16
 
 // The protocols IPVS balances (IPPROTO_*).
@@ -82,19 +82,21 @@ const (
 	SchedMask = Sched1 | Sched2 | Sched3
 )
 
-// schedFlags are the names of scheduler flags, as ipvsadm's option -b has them;
-// "" is any scheduler.
-var schedFlags = []struct {
+type schedFlag struct {
 	flag      Flags
 	scheduler Scheduler
 	name      string
-}{
+}
+
+// schedFlags are the names of scheduler flags, as ipvsadm's option -b has them;
+// "" is any scheduler.
+var schedFlags = []schedFlag{
 	{Sched1, "sh", "sh-fallback"}, {Sched2, "sh", "sh-port"},
 	{Sched1, "mh", "mh-fallback"}, {Sched2, "mh", "mh-port"},
 	{Sched1, "", "flag-1"}, {Sched2, "", "flag-2"}, {Sched3, "", "flag-3"},
 }
 
-// SchedFlagNames are the names of the scheduler's flags that are set, in ipvsadm's order.
+// SchedFlagNames returns the names of the scheduler's flags that are set, in ipvsadm's order.
 func (f Flags) SchedFlagNames(s Scheduler) []string {
 	var names []string
 	var done Flags
@@ -112,13 +114,7 @@ func (f Flags) SchedFlagNames(s Scheduler) []string {
 func ParseSchedFlags(s string, sched Scheduler) (Flags, error) {
 	var f Flags
 	for word := range strings.SplitSeq(s, ",") {
-		i := slices.IndexFunc(schedFlags, func(n struct {
-			flag      Flags
-			scheduler Scheduler
-			name      string
-		}) bool {
-			return n.name == word
-		})
+		i := slices.IndexFunc(schedFlags, func(n schedFlag) bool { return n.name == word })
 		if i < 0 {
 			return 0, fmt.Errorf("unknown scheduler flag %q: use flag-1, flag-2 or flag-3; the sh scheduler also accepts sh-fallback and sh-port, and the mh scheduler accepts mh-fallback and mh-port", word)
 		}
@@ -136,16 +132,16 @@ type Forward uint8
 // The forwarding methods.
 const (
 	Masquerade    Forward = iota // NAT: addresses and port are rewritten, answers come back this way
-	LocalNode                    // the director serves itself; only the kernel says so
+	LocalNode                    // the director is the server; only the kernel sets this
 	Tunneling                    // wrapped in another packet
 	DirectRouting                // sent to the server's MAC address, unchanged
-	Bypass                       // transparent caches; only the kernel says so
+	Bypass                       // for transparent caches; only the kernel sets this
 
 	// FullNAT is Masquerade with the source translated too. It is beyond the kernel's mask: see [Forward.InKernel].
 	FullNAT Forward = 8
 )
 
-// InKernel is the method that IPVS is given for this one.
+// InKernel returns the method that IPVS is given for this one.
 func (f Forward) InKernel() Forward {
 	if f == FullNAT {
 		return Masquerade
@@ -153,7 +149,7 @@ func (f Forward) InKernel() Forward {
 	return f
 }
 
-// String is the short form of configurations: "masq", "tun", "dr", "fullnat".
+// String returns the short form of configurations: "masq", "tun", "dr", "fullnat".
 func (f Forward) String() string { return nameOf(forwards, f) }
 
 // ParseForward reads a method by the names ipvsadm (gatewaying, ipip,

@@ -23,19 +23,19 @@ type Key struct {
 	Family   Family
 }
 
-// AddrKey is the key of a service with an address.
+// AddrKey returns the key of a service with an address.
 func AddrKey(p Protocol, addr netip.AddrPort) Key {
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 	return Key{Protocol: p, Addr: addr, Family: FamilyOf(addr.Addr())}
 }
 
-// MarkKey is the key of a service for a firewall mark.
+// MarkKey returns the key of a service for a firewall mark.
 func MarkKey(mark uint32, f Family) Key { return Key{Mark: mark, Family: f} }
 
-// IsMark tells a service for a firewall mark from one with an address.
+// IsMark reports whether the service is defined by a firewall mark, and not by an address.
 func (k Key) IsMark() bool { return k.Mark != 0 }
 
-// String is the key as configurations write it: "tcp 192.0.2.10:80", "fwmark 7", "fwmark 7 ipv6".
+// String returns the key as configurations write it: "tcp 192.0.2.10:80", "fwmark 7", "fwmark 7 ipv6".
 func (k Key) String() string {
 	if !k.IsMark() {
 		return k.Protocol.String() + " " + k.Addr.String()
@@ -110,7 +110,7 @@ type ServerEntry struct {
 	Counters                     Counters
 }
 
-// Virtual is the entry without what the kernel counts.
+// Virtual returns the entry without what the kernel counts.
 func (e Entry) Virtual() Virtual {
 	v := Virtual{Service: e.Service, Servers: make([]Server, len(e.Servers))}
 	for i, s := range e.Servers {
@@ -157,7 +157,7 @@ type Connection struct {
 	Server   netip.AddrPort
 	State    string
 	Expires  time.Duration
-	// Synced: it came from another director.
+	// Synced is true if the connection came from another director.
 	Synced bool
 	// Engine and EngineData are those of the persistence engine, "" without one.
 	Engine, EngineData string

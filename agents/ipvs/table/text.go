@@ -30,7 +30,7 @@ func ParseMask(s string, f Family) (uint32, error) {
 	return 0, fmt.Errorf("mask %q: for IPv4, use a netmask such as 255.255.255.0, or a prefix length from 1 to 32", s)
 }
 
-// MaskText is the mask as ipvsadm shows it: dotted for IPv4, a length for IPv6.
+// MaskText returns the mask as ipvsadm shows it: dotted for IPv4, a length for IPv6.
 func (s Service) MaskText() string {
 	m := s.normal().Mask
 	if s.Family == IPv6 {
@@ -41,13 +41,13 @@ func (s Service) MaskText() string {
 	return netip.AddrFrom4(b).String()
 }
 
-// MaskIsPrefix tells whether an IPv4 mask is a row of ones; always true for IPv6.
+// MaskIsPrefix reports whether an IPv4 mask is a row of ones; always true for IPv6.
 func (s Service) MaskIsPrefix() bool {
 	m := s.normal().Mask
 	return s.Family == IPv6 || bits.LeadingZeros32(^m) == 32-bits.TrailingZeros32(m)
 }
 
-// Args are the options by which ipvsadm names the service: -t 192.0.2.10:80, -f 7 -6.
+// Args returns the options by which ipvsadm names the service: -t 192.0.2.10:80, -f 7 -6.
 func (k Key) Args() []string {
 	switch {
 	case k.IsMark() && k.Family == IPv6:
@@ -63,7 +63,7 @@ func (k Key) Args() []string {
 	}
 }
 
-// Args are the service's options in ipvsadm's save format: -t 192.0.2.10:80 -s wlc -p 50.
+// Args returns the service's options in ipvsadm's save format: -t 192.0.2.10:80 -s wlc -p 50.
 func (s Service) Args() []string {
 	args := append(s.Key.Args(), "-s", string(s.Scheduler))
 	if s.Persistent > 0 {
@@ -84,7 +84,7 @@ func (s Service) Args() []string {
 	return args
 }
 
-// Args are the server's options in ipvsadm's save format, with the thresholds that format forgets.
+// Args returns the server's options in ipvsadm's save format, with the thresholds that format forgets.
 func (s Server) Args() []string {
 	args := []string{"-r", s.Addr.String(), map[Forward]string{Masquerade: "-m", Tunneling: "-i"}[s.Forward], "-w", strconv.Itoa(s.Weight)}
 	if args[2] == "" {
@@ -108,7 +108,7 @@ func (s Server) Args() []string {
 	return args
 }
 
-// String is the operation as ipvsadm's command line, for logs and dry runs.
+// String returns the operation as ipvsadm's command line, for logs and dry runs.
 func (o Op) String() string {
 	var args []string
 	switch o.Verb {

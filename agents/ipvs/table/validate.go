@@ -12,8 +12,7 @@ const (
 	MaxPersistent = 31 * 24 * time.Hour // ip_vs.h has no bound; a timer must not overflow in jiffies
 )
 
-// Validate tells everything that is wrong with a service and its servers. Every
-// problem names the service or server and what to write instead.
+// Validate returns all errors of a service and its servers. Each names the service or server, and a remedy.
 func (v Virtual) Validate() error {
 	errs := []error{v.Service.Validate()}
 	seen := map[string]bool{}
@@ -28,7 +27,7 @@ func (v Virtual) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Validate tells everything that is wrong with a service.
+// Validate returns all errors of a service.
 func (s Service) Validate() error {
 	var errs []error
 	problem := func(format string, args ...any) {
@@ -66,7 +65,7 @@ func (s Service) Validate() error {
 	return errors.Join(errs...)
 }
 
-// ValidateServer tells everything that is wrong with one server of the service.
+// ValidateServer returns all errors of one server of the service.
 func (s Service) ValidateServer(r Server) error {
 	var errs []error
 	problem := func(format string, args ...any) {

@@ -17,11 +17,10 @@ import (
 	"systole/agents/internal/frame"
 )
 
-// claimWait is how long answers are listened for: all stations are to be heard,
-// not only the fastest.
+// claimWait is how long to collect answers, so that slower hosts are heard too.
 const claimWait = 300 * time.Millisecond
 
-// claims asks on every Ethernet link that is up who has the addresses.
+// claims sends ARP and neighbour probes on every Ethernet link that is up, and returns who answers for the addresses.
 func claims(ctx context.Context, links []netlink.Link, vips []netip.Addr) ([]Claim, error) {
 	if len(vips) == 0 {
 		return nil, nil
@@ -94,7 +93,7 @@ func ask(ctx context.Context, link *netlink.LinkAttrs, vips []netip.Addr) (heard
 	return heard, nil
 }
 
-// claimed is the address that another station says it has by this frame.
+// claimed returns the address and the MAC address in another host's ARP reply or neighbour advertisement.
 func claimed(b []byte, own net.HardwareAddr) (vip netip.Addr, hw net.HardwareAddr, ok bool) {
 	if a, err := frame.ParseARP(b); err == nil {
 		return a.Sender, slices.Clone(a.SenderHW), a.Op == frame.Reply && string(a.SenderHW) != string(own)

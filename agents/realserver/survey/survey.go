@@ -23,7 +23,7 @@ import (
 	"systole/agents/netquery"
 )
 
-// Questions are what can only be answered once the site is known.
+// Questions name the addresses that a survey should investigate.
 type Questions struct {
 	// VIPs are asked for on every link of the node.
 	VIPs []netip.Addr `json:"vips,omitempty"`
@@ -31,7 +31,7 @@ type Questions struct {
 	Toward []netip.Addr `json:"toward,omitempty"`
 }
 
-// Facts are what the node is.
+// Facts are the result of a survey.
 type Facts struct {
 	Addresses []Address `json:"addresses"`
 	Links     []Link    `json:"links"`
@@ -45,7 +45,7 @@ type Facts struct {
 	Claims  []Claim `json:"claims,omitempty"`
 }
 
-// Address is one on a device.
+// Address is an IP address on a device.
 type Address struct {
 	IP     netip.Addr `json:"ip"`
 	Device string     `json:"device"`
@@ -74,14 +74,14 @@ type Reply struct {
 	Gateway netip.Addr `json:"gateway"`
 }
 
-// Claim is a station that answers for a virtual address.
+// Claim is a host that answers for a virtual address.
 type Claim struct {
 	VIP      netip.Addr `json:"vip"`
 	Hardware string     `json:"hardware"`
 	Device   string     `json:"device"` // on whose link it was heard
 }
 
-// Look surveys this node.
+// Look collects the facts about this node's network setup.
 func Look(ctx context.Context, q Questions) (Facts, error) {
 	f := Facts{Settings: map[string]string{}, Modules: map[string]string{}}
 	links, err := netlink.LinkList()
@@ -122,9 +122,9 @@ func Look(ctx context.Context, q Questions) (Facts, error) {
 // settings reads what LVS depends on, of each device.
 func (f *Facts) settings() {
 	keys := []string{"net/ipv4/ip_forward", "net/ipv6/conf/all/forwarding"}
-	for _, d := range append([]string{"all"}, deviceNames(f.Links)...) {
+	for _, l := range append([]Link{{Name: "all"}}, f.Links...) {
 		for _, s := range []string{"arp_ignore", "arp_announce", "rp_filter"} {
-			keys = append(keys, "net/ipv4/conf/"+strings.ReplaceAll(d, ".", "/")+"/"+s)
+			keys = append(keys, "net/ipv4/conf/"+strings.ReplaceAll(l.Name, ".", "/")+"/"+s)
 		}
 	}
 	for _, key := range keys {
@@ -134,17 +134,10 @@ func (f *Facts) settings() {
 	}
 }
 
-func deviceNames(links []Link) (names []string) {
-	for _, l := range links {
-		names = append(names, l.Name)
-	}
-	return names
-}
-
 // modules are those a director or a real server behind a tunnel needs.
 var modules = []string{"ip_vs", "ipip", "ip6_tunnel", "ip_gre", "fou"}
 
-// Module says whether a module is loaded, could be, or is missing. A kernel
+// Module reports whether a module is loaded, could be, or is missing. A kernel
 // that has it built in counts as loaded.
 func Module(name string) string {
 	if _, err := os.Stat("/sys/module/" + name); err == nil {
@@ -186,7 +179,7 @@ func Listeners(port uint16) []string { return daemon.Listeners(port) }
 // ListensAt returns the TCP addresses at which a process listens.
 func ListensAt(pid int) []netip.AddrPort { return daemon.Held(pid) }
 
-// replies are the rules for replies from ports, with the gateway of their table.
+// replies returns the rules for replies from ports, with the gateway of their table.
 func replies() (rs []Reply) {
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
 		rules, err := netlink.RuleList(family)
@@ -198,7 +191,7 @@ func replies() (rs []Reply) {
 				continue
 			}
 			table := netquery.Routes{Family: netquery.Family(family), Table: r.Table}
-			routes, _ := table.Defaults() // then there are none
+			routes, _ := table.Defaults() // on an error, there are none
 			for _, t := range routes {
 				if t.Gateway.IsValid() {
 					rs = append(rs, Reply{r.Sport.Start, t.Gateway})
@@ -210,7 +203,7 @@ func replies() (rs []Reply) {
 	return slices.Compact(rs)
 }
 
-// route is the way to a destination; one that is not reached has no device.
+// route returns the way to a destination; one that is not reached has no device.
 func route(to netip.Addr, names map[int]string, links []Link) Route {
 	r := Route{To: to}
 	found, err := netlink.RouteGet(to.AsSlice())
