@@ -107,10 +107,14 @@ func (r *Registry) Readmit(ctx context.Context) {
 		works := map[string]os.FileInfo{}
 		for _, file := range files {
 			info, err := os.Stat(file)
-			if one, ready := r.ready(file); ready && err == nil {
-				if works[file] = info; unchanged(file, worked[file]) && r.clear(ctx, one) && unchanged(file, info) {
-					os.Remove(file)
-				}
+			one, ready := r.ready(file)
+			if !ready || err != nil {
+				continue
+			}
+			works[file] = info
+			cleared := unchanged(file, worked[file]) && r.clear(ctx, one)
+			if cleared && unchanged(file, info) {
+				os.Remove(file)
 			}
 		}
 		worked = works

@@ -234,6 +234,7 @@ func (s server) checkReady(ctx context.Context, master proc.Process) error {
 	return s.checkStatus(ctx, master, base)
 }
 
+// monitor checks the master and then a worker. It requests pages if a status page is set, or at check level 10.
 func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
 	master, err := s.daemon().Monitor(ctx)
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 	"strings"
 )
 
+// This file parses Apache's configuration, to find its pid file, log, ports and status page.
+
 // settings are the parts of Apache's configuration that the agent uses. Paths are as written.
 type settings struct {
 	root, pidfile, log, runtimeDir string
@@ -97,6 +99,7 @@ var (
 	continued = strings.NewReplacer("\\\r\n", "", "\\\n", "")
 )
 
+// read parses the text of one file, and of those that it includes. depth counts the nested includes.
 func (p *parser) read(text string, depth int) error {
 	for line := range strings.Lines(continued.Replace(text)) {
 		line = strings.TrimSpace(line)
@@ -179,6 +182,7 @@ func (p *parser) within(name string) (argument string, ok bool) {
 	return "", false
 }
 
+// set records a directive that affects the settings or the parsing. first and second are its arguments.
 func (p *parser) set(directive, first, second string) {
 	switch directive {
 	case "define":

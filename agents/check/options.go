@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+// This file has the tables of check kinds and options, from which the parser, the printer and the manual work.
+
 // kinds lists each kind of check, with its default port and its entry in the manual.
 var kinds = []struct {
 	kind Kind

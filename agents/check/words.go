@@ -5,6 +5,8 @@ import (
 	"strings"
 )
 
+// This file splits the text of a check, such as `http path="/a b"`, into words.
+
 // word is `name=value`, or a bare name.
 type word struct {
 	name, value string

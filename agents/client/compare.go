@@ -7,6 +7,8 @@ import (
 	"strings"
 )
 
+// This file compares what a port answers after a move with what it answered before.
+
 // Again returns the question with which to repeat this test after a move.
 func (a Answer) Again() Question {
 	return Question{Port: a.Port, HTTP: a.Status != 0 || a.Certificate != nil}

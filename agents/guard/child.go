@@ -57,6 +57,7 @@ const lateCommandTimeout = 5 * time.Millisecond
 // pollInterval bounds every wait, because timers stop while the machine is suspended, but the lease does not.
 const pollInterval = 250 * time.Millisecond
 
+// serve is the main loop. It runs commands, and removes the addresses when the deadline passes.
 func (k *enforcer) serve(listener net.Listener) {
 	commands, joined, left := make(chan command), make(chan struct{}), make(chan struct{})
 	go accept(listener, commands, joined, left)

@@ -20,6 +20,7 @@ type element struct {
 	timeout, expires time.Duration // the timeout with which it was created, and the time that is left
 }
 
+// element reads an address's element from a set. A missing element is no error.
 func (f *netfilter) element(s set, addr netip.Addr) (element, error) {
 	c := changes{table: s.table}
 	c.add(unix.NFT_MSG_GETSETELEM, 0, func(body *netlink.AttributeEncoder) {

@@ -162,6 +162,7 @@ const (
 	attempts = 8
 )
 
+// renewAll renews the verified addresses in batches, and then each unverified one alone.
 func (r round) renewAll() (err error) {
 	t := r.state
 	if t.key == (secret{}) {

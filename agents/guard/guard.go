@@ -151,7 +151,8 @@ func (g *Guard) Renew(remaining time.Duration) {
 	newer := until-g.end > clockTolerance
 	g.end = until
 	g.expiry.Reset(remaining)
-	if extension := until - g.kernelEnd; extension >= 0 && extension < remaining/minExtensionDivisor && newer {
+	extension := until - g.kernelEnd
+	if small := extension >= 0 && extension < remaining/minExtensionDivisor; small && newer {
 		return
 	}
 	g.pushLease()

@@ -11,6 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// This file builds the nftables rules that silence a virtual IP once its lease has expired.
+
 // Offsets of the addresses from the network header (RFC 826, 791, 8200, 4861).
 const (
 	arpSender = 14 // 8 bytes of header, 6 of the sender's Ethernet address

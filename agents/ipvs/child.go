@@ -37,6 +37,7 @@ func Child() int {
 	return 0
 }
 
+// child loads the state file of an earlier process, if any, and runs the reconciler and the control socket.
 func child(log *slog.Logger) error {
 	resource, dir := os.Getenv(envResource), os.Getenv(envDir)
 	listener, err := net.FileListener(os.NewFile(3, "ipvs.sock"))

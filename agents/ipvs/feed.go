@@ -50,6 +50,7 @@ func (f feed) run(ctx context.Context) {
 	}
 }
 
+// once runs the program until it exits, or prints an invalid line.
 func (f feed) once(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, f.argv[0], f.argv[1:]...)
 	cmd.Env, cmd.Dir, cmd.WaitDelay = f.env, "/", time.Second

@@ -71,6 +71,7 @@ type instance struct {
 	scoreDelay time.Duration
 }
 
+// read parses the parameters. The instance has its name and directory even after an error.
 func (a *Agent) read(op resources.Op) (instance, error) {
 	i := instance{cfg: a.cfg, op: op, name: cmp.Or(op.Instance, op.Resource), dir: cmp.Or(a.cfg.Dir, control.DefaultDir)}
 	v, err := Metadata.Resolve(op.Params)
@@ -101,6 +102,7 @@ func promotable(op resources.Op) bool {
 	return op.Meta["promoted_max"] != "" || op.Meta["master_max"] != ""
 }
 
+// readSync returns the settings of the sync daemon, or nil without sync_interface.
 func readSync(v resources.Values) (*table.Daemon, error) {
 	d := table.Daemon{Interface: v.String("sync_interface"), ID: v.Int("sync_id"), MaxLen: v.Int("sync_maxlen")}
 	if d.Interface == "" {

@@ -10,6 +10,8 @@ import (
 	"systole/agents/ipvs/table"
 )
 
+// This file makes the director drop new connections for a moment, before its address or a shared database moves.
+
 const (
 	// quiesceTime is how long new connections are refused before an address leaves. It is short, as the address may return.
 	quiesceTime = time.Second

@@ -157,8 +157,10 @@ func (k *reconciler) syncDaemons(state table.DaemonState) error {
 	}
 	var errs []error
 	for _, d := range running {
-		if k.setup.Sync != nil && d.State == state || k.setup.Sync == nil && !slices.Contains(k.record.Daemons, d.State) {
-			continue // as it should be, or somebody else's
+		wanted := k.setup.Sync != nil && d.State == state
+		foreign := k.setup.Sync == nil && !slices.Contains(k.record.Daemons, d.State)
+		if wanted || foreign {
+			continue
 		}
 		if err := k.kernel.StopDaemon(d.State); err != nil && !errors.Is(err, kernel.ErrNotFound) {
 			errs = append(errs, err)
@@ -224,6 +226,7 @@ func (k *reconciler) syncSettings() error {
 	return errors.Join(errs...)
 }
 
+// syncSetting saves a sysctl's original value in the record, and then sets it if it differs.
 func (k *reconciler) syncSetting(s setting) error {
 	have, err := k.sysctls.read(s.path)
 	if err != nil {

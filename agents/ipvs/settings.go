@@ -14,6 +14,8 @@ import (
 	"systole/agents/ipvs/table"
 )
 
+// This file works out which sysctls a director needs, and reads and writes them.
+
 // setting is one kernel setting: its path below the root, and its value.
 type setting struct{ path, value string }
 

@@ -58,6 +58,7 @@ func (m *MACs) All() ([]string, error) {
 	return slices.Clone(m.sorted), nil
 }
 
+// update applies the pending link events. It lists all devices at first, and after events were lost.
 func (m *MACs) update() error {
 	if m.events == nil {
 		s, err := nlsock.Open(unix.NETLINK_ROUTE)

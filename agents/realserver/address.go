@@ -14,6 +14,8 @@ import (
 	"systole/agents/netquery"
 )
 
+// This file adds and removes the virtual IP on a real server's lo or tunnel device.
+
 const loopback = "lo"
 
 // lifetimeForever is INFINITY_LIFE_TIME of IFA_CACHEINFO.

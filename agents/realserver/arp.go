@@ -47,6 +47,7 @@ func testARP(ctx context.Context, dir string, vips []netip.Addr) (netip.Addr, er
 	return answered, err
 }
 
+// askKernel runs the test under a lock, because the names of the veth pair are fixed.
 func askKernel(ctx context.Context, dir string, vips []netip.Addr) (answered netip.Addr, err error) {
 	lock, err := lockFile(ctx, filepath.Join(dir, "systole-realserver.arp.lock"))
 	if err != nil {

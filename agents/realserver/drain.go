@@ -12,6 +12,8 @@ import (
 	"systole/resources"
 )
 
+// This file lets a stopping real server wait until its connections have ended.
+
 // settle is how long there must be no connections before the address goes. The director may not know of the drain yet.
 const settle = time.Second
 

@@ -99,6 +99,7 @@ func (c config) ledgerItems() []string {
 
 func addressName(vip netip.Addr, device string) string { return fmt.Sprintf("%v on %s", vip, device) }
 
+// start sets the sysctls, adds the addresses and routes, tests ARP, and ends a drain. note is for the operation's output.
 func (a *Agent) start(ctx context.Context, c config, op resources.Op, user string) (note string, err error) {
 	if err := a.applySysctls(ctx, c, user); err != nil {
 		return "", err
@@ -238,6 +239,7 @@ func (c config) wrongSetting(needs []sysctlRule) (string, error) {
 	return "", nil
 }
 
+// stop drains, and then undoes all that no other resource in the ledger needs.
 func (a *Agent) stop(ctx context.Context, c config, op resources.Op, user string) (note string, err error) {
 	l, err := readLedger(a.cfg.Dir)
 	if errors.Is(err, errDamaged) {
@@ -335,6 +337,7 @@ func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user strin
 	return outcome
 }
 
+// monitor checks the ledger, the addresses, the sysctls and the routes. A recurring one also tests ARP.
 func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user string) resources.Result {
 	l, err := readLedger(a.cfg.Dir)
 	if err != nil {

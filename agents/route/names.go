@@ -12,6 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// This file has the helpers for parsing and comparing the parameters of Route and IPsrcaddr.
+
 // tables and protocols have numbers in the kernel (rt_tables, rt_protos of iproute2).
 var (
 	tables    = map[string]int{"": unix.RT_TABLE_MAIN, "main": unix.RT_TABLE_MAIN, "local": unix.RT_TABLE_LOCAL, "default": unix.RT_TABLE_DEFAULT}

@@ -244,6 +244,7 @@ func (r route) competesWith(have netquery.Route) bool {
 	return have.Type == unix.RTN_UNICAST && (r.metric == 0 || have.Metric == r.metric)
 }
 
+// start adds the route, unless it is there. It never replaces a conflicting one.
 func (r route) start() error {
 	n, err := r.toNetlink()
 	if err != nil {

@@ -15,6 +15,8 @@ import (
 	"systole/resources"
 )
 
+// This file is the agent IPsrcaddr. It sets the preferred source address of a route, usually to a virtual IP.
+
 // Source is the agent of the preferred source address. It has no state and is safe for
 // concurrent use.
 type Source struct{}
@@ -160,6 +162,7 @@ func (s source) usual(device int) (netip.Addr, error) {
 	return netip.Addr{}, err
 }
 
+// start sets the source address on the one matching route, and on the route to the address's subnet.
 func (s source) start() error {
 	f, err := s.find()
 	switch {

@@ -15,6 +15,8 @@ import (
 	"systole/agents/netquery"
 )
 
+// This file finds the device of a virtual IP, and adds the address to it.
+
 const loopback = "lo"
 
 // attachPoint is the device and the prefix length that an address has, or will have.

@@ -71,6 +71,7 @@ func (c config) askAll(p attachPoint) ([]string, error) {
 	return slices.Sorted(maps.Keys(heard)), err
 }
 
+// relayed reports whether the network answers for a MAC address. It compares probes to that address and to the decoy.
 func (c config) relayed(p attachPoint, mac string) (bool, error) {
 	c.probeLock().Lock()
 	defer c.probeLock().Unlock()

@@ -11,6 +11,8 @@ import (
 	"systole/agents/internal/frame"
 )
 
+// This file sends and receives ARP and neighbour discovery: the probes for duplicates, and the announcements.
+
 // socket is a packet socket on one device, for ARP and neighbour discovery.
 type socket struct {
 	fd    int

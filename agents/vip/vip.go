@@ -232,6 +232,7 @@ func (a *Agent) stillOwned(c config, p attachPoint) func() bool {
 	}
 }
 
+// stop ends the announcements, drains the connections, removes the address, and then releases it from the guard.
 func (a *Agent) stop(ctx context.Context, c config) error {
 	a.announcing.end(c.scoped())
 	a.guarded.Delete(c.scoped())
@@ -307,6 +308,7 @@ func (a *Agent) release(ctx context.Context, c config, p attachPoint) error {
 	return a.cfg.Guard.Release(ctx, p.device(), c.ip.String())
 }
 
+// monitor checks the address and its link. It also guards and announces an address that it has only found.
 func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resources.Result {
 	p, there, err := c.locate()
 	if err != nil {

@@ -95,7 +95,9 @@ func (r *router) step(now time.Time, f facts, h *received) action {
 	if waits && !now.Before(r.due) {
 		r.status, r.otherMaster, r.yielded = unopposed, netip.Addr{}, false
 	}
-	if r.State == ready && (f.present || f.claimed) || r.State == listening && f.present {
+	takesOver := r.State == ready && (f.present || f.claimed)
+	resumes := r.State == listening && f.present // the address was here before this speaker
+	if takesOver || resumes {
 		r.status, r.due = advertising, now
 	}
 	switch {

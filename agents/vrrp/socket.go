@@ -26,6 +26,7 @@ type socket struct {
 	v6    *ipv6.PacketConn
 }
 
+// open opens the socket on the device with that index, and joins the multicast groups.
 func (c config) open(index int) (*socket, error) {
 	network := fmt.Sprintf("ip4:%d", protocol)
 	if c.peers[0].Is6() {

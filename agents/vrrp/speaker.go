@@ -46,6 +46,7 @@ func Child() int {
 	return 0
 }
 
+// runSpeaker reads the startup arguments, opens the control socket, and runs the main loop.
 func runSpeaker(from io.Reader) error {
 	var o startupArgs
 	if err := json.NewDecoder(from).Decode(&o); err != nil {
@@ -78,6 +79,7 @@ func runSpeaker(from io.Reader) error {
 	return nil
 }
 
+// run takes a step after each advertisement, request, kernel event or timeout, until term or until reachable is false.
 func (s *speaker) run(term <-chan os.Signal, changed <-chan struct{}, calls <-chan *caller, reachable func() bool) {
 	for wait := s.step(nil); reachable(); {
 		var advert *received

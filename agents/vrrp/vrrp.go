@@ -76,6 +76,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 
 func (a *Agent) socket(c config) string { return socketOf(a.cfg.Dir, c.all[0]) }
 
+// start spawns the speaker, unless it runs, and waits until it answers.
 func (a *Agent) start(ctx context.Context, op resources.Op, c config) error {
 	if err := a.monitor(ctx, op, c); !errors.Is(err, errNoSpeaker) {
 		return err

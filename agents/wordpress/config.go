@@ -23,6 +23,8 @@ import (
 	"systole/resources"
 )
 
+// This file writes and checks wp-config.php, and the secret file in /run that holds the password and the keys.
+
 // marker marks the configuration files of this agent.
 const marker = "// Written by ocf:systole:wordpress; changes are lost."
 

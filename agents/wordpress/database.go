@@ -18,6 +18,8 @@ import (
 	"systole/resources"
 )
 
+// This file queries the site's database, and installs WordPress into an empty one.
+
 // database has the connection settings of the site's MySQL database.
 type database struct{ host, name, user, password, prefix string }
 

@@ -83,6 +83,7 @@ func (q *request) dialRedirected(ctx context.Context, _, target string) (net.Con
 	return secure.dialStream(ctx)
 }
 
+// httpRequest builds the request from the options host, path, method, header and user.
 func (q *request) httpRequest(ctx context.Context) (*http.Request, error) {
 	scheme := "http://"
 	if q.tls != nil {

@@ -42,6 +42,7 @@ func New(c check.Check) (Prober, error) {
 	}, nil
 }
 
+// prepare picks the method for a check's kind, and works out its address and TLS settings.
 func prepare(c check.Check) (*request, error) {
 	q := &request{Spec: c.Spec}
 	q.run = map[check.Kind]func(context.Context) (success, error){

@@ -12,6 +12,8 @@ import (
 	"systole/agents/internal/silence"
 )
 
+// This file has the checks of the kinds tcp and udp.
+
 // onlyConnects reports whether the check exchanges no data, so that the server need not see it.
 func (q *request) onlyConnects() bool {
 	return q.Kind == check.TCP && !q.TLS && len(q.Send) == 0 && q.Expect.Empty()
@@ -62,6 +64,7 @@ func (q *request) udp(ctx context.Context) (success, error) {
 	return q.datagrams(conn)
 }
 
+// datagrams reads replies until one matches, or the timeout expires.
 func (q *request) datagrams(conn net.Conn) (success, error) {
 	other, buf := "", make([]byte, maxAnswer)
 	for {

@@ -22,6 +22,8 @@ import (
 	"systole/agents/internal/web"
 )
 
+// This file finds out from /proc which process listens where, so that no other server can answer a check.
+
 // Listens returns an error if a process outside this master's server listens at a "tcp" or "unix" address. It returns
 // nil if nobody listens there, or if the address is on another machine.
 func Listens(ctx context.Context, master proc.Process, network, addr string) error {

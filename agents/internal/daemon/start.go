@@ -21,6 +21,8 @@ import (
 	"systole/resources"
 )
 
+// This file starts and reloads a server, and waits until it works.
+
 // Check asks a server with this master whether it works. An error with the code Degraded means that it does.
 type Check func(ctx context.Context, master proc.Process) error
 

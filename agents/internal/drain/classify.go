@@ -35,14 +35,14 @@ type connection struct {
 const (
 	longPoll      = 10 * time.Second        // a request that is unanswered for longer is not waited for
 	firstAnswer   = 3 * time.Second         // the wait for a response after a TLS handshake
-	shortestPause = 250 * time.Millisecond  // the least and the most time allowed between parts of a response:
-	longestPause  = 1200 * time.Millisecond // rate limits send once a second
+	shortestPause = 250 * time.Millisecond  // the least time allowed between parts of a response
+	longestPause  = 1200 * time.Millisecond // the most; rate limits send once a second
 	// lateRequest lets a drain of quick requests end before the first dropped SYN is repeated.
 	lateRequest = 600 * time.Millisecond
 	// unreachable is the number of retransmissions after which a client counts as gone.
 	unreachable = 2
 
-	// The most that TLS and HTTP/2 exchange before the first answer, and how soon they reply by themselves.
+	// These are the most that TLS and HTTP/2 exchange before the first answer, and how soon they reply.
 	handshakeSegments = 10
 	handshakeBytes    = 8 << 10
 	handshakeReply    = 100 * time.Millisecond

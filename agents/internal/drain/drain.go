@@ -30,7 +30,7 @@ const (
 // [Drain.Abort] after a failure. Neither can fail the stop. It belongs to one goroutine.
 type Drain struct {
 	Addr netip.Addr
-	// Urgent is true if the address must go now. It is asked between all steps.
+	// Urgent reports whether the address must go now. It is called between all steps, and true ends the drain.
 	Urgent func() bool
 	Log    *slog.Logger
 }

@@ -55,6 +55,7 @@ func (linux) has(addr netip.Addr) bool {
 	return there || err != nil
 }
 
+// connectionOf converts the kernel's description of a socket.
 func connectionOf(s netquery.Socket) connection {
 	c := connection{
 		id: s.ID, local: s.Local, peer: s.Peer,

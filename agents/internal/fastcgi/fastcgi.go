@@ -108,6 +108,7 @@ const (
 	headerSize   = 8
 )
 
+// encode returns the records of a GET request: its beginning, the CGI variables, and an empty body.
 func (q Request) encode() ([]byte, error) {
 	u, err := url.Parse(q.URL)
 	if err != nil {

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 )
 
+// This file encodes and parses IPv6 neighbour solicitations and advertisements, the counterpart of ARP.
+
 // ICMPv6 types and flags (RFC 4861, 4.3 and 4.4).
 const (
 	typeSolicitation  = 135

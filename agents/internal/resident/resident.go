@@ -78,7 +78,7 @@ func (p Process) is(pid int) bool {
 
 func (p Process) isInOurNamespace(pid int) bool { return p.is(pid) && proc.Beside(pid) }
 
-// PID returns 0 if the process does not run.
+// PID returns the process's PID, or 0 if it does not run.
 func (p Process) PID() int {
 	if pid := proc.ReadPIDFile(p.pidFile()); p.is(pid) {
 		return pid

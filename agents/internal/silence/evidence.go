@@ -52,6 +52,7 @@ const (
 	maxIdleBytes = 512
 )
 
+// add compares a sample with the one before, and counts the findings that it shows.
 func (e *evidence) add(now sample, kind Kind) {
 	clients := map[uint64]socket{}
 	for _, p := range now.processes {
@@ -131,6 +132,7 @@ func (e evidence) advanced(clients map[uint64]socket, kind Kind) map[uint64]bool
 	return found
 }
 
+// finding returns the first finding that most samples show. For serving, one sample is enough.
 func (e evidence) finding() finding {
 	mostly := func(samples int) bool { return 2*samples > e.samples }
 	spins, starves := false, false

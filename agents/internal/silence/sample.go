@@ -79,6 +79,7 @@ const (
 // refreshNext ends the pause after a costly snapshot, so that no round ends with an outdated one.
 func (s *sampler) refreshNext() { s.last.due = time.Time{} }
 
+// sample reads the server's threads and, if they are outdated, its sockets.
 func (s *sampler) sample() sample {
 	pids := s.processes()
 	threads := map[int][]thread{}
@@ -179,6 +180,7 @@ func processorTime() time.Duration {
 	return time.Duration(ts.Nano())
 }
 
+// describe builds a sample, in which each process's sockets are sorted into clients and backends.
 func (r socketSnapshot) describe(threads map[int][]thread) sample {
 	now := sample{closed: r.table.closed, noSockets: r.table.noSockets}
 	for pid := range threads {

@@ -81,6 +81,7 @@ func readSockets(inodes []uint32) socketTable {
 	return t
 }
 
+// addTCP adds a socket to the table, and infers from its counters which end sends next.
 func (t socketTable) addTCP(m sockdiag.Socket) {
 	s := socket{
 		cookie:  m.ID.Cookie(),

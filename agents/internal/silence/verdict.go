@@ -32,14 +32,16 @@ type episode struct {
 	Peak        int       // the most clients at once
 
 	// These outlast the episode.
-	Doubted   time.Time // when the server last failed on an uncertain finding
-	Announced bool      // the other instances may have been notified of the silence
+	LastUncertain time.Time `json:"Doubted"` // when the server last failed on an uncertain finding
+	Announced     bool      // the other instances may have been notified of the silence
 }
 
 // nextRound returns the evidence with which a round begins.
 func (s episode) nextRound() evidence { return evidence{admissions: admissions{roster: s.Roster}} }
 
-func (s episode) ended() episode { return episode{Doubted: s.Doubted, Announced: s.Announced} }
+func (s episode) ended() episode {
+	return episode{LastUncertain: s.LastUncertain, Announced: s.Announced}
+}
 
 // circumstances are the inputs of a decision besides the evidence.
 type circumstances struct {
@@ -84,7 +86,7 @@ func decide(e evidence, past episode, c circumstances) (verdict, episode) {
 	}
 	if c.refusal == nil && c.kind != Watched && fails(f, e, s, c) {
 		if f.uncertain() {
-			s.Doubted = c.now
+			s.LastUncertain = c.now
 		}
 		return verdict{reason: reason}, s.ended()
 	}
@@ -139,7 +141,8 @@ func fails(f finding, e evidence, s episode, c circumstances) bool {
 	case f == onServer, f == onClients:
 		return unserved > waitingTimeout
 	case f.uncertain():
-		return c.firm || unserved > uncertainTimeout && c.now.Sub(s.Doubted) > waitingTimeout
+		failedRecently := c.now.Sub(s.LastUncertain) <= waitingTimeout // repeated failures would add up to a move
+		return c.firm || unserved > uncertainTimeout && !failedRecently
 	}
 	return true
 }

@@ -77,6 +77,7 @@ func (s Site) Front(ctx context.Context) (Page, error) {
 	return page, ocferr.Outage(err)
 }
 
+// checkFront returns an error if the front page is an error, an installer, PHP source, truncated or blank.
 func (s Site) checkFront(page Page) error {
 	private := page.Status == http.StatusUnauthorized || page.Status == http.StatusForbidden
 	blank := page.Status == http.StatusOK && len(bytes.TrimSpace(page.Body)) == 0

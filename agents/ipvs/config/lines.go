@@ -7,6 +7,8 @@ import (
 	"systole/resources/plaintext"
 )
 
+// This file splits the configuration text into statements and words.
+
 // maxText bounds a configuration. 200 services of 10 servers with checks are about 300 kB of text.
 const maxText = 16 << 20
 

@@ -29,7 +29,7 @@ func on[T any](set func(of *T, value string) error) func(any, string) error {
 // Option describes one option of a line, for manuals.
 type Option struct{ Line, Name, Short string }
 
-// Options returns all of them, in the order of the manual.
+// Options returns all options, in the order of the manual.
 func Options() []Option {
 	var all []Option
 	for _, l := range []struct {

@@ -288,6 +288,7 @@ func (p *parser) defaultChecks(line int) []check.Spec {
 	return []check.Spec{spec}
 }
 
+// validate checks a complete service with its servers.
 func (p *parser) validate(v *virtual) {
 	if err := v.Service.Validate(); err != nil {
 		p.problem(v.Line, "%w", err)

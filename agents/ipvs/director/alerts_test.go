@@ -57,7 +57,7 @@ func TestAlerts(t *testing.T) {
 }
 
 // A director that takes over tells what it finds down, when that had time to come up. A standby tells nothing.
-func TestNewsOfATakeover(t *testing.T) {
+func TestAlertsAfterATakeover(t *testing.T) {
 	s := newSite(t, "virtual tcp 192.0.2.10:80 panic=off; real 10.0.0.1; real 10.0.0.2")
 	s.in.Active = false
 	s.say(check.Up, ".1")
@@ -71,7 +71,7 @@ func TestNewsOfATakeover(t *testing.T) {
 	s.reported(time.Minute, "")
 }
 
-func TestNewsNobodyWants(t *testing.T) {
+func TestSuppressedAlerts(t *testing.T) {
 	s := newSite(t, "virtual tcp 192.0.2.10:80 panic=off alerts=no; real 10.0.0.1 alerts; real 10.0.0.2")
 	s.say(check.Up, ".1", ".2")
 	s.reported(0, "")

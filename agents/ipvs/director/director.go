@@ -161,6 +161,7 @@ type server struct {
 	failed bool // a check has found it down, whatever the others will say
 }
 
+// decide evaluates the servers, applies panic mode and the quorum, and adds the service to the decision.
 func (s *service) decide() {
 	s.report = Virtual{Service: s.cfg.Key.String(), Scheduler: string(s.cfg.Scheduler), Servers: make([]Server, len(s.cfg.Reals))}
 	for i, r := range s.cfg.Reals {
@@ -340,7 +341,7 @@ func (s *service) decideQuorum() bool {
 	if pending {
 		return true // no sorry server before the first results
 	}
-	was := known && s.before.quorum[s.cfg.Key]
+	was := s.before.quorum[s.cfg.Key]
 	s.next.quorum[s.cfg.Key] = up
 	argv := s.cfg.QuorumDown
 	if up {

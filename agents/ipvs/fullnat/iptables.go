@@ -51,6 +51,7 @@ func script(chain string, steps []step, saved string) string {
 
 func jump(chain string) string { return "POSTROUTING -j " + chain }
 
+// arguments returns a step as the arguments of an iptables rule.
 func arguments(s step) string {
 	text := "-d " + s.server.Addr().String()
 	if s.service.IsMark() {

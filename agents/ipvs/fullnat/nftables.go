@@ -49,6 +49,7 @@ func writeNftables(f Firewall, steps []step) error {
 	return transact(batch...)
 }
 
+// readNftables returns the comments of the rules in the resource's table.
 func readNftables(f Firewall) (names []string, err error) {
 	ask, err := request{f.Family, unix.NFT_MSG_GETRULE, netlink.Dump, func(ae *netlink.AttributeEncoder) {
 		ae.String(unix.NFTA_RULE_TABLE, f.tableName())
@@ -149,6 +150,7 @@ func original(ct *expr.Ct) func(*netlink.AttributeEncoder) error {
 	}
 }
 
+// expressions returns a step's rule: it matches the server and the original service, and then does SNAT or masquerades.
 func expressions(s step) (all []expr.Any) {
 	is := func(load expr.Any, value []byte) { all = append(all, load, &expr.Cmp{Register: 1, Data: value}) }
 	port := func(p uint16) []byte { return binary.BigEndian.AppendUint16(nil, p) }

@@ -19,6 +19,8 @@ import (
 	"systole/agents/ipvs/table"
 )
 
+// This file reads the IPVS connection table from /proc.
+
 // These paths are in the calling thread's network namespace, not the process's.
 const (
 	connPath = "/proc/thread-self/net/ip_vs_conn"

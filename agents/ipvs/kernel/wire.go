@@ -11,6 +11,8 @@ import (
 	"systole/agents/ipvs/table"
 )
 
+// This file encodes and decodes the netlink attributes of IPVS services, servers and sync daemons.
+
 // Generic netlink of IPVS, as linux/ip_vs.h has it (IPVS_GENL_NAME, IPVS_CMD_*,
 // IPVS_CMD_ATTR_*, IPVS_SVC_ATTR_*, IPVS_DEST_ATTR_*, IPVS_DAEMON_ATTR_*,
 // IPVS_STATS_ATTR_*, IPVS_INFO_ATTR_*).

@@ -7,6 +7,8 @@ import (
 	"strings"
 )
 
+// This file has the enumerations of IPVS, with the names by which configurations write them.
+
 // Family is an address family.
 type Family uint16
 

@@ -10,6 +10,8 @@ import (
 	"time"
 )
 
+// This file prints services, servers and operations in ipvsadm's syntax, and parses netmasks.
+
 // ParseMask reads the mask that groups persistent clients: a netmask or
 // prefix length for IPv4, a prefix length for IPv6.
 func ParseMask(s string, f Family) (uint32, error) {

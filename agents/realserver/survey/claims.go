@@ -51,6 +51,7 @@ func claims(ctx context.Context, links []netlink.Link, vips []netip.Addr) ([]Cla
 	return slices.Compact(all), errors.Join(errs...)
 }
 
+// ask probes for the addresses on one link, and collects the answers for claimWait.
 func ask(ctx context.Context, link *netlink.LinkAttrs, vips []netip.Addr) (heard []Claim, err error) {
 	const everything = unix.ETH_P_ALL<<8&0xff00 | unix.ETH_P_ALL>>8 // in network order
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
