@@ -158,7 +158,7 @@ func (r cibClient) tool(ctx context.Context, op resources.Op, name string, args 
 	return exit.Stdout, err
 }
 
-// exitStatus is that of a tool which has failed.
+// exitStatus is the exit status of a failed tool, as an error.
 type exitStatus int
 
 const (

@@ -199,7 +199,7 @@ func (r *Registry) lookupOCF(id resources.AgentID) (resources.Agent, error) {
 	return script, nil
 }
 
-// Twin is the native agent that takes the same parameters as a foreign one.
+// Twin returns the native agent that takes the same parameters as a foreign one, if there is one.
 func (r *Registry) Twin(id resources.AgentID) (resources.AgentID, bool) {
 	twin := resources.AgentID{Class: resources.ClassOCF, Provider: NativeProvider, Type: id.Type}
 	_, ok := r.natives[id.Type]

@@ -33,7 +33,7 @@ import (
 	"systole/resources"
 )
 
-// Agent has no state and is safe for concurrent use.
+// Agent starts, monitors and stops Apache. It has no state, and is safe for concurrent use.
 type Agent struct {
 	// Lease is this node's right to serve; nil means always. A stop after its
 	// end does not wait for requests.

@@ -2,7 +2,7 @@ package apache
 
 import "systole/resources"
 
-// Metadata describes the agent's parameters and actions. The names are those of ocf:heartbeat:apache.
+// Metadata describes the agent. Its parameters have the names of ocf:heartbeat:apache.
 var Metadata = resources.Metadata{
 	Name: "apache", Version: "1.0", API: "1.0",
 	Short: "Manages an Apache web server",

@@ -81,7 +81,7 @@ func (s Spec) UsualPort() uint16 {
 	return s.Kind.WellKnownPort()
 }
 
-// SendsDatagrams reports whether the kind asks without a connection.
+// SendsDatagrams reports whether the kind probes without a connection.
 func (k Kind) SendsDatagrams() bool { return k == DNS || k == UDP || k == Ping }
 
 // has reports whether checks of the kind have the option.

@@ -101,7 +101,7 @@ func greets(conn net.Conn) bool {
 	return !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// handshake returns nil without TLS. It gets the certificate also from a server that demands one of the client.
+// handshake returns the server's certificate, even if the server demands a client certificate. It is nil without TLS.
 func handshake(ctx context.Context, conn net.Conn, serverName string) (c *Certificate) {
 	_ = conn.SetDeadline(time.Now().Add(connectTimeout))
 	_ = tls.Client(conn, &tls.Config{ServerName: serverName, InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {

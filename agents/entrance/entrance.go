@@ -44,7 +44,7 @@ type Order struct {
 // directorTimeout bounds the wait for a director, which itself waits for the handshakes under way.
 const directorTimeout = time.Second
 
-// Agent has no state of its own, and is safe for concurrent use.
+// Agent keeps its state in one file for each resource, and is safe for concurrent use.
 type Agent struct {
 	Dir string // must be emptied by a boot
 	// Send returns when the nodes that an order concerns have carried it out.

@@ -78,7 +78,7 @@ func Owners(ctx context.Context, dir string) map[string]string {
 	return owners(ctx, dir, "-uid", `%u %U\n`)
 }
 
-// Groups is [Owners] for groups. It leaves out a group that has the name of the file's owner, who does not need it.
+// Groups is like [Owners] for groups. It skips a group that is named after the file's owner.
 func Groups(ctx context.Context, dir string) map[string]string {
 	return owners(ctx, dir, "-gid", `%g %G %u\n`)
 }

@@ -26,7 +26,7 @@ type Listener struct {
 // Listeners returns the TCP listeners, sorted by address, except for those of process 1 (socket activation).
 func Listeners() []Listener { return tcpHolders.listeners(daemon.TCPSockets()) }
 
-// UDPListeners is [Listeners] for UDP. It leaves out the ports that the kernel has chosen, which come and go.
+// UDPListeners is like [Listeners] for UDP, without ephemeral ports.
 func UDPListeners() []Listener { return udpHolders.listeners(daemon.UDPSockets()) }
 
 // holderCache remembers which processes held the sockets at the last search.
@@ -76,7 +76,7 @@ func holdAll(pids []int, sockets map[string]netip.AddrPort) bool {
 	return len(missing) == 0
 }
 
-// Sockets returns the [Listeners], and without a program those of process 1 and of the kernel.
+// Sockets returns the [Listeners], plus the sockets of process 1 and of the kernel, which have no Program.
 func Sockets() []Listener {
 	all := Listeners()
 	for _, addr := range daemon.TCPSockets() {

@@ -127,7 +127,7 @@ func (n *nft) protected() (as []Address, err error) {
 	return as, nil
 }
 
-// loopbackIndex is that of lo in every network namespace.
+// loopbackIndex is the index of lo in every network namespace.
 const loopbackIndex = 1
 
 // configured returns the addresses of all devices except lo, where nothing is guarded.

@@ -31,7 +31,7 @@ const (
 	frameLength  = 64
 )
 
-// opcode is what a frame asks for.
+// opcode is the operation that a frame requests.
 type opcode byte
 
 const (
@@ -106,7 +106,7 @@ const (
 	longest = 364 * 24 * time.Hour
 )
 
-// timeouts are those that a frame can choose from, in ascending order.
+// timeouts lists the timeouts that a frame can select, in ascending order. Each has a rule of its own.
 var timeouts = func() (all []time.Duration) {
 	for t := minLive; t < longestStepped; t += max(finestStep, (t / 8).Truncate(finestStep)) {
 		all = append(all, t)
@@ -172,7 +172,7 @@ func contains(key secret) []expr.Any {
 	return []expr.Any{load(frameSecret, uint32(len(key))), &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: key[:]}}
 }
 
-// firstPriority comes before that of every chain that an administrator is likely to have.
+// firstPriority puts our chain before every chain that an administrator is likely to have.
 const firstPriority int32 = math.MinInt32 + 1
 
 func firstOnLoopback(hook *netlink.AttributeEncoder) error {

@@ -370,7 +370,7 @@ func (g *Guard) watchFirewall(committed chan<- struct{}) (stop func()) {
 	return stop
 }
 
-// A firewall that is reloaded may take the guard with it. It is inspected often while it has to silence something.
+// A firewall reload may delete the guard's tables. They are inspected often after a change, and while the lease is expired.
 const (
 	inspectOften  = 20 * time.Millisecond
 	inspectRarely = 5 * time.Second

@@ -212,7 +212,7 @@ func (n *nft) renew(remaining time.Duration) error {
 	return nil
 }
 
-// replaceLive is one transaction. Packets see the old elements or the new ones, never neither.
+// replaceLive replaces the live elements in one transaction, so packets see either the old ones or the new ones.
 func (n *nft) replaceLive(remaining time.Duration) error {
 	if !n.guards() {
 		return nil

@@ -18,7 +18,7 @@ import (
 	"systole/agents/process"
 )
 
-// ChildName is what the environment variable of agents.RunChild says in a guard process.
+// ChildName is the value of the environment variable SYSTOLE_CHILD for the guard process.
 const ChildName = "guard"
 
 const (

@@ -66,7 +66,7 @@ func New(cfg Config) *Agent { return &Agent{cfg} }
 // MetaData returns the agent's OCF metadata as XML.
 func (a *Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// server is one server as configured.
+// server holds the parameters of one resource.
 type server struct {
 	self    string
 	addr    string

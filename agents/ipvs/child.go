@@ -80,7 +80,7 @@ func child(log *slog.Logger) error {
 	return nil
 }
 
-// childLog returns the system's log, where there is one.
+// childLog returns a logger that writes to syslog, or one that discards if there is no syslog.
 func childLog() *slog.Logger {
 	w, err := syslog.New(syslog.LOG_DAEMON|syslog.LOG_INFO, "systole-ipvs")
 	if err != nil {

@@ -56,7 +56,7 @@ func (h *hooks) run(ctx context.Context) {
 	}
 }
 
-// finish waits for what was added, but not long. Nothing may be added after it.
+// finish waits at most limit for the queued hooks. No hook may be added afterwards.
 func (h *hooks) finish(limit time.Duration) {
 	close(h.queue)
 	select {

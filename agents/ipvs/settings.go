@@ -150,7 +150,7 @@ func (s sysctls) write(path, value string) error {
 	return nil
 }
 
-// dotted is a path as people write it.
+// dotted converts a path below /proc/sys to sysctl's notation.
 func dotted(path string) string {
 	return strings.NewReplacer("/", ".", ".", "/").Replace(path)
 }

@@ -53,7 +53,7 @@ func (k *reconciler) syncTranslation(entries []table.Entry, now time.Time) error
 	return errors.Join(errs...)
 }
 
-// wantedRules returns those of the configured servers of one family.
+// wantedRules returns the rules for the configured fullnat servers of one family.
 func wantedRules(c config.Config, f table.Family, own []netip.Addr) (rules []fullnat.Rule) {
 	for _, v := range c.Virtuals {
 		for _, s := range v.Servers() {

@@ -116,7 +116,7 @@ func (m *MACs) follow() error {
 	}
 }
 
-// parseMACs reads a struct ifinfomsg and its attributes. What a bridge says about its ports is not about the device.
+// parseMACs reads a struct ifinfomsg and its attributes. It skips a bridge's messages about its ports.
 func parseMACs(b []byte) (device int, macs []string, ok bool) {
 	if len(b) < unix.SizeofIfInfomsg || b[0] != unix.AF_UNSPEC {
 		return 0, nil, false

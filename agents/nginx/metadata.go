@@ -2,7 +2,7 @@ package nginx
 
 import "systole/resources"
 
-// Metadata describes the agent's parameters and actions. The names are those of ocf:heartbeat:nginx.
+// Metadata describes the agent. Its parameters have the names of ocf:heartbeat:nginx.
 var Metadata = resources.Metadata{
 	Name: "nginx", Version: "1.0", API: "1.0",
 	Short: "Manages an nginx web or proxy server",

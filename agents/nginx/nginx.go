@@ -31,7 +31,7 @@ import (
 	"systole/resources"
 )
 
-// Agent has no state and is safe for concurrent use.
+// Agent starts, monitors and stops nginx. It has no state, and is safe for concurrent use.
 type Agent struct {
 	// Lease is this node's right to serve; nil means always. A stop after its
 	// end does not wait for requests: nobody would get the answers, and the node
@@ -44,7 +44,7 @@ type Agent struct {
 // MetaData returns the agent's OCF metadata as XML.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// server is one nginx as configured.
+// server is one nginx instance, as the parameters and the configuration file describe it.
 type server struct {
 	program    string
 	configfile string // "" if it is the program's own, and the program is gone
@@ -64,7 +64,7 @@ type server struct {
 // environment is for what the configuration may run (perl, external programs).
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
 
-// usualLog is the one that distributions build nginx with, and usualFiles are the configuration files.
+// usualLog and usualFiles are where distributions have the error log and the configuration.
 const usualLog = "/var/log/nginx/error.log"
 
 var usualFiles = []string{"/etc/nginx/nginx.conf", "/usr/local/nginx/conf/nginx.conf"}
@@ -293,7 +293,7 @@ func (s server) checkReady(ctx context.Context, master proc.Process) error {
 	return s.responds(ctx)
 }
 
-// responds asks at the configured port and URL.
+// responds connects to the configured port, and requests the status URL.
 func (s server) responds(ctx context.Context) error {
 	if s.addr != "" {
 		if err := web.Connect(ctx, s.addr); err != nil {

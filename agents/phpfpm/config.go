@@ -66,7 +66,7 @@ func parseConfig(text string, open func(pattern string) ([]string, error)) (sett
 	return s, err
 }
 
-// unquote takes a comment after a value, and its quotes, away.
+// unquote strips a value's quotes, and a comment that follows it.
 func unquote(v string) string {
 	for _, q := range []string{`"`, `'`} {
 		if rest, ok := strings.CutPrefix(v, q); ok {

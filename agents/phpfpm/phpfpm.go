@@ -33,7 +33,7 @@ import (
 	"systole/resources"
 )
 
-// Agent has no state and is safe for concurrent use.
+// Agent starts, monitors and stops php-fpm. It has no state, and is safe for concurrent use.
 type Agent struct {
 	// Lease is this node's right to serve; nil means always. A stop after its
 	// end does not wait for requests.
@@ -45,7 +45,7 @@ type Agent struct {
 // MetaData returns the agent's OCF metadata as XML.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// server is one php-fpm as configured.
+// server is one php-fpm instance, as the parameters and the configuration files describe it.
 type server struct {
 	settings
 	program, config string
@@ -101,7 +101,7 @@ func read(params map[string]string) (server, error) {
 	return s, nil
 }
 
-// program returns the configured one, or the newest installed.
+// program returns the path of the configured binary, or else of the newest installed one.
 func program(configured string) (string, error) {
 	candidates := []string{configured}
 	if configured == "" {
@@ -321,7 +321,7 @@ func (s server) socketDirs() (dirs []string) {
 	return dirs
 }
 
-// all returns the pools that start and thorough monitors ask.
+// all returns the pools of the parameter "pools", or all pools without it.
 func (s server) all() []pool {
 	if len(s.monitored) > 0 {
 		return s.monitored

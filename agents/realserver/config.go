@@ -20,7 +20,7 @@ const (
 	nat    mode = "nat"
 )
 
-// config is one resource as configured.
+// config holds the parameters of one resource.
 type config struct {
 	mode    mode
 	vips    []netip.Addr

@@ -121,7 +121,7 @@ func (c config) connections() (int, error) {
 	return min(n, maxCounted), nil
 }
 
-// sockets selects those that may belong to the service.
+// sockets returns the queries for the connections that may belong to the service.
 func (c config) sockets() (all []netquery.Sockets) {
 	if c.mode == nat {
 		for _, port := range c.ports {

@@ -59,7 +59,7 @@ func (c config) gatewayDevice() (string, error) {
 	return link.Attrs().Name, nil
 }
 
-// routes returns the ones this configuration needs.
+// routes returns the routes that this configuration needs.
 func (c config) routes(device string) ([]netlink.Route, error) {
 	if !c.gateway.IsValid() {
 		return nil, nil
@@ -86,7 +86,7 @@ func (c config) routes(device string) ([]netlink.Route, error) {
 	return []netlink.Route{low, high}, nil
 }
 
-// rules returns the ones this configuration needs, one for each port and protocol.
+// rules returns the policy rules that this configuration needs, one for each port and protocol.
 func (c config) rules() []netlink.Rule {
 	var rs []netlink.Rule
 	if !c.gateway.IsValid() {
@@ -141,7 +141,7 @@ func (c config) addRoutes(device string) error {
 	return nil
 }
 
-// missing says which route or rule is not there, "" when all are.
+// missing describes a route or rule that is missing, or returns "".
 func (c config) missing() (string, error) {
 	if !c.gateway.IsValid() {
 		return "", nil

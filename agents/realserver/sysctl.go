@@ -49,7 +49,7 @@ func keysOf(needs []sysctlRule) []string {
 	return keys
 }
 
-// unmet says which settings are not as needed, "" when all are.
+// unmet describes the settings that have a wrong value, or returns "".
 func unmet(needs []sysctlRule) (string, error) {
 	now, err := readSysctls(keysOf(needs))
 	if err != nil {

@@ -72,7 +72,7 @@ func freeBind(_, _ string, socket syscall.RawConn) (err error) {
 	return errors.Join(refused, err)
 }
 
-// dial keeps trying for some time.
+// dial connects, and retries until the timeout.
 func (e endpoint) dial(timeout time.Duration) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: attemptTimeout, KeepAliveConfig: keepAlive}
 	for end := time.Now().Add(timeout); ; time.Sleep(attemptPause) {

@@ -15,7 +15,7 @@ import (
 
 const kind resident.Kind = name
 
-// name has no type, because [ChildName] was released without one.
+// name is an untyped constant, because [ChildName] was released as one.
 const name = "relay"
 
 // Agent starts, monitors and stops relays. Call [Agent.Execute] for each operation, and [Agent.Watch] between monitors. It has no state

@@ -94,7 +94,7 @@ func prefixLength(s string, most int) (int, error) {
 	return n, nil
 }
 
-// ipNet is a prefix as netlink's library wants it.
+// ipNet converts a prefix for the netlink library.
 func ipNet(p netip.Prefix) *net.IPNet {
 	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }

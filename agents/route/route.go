@@ -95,7 +95,8 @@ func (Route) Ready(params map[string]string) error {
 	return links.Up(link)
 }
 
-// Watch notices that the route has gone. The kernel does not announce that of a route that leaves with its device or address.
+// Watch returns true as soon as the route has gone. It watches devices and addresses too, because the kernel sends no
+// event for a route that disappears with one of those.
 func (Route) Watch(ctx context.Context, op resources.Op) bool {
 	r, err := readRoute(op.Params)
 	if err != nil || r.skip {

@@ -22,7 +22,7 @@ type Station struct {
 	Relayed bool
 }
 
-// decoy is a locally administered address that nobody has.
+// decoy is a locally administered MAC address that no host has.
 var decoy = net.HardwareAddr{0x02, 's', 'y', 's', 't', 0}
 
 const (
@@ -160,7 +160,7 @@ func (n *Networks) SetProxies(macs map[string][]string) {
 	n.proxies.Store(&proxies)
 }
 
-// IsProxy is for [Config.IsProxy].
+// IsProxy reports whether [Networks.SetProxies] has listed a MAC address for an address. It suits [Config.IsProxy].
 func (n *Networks) IsProxy(ip netip.Addr, mac string) bool {
 	proxies := n.proxies.Load()
 	return proxies != nil && slices.Contains((*proxies)[ip], mac)

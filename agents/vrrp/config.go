@@ -54,7 +54,7 @@ var Metadata = resources.Metadata{
 	},
 }
 
-// config is one virtual router as configured.
+// config holds the parameters of one virtual router.
 type config struct {
 	advert                 // what it sends
 	all       []netip.Addr // advertised and excluded

@@ -79,7 +79,7 @@ func parse(b []byte, from, to netip.Addr) (advert, error) {
 	return a, nil
 }
 
-// checksum is that of RFC 1071; it is 0 for a message that has the right one.
+// checksum computes the Internet checksum (RFC 1071). It is 0 for a message that contains the right one.
 func checksum(message []byte, pseudo bool, from, to netip.Addr) uint16 {
 	var sum int
 	if pseudo {

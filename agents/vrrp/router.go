@@ -79,7 +79,7 @@ type router struct {
 
 func newRouter(c config) *router { return &router{c: c, status: status{State: fault}} }
 
-// step takes the facts and, unless it is nil, an advertisement that concerns this router.
+// step advances the state machine, and returns what to do. h is a relevant advertisement that has arrived, or nil.
 func (r *router) step(now time.Time, f facts, h *received) action {
 	switch {
 	case f.problem != "":

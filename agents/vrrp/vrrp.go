@@ -119,7 +119,7 @@ func (a *Agent) start(ctx context.Context, op resources.Op, c config) error {
 	return err
 }
 
-// termGrace is for the speaker's last step.
+// termGrace is how long the speaker gets to resign after SIGTERM.
 const termGrace = time.Second
 
 func (a *Agent) stop(ctx context.Context, op resources.Op, c config) error {

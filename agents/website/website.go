@@ -46,7 +46,7 @@ var Metadata = resources.Metadata{
 	},
 }
 
-// Agent has no state and is safe for concurrent use.
+// Agent monitors web applications. It has no state, and is safe for concurrent use.
 type Agent struct {
 	// RunDir has the markers; the default is /run/systole-website.
 	RunDir string
@@ -87,7 +87,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return ocferr.Result(ctx, err)
 }
 
-// site is one instance as configured.
+// site holds the parameters of one resource.
 type site struct {
 	pages     visitor.Site
 	directory string

@@ -90,7 +90,7 @@ const fixedSettings = "define('WP_AUTO_UPDATE_CORE', false);\ndefine('AUTOMATIC_
 const closedInstaller = "if (basename($_SERVER['SCRIPT_FILENAME']) === 'install.php' && defined('WP_INSTALLING')) " +
 	"{ http_response_code(503); exit('The cluster installs this site.'); }\n"
 
-// configText has no secrets: it may be read by all. The owner's settings take precedence over the defaults.
+// configText returns wp-config.php. It has no secrets, because all may read it. The owner's settings override the defaults.
 func (s site) configText() string {
 	var b strings.Builder
 	if s.install {
@@ -111,7 +111,7 @@ func byDefault(name, value string) string {
 	return fmt.Sprintf("if (!defined('%[1]s')) { define('%[1]s', %s); }\n", name, value)
 }
 
-// isUnedited also accepts what earlier releases write. Release 1.1.0 turns off the updates of plugins and themes too.
+// isUnedited reports whether a configuration is what this release writes, or what 1.0.0 or 1.1.0 wrote.
 func (s site) isUnedited(config string) bool {
 	withUpdates := strings.Replace(config, byDefault("AUTOMATIC_UPDATER_DISABLED", "true"), "", 1)
 	return withUpdates == s.configText() || config == s.configWith(fixedSettings)

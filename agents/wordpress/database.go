@@ -99,7 +99,7 @@ func busyReason(err error) error {
 	return nil
 }
 
-// hasSite reports whether the site is installed in it.
+// hasSite reports whether the site is installed in the database.
 func (d database) hasSite(ctx context.Context, db *sql.DB) (bool, error) {
 	var n int
 	err := db.QueryRowContext(ctx, "SELECT COUNT(*) FROM `"+d.prefix+"options` WHERE option_name = 'siteurl'").Scan(&n)

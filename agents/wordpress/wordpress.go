@@ -57,7 +57,7 @@ type Config struct {
 	Cluster Cluster
 }
 
-// Agent has no state and is safe for concurrent use.
+// Agent configures and monitors WordPress sites. It has no state, and is safe for concurrent use.
 type Agent struct{ cfg Config }
 
 // New returns an agent with this configuration.
@@ -69,7 +69,7 @@ func New(cfg Config) Agent {
 // MetaData returns the agent's OCF metadata as XML.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// site is one instance as configured.
+// site holds the parameters of one resource.
 type site struct {
 	docroot, contentDir, uploads, config string
 	settings                             string
@@ -342,7 +342,7 @@ func release(version string) string {
 // versionLine is in wp-includes/version.php.
 var versionLine = regexp.MustCompile(`(?m)^\$wp_version\s*=\s*['"]([^'"]+)['"]`)
 
-// version is that of the site's files here.
+// version returns the WordPress version of the site's files on this node.
 func (s site) version() (string, error) {
 	text, err := s.read(filepath.Join(s.docroot, "wp-includes/version.php"))
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"systole/agents/internal/silence"
 )
 
-// Alive asks whether a server attends to its connections, whatever its protocol. It sends no request.
+// Alive checks that a server reacts when a connection is opened and closed, whatever its protocol. It sends no request.
 func Alive(ctx context.Context, server netip.AddrPort) error {
 	return silence.Probe(ctx, "tcp", server.String())
 }

@@ -15,7 +15,7 @@ import (
 // This file distinguishes a slow server from a dead one. A slow one misses the timeout, but its machine shows a sign of
 // life.
 
-// overloadError is an answer by which a server says that it has no room for another request.
+// overloadError marks a response which means that the server is overloaded.
 type overloadError struct{ error }
 
 // overloadStatuses are the HTTP statuses that mean overload. nginx returns 502 when php-fpm's backlog is full.

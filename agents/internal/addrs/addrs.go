@@ -19,7 +19,7 @@ func Family(ip netip.Addr) int {
 	return netlink.FAMILY_V6
 }
 
-// maxTries is far more often than anything changes addresses while one list is read.
+// maxTries bounds the retries while other programs keep changing addresses.
 const maxTries = 20
 
 // Dump repeats a netlink dump that a change has interrupted. A list that stays incomplete

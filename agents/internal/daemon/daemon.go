@@ -55,7 +55,7 @@ func (d Daemon) Running(ctx context.Context) (proc.Process, bool) {
 	return found[0], true
 }
 
-// ownPIDFileMaster is this server's master, if the pid file names it.
+// ownPIDFileMaster returns the master that the pid file names, unless it belongs to another server.
 func (d Daemon) ownPIDFileMaster() (proc.Process, bool) {
 	p, ok := d.pidFileMaster()
 	return p, ok && d.Match(p) != Foreign

@@ -113,7 +113,7 @@ func (e TakenError) Error() string {
 	return fmt.Sprintf("another server, %s, is listening on %s; stop and disable that server, or correct the address", proc.Describe(e.By), e.Addr)
 }
 
-// listener is a listening TCP socket; its name is that of its descriptors in /proc.
+// listener is a listening TCP socket. name is "socket:[INODE]", as in /proc/PID/fd.
 type listener struct {
 	addr netip.AddrPort
 	name string

@@ -55,7 +55,7 @@ func Gratuitous(op uint16, hw net.HardwareAddr, ip netip.Addr) ARP {
 	return ARP{Dest: Broadcast, Source: hw, Op: op, SenderHW: hw, Sender: ip, TargetHW: target, Target: ip}
 }
 
-// Probe asks whether anyone has ip, without claiming it (RFC 5227: sender 0.0.0.0).
+// Probe returns a request that asks who has ip, without claiming it (RFC 5227: sender 0.0.0.0).
 func Probe(hw net.HardwareAddr, ip netip.Addr) ARP {
 	return ARP{Dest: Broadcast, Source: hw, Op: Request, SenderHW: hw, Sender: netip.IPv4Unspecified(), TargetHW: zero, Target: ip}
 }

@@ -42,7 +42,7 @@ func Unsolicited(hw net.HardwareAddr, ip netip.Addr) Neighbour {
 	}
 }
 
-// Detect asks whether anyone has ip, without claiming it (RFC 4862, 5.4.2).
+// Detect returns a solicitation that asks who has ip, without claiming it (RFC 4862, 5.4.2).
 func Detect(hw net.HardwareAddr, ip netip.Addr) Neighbour {
 	to := solicited(ip)
 	return Neighbour{Dest: multicast(to), Source: hw, From: netip.IPv6Unspecified(), To: to, Target: ip}
@@ -86,7 +86,7 @@ func (n Neighbour) Marshal() []byte {
 	return append(b, msg...)
 }
 
-// checksum is that of ICMPv6 (RFC 4443, 2.3), over a message whose own field is 0.
+// checksum computes the ICMPv6 checksum (RFC 4443, 2.3) of a message whose checksum field is 0.
 func checksum(from, to netip.Addr, msg []byte) uint16 {
 	var sum uint32
 	add := func(b []byte) {

@@ -39,7 +39,7 @@ func Find(name string) (netlink.Link, error) {
 	return link, nil
 }
 
-// longestName is that of an alternative name (ALTIFNAMSIZ of linux/if.h).
+// longestName is the limit for an alternative device name (ALTIFNAMSIZ of linux/if.h).
 const longestName = 127
 
 // ValidName reports whether a device could have the name.
@@ -133,7 +133,7 @@ func await(ctx context.Context, changed func() bool, concerns func(syscall.Netli
 	return false
 }
 
-// Fails reports whether an announcement is that of a device that is deleted, is down or has no carrier.
+// Fails reports whether a netlink message is about a device that is deleted, is down or has no carrier.
 func Fails(m syscall.NetlinkMessage) bool {
 	const works = unix.IFF_UP | unix.IFF_LOWER_UP
 	return m.Header.Type == unix.RTM_DELLINK ||

@@ -13,7 +13,7 @@ import (
 // Dir is where Debian enables a module, by a link to a file of the module's package.
 const Dir = "/etc/php"
 
-// Check reports a link without its file, as crm cluster copy leaves it on a machine that lacks the package.
+// Check returns an error for a module whose link is dangling, as after crm cluster copy to a machine without the package.
 func Check(dir string) error {
 	links, _ := filepath.Glob(dir + "/*/*/conf.d/*.ini") // the pattern is valid
 	for _, link := range links {

@@ -11,7 +11,7 @@ import (
 // Parameter is the monitor parameter that sets the length of a round: how long a monitor waits for an answer.
 const Parameter = "check_timeout"
 
-// Round returns the length of a round that a monitor's parameters ask for. It is the usual one if they name none, or an invalid one.
+// Round returns the monitor's check_timeout. If that is missing or invalid, it returns usual.
 func Round(params map[string]string, usual time.Duration) (time.Duration, error) {
 	text := params[Parameter]
 	if text == "" {

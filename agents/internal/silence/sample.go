@@ -16,7 +16,7 @@ import (
 
 // This file reads what a server's processes are doing. Nothing that it reads can block on the server or on its storage.
 
-// sample is a server at one moment.
+// sample is the state of a server's processes and sockets at one moment.
 type sample struct {
 	processes []process
 	program   string // the name of a process that listens
@@ -102,7 +102,7 @@ func (s *sampler) sample() sample {
 	return now
 }
 
-// processes returns the server's own, and those that listen at its address if none of its own listens.
+// processes returns the server's PIDs. If none of them listens, it adds the processes that listen at its address.
 func (s *sampler) processes() (pids []int) {
 	if s.Processes != nil {
 		pids = slices.DeleteFunc(s.Processes(), func(pid int) bool { return pid <= 0 })
@@ -173,7 +173,7 @@ func takeSnapshot(awake, all []int) socketSnapshot {
 	return r
 }
 
-// processorTime is that of this whole program.
+// processorTime returns the processor time that this program has used.
 func processorTime() time.Duration {
 	var ts unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &ts) // it fails only for an unknown clock

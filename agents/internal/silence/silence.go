@@ -49,16 +49,16 @@ const (
 	Watched
 )
 
-// Question asks a server something. It must return when its context ends.
+// Question sends a server one request. It must return when its context ends.
 type Question func(context.Context) error
 
 // ErrHung is in the error of a server that has failed by its silence.
 var ErrHung = errors.New("the server is hung")
 
-// TurnedAway marks an answer in which the server itself says that it is busy.
+// TurnedAway marks an error as the server's own reply that it is busy.
 func TurnedAway(why error) error { return turnedAway{error: why} }
 
-// NoRoom is like [TurnedAway] for a server that says that it takes no more clients.
+// NoRoom is like [TurnedAway] for the reply "too many clients".
 func NoRoom(why error) error { return turnedAway{error: why, noRoom: true} }
 
 type turnedAway struct {

@@ -13,7 +13,7 @@ import (
 // This file decides whether a server that has not answered is busy or hung. It combines the finding of the last round
 // (one monitor's wait) with the earlier rounds, and does no I/O.
 
-// How long a server may serve nobody.
+// These are the limits on how long a server may serve no client.
 const (
 	// stalledAfter is when that becomes critical: most visitors have given up by then.
 	stalledAfter = 30 * time.Second

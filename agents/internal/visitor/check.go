@@ -104,7 +104,7 @@ func (p Page) endsInFatalError() bool {
 		bytes.HasPrefix(p.Body, []byte("<br />\n<b>Fatal error</b>")) || bytes.HasPrefix(p.Body, []byte("<br />\n<b>Parse error</b>"))
 }
 
-// errorLog says where PHP's errors usually are on this machine.
+// errorLog names the log that probably has PHP's errors on this machine, for a message.
 func errorLog() string {
 	logs := slices.DeleteFunc([]string{"/var/log/apache2/error.log", "/var/log/httpd/error_log", "/var/log/nginx/error.log"}, func(path string) bool {
 		info, err := os.Stat(path)
@@ -128,7 +128,7 @@ func (p Page) OpenInstaller() error {
 	return nil
 }
 
-// Failure says that a page does not render, with WordPress's own words for its most frequent faults.
+// Failure returns the error for a page that does not render. It quotes WordPress's message for frequent faults.
 func (p Page) Failure(name string) error {
 	for _, words := range []string{"Error establishing a database connection", "There has been a critical error", "This node does not serve the site"} {
 		if bytes.Contains(p.Body, []byte(words)) {

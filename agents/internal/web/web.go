@@ -135,7 +135,7 @@ func Local(ctx context.Context, addr string) (local []netip.AddrPort) {
 	return local
 }
 
-// Reachable reports whether this machine can ask a server that listens at an address. It cannot before a virtual IP has arrived.
+// Reachable reports whether an address is local to this machine. A virtual IP is not until it has arrived.
 func Reachable(ip netip.Addr) bool { return ip.IsUnspecified() || ip.IsLoopback() || assigned(ip) }
 
 func assigned(ip netip.Addr) bool {

@@ -73,7 +73,7 @@ const (
 	Stop      Verb = "stop"      // undoes everything and ends
 )
 
-// Request is one line to the process.
+// Request is a request to the director's process. Fields that its verb does not use are empty.
 type Request struct {
 	Do    Verb   `json:"do"`
 	Setup *Setup `json:"setup,omitempty"`
@@ -88,7 +88,7 @@ type Request struct {
 	Address netip.Addr `json:"address,omitzero"`
 }
 
-// Answer is one line back.
+// Answer is the reply to a request.
 type Answer struct {
 	Error  string  `json:"error,omitempty"`
 	Status *Status `json:"status,omitempty"` // of every successful request

@@ -71,7 +71,7 @@ type Hook struct {
 	Up      bool
 }
 
-// Director decides. It belongs to one goroutine; the zero value has decided nothing yet.
+// Director makes one decision after the other. It belongs to one goroutine, and its zero value is ready.
 type Director struct {
 	quorum  map[table.Key]bool      // whether each service had quorum at the last decision
 	up      map[ServerID]bool       // whether each server was up
@@ -136,7 +136,7 @@ func (d *Director) End(c config.Config) (hooks []Hook) {
 	return hooks
 }
 
-// service is the decision about one virtual service.
+// service holds the inputs and results while one virtual service is decided.
 type service struct {
 	cfg    config.Virtual
 	in     Inputs
@@ -395,7 +395,7 @@ func (s *service) dead(v server) bool {
 	})
 }
 
-// draining says since when a server gets no new connections, and whether drain-timeout lets it stay.
+// draining returns since when a server gets no new connections, and whether drain-timeout has not yet expired.
 func (s *service) draining(addr netip.AddrPort) (since time.Time, hasTime bool) {
 	id := ServerID{s.cfg.Key, addr}
 	since, known := s.before.leaving[id]

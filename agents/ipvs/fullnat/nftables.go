@@ -136,7 +136,7 @@ func (f Firewall) rule(s step) request {
 	}}
 }
 
-// original loads what a connection's first packet had before IPVS changed it.
+// original encodes a ct expression that loads a field from the original direction, before IPVS changed it.
 func original(ct *expr.Ct) func(*netlink.AttributeEncoder) error {
 	return func(ae *netlink.AttributeEncoder) error {
 		ae.String(unix.NFTA_EXPR_NAME, "ct")
@@ -178,7 +178,7 @@ func expressions(s step) (all []expr.Any) {
 		&expr.NAT{Type: expr.NATTypeSourceNAT, Family: uint32(s.service.Family), RegAddrMin: 1})
 }
 
-// transact has the kernel do all requests or none. Only the last asks for an answer: an error of any comes before that.
+// transact sends the requests as one atomic batch. Only the last is acknowledged; any error arrives before that.
 func transact(requests ...request) error {
 	frame := func(kind netlink.HeaderType) netlink.Message {
 		return netlink.Message{Header: netlink.Header{Type: kind, Flags: netlink.Request}, Data: []byte{unix.AF_UNSPEC, unix.NFNETLINK_V0, 0, unix.NFNL_SUBSYS_NFTABLES}}

@@ -188,7 +188,7 @@ func (h *Handle) Timeouts() (table.Timeouts, error) {
 	return table.Timeouts{TCP: c.TimeoutTCP, TCPFin: c.TimeoutTCPFin, UDP: c.TimeoutUDP}, nil
 }
 
-// SetTimeouts sets those that are not 0.
+// SetTimeouts sets the timeouts that are not 0.
 func (h *Handle) SetTimeouts(t table.Timeouts) error {
 	// All three must be there; a 0 leaves its value as it is.
 	err := h.moby.SetConfig(&ipvs.Config{TimeoutTCP: t.TCP, TimeoutTCPFin: t.TCPFin, TimeoutUDP: t.UDP})
@@ -266,7 +266,7 @@ func (h *Handle) Daemons() ([]table.Daemon, error) {
 	return daemons, nil
 }
 
-// StartDaemon starts a sync daemon; ErrExists if one of the state runs already.
+// StartDaemon starts a sync daemon. It returns ErrExists if one with that state is running.
 func (h *Handle) StartDaemon(d table.Daemon) error {
 	err := h.do(message(cmdNewDaemon, func(ae *netlink.AttributeEncoder) { encodeDaemon(ae, d) }))
 	switch {
@@ -307,7 +307,7 @@ func (h *Handle) Info() (table.Info, error) {
 // interruptedTries bounds the repetitions of a dump during which the table changed.
 const interruptedTries = 5
 
-// request asks one question and returns the answers.
+// request sends a query and returns the replies. It repeats an interrupted dump.
 func (h *Handle) request(cmd uint8, flags netlink.HeaderFlags, attrs func(*netlink.AttributeEncoder)) ([]genetlink.Message, error) {
 	m, err := message(cmd, attrs)
 	if err != nil {

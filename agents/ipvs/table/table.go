@@ -125,7 +125,7 @@ type Counters struct {
 	ConnRate, InPacketRate, OutPacketRate, InByteRate, OutByteRate uint64
 }
 
-// Timeouts of connections, in whole seconds. When set, 0 leaves a value alone.
+// Timeouts are the timeouts of connections, in whole seconds. When they are written, 0 keeps the present value.
 type Timeouts struct {
 	TCP, TCPFin, UDP time.Duration
 }
@@ -143,7 +143,7 @@ type Daemon struct {
 	TTL    int
 }
 
-// Info is what the kernel says about itself.
+// Info describes the kernel's IPVS.
 type Info struct {
 	Version  uint32 // 0x010201 is 1.2.1
 	ConnSize uint32 // buckets of the connection hash table
