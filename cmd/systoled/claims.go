@@ -40,7 +40,7 @@ func (d *daemon) runClaimCommand(ctx context.Context, op resources.Op) resources
 		op.Params = params
 		return vip.TellProvider(ctx, op)
 	}
-	return d.secrets.Lend(ctx, op.Resource, op.Params, run)
+	return d.secrets.WithSecrets(ctx, op.Resource, op.Params, run)
 }
 
 // claimingNode implements claim.Node. It goes through the daemon, because the claimer is created before the node.
@@ -57,7 +57,7 @@ func (n claimingNode) Remind(ctx context.Context, instance string) (resources.Re
 
 func (n claimingNode) Apart() bool {
 	report, paired := n.d.node.Pair()
-	return paired && report.State.Secluded() && report.Facts.Takeover > pair.Nothing
+	return paired && report.State.Disconnected() && report.Facts.Takeover > pair.Nothing
 }
 
 func (n claimingNode) View() claim.View {

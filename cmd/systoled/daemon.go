@@ -269,7 +269,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Harmless: harmless(d.guard != nil, d.agents.Runs),
 		State:    d.state(), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Right:  d.leaseFile(),
-		Alerts: alerts.Deliverer{Lend: d.secrets.Lend}.Deliver,
+		Alerts: alerts.Deliverer{WithSecrets: d.secrets.WithSecrets}.Deliver,
 		Inputs: &inputDir{path: filepath.Join(d.conf.ClusterDir, "inputs"), keep: d.conf.Inputs},
 		Events: events.File(d.dir.EventsPath()),
 		Local:  local, Access: api.Access{UID: os.Getuid(), Group: d.conf.Group}, Directors: balancing.Everywhere,
@@ -315,7 +315,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	machine := inspect.Server{Local: inspected, Members: d.members, Peers: d.peerClient()}
 	files := &samefiles.Server{Node: d.id.Node, StateDir: d.conf.ClusterDir, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp,
 		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}
-	databases := database.Server{Node: d.id.Node, CIB: d.node.CIB, Agent: d.agents.Database(), Native: d.native, Lend: d.secrets.Lend}
+	databases := database.Server{Node: d.id.Node, CIB: d.node.CIB, Agent: d.agents.Database(), Native: d.native, WithSecrets: d.secrets.WithSecrets}
 	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, InTouch: func() bool { return d.node.Remaining() > 0 },
 		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare, Strays: d.mounts.Strays,
 		Fence: fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence, Answers: d.node.Answers, Propose: d.node.Propose,
@@ -327,7 +327,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Peers: d.peerClient(), Log: d.log.With("part", "drill")}
 	setup := &fencesetup.Server{Node: d.id.Node, CIB: d.node.CIB, Fence: c.Fencer.Fence, Peers: d.peerClient(), Log: d.log.With("part", "fencing")}
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}
-	servers := alerts.Servers{Node: d.id.Node, Tell: d.node.Tell}
+	servers := alerts.Servers{Node: d.id.Node, Notify: d.node.Notify}
 	peers := d.admin.PeerMux()
 	for _, service := range []interface{ Mount(*rpc.Mux) }{
 		validator, reporter, d.secrets, d.dlm, databases,

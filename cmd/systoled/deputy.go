@@ -229,7 +229,7 @@ func (d *daemon) runDeputy(guarded bool) error {
 		return fmt.Errorf("cannot lock %s: %w", post.file.Name(), err)
 	}
 	d.openAgents(&lateNode{}, guard.Leftover{}, func() []cluster.Member { return nil }, nil)
-	return node.StandIn(context.Background(), node.Config{
+	return node.RunDeputy(context.Background(), node.Config{
 		Name: d.id.Node, Timing: d.timing, Clock: store.Boottime, Log: d.log, Right: d.leaseFile(), State: d.state(), Deputy: post,
 		Lookup: d.secrets.Agents(d.agents.Lookup), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Harmless: harmless(guarded, d.agents.Runs),

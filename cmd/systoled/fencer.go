@@ -45,7 +45,7 @@ func fenceConfig(members func() []cluster.Member) fence.Config {
 // Fence implements node.Fencer.
 func (f fencer) Fence(ctx context.Context, c fencing.Call) resources.Result {
 	// If the password is not known, the device is tried without it, because fencing must not wait.
-	res := f.secrets.Lend(ctx, c.Device.ID, c.Device.Params, func(params map[string]string, _ []string) resources.Result {
+	res := f.secrets.WithSecrets(ctx, c.Device.ID, c.Device.Params, func(params map[string]string, _ []string) resources.Result {
 		return f.agents.Fence(ctx, c.Device.Agent, fence.Call{Params: params, Action: c.Action, Target: c.Target, Port: c.Port, Boot: c.Boot(), Check: checks[c.Purpose()]})
 	})
 	if res.Output != "" && (res.Code == resources.ErrGeneric || res.Status != resources.StatusDone) {

@@ -46,7 +46,7 @@ func (l *lateNode) Remaining() time.Duration {
 
 func (l *lateNode) linkTimeout(resource string) time.Duration {
 	if n := l.node.Load(); n != nil {
-		return n.LinkPatience(resource)
+		return n.LinkTimeout(resource)
 	}
 	return 0
 }
@@ -142,31 +142,31 @@ const leaseFileSize = int(unsafe.Sizeof(leaseWords{}))
 const longestLease = 24 * time.Hour
 
 // Load implements leaseholder.Store. It treats a damaged file as a missing one.
-func (f *leaseFile) Load() (leaseholder.Kept, bool) {
+func (f *leaseFile) Load() (leaseholder.Saved, bool) {
 	b, err := os.ReadFile(f.path)
 	if err != nil || len(b) != leaseFileSize {
-		return leaseholder.Kept{}, false
+		return leaseholder.Saved{}, false
 	}
 	word := func(i int) uint64 { return binary.NativeEndian.Uint64(b[8*i:]) }
-	k := leaseholder.Kept{Incarnation: word(0), End: time.Duration(word(1)), Usual: time.Duration(word(2) >> 8), Policy: lease.Policy(word(2)), Index: word(3)}
+	k := leaseholder.Saved{Incarnation: word(0), End: time.Duration(word(1)), Usual: time.Duration(word(2) >> 8), Policy: lease.Policy(word(2)), Index: word(3)}
 	if k.End < 0 || k.End > store.Boottime()+longestLease {
-		return leaseholder.Kept{}, false
+		return leaseholder.Saved{}, false
 	}
 	beside := f.loadSpared(k.Incarnation)
 	k.Spared = beside.Spared
-	k.Reprieve = beside.RideOut
+	k.RideOut = beside.RideOut
 	k.Deferrable = beside.Deferrable
 	return k, k.Incarnation > 0 // 0 means that a daemon was killed before its first write
 }
 
 // Save implements leaseholder.Store.
-func (f *leaseFile) Save(k leaseholder.Kept) error {
+func (f *leaseFile) Save(k leaseholder.Saved) error {
 	if f.mapped == nil {
 		if err := f.open(); err != nil {
 			return fmt.Errorf("cannot store the lease in %s: %w", f.path, err)
 		}
 	}
-	err := f.saveSpared(sparedRecord{k.Incarnation, k.Spared, k.Reprieve, k.Deferrable})
+	err := f.saveSpared(sparedRecord{k.Incarnation, k.Spared, k.RideOut, k.Deferrable})
 	for i, word := range (leaseWords{k.Incarnation, uint64(k.End), uint64(k.Usual)<<8 | uint64(k.Policy), k.Index}) {
 		atomic.StoreUint64(&f.mapped[i], word)
 	}

@@ -25,7 +25,7 @@ func TestRightFile(t *testing.T) {
 	if k, ok := (&leaseFile{path: path}).Load(); ok {
 		t.Errorf("never saved: %+v", k)
 	}
-	for _, want := range []leaseholder.Kept{{Incarnation: 7, End: time.Hour}, {Incarnation: 7, End: 2 * time.Hour, Usual: 48 * time.Second, Policy: lease.PolicyIgnore, Index: 99}} {
+	for _, want := range []leaseholder.Saved{{Incarnation: 7, End: time.Hour}, {Incarnation: 7, End: 2 * time.Hour, Usual: 48 * time.Second, Policy: lease.PolicyIgnore, Index: 99}} {
 		if err := f.Save(want); err != nil {
 			t.Fatal(err)
 		}
@@ -50,7 +50,7 @@ func TestDamagedRightFile(t *testing.T) {
 		if k, ok := f.Load(); ok {
 			t.Errorf("%d bytes of garbage: %+v", size, k)
 		}
-		want := leaseholder.Kept{Incarnation: 7, End: time.Hour}
+		want := leaseholder.Saved{Incarnation: 7, End: time.Hour}
 		err := f.Save(want)
 		if got, _ := f.Load(); got != want {
 			t.Errorf("saved over %d bytes of garbage: %+v, %v", size, got, err)

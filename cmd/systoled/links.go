@@ -89,7 +89,7 @@ func (d *daemon) reportLinks(ctx context.Context) error {
 			e.RC, log = 1, d.log.Warn
 		}
 		log("links have changed", "reason", n.Text)
-		d.node.Tell(e)
+		d.node.Notify(e)
 		d.node.Remember(ctx, command.Told{Kind: string(api.EventNode), Time: e.Time, Warning: n.Broken, Text: n.Text, Nodes: append(n.Nodes, d.id.Node)})
 	})
 	return nil

@@ -35,10 +35,10 @@ func (pairNetwork) Claimed(ctx context.Context, params map[string]string) (bool,
 	return vip.Claimed(ctx, params)
 }
 
-func (pairNetwork) Stations(ctx context.Context, params map[string]string, verify bool) (all []pair.Station, err error) {
+func (pairNetwork) Responders(ctx context.Context, params map[string]string, verify bool) (all []pair.Responder, err error) {
 	found, err := vip.Stations(ctx, params, verify)
 	for _, s := range found {
-		all = append(all, pair.Station(s))
+		all = append(all, pair.Responder(s))
 	}
 	return all, err
 }

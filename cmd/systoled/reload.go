@@ -71,7 +71,7 @@ func (d *daemon) restart(ctx context.Context, stop context.CancelCauseFunc) os.S
 			stop(cleanStop("a restart was granted"))
 			return nil
 		case <-poll.C:
-			if why := d.node.RestartObstacle(); why != reported {
+			if why := d.node.RestartBlocker(); why != reported {
 				reported = why
 				d.log.Warn("the reload is waiting", "reason", why)
 				d.reportReload(blockerName, "The reload is waiting: ", why)

@@ -122,9 +122,9 @@ func untilTurn(s api.Status) (wait time.Duration) {
 }
 
 // renewalDetector detects that a new run of the daemon has renewed the lease. The end of an inherited lease never moves forward.
-type renewalDetector struct{ last leaseholder.Kept }
+type renewalDetector struct{ last leaseholder.Saved }
 
-func (w *renewalDetector) renewed(before, now leaseholder.Kept) bool {
+func (w *renewalDetector) renewed(before, now leaseholder.Saved) bool {
 	longer := now.Incarnation == w.last.Incarnation && now.End > w.last.End
 	w.last = now
 	return longer && now.Incarnation != before.Incarnation

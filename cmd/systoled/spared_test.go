@@ -11,9 +11,9 @@ import (
 )
 
 // keptSparing saves a lease that spares two resources.
-func keptSparing(t *testing.T) (*leaseFile, leaseholder.Kept) {
+func keptSparing(t *testing.T) (*leaseFile, leaseholder.Saved) {
 	f := &leaseFile{path: filepath.Join(t.TempDir(), "lease")}
-	kept := leaseholder.Kept{Incarnation: 7, End: time.Hour, Policy: lease.PolicyStop, Spared: lease.Spared{Resources: "db fs", Data: true}}
+	kept := leaseholder.Saved{Incarnation: 7, End: time.Hour, Policy: lease.PolicyStop, Spared: lease.Spared{Resources: "db fs", Data: true}}
 	if err := f.Save(kept); err != nil {
 		t.Fatal(err)
 	}

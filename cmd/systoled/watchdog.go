@@ -86,7 +86,7 @@ func (d *daemon) whileStarting(start func() error) error {
 		return start()
 	}
 	last, ran := d.leaseFile().Load()
-	may := func() bool { return !ran || last.Spared.Data || store.Boottime() < last.End+last.Reprieve.Span }
+	may := func() bool { return !ran || last.Spared.Data || store.Boottime() < last.End+last.RideOut.Span }
 	return watchdog.Watchdog{Device: d.watchdog, May: may, Log: slog.New(slog.DiscardHandler)}.During(start)
 }
 

@@ -22,12 +22,12 @@ func (*fedDog) Timeout() time.Duration { return watchdogTimeout }
 func TestWatchdogIsFedDuringAStartOnlyWithALease(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		last leaseholder.Kept
+		last leaseholder.Saved
 		fed  bool
 	}{
-		{"after a boot", leaseholder.Kept{}, true},
-		{"with a restart grant", leaseholder.Kept{Incarnation: 1, End: store.Boottime() + time.Hour}, true},
-		{"after the lease", leaseholder.Kept{Incarnation: 1, End: 1}, false},
+		{"after a boot", leaseholder.Saved{}, true},
+		{"with a restart grant", leaseholder.Saved{Incarnation: 1, End: store.Boottime() + time.Hour}, true},
+		{"after the lease", leaseholder.Saved{Incarnation: 1, End: 1}, false},
 	} {
 		dog := &fedDog{}
 		d := &daemon{watchdog: dog}

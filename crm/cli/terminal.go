@@ -11,7 +11,7 @@ import (
 )
 
 // ReadLine reads a line from a terminal. Unlike a plain read, it returns when ctx is done. Ctrl-D gives [io.EOF].
-func Line(ctx context.Context, terminal *os.File) ([]byte, error) {
+func ReadLine(ctx context.Context, terminal *os.File) ([]byte, error) {
 	const pollMillis, longestLine = 50, 4096 // the second is the kernel's limit (termios(3))
 	for ctx.Err() == nil {
 		ready, err := unix.Poll([]unix.PollFd{{Fd: int32(terminal.Fd()), Events: unix.POLLIN}}, pollMillis)
@@ -31,7 +31,7 @@ func Line(ctx context.Context, terminal *os.File) ([]byte, error) {
 }
 
 // ReadPassword is [ReadLine] with echo turned off.
-func Password(ctx context.Context, terminal *os.File) ([]byte, error) {
+func ReadPassword(ctx context.Context, terminal *os.File) ([]byte, error) {
 	fd := int(terminal.Fd())
 	original, err := unix.IoctlGetTermios(fd, unix.TCGETS)
 	if err != nil {
@@ -44,5 +44,5 @@ func Password(ctx context.Context, terminal *os.File) ([]byte, error) {
 		return nil, err
 	}
 	defer unix.IoctlSetTermios(fd, unix.TCSETS, original)
-	return Line(ctx, terminal)
+	return ReadLine(ctx, terminal)
 }

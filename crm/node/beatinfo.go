@@ -46,15 +46,15 @@ func (h *beatInfos) ages() map[string]time.Duration {
 }
 
 // survey asks some nodes for a beat, and returns what the DC hears now.
-func (h *heartbeater) survey(ask []string) controller.Hearing {
+func (h *heartbeater) survey(ask []string) controller.HeartbeatReport {
 	for _, node := range ask {
 		h.send(node, lease.Encode(lease.Hello{DC: h.name, Term: h.store.DC().Term})) // if it is lost, the next survey repeats it
 	}
 	now := h.clock()
-	found := controller.Hearing{Ages: h.heard.ages(), InOffice: now - time.Duration(h.dcSince.Load()), Punctual: math.MaxInt64,
-		Voters: h.store.Voters(), DetectWithin: h.timing.DetectWithin, Beat: h.timing.Beat, NoDoubt: h.rules.fencesAtOnce}
+	found := controller.HeartbeatReport{Ages: h.heard.ages(), SinceElection: now - time.Duration(h.dcSince.Load()), SinceStall: math.MaxInt64,
+		Voters: h.store.Voters(), DetectWithin: h.timing.DetectWithin, Beat: h.timing.Beat, NoSecondCheck: h.rules.fencesAtOnce}
 	if late := time.Duration(h.late.Load()); late > 0 {
-		found.Punctual = now - late
+		found.SinceStall = now - late
 	}
 	for name, of := range h.heard.all() {
 		if of.stalled {

@@ -271,16 +271,16 @@ func (m *memoryState) Load() ([]byte, error) { time.Sleep(m.slow); return m.b, n
 func (m *memoryState) Save(b []byte) error   { m.b = b; return nil }
 
 type memoryRight struct {
-	kept atomic.Pointer[leaseholder.Kept]
+	kept atomic.Pointer[leaseholder.Saved]
 }
 
-func (m *memoryRight) Load() (leaseholder.Kept, bool) {
+func (m *memoryRight) Load() (leaseholder.Saved, bool) {
 	if k := m.kept.Load(); k != nil {
 		return *k, true
 	}
-	return leaseholder.Kept{}, false
+	return leaseholder.Saved{}, false
 }
-func (m *memoryRight) Save(k leaseholder.Kept) error { m.kept.Store(&k); return nil }
+func (m *memoryRight) Save(k leaseholder.Saved) error { m.kept.Store(&k); return nil }
 
 type memoryNote struct{ less atomic.Int64 }
 
@@ -492,7 +492,7 @@ func (n *testNode) halt() {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	cfg := n.cfg
-	go func() { ended <- StandIn(ctx, cfg) }()
+	go func() { ended <- RunDeputy(ctx, cfg) }()
 	n.deputy = func() { cancel(); <-ended }
 }
 

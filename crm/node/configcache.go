@@ -134,7 +134,7 @@ func (k *configCache) operation(c *cib.CIB, op resources.Op) (_ resources.Op, ok
 func (k *configCache) rideOut(c *cib.CIB, layout division.Layout) (r lease.Reprieve) {
 	k.with(c, func(v *effective.View) {
 		if _, ok := k.rideOuts[layout]; !ok {
-			k.rideOuts[layout] = division.Reprieve(v, layout)
+			k.rideOuts[layout] = division.RideOut(v, layout)
 		}
 		r = k.rideOuts[layout]
 	})

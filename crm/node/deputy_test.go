@@ -127,7 +127,7 @@ func TestDeputyOfTheOnlyNode(t *testing.T) {
 func TestDeputyLeavesALivingDaemonAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, n := growSlow(t, 3)
-		if err := StandIn(t.Context(), n.cfg); err != nil {
+		if err := RunDeputy(t.Context(), n.cfg); err != nil {
 			t.Fatal(err)
 		}
 		if stops := c.world.count("stop db " + n.name); stops > 0 {

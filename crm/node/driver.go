@@ -33,7 +33,7 @@ type driver struct {
 	inquirer    inquirer
 	fences      *fences
 	inputs      *inputs
-	survey      func(ask []string) controller.Hearing
+	survey      func(ask []string) controller.HeartbeatReport
 	recordEvent func(command.Told)
 	changed     func() // the snapshot has another state or index
 
@@ -152,17 +152,17 @@ func (d *driver) step(e controller.Event) {
 			d.endWatch(f.Node)
 		case controller.WatchPower:
 			d.watchPower(f.Node)
-		case controller.Survey:
+		case controller.RequestHeartbeatReport:
 			defer func() { d.step(d.survey(f.Ask)) }()
 		case controller.WatchdogDone:
 			f.Caller.(chan error) <- f.Err
 		case controller.SaveInput:
 			d.inputs.save(inputName(d.ctl.Snapshot().Term, f.Transition), f)
-		case controller.Tell:
+		case controller.ReportEvent:
 			d.recordEvent(f.Told)
-		case controller.Decided:
+		case controller.LogLine:
 			l := slog.Level(f.Level)
-			if f.Told {
+			if f.Reported {
 				l = min(l, events.LevelFact)
 			}
 			d.log.Log(context.Background(), l, f.Message, f.Facts...)

@@ -33,7 +33,7 @@ func (f *fences) runToCompletion(ctx context.Context, call fencing.Call) resourc
 	lasting, cancel := context.WithCancelCause(life)
 	defer cancel(nil)
 	stop := context.AfterFunc(ctx, func() {
-		limit := f.clock() + call.LastWordWithin()
+		limit := f.clock() + call.ReportTimeout()
 		wake.Until(lasting, f.timing.Beat, func() bool {
 			_, heard := f.proofs.Heard(call.Target) // if it is lost again, the next fencing needs the device
 			return !rebooted() || !heard || f.clock() > limit

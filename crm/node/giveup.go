@@ -41,7 +41,7 @@ func (c *Config) guarded(id resources.AgentID) bool {
 
 // RunDeputy stops the resources of a dead daemon; see [leaseholder.RunDeputy]. Of c it needs Name, Timing, Clock, Log,
 // Right, Deputy, Harmless, and the executor's fields.
-func StandIn(ctx context.Context, c Config) error {
+func RunDeputy(ctx context.Context, c Config) error {
 	c.Guard, c.Ending, c.Suicide = nil, nil, nil
 	return leaseholder.RunDeputy(ctx, c.permit(), c.executor())
 }
@@ -128,7 +128,7 @@ func (b *bound) deferrable(c *cib.CIB) (ids lease.Primitives) {
 }
 
 // LinkTimeout returns how long an address's link may be down before that is a failure: the ride-out if data is tied to it.
-func (n *Node) LinkPatience(resource string) (span time.Duration) {
+func (n *Node) LinkTimeout(resource string) (span time.Duration) {
 	n.intake.config.with(n.lastKnown(), func(v *effective.View) {
 		if division.TiedToData(v)[resource] {
 			span = n.permit.RideOut()

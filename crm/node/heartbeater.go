@@ -467,7 +467,7 @@ func (h *heartbeater) event(e lease.Event) controller.Event {
 		if fault != "" { // the status forgets it after the repair
 			h.log.Warn("a node is not working properly", "node", e.Node, "reason", fault)
 		}
-		return controller.NodeLost{Node: e.Node, Trouble: fault, Proof: e.Proof}
+		return controller.NodeLost{Node: e.Node, Fault: fault, Proof: e.Proof}
 	case lease.NodeSilenced:
 		h.log.Info("the lost node's lease has expired, so its virtual IPs are no longer active", "node", e.Node, "silent", e.Silent)
 		return controller.NodeSilenced{Node: e.Node}

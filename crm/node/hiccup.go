@@ -64,7 +64,7 @@ func (h *heartbeater) reportHiccup(node string, length time.Duration) {
 }
 
 func hiccup(node string, length, rideOut time.Duration) command.Told {
-	return command.Told{Kind: events.ToldHiccup, Time: time.Now(), Warning: true, Nodes: []string{node},
+	return command.Told{Kind: events.KindHiccup, Time: time.Now(), Warning: true, Nodes: []string{node},
 		Text: fmt.Sprintf("Node %s was out of contact for %.1f s and returned in time (ride-out is %v)", node, length.Seconds(), rideOut)}
 }
 

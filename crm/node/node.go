@@ -191,7 +191,7 @@ type Node struct {
 	host         *host
 	manualStarts manualStarts
 	api          backend
-	alerts       *alerts.Teller // nil without alerts
+	alerts       *alerts.Dispatcher // nil without alerts
 	pairParts
 }
 
@@ -304,9 +304,9 @@ func (n *Node) NeedsReset() bool {
 }
 
 // Notify sends an alert about an event that only this node knows about. It never waits.
-func (n *Node) Tell(e alerts.Event) {
+func (n *Node) Notify(e alerts.Event) {
 	if n.alerts != nil {
-		n.alerts.Tell(e)
+		n.alerts.Notify(e)
 	}
 }
 

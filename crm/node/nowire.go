@@ -10,7 +10,7 @@ import (
 // noWire is the Wire of a node that cannot ask its networks.
 type noWire struct{}
 
-func (noWire) Stations(context.Context, map[string]string, bool) ([]pair.Station, error) {
+func (noWire) Responders(context.Context, map[string]string, bool) ([]pair.Responder, error) {
 	return nil, errors.ErrUnsupported
 }
 func (noWire) MACs() []string                               { return nil }

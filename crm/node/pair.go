@@ -162,12 +162,12 @@ func (n *Node) reportPair(ctx context.Context) {
 				r.PeerAnswers = n.liveness.try(ctx, r.Peer)
 			}
 			e.Desc = withOutlook(r, n.cib()).Sentence()
-			if r.Trouble() {
+			if r.NeedsAttention() {
 				e.RC = 1
 			}
-			n.Tell(e)
+			n.Notify(e)
 			entry := n.gateway.entry(command.KindTold)
-			entry.Ignorable, entry.Told = true, []command.Told{{Kind: string(api.EventNode), Time: e.Time, Warning: r.Trouble(), Text: e.Desc, Nodes: []string{r.Node, r.Peer}}}
+			entry.Ignorable, entry.Told = true, []command.Told{{Kind: string(api.EventNode), Time: e.Time, Warning: r.NeedsAttention(), Text: e.Desc, Nodes: []string{r.Node, r.Peer}}}
 			if _, err := n.gateway.write(ctx, entry); err != nil && ctx.Err() == nil {
 				n.log.Warn(e.Desc)
 			}
@@ -198,9 +198,9 @@ func (o *overview) describePair(s *api.Status) {
 	mode := o.mode()
 	if r := mode.Report; mode.Paired {
 		r = withOutlook(r, o.cib())
-		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Sentence: r.Sentence(), Trouble: r.Trouble()}
+		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Sentence: r.Sentence(), Trouble: r.NeedsAttention()}
 		s.Warnings = slices.Concat(s.Warnings, r.Warnings(), r.Notes())
-		if r.Trouble() {
+		if r.NeedsAttention() {
 			s.Faults = append(s.Faults, s.Pair.Sentence)
 		}
 	} else if r.Facts.PeerTooOld {

@@ -35,12 +35,12 @@ func TestPairBesideAnARPProxy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, names naming) {
 				c, a, b := names.couple(t, takeover("addresses")...)
-				a.proxy.Store(&pair.Station{MAC: "router"})
-				b.proxy.Store(&pair.Station{MAC: "router"})
+				a.proxy.Store(&pair.Responder{MAC: "router"})
+				b.proxy.Store(&pair.Responder{MAC: "router"})
 				c.until("both have seen the proxy", func() bool {
 					return a.mode().Report.Proxied != "" && strings.Contains(b.mode().Report.Proxied, "router")
 				})
-				if r := b.mode().Report; !strings.Contains(r.Sentence(), "vip (from router)") || r.Trouble() {
+				if r := b.mode().Report; !strings.Contains(r.Sentence(), "vip (from router)") || r.NeedsAttention() {
 					t.Errorf("while together: %+v", r)
 				}
 				story(c, a, b)

@@ -59,7 +59,7 @@ func TestPairRidesOutANetworkLoss(t *testing.T) {
 				a.unplugged.Store(true)
 				c.sever()
 				time.Sleep(5 * time.Second)
-				if r := b.mode().Report; r.Trouble() || !strings.Contains(r.Sentence(), "within ride-out") {
+				if r := b.mode().Report; r.NeedsAttention() || !strings.Contains(r.Sentence(), "within ride-out") {
 					t.Errorf("meanwhile: %s", r.Sentence())
 				}
 				a.unplugged.Store(false)

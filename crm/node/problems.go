@@ -42,7 +42,7 @@ type problemMonitor struct {
 
 	view      *overview
 	history   *history
-	notifier  *alerts.Teller // nil without alerts
+	notifier  *alerts.Dispatcher // nil without alerts
 	peers     caller
 	stayedOff func() []problem.Problem
 

@@ -31,7 +31,7 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 	defer cancel()
 	for {
 		if !wake.Until(ctx, d.timing.Beat, func() bool { return d.exec.Occupation() == "" }) {
-			return fmt.Errorf("systoled cannot restart now (%w): %s", context.Cause(ctx), d.RestartObstacle())
+			return fmt.Errorf("systoled cannot restart now (%w): %s", context.Cause(ctx), d.RestartBlocker())
 		}
 		if err := d.obtainGrant(ctx, pause); err != nil {
 			return err
@@ -70,7 +70,7 @@ func (d *departure) obtainGrant(ctx context.Context, pause time.Duration) error 
 		}
 		if !wake.Sleep(ctx, d.timing.Beat/2) {
 			d.Stay()
-			return fmt.Errorf("the DC has not given this node permission to restart (%w): %s", context.Cause(ctx), d.RestartObstacle())
+			return fmt.Errorf("the DC has not given this node permission to restart (%w): %s", context.Cause(ctx), d.RestartBlocker())
 		}
 	}
 	d.log.Info("restart granted", "pause", pause, "lease", d.permit.Remaining())
@@ -101,7 +101,7 @@ func (d *departure) nothingToLose() bool {
 }
 
 // RestartBlocker says what a restart is waiting for, as far as this node knows.
-func (d *departure) RestartObstacle() string {
+func (d *departure) RestartBlocker() string {
 	if what := d.exec.Occupation(); what != "" {
 		return what + " has not finished"
 	}

@@ -76,7 +76,7 @@ func TestNoRestartWithoutQuorum(t *testing.T) {
 		if len(went) > 0 {
 			t.Fatalf("the node may go (%v) although the DC would be alone", <-went)
 		}
-		if why := follower.RestartObstacle(); !strings.HasSuffix(why, "offline: c") {
+		if why := follower.RestartBlocker(); !strings.HasSuffix(why, "offline: c") {
 			t.Errorf("it waits because %q", why)
 		}
 		if follower.Remaining() <= 0 {

@@ -13,7 +13,7 @@ type wireSwitches struct {
 	noCarrier  atomic.Bool // like unplugged, but the node notices it
 	dropsPings atomic.Bool // the tie-breaker answers only ARP
 	hasRouter  atomic.Bool
-	proxy      atomic.Pointer[pair.Station] // answers for every address
+	proxy      atomic.Pointer[pair.Responder] // answers for every address
 }
 
 func (n *testNode) offside() bool { return n.unplugged.Load() || n.noCarrier.Load() }
@@ -21,7 +21,7 @@ func (n *testNode) offside() bool { return n.unplugged.Load() || n.noCarrier.Loa
 // testWire answers from the world.
 type testWire struct{ n *testNode }
 
-func (w testWire) Stations(_ context.Context, params map[string]string, _ bool) (all []pair.Station, err error) {
+func (w testWire) Responders(_ context.Context, params map[string]string, _ bool) (all []pair.Responder, err error) {
 	if w.n.noCarrier.Load() {
 		return nil, errors.New("no carrier")
 	}
@@ -33,7 +33,7 @@ func (w testWire) Stations(_ context.Context, params map[string]string, _ bool) 
 	}
 	for _, node := range w.n.c.world.where(params["ip"]) {
 		if node != w.n.name && !w.n.c.nodes[node].offside() {
-			all = append(all, pair.Station{MAC: "mac-" + node})
+			all = append(all, pair.Responder{MAC: "mac-" + node})
 		}
 	}
 	return all, nil

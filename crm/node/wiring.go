@@ -32,7 +32,7 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{cfg: cfg, name: cfg.Name, timing: cfg.Timing, clock: cfg.Clock, log: cfg.Log}
 	n.liveness = &liveness{fabric: cfg.Fabric, detectWithin: cfg.Timing.DetectWithin}
 	if cfg.Alerts != nil {
-		n.alerts = alerts.NewTeller()
+		n.alerts = alerts.NewDispatcher()
 	}
 	recorder, forDriver := events.NewRecorder(cfg.Events, cfg.Log), wake.NewQueue[controller.Event]()
 	sc := cfg.Store
@@ -42,9 +42,9 @@ func New(cfg Config) (*Node, error) {
 			forDriver.Post(controller.Written{Index: a.Index, Results: a.Entry.Results})
 		}
 		if n.alerts != nil && a.After != a.Before {
-			n.alerts.See(a.After)
+			n.alerts.Observe(a.After)
 		}
-		recorder.See(events.Applied(a))
+		recorder.Observe(events.Applied(a))
 	}
 	st, err := store.Open(sc)
 	if err != nil {
@@ -52,7 +52,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.store = st
 	n.started = time.Now()
-	kept, sameBoot := leaseholder.Kept{}, false
+	kept, sameBoot := leaseholder.Saved{}, false
 	if cfg.Right != nil {
 		kept, sameBoot = cfg.Right.Load() // a daemon that was only restarted takes over the rest of the lease
 	}
@@ -171,7 +171,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		events: recorder, gateway: n.gateway, pending: wake.NewQueue[command.Told](), handled: map[string]bool{}}
 	fences := &fences{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, lastKnown: n.lastKnown, mode: n.mode,
 		proofs: n.pairLoop, liveness: n.liveness, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
-		config: config, heartbeater: n.heartbeater, post: post, alert: n.Tell, recordEvent: history.recordEvent, deferredEvents: deferredEvents}
+		config: config, heartbeater: n.heartbeater, post: post, alert: n.Notify, recordEvent: history.recordEvent, deferredEvents: deferredEvents}
 	fences.power = fencing.NewSwitchboard(fences.agent, fences.refute)
 	dispatcher := &dispatcher{name: n.name, cib: n.cib,
 		rpc: rpc, heard: heard, config: config, here: n.intake.acceptAll, post: post,

@@ -43,7 +43,7 @@ func move(a *admin, ctx context.Context) (string, error) {
 	}
 	to := some(a, a.c.names())
 	return s.id + " to " + to, a.edit(ctx, func(root *cib.Element) *cib.Element {
-		root, _ = change.Clear(root, change.Cleared{Resource: s.id, AnyPrefer: true})
+		root, _ = change.Clear(root, change.ClearFilter{Resource: s.id, AnyPrefer: true})
 		return change.Prefer(root, change.Location{Resource: s.id, Node: to})
 	})
 }
@@ -54,7 +54,7 @@ func clear_(a *admin, ctx context.Context) (string, error) {
 		return "", err
 	}
 	return s.id, a.edit(ctx, func(root *cib.Element) *cib.Element {
-		root, _ = change.Clear(root, change.Cleared{Resource: s.id})
+		root, _ = change.Clear(root, change.ClearFilter{Resource: s.id})
 		return root
 	})
 }

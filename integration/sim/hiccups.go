@@ -99,7 +99,7 @@ func (c *cluster) between(least, most time.Duration) time.Duration {
 // rideOut is the one in force on the machine.
 func (m *machine) rideOut() time.Duration {
 	kept, _ := m.run.kept.Load()
-	return kept.Reprieve.Span
+	return kept.RideOut.Span
 }
 
 func (c *cluster) everybody() (all []*machine) {

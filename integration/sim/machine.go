@@ -201,7 +201,7 @@ func (m *machine) depute(d *daemon) (end func()) {
 	c := d.config
 	c.Ending = nil
 	c.Lookup = func(resources.AgentID) (resources.Agent, error) { return agent{m.c.world, m, dead}, nil }
-	go func() { ended <- node.StandIn(ctx, c) }()
+	go func() { ended <- node.RunDeputy(ctx, c) }()
 	return func() { dead.Store(true); cancel(); <-ended }
 }
 
@@ -350,17 +350,17 @@ func (s *runState) Save(b []byte) error {
 
 type runRecorder struct {
 	mu   sync.Mutex
-	kept leaseholder.Kept
+	kept leaseholder.Saved
 	ok   bool
 }
 
-func (k *runRecorder) Load() (leaseholder.Kept, bool) {
+func (k *runRecorder) Load() (leaseholder.Saved, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.kept, k.ok
 }
 
-func (k *runRecorder) Save(kept leaseholder.Kept) error {
+func (k *runRecorder) Save(kept leaseholder.Saved) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.kept, k.ok = kept, true
@@ -370,7 +370,7 @@ func (k *runRecorder) Save(kept leaseholder.Kept) error {
 func (k *runRecorder) erase() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.kept = leaseholder.Kept{}
+	k.kept = leaseholder.Saved{}
 	k.ok = false
 }
 

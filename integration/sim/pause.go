@@ -133,9 +133,9 @@ func (m *machine) excuseLateness(stands bool) {
 		})
 	}
 	if stands {
-		at(kept.End, func() { m.excuse.quick = m.excuse.quick.Union(kept.Reprieve.Quick) })
+		at(kept.End, func() { m.excuse.quick = m.excuse.quick.Union(kept.RideOut.Quick) })
 	}
-	at(kept.End+kept.Reprieve.Span, func() {
+	at(kept.End+kept.RideOut.Span, func() {
 		m.excuse.addresses = m.excuse.addresses || stands
 		m.excuse.data = true
 	})

@@ -14,7 +14,7 @@ type wire struct{ m *machine }
 // askTime is how long a question to the network takes.
 const askTime = 30 * time.Millisecond
 
-func (x wire) Stations(ctx context.Context, params map[string]string, _ bool) (all []pair.Station, err error) {
+func (x wire) Responders(ctx context.Context, params map[string]string, _ bool) (all []pair.Responder, err error) {
 	if x.Attachment(params, nil).Down {
 		return nil, errors.New("no carrier")
 	}
@@ -22,7 +22,7 @@ func (x wire) Stations(ctx context.Context, params map[string]string, _ bool) (a
 	w.mu.Lock()
 	for _, m := range w.answering(thing{address, params[param[address]]}) {
 		if m != x.m && x.m.passesFrames(w.deviceOf(params[param[address]])) {
-			all = append(all, pair.Station{MAC: m.name})
+			all = append(all, pair.Responder{MAC: m.name})
 		}
 	}
 	w.mu.Unlock()

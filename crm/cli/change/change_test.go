@@ -91,7 +91,7 @@ func TestMove(t *testing.T) {
 			if tt.r.Lifetime == "PT5M" && !done.Until.Equal(now.Add(5*time.Minute)) {
 				t.Errorf("until %v", done.Until)
 			}
-			if _, removed := Clear(root, Cleared{Resource: tt.r.Resource}); strings.Join(removed, " ") != tt.ids {
+			if _, removed := Clear(root, ClearFilter{Resource: tt.r.Resource}); strings.Join(removed, " ") != tt.ids {
 				t.Errorf("clear takes %q, want %q", removed, tt.ids)
 			}
 		})

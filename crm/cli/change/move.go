@@ -62,7 +62,7 @@ func (l Location) element(id, score, ruleID, exprID, dateID string) *cib.Element
 // addConstraint adds e to the constraints. A move replaces the resource's last move, and a ban its ban from the same node.
 func addConstraint(root, e *cib.Element) *cib.Element {
 	root, section := ensure(root, "configuration", "constraints")
-	same := Cleared{Resource: e.Get("rsc"), kind: model.MovePrefix}
+	same := ClearFilter{Resource: e.Get("rsc"), kind: model.MovePrefix}
 	if strings.HasPrefix(e.ID(), model.BanPrefix) {
 		same.kind, same.Node = model.BanPrefix, model.NodeOf(e)
 	}
@@ -75,7 +75,7 @@ func addConstraint(root, e *cib.Element) *cib.Element {
 }
 
 // ClearFilter selects the constraints that [Clear] removes.
-type Cleared struct {
+type ClearFilter struct {
 	Resource string
 	// Node, if not empty, limits it to constraints for this node.
 	Node string
@@ -90,7 +90,7 @@ type Cleared struct {
 }
 
 // Clear removes the selected constraints of move and ban, and returns their IDs.
-func Clear(root *cib.Element, c Cleared) (*cib.Element, []string) {
+func Clear(root *cib.Element, c ClearFilter) (*cib.Element, []string) {
 	section := root.Path("configuration", "constraints")
 	if section == nil {
 		return root, nil
@@ -109,7 +109,7 @@ func Clear(root *cib.Element, c Cleared) (*cib.Element, []string) {
 	return replace(root, section, section.WithChildren(kept...)), ids
 }
 
-func (c Cleared) matches(e *cib.Element) bool {
+func (c ClearFilter) matches(e *cib.Element) bool {
 	if !model.ByHand(e) || e.Get("rsc") != c.Resource || !strings.HasPrefix(e.ID(), c.kind) {
 		return false
 	}
@@ -128,10 +128,10 @@ func (c Cleared) matches(e *cib.Element) bool {
 }
 
 // ManualConstraints returns the constraints that move and ban have created for a resource.
-func Made(root *cib.Element, rsc string) []*cib.Element {
+func ManualConstraints(root *cib.Element, rsc string) []*cib.Element {
 	var out []*cib.Element
 	for e := range root.Path("configuration", "constraints").Each("rsc_location") {
-		if (Cleared{Resource: rsc}).matches(e) {
+		if (ClearFilter{Resource: rsc}).matches(e) {
 			out = append(out, e)
 		}
 	}
@@ -140,7 +140,7 @@ func Made(root *cib.Element, rsc string) []*cib.Element {
 
 // Moved reports whether a move without an expiry pins the resource to the node.
 func Moved(root *cib.Element, rsc, node string) bool {
-	return slices.ContainsFunc(Made(root, rsc), func(e *cib.Element) bool {
+	return slices.ContainsFunc(ManualConstraints(root, rsc), func(e *cib.Element) bool {
 		return strings.HasPrefix(e.ID(), model.MovePrefix) && e.Get("node") == node
 	})
 }

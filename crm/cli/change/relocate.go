@@ -64,7 +64,7 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 		return root, out, exit.Errorf(exit.Unsatisfied, "%s follows a primary, and %s is not the primary; "+
 			"use the server's own switchover", r.Resource, node.Name)
 	}
-	root, _ = Clear(root, Cleared{Resource: out.Resource, Node: node.Name, kind: model.BanPrefix})
+	root, _ = Clear(root, ClearFilter{Resource: out.Resource, Node: node.Name, kind: model.BanPrefix})
 	root = Prefer(root, Location{Resource: out.Resource, Node: node.Name, Promoted: out.Promoted, Until: out.Until})
 	if r.Force && len(at) == 1 && at[0] != node.Index {
 		root = out.ban(root, s.Nodes[at[0]].Name)
@@ -123,8 +123,8 @@ func BanFrom(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relo
 
 func (r *Relocated) ban(root *cib.Element, node string) *cib.Element {
 	root = Ban(root, Location{Resource: r.Resource, Node: node, Promoted: r.Promoted, Until: r.Until})
-	made := Made(root, r.Resource)
-	at := slices.IndexFunc(made, Cleared{Resource: r.Resource, Node: node, kind: model.BanPrefix}.matches)
+	made := ManualConstraints(root, r.Resource)
+	at := slices.IndexFunc(made, ClearFilter{Resource: r.Resource, Node: node, kind: model.BanPrefix}.matches)
 	r.Banned, r.BanID = node, made[at].ID()
 	return root
 }

@@ -36,7 +36,7 @@ func clusterBackup(ctx context.Context, c *shell.Call) error {
 	left, err := a.Backup(ctx, f, key)
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		os.Remove(c.Args[0])
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	if left > 0 {
 		c.Warn("%d resource secrets and console accounts were left out of %s; to include them in encrypted form, specify a file containing a passphrase (--key-file FILE, - for standard input)", left, c.Args[0])
@@ -65,13 +65,13 @@ func passphrase(ctx context.Context, c *shell.Call) (cluster.Secret, error) {
 		return nil, nil
 	case file == "-" && c.OnTerminal():
 		c.IO.Printf("Passphrase: ")
-		typed, err := cli.Password(ctx, os.Stdin)
+		typed, err := cli.ReadPassword(ctx, os.Stdin)
 		c.IO.Println()
 		return typed, err
 	case file != "-":
 		f, err := os.Open(file)
 		if err != nil {
-			return nil, source.Coded(err)
+			return nil, source.WithExitCode(err)
 		}
 		defer f.Close()
 		in = f
@@ -109,7 +109,7 @@ func clusterRestore(ctx context.Context, c *shell.Call) error {
 	if c.Args[0] != "-" {
 		f, err := os.Open(c.Args[0])
 		if err != nil {
-			return source.Coded(err)
+			return source.WithExitCode(err)
 		}
 		defer f.Close()
 		in = f

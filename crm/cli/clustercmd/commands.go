@@ -23,7 +23,7 @@ func Commands() []*shell.Command {
 		formCommand(),
 		{Name: "leave", Short: "Remove this node from the cluster, and delete its keys", Run: clusterLeave},
 		{Name: "remove", Args: "NODE", Short: "Remove another node from the cluster", Max: 1, Flags: removeFlags, Run: clusterRemove, Complete: shell.Nodes},
-		{Name: "status", Aliases: []string{"st"}, Short: "Show the cluster's members and their state", Shows: shell.ShowsBeside(showClusterStatus, clusterStatus)},
+		{Name: "status", Aliases: []string{"st"}, Short: "Show the cluster's members and their state", Shows: shell.ShowsSeparately(showClusterStatus, clusterStatus)},
 		{Name: "link", Args: "list | add [NODE=]ADDRESS… | remove [NODE=]ADDRESS…", Short: "Show, add or remove the links between the nodes", Min: 1, Max: 1 + 32*4, Shows: shell.Shows(clusterLink, printLinks),
 			Long: "An address without a node name applies to this node. The command refuses to remove a link if a node would be isolated as a result.", Example: "crm cluster link add a=10.1.0.1 b=10.1.0.2 c=10.1.0.3"},
 		{Name: "address", Args: "[NODE=]ADDRESS[,ADDRESS…]…", Short: "Update the node addresses stored on this node, while systoled is stopped", Min: 1, Max: 32 * 4, Run: clusterAddress,
@@ -40,7 +40,7 @@ func Commands() []*shell.Command {
 				"Files that the source does not have are removed. All that is replaced or removed is kept in /var/lib/systole/replaced on the target. " +
 				"The target tests the new configuration and reloads what runs; if that breaks a resource, the copy is undone."},
 		fencingCommand(),
-		{Name: "drill", Args: "[--fence] [--force] [--yes] [SERVICE]", Max: 1, Complete: shell.InTurn(shell.Services, shell.Words()),
+		{Name: "drill", Args: "[--fence] [--force] [--yes] [SERVICE]", Max: 1, Complete: shell.ByPosition(shell.Services, shell.Words()),
 			Short: "Test a failover: move a service to its standby, check it, and move it back",
 			Flags: clusterDrillFlags, Run: clusterDrill, Example: "crm cluster drill mail\ncrm cluster drill\ncrm cluster drill --fence",
 			Long: "Without a name, the services are tested one at a time, until one fails. " +

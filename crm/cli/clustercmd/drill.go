@@ -39,7 +39,7 @@ func clusterDrill(ctx context.Context, c *shell.Call) error {
 	request.Force, _ = c.Flags.GetBool("force")
 	request.Agreed, err = conductor.Plan(ctx, client, request)
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	printDrillPlan(c, request.Agreed)
 	warnOfBlockers(ctx, c, request.Agreed)
@@ -49,7 +49,7 @@ func clusterDrill(ctx context.Context, c *shell.Call) error {
 	c.IO.Printf("\n")
 	outcome, err := conductor.Drill(ctx, client, request, func(p conductor.Progress) { printDrillStep(c, p) })
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	if outcome.Error == "" {
 		c.IO.Printf("The drill passed: %s.\n", outcome.Detail)

@@ -38,7 +38,7 @@ func enrol(
 	}
 	made, err := create()
 	if err != nil {
-		return false, source.Coded(err)
+		return false, source.WithExitCode(err)
 	}
 	c.IO.Println(made.Done[0]) // the rest is advice on how to start
 	return true, startDaemon(ctx, c)
@@ -52,7 +52,7 @@ func enrolAgain(
 	ctx context.Context, c *shell.Call, dir *cluster.Dir, intent cluster.Intent, start bool,
 ) (changed bool, _ error) {
 	if err := intent.Check(ctx, dir); err != nil {
-		return false, source.Coded(err)
+		return false, source.WithExitCode(err)
 	}
 	id := dir.Identity()
 	if start {

@@ -34,7 +34,7 @@ func fencingCommand() *shell.Command {
 	return &shell.Command{
 		Name: "fencing", Args: "setup " + strings.Join(fencesetup.Names(), "|") + " [[NODE.]NAME=VALUE]…", Min: 2, Max: -1,
 		Short: "Set up fencing, test it from each node, and turn it on", Changes: true, Run: clusterFencing,
-		Complete: shell.InTurn(shell.Words("setup"), shell.Words(fencesetup.Names()...), shell.Words()),
+		Complete: shell.ByPosition(shell.Words("setup"), shell.Words(fencesetup.Names()...), shell.Words()),
 		Flags: func(fs *pflag.FlagSet) {
 			fs.BoolP("yes", "y", false, "do not ask for settings or for confirmation")
 			PasswordFileFlag(fs)
@@ -54,7 +54,7 @@ func PasswordFileFlag(fs *pflag.FlagSet) {
 
 func clusterFencing(ctx context.Context, c *shell.Call) error {
 	if c.Args[0] != "setup" {
-		return c.Stray(c.Args[0])
+		return c.ExtraArgError(c.Args[0])
 	}
 	return SetUpFencing(ctx, c, c.Args[1], c.Args[2:])
 }
@@ -89,7 +89,7 @@ func SetUpFencing(ctx context.Context, c *shell.Call, kindName string, settings 
 	}
 	release, err := machines.Lock(ctx, r.Nodes, func() { c.Info("waiting for another fencing setup to finish") })
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	defer release()
 	plan, err := fencesetup.Make(ctx, r)
@@ -280,12 +280,12 @@ func PasswordFromFile(c *shell.Call) (cluster.Secret, error) {
 	text, err := c.ReadInput(file)
 	password := bytes.TrimRight(text, "\r\n")
 	if err == nil && (len(password) == 0 || bytes.ContainsAny(password, "\r\n\x00")) {
-		return nil, exit.With(exit.DataErr, shell.InInput(file, errors.New("expected one line with the password")))
+		return nil, exit.With(exit.DataErr, shell.WithInputName(file, errors.New("expected one line with the password")))
 	}
 	return password, err
 }
 
-func (d fencingDialogue) Tell(line string) { d.IO.Println(display.Folded(line)) }
+func (d fencingDialogue) Print(line string) { d.IO.Println(display.Folded(line)) }
 
 func (d fencingDialogue) Ask(setting, meaning string) string {
 	prompt := d.Prompt(d.ctx)
@@ -308,5 +308,5 @@ func (d fencingDialogue) Password(login string, stored bool) (cluster.Secret, er
 	}
 	fmt.Fprintf(d.IO.Err, "Password of %s: ", login)
 	defer fmt.Fprintln(d.IO.Err)
-	return cli.Password(d.ctx, d.IO.In.(*os.File))
+	return cli.ReadPassword(d.ctx, d.IO.In.(*os.File))
 }

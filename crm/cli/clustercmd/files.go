@@ -53,7 +53,7 @@ func compareFiles(
 	r.To, _ = c.Flags.GetString("to")
 	for _, arg := range c.Args {
 		if arg == "" { // an unset variable must not stand for the working directory
-			return nil, c.Stray(arg)
+			return nil, c.ExtraArgError(arg)
 		}
 		path, err := filepath.Abs(arg)
 		if err != nil {
@@ -62,7 +62,7 @@ func compareFiles(
 		r.Paths = append(r.Paths, path)
 	}
 	all, err := samefiles.Diff(ctx, client, r)
-	return all, source.Coded(err)
+	return all, source.WithExitCode(err)
 }
 
 func clusterDiff(ctx context.Context, c *shell.Call) (answer []fileComparison, verdict error) {
@@ -82,9 +82,9 @@ func clusterDiff(ctx context.Context, c *shell.Call) (answer []fileComparison, v
 		answer = append(answer, shown)
 		switch {
 		case found.Error != "":
-			verdict = exit.With(exit.Unavailable, shell.ErrJudged)
+			verdict = exit.With(exit.Unavailable, shell.ErrStatusOnly)
 		case shown.Files != nil && verdict == nil:
-			verdict = exit.With(exit.Error, shell.ErrJudged)
+			verdict = exit.With(exit.Error, shell.ErrStatusOnly)
 		}
 	}
 	return answer, verdict
@@ -144,7 +144,7 @@ func copyFiles(ctx context.Context, c *shell.Call, client *api.Client, found sam
 	}
 	outcome, err := samefiles.Copy(ctx, client, found)
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	c.IO.Printf("Copied from %s to %s.\n", found.From, found.To)
 	for _, note := range outcome.Notes {

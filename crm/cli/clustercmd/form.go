@@ -134,7 +134,7 @@ func formSecret(c *shell.Call) (cluster.Secret, error) {
 	}
 	f, err := os.Open(file)
 	if err != nil {
-		return nil, source.Coded(err)
+		return nil, source.WithExitCode(err)
 	}
 	defer f.Close()
 	return cluster.ReadFormSecret(f)

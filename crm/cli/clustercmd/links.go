@@ -60,14 +60,14 @@ func clusterLink(ctx context.Context, c *shell.Call) (none linkAnswer, _ error) 
 		return none, err
 	}
 	if verb != "list" {
-		if err := c.NoDryRun(); err != nil {
+		if err := c.RefuseDryRun(); err != nil {
 			return none, err
 		}
 		report, err := a.ChangeLinks(ctx, cluster.LinkRequest{Addrs: addrs, Remove: verb == "remove"})
-		return linkAnswer{Done: report.Done}, source.Coded(err)
+		return linkAnswer{Done: report.Done}, source.WithExitCode(err)
 	}
 	list, err := a.Links(ctx)
-	return linkAnswer{Links: list.Links, Silent: list.Silent}, source.Coded(err)
+	return linkAnswer{Links: list.Links, Silent: list.Silent}, source.WithExitCode(err)
 }
 
 func printLinks(c *shell.Call, list linkAnswer) error {

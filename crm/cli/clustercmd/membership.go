@@ -38,7 +38,7 @@ func printReport(c *shell.Call, r cluster.Report, err error) error {
 	for _, line := range r.Done {
 		c.IO.Println(line)
 	}
-	return source.Coded(err)
+	return source.WithExitCode(err)
 }
 
 func initFlags(fs *pflag.FlagSet) {
@@ -93,7 +93,7 @@ func nodeOperand(c *shell.Call) (string, error) {
 	case 1:
 		return words[0], nil
 	}
-	return "", c.Stray(words[1])
+	return "", c.ExtraArgError(words[1])
 }
 
 func tokenFlags(fs *pflag.FlagSet) {
@@ -115,7 +115,7 @@ func printToken(ctx context.Context, c *shell.Call, valid time.Duration, quiet b
 	}
 	t, err := a.Token(ctx, cluster.TokenRequest{ValidSeconds: int(valid.Seconds())})
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	c.IO.Println(t.Token)
 	if !quiet {
@@ -194,13 +194,13 @@ func readToken(ctx context.Context, c *shell.Call) (string, error) {
 	case file != "":
 		f, err := os.Open(file)
 		if err != nil {
-			return "", source.Coded(err)
+			return "", source.WithExitCode(err)
 		}
 		defer f.Close()
 		return cluster.ReadToken(f)
 	}
 	c.IO.Printf("Token (from crm cluster token): ")
-	typed, err := cli.Password(ctx, os.Stdin)
+	typed, err := cli.ReadPassword(ctx, os.Stdin)
 	c.IO.Println()
 	if err != nil {
 		return "", fmt.Errorf("cannot read the token: %w", err)

@@ -81,7 +81,7 @@ func rebuild(dir *cluster.Dir) error {
 	recorder := events.NewRecorder(file, slog.New(slog.DiscardHandler))
 	cfg := closedStore(dir.StorePath(), dir.Identity())
 	cfg.Applied = func(a store.Applied) {
-		recorder.See(events.Applied(a))
+		recorder.Observe(events.Applied(a))
 		recorder.CatchUp()
 	}
 	if _, err := store.Recover(cfg); err != nil {

@@ -39,7 +39,7 @@ func systoledCommands() (list []*shell.Command) {
 		})
 	}
 	return append(list,
-		&shell.Command{Name: "run", Args: "COMMAND [NODE…]", Short: "Run a shell command on all nodes, or on the named nodes", Min: 1, Max: -1, Raw: true, Run: clusterRun, Complete: shell.InTurn(shell.Words(), shell.Nodes),
+		&shell.Command{Name: "run", Args: "COMMAND [NODE…]", Short: "Run a shell command on all nodes, or on the named nodes", Min: 1, Max: -1, Raw: true, Run: clusterRun, Complete: shell.ByPosition(shell.Words(), shell.Nodes),
 			Long: "Other nodes are reached over ssh, which must work without a password.", Example: `crm cluster run "df -h /"`},
 		&shell.Command{Name: "wait_for_startup", Args: "[SECONDS]", Short: "Wait until this node is online", Max: 1, Harmless: true, Run: waitForStartup})
 }

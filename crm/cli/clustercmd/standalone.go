@@ -41,7 +41,7 @@ import (
 func standaloneCommand() *shell.Command {
 	return &shell.Command{
 		Name: "standalone", Args: "show | start | stop [SERVICE] [--yes]", Min: 1, Max: 2,
-		Shows: shell.ShowsBeside(clusterStandalone, standaloneSteps),
+		Shows: shell.ShowsSeparately(clusterStandalone, standaloneSteps),
 		Short: "Show, start or stop services on this machine, while systoled is stopped",
 		Long: "The command uses the configuration that this node has stored, and without a name all its services. " +
 			"Nothing is monitored, and nothing keeps another machine from starting the same service. " +

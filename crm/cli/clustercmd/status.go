@@ -32,7 +32,7 @@ func clusterStatus(ctx context.Context, c *shell.Call) (a clusterAnswer, err err
 		return a, err
 	}
 	if a.Status, err = client.Status(ctx); err != nil {
-		return a, source.Coded(err)
+		return a, source.WithExitCode(err)
 	}
 	if adm, err := (cluster.Admin{API: client}).Status(ctx); err == nil {
 		a.Admin = &adm
@@ -134,7 +134,7 @@ func clusterTiming(ctx context.Context, c *shell.Call) (api.Timing, error) {
 		return api.Timing{}, err
 	}
 	t, err := client.Timing(ctx)
-	return t, source.Coded(err)
+	return t, source.WithExitCode(err)
 }
 
 // derivedTimes says what each time is. The names are part of the API.

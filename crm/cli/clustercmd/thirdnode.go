@@ -44,7 +44,7 @@ func warnOfThirdNode(ctx context.Context, c *shell.Call) {
 
 // dataWithThirdVote describes how a third vote would change the failover of a pair's unfenced data, or returns "".
 func dataWithThirdVote(doc *cib.CIB, now time.Time) string {
-	unfenced, set := risk.Look(doc.Configuration(), now), options.Read(doc.Configuration(), now)
+	unfenced, set := risk.FindUnfenced(doc.Configuration(), now), options.Read(doc.Configuration(), now)
 	chosen := set.UnfencedTakeover() != options.TakeoverUnchosen
 	switch {
 	case pair.MachinesIn(doc.Root(), now) == nil, unfenced.Data == nil, chosen, set.Fencing():

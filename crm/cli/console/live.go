@@ -77,7 +77,7 @@ func overviewOf(snap snapshot, now time.Time) Overview {
 	p.Failover = snap.failover
 	p.Farm = lvs.FarmText(v.Status)
 	for i := range p.Rows {
-		p.Rows[i].Moved = len(change.Made(c.Root(), p.Rows[i].ID)) > 0
+		p.Rows[i].Moved = len(change.ManualConstraints(c.Root(), p.Rows[i].ID)) > 0
 	}
 	return p
 }

@@ -5,7 +5,7 @@ import "systole/crm/cli/shell"
 // Commands returns the subcommands of crm lvs.
 func Commands() []*shell.Command {
 	return []*shell.Command{
-		{Name: "list", Args: "[-n] [--stats|--rate|-c|--timeout|--daemon|--thresholds] [-o json]", Short: "List this node's IPVS table, connections or timeouts", Flags: lvsListFlags, Shows: shell.ShowsBeside(lvsList, lvsTable),
+		{Name: "list", Args: "[-n] [--stats|--rate|-c|--timeout|--daemon|--thresholds] [-o json]", Short: "List this node's IPVS table, connections or timeouts", Flags: lvsListFlags, Shows: shell.ShowsSeparately(lvsList, lvsTable),
 			Long: "The output has the same format as ipvsadm's. Names are resolved unless -n is given.", Example: "crm lvs list -n\ncrm lvs list -n -c\ncrm lvs list -o json"},
 		{Name: "save", Args: "[-n]", Short: "Print this node's IPVS table in the format that crm lvs restore reads", Flags: numericFlag, Harmless: true, Run: lvsSave, Example: "crm lvs save -n > table"},
 		{Name: "restore", Args: "[FILE]", Short: "Load a saved IPVS table from a file or standard input", Max: 1, Run: lvsRestore, Long: "If the loaded table changes a virtual service that one of the cluster's directors manages, that director reverts the change."},

@@ -20,7 +20,7 @@ func lvsDoctorFlags(fs *pflag.FlagSet) {
 }
 
 // doctorShows prints the findings of crm lvs doctor or, with --local, this node's facts as JSON.
-func doctorShows() *shell.Showing {
+func doctorShows() *shell.Output {
 	return shell.ShowsJSONWith("local", lvsLocal, shell.Shows(lvsFindings, printFindings))
 }
 
@@ -36,9 +36,9 @@ func lvsFindings(ctx context.Context, c *shell.Call) ([]doctor.Finding, error) {
 	}
 	findings, err := doctor.Examine(ctx, doctor.Cluster(client), doctor.Directors(base.Root(), c.Now()))
 	if err == nil && len(findings) > 0 {
-		return findings, exit.With(exit.Unsatisfied, shell.ErrJudged)
+		return findings, exit.With(exit.Unsatisfied, shell.ErrStatusOnly)
 	}
-	return findings, source.Coded(err)
+	return findings, source.WithExitCode(err)
 }
 
 func printFindings(c *shell.Call, findings []doctor.Finding) error {

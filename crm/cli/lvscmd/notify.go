@@ -25,7 +25,7 @@ func lvsNotify(ctx context.Context, c *shell.Call) error {
 		var change director.Change
 		err := in.Decode(&change)
 		if errors.Is(err, io.EOF) {
-			return source.Coded(alerts.TellServers(ctx, client, r))
+			return source.WithExitCode(alerts.ReportServers(ctx, client, r))
 		}
 		if err == nil && (change.Service == "" || change.Time.IsZero()) {
 			err = errors.New("the key \"time\" or \"service\" is missing")

@@ -57,7 +57,7 @@ func clusterDirectors(ctx context.Context, c *shell.Call) ([]directorStatus, err
 		for _, s := range n.Silent {
 			c.Warn("director %s on %s is not responding: %s", display.OneLine(s.Resource), where, display.OneLine(s.Why))
 			if i == 0 {
-				err = exit.With(exit.NotRunning, shell.ErrJudged)
+				err = exit.With(exit.NotRunning, shell.ErrStatusOnly)
 			}
 		}
 		for _, d := range n.Directors {

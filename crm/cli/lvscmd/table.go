@@ -52,7 +52,7 @@ func runIPVSAdm(ctx context.Context, c *shell.Call, in io.Reader, args ...string
 	stdio := *c.IO
 	stdio.Name, stdio.In = "crm lvs", in
 	if code := ipvsadm.OnThisNode(ctx).Run(&stdio, args); code != 0 {
-		return exit.With(ipvsadm.CRMExit(code), shell.ErrTold)
+		return exit.With(ipvsadm.CRMExit(code), shell.ErrReported)
 	}
 	return nil
 }

@@ -78,7 +78,7 @@ func lvsFeed(ctx context.Context, c *shell.Call) error {
 	}
 	for _, err := range client.Watch(ctx, 0) {
 		if err != nil {
-			return source.Coded(err)
+			return source.WithExitCode(err)
 		}
 		if err := printIfChanged(); err != nil {
 			return err

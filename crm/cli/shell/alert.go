@@ -19,7 +19,7 @@ func alertCommands() []*Command {
 
 // alertTest asks the daemon to send a test event, because only the daemon has the secrets and the privileges.
 func alertTest(ctx context.Context, c *Call) ([]alerts.Outcome, error) {
-	if err := c.NoDryRun(); err != nil {
+	if err := c.RefuseDryRun(); err != nil {
 		return nil, err
 	}
 	client, err := c.Source.Client()
@@ -32,13 +32,13 @@ func alertTest(ctx context.Context, c *Call) ([]alerts.Outcome, error) {
 	}
 	outcomes, err := alerts.Test(ctx, client, id)
 	if err != nil {
-		return nil, source.Coded(err)
+		return nil, source.WithExitCode(err)
 	}
 	if len(outcomes) == 0 {
 		return nil, exit.Errorf(exit.NoSuch, "no alerts are configured; see crm help configure alert")
 	}
 	if slices.ContainsFunc(outcomes, func(o alerts.Outcome) bool { return o.Error != "" }) {
-		return outcomes, exit.With(exit.Error, ErrJudged)
+		return outcomes, exit.With(exit.Error, ErrStatusOnly)
 	}
 	return outcomes, nil
 }

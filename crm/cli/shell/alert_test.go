@@ -65,7 +65,7 @@ func (a *alerting) serve(t *testing.T) func(input string, args ...string) (statu
 	mux := http.NewServeMux()
 	mux.Handle(secret.AdminPrefix, secrets.AdminHandler())
 	mux.Handle(alerts.AdminPrefix, alerts.Trial{Node: "a", Cluster: "c", CIB: func() *cib.CIB { return a.now }, Deliver: a.deliver}.Handler())
-	mux.Handle(alerts.ServersPath, alerts.Servers{Node: "a", Tell: func(e alerts.Event) { a.notified = append(a.notified, e.Resource+": "+e.Text()) }}.Handler())
+	mux.Handle(alerts.ServersPath, alerts.Servers{Node: "a", Notify: func(e alerts.Event) { a.notified = append(a.notified, e.Resource+": "+e.Text()) }}.Handler())
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)
 	if err != nil {

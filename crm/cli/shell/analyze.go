@@ -54,7 +54,7 @@ func analyzeFailures(ctx context.Context, c *Call) (report analyze.Report, err e
 	report = study.Report(outcomes, except)
 	c.WarnIfUnfenced(root.Child("configuration")) // without fencing, the scheduler assumes that a lost node has stopped
 	if report.Stopping > 0 {
-		return report, exit.With(exit.Unsatisfied, ErrJudged)
+		return report, exit.With(exit.Unsatisfied, ErrStatusOnly)
 	}
 	return report, nil
 }

@@ -52,7 +52,7 @@ func (sh *Shell) await(ctx context.Context, src *source.Source, before *cib.Elem
 
 // runAndAwait runs do, a change that bypasses [Shell.store], and then calls [Shell.await]. It refuses --dry-run.
 func (sh *Shell) runAndAwait(ctx context.Context, do func() error, goals ...goal) error {
-	if err := sh.NoDryRun(); err != nil {
+	if err := sh.RefuseDryRun(); err != nil {
 		return err
 	}
 	if !sh.waits(sh.Source) {
@@ -86,7 +86,7 @@ func waitIdle(ctx context.Context, src *source.Source) error {
 	s, err := client.Settle(ctx, 0)
 	switch {
 	case err != nil:
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	case !s.Settled:
 		return exit.Errorf(exit.Timeout, "the cluster is still busy with %s", strings.Join(s.Pending, ", "))
 	}

@@ -25,7 +25,7 @@ type Call struct {
 }
 
 // ExtraArgError returns the usage error for an argument that the command does not take.
-func (c *Call) Stray(word string) error {
+func (c *Call) ExtraArgError(word string) error {
 	return exit.Errorf(exit.Usage, "unexpected argument %q; usage: %s", word, c.Usage)
 }
 
@@ -44,7 +44,7 @@ func (sh *Shell) Force() bool { return sh.opts.force }
 func (sh *Shell) DryRun() bool { return sh.opts.dryRun }
 
 // RefuseDryRun returns an error under --dry-run. Commands call it before an action that cannot be previewed.
-func (sh *Shell) NoDryRun() error {
+func (sh *Shell) RefuseDryRun() error {
 	if sh.opts.dryRun {
 		return exit.Errorf(exit.Usage, "the effect of this command cannot be previewed; nothing was done")
 	}
@@ -63,7 +63,7 @@ func (c *Call) ReadInput(file string) ([]byte, error) {
 }
 
 // WithInputName prefixes each line of err with the name of the input file. It returns nil for a nil error.
-func InInput(file string, err error) error {
+func WithInputName(file string, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -65,7 +65,7 @@ func cibNew(ctx context.Context, c *Call) error {
 		}
 	}
 	if err := os.MkdirAll(filepath.Dir(p.Path), 0o750); err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	if err := source.WriteFile(p.Path, []byte(doc.String())); err != nil {
 		return err
@@ -172,7 +172,7 @@ func cibDelete(ctx context.Context, c *Call) error {
 		return exit.Errorf(exit.Unsafe, "the shadow CIB %q is in use; first switch to another CIB with \"cib use\"", p.Name)
 	}
 	if err := os.Remove(p.Path); err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	c.Info("%s shadow CIB deleted", p.Name)
 	return nil
@@ -198,7 +198,7 @@ func cibDiff(ctx context.Context, c *Call) ([]difference, error) {
 func cibList(ctx context.Context, c *Call) (names []string, err error) {
 	entries, err := os.ReadDir(source.ShadowDir(c.IO.Getenv))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, source.Coded(err)
+		return nil, source.WithExitCode(err)
 	}
 	for _, e := range entries {
 		if name, ok := strings.CutPrefix(e.Name(), "shadow."); ok {
@@ -218,7 +218,7 @@ func cibImport(ctx context.Context, c *Call) error {
 		return err
 	}
 	if _, err := cib.ParseCIB(doc); err != nil {
-		return exit.With(exit.DataErr, InInput(c.Args[0], err))
+		return exit.With(exit.DataErr, WithInputName(c.Args[0], err))
 	}
 	name := strings.TrimSuffix(strings.TrimSuffix(strings.TrimSuffix(filepath.Base(c.Args[0]), ".bz2"), ".gz"), ".xml")
 	if len(c.Args) > 1 {
@@ -226,7 +226,7 @@ func cibImport(ctx context.Context, c *Call) error {
 	}
 	p := c.shadow(name)
 	if err := os.MkdirAll(filepath.Dir(p.Path), 0o750); err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	if err := source.WriteFile(p.Path, doc); err != nil {
 		return err

@@ -36,7 +36,7 @@ type Command struct {
 	// Run returns an error with an [exit.Code]. The shell prints it, and ends with that status.
 	Run func(ctx context.Context, c *Call) error
 	// Shows replaces Run in a command that prints a result, and adds the option -o json.
-	Shows    *Showing
+	Shows    *Output
 	Complete Completer
 
 	Sub    []*Command
@@ -147,13 +147,13 @@ func (c *Command) parse(sh *Shell, s clitext.Statement, args []string) (*Call, e
 	case len(args) < c.Min:
 		return nil, exit.Errorf(exit.Usage, "an argument is missing; usage: %s", c.usage())
 	case c.Max >= 0 && len(args) > c.Max:
-		return nil, cmp.Or(c.crmshOnlyError(args[0]), call.Stray(args[c.Max]))
+		return nil, cmp.Or(c.crmshOnlyError(args[0]), call.ExtraArgError(args[c.Max]))
 	}
 	if dry {
 		sh.opts.dryRun = true
 	}
 	if !c.Changes && !c.Harmless && c.Shows == nil {
-		return call, sh.NoDryRun()
+		return call, sh.RefuseDryRun()
 	}
 	return call, nil
 }

@@ -16,7 +16,7 @@ import (
 type Completer func(ctx context.Context, sh *Shell, before []string) []string
 
 // ByPosition completes the nth argument with the nth completer; the last completer repeats.
-func InTurn(each ...Completer) Completer {
+func ByPosition(each ...Completer) Completer {
 	return func(ctx context.Context, sh *Shell, before []string) []string {
 		return each[min(len(before), len(each)-1)](ctx, sh, before)
 	}
@@ -101,15 +101,15 @@ func completeObject(keyword string) Completer {
 	case "op_defaults":
 		return func(context.Context, *Shell, []string) []string { return withEqualsSign(options.OperationAttributes()) }
 	case "group", "clone", "ms", "tag", "monitor", "rsc_ticket":
-		return InTurn(Words(), Resources)
+		return ByPosition(Words(), Resources)
 	case "location":
-		return InTurn(Words(), Resources, Words("inf:", "-inf:", "rule", "role=", "resource-discovery="), Nodes)
+		return ByPosition(Words(), Resources, Words("inf:", "-inf:", "rule", "role=", "resource-discovery="), Nodes)
 	case "colocation":
-		return InTurn(Words(), Words("inf:", "-inf:"), Resources)
+		return ByPosition(Words(), Words("inf:", "-inf:"), Resources)
 	case "order":
-		return InTurn(Words(), Words("Mandatory:", "Optional:", "Serialize:"), Resources)
+		return ByPosition(Words(), Words("Mandatory:", "Optional:", "Serialize:"), Resources)
 	case "node":
-		return InTurn(Nodes, Words("attributes", "utilization"))
+		return ByPosition(Nodes, Words("attributes", "utilization"))
 	}
 	return Words()
 }

@@ -84,7 +84,7 @@ func configureSave(ctx context.Context, c *Call) error {
 		c.IO.Printf("%s", text)
 		return nil
 	}
-	if err := c.NoDryRun(); err != nil {
+	if err := c.RefuseDryRun(); err != nil {
 		return err
 	}
 	return source.WriteFile(file, []byte(text))
@@ -111,18 +111,18 @@ func configureLoad(ctx context.Context, c *Call) error {
 		return err
 	}
 	if len(bytes.TrimSpace(doc)) == 0 || mode != clitext.LoadUpdate && clitext.Blank(string(doc)) {
-		return exit.With(exit.DataErr, InInput(args[1], errors.New("the input defines no objects, so nothing was loaded; to delete the configuration, use crm configure erase")))
+		return exit.With(exit.DataErr, WithInputName(args[1], errors.New("the input defines no objects, so nothing was loaded; to delete the configuration, use crm configure erase")))
 	}
 	e, err := c.openEdit(ctx)
 	if err != nil {
 		return err
 	}
 	if asXML || strings.HasPrefix(strings.TrimSpace(string(doc)), "<") {
-		return exit.With(exit.DataErr, InInput(args[1], c.loadXML(e, doc, mode)))
+		return exit.With(exit.DataErr, WithInputName(args[1], c.loadXML(e, doc, mode)))
 	}
 	before := e.root()
 	if err := e.draft.Load(string(doc), mode); err != nil {
-		return exit.With(exit.DataErr, InInput(args[1], err))
+		return exit.With(exit.DataErr, WithInputName(args[1], err))
 	}
 	if mode == clitext.LoadUpdate && hasKeepOptions(string(doc)) {
 		c.keepClusterOptions(e, before)

@@ -52,7 +52,7 @@ func consoleAccounts(ctx context.Context, c *Call) (all []consoleAccount, _ erro
 	}
 	listed, err := secret.Admin{API: client}.List(ctx, secret.Accounts)
 	if err != nil {
-		return nil, source.Coded(err)
+		return nil, source.WithExitCode(err)
 	}
 	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
@@ -95,11 +95,11 @@ func consolePasswd(ctx context.Context, c *Call) error {
 		}
 	}
 	late, err := secret.Admin{API: client}.Set(ctx, change)
-	if exit.Of(source.Coded(err)) == exit.NoSuch {
+	if exit.Of(source.WithExitCode(err)) == exit.NoSuch {
 		return exit.Errorf(exit.NoSuch, "the console has no account %q", name)
 	}
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	if len(late.Late) > 0 {
 		c.Warn("%s", late)
@@ -132,7 +132,7 @@ func (c *Call) newPassword(ctx context.Context, name string) ([]byte, error) {
 	for i, question := range []string{"New password for " + name + ": ", "Retype the password: "} {
 		fmt.Fprint(c.IO.Err, question)
 		var err error
-		typed[i], err = cli.Password(ctx, f)
+		typed[i], err = cli.ReadPassword(ctx, f)
 		fmt.Fprintln(c.IO.Err)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the password: %w", err)

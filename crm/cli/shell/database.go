@@ -27,7 +27,7 @@ func databaseCommands() []*Command {
 				"Only root may run the command. The exit status is 1 if tables differ, and 69 if some could not be compared."},
 		{Name: "rebuild", Args: "RESOURCE NODE [--yes]", Short: "Replace a replica's data with a copy of the primary's, keeping the old files", Min: 2, Max: 2,
 			Flags: func(fs *pflag.FlagSet) { fs.BoolP("yes", "y", false, "do not ask for confirmation") },
-			Run:   databaseRebuild, Complete: InTurn(Resources, Nodes), Example: "crm database rebuild db b",
+			Run:   databaseRebuild, Complete: ByPosition(Resources, Nodes), Example: "crm database rebuild db b",
 			Long: "The primary stays in service. The command checks for room, shows the progress, and returns when the replica can take over. " +
 				"If the server does not start on the copy, the old files return. " +
 				"If you interrupt the command, the copy goes on; run it again to follow it. Only root may run it."},
@@ -41,14 +41,14 @@ func databaseCompare(ctx context.Context, c *Call) (all []mysql.Comparison, verd
 	}
 	all, err = database.Ask[[]mysql.Comparison](ctx, client, database.Command{Task: mysql.TaskCompare, Resource: c.Args[0]})
 	if err != nil {
-		return nil, source.Coded(err)
+		return nil, source.WithExitCode(err)
 	}
 	for _, found := range all {
 		if len(found.Different) > 0 {
-			return all, exit.With(exit.Error, ErrJudged)
+			return all, exit.With(exit.Error, ErrStatusOnly)
 		}
 		if found.Error != "" || len(found.Skipped) > 0 {
-			verdict = exit.With(exit.Unavailable, ErrJudged)
+			verdict = exit.With(exit.Unavailable, ErrStatusOnly)
 		}
 	}
 	return all, verdict
@@ -84,7 +84,7 @@ func databaseRebuild(ctx context.Context, c *Call) error {
 	}
 	r := rebuilding{Call: c, client: client, resource: c.Args[0], node: c.Args[1]}
 	if r.node == "" {
-		return c.Stray(r.node)
+		return c.ExtraArgError(r.node)
 	}
 	if err := c.checkNames(ctx, r.resource, r.node); err != nil {
 		return err
@@ -110,7 +110,7 @@ func (r rebuilding) String() string { return r.resource + " on " + r.node }
 func (r rebuilding) request(ctx context.Context, task mysql.Task) (mysql.Seeding, error) {
 	now, err := database.Ask[mysql.Seeding](ctx, r.client, database.Command{Task: task, Resource: r.resource, Node: r.node})
 	if err != nil {
-		return now, fmt.Errorf("cannot rebuild %v: %w", r, source.Coded(err))
+		return now, fmt.Errorf("cannot rebuild %v: %w", r, source.WithExitCode(err))
 	}
 	return now, nil
 }
@@ -159,5 +159,5 @@ func (r rebuilding) reportStage(ctx context.Context, now mysql.Seeding) error {
 		return nil
 	}
 	_, err := r.client.Resource(ctx, api.ResourceRequest{Verb: api.ResourceCleanup, Resource: r.resource, Node: r.node}) // a replica that failed to rejoin stays stopped until then
-	return source.Coded(err)
+	return source.WithExitCode(err)
 }

@@ -25,7 +25,7 @@ func (c *Call) Directors(ctx context.Context) (nodes []api.NodeDirectors, localO
 		case refused != nil && refused.Code == api.CodeSoftware: // an older daemon answers 404
 			localOnly = "only the directors on this node were queried: the running daemon is from an older release"
 		default:
-			return nodes, "", source.Coded(err)
+			return nodes, "", source.WithExitCode(err)
 		}
 	}
 	return []api.NodeDirectors{directors.Look(ctx, c.IO.Getenv("HA_RSCTMP"))}, localOnly, nil

@@ -87,10 +87,10 @@ func (sh *Shell) commit(ctx context.Context, force bool) error {
 	if err != nil {
 		switch {
 		case force:
-			sh.Complain(err)
+			sh.PrintError(err)
 			sh.Info("commit forced")
 		case sh.isInteractive:
-			sh.Complain(err)
+			sh.PrintError(err)
 			if answer := sh.ask("Commit anyway (y/n)? "); answer != "y" && answer != "yes" {
 				return exit.With(exit.Of(err), errNotCommitted)
 			}

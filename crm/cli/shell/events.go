@@ -51,7 +51,7 @@ func historyEvents(ctx context.Context, c *Call) ([]api.HistoryEvent, error) {
 	}
 	events, err := client.Events(ctx, q)
 	if err != nil {
-		return nil, source.Coded(err)
+		return nil, source.WithExitCode(err)
 	}
 	slices.SortStableFunc(events, func(a, b api.HistoryEvent) int { return a.Time.Compare(b.Time) })
 	if len(events) == 0 {

@@ -216,13 +216,13 @@ func (c *Call) savedInput(ctx context.Context, number int) (*cib.Element, time.T
 	}
 	files, err := client.Inputs(ctx)
 	if err != nil {
-		return nil, time.Time{}, source.Coded(err)
+		return nil, time.Time{}, source.WithExitCode(err)
 	}
 	for _, f := range files {
 		if strings.HasSuffix(f.Name, "-"+strconv.Itoa(number)) {
 			doc, err := client.Input(ctx, f.Name)
 			if err != nil {
-				return nil, time.Time{}, source.Coded(err)
+				return nil, time.Time{}, source.WithExitCode(err)
 			}
 			return parseSchedulerInput(doc, f.Time)
 		}

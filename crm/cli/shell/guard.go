@@ -64,7 +64,7 @@ func refuseMemberRemoval(ctx context.Context, live *source.Source, nodes []strin
 	}
 	st, err := client.Status(ctx)
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	for _, n := range st.Nodes {
 		if slices.Contains(nodes, n.Name) {

@@ -98,7 +98,7 @@ func clusterHealth(ctx context.Context, c *Call) (healthAnswer, error) {
 	case a.State == "OK":
 		return a, nil
 	}
-	return a, exit.With(exit.Code(slices.Index(healthStates, a.State)), ErrJudged)
+	return a, exit.With(exit.Code(slices.Index(healthStates, a.State)), ErrStatusOnly)
 }
 
 // awaitForecast fetches the failover forecast. With mayWait it polls briefly while a condition is unknown, as just
@@ -303,7 +303,7 @@ func (c *Call) screen() (layout incident.Layout, height int) {
 
 // PrintProblems prints the daemon's warnings that no problem repeats, and then the incidents, the worst last. Only
 // critical incidents go to standard output, because scripts search it for the names of resources.
-func (c *Call) TellProblems(all []problem.Problem, warnings []string) {
+func (c *Call) PrintProblems(all []problem.Problem, warnings []string) {
 	layout, height := c.screen()
 	for _, w := range problem.Unquoted(all, warnings) {
 		fmt.Fprint(c.IO.Err, layout.Wrap("", "WARNING: "+w))

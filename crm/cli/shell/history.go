@@ -23,7 +23,7 @@ func configureHistory(ctx context.Context, c *Call) ([]api.Change, error) {
 		return nil, err
 	}
 	changes, err := client.History(ctx)
-	return changes, source.Coded(err)
+	return changes, source.WithExitCode(err)
 }
 
 func printHistory(c *Call, changes []api.Change) error {
@@ -51,7 +51,7 @@ func (sh *Shell) atVersion(ctx context.Context, version string) (*clitext.Draft,
 	}
 	reply, err := client.HistoryShow(ctx, version)
 	if err != nil {
-		return nil, source.Coded(err)
+		return nil, source.WithExitCode(err)
 	}
 	conf, err := cib.Parse([]byte(reply.XML))
 	if err != nil {

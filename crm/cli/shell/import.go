@@ -73,7 +73,7 @@ func importWith(read func(*Call) (importer.Result, error)) func(context.Context,
 		if load && output != "" {
 			return exit.Errorf(exit.Usage, "--load and -o are mutually exclusive; to review the configuration first, write it to a file with -o, then load the file with crm -f")
 		}
-		if err := c.NoDryRun(); err != nil && output != "" {
+		if err := c.RefuseDryRun(); err != nil && output != "" {
 			return err
 		}
 		r, err := readCancelable(ctx, func() (importer.Result, error) { return read(c) })

@@ -72,15 +72,15 @@ func (sh *Shell) prompted(line *liner.State) (string, error) {
 func (sh *Shell) typedLine(ctx context.Context, text string) {
 	statements, err := clitext.Statements(text)
 	if err != nil {
-		sh.Complain(err)
+		sh.PrintError(err)
 		return
 	}
 	for _, s := range statements {
-		if err := sh.run(ctx, s); err != nil && !errors.Is(err, ErrTold) {
+		if err := sh.run(ctx, s); err != nil && !errors.Is(err, ErrReported) {
 			if e, ok := errors.AsType[*clitext.SyntaxError](err); ok {
 				e.Line = 0 // a line number would be noise
 			}
-			sh.Complain(err)
+			sh.PrintError(err)
 		}
 	}
 }

@@ -60,7 +60,7 @@ func (c *Call) fetchSnapshot(ctx context.Context) (*monitor.Snapshot, error) {
 	f := &monitor.Snapshot{Board: v.Board(), Calm: health.Calm(v.Status), Weights: lvs.Weights(v.Status.Source, v.Updated)}
 	f.Farm = lvs.FarmText(v.Status)
 	if f.Status, err = client.Status(ctx); err != nil {
-		return nil, errors.New(source.Message(source.Coded(err)))
+		return nil, errors.New(source.Message(source.WithExitCode(err)))
 	}
 	if f.Problems, err = c.Source.Problems(ctx); err != nil {
 		return nil, errors.New(source.Message(err))
@@ -106,7 +106,7 @@ func (c *Call) recentEvents(ctx context.Context) (string, error) {
 	}
 	events, err := client.Events(ctx, api.EventQuery{Last: eventsShown})
 	if err != nil {
-		return "", errors.New(source.Message(source.Coded(err)))
+		return "", errors.New(source.Message(source.WithExitCode(err)))
 	}
 	var b strings.Builder
 	for _, e := range slices.Backward(events) {

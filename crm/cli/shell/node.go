@@ -357,7 +357,7 @@ func nodeFence(ctx context.Context, c *Call) error {
 
 // fencePeer runs the fence devices directly, because the scheduler fences nothing while a pair is split.
 func (c *Call) fencePeer(ctx context.Context, before *cib.Element) error {
-	if err := c.NoDryRun(); err != nil {
+	if err := c.RefuseDryRun(); err != nil {
 		return err
 	}
 	option := "--reboot"
@@ -409,7 +409,7 @@ func nodeClearstate(ctx context.Context, c *Call) error {
 	}
 	st, err := client.Status(ctx)
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	for _, n := range st.Nodes {
 		if n.Name != c.Args[0] {
@@ -418,7 +418,7 @@ func nodeClearstate(ctx context.Context, c *Call) error {
 		if n.Online {
 			return c.runAndAwait(ctx, func() error {
 				_, err := client.Resource(ctx, api.ResourceRequest{Verb: api.ResourceRefresh, Node: n.Name})
-				return source.Coded(err)
+				return source.WithExitCode(err)
 			})
 		}
 		if !c.opts.force && c.ask("Is "+n.Name+" really down? If it is still running resources, data will be corrupted. (y/n) ") != "y" {
@@ -427,7 +427,7 @@ func nodeClearstate(ctx context.Context, c *Call) error {
 		if st.Pair != nil { // stonith_admin also warns of the remaining risk
 			return c.runToolAndAwait(ctx, "stonith_admin", tools.StonithAdmin, "--confirm", n.Name)
 		}
-		return c.runAndAwait(ctx, func() error { return source.Coded(client.ConfirmFence(ctx, n.Name)) })
+		return c.runAndAwait(ctx, func() error { return source.WithExitCode(client.ConfirmFence(ctx, n.Name)) })
 	}
 	return exit.Errorf(exit.NoSuch, "there is no node %q", c.Args[0])
 }
@@ -451,7 +451,7 @@ func nodeDelete(ctx context.Context, c *Call) error {
 			}
 			err = c.runAndAwait(ctx, func() error {
 				_, err := cluster.Admin{API: client}.Remove(ctx, cluster.RemoveRequest{Node: name, Force: c.opts.force})
-				return source.Coded(err)
+				return source.WithExitCode(err)
 			})
 			if err != nil {
 				return err

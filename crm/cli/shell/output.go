@@ -17,7 +17,7 @@ import (
 
 // Output is how a command prints its result: as text, or as JSON with -o json. A command makes one with [Shows] or
 // [ShowsSeparately], for [Command.Shows].
-type Showing struct {
+type Output struct {
 	resultType reflect.Type                              // the JSON reference in the manual is generated from it
 	text       func(context.Context, *Call) error        // prints the text form
 	query      func(context.Context, *Call) (any, error) // returns the result for JSON
@@ -25,10 +25,10 @@ type Showing struct {
 
 // Shows makes an Output from a query and a function that prints its result as text. If the query returns
 // [ErrStatusOnly], the result is still printed, and the command exits with the error's status.
-func Shows[T any](query func(context.Context, *Call) (T, error), print func(*Call, T) error) *Showing {
-	return ShowsBeside(func(ctx context.Context, c *Call) error {
+func Shows[T any](query func(context.Context, *Call) (T, error), print func(*Call, T) error) *Output {
+	return ShowsSeparately(func(ctx context.Context, c *Call) error {
 		answer, err := query(ctx, c)
-		if err != nil && !errors.Is(err, ErrJudged) {
+		if err != nil && !errors.Is(err, ErrStatusOnly) {
 			return err
 		}
 		return errors.Join(print(c, answer), err)
@@ -36,17 +36,17 @@ func Shows[T any](query func(context.Context, *Call) (T, error), print func(*Cal
 }
 
 // ErrStatusOnly accompanies a valid result that calls for a non-zero exit status. No error message is printed.
-var ErrJudged = fmt.Errorf("%w", ErrTold)
+var ErrStatusOnly = fmt.Errorf("%w", ErrReported)
 
 // ShowsSeparately makes an Output whose text is not derived from the query's result, as when a tool prints it.
-func ShowsBeside[T any](text func(context.Context, *Call) error, query func(context.Context, *Call) (T, error)) *Showing {
-	return &Showing{resultType: reflect.TypeFor[T](), text: text, query: func(ctx context.Context, c *Call) (any, error) { return query(ctx, c) }}
+func ShowsSeparately[T any](text func(context.Context, *Call) error, query func(context.Context, *Call) (T, error)) *Output {
+	return &Output{resultType: reflect.TypeFor[T](), text: text, query: func(ctx context.Context, c *Call) (any, error) { return query(ctx, c) }}
 }
 
 // ShowsJSONWith returns usual, except that the boolean flag selects another query, whose result is always printed as JSON.
-func ShowsJSONWith[T any](flag string, query func(context.Context, *Call) (T, error), usual *Showing) *Showing {
+func ShowsJSONWith[T any](flag string, query func(context.Context, *Call) (T, error), usual *Output) *Output {
 	flagged := func(c *Call) bool { yes, _ := c.Flags.GetBool(flag); return yes }
-	return &Showing{
+	return &Output{
 		resultType: usual.resultType,
 		text: func(ctx context.Context, c *Call) error {
 			if !flagged(c) {
@@ -104,7 +104,7 @@ func Answers(root *Command) map[string]reflect.Type {
 	return all
 }
 
-func (s *Showing) run(ctx context.Context, c *Call) error {
+func (s *Output) run(ctx context.Context, c *Call) error {
 	switch o, _ := c.Flags.GetString("output"); o {
 	case "text":
 		return s.text(ctx, c)
@@ -113,7 +113,7 @@ func (s *Showing) run(ctx context.Context, c *Call) error {
 		return exit.Errorf(exit.Usage, "--output must be text or json, not %q", o)
 	}
 	answer, err := s.query(ctx, c)
-	if err != nil && !errors.Is(err, ErrJudged) {
+	if err != nil && !errors.Is(err, ErrStatusOnly) {
 		return err
 	}
 	return errors.Join(c.printJSON(answer), err)

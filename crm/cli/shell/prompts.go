@@ -39,7 +39,7 @@ func (c *Call) Prompt(ctx context.Context) func(question string) (string, error)
 	}
 	return func(question string) (string, error) {
 		fmt.Fprint(c.IO.Err, question)
-		line, err := cli.Line(ctx, c.IO.In.(*os.File))
+		line, err := cli.ReadLine(ctx, c.IO.In.(*os.File))
 		if err != nil {
 			fmt.Fprintln(c.IO.Err)
 		}
@@ -53,7 +53,7 @@ func (sh *Shell) Declines(question string) bool { return sh.isInteractive && sh.
 // AskTerminal asks on the terminal even for a single command. The caller checks [Shell.OnTerminal] first.
 func (sh *Shell) AskTerminal(ctx context.Context, text string) string {
 	sh.IO.Printf("%s", text)
-	line, err := cli.Line(ctx, sh.IO.In.(*os.File))
+	line, err := cli.ReadLine(ctx, sh.IO.In.(*os.File))
 	if err != nil {
 		return ""
 	}

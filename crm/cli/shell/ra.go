@@ -230,7 +230,7 @@ func raValidate(ctx context.Context, c *Call) error {
 	}
 	reply, err := client.Force(ctx, api.ForceRequest{Agent: id.String(), Action: "validate-all", Params: params})
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	c.IO.Printf("%s", reply.Output)
 	if reply.Code != 0 {

@@ -33,7 +33,7 @@ func resourceReload(ctx context.Context, c *Call) error {
 	reloaded := false
 	for _, t := range targets {
 		_, err := client.Resource(ctx, api.ResourceRequest{Verb: api.ResourceReload, Resource: t.Resource, Node: t.Node})
-		err = source.Coded(err)
+		err = source.WithExitCode(err)
 		switch {
 		case err == nil:
 			reloaded = true

@@ -35,7 +35,7 @@ func relocate(ctx context.Context, c *Call, ban bool) error {
 		case r.Lifetime == "":
 			r.Lifetime = a
 		default:
-			return c.Stray(a)
+			return c.ExtraArgError(a)
 		}
 	}
 	var done change.Relocated
@@ -124,7 +124,7 @@ func resourceClear(ctx context.Context, c *Call) error {
 			if _, err := mustExist(root, id); err != nil {
 				return nil, err
 			}
-			next, removed := change.Clear(root, change.Cleared{Resource: id, Node: node})
+			next, removed := change.Clear(root, change.ClearFilter{Resource: id, Node: node})
 			root, ids = next, append(ids, removed...)
 		}
 		return root, nil

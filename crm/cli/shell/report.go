@@ -105,7 +105,7 @@ func makeReport(ctx context.Context, c *Call) error {
 	}
 	st, err := client.Status(ctx)
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	nodes, err := c.reportNodes(st)
 	if err != nil {
@@ -127,7 +127,7 @@ func makeReport(ctx context.Context, c *Call) error {
 		return body, err
 	}, span, c.Now())
 	if err == nil && nodesWithData(parts) == 0 {
-		err = source.Coded(refused)
+		err = source.WithExitCode(refused)
 	}
 	if err = errors.Join(err, out.Close()); err != nil {
 		return errors.Join(err, os.Remove(file))

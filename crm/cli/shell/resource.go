@@ -42,7 +42,7 @@ func resourceCleanup(option string) func(context.Context, *Call) error {
 			options = append(options, "--force")
 		}
 		if len(rest) > 2 {
-			return c.Stray(rest[2])
+			return c.ExtraArgError(rest[2])
 		}
 		ids, do, err := c.forEach(ctx, rest, options...)
 		if err != nil {
@@ -214,7 +214,7 @@ func (c *Call) setFailcount(ctx context.Context, rsc, node, value string, op []s
 	}
 	attrs, err := client.Attrs(ctx, node, "")
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	var found []string
 	for _, a := range attrs {
@@ -242,7 +242,7 @@ func (c *Call) setFailcount(ctx context.Context, rsc, node, value string, op []s
 	default:
 		return exit.Errorf(exit.Multiple, "fail counts are kept per operation, and resource %s has several fail counts on node %s (%s); to select one, add the operation and its interval in seconds at the end of the command", rsc, node, strings.Join(found, ", "))
 	}
-	return source.Coded(client.UpdateAttr(ctx, api.AttrUpdate{Node: node, Name: name, Value: &value}))
+	return source.WithExitCode(client.UpdateAttr(ctx, api.AttrUpdate{Node: node, Name: name, Value: &value}))
 }
 
 func resourceRestart(ctx context.Context, c *Call) error {

@@ -121,7 +121,7 @@ func findings(found []verify.Finding) ([]finding, error) {
 		all = append(all, finding{f.Severity.String(), f.Object, f.Msg})
 	}
 	if err := verify.Error(found); err != nil {
-		return all, exit.With(exit.Of(err), ErrJudged)
+		return all, exit.With(exit.Of(err), ErrStatusOnly)
 	}
 	return all, nil
 }
@@ -217,8 +217,8 @@ func scoresAnswer(ctx context.Context, c *Call) ([]allocation, error) {
 
 // attributeOutput makes the output of a command of the form ITEM {set|delete|show} NAME. Only "show" has a JSON result,
 // which is parsed from what text prints.
-func attributeOutput(text func(context.Context, *Call) error) *Showing {
-	return ShowsBeside(text, func(ctx context.Context, c *Call) (namedValue, error) {
+func attributeOutput(text func(context.Context, *Call) error) *Output {
+	return ShowsSeparately(text, func(ctx context.Context, c *Call) (namedValue, error) {
 		if c.Args[1] != "show" {
 			return namedValue{}, exit.Errorf(exit.Usage, "only the show command supports JSON output; omit -o json")
 		}

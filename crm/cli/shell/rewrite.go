@@ -48,7 +48,7 @@ func configureEdit(ctx context.Context, c *Call) error {
 			c.infoEach(notes)
 			return nil
 		}
-		c.Complain(err)
+		c.PrintError(err)
 		if answer := c.ask("Edit again (y/n)? "); answer != "y" && answer != "yes" {
 			return exit.Errorf(exit.Usage, "the edit was discarded")
 		}

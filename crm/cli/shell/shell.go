@@ -141,14 +141,14 @@ func (sh *Shell) exitStatus(err error) int {
 	if err == nil {
 		return 0
 	}
-	if !errors.Is(err, ErrTold) {
-		sh.Complain(err)
+	if !errors.Is(err, ErrReported) {
+		sh.PrintError(err)
 	}
 	return int(exit.Of(err))
 }
 
 // PrintError prints each line of err on standard error, with the prefix "ERROR: ".
-func (sh *Shell) Complain(err error) {
+func (sh *Shell) PrintError(err error) {
 	for line := range strings.Lines(err.Error()) {
 		fmt.Fprintf(sh.IO.Err, "ERROR: %s\n", display.Lines(plaintext.Clipped(strings.TrimRight(line, "\n"))))
 	}
@@ -240,7 +240,7 @@ func withPosition(err error, name string, line int) error {
 	if name != "" {
 		where = name + ": " + where
 	}
-	if where == "" || errors.Is(err, ErrTold) {
+	if where == "" || errors.Is(err, ErrReported) {
 		return err
 	}
 	return exit.With(exit.Of(err), fmt.Errorf("%s%w", where, err))

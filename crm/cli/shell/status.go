@@ -46,7 +46,7 @@ func showStatus(ctx context.Context, c *Call) error {
 	}
 	st, _ := daemon.Status() // the status itself has been shown
 	all, _ := daemon.Problems()
-	c.TellProblems(all, statusWarnings(st))
+	c.PrintProblems(all, statusWarnings(st))
 	if c.IO.Terminal && len(all) == 0 && daemon.Verdict != "" { // the first line may have scrolled away
 		c.IO.Printf("\n%s\n", daemon.Verdict)
 	}
@@ -71,7 +71,7 @@ func (sh *Shell) DaemonStatus(ctx context.Context) (api.Status, error) {
 		return api.Status{}, err
 	}
 	st, err := client.Status(ctx)
-	return st, source.Coded(err)
+	return st, source.WithExitCode(err)
 }
 
 // isMachineFormat reports whether arg selects an output for programs, to which no text may be appended.

@@ -41,7 +41,7 @@ func (sh *Shell) RunAndWait(ctx context.Context, words ...string) error {
 
 // OnEmptyCIB runs scripts on an empty, temporary CIB, and returns the result. It prints nothing and forces every
 // commit, so the caller must verify the result.
-func (sh *Shell) OnPaper(ctx context.Context, scripts ...Script) (*cib.CIB, error) {
+func (sh *Shell) OnEmptyCIB(ctx context.Context, scripts ...Script) (*cib.CIB, error) {
 	dir, err := os.MkdirTemp("", "crm-template-")
 	if err != nil {
 		return nil, exit.With(exit.CantCreate, err)

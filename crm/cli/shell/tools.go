@@ -16,7 +16,7 @@ func (sh *Shell) runTool(ctx context.Context, name string, t cli.Program, args .
 	stdio.Name = name
 	stdio.Env, stdio.Agents = sh.env, ra.Open
 	if code := t(ctx, &stdio, args); code != 0 {
-		return exit.With(exit.Code(code), ErrTold)
+		return exit.With(exit.Code(code), ErrReported)
 	}
 	return nil
 }
@@ -27,7 +27,7 @@ func (sh *Shell) runToolAndAwait(ctx context.Context, name string, t cli.Program
 }
 
 // ErrReported marks an error whose message has already been printed. Only its exit status is used.
-var ErrTold = errors.New("")
+var ErrReported = errors.New("")
 
 // env is the environment for tools. It overrides the variables that select the CIB, so that they use the shell's.
 func (sh *Shell) env(name string) string {

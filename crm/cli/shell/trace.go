@@ -152,7 +152,7 @@ func resourceUntrace(ctx context.Context, c *Call) error {
 		return err
 	}
 	if t.dir != "" {
-		return c.Stray(t.dir)
+		return c.ExtraArgError(t.dir)
 	}
 	_, _, err = c.changeEach(ctx, c.Args[:1], func(root *cib.Element, id string) (*cib.Element, error) {
 		e, err := mustExist(root, id)

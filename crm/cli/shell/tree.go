@@ -19,15 +19,15 @@ func Tree(levels Levels) *Command {
 		Name: "crm",
 		Long: "crm displays and manages a cluster's resources, nodes and configuration.",
 		Sub: []*Command{
-			{Name: "status", Aliases: []string{"st"}, Args: "[full|bynode|inactive|ops|timing|failcounts|tickets|detail|brief|simple|xml…]", Short: "Show the state of the cluster", Max: -1, Raw: true, Shows: ShowsBeside(showStatus, statusBoard),
+			{Name: "status", Aliases: []string{"st"}, Args: "[full|bynode|inactive|ops|timing|failcounts|tickets|detail|brief|simple|xml…]", Short: "Show the state of the cluster", Max: -1, Raw: true, Shows: ShowsSeparately(showStatus, statusBoard),
 				Complete: Words("full", "bynode", "inactive", "ops", "timing", "failcounts", "tickets", "detail", "brief", "simple", "xml", "noheaders")},
 			{Name: "monitor", Short: "Watch and control the cluster in a live view", Run: runMonitor,
 				Long: "The screen shows problems, nodes, resources, pending actions, load balancing and recent events. Press ? for a list of keys. If you press a key that changes anything in the cluster, the screen first shows what will happen and asks for confirmation."},
 			{Name: "health", Args: "[--check]", Short: "Report problems, their causes and how to fix them",
 				Flags: healthFlags, Shows: Shows(clusterHealth, printHealth),
 				Long: "The exit status follows the Nagios plugin convention: 0 if there are no problems, 1 for a warning, 2 if a service is down or systoled does not answer, and 3 if the state cannot be read or --check does not finish."},
-			{Name: "verify", Args: "[scores]", Short: "Check the cluster's configuration", Max: 1, Shows: ShowsBeside(verifyCluster, verifyFindings)},
-			{Name: "explain", Args: "RESOURCE [NODE] [--file FILE|--input FILE|--transition N]", Short: "Explain why a resource runs where it does, and which commands would change its placement", Min: 1, Max: 2, Flags: explainFlags, Shows: Shows(explainResource, printValue), Complete: InTurn(Resources, Nodes),
+			{Name: "verify", Args: "[scores]", Short: "Check the cluster's configuration", Max: 1, Shows: ShowsSeparately(verifyCluster, verifyFindings)},
+			{Name: "explain", Args: "RESOURCE [NODE] [--file FILE|--input FILE|--transition N]", Short: "Explain why a resource runs where it does, and which commands would change its placement", Min: 1, Max: 2, Flags: explainFlags, Shows: Shows(explainResource, printValue), Complete: ByPosition(Resources, Nodes),
 				Long:    "Each suggested command is first checked in a scheduler simulation. The commands are only printed, so nothing in the cluster is changed.",
 				Example: "crm explain vip\ncrm explain vip b\ncrm explain vip --input /tmp/input.xml.gz"},
 			{Name: "analyze", Short: "Analyze the effect of possible failures", Sub: []*Command{
@@ -37,7 +37,7 @@ func Tree(levels Levels) *Command {
 						"There is one exception: a fence device does not count as stopped if the only node left to run it is also the device's only target. A node never fences itself, so it does not need the device.",
 					Example: "crm analyze failures --file cib.xml --except backup"},
 			}},
-			{Name: "simulate", Args: "[option…]", Short: "Show what the cluster would do now (accepts crm_simulate options)", Max: -1, Raw: true, Shows: ShowsBeside(simulateLive, simulateAnswer), Example: "crm simulate -S -d a"},
+			{Name: "simulate", Args: "[option…]", Short: "Show what the cluster would do now (accepts crm_simulate options)", Max: -1, Raw: true, Shows: ShowsSeparately(simulateLive, simulateAnswer), Example: "crm simulate -S -d a"},
 			{Name: "history", Short: "List configuration changes, newest first", Shows: Shows(configureHistory, printHistory), Complete: Words("events")},
 			{Name: "history events", Args: "[--around TIME|--since TIME] [--node NODE] [--resource RESOURCE]", Short: "Show what happened on all nodes of the cluster, and why", Flags: eventFlags, Shows: Shows(historyEvents, printEvents),
 				Long:    "Prints one line per event, in chronological order; ! marks events that need attention. If no time is given, the last 50 events are shown. You can run this command on any node, because all nodes have the same events.",
@@ -58,7 +58,7 @@ func Tree(levels Levels) *Command {
 			{Name: "import", Short: "Import a keepalived, ldirectord, ipvsadm, Piranha, Heartbeat or Pacemaker configuration", Sub: importCommands()},
 			{Name: "template", Short: "Set up a service on two machines, or generate a configuration from a template", Sub: levels.Template},
 			{Name: "site", Short: "Look after the web site of lamp-pair, or manage tickets for multi-site clusters", Sub: append(levels.Site,
-				&Command{Name: "ticket", Args: "{grant|revoke|standby|activate|show|time|delete} TICKET", Short: "Manage a ticket", Min: 2, Max: 2, Shows: ShowsBeside(siteTicket, ticketAnswer), Example: "crm -F site ticket grant ticketA"},
+				&Command{Name: "ticket", Args: "{grant|revoke|standby|activate|show|time|delete} TICKET", Short: "Manage a ticket", Min: 2, Max: 2, Shows: ShowsSeparately(siteTicket, ticketAnswer), Example: "crm -F site ticket grant ticketA"},
 			)},
 			{Name: "database", Short: "Look after a replicated MariaDB or MySQL database", Sub: databaseCommands()},
 			{Name: "lvs", Short: "Manage load balancing", Sub: levels.LVS},
@@ -104,19 +104,19 @@ func configureCommands() []*Command {
 		{Name: "xml", Args: "XML", Short: "Define an object in XML", Max: -1, Raw: true, Changes: true, Run: define,
 			Example: `configure xml '<rsc_order id="o" first="a" then="b" require-all="false"/>'`},
 
-		{Name: "show", Args: "[xml] [@VERSION] [ID|GLOB|type:T|tag:T|related:X|changed|obscure:GLOB…]", Short: "Print the configuration, or parts of it", Max: -1, Raw: true, Shows: ShowsBeside(configureShow, configureObjects), Complete: completeObjectIDs,
+		{Name: "show", Args: "[xml] [@VERSION] [ID|GLOB|type:T|tag:T|related:X|changed|obscure:GLOB…]", Short: "Print the configuration, or parts of it", Max: -1, Raw: true, Shows: ShowsSeparately(configureShow, configureObjects), Complete: completeObjectIDs,
 			Example: "configure show type:primitive\nconfigure show related:vip"},
 		{Name: "edit", Args: "[xml] [ID|type:T|…]", Short: "Edit objects in a text editor", Max: -1, Raw: true, Changes: true, Run: configureEdit, Complete: completeObjectIDs},
 		{Name: "filter", Args: "PROGRAM [xml] [ID|type:T|…]", Short: "Modify objects by piping them through a program", Min: 1, Max: -1, Raw: true, Changes: true, Run: configureFilter, Example: `configure filter "sed s/10s/20s/"`},
-		{Name: "load", Args: "[xml] {update|replace|push} FILE", Short: "Load configuration from a file", Min: 1, Max: 3, Changes: true, Run: configureLoad, Complete: InTurn(Words("update", "replace", "push", "xml")),
+		{Name: "load", Args: "[xml] {update|replace|push} FILE", Short: "Load configuration from a file", Min: 1, Max: 3, Changes: true, Run: configureLoad, Complete: ByPosition(Words("update", "replace", "push", "xml")),
 			Long:    "The update method adds and changes objects. The replace method replaces the whole configuration with the contents of FILE, but keeps the nodes. The push method works like replace, except that unchanged parts keep their IDs. FILE contains crm syntax or XML; use - for standard input.",
 			Example: "configure load update site.crm"},
 		{Name: "save", Args: "[xml] [ID|type:T|…] FILE", Short: "Write the configuration to a file", Min: 1, Max: -1, Raw: true, Harmless: true, Run: configureSave, Example: "configure save site.crm"},
 		{Name: "delete", Aliases: []string{"remove", "rm"}, Args: "[--force] ID…", Short: "Delete objects and the constraints that refer to them", Min: 1, Max: -1, Changes: true, Flags: forceFlag, Run: configureDelete, Complete: completeObjectIDs},
-		{Name: "rename", Args: "OLD NEW", Short: "Rename an object", Min: 2, Max: 2, Changes: true, Run: configureRename, Complete: InTurn(completeObjectIDs, Words())},
+		{Name: "rename", Args: "OLD NEW", Short: "Rename an object", Min: 2, Max: 2, Changes: true, Run: configureRename, Complete: ByPosition(completeObjectIDs, Words())},
 		{Name: "set", Args: "ID.[OP.][INTERVAL.]NAME VALUE", Short: "Change the value of an existing parameter or attribute", Min: 2, Max: 2, Raw: true, Changes: true, Run: configureSet, Example: "configure set vip.ip 192.0.2.11"},
-		{Name: "modgroup", Args: "GROUP {add ID [after|before ID]|remove ID}", Short: "Change the members of a group", Min: 3, Max: 5, Changes: true, Run: configureModgroup, Complete: InTurn(Resources, Words("add", "remove"), Resources, Words("after", "before"), Resources)},
-		{Name: "verify", Short: "Check the configuration, including uncommitted changes", Shows: ShowsBeside(configureVerify, editedFindings)},
+		{Name: "modgroup", Args: "GROUP {add ID [after|before ID]|remove ID}", Short: "Change the members of a group", Min: 3, Max: 5, Changes: true, Run: configureModgroup, Complete: ByPosition(Resources, Words("add", "remove"), Resources, Words("after", "before"), Resources)},
+		{Name: "verify", Short: "Check the configuration, including uncommitted changes", Shows: ShowsSeparately(configureVerify, editedFindings)},
 		{Name: "commit", Args: "[force]", Short: "Apply the pending changes to the cluster", Max: 2, Changes: true, Run: configureCommit, Complete: Words("force")},
 		{Name: "diff", Args: "[VERSION [VERSION]]", Short: "Show uncommitted changes, or the differences between versions", Max: 2, Shows: Shows(configureDiff, printDifferences)},
 		{Name: "history", Short: "List configuration changes, newest first", Shows: Shows(configureHistory, printHistory)},
@@ -125,12 +125,12 @@ func configureCommands() []*Command {
 		{Name: "erase", Args: "[nodes]", Short: "Delete everything except the nodes; \"erase nodes\" deletes only the nodes", Max: 1, Changes: true, Run: configureErase, Complete: Words("nodes")},
 		{Name: "upgrade", Args: "[force]", Short: "Upgrade the CIB to the latest schema", Max: 1, Changes: true, Run: configureUpgrade},
 		{Name: "schema", Args: "[NAME]", Short: "Print or set the schema", Max: 1, Harmless: true, Run: configureSchema},
-		{Name: "get-property", Aliases: []string{"get_property"}, Args: "[-t] [NAME]", Short: "Print the value of a cluster property, or its default if it is not set", Max: 1, Shows: ShowsBeside(printProperty, configureGetProperty),
+		{Name: "get-property", Aliases: []string{"get_property"}, Args: "[-t] [NAME]", Short: "Print the value of a cluster property, or its default if it is not set", Max: 1, Shows: ShowsSeparately(printProperty, configureGetProperty),
 			Flags: func(fs *pflag.FlagSet) {
 				fs.BoolP("true", "t", false, "interpret the value as a boolean, and print true or false")
 			}, Complete: Words()},
 		{Name: "default-timeouts", Args: "RESOURCE…", Short: "Set operation timeouts to the values the agents recommend", Long: "Missing start and stop operations are added. So are promote and demote in a promotable clone, and any other operation, such as the probe, whose default timeout is too short.", Min: 1, Max: -1, Changes: true, Run: configureTimeouts, Complete: Resources},
-		{Name: "simulate", Aliases: []string{"ptest"}, Args: "[nograph] [scores] [utilization] [actions]", Short: "Show what the cluster would do if the changes were committed", Max: -1, Shows: ShowsBeside(configureSimulate, editedPlan), Complete: Words("scores", "utilization", "actions", "nograph")},
+		{Name: "simulate", Aliases: []string{"ptest"}, Args: "[nograph] [scores] [utilization] [actions]", Short: "Show what the cluster would do if the changes were committed", Max: -1, Shows: ShowsSeparately(configureSimulate, editedPlan), Complete: Words("scores", "utilization", "actions", "nograph")},
 		{Name: "cib", Short: "Work on shadow copies of the CIB", Sub: cibCommands()},
 		{Name: "ra", Short: "Inspect resource agents", Sub: raCommands()},
 	}
@@ -138,53 +138,53 @@ func configureCommands() []*Command {
 
 func resourceCommands() []*Command {
 	attribute := "RESOURCE {set NAME VALUE|delete NAME|show NAME}"
-	setShow := InTurn(Resources, Words("set", "delete", "show"), Words())
+	setShow := ByPosition(Resources, Words("set", "delete", "show"), Words())
 	return []*Command{
-		{Name: "status", Aliases: []string{"list", "show"}, Args: "[RESOURCE…]", Short: "Show resources", Max: -1, Shows: ShowsBeside(resourceStatus, resourceStates), Complete: Resources},
-		{Name: "locate", Args: "[RESOURCE…]", Short: "Show where resources are running", Max: -1, Shows: ShowsBeside(resourceLocate, resourceStates), Complete: Resources},
+		{Name: "status", Aliases: []string{"list", "show"}, Args: "[RESOURCE…]", Short: "Show resources", Max: -1, Shows: ShowsSeparately(resourceStatus, resourceStates), Complete: Resources},
+		{Name: "locate", Args: "[RESOURCE…]", Short: "Show where resources are running", Max: -1, Shows: ShowsSeparately(resourceLocate, resourceStates), Complete: Resources},
 		{Name: "start", Args: "RESOURCE…", Short: "Start resources", Min: 1, Max: -1, Changes: true, Run: setRole("Started", started), Complete: Resources},
 		{Name: "stop", Args: "RESOURCE…", Short: "Stop resources", Min: 1, Max: -1, Changes: true, Run: setRole("Stopped", stopped), Complete: Resources, Example: "crm -w resource stop web"},
 		{Name: "restart", Args: "RESOURCE…", Short: "Restart resources", Min: 1, Max: -1, Run: resourceRestart, Complete: Resources},
 		{Name: "reload", Args: "RESOURCE [NODE]", Short: "Have a running service read its configuration files again", Min: 1, Max: 2,
-			Run: resourceReload, Complete: InTurn(Resources, Nodes), Example: "crm resource reload web",
+			Run: resourceReload, Complete: ByPosition(Resources, Nodes), Example: "crm resource reload web",
 			Long: "Runs the agent's reload action wherever the resource is running, one instance at a time, and stops at the first error. " +
 				"A refused reload does not count as a failure. Members of a group that have no reload action are skipped."},
 		{Name: "promote", Args: "RESOURCE", Short: "Allow a promotable clone to be promoted", Min: 1, Max: 1, Changes: true, Run: setRole("Promoted", promoted), Complete: Resources},
 		{Name: "demote", Args: "RESOURCE", Short: "Demote a promotable clone and keep it unpromoted", Min: 1, Max: 1, Changes: true, Run: setRole("Unpromoted", demoted), Complete: Resources},
-		{Name: "move", Aliases: []string{"migrate"}, Args: "RESOURCE [NODE] [LIFETIME] [force]", Short: "Move a resource to a node, or off its current node", Min: 1, Max: 4, Changes: true, Flags: forceMoveFlag, Run: resourceMove, Complete: InTurn(Resources, Nodes, Words("force")),
+		{Name: "move", Aliases: []string{"migrate"}, Args: "RESOURCE [NODE] [LIFETIME] [force]", Short: "Move a resource to a node, or off its current node", Min: 1, Max: 4, Changes: true, Flags: forceMoveFlag, Run: resourceMove, Complete: ByPosition(Resources, Nodes, Words("force")),
 			Long: "Creates a location constraint that remains until you run crm resource clear, or until LIFETIME (such as PT5M) expires. " +
 				"The nodes are checked first. --force skips that check; the word force and crm -F also ban the resource from its current node.", Example: "crm resource move web b PT10M"},
-		{Name: "ban", Args: "RESOURCE [NODE] [LIFETIME]", Short: "Keep a resource off a node", Min: 1, Max: 4, Changes: true, Flags: forceMoveFlag, Run: resourceBan, Complete: InTurn(Resources, Nodes)},
-		{Name: "clear", Aliases: []string{"unmove", "unmigrate", "unban"}, Args: "RESOURCE [NODE]", Short: "Remove the constraints created by move and ban", Min: 1, Max: 2, Changes: true, Run: resourceClear, Complete: InTurn(Resources, Nodes)},
-		{Name: "cleanup", Args: "[RESOURCE] [NODE] [force]", Short: "Clear resource failures", Max: 3, Run: resourceCleanup("--cleanup"), Complete: InTurn(Resources, Nodes)},
-		{Name: "refresh", Aliases: []string{"reprobe"}, Args: "[RESOURCE] [NODE] [force]", Short: "Clear the operation history and re-probe resources", Max: 3, Run: resourceCleanup("--refresh"), Complete: InTurn(Resources, Nodes)},
+		{Name: "ban", Args: "RESOURCE [NODE] [LIFETIME]", Short: "Keep a resource off a node", Min: 1, Max: 4, Changes: true, Flags: forceMoveFlag, Run: resourceBan, Complete: ByPosition(Resources, Nodes)},
+		{Name: "clear", Aliases: []string{"unmove", "unmigrate", "unban"}, Args: "RESOURCE [NODE]", Short: "Remove the constraints created by move and ban", Min: 1, Max: 2, Changes: true, Run: resourceClear, Complete: ByPosition(Resources, Nodes)},
+		{Name: "cleanup", Args: "[RESOURCE] [NODE] [force]", Short: "Clear resource failures", Max: 3, Run: resourceCleanup("--cleanup"), Complete: ByPosition(Resources, Nodes)},
+		{Name: "refresh", Aliases: []string{"reprobe"}, Args: "[RESOURCE] [NODE] [force]", Short: "Clear the operation history and re-probe resources", Max: 3, Run: resourceCleanup("--refresh"), Complete: ByPosition(Resources, Nodes)},
 		{Name: "manage", Args: "RESOURCE…", Short: "Let the cluster manage resources", Min: 1, Max: -1, Changes: true, Run: resourceManage, Complete: Resources},
 		{Name: "unmanage", Args: "RESOURCE…", Short: "Stop managing resources, leaving them as they are", Min: 1, Max: -1, Changes: true, Run: resourceUnmanage, Complete: Resources},
-		{Name: "maintenance", Args: "RESOURCE [on|off]", Short: "Put a resource into maintenance mode, in which it is neither managed nor monitored", Min: 1, Max: 2, Changes: true, Run: resourceMaintenance, Complete: InTurn(Resources, Words("on", "off"))},
+		{Name: "maintenance", Args: "RESOURCE [on|off]", Short: "Put a resource into maintenance mode, in which it is neither managed nor monitored", Min: 1, Max: 2, Changes: true, Run: resourceMaintenance, Complete: ByPosition(Resources, Words("on", "off"))},
 		{Name: "meta", Args: attribute, Short: "Manage meta attributes", Min: 3, Max: 4, Raw: true, Shows: attributeOutput(resourceAttribute("--meta")), Complete: setShow},
 		{Name: "param", Args: attribute, Short: "Manage parameters", Min: 3, Max: 4, Raw: true, Shows: attributeOutput(resourceAttribute()), Complete: setShow},
 		{Name: "utilization", Args: attribute, Short: "Manage utilization attributes", Min: 3, Max: 4, Raw: true, Shows: attributeOutput(resourceAttribute("--utilization")), Complete: setShow},
 		{Name: "secret", Args: "{set|get|check|stash|unstash|delete} RESOURCE NAME [VALUE] | sync", Short: "Manage secret parameters, which are stored outside the CIB", Min: 1, Max: 4, Raw: true, Run: resourceSecret,
-			Complete: InTurn(Words(secretVerbs...), Resources, Words()),
+			Complete: ByPosition(Words(secretVerbs...), Resources, Words()),
 			Long:     "If VALUE is omitted, the set command prompts for it or reads it from standard input, so the value never appears on the command line. The CIB contains lrm:// in place of the value. As in crmsh, the resource name may also come before the subcommand, and \"show\" is an alias for \"get\".", Example: "crm resource secret set db test_passwd"},
-		{Name: "failcount", Args: "RESOURCE {show NODE|delete NODE|set NODE VALUE [OPERATION [INTERVAL]]}", Short: "Manage fail counts", Min: 3, Max: 6, Shows: attributeOutput(resourceFailcount), Complete: InTurn(Resources, Words("show", "delete", "set"), Nodes, Words())},
-		{Name: "constraints", Args: "RESOURCE", Short: "Show the constraints on a resource", Min: 1, Max: 1, Shows: ShowsBeside(resourceTool("--constraints"), resourceConstraints), Complete: Resources},
-		{Name: "operations", Args: "[RESOURCE] [NODE]", Short: "Show the operation history of resources", Max: 2, Shows: ShowsBeside(resourceTool("--list-operations"), resourceOperations), Complete: InTurn(Resources, Nodes)},
-		{Name: "scores", Short: "Show the scores of all resources", Shows: ShowsBeside(resourceScores, scoresAnswer)},
+		{Name: "failcount", Args: "RESOURCE {show NODE|delete NODE|set NODE VALUE [OPERATION [INTERVAL]]}", Short: "Manage fail counts", Min: 3, Max: 6, Shows: attributeOutput(resourceFailcount), Complete: ByPosition(Resources, Words("show", "delete", "set"), Nodes, Words())},
+		{Name: "constraints", Args: "RESOURCE", Short: "Show the constraints on a resource", Min: 1, Max: 1, Shows: ShowsSeparately(resourceTool("--constraints"), resourceConstraints), Complete: Resources},
+		{Name: "operations", Args: "[RESOURCE] [NODE]", Short: "Show the operation history of resources", Max: 2, Shows: ShowsSeparately(resourceTool("--list-operations"), resourceOperations), Complete: ByPosition(Resources, Nodes)},
+		{Name: "scores", Short: "Show the scores of all resources", Shows: ShowsSeparately(resourceScores, scoresAnswer)},
 		{Name: "trace", Args: "RESOURCE [OP [INTERVAL] [DIR]]", Short: "Enable tracing of a resource's operations", Min: 1, Max: 4,
 			Long:    "Tracing works only for shell script agents. The traces are stored on the node where the agent runs, under /var/lib/heartbeat/trace_ra or DIR. If OP is omitted, start, stop, promote, demote and all configured operations are traced.",
-			Changes: true, Run: resourceTrace, Complete: InTurn(Resources, Words("start", "stop", "monitor", "probe"))},
-		{Name: "untrace", Args: "RESOURCE [OP [INTERVAL]]", Short: "Disable tracing", Min: 1, Max: 3, Changes: true, Run: resourceUntrace, Complete: InTurn(Resources, Words("start", "stop", "monitor", "probe"))},
+			Changes: true, Run: resourceTrace, Complete: ByPosition(Resources, Words("start", "stop", "monitor", "probe"))},
+		{Name: "untrace", Args: "RESOURCE [OP [INTERVAL]]", Short: "Disable tracing", Min: 1, Max: 3, Changes: true, Run: resourceUntrace, Complete: ByPosition(Resources, Words("start", "stop", "monitor", "probe"))},
 	}
 }
 
 func nodeCommands() []*Command {
 	attribute := "NODE {set NAME VALUE|delete NAME|show NAME}"
-	setShow := InTurn(Nodes, Words("set", "delete", "show"), Words())
+	setShow := ByPosition(Nodes, Words("set", "delete", "show"), Words())
 	all := func(fs *pflag.FlagSet) { fs.Bool("all", false, "apply to all nodes") }
 	return []*Command{
-		{Name: "show", Aliases: []string{"list"}, Args: "[NODE…]", Short: "Show nodes and their attributes", Max: -1, Shows: ShowsBeside(nodeShow, nodeStates), Complete: Nodes},
-		{Name: "status", Args: "[NODE…]", Short: "Show nodes and their attributes", Max: -1, Shows: ShowsBeside(nodeShow, nodeStates), Complete: Nodes},
+		{Name: "show", Aliases: []string{"list"}, Args: "[NODE…]", Short: "Show nodes and their attributes", Max: -1, Shows: ShowsSeparately(nodeShow, nodeStates), Complete: Nodes},
+		{Name: "status", Args: "[NODE…]", Short: "Show nodes and their attributes", Max: -1, Shows: ShowsSeparately(nodeShow, nodeStates), Complete: Nodes},
 		{Name: "standby", Args: "[NODE…] [reboot|forever]", Short: "Put nodes in standby, moving all resources off them", Max: -1, Changes: true, Flags: func(fs *pflag.FlagSet) { all(fs); forceMoveFlag(fs) }, Run: setNodeFlag("node standby", "standby", "on", evacuated), Complete: Nodes},
 		{Name: "online", Args: "[NODE…]", Short: "Take nodes out of standby so that they can run resources again", Max: -1, Changes: true, Flags: all, Run: clearNodeFlag("node online", "standby"), Complete: Nodes},
 		{Name: "maintenance", Args: "[NODE…]", Short: "Put nodes into maintenance mode, leaving their resources unmanaged", Max: -1, Changes: true, Flags: all, Run: setNodeFlag("node maintenance", "maintenance", "true"), Complete: Nodes},
@@ -202,7 +202,7 @@ func nodeCommands() []*Command {
 func raCommands() []*Command {
 	return []*Command{
 		{Name: "classes", Short: "List agent classes and OCF providers", Shows: Shows(raClasses, printClasses)},
-		{Name: "list", Args: "CLASS [PROVIDER]", Short: "List agents", Min: 1, Max: 2, Shows: Shows(raList, printLines), Complete: InTurn(Words("ocf", "stonith", "systemd", "lsb", "service"), func(ctx context.Context, sh *Shell, _ []string) []string { return sh.Agents.Providers(ctx, "") })},
+		{Name: "list", Args: "CLASS [PROVIDER]", Short: "List agents", Min: 1, Max: 2, Shows: Shows(raList, printLines), Complete: ByPosition(Words("ocf", "stonith", "systemd", "lsb", "service"), func(ctx context.Context, sh *Shell, _ []string) []string { return sh.Agents.Providers(ctx, "") })},
 		{Name: "providers", Args: "TYPE", Short: "List the providers of an agent", Min: 1, Max: 2, Shows: Shows(raProviders, printProviders)},
 		{Name: "info", Aliases: []string{"meta"}, Args: "AGENT|pengine|crmd|cib|stonithd", Short: "Describe an agent's parameters and operations", Min: 1, Max: 3, Shows: Shows(raInfo, printAgent), Complete: completeAgents, Example: "ra info ocf:systole:IPaddr2"},
 		{Name: "validate", Args: "AGENT [NAME=VALUE…]", Short: "Validate parameters for an agent", Min: 1, Max: -1, Raw: true, Harmless: true, Run: raValidate, Complete: completeAgents},

@@ -78,7 +78,7 @@ func (sh *Shell) validateWithAgents(ctx context.Context, before, after *cib.Elem
 		switch a.Verdict {
 		case validate.Refused:
 			refused = append(refused, exit.Errorf(exit.Config, "%s: %s cannot run with these parameters: %s", a.Resource, agents[a.Resource], reason))
-		case validate.Doubt:
+		case validate.Inconclusive:
 			sh.Warn("%s: the agent %s reports a possible problem on %s: %s", a.Resource, agents[a.Resource], a.Node, reason)
 		case validate.Unasked:
 			unasked = append(unasked, a.Resource)

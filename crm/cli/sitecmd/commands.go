@@ -98,7 +98,7 @@ func databasePassword(ctx context.Context, c *shell.Call, user string) (string, 
 	if c.OnTerminal() {
 		fmt.Fprintf(c.IO.Err, "Database password of %s, as in the site's configuration: ", user)
 		defer fmt.Fprintln(c.IO.Err)
-		typed, err := cli.Password(ctx, c.IO.In.(*os.File))
+		typed, err := cli.ReadPassword(ctx, c.IO.In.(*os.File))
 		return string(typed), err
 	}
 	typed := make(chan string, 1)
@@ -191,7 +191,7 @@ func siteHTTPS(ctx context.Context, c *shell.Call, s site.Site) error {
 	case (certificate == "") != (key == ""):
 		return exit.Errorf(exit.Usage, "specify both --certificate and --key")
 	case len(c.Args) > 0 && (certificate != "" || !strings.HasPrefix(c.Args[0], "-")):
-		return c.Stray(c.Args[0])
+		return c.ExtraArgError(c.Args[0])
 	}
 	if !s.HasCertificate() && !c.Force() {
 		if err := s.CheckTLSHost(local.Read); err != nil {
@@ -224,7 +224,7 @@ func requireOnBoth(ctx context.Context, c *shell.Call, what, remedy string, file
 			return exit.Errorf(exit.Unsatisfied, "%s has no %s; on both machines, %s", m.Node, what, remedy)
 		}
 	}
-	return source.Coded(err)
+	return source.WithExitCode(err)
 }
 
 // onSite wraps a command so that it runs only on the active machine, and with the site locked.

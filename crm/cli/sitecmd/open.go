@@ -52,7 +52,7 @@ func Open(ctx context.Context, c *shell.Call) (site.Site, error) {
 			return value
 		}
 		stored, failure := secret.Admin{API: client}.Get(ctx, secret.Key{Resource: r.ID, Parameter: name})
-		err = errors.Join(err, source.Coded(failure))
+		err = errors.Join(err, source.WithExitCode(failure))
 		return string(stored.Value)
 	}
 	s := site.Site{

@@ -20,7 +20,7 @@ func (s *Source) Failover(ctx context.Context, open []problem.Problem) (forecast
 		if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodeSoftware {
 			return forecast.Forecast{}, nil
 		}
-		return f.Given(open), Coded(err)
+		return f.Given(open), WithExitCode(err)
 	}
 	c, err := s.ReadLocal(ctx)
 	if err != nil {

@@ -22,7 +22,7 @@ func ReadFile(path string) ([]byte, error) {
 	if path != "-" {
 		var err error
 		if f, err = os.Open(path); err != nil {
-			return nil, Coded(err)
+			return nil, WithExitCode(err)
 		}
 		defer f.Close()
 	}
@@ -107,7 +107,7 @@ func WriteFile(path string, doc []byte) error {
 		err = renameio.WriteFile(path, doc, 0o600)
 	}
 	if err != nil {
-		return Coded(fmt.Errorf("cannot write %s: %w", path, err))
+		return WithExitCode(fmt.Errorf("cannot write %s: %w", path, err))
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func (s *Source) Problems(ctx context.Context) ([]problem.Problem, error) {
 	if s.client != nil {
 		all, err := s.client.Problems(ctx)
 		if e, refused := errors.AsType[*api.Error](err); !refused || e.Code != api.CodeSoftware {
-			return all, Coded(err)
+			return all, WithExitCode(err)
 		}
 	}
 	c, err := s.ReadLocal(ctx)

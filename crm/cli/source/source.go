@@ -119,7 +119,7 @@ func (s *Source) read(ctx context.Context, local bool) (*cib.CIB, error) {
 	}
 	reply, err := s.fetch(ctx, local)
 	if err != nil {
-		return nil, Coded(err)
+		return nil, WithExitCode(err)
 	}
 	c, err := cib.ParseCIB([]byte(reply.XML))
 	if err != nil {
@@ -219,7 +219,7 @@ func (s *Source) Write(ctx context.Context, c Change) (version, output string, e
 	reply, err := s.client.Propose(ctx, p)
 	switch {
 	case err != nil:
-		return "", "", Coded(err)
+		return "", "", WithExitCode(err)
 	case reply.Code != 0:
 		return reply.Version, reply.Output, exit.Errorf(exit.Code(reply.Code), "%s", reply.Message)
 	case reply.Notice != "" && c.Notice != nil:
@@ -292,7 +292,7 @@ func (s *Source) Update(ctx context.Context, c Change, edit func(root *cib.Eleme
 }
 
 // WithExitCode attaches the matching exit status to an error of the API or the file system. It returns nil for nil.
-func Coded(err error) error {
+func WithExitCode(err error) error {
 	if e, ok := errors.AsType[*api.Error](err); ok {
 		return exit.With(exit.Code(e.Code), err)
 	}

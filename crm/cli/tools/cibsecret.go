@@ -105,7 +105,7 @@ func runSecret(p *program, args []string, noCIB bool) error {
 // warnIfLate warns of the nodes that have not received a change yet, or returns err.
 func (c *secretCall) warnIfLate(s secret.Spread, err error) error {
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	if len(s.Late) > 0 {
 		c.IO.Errorf("%s", s)
@@ -238,7 +238,7 @@ func (p *program) readSecret(name string) (cluster.Secret, error) {
 	var err error
 	if f, ok := p.In.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		fmt.Fprintf(p.Err, "Value of %s: ", name)
-		b, err = cli.Password(p.Ctx, f)
+		b, err = cli.ReadPassword(p.Ctx, f)
 		fmt.Fprintln(p.Err)
 	} else {
 		b, err = io.ReadAll(io.LimitReader(p.In, maxTyped+1))
@@ -256,7 +256,7 @@ func (p *program) readSecret(name string) (cluster.Secret, error) {
 func (c *secretCall) get([]string) error {
 	v, err := c.admin.Get(c.Ctx, c.key)
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	c.Println(string(v.Value))
 	return nil
@@ -264,7 +264,7 @@ func (c *secretCall) get([]string) error {
 
 func (c *secretCall) check([]string) error {
 	if _, err := c.admin.Get(c.Ctx, c.key); err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	if c.noCIB {
 		return nil
@@ -298,7 +298,7 @@ func (c *secretCall) stash([]string) error {
 func (c *secretCall) unstash([]string) error {
 	v, err := c.admin.Get(c.Ctx, c.key)
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	if err := c.replace(secret.Reference, string(v.Value)); err != nil {
 		return err

@@ -137,5 +137,5 @@ func removeNode(p *program, name string, force bool) error {
 		return exit.Errorf(exit.Usage, "this would delete all information about %s; repeat with --force to confirm", name)
 	}
 	_, err = cluster.Admin{API: client}.Remove(p.Ctx, cluster.RemoveRequest{Node: name})
-	return source.Coded(err)
+	return source.WithExitCode(err)
 }

@@ -65,7 +65,7 @@ func (p *program) status() (api.Status, error) {
 		return api.Status{}, err
 	}
 	st, err := client.Status(p.Ctx)
-	return st, source.Coded(err)
+	return st, source.WithExitCode(err)
 }
 
 // nodeElement finds the node entry; an unknown name is refused as Pacemaker does.
@@ -92,7 +92,7 @@ func (p *program) stateWith(node string) (*status.Status, error) {
 func (p *program) transient(node, name string) ([]api.Attr, error) {
 	if client, err := p.src.Client(); err == nil {
 		list, err := client.Attrs(p.Ctx, node, name)
-		return list, source.Coded(err)
+		return list, source.WithExitCode(err)
 	}
 	c, err := p.src.Read(p.Ctx)
 	if err != nil {
@@ -121,7 +121,7 @@ func matching(list []api.Attr, pattern string) ([]api.Attr, error) {
 // setTransient changes a transient attribute; a nil value deletes it.
 func (p *program) setTransient(u api.AttrUpdate) error {
 	if client, err := p.src.Client(); err == nil {
-		return source.Coded(client.UpdateAttr(p.Ctx, u))
+		return source.WithExitCode(client.UpdateAttr(p.Ctx, u))
 	}
 	_, _, err := p.src.Update(p.Ctx, source.Change{Client: p.Name}, func(root *cib.Element) (*cib.Element, error) {
 		for r := range command.RecordsIn(root) {

@@ -49,7 +49,7 @@ func (a *resourceCall) throughDaemon(p *program, what string, req api.ForceReque
 	}
 	reply, err := client.Force(p.Ctx, req)
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	return a.printAgentResult(p, what, agentOf(r), reply)
 }

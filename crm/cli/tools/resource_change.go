@@ -84,7 +84,7 @@ func (a *resourceCall) clear(p *program) error {
 		if _, err := lookupResource(s, a.resource); err != nil && !everything {
 			return nil, err
 		}
-		c := change.Cleared{Resource: a.resource, Node: a.node, AnyPrefer: a.force, Promoted: a.promoted}
+		c := change.ClearFilter{Resource: a.resource, Node: a.node, AnyPrefer: a.force, Promoted: a.promoted}
 		if a.expired {
 			c.Expired = func(rule *cib.Element) bool {
 				dates := slices.Collect(rule.Each("date_expression")) // the other condition names the node
@@ -161,7 +161,7 @@ func (a *resourceCall) cleanup(p *program, refresh bool) error {
 	}
 	reply, err := client.Resource(p.Ctx, r)
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	if a.resource == "" || len(reply.Done) == 0 {
 		p.Printf(textCleaned, what, where)
@@ -182,5 +182,5 @@ func (a *resourceCall) fail(p *program) error {
 		return err
 	}
 	_, err = client.Resource(p.Ctx, api.ResourceRequest{Verb: api.ResourceFail, Resource: a.resource, Node: a.node})
-	return source.Coded(err)
+	return source.WithExitCode(err)
 }

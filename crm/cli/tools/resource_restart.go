@@ -27,7 +27,7 @@ func (a *resourceCall) wait(p *program) error {
 	settled, err := client.Settle(p.Ctx, a.timeout)
 	switch {
 	case err != nil:
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	case !settled.Settled:
 		fmt.Fprintln(p.Err, "Pending actions:")
 		for _, act := range settled.Pending {

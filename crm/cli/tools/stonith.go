@@ -139,7 +139,7 @@ func (a *stonithCall) devices(p *program, client *api.Client, command, param str
 	}
 	list, err := client.FenceDevices(p.Ctx, target)
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	var names []string
 	for _, d := range list {
@@ -173,7 +173,7 @@ func (a *stonithCall) printDevices(p *program, list []string) error {
 func (a *stonithCall) targets(p *program, client *api.Client, device string) error {
 	list, err := client.FenceDevices(p.Ctx, "")
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	for _, d := range list {
 		if d.Name == device {
@@ -191,11 +191,11 @@ func (a *stonithCall) history(p *program, client *api.Client, target string) err
 		target = ""
 	}
 	if a.cleanup {
-		return source.Coded(client.ForgetFenceHistory(p.Ctx, target))
+		return source.WithExitCode(client.ForgetFenceHistory(p.Ctx, target))
 	}
 	events, err := client.FenceHistory(p.Ctx, target)
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	if a.quiet && p.XML == nil {
 		var last int64

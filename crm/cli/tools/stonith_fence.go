@@ -31,7 +31,7 @@ func (a *stonithCall) fence(p *program, client *api.Client, action, target strin
 		fmt.Fprintf(p.Err, "Node %s was fenced, but the configuration still has the old value of %s: "+
 			"correct it now with \"crm resource param\" or \"crm resource secret\".\n", target, strings.Join(names, ", "))
 	}
-	return source.Coded(err)
+	return source.WithExitCode(err)
 }
 
 // correction collects the parameters that override a fence device's configuration for this one fencing, or returns nil.
@@ -75,9 +75,9 @@ func (a *stonithCall) correction(p *program) (*api.FenceCorrection, error) {
 func (a *stonithCall) confirm(p *program, client *api.Client, target string) error {
 	switch err := client.ConfirmFence(p.Ctx, target); {
 	case api.ExitCode(err) == api.CodeNoDC:
-		return whereToConfirm(p, client, target, source.Coded(err))
+		return whereToConfirm(p, client, target, source.WithExitCode(err))
 	case err != nil || a.quiet:
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	if f, ok := p.Err.(*os.File); ok && term.IsTerminal(int(f.Fd())) { // scripts expect no output
 		fmt.Fprintf(f, "Node %s is now recorded as powered off.\n", target)

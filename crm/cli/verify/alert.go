@@ -27,7 +27,7 @@ func (c *checker) alerts(ctx context.Context, agents Agents) {
 			c.add(cib.Error, t.Alert, "%v", err)
 			continue
 		}
-		if t.Ready() || agents == nil {
+		if t.IsBuiltin() || agents == nil {
 			continue
 		}
 		if _, err := os.Stat(t.Path); err == nil {

@@ -32,7 +32,7 @@ func (c *checker) failover() {
 	if len(services) == 0 || len(c.members()) < 2 {
 		return
 	}
-	for _, cause := range forecast.Obstacles(c.view, fencing.Ways) {
+	for _, cause := range forecast.Blockers(c.view, fencing.Ways) {
 		switch {
 		case cause.Reason == forecast.Policy && cause.Subject == o.NoQuorumPolicy(): // and not that of maintenance mode
 			c.addFailoverWarning(true, "%s would not fail over: %v. %s", forecast.Some(services), cause, cause.Remedy())

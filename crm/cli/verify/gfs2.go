@@ -19,7 +19,7 @@ func isControld(r effective.Resource) bool { return r.Class == "ocf" && r.Type =
 func (c *checker) needsOfGFS2(r effective.Resource, fstypes []string) {
 	if isControld(r) {
 		o := options.Read(c.conf, time.Now())
-		if err := lockspace.Obstacle(o.Fencing(), fencing.Read(c.view, "", nil).Storage()); err != nil {
+		if err := lockspace.CheckFencing(o.Fencing(), fencing.Read(c.view, "", nil).Storage()); err != nil {
 			c.unsupported(r.ID, "this resource will not start because %v", err)
 		} else if o.NoQuorumPolicy() == "stop" {
 			c.add(cib.Warning, r.ID, "with no-quorum-policy=stop, a node that loses quorum tries to unmount GFS2, which may fail and get the node fenced: set no-quorum-policy=freeze")

@@ -71,7 +71,7 @@ func cloneMeta(v *effective.View, r effective.Resource) map[string]string {
 
 // unfenced warns of resources that two nodes could run at once, because there is no fencing.
 func (c *checker) unfenced() {
-	u := risk.Look(c.conf, time.Now())
+	u := risk.FindUnfenced(c.conf, time.Now())
 	for _, id := range u.Data {
 		if u.Accepted == "" {
 			c.found = append(c.found, Finding{Severity: cib.Warning, Object: id, Refused: true,

@@ -106,9 +106,9 @@ func (s *Store) withholds(from raft.ServerID) bool {
 	return s.withheld.Load() && !s.IsAuxiliary(nodeOf(from))
 }
 
-// Unbound waits until this disconnected node's promise to a leader has expired, so that no other node has a DC lease.
+// AwaitPromiseExpiry waits until this disconnected node's promise to a leader has expired, so that no other node has a DC lease.
 // It returns false if ctx ends first.
-func (s *Store) Unbound(ctx context.Context) bool {
+func (s *Store) AwaitPromiseExpiry(ctx context.Context) bool {
 	for _, left := s.gate.currentPromise(); left > 0; _, left = s.gate.currentPromise() {
 		if !wake.Sleep(ctx, left) {
 			return false

@@ -16,12 +16,12 @@ import (
 
 func (n *node) goAlone(entries ...command.Entry) {
 	n.c.t.Helper()
-	n.Seclude(true)
+	n.SetDisconnected(true)
 	if err := n.GoAlone(n.c.t.Context(), entries...); err != nil {
 		n.c.t.Fatal(err)
 	}
 	synctest.Wait() // raft never answers a barrier if it stops at that very moment
-	n.Seclude(false)
+	n.SetDisconnected(false)
 }
 
 func TestGoAloneSurvivesACrash(t *testing.T) {
@@ -93,7 +93,7 @@ func TestBranchTakesNoConfiguration(t *testing.T) {
 		a := c.nodes["a"]
 		a.crash()
 		a.reboot()
-		a.Seclude(true)
+		a.SetDisconnected(true)
 		tail, index, err := a.Tail()
 		if err != nil || value(tail, "x") != "1" {
 			t.Fatalf("the tail is %s, %v", tail, err)

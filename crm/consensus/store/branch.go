@@ -27,8 +27,8 @@ type branch struct {
 	over bool // EndBranch was called
 }
 
-// Seclude cuts this node's raft off from the others, or reconnects it. Meanwhile it has no DC lease and grants none.
-func (s *Store) Seclude(on bool) {
+// SetDisconnected cuts this node's raft off from the others, or reconnects it. Meanwhile it has no DC lease and grants none.
+func (s *Store) SetDisconnected(on bool) {
 	s.gate.mu.Lock()
 	s.gate.disconnected = on
 	s.gate.mu.Unlock()

@@ -174,7 +174,7 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 		c.noteWritten(e)
 	case Answered:
 		c.handleAnswer(e)
-	case Hearing:
+	case HeartbeatReport:
 		c.handleHeartbeatReport(e)
 	case LeaseWithheld:
 		c.awaitWatchdog(e)
@@ -447,10 +447,10 @@ func (c *Controller) options() options.Options { return options.Read(c.cib.Confi
 
 // log has the driver write a line to the log.
 func (c *Controller) log(level Level, message string, facts ...any) {
-	c.effects = append(c.effects, Decided{Level: level, Message: message, Facts: facts})
+	c.effects = append(c.effects, LogLine{Level: level, Message: message, Facts: facts})
 }
 
 // logEvent is log for a decision that crm/service/events also reports to users.
 func (c *Controller) logEvent(level Level, message string, facts ...any) {
-	c.effects = append(c.effects, Decided{Level: level, Told: true, Message: message, Facts: facts})
+	c.effects = append(c.effects, LogLine{Level: level, Reported: true, Message: message, Facts: facts})
 }

@@ -102,8 +102,8 @@ type Withdraw struct {
 // WatchPower asks the driver to poll the fence devices for a node's power state while the node is suspect.
 type WatchPower struct{ Node string }
 
-// Survey asks for a [HeartbeatReport], which the driver returns at once. It also pings the nodes in Ask.
-type Survey struct{ Ask []string }
+// RequestHeartbeatReport asks for a [HeartbeatReport], which the driver returns at once. It also pings the nodes in Ask.
+type RequestHeartbeatReport struct{ Ask []string }
 
 // WatchdogDone answers [LeaseWithheld]. The node's watchdog has surely reset it if Err is nil.
 type WatchdogDone struct {
@@ -129,18 +129,18 @@ type SaveInput struct {
 	Now        time.Time
 }
 
-// Decided is a line for the log. The driver also measures from it how long each phase
+// LogLine is a line for the log. The driver also measures from it how long each phase
 // of a failover took.
-type Decided struct {
-	Level   Level
-	Told    bool // crm/service/events reports the same to users
-	Message string
-	Facts   []any // pairs of key and value, in slog's manner
+type LogLine struct {
+	Level    Level
+	Reported bool // crm/service/events reports the same to users
+	Message  string
+	Facts    []any // pairs of key and value, in slog's manner
 }
 
-// Tell adds an event for users that the CIB does not show, such as a decision. It goes into the replicated log, from
+// ReportEvent adds an event for users that the CIB does not show, such as a decision. It goes into the replicated log, from
 // where crm/service/events reports it on every node.
-type Tell struct{ command.Told }
+type ReportEvent struct{ command.Told }
 
 // Level is how important a LogLine is. The numbers are those of log/slog.
 type Level int
@@ -152,15 +152,15 @@ const (
 	Warn  Level = 4
 )
 
-func (Propose) effect()      {}
-func (Order) effect()        {}
-func (Inquire) effect()      {}
-func (Recall) effect()       {}
-func (Withdraw) effect()     {}
-func (WatchPower) effect()   {}
-func (Survey) effect()       {}
-func (WatchdogDone) effect() {}
-func (Fence) effect()        {}
-func (SaveInput) effect()    {}
-func (Decided) effect()      {}
-func (Tell) effect()         {}
+func (Propose) effect()                {}
+func (Order) effect()                  {}
+func (Inquire) effect()                {}
+func (Recall) effect()                 {}
+func (Withdraw) effect()               {}
+func (WatchPower) effect()             {}
+func (RequestHeartbeatReport) effect() {}
+func (WatchdogDone) effect()           {}
+func (Fence) effect()                  {}
+func (SaveInput) effect()              {}
+func (LogLine) effect()                {}
+func (ReportEvent) effect()            {}

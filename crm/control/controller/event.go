@@ -71,8 +71,8 @@ type NodeLapsed struct{ Node string }
 // NodeLost reports that a node has stayed silent past its ride-out, or answers but does not work. It may still be
 // running resources.
 type NodeLost struct {
-	Node    string
-	Trouble string // why the node counts as lost although it answers; "" if it is silent
+	Node  string
+	Fault string // why the node counts as lost although it answers; "" if it is silent
 	// Proof is how long the cluster must wait until it is certain that nothing runs there; 0 when waiting never proves it.
 	Proof time.Duration
 }
@@ -132,17 +132,17 @@ type FenceDone struct {
 	By string
 }
 
-// Hearing says whose heartbeats reach the DC at this moment. It answers a [RequestHeartbeatReport].
-type Hearing struct {
+// HeartbeatReport says whose heartbeats reach the DC at this moment. It answers a [RequestHeartbeatReport].
+type HeartbeatReport struct {
 	// Ages has the time since the last sign of life for each node that was heard in this term. The beats of a node
 	// that does not work are no sign of life.
 	Ages    map[string]time.Duration
 	Stalled []string // the nodes whose last heartbeat reported a stalled disk
 	// How long this node has been DC, and how long ago it was last stalled or without its lease.
-	InOffice, Punctual time.Duration
-	Voters             quorum.Voters
-	DetectWithin, Beat time.Duration
-	NoDoubt            bool // skips the second check before fencing; only for tests of that rule
+	SinceElection, SinceStall time.Duration
+	Voters                    quorum.Voters
+	DetectWithin, Beat        time.Duration
+	NoSecondCheck             bool // skips the second check before fencing; only for tests of that rule
 }
 
 // LeaseWithheld reports that no fence device can reach the target. It gets no more leases, so that its watchdog resets
@@ -165,27 +165,27 @@ type Reconsider struct{ Cause string }
 // Tick reports that the time returned by [Controller.Wake] has come.
 type Tick struct{}
 
-func (Elected) event()        {}
-func (Deposed) event()        {}
-func (CIBChanged) event()     {}
-func (NodeReady) event()      {}
-func (NodeRecord) event()     {}
-func (NodeLoad) event()       {}
-func (NodeCondition) event()  {}
-func (NodeSuspect) event()    {}
-func (NodeLapsed) event()     {}
-func (NodeLost) event()       {}
-func (NodeSilenced) event()   {}
-func (NodeProven) event()     {}
-func (NodeLeft) event()       {}
-func (NodeRemoved) event()    {}
-func (Answered) event()       {}
-func (OrderRefused) event()   {}
-func (OrderWithdrawn) event() {}
-func (Written) event()        {}
-func (FenceDone) event()      {}
-func (Hearing) event()        {}
-func (LeaseWithheld) event()  {}
-func (Proposed) event()       {}
-func (Tick) event()           {}
-func (Reconsider) event()     {}
+func (Elected) event()         {}
+func (Deposed) event()         {}
+func (CIBChanged) event()      {}
+func (NodeReady) event()       {}
+func (NodeRecord) event()      {}
+func (NodeLoad) event()        {}
+func (NodeCondition) event()   {}
+func (NodeSuspect) event()     {}
+func (NodeLapsed) event()      {}
+func (NodeLost) event()        {}
+func (NodeSilenced) event()    {}
+func (NodeProven) event()      {}
+func (NodeLeft) event()        {}
+func (NodeRemoved) event()     {}
+func (Answered) event()        {}
+func (OrderRefused) event()    {}
+func (OrderWithdrawn) event()  {}
+func (Written) event()         {}
+func (FenceDone) event()       {}
+func (HeartbeatReport) event() {}
+func (LeaseWithheld) event()   {}
+func (Proposed) event()        {}
+func (Tick) event()            {}
+func (Reconsider) event()      {}

@@ -73,12 +73,12 @@ func (c *Controller) requestHeartbeatReport() {
 			ask = append(ask, p.Target)
 		}
 	}
-	c.effects = append(c.effects, Survey{Ask: ask})
+	c.effects = append(c.effects, RequestHeartbeatReport{Ask: ask})
 	c.heartbeatReportAt = c.now.Add(holdOff) // the answer sets the real time
 }
 
 // handleHeartbeatReport advances each pending fencing, and orders those that need not wait any longer.
-func (c *Controller) handleHeartbeatReport(h Hearing) {
+func (c *Controller) handleHeartbeatReport(h HeartbeatReport) {
 	c.heartbeatReportAt = c.now.Add(h.Beat)
 	c.pendingFences = slices.DeleteFunc(c.pendingFences, func(p *pendingFence) bool {
 		if !p.run.Awaits(p.ID) {
@@ -98,7 +98,7 @@ func (c *Controller) handleHeartbeatReport(h Hearing) {
 }
 
 // nextFenceStage returns what a pending fencing waits for next.
-func (c *Controller) nextFenceStage(p *pendingFence, h Hearing) fenceStage {
+func (c *Controller) nextFenceStage(p *pendingFence, h HeartbeatReport) fenceStage {
 	switch {
 	case c.joinsWithStalledDisk(p, h):
 		p.until = c.now.Add(firstBeatTimeout)
@@ -117,7 +117,7 @@ func (c *Controller) nextFenceStage(p *pendingFence, h Hearing) fenceStage {
 		p.until = c.now.Add(firstBeatTimeout)
 	case p.stage == awaitingMajority: // the first beats of the others may be on their way
 		p.until = c.now.Add(h.DetectWithin)
-	case !p.ForSilence || h.NoDoubt || !c.silenceIsAmbiguous(p.Target, h):
+	case !p.ForSilence || h.NoSecondCheck || !c.silenceIsAmbiguous(p.Target, h):
 		return readyToFence
 	default:
 		c.log(Info, "checking the nodes once more before fencing, because several stopped responding at the same time, or because this DC was itself stalled", "target", p.Target)
@@ -127,7 +127,7 @@ func (c *Controller) nextFenceStage(p *pendingFence, h Hearing) fenceStage {
 }
 
 // joinsWithStalledDisk reports whether a new node answers, and may still take time to store the log.
-func (c *Controller) joinsWithStalledDisk(p *pendingFence, h Hearing) bool {
+func (c *Controller) joinsWithStalledDisk(p *pendingFence, h HeartbeatReport) bool {
 	stalls := h.hears(p.Target) && slices.Contains(h.Stalled, p.Target)
 	return stalls && !c.record(p.Target).Seen && c.now.Sub(p.since) < lease.StallPatience
 }
@@ -153,9 +153,9 @@ func (c *Controller) cancelFence(r *run, node string, id transition.ActionID) {
 
 // silenceIsAmbiguous reports whether a node's silence may have another cause than the node: this DC has stalled since
 // the node's last heartbeat, or other nodes fell silent at the same moment.
-func (c *Controller) silenceIsAmbiguous(target string, h Hearing) bool {
+func (c *Controller) silenceIsAmbiguous(target string, h HeartbeatReport) bool {
 	silence := h.silence(target)
-	if h.Punctual <= silence {
+	if h.SinceStall <= silence {
 		return true
 	}
 	return slices.ContainsFunc(command.NodeNames(c.cib), func(other string) bool {
@@ -175,22 +175,22 @@ func (c *Controller) lostWithin(d time.Duration, one, other string) bool {
 
 // minority reports whether the DC hears less than a majority of the voters. The DC lease proves that a majority is alive, so
 // the fault is then the DC's own.
-func (h Hearing) minority(dc string) bool {
+func (h HeartbeatReport) minority(dc string) bool {
 	return !h.Voters.Met(func(voter string) bool { return voter == dc || h.hears(voter) })
 }
 
 // hears reports whether a node was heard in the last half of detect-within. It is half for this reason: if all datagrams stop,
 // the last beats of all nodes came at nearly the same time. When the first node has been silent for the whole detect-within, the
 // others must already count as silent here. A healthy node would have to lose four beats in a row for that.
-func (h Hearing) hears(node string) bool {
+func (h HeartbeatReport) hears(node string) bool {
 	age, heard := h.Ages[node]
 	return heard && age < h.DetectWithin/2
 }
 
 // silence is how long a node has not been heard. For one that was not heard in this term it counts from the election.
-func (h Hearing) silence(node string) time.Duration {
+func (h HeartbeatReport) silence(node string) time.Duration {
 	if age, heard := h.Ages[node]; heard {
 		return age
 	}
-	return h.InOffice
+	return h.SinceElection
 }

@@ -9,7 +9,7 @@ import (
 const detectWithin = 400 * time.Millisecond // of every script
 
 // suspecting returns a DC of five voters that has just lost b. adjust changes what it hears at that moment.
-func suspecting(t *testing.T, adjust func(h *Hearing)) *script {
+func suspecting(t *testing.T, adjust func(h *HeartbeatReport)) *script {
 	s := newScript(t, "a b c d e")
 	s.hearing.Voters = []string{"a", "b", "c", "d", "e"}
 	s.elect("a", "b", "c", "d", "e")
@@ -34,18 +34,18 @@ func (s *script) fencesAfter(wait time.Duration) {
 	}
 }
 
-func wasLate(h *Hearing) { h.Punctual = detectWithin / 2 }
+func wasLate(h *HeartbeatReport) { h.SinceStall = detectWithin / 2 }
 
 func TestRecheckBeforeFencing(t *testing.T) {
 	for name, c := range map[string]struct {
-		adjust func(*Hearing)
+		adjust func(*HeartbeatReport)
 		wait   time.Duration
 	}{
-		"one node is silent":            {func(*Hearing) {}, 0},
-		"another has long been silent":  {func(h *Hearing) { h.Ages["c"] = time.Minute }, 0},
-		"two fell silent together":      {func(h *Hearing) { h.Ages["c"] = detectWithin - h.Beat }, detectWithin},
+		"one node is silent":            {func(*HeartbeatReport) {}, 0},
+		"another has long been silent":  {func(h *HeartbeatReport) { h.Ages["c"] = time.Minute }, 0},
+		"two fell silent together":      {func(h *HeartbeatReport) { h.Ages["c"] = detectWithin - h.Beat }, detectWithin},
 		"the DC was late":               {wasLate, detectWithin},
-		"the DC was late before a beat": {func(h *Hearing) { h.Punctual = 2 * detectWithin }, 0},
+		"the DC was late before a beat": {func(h *HeartbeatReport) { h.SinceStall = 2 * detectWithin }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := suspecting(t, c.adjust)
@@ -76,7 +76,7 @@ func TestFirstAnswerDoesNotEndTheWaitForOthers(t *testing.T) {
 		s.pass(apart)
 		s.step(NodeLost{Node: "c"})
 		s.commit()
-		s.hearing.Punctual, s.hearing.Ages["b"] = time.Minute, 0
+		s.hearing.SinceStall, s.hearing.Ages["b"] = time.Minute, 0
 		s.next(chain("stonith c"))
 		s.step(NodeReady{Node: "b", Incarnation: 65536})
 		s.commit()
@@ -92,7 +92,7 @@ func TestWhoAnswersAndDoesNotGetReadyIsFenced(t *testing.T) {
 }
 
 func TestNoFencingWhileTheDCHearsAMinority(t *testing.T) {
-	s := suspecting(t, func(h *Hearing) { h.Ages["c"], h.Ages["d"] = time.Minute, time.Minute })
+	s := suspecting(t, func(h *HeartbeatReport) { h.Ages["c"], h.Ages["d"] = time.Minute, time.Minute })
 	s.pass(30 * time.Second)
 	s.hearing.Ages["c"] = 0
 	s.fencesAfter(s.hearing.Beat + detectWithin)

@@ -99,14 +99,14 @@ func (c *Controller) nodeLost(e NodeLost) {
 		m.countLoss(c.now)
 	}
 	m.suspect = false
-	m.lossCause, m.proofBy = cmp.Or(e.Trouble, "it stopped answering at "+m.lostAt.UTC().Format(time.TimeOnly)+" UTC"), time.Time{}
+	m.lossCause, m.proofBy = cmp.Or(e.Fault, "it stopped answering at "+m.lostAt.UTC().Format(time.TimeOnly)+" UTC"), time.Time{}
 	if e.Proof > 0 {
 		m.proofBy = c.now.Add(e.Proof + time.Second - 1)
 	}
 	c.rememberOwned(e.Node)
 	facts := []any{"node", e.Node}
-	if e.Trouble != "" {
-		facts = append(facts, "cause", e.Trouble)
+	if e.Fault != "" {
+		facts = append(facts, "cause", e.Fault)
 	}
 	c.logEvent(Warn, "node lost", facts...)
 	c.abandonActions(e.Node)

@@ -22,7 +22,7 @@ func TestPanicCostsOnePlan(t *testing.T) {
 		s.ctl.requestPlan("a test")
 		for _, e := range s.ctl.Step(Tick{}, s.now) {
 			switch e := e.(type) {
-			case Tell:
+			case ReportEvent:
 				if e.Warning && strings.Contains(e.Text, "index out of range") {
 					reported++
 				}

@@ -25,7 +25,7 @@ func (c *Controller) report(t command.Told) {
 	for _, names := range []*[]string{&t.Nodes, &t.Resources} {
 		*names = slices.Compact(slices.Sorted(slices.Values(*names)))
 	}
-	c.effects = append(c.effects, Tell{t})
+	c.effects = append(c.effects, ReportEvent{t})
 }
 
 // reportDecision reports what is going to be done, and why; nodes are those that the reason names. A large decision is

@@ -83,7 +83,7 @@ func (c *Controller) promisedQuick(r command.NodeRecord) lease.Primitives {
 	edition := risk.Common(c.cib.Root())
 	if c.quick.configuration != c.cib.Configuration() || c.quick.edition != edition {
 		v := effective.Read(c.cib.Root(), c.now)
-		c.quick = quickSet{c.cib.Configuration(), edition, division.Reprieve(v, division.Majority).Quick}
+		c.quick = quickSet{c.cib.Configuration(), edition, division.RideOut(v, division.Majority).Quick}
 	}
 	if promised != c.quick.ids.Digest() { // the node goes by another configuration
 		return ""

@@ -29,7 +29,7 @@ type script struct {
 	fences   []Fence
 	waiting  []Propose
 	lines    []string
-	hearing  Hearing // the answer to a Survey
+	hearing  HeartbeatReport // the answer to a Survey
 	dogs     []WatchdogDone
 	reported []command.Told
 
@@ -55,7 +55,7 @@ func newScript(t *testing.T, nodes string, options ...string) *script {
 	if s.cib, err = cib.ParseCIB([]byte(b.String())); err != nil {
 		t.Fatal(err)
 	}
-	s.hearing = Hearing{Ages: map[string]time.Duration{}, Voters: []string{"a"}, InOffice: time.Hour, Punctual: 2 * time.Hour, DetectWithin: detectWithin, Beat: 50 * time.Millisecond}
+	s.hearing = HeartbeatReport{Ages: map[string]time.Duration{}, Voters: []string{"a"}, SinceElection: time.Hour, SinceStall: 2 * time.Hour, DetectWithin: detectWithin, Beat: 50 * time.Millisecond}
 	s.ctl = New("a", s.plan, ottosChange)
 	return s
 }
@@ -107,7 +107,7 @@ func (s *script) step(e Event) {
 		case Fence:
 			s.fences = append(s.fences, eff)
 			s.lines = append(s.lines, "fence "+eff.Target+" "+eff.Action)
-		case Survey:
+		case RequestHeartbeatReport:
 			for _, node := range eff.Ask {
 				s.lines = append(s.lines, "ask "+node)
 			}
@@ -116,9 +116,9 @@ func (s *script) step(e Event) {
 			defer s.step(Answered{eff, s.unfinished[eff.Node]})
 		case WatchdogDone:
 			s.dogs = append(s.dogs, eff)
-		case Tell:
+		case ReportEvent:
 			s.reported = append(s.reported, eff.Told)
-		case Decided:
+		case LogLine:
 			if eff.Level == Warn {
 				s.lines = append(s.lines, "warn "+eff.Message)
 			}

@@ -24,7 +24,7 @@ const (
 
 // RideOut returns the ride-out that a configuration asks for, with its quick resources. There is none if no machine would
 // be fenced, and nothing is costly to stop.
-func Reprieve(v *effective.View, layout Layout) lease.Reprieve {
+func RideOut(v *effective.View, layout Layout) lease.Reprieve {
 	d := Dependencies{View: v}
 	cheap := d.Where(func(r effective.Resource) bool { return !isDevice(r) && isCheap(v, r, layout) })
 	costly := d.Where(func(r effective.Resource) bool { return !isDevice(r) && !cheap[r.ID] })

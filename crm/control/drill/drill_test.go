@@ -102,7 +102,7 @@ func TestPinsYieldToAFailover(t *testing.T) {
 	}
 	states := away.Child("status")
 	down := states.Children()[1].With("in_ccm", "false").With("crmd", "offline").With("expected", "down").WithChildren()
-	got := round.Home.Whereabouts(simulateToIdle(away.WithChildren(away.Child("configuration"), states.ReplaceChild(1, down)), now))
+	got := round.Home.Locations(simulateToIdle(away.WithChildren(away.Child("configuration"), states.ReplaceChild(1, down)), now))
 	if strings.Contains(got, "not running") {
 		t.Errorf("without b: %s", got)
 	}

@@ -74,8 +74,8 @@ func (all Services) Missing(s *status.Status) (missing Services) {
 	return missing
 }
 
-// Whereabouts says where the services really run: "site runs on a; mail is not running".
-func (all Services) Whereabouts(s *status.Status) string {
+// Locations says where the services really run: "site runs on a; mail is not running".
+func (all Services) Locations(s *status.Status) string {
 	running := Running(s)
 	var parts []string
 	for _, v := range all {

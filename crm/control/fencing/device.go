@@ -21,8 +21,8 @@ type Device struct {
 	Params map[string]string
 	// Nodes may run it, the preferred one first.
 	Nodes []string `json:"-"`
-	// KeptFrom are the nodes that it is banned from by constraints about no other resource.
-	KeptFrom []string `json:"Banned"`
+	// BannedFrom are the nodes that it is banned from by constraints about no other resource.
+	BannedFrom []string `json:"Banned"`
 
 	corrected bool // Params include a [Correction]
 	exact     bool // node names are compared case-sensitively

@@ -187,9 +187,9 @@ func (f *fencing) canFenceByAgent(ctx context.Context, d Device) (bool, error) {
 		return false, nil
 	}
 	switch {
-	case slices.Equal(d.KeptFrom, []string{f.Target}): // a node is usually banned from its own device
+	case slices.Equal(d.BannedFrom, []string{f.Target}): // a node is usually banned from its own device
 		return true, nil
-	case len(d.KeptFrom) == 0 && f.setup.Nodes <= 2: // a wrong device would hit the node that runs it
+	case len(d.BannedFrom) == 0 && f.setup.Nodes <= 2: // a wrong device would hit the node that runs it
 		return true, nil
 	case status && f.distinguishesTargets(ctx, d):
 		return true, nil

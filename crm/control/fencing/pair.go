@@ -63,9 +63,9 @@ func (s Setup) Suffices(c Call) bool {
 	return c.isFencing() && alone && len(ways) > 0 && !ways[0].storage
 }
 
-// LastWordWithin returns how long a device may still take to report a reboot after its target is back. An agent only
+// ReportTimeout returns how long a device may still take to report a reboot after its target is back. An agent only
 // has to see that the power is on, but sbd waits for the whole of msgwait.
-func (c Call) LastWordWithin() time.Duration {
+func (c Call) ReportTimeout() time.Duration {
 	if c.Device.isSBD() {
 		return c.Timeout
 	}

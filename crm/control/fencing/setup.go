@@ -82,8 +82,8 @@ func readFor(v *effective.View, target string, online []string) Setup {
 // no node may, it returns one copy without nodes, whose use fails.
 func deviceVariants(v *effective.View, r effective.Resource, d Device, bans []effective.Ban, runners []effective.Attributes) (out []Device) {
 	for _, ban := range bans {
-		if ban.Alone && !slices.Contains(d.KeptFrom, ban.Node) {
-			d.KeptFrom = append(d.KeptFrom, ban.Node)
+		if ban.Alone && !slices.Contains(d.BannedFrom, ban.Node) {
+			d.BannedFrom = append(d.BannedFrom, ban.Node)
 		}
 	}
 	for _, on := range runners {

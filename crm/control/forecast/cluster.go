@@ -128,7 +128,7 @@ func (c *Cluster) assumePromises() {
 }
 
 func (c *Cluster) assumePromisesOf(nodes []string, layout division.Layout, budget pair.Budget) {
-	rideOut := budget.Shorten(division.Reprieve(c.view, layout)).Record()
+	rideOut := budget.Shorten(division.RideOut(c.view, layout)).Record()
 	for _, node := range nodes {
 		r := command.RecordOf(c.doc, node)
 		u := command.NodeUpdate{Node: node, NodeID: r.ID, Standing: command.Standing{Online: true, Expected: true}, Promise: r.Promise}

@@ -17,8 +17,8 @@ import (
 
 // This file judges a configuration by itself, as if all nodes were online and nothing had failed.
 
-// Obstacles lists what would keep the cluster from proving that a lost node has stopped, such as a missing fence device.
-func Obstacles(v *effective.View, devices Devices) (causes []Cause) {
+// Blockers lists what would keep the cluster from proving that a lost node has stopped, such as a missing fence device.
+func Blockers(v *effective.View, devices Devices) (causes []Cause) {
 	doc, err := allOnline(withoutServices(v), nil, v.Now)
 	if err != nil {
 		return nil
@@ -29,7 +29,7 @@ func Obstacles(v *effective.View, devices Devices) (causes []Cause) {
 	}
 	for _, name := range c.online {
 		node, _ := c.s.Node(name)
-		cause := c.Obstacle(name)
+		cause := c.Blocker(name)
 		exempt := isWitness(node) || !controller.WantsFencing(node.Attributes)
 		if cause.Reason != "" && !exempt && !slices.Contains(causes, cause) {
 			causes = append(causes, cause)

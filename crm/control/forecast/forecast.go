@@ -151,7 +151,7 @@ const (
 	TieBreaker  Reason = "tie-breaker" // Node has no usable one
 	Retried     Reason = "retried"     // Subject has failed on Node, and would be tried there again
 	DrillFailed Reason = "drill-failed"
-	NodeTrouble Reason = "node-trouble" // Node does not work properly, or is yet to be fenced
+	NodeFault   Reason = "node-trouble" // Node does not work properly, or is yet to be fenced
 
 	TooLarge  Reason = "too-large" // the loss was not simulated
 	Unchecked Reason = "unchecked" // the check of Subject on Node did not finish; without Subject, none of its checks did
@@ -168,7 +168,7 @@ func (r Reason) Verdict() Verdict {
 		return Follows
 	case Unconfirmed:
 		return Manual
-	case NotReady, Held, LeftBehind, FilesDiffer, Degraded, TieBreaker, NodeTrouble, Retried, DrillFailed:
+	case NotReady, Held, LeftBehind, FilesDiffer, Degraded, TieBreaker, NodeFault, Retried, DrillFailed:
 		return AtRisk
 	case TooLarge, Unchecked:
 		return Unknown

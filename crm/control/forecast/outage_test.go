@@ -44,7 +44,7 @@ func promising(t *testing.T, s *status.Status) *status.Status {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rideOut := division.Reprieve(effective.Read(s.Source, now), division.Majority).Record()
+	rideOut := division.RideOut(effective.Read(s.Source, now), division.Majority).Record()
 	for _, n := range s.Nodes {
 		if !n.Online {
 			continue

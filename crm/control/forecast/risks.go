@@ -99,7 +99,7 @@ func (s Service) risk(p problem.Problem) Cause {
 	case problem.RiskMachine:
 		return s.machineRisk(p)
 	case problem.RiskUnfenced:
-		return Cause{Reason: NodeTrouble, Node: p.Subject}
+		return Cause{Reason: NodeFault, Node: p.Subject}
 	case problem.RiskUnchecked:
 		return causeIf(s.ReliesOnCheck(p.Subject, p.SeenBy), Cause{Reason: Unchecked, Subject: p.Subject, Node: p.SeenBy})
 	case problem.RiskDrill:
@@ -114,7 +114,7 @@ func (s Service) machineRisk(p problem.Problem) Cause {
 		return Cause{Reason: TieBreaker, Node: p.SeenBy}
 	}
 	targetsDisk := (p.Subject == "disk" || p.Subject == RunDirSubject) && slices.Contains(p.Nodes, s.To)
-	return causeIf(p.Subject == s.To || targetsDisk, Cause{Reason: NodeTrouble, Node: s.To})
+	return causeIf(p.Subject == s.To || targetsDisk, Cause{Reason: NodeFault, Node: s.To})
 }
 
 func causeIf(applies bool, c Cause) Cause {

@@ -55,7 +55,7 @@ var wordings = map[Reason]wording{
 	TieBreaker:    {clause: "NODE has no usable tie-breaker"},
 	Retried:       {clause: "SUBJECT has failed on NODE"},
 	DrillFailed:   {clause: "the last drill failed"},
-	NodeTrouble:   {clause: "NODE is not working properly"},
+	NodeFault:     {clause: "NODE is not working properly"},
 	Unchecked:     {clause: "a standby check did not finish"},
 	TooLarge:      {clause: `at this size, use "crm analyze failures"`},
 

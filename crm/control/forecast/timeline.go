@@ -33,8 +33,8 @@ type stage struct {
 	enter func(*cib.CIB) (recorded, input *cib.CIB)
 }
 
-// Obstacle returns why a cluster with quorum would get no proof that a lost node has stopped; zero if it would.
-func (c *Cluster) Obstacle(node string) Cause { return c.timeline(node, c.survivors(node)).blocker }
+// Blocker returns why a cluster with quorum would get no proof that a lost node has stopped; zero if it would.
+func (c *Cluster) Blocker(node string) Cause { return c.timeline(node, c.survivors(node)).blocker }
 
 // Without returns the status after the loss of some nodes, once the cluster is idle. It assumes quorum, and no help
 // from an administrator.

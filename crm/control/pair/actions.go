@@ -26,7 +26,7 @@ type Actions struct {
 
 // Actions returns the actions of a state. The state must be stable: [State.After] does not change it for these facts.
 func (s State) Actions(f Facts) Actions {
-	outsideTheLog := s.Secluded() || (s == Newcomer && (f.Dirty || f.JustClean))
+	outsideTheLog := s.Disconnected() || (s == Newcomer && (f.Dirty || f.JustClean))
 	aboutToArm := s == Newcomer && f.VoteRole == Voter
 	bootsAlone := s == Newcomer && f.PeerMissing() && f.Takeover > Nothing
 	d := Actions{
@@ -40,7 +40,7 @@ func (s State) Actions(f Facts) Actions {
 		Fence:        s.mayFence(f) && f.Due,
 		Meet:         (s.Apart() || s == Meeting) && f.Contact == InTouch,
 		CheckRevoked: s != Unpaired && !s.evicted() && f.peerIsAbsent(),
-		Forget:       f.Dirty && !s.Secluded(),
+		Forget:       f.Dirty && !s.Disconnected(),
 		StopAll:      s.evicted(),
 		Discard:      s == Overruled && !f.Busy && f.peerLeads(),
 	}
@@ -86,7 +86,7 @@ const (
 // Settle decides from the heartbeats that the two have exchanged. duplicates is true if something runs on both.
 func (n Names) Settle(mine, theirs Heartbeat, duplicates bool) Settlement {
 	peer := theirs.stateFor(mine.History)
-	peerIsUndecided := peer.Secluded() && peer != Meeting
+	peerIsUndecided := peer.Disconnected() && peer != Meeting
 	switch {
 	case theirs.Stops != NoStops && mine.Stops == NoStops && !peer.leads():
 		return StayApart

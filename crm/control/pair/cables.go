@@ -77,21 +77,21 @@ func Expose(links []string, placements []Placement) Exposure {
 }
 
 // Blocker is the reason why the peer would not take over from a machine that has lost the cable of an [Exposure].
-type Impasse uint8
+type Blocker uint8
 
 const (
-	NoImpasse  Impasse = iota
+	NoBlocker  Blocker = iota
 	NeedsProof         // there is no fencing, and two-node-takeover is fenced
 	Tied               // an address, or something that depends on one, moves only with proof
 	NoBeacons          // the peer sends none, or the network drops them
 )
 
 // Blocker returns what would prevent the failover if the exposed cable were cut (rule P24).
-func (r Report) Impasse(v *effective.View) Impasse {
+func (r Report) Blocker(v *effective.View) Blocker {
 	s := Read(v.Options())
 	switch {
 	case r.State != Together, r.Exposure.Cable == "":
-		return NoImpasse
+		return NoBlocker
 	case !s.Fencing && s.Takeover == Nothing:
 		return NeedsProof
 	case !s.Fencing && tied(v, s.Takeover):
@@ -99,7 +99,7 @@ func (r Report) Impasse(v *effective.View) Impasse {
 	case r.Exposure.Deaf:
 		return NoBeacons
 	}
-	return NoImpasse
+	return NoBlocker
 }
 
 // tied reports whether an enabled address, or a resource that depends on one, cannot move without proof. It ignores bans

@@ -12,7 +12,7 @@ import (
 // each other's MAC addresses, and those of the proxies, while they are together.
 
 // Responder is a MAC address that was given as the answer for a virtual IP.
-type Station struct {
+type Responder struct {
 	MAC     string
 	Relayed bool // a switch or router has answered on its behalf, so the host itself may be off
 }
@@ -25,7 +25,7 @@ type Probe struct {
 	// Used says that either machine has run it since the two parted, InBeacon that the peer's beacon says it does.
 	Used, InBeacon bool
 	Asked          bool // false if the request could not be sent
-	Responders     []Station
+	Responders     []Responder
 	Pinged         bool // the address has answered a ping; see [Segment.NeedsPing]
 }
 

@@ -6,8 +6,8 @@ import (
 )
 
 func TestWhoseAnswerCounts(t *testing.T) {
-	peer, router, unknown, fabric := Station{MAC: "peer"}, Station{MAC: "router"}, Station{MAC: "new"}, Station{"peer", true}
-	from := func(s ...Station) Probe { return Probe{IP: "ip", Asked: true, Peers: true, Responders: s} }
+	peer, router, unknown, fabric := Responder{MAC: "peer"}, Responder{MAC: "router"}, Responder{MAC: "new"}, Responder{"peer", true}
+	from := func(s ...Responder) Probe { return Probe{IP: "ip", Asked: true, Peers: true, Responders: s} }
 	here := func(p Probe) Probe { p.Here = true; return p }
 	off := func(p Probe) Probe { p.Unchecked = true; return p }
 	pinged := func(p Probe) Probe { p.Pinged = true; return p }

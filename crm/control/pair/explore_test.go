@@ -79,7 +79,7 @@ func (w world) mirrored() world {
 
 // shared reports whether the log works with both.
 func (w *world) shared() bool {
-	return !slices.ContainsFunc(w.m[:], func(m machine) bool { return !m.on || m.state.Secluded() || m.voteRole != Voter || m.promoting })
+	return !slices.ContainsFunc(w.m[:], func(m machine) bool { return !m.on || m.state.Disconnected() || m.voteRole != Voter || m.promoting })
 }
 
 // outdate is called when machine i resigns or its daemon starts: what the peer has heard of it so far is old.
@@ -134,8 +134,8 @@ func (w world) moves(without Rule) (all []move) {
 			f.DisabledRule = without
 			try(me.on, what, func(w *world, _, _ *machine) { w.step(i, f) })
 		}
-		leads := me.on && me.voteRole == OnlyVoter && !me.state.Secluded()
-		follows := peer.on && peer.voteRole != OnlyVoter && !peer.state.Secluded()
+		leads := me.on && me.voteRole == OnlyVoter && !me.state.Disconnected()
+		follows := peer.on && peer.voteRole != OnlyVoter && !peer.state.Disconnected()
 		step("misses its peer", Facts{Covered: leads})
 		step("is in touch", Facts{Contact: InTouch, Covered: leads || w.shared()})
 		if me.state.Apart() || me.state == Meeting && !peer.state.Apart() && (me.last.state != Alone || !me.runs) {
@@ -174,11 +174,11 @@ func (w world) moves(without Rule) (all []move) {
 			peer.voteRole, peer.knows, peer.promoting = Nonvoter, me.knows, false
 		})
 		try(leads && follows && me.last.state != Resigned, "gives its peer a vote", func(_ *world, me, _ *machine) { me.voteRole, me.promoting = Voter, true })
-		try(me.on && me.promoting && !me.state.Secluded() && follows, "commits that vote", func(_ *world, me, peer *machine) {
+		try(me.on && me.promoting && !me.state.Disconnected() && follows, "commits that vote", func(_ *world, me, peer *machine) {
 			me.promoting, peer.promoting, peer.voteRole, peer.knows = false, false, Voter, me.knows
 		})
 
-		orders := w.shared() || leads || peer.on && peer.voteRole == OnlyVoter && !peer.state.Secluded() && !me.state.Secluded() && me.on && me.voteRole == Nonvoter
+		orders := w.shared() || leads || peer.on && peer.voteRole == OnlyVoter && !peer.state.Disconnected() && !me.state.Disconnected() && me.on && me.voteRole == Nonvoter
 		try(orders && w.record < 0, "starts the resource", func(w *world, me, peer *machine) {
 			me.runs, w.record, peer.last.boot = true, int8(i), me.boot // the log has its boot before any order
 		})

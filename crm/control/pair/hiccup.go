@@ -25,8 +25,8 @@ type parting struct {
 // update sets Facts.RidingOut, Facts.Unnoticed and Decision.Hiccup. moved is true if a resource has changed machines.
 func (p *parting) update(elapsed time.Duration, was State, moved bool, o Observation, d *Decision, t lease.Timing) {
 	span := o.Order.RideOut
-	if !was.Secluded() {
-		*p = parting{quiet: was == Together && d.State.Secluded() && !d.Facts.Stuck}
+	if !was.Disconnected() {
+		*p = parting{quiet: was == Together && d.State.Disconnected() && !d.Facts.Stuck}
 		elapsed = 0
 	}
 	p.lasted += elapsed

@@ -184,7 +184,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	m.reunion.run(elapsed, was == Meeting && m.state == Together, max(0, o.noticesWithin(*m.timing)-elapsed))
 
 	// Then the fencing turns. Their inputs are copied while the two share a log, and stay frozen once they have parted.
-	if !was.Secluded() {
+	if !was.Disconnected() {
 		m.rank = o.Runs
 		m.rank.HasThirdHost = o.Settings.hasThirdHost(o.Links > 1 && o.Precheck.Neighbour == Answered)
 		m.rank.RideOut = o.Promise.RideOut.Span
@@ -235,7 +235,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 func (m *Machine) updateLog(elapsed time.Duration, o Observation, f *Facts) {
 	m.boot.run(elapsed, false, 0)
 	m.branchLease.run(elapsed, m.state.Apart(), m.timing.NodeLease)
-	leased := o.Leased && !m.state.Secluded() && m.branchLease.over()
+	leased := o.Leased && !m.state.Disconnected() && m.branchLease.over()
 	f.Covered = leased && o.Committed && o.Policy == lease.PolicyIgnore
 	f.Idle = m.boot.over() && !leased && !o.MustSettle
 	m.firstLease.run(elapsed, o.Dirty && m.state == Newcomer, m.timing.NodeLease)
@@ -270,7 +270,7 @@ func (m *Machine) updatePeer(elapsed time.Duration, o Observation, f *Facts) {
 	f.Superseded = o.superseded(m.heartbeat(o))
 
 	m.invitation.run(elapsed, m.state == Listening, m.timing.Patience)
-	unrecorded := f.Peer.Secluded() || o.PeerHeartbeat.Dirty
+	unrecorded := f.Peer.Disconnected() || o.PeerHeartbeat.Dirty
 	f.PeerReturns = o.Contact != Silent && unrecorded && !m.invitation.over()
 
 	if o.PeerBoot <= o.Proof.Boot || m.disabledRule == VoidProof {

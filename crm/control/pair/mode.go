@@ -27,9 +27,9 @@ func (d Decision) Mode(report Report, scope *Scope, dirty, peerDirty bool) Mode 
 		Paired:         s != Unpaired,
 		SparesOne:      s == Together,
 		KeepsRunning:   d.Actions.Ignore,
-		PlansNothing:   s.Secluded() || s == Inviting || dirty || (peerDirty && d.Facts.VoteRole == Voter),
+		PlansNothing:   s.Disconnected() || s == Inviting || dirty || (peerDirty && d.Facts.VoteRole == Voter),
 		Prolongs:       d.Actions.Arm || s.Sole(),
-		Disconnected:   s.Secluded(),
+		Disconnected:   s.Disconnected(),
 		Scope:          scope,
 		Waits:          s != Unpaired && Waits(report.Shown()),
 		RefusesChanges: s.Apart() || s.evicted() || (s == Listening && d.Facts.PeerMissing()),
@@ -52,6 +52,6 @@ func (r Mode) Needs(node string) bool { return node != "" && node == r.Needed }
 func (d Decision) ResignationIsOver() bool {
 	f := d.Facts
 	bothLeave := d.State == Resigned && f.Peer == Resigned
-	peerCanTakeIt := f.Contact == InTouch && !f.PeerTooOld && !d.State.Secluded() && !f.Peer.evicted() && !bothLeave
+	peerCanTakeIt := f.Contact == InTouch && !f.PeerTooOld && !d.State.Disconnected() && !f.Peer.evicted() && !bothLeave
 	return f.Leaving && (f.VoteRole != Voter || !peerCanTakeIt)
 }

@@ -31,7 +31,7 @@ func (m *reachabilityMeter) update(elapsed time.Duration, s State, gaveUp bool, 
 	m.received = o.Survey.Received
 	stoodStill := elapsed > t.DetectWithin
 	switch {
-	case !s.Secluded(), o.Settings.Takeover == Nothing:
+	case !s.Disconnected(), o.Settings.Takeover == Nothing:
 		*m = reachabilityMeter{}
 	case gaveUp:
 		m.balance = -t.Patience

@@ -105,7 +105,7 @@ func (r Report) ShouldAlert(before Decision) bool {
 }
 
 // NeedsAttention reports whether an administrator should be warned of this state.
-func (r Report) Trouble() bool {
+func (r Report) NeedsAttention() bool {
 	switch r.Shown() {
 	case ShownTogether, ShownLeaving:
 		return false

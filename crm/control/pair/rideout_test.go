@@ -142,7 +142,7 @@ func TestOnlyQuickResourcesMoveAtOnce(t *testing.T) {
 		"colocation c inf: g apps:Promoted\norder o Mandatory: apps:promote g:start"
 	for text, want := range map[string][2]string{"": {"+vip", "-vip"}, "group g vip app": {}, "group g app vip": {}, mirror: {}} {
 		doc := onPaper(t, "a", "property two-node-takeover=everything\n"+text)
-		digest := division.Reprieve(effective.Read(doc.Root(), paperTime), division.Pair).Quick.Digest()
+		digest := division.RideOut(effective.Read(doc.Root(), paperTime), division.Pair).Quick.Digest()
 		f := Facts{Takeover: Everything, Armed: true, Limit: Limit{OnlyQuick: true, PeersQuick: digest}}
 		taker, giver := Provisional.Scope(scopeOn(doc, "b"), f, false), Isolated.Scope(scopeOn(doc, "a"), f, false)
 		got := [2]string{played(t, taker, doc), played(t, giver, doc)}

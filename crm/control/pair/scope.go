@@ -45,7 +45,7 @@ func (s Scope) limited(v *effective.View, some ids) ids {
 	if !s.OnlyQuick {
 		return some
 	}
-	quick := division.Reprieve(v, division.Pair).Quick
+	quick := division.RideOut(v, division.Pair).Quick
 	disputed := s.GivesUp == Nothing && quick.Digest() != s.PeersQuick
 	maps.DeleteFunc(some, func(id string, _ bool) bool { return disputed || !quick.Has(id) })
 	return some

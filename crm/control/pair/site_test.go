@@ -160,7 +160,7 @@ func (s *site) pings(i int) bool { return s.hosts[i].port == forwarding && !s.ga
 
 // connected reports whether raft's messages pass.
 func (s *site) connected() bool {
-	return s.inTouch() && !s.state(0).Secluded() && !s.state(1).Secluded()
+	return s.inTouch() && !s.state(0).Disconnected() && !s.state(1).Disconnected()
 }
 
 func (s *site) shared() bool {

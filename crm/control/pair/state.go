@@ -41,7 +41,7 @@ func (s State) Apart() bool { return s == Waiting || s == Isolated || s == Yield
 func (s State) givesUp() bool { return s == Isolated || s == Yielded }
 
 // Disconnected reports whether its raft must be cut off from the peer.
-func (s State) Secluded() bool {
+func (s State) Disconnected() bool {
 	return s.Apart() || s == Meeting || s == Proven || s == Listening || s.evicted()
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 func TestWhichAddressesAreVacant(t *testing.T) {
-	peer := []Station{{MAC: "peer"}}
+	peer := []Responder{{MAC: "peer"}}
 	got := Segment{}.Summarize([]Probe{
 		{ID: "answers", Peers: true, Asked: true, Responders: peer},
 		{ID: "beacon", Peers: true, Asked: true, InBeacon: true},

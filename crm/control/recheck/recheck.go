@@ -65,36 +65,36 @@ func sameAttrs(a, b *cib.Element) bool {
 	}
 }
 
-// Rest is a cached empty plan with its input. The zero value is no plan.
-type Rest struct {
+// IdlePlan is a cached empty plan with its input. The zero value is no plan.
+type IdlePlan struct {
 	root *cib.Element
 	at   time.Time
 	plan controller.Plan
 }
 
 // After returns the cache entry for a plan; the zero value unless the plan is empty.
-func After(root *cib.Element, at time.Time, p controller.Plan) Rest {
+func After(root *cib.Element, at time.Time, p controller.Plan) IdlePlan {
 	if p.Graph == nil || !p.Graph.Empty() {
-		return Rest{}
+		return IdlePlan{}
 	}
-	return Rest{root, at, p}
+	return IdlePlan{root, at, p}
 }
 
-// Lasts reports whether the cached plan is still valid: the CIB is the [Same], no time-based rule is due, and the clock
+// Valid reports whether the cached plan is still valid: the CIB is the [Same], no time-based rule is due, and the clock
 // was not set back.
-func (r Rest) Lasts(root *cib.Element, now time.Time) bool {
+func (r IdlePlan) Valid(root *cib.Element, now time.Time) bool {
 	return r.root != nil && !now.Before(r.at) && (r.plan.RecheckBy.IsZero() || now.Before(r.plan.RecheckBy)) && Same(r.root, root)
 }
 
 // Planner wraps a planner, and calls it only when the cached plan is no longer valid.
 func Planner(ask controller.Planner) controller.Planner {
-	var rest Rest
+	var rest IdlePlan
 	return func(c *cib.CIB, now time.Time) (controller.Plan, error) {
-		if rest.Lasts(c.Root(), now) {
+		if rest.Valid(c.Root(), now) {
 			return rest.plan, nil
 		}
 		p, err := ask(c, now)
-		rest = Rest{}
+		rest = IdlePlan{}
 		if err == nil {
 			rest = After(c.Root(), now, p)
 		}

@@ -97,7 +97,7 @@ func TestPropShortcut(t *testing.T) {
 			changed = at.Set(changed, e.With(name, rapid.SampledFrom(values).Draw(t, "value")))
 		}
 		now := start.Add(time.Duration(rapid.IntRange(-10, 7200).Draw(t, "seconds")) * time.Second)
-		if !rest.Lasts(changed, now) {
+		if !rest.Valid(changed, now) {
 			return
 		}
 		taken++
@@ -127,7 +127,7 @@ func TestWhatEndsTheRest(t *testing.T) {
 		{"a rule's date", root, start.Add(31 * time.Minute), false},
 		{"a clock set back", root, start.Add(-time.Second), false},
 	} {
-		if got := rest.Lasts(tt.root, tt.now); got != tt.want {
+		if got := rest.Valid(tt.root, tt.now); got != tt.want {
 			t.Errorf("%s: lasts %v, want %v", tt.name, got, tt.want)
 		}
 	}
@@ -171,10 +171,10 @@ func BenchmarkUnchanged(b *testing.B) {
 	}
 	root := cib.New("cib").WithChildren(cib.New("configuration"), cib.New("status").WithChildren(states...))
 	at := cib.Path{1, 7, 0, 0, 250, 0}
-	rest := Rest{root: root, at: start}
+	rest := IdlePlan{root: root, at: start}
 	next := at.Set(root, at.In(root).With("exec-time", "4"))
 	for b.Loop() {
-		if !rest.Lasts(next, start) {
+		if !rest.Valid(next, start) {
 			b.Fatal("not the same")
 		}
 	}

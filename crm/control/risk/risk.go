@@ -104,7 +104,7 @@ type Unfenced struct {
 }
 
 // FindUnfenced returns the unfenced data of a configuration.
-func Look(conf *cib.Element, now time.Time) (u Unfenced) {
+func FindUnfenced(conf *cib.Element, now time.Time) (u Unfenced) {
 	set := options.Read(conf, now)
 	if u.Everything = strings.EqualFold(set.Text("two-node-takeover"), "everything"); set.Fencing() && !u.Everything {
 		return u

@@ -41,7 +41,7 @@ func TestLook(t *testing.T) {
 		if err := d.Load(c.text, clitext.LoadUpdate); err != nil {
 			t.Fatal(err)
 		}
-		u := Look(d.Configuration(), time.Time{})
+		u := FindUnfenced(d.Configuration(), time.Time{})
 		if strings.Join(u.Data, " ") != c.data || strings.Join(u.Unknown, " ") != c.unknown || u.Accepted != c.accepted {
 			t.Errorf("%s\n%+v", c.text, u)
 		}
@@ -68,7 +68,7 @@ func TestEverythingDoesNotWaitForFencing(t *testing.T) {
 		conf := cib.New("configuration").Append(
 			cib.New("crm_config").Append(cib.New("cluster_property_set", "id", "s").Append(cib.New("nvpair", "id", "t", "name", "two-node-takeover", "value", reach))),
 			cib.New("resources").Append(cib.New("primitive", "id", "db", "class", "ocf", "provider", "systole", "type", "mysql")))
-		if got, _, _ := strings.Cut(Look(conf, time.Now()).Sentence(), " at the same time"); got != want {
+		if got, _, _ := strings.Cut(FindUnfenced(conf, time.Now()).Sentence(), " at the same time"); got != want {
 			t.Errorf("%s with fencing: %q, want %q", reach, got, want)
 		}
 	}
@@ -82,7 +82,7 @@ func TestDangerOfDataThatWaits(t *testing.T) {
 		}
 		conf := cib.New("configuration").Append(cib.New("crm_config").Append(set),
 			cib.New("resources").Append(cib.New("primitive", "id", "db", "class", "ocf", "provider", "systole", "type", "mysql")))
-		if got := Look(conf, time.Now()).Sentence(); !strings.Contains(got, want) {
+		if got := FindUnfenced(conf, time.Now()).Sentence(); !strings.Contains(got, want) {
 			t.Errorf("%s: %q lacks %q", reach, got, want)
 		}
 	}
@@ -100,7 +100,7 @@ func TestSharedData(t *testing.T) {
 		if err := d.Load("property stonith-enabled=false\n"+text, clitext.LoadUpdate); err != nil {
 			t.Fatal(err)
 		}
-		u := Look(d.Configuration(), time.Now())
+		u := FindUnfenced(d.Configuration(), time.Now())
 		if named := len(u.Data)+len(u.Unknown) > 0; named != shares {
 			t.Errorf("%s: %+v", text, u)
 		}

@@ -8,16 +8,16 @@ import (
 )
 
 // memoryStore keeps what was saved last.
-type memoryStore struct{ kept Kept }
+type memoryStore struct{ kept Saved }
 
-func (s *memoryStore) Load() (Kept, bool) { return s.kept, true }
-func (s *memoryStore) Save(k Kept) error  { s.kept = k; return nil }
+func (s *memoryStore) Load() (Saved, bool) { return s.kept, true }
+func (s *memoryStore) Save(k Saved) error  { s.kept = k; return nil }
 
 // Without a DC, a new daemon has applied nothing of its log.
 func TestNewDaemonKeepsItsDeferrableResources(t *testing.T) {
 	saved := &memoryStore{}
 	cfg := Config{Node: "x", Timing: halfSecond(), Clock: func() time.Duration { return time.Hour }, Store: saved}
-	New(cfg, 1, lease.PolicyStop, Kept{}).Defer("lb", 20)
+	New(cfg, 1, lease.PolicyStop, Saved{}).Defer("lb", 20)
 	next := New(cfg, 2, lease.PolicyStop, saved.kept)
 	next.Defer("", 0)
 	if !next.Spares("lb") {
@@ -50,7 +50,7 @@ func TestDeferredStops(t *testing.T) {
 		"a branch comes after the DC": {messages: []func(*Permit){hello, resume}, stopDue: true},
 	} {
 		now := time.Hour
-		r := New(Config{Node: "x", Timing: timing, Clock: func() time.Duration { return now }}, 1, lease.PolicyStop, Kept{})
+		r := New(Config{Node: "x", Timing: timing, Clock: func() time.Duration { return now }}, 1, lease.PolicyStop, Saved{})
 		r.Defer("lb", 0)
 		grant(r)
 		now += time.Minute

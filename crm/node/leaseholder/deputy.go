@@ -30,9 +30,9 @@ func RunDeputy(ctx context.Context, cfg Config, e executor.Config) error {
 	if cfg.Broken.NoDeputy || !ok || kept.End == 0 || kept.Policy.Keeps() || cfg.Note.Load() == LeaveAlone {
 		return nil
 	}
-	due := kept.End + kept.Reprieve.Span
+	due := kept.End + kept.RideOut.Span
 	first := due
-	if kept.Reprieve.Quick != "" {
+	if kept.RideOut.Quick != "" {
 		first = kept.End
 	}
 	if !waitInCharge(ctx, cfg, kept, first) {
@@ -78,7 +78,7 @@ func RunDeputy(ctx context.Context, cfg Config, e executor.Config) error {
 
 // waitInCharge sleeps until moment. It returns false if ctx ends, or if a daemon has renewed the lease: one of an earlier
 // release does not kill the deputy.
-func waitInCharge(ctx context.Context, cfg Config, kept Kept, moment time.Duration) bool {
+func waitInCharge(ctx context.Context, cfg Config, kept Saved, moment time.Duration) bool {
 	for left := moment - cfg.Clock(); left > 0; left = moment - cfg.Clock() {
 		if !wake.Sleep(ctx, min(left, pollInterval)) {
 			return false

@@ -36,7 +36,7 @@ func TestStricterPolicyAfterTheEnd(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			born, db := time.Now(), &service{}
 			cfg := Config{Node: "a", Timing: halfSecond(), Log: slog.New(slog.DiscardHandler), Clock: func() time.Duration { return time.Hour + time.Since(born) }}
-			r := New(cfg, 1, lenient, Kept{})
+			r := New(cfg, 1, lenient, Saved{})
 			r.Granted(lease.Grant{DC: "b", Term: 1, Node: "a", Incarnation: 1, Seq: r.Beat(0).Seq, Length: cfg.Timing.NodeLease})
 			exec := executor.New(executor.Config{
 				Node: "a", Incarnation: "1", Lease: r,

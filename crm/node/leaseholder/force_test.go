@@ -17,7 +17,7 @@ func TestForceFollowsWhatThePeerKnows(t *testing.T) {
 	const s = time.Second
 	cfg := Config{Timing: halfSecond(), Note: &savedNote{}}
 	newRun := func() *Enforcer {
-		return NewEnforcer(New(cfg, 1, lease.PolicyIgnore, Kept{}), executor.New(executor.Config{}))
+		return NewEnforcer(New(cfg, 1, lease.PolicyIgnore, Saved{}), executor.New(executor.Config{}))
 	}
 	k := newRun()
 	for _, step := range []struct {

@@ -53,13 +53,13 @@ const Forever = 365 * 24 * time.Hour
 // Store keeps the lease for the next run of the daemon. It must be empty after a reboot.
 type Store interface {
 	// Load returns what was saved last; false after a reboot.
-	Load() (Kept, bool)
+	Load() (Saved, bool)
 	// Save is called very often, for every grant. It must be quick and must not wait for a disk.
-	Save(Kept) error
+	Save(Saved) error
 }
 
 // Saved is the lease as one run of the daemon saves it for the next one, and for the deputy.
-type Kept struct {
+type Saved struct {
 	Incarnation uint64
 	// End is on Config.Clock: the end of the lease, or the later moment at which the policy became stricter.
 	End        time.Duration
@@ -68,7 +68,7 @@ type Kept struct {
 	Index      uint64           // the log index of the CIB that had this policy; an older CIB must not change the policy
 	Held       bool             // End and Policy are those of [Permit.Hold]; not saved: the caller of [New] knows it
 	Spared     lease.Spared     // what the policy leaves alone; zero unless the permit is held
-	Reprieve   lease.Reprieve   // the ride-out that follows End
+	RideOut    lease.Reprieve   // the ride-out that follows End
 	Deferrable lease.Primitives // the resources of an auxiliary whose stop waits for a DC
 }
 
@@ -106,15 +106,15 @@ type Permit struct {
 
 // New makes the permit of one run of the daemon, which promises the policy until it knows better. kept is what an earlier run
 // has saved, or zero: the rest of its lease is taken over.
-func New(cfg Config, incarnation uint64, policy lease.Policy, kept Kept) *Permit {
+func New(cfg Config, incarnation uint64, policy lease.Policy, kept Saved) *Permit {
 	if cfg.Ending == nil {
 		cfg.Ending = NewTimerAlarm()
 	}
 	r := &Permit{cfg: cfg, incarnation: incarnation, changed: make(chan struct{}, 1), promised: policy,
 		lease: lease.NewNodeLease(cfg.Timing, cfg.Node, incarnation, lease.Record{Policy: policy, GiveUp: cfg.Timing.GiveUp})}
-	r.lease.AdoptReprieve(kept.Reprieve)
+	r.lease.AdoptReprieve(kept.RideOut)
 	r.deferral.resources = kept.Deferrable
-	if kept != (Kept{}) {
+	if kept != (Saved{}) {
 		if kept.Held || kept.Spared != (lease.Spared{}) {
 			r.spared = kept.Spared
 			r.held, kept.Policy = kept.End, lease.PolicyIgnore
@@ -443,11 +443,11 @@ func (r *Permit) publish(s permitState) {
 	if r.cfg.Store == nil {
 		return
 	}
-	kept := Kept{Incarnation: r.incarnation, End: s.end, Usual: s.usual, Policy: s.policy, Index: s.index, Spared: s.spared, Reprieve: s.rideOut}
+	kept := Saved{Incarnation: r.incarnation, End: s.end, Usual: s.usual, Policy: s.policy, Index: s.index, Spared: s.spared, RideOut: s.rideOut}
 	kept.Deferrable = s.deferrable
 	if s.due > s.rideOutEnd {
 		kept.End = s.due
-		kept.Reprieve = lease.Reprieve{}
+		kept.RideOut = lease.Reprieve{}
 	}
 	_ = r.cfg.Store.Save(kept) // losing the record costs adoption of the lease after a crash, nothing else
 }

@@ -17,7 +17,7 @@ func TestGrantAfterTheEndWakesNothing(t *testing.T) {
 	now := time.Duration(0)
 	guard := &recordingGuard{}
 	timing := halfSecond()
-	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return now }, Guard: guard}, 1, lease.PolicyStop, Kept{})
+	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return now }, Guard: guard}, 1, lease.PolicyStop, Saved{})
 	grant := func(b lease.Beat) lease.Grant {
 		return lease.Grant{DC: "b", Term: 1, Node: "a", Incarnation: 1, Seq: b.Seq, Length: timing.NodeLease}
 	}
@@ -57,7 +57,7 @@ func TestGrantAfterTheEndWakesNothing(t *testing.T) {
 func TestFirstBeatCutsARestartGrant(t *testing.T) {
 	guard := &recordingGuard{}
 	timing := halfSecond()
-	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return time.Hour }, Guard: guard}, 2, lease.PolicyStop, Kept{})
+	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return time.Hour }, Guard: guard}, 2, lease.PolicyStop, Saved{})
 	r.lease.Adopt(time.Hour+time.Minute, 0, lease.PolicyStop)
 	r.Beat(0)
 	if len(guard.renewals) != 1 || guard.renewals[0] != timing.NodeLease || r.Remaining() != timing.NodeLease {
@@ -71,7 +71,7 @@ func TestGuardFollowsThePromise(t *testing.T) {
 	guard := &recordingGuard{}
 	timing := halfSecond()
 	frozen := lease.Record{Policy: lease.PolicyFreeze}
-	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return time.Hour }, Guard: guard}, 1, frozen.Policy, Kept{})
+	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return time.Hour }, Guard: guard}, 1, frozen.Policy, Saved{})
 	r.Promise(frozen, 1)
 	b := r.Beat(1)
 	r.Granted(lease.Grant{DC: "b", Term: 1, Node: "a", Incarnation: 1, Seq: b.Seq, Length: timing.NodeLease})
@@ -89,7 +89,7 @@ func TestGuardIsRenewedAtAnUnchangedEnd(t *testing.T) {
 	now := time.Hour
 	guard := &recordingGuard{}
 	timing := halfSecond()
-	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return now }, Guard: guard}, 1, lease.PolicyStop, Kept{})
+	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return now }, Guard: guard}, 1, lease.PolicyStop, Saved{})
 	reported := func(what string, want ...time.Duration) {
 		t.Helper()
 		r.Tick()
@@ -121,7 +121,7 @@ func TestGrantMovesTheEndingAlarm(t *testing.T) {
 	now := time.Hour
 	alarm := &recordingAlarm{}
 	timing := halfSecond()
-	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return now }, Ending: alarm}, 1, lease.PolicyStop, Kept{})
+	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return now }, Ending: alarm}, 1, lease.PolicyStop, Saved{})
 	for range 3 {
 		b := r.Beat(0)
 		now += time.Millisecond

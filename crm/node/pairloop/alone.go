@@ -20,7 +20,7 @@ func (p *Loop) goAlone(ctx context.Context, peer string, d pair.Decision, fenced
 	case d.Facts.Fenced || d.Facts.Confirmed:
 		lost := command.NodeUpdate{Node: peer, Standing: command.Standing{Expected: true}} // or the events would say that it has left
 		entries = append(lost.Entries(stamp), command.NodeUpdate{Node: peer, Clear: true, Fenced: fenced}.Entries(stamp)...)
-	case !p.cfg.Store.Unbound(ctx): // the peer may have been elected since: wait until this voter's promise has run out
+	case !p.cfg.Store.AwaitPromiseExpiry(ctx): // the peer may have been elected since: wait until this voter's promise has run out
 		return
 	case d.Facts.PeerHasWithdrawn():
 		entries = command.NodeUpdate{Node: peer, Clear: true}.Entries(stamp)

@@ -110,7 +110,7 @@ func newFixture(t *testing.T) *fixture {
 	holder := leaseholder.Config{Node: "a", Timing: timing, Clock: clock, Log: log}
 	f.Loop = New(Config{
 		Name: "a", Incarnation: own, Timing: timing, Clock: clock, Log: log, Store: s, Fabric: network, Executor: e,
-		Permit: leaseholder.New(holder, own, lease.PolicyIgnore, leaseholder.Kept{}), Wire: fakeWire{},
+		Permit: leaseholder.New(holder, own, lease.PolicyIgnore, leaseholder.Saved{}), Wire: fakeWire{},
 	})
 	t.Cleanup(f.end)
 	f.peer, f.decision.State, f.decision.Facts.VoteRole = "b", pair.Together, pair.Voter

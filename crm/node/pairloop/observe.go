@@ -102,7 +102,7 @@ func (p *Loop) settingsOf(c *cib.CIB, n pair.Names) pair.Settings {
 		read.DeviceTimeout = s.DeviceTimeout
 		s.Settings, s.of = read, c
 	}
-	if s.Fencing && p.decision.State.Secluded() && c.Configuration() != s.devices {
+	if s.Fencing && p.decision.State.Disconnected() && c.Configuration() != s.devices {
 		v := effective.Read(c.Root(), now)
 		s.DeviceDelay = fencing.PairDelay(v, n.Self, n.Peer)
 		s.PeerDeviceDelay = fencing.PairDelay(v, n.Peer, n.Self)

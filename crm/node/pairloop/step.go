@@ -76,8 +76,8 @@ func (p *Loop) applyTransition(was, is pair.Decision) {
 	if was.State.Apart() && !is.State.Apart() {
 		p.endBranch()
 	}
-	if was.State.Secluded() != is.State.Secluded() {
-		p.cfg.Store.Seclude(is.State.Secluded())
+	if was.State.Disconnected() != is.State.Disconnected() {
+		p.cfg.Store.SetDisconnected(is.State.Disconnected())
 	}
 	if was.Actions.Withhold != is.Actions.Withhold {
 		p.cfg.Store.Withhold(is.Actions.Withhold)
@@ -129,7 +129,7 @@ func (p *Loop) publish(d pair.Decision, o pair.Observation) pair.Report {
 func (p *Loop) carryOut(d pair.Decision, o pair.Observation, n findings) {
 	if d.State.Apart() {
 		p.keepBranch(d, n, o.Peer)
-	} else if !o.Dirty && !d.State.Secluded() {
+	} else if !o.Dirty && !d.State.Disconnected() {
 		p.carried = nil // the log has them
 	}
 	actions, carried := d.Actions, p.carried

@@ -23,7 +23,7 @@ import (
 type Wire interface {
 	// Responders returns all MAC addresses that answer for the address. With verify it also tests whether each answer is
 	// relayed. An error means that no request could be sent.
-	Stations(ctx context.Context, params map[string]string, verify bool) ([]pair.Station, error)
+	Responders(ctx context.Context, params map[string]string, verify bool) ([]pair.Responder, error)
 	// MACs are those of this machine's devices.
 	MACs() []string
 	// SetProxies sets whose answers the agent ignores when it starts an address. It never waits.
@@ -307,7 +307,7 @@ func (p *Loop) ask(ctx context.Context, addresses []address, g pair.Segment, rea
 const addressPingWait = 300 * time.Millisecond
 
 func (p *Loop) probe(ctx context.Context, a address, verify bool) pair.Probe {
-	responders, err := p.cfg.Wire.Stations(ctx, a.params, verify)
+	responders, err := p.cfg.Wire.Responders(ctx, a.params, verify)
 	if err != nil {
 		p.cfg.Log.Debug("cannot check whether an address is in use on the network", "err", err)
 	}

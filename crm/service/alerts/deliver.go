@@ -24,12 +24,12 @@ import (
 type Deliverer struct {
 	// WithSecrets calls run with the alert's secret references replaced by their values, and redacts those values from the
 	// result (crm/service/secret). If it is nil, references stay as they are.
-	Lend func(ctx context.Context, alert string, params map[string]string, run func(params map[string]string, missing []string) resources.Result) resources.Result
+	WithSecrets func(ctx context.Context, alert string, params map[string]string, run func(params map[string]string, missing []string) resources.Result) resources.Result
 }
 
 // Deliver makes one attempt to deliver c, until ctx ends. The error never contains a secret.
 func (d Deliverer) Deliver(ctx context.Context, c Call) error {
-	lend := d.Lend
+	lend := d.WithSecrets
 	if lend == nil {
 		lend = func(_ context.Context, _ string, params map[string]string, run func(map[string]string, []string) resources.Result) resources.Result {
 			return run(params, nil)
@@ -46,7 +46,7 @@ func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 		c.Recipient = params[c.ID]
 		delete(c.Params, c.ID)
 		does := runAgent
-		if c.Ready() {
+		if c.IsBuiltin() {
 			does = builtins[c.Path].deliver
 		}
 		if failed = does(ctx, c); failed != nil {

@@ -97,7 +97,7 @@ func TestSecrets(t *testing.T) {
 	agent := program(t, filepath.Join(open(t), "agent"), "#!/bin/sh\necho \"$# password is $password for $CRM_alert_recipient\"\nexit 3\n")
 	c := Call{Target: Target{Alert: "a", ID: "a1", Path: agent, Recipient: "lrm://", Params: map[string]string{"password": "lrm://"}}, Event: lost}
 	var unknown []string
-	d := Deliverer{Lend: func(_ context.Context, alert string, params map[string]string, run func(map[string]string, []string) resources.Result) resources.Result {
+	d := Deliverer{WithSecrets: func(_ context.Context, alert string, params map[string]string, run func(map[string]string, []string) resources.Result) resources.Result {
 		if alert != "a" || params["password"] != "lrm://" || params["a1"] != "lrm://" {
 			t.Errorf("asked for %s %v", alert, params)
 		}

@@ -41,7 +41,7 @@ const (
 // fields before calling Run. As under Pacemaker 2.1.5, programs run on every node for node and fencing events, and on the
 // affected node for resource events. The DC alone sends attribute events and the built-in types; a new DC repeats what its
 // predecessor may not have sent. An event that only one node knows of, such as a real server's failure, is sent by that node.
-type Teller struct {
+type Dispatcher struct {
 	Node, Cluster string
 	// Deliver makes one delivery attempt. Its context carries the alert's timeout.
 	Deliver func(context.Context, Call) error
@@ -83,25 +83,25 @@ type targetQueue struct {
 }
 
 // NewDispatcher returns an idle Dispatcher. Set its exported fields, and then call Run.
-func NewTeller() *Teller {
-	return &Teller{wakeup: make(chan struct{}, 1), queues: map[string]*targetQueue{}, failing: map[string]error{}}
+func NewDispatcher() *Dispatcher {
+	return &Dispatcher{wakeup: make(chan struct{}, 1), queues: map[string]*targetQueue{}, failing: map[string]error{}}
 }
 
 // Observe queues a new version of the CIB. It never blocks.
-func (t *Teller) See(c *cib.CIB) { t.post(input{cib: c}) }
+func (t *Dispatcher) Observe(c *cib.CIB) { t.post(input{cib: c}) }
 
 // Notify queues an event that only this node knows of. It never blocks.
-func (t *Teller) Tell(e Event) { t.post(input{events: []Event{e}}) }
+func (t *Dispatcher) Notify(e Event) { t.post(input{events: []Event{e}}) }
 
 // Announce queues problems that have opened or ended. It never blocks, and does nothing on a nil Dispatcher.
-func (t *Teller) Announce(u incident.Update) {
+func (t *Dispatcher) Announce(u incident.Update) {
 	if t != nil {
 		t.post(input{update: u})
 	}
 }
 
 // post adds an item to the inbox. If the inbox is full, events are dropped, but the newest CIB is always kept.
-func (t *Teller) post(n input) {
+func (t *Dispatcher) post(n input) {
 	t.mu.Lock()
 	full := len(t.inbox) >= maxInbox
 	if last := len(t.inbox) - 1; full && n.cib != nil && t.inbox[last].cib != nil {
@@ -115,7 +115,7 @@ func (t *Teller) post(n input) {
 }
 
 // Run delivers alerts until ctx is done. Then it cancels the running deliveries and drops the queued ones.
-func (t *Teller) Run(ctx context.Context) {
+func (t *Dispatcher) Run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -140,7 +140,7 @@ func (t *Teller) Run(ctx context.Context) {
 }
 
 // process derives the events from one inbox item, and queues those that this node must send.
-func (t *Teller) process(n input, now time.Time) {
+func (t *Dispatcher) process(n input, now time.Time) {
 	if n.update.Changed != nil {
 		t.announce(n.update, now)
 		return
@@ -195,7 +195,7 @@ func (t *Teller) process(n input, now time.Time) {
 }
 
 // announce mails the incidents, and gives all other targets each problem.
-func (t *Teller) announce(u incident.Update, now time.Time) {
+func (t *Dispatcher) announce(u incident.Update, now time.Time) {
 	for _, to := range Targets(t.Known().Configuration(), now) {
 		selected := u.Only(to.wantsProblem)
 		if !to.batches() {
@@ -209,7 +209,7 @@ func (t *Teller) announce(u incident.Update, now time.Time) {
 }
 
 // services returns the service index of the last CIB. It is cached until the configuration changes.
-func (t *Teller) services() catalog.Index {
+func (t *Dispatcher) services() catalog.Index {
 	if conf := t.last.Configuration(); conf != t.indexed {
 		t.indexed = conf
 		t.index = catalog.NewIndex(status.Unpack(t.last.Root().WithChildren(conf), time.Now()))
@@ -218,10 +218,10 @@ func (t *Teller) services() catalog.Index {
 }
 
 // sentByDC reports whether only the DC sends the event to this target, on behalf of the whole cluster.
-func (t Target) sentByDC(e Event) bool { return t.Ready() || e.Kind == Attribute }
+func (t Target) sentByDC(e Event) bool { return t.IsBuiltin() || e.Kind == Attribute }
 
 // queueForTargets queues e for each target that wants it and for which mine reports that this node is the sender.
-func (t *Teller) queueForTargets(targets []Target, e Event, mine func(Target) bool) {
+func (t *Dispatcher) queueForTargets(targets []Target, e Event, mine func(Target) bool) {
 	for _, to := range targets {
 		if to.Wants(e) && mine(to) {
 			t.queue(to, e)
@@ -230,7 +230,7 @@ func (t *Teller) queueForTargets(targets []Target, e Event, mine func(Target) bo
 }
 
 // queue appends a call to the target's queue, or counts it as dropped if the queue is full.
-func (t *Teller) queue(to Target, e Event) {
+func (t *Dispatcher) queue(to Target, e Event) {
 	t.number++
 	c := Call{Target: to, Event: e, Cluster: t.Cluster, Number: t.number}
 	l := t.queues[c.ID]
@@ -248,7 +248,7 @@ func (t *Teller) queue(to Target, e Event) {
 }
 
 // dispatch starts a goroutine for each non-empty queue that has none. Events that were queued together share a mail.
-func (t *Teller) dispatch(ctx context.Context) {
+func (t *Dispatcher) dispatch(ctx context.Context) {
 	for _, l := range t.queues {
 		l.mu.Lock()
 		if slices.ContainsFunc(l.waiting, func(c Call) bool { return c.Kind == Problem }) {
@@ -263,7 +263,7 @@ func (t *Teller) dispatch(ctx context.Context) {
 }
 
 // drainQueue delivers the calls of one target in order, until the queue is empty.
-func (t *Teller) drainQueue(ctx context.Context, l *targetQueue) {
+func (t *Dispatcher) drainQueue(ctx context.Context, l *targetQueue) {
 	for {
 		l.mu.Lock()
 		if len(l.waiting) == 0 || ctx.Err() != nil {

@@ -59,8 +59,8 @@ func flag(value bool) *atomic.Bool {
 }
 
 // begin runs a dispatcher on node a that has seen a first state.
-func (l *listener) begin(t *testing.T, dc *atomic.Bool, log *strings.Builder) *Teller {
-	dispatcher := NewTeller()
+func (l *listener) begin(t *testing.T, dc *atomic.Bool, log *strings.Builder) *Dispatcher {
+	dispatcher := NewDispatcher()
 	dispatcher.Node, dispatcher.Deliver, dispatcher.Log = "a", l.deliver, slog.New(slog.NewTextHandler(log, nil))
 	dispatcher.Began = func(c *cib.CIB) bool { l.known.Store(c); return c.Status().Child("node_state") != nil }
 	dispatcher.DC, dispatcher.Known = dc.Load, l.known.Load
@@ -81,7 +81,7 @@ func TestOrderAndBounds(t *testing.T) {
 		const changes = 3 * maxWaiting
 		for i := range changes {
 			crmd := []string{"online", "offline"}[i%2]
-			dispatcher.See(state0(t, two, state("a", `crmd="online"`, "")+state("b", `crmd="`+crmd+`"`, "")))
+			dispatcher.Observe(state0(t, two, state("a", `crmd="online"`, "")+state("b", `crmd="`+crmd+`"`, "")))
 			synctest.Wait()
 		}
 		if len(l.all()) != 0 {
@@ -111,9 +111,9 @@ func TestHistoryIsNoNews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, dc := &listener{}, flag(true)
 		dispatcher := l.begin(t, dc, &strings.Builder{})
-		dispatcher.See(state0(t, two, ""))
-		dispatcher.See(state0(t, two, state("b", `crmd="online"`, "")))
-		dispatcher.See(state0(t, two, state("b", `crmd="offline"`, "")))
+		dispatcher.Observe(state0(t, two, ""))
+		dispatcher.Observe(state0(t, two, state("b", `crmd="online"`, "")))
+		dispatcher.Observe(state0(t, two, state("b", `crmd="offline"`, "")))
 		time.Sleep(time.Second)
 		if want := []string{"p Node b is lost", "q Node b is lost"}; !slices.Equal(slices.Sorted(slices.Values(l.all())), want) {
 			t.Errorf("heard %q, want %q", l.all(), want)
@@ -130,16 +130,16 @@ func TestOneTellsPeople(t *testing.T) {
 		all := func(b, c, d string) *cib.CIB {
 			return state0(t, mail, state("b", `crmd="`+b+`"`, "")+state("c", `crmd="`+c+`"`, "")+state("d", `crmd="`+d+`"`, ""))
 		}
-		dispatcher.See(all("online", "online", "online"))
-		dispatcher.See(all("offline", "online", "online"))
+		dispatcher.Observe(all("online", "online", "online"))
+		dispatcher.Observe(all("offline", "online", "online"))
 		time.Sleep(2 * holdTime)
-		dispatcher.See(all("offline", "offline", "online"))
+		dispatcher.Observe(all("offline", "offline", "online"))
 		time.Sleep(time.Second)
 		if len(l.all()) != 0 {
 			t.Fatalf("heard %q from a node that is not the DC", l.all())
 		}
 		dc.Store(true)
-		dispatcher.See(all("offline", "offline", "offline"))
+		dispatcher.Observe(all("offline", "offline", "offline"))
 		time.Sleep(time.Second)
 		if want := []string{"m1 Node c is lost, Node d is lost"}; !slices.Equal(l.all(), want) {
 			t.Errorf("heard %q, want %q", l.all(), want)
@@ -152,15 +152,15 @@ func TestServersAreReportedHere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, dc := &listener{}, flag(false)
 		dispatcher := l.begin(t, dc, &strings.Builder{})
-		dispatcher.See(state0(t, `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`, state("a", `crmd="online"`, "")))
+		dispatcher.Observe(state0(t, `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`, state("a", `crmd="online"`, "")))
 		synctest.Wait()
 		for _, c := range []director.Change{{Service: "tcp 192.0.2.10:80", Server: "10.0.0.11:80"}, {Service: "tcp 192.0.2.10:80", Server: "10.0.0.11:80", Up: true}, {Service: "tcp 192.0.2.10:80"}, {Service: "tcp 192.0.2.10:80", Up: true}} {
-			dispatcher.Tell(serverEvent("a", "lvs", c))
+			dispatcher.Notify(serverEvent("a", "lvs", c))
 			synctest.Wait()
 		}
 		time.Sleep(time.Minute)
 		dc.Store(true)
-		dispatcher.See(state0(t, `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`, state("a", `crmd="online"`, "")))
+		dispatcher.Observe(state0(t, `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`, state("a", `crmd="online"`, "")))
 		time.Sleep(time.Minute)
 		want := []string{"m1 Real server 10.0.0.11:80 of tcp 192.0.2.10:80 has failed", "m1 Real server 10.0.0.11:80 of tcp 192.0.2.10:80 is back up, " +
 			"Service tcp 192.0.2.10:80 has lost its quorum, Service tcp 192.0.2.10:80 has regained quorum"}
@@ -177,7 +177,7 @@ func TestMailsAreFew(t *testing.T) {
 		dispatcher := l.begin(t, dc, log)
 		mail := `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`
 		see := func(b, c, d string) {
-			dispatcher.See(state0(t, mail, state("b", `crmd="`+b+`"`, "")+state("c", `crmd="`+c+`"`, "")+state("d", `crmd="`+d+`"`, "")))
+			dispatcher.Observe(state0(t, mail, state("b", `crmd="`+b+`"`, "")+state("c", `crmd="`+c+`"`, "")+state("d", `crmd="`+d+`"`, "")))
 			synctest.Wait()
 		}
 		see("online", "online", "online")
@@ -197,13 +197,13 @@ func TestMailsAreFew(t *testing.T) {
 
 // An unread inbox does not grow for ever, and the newest state of the CIB stays whatever comes after it.
 func TestInboxIsBounded(t *testing.T) {
-	dispatcher := NewTeller()
+	dispatcher := NewDispatcher()
 	newest := &cib.CIB{}
 	for range 2 * maxInbox {
-		dispatcher.See(newest)
+		dispatcher.Observe(newest)
 	}
 	for range 2 * maxInbox {
-		dispatcher.Tell(Event{Kind: Server})
+		dispatcher.Notify(Event{Kind: Server})
 	}
 	if n := len(dispatcher.inbox); n > maxInbox+1 || dispatcher.inbox[n-1].cib != newest {
 		t.Errorf("%d wait, the last of them %+v", n, dispatcher.inbox[n-1])
@@ -224,8 +224,8 @@ func TestOperationNamesItsService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &listener{}
 		dispatcher := l.begin(t, flag(true), &strings.Builder{})
-		dispatcher.See(idle)
-		dispatcher.See(failed)
+		dispatcher.Observe(idle)
+		dispatcher.Observe(failed)
 		time.Sleep(time.Second)
 		if want := "p start of mail (postfix) on a: error"; !slices.Contains(l.all(), want) {
 			t.Errorf("heard %q, want %q", l.all(), want)

@@ -63,8 +63,8 @@ func TestOnlyProblems(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, dc := &listener{}, flag(true)
 		dispatcher := l.begin(t, dc, &strings.Builder{})
-		dispatcher.See(state0(t, people, state("b", `crmd="online"`, "")))
-		dispatcher.See(state0(t, people, state("b", `crmd="offline"`, "")))
+		dispatcher.Observe(state0(t, people, state("b", `crmd="online"`, "")))
+		dispatcher.Observe(state0(t, people, state("b", `crmd="offline"`, "")))
 		synctest.Wait()
 		dc.Store(false)
 		both := []problem.Problem{down, offline}
@@ -89,13 +89,13 @@ func TestUndelivered(t *testing.T) {
 			}
 			return l.deliver(ctx, c)
 		}
-		dispatcher.See(state0(t, people, state("a", `crmd="online"`, "")))
+		dispatcher.Observe(state0(t, people, state("a", `crmd="online"`, "")))
 		dispatcher.Announce(incident.Update{Changed: []problem.Problem{down}, Open: []problem.Problem{down}})
 		time.Sleep(5 * time.Hour)
 		if got := dispatcher.Undelivered(); len(got) != 1 || got[0].ID() != "alert:m1@a" || !strings.Contains(got[0].String(), "connection refused") {
 			t.Errorf("while the server is down: %v", got)
 		}
-		dispatcher.See(state0(t, strings.Replace(people, "a@b.c", "a@d.e", 1), state("a", `crmd="online"`, "")))
+		dispatcher.Observe(state0(t, strings.Replace(people, "a@b.c", "a@d.e", 1), state("a", `crmd="online"`, "")))
 		time.Sleep(retryInterval + time.Second)
 		if got := dispatcher.Undelivered(); got != nil || len(l.all()) != 1 {
 			t.Errorf("after the correction: %v, and heard %q", got, l.all())

@@ -31,7 +31,7 @@ func TestMail(t *testing.T) {
 	if err := (Deliverer{}).Deliver(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	envelope, letter, _ := strings.Cut((<-mails).Said, "\nDATA\n")
+	envelope, letter, _ := strings.Cut((<-mails).Transcript, "\nDATA\n")
 	if !strings.Contains(envelope, "MAIL FROM:<ha@example.org>") || !strings.Contains(envelope, "RCPT TO:<root@example.org>") || strings.Count(envelope, "RCPT") != 1 {
 		t.Errorf("envelope\n%s", envelope)
 	}

@@ -46,8 +46,8 @@ func serverEvent(node, resource string, c director.Change) Event {
 
 // Servers receives the reports of this node's IPVS directors, and passes each change to Notify.
 type Servers struct {
-	Node string
-	Tell func(Event)
+	Node   string
+	Notify func(Event)
 }
 
 // Handler answers [ReportServers] at ServersPath.
@@ -57,13 +57,13 @@ func (s Servers) Handler() http.Handler {
 			return struct{}{}, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("too many real server changes (%d): at most %d can be reported at once", len(r.Changes), MaxReport)}
 		}
 		for _, c := range r.Changes {
-			s.Tell(serverEvent(s.Node, r.Resource, c))
+			s.Notify(serverEvent(s.Node, r.Resource, c))
 		}
 		return struct{}{}, nil
 	})
 }
 
 // ReportServers sends a director's report to the local daemon.
-func TellServers(ctx context.Context, c *api.Client, r Report) error {
+func ReportServers(ctx context.Context, c *api.Client, r Report) error {
 	return c.Do(ctx, http.MethodPost, ServersPath, r, nil)
 }

@@ -26,9 +26,9 @@ const (
 
 // deliver delivers c. A program runs once; a built-in type is retried until the alert's timeout, or for problemRetryPeriod
 // if c has a problem. Delays that the receiver requests extend the deadline, by up to maxRetryAfter in total.
-func (t *Teller) deliver(ctx context.Context, c Call) error {
+func (t *Dispatcher) deliver(ctx context.Context, c Call) error {
 	end, spare := time.Now().Add(c.timeLimit()), maxRetryAfter
-	if c.Ready() && slices.ContainsFunc(c.events(), func(e Event) bool { return e.Kind == Problem }) {
+	if c.IsBuiltin() && slices.ContainsFunc(c.events(), func(e Event) bool { return e.Kind == Problem }) {
 		end = time.Now().Add(problemRetryPeriod)
 	}
 	for {
@@ -40,7 +40,7 @@ func (t *Teller) deliver(ctx context.Context, c Call) error {
 			wait = min(max(b.wait, time.Second), spare)
 			end, spare = end.Add(wait), spare-wait
 		}
-		if err == nil || !c.Ready() || !wake.Sleep(ctx, min(wait, time.Until(end))) || !time.Now().Before(end) {
+		if err == nil || !c.IsBuiltin() || !wake.Sleep(ctx, min(wait, time.Until(end))) || !time.Now().Before(end) {
 			return err
 		}
 		var configured bool
@@ -54,7 +54,7 @@ func (t *Teller) deliver(ctx context.Context, c Call) error {
 func (t Target) timeLimit() time.Duration { return cmp.Or(t.Timeout, DefaultTimeout) }
 
 // currentTarget looks a target up in the current configuration. It returns false if the target is gone or disabled.
-func (t *Teller) currentTarget(id string) (Target, bool) {
+func (t *Dispatcher) currentTarget(id string) (Target, bool) {
 	for _, to := range Targets(t.Known().Configuration(), time.Now()) {
 		if to.ID == id {
 			return to, true
@@ -64,7 +64,7 @@ func (t *Teller) currentTarget(id string) (Target, bool) {
 }
 
 // Try makes one attempt to deliver a call, and records the outcome for [Dispatcher.Undelivered].
-func (t *Teller) Try(ctx context.Context, c Call) error {
+func (t *Dispatcher) Try(ctx context.Context, c Call) error {
 	err := t.Deliver(ctx, c)
 	if _, busy := errors.AsType[busyError](err); busy || errors.Is(ctx.Err(), context.Canceled) {
 		return err
@@ -73,7 +73,7 @@ func (t *Teller) Try(ctx context.Context, c Call) error {
 	return err
 }
 
-func (t *Teller) recordAttempt(target string, err error) {
+func (t *Dispatcher) recordAttempt(target string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.failing[target] = err; err == nil {
@@ -82,7 +82,7 @@ func (t *Teller) recordAttempt(target string, err error) {
 }
 
 // Undelivered returns a problem for each target to which the last attempt has failed. A nil Dispatcher has none.
-func (t *Teller) Undelivered() (all []problem.Problem) {
+func (t *Dispatcher) Undelivered() (all []problem.Problem) {
 	if t == nil {
 		return nil
 	}

@@ -120,7 +120,7 @@ func TestNames(t *testing.T) {
 	if err := (Deliverer{}).Deliver(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	if output := (<-mails).Said; !strings.HasPrefix(output, "EHLO ha.example.org\nMAIL FROM:<systole@ha.example.org>") {
+	if output := (<-mails).Transcript; !strings.HasPrefix(output, "EHLO ha.example.org\nMAIL FROM:<systole@ha.example.org>") {
 		t.Error(output)
 	}
 }

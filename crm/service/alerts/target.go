@@ -42,7 +42,7 @@ type Target struct {
 }
 
 // IsBuiltin reports whether the target is a built-in type, such as mail, instead of a program.
-func (t Target) Ready() bool { return builtins[t.Path].deliver != nil }
+func (t Target) IsBuiltin() bool { return builtins[t.Path].deliver != nil }
 
 // batches reports whether queued events are combined into one delivery, as they are for mail.
 func (t Target) batches() bool { return t.Path == "mail" }
@@ -107,12 +107,12 @@ func selectedKinds(choice *cib.Element) (kinds []Kind, names []string) {
 func (t Target) Wants(e Event) bool {
 	return slices.Contains(t.kinds, e.Kind) &&
 		(e.Kind != Attribute || len(t.names) == 0 || slices.Contains(t.names, e.Attribute)) &&
-		!(t.Ready() && e.Routine())
+		!(t.IsBuiltin() && e.Routine())
 }
 
 // wantsProblem reports whether the target is to receive a problem. A program never gets the problem of its own failure.
 func (t Target) wantsProblem(p problem.Problem) bool {
-	own := p.Kind == problem.Undelivered && p.Subject == t.ID && !t.Ready() // that would fail again, in a loop
+	own := p.Kind == problem.Undelivered && p.Subject == t.ID && !t.IsBuiltin() // that would fail again, in a loop
 	return !own && slices.ContainsFunc(topics(p.Kind), func(k Kind) bool { return slices.Contains(t.kinds, k) })
 }
 

@@ -46,7 +46,7 @@ func TestRetryAfterIsKept(t *testing.T) {
 			var tries []int
 			began := time.Now()
 			known := state0(t, `<alerts><alert id="w" path="webhook"/></alerts>`, "")
-			dispatcher := Teller{Known: func() *cib.CIB { return known }, Deliver: func(context.Context, Call) error {
+			dispatcher := Dispatcher{Known: func() *cib.CIB { return known }, Deliver: func(context.Context, Call) error {
 				tries = append(tries, int(time.Since(began).Seconds()))
 				return busyError{errors.New("busy"), asked}
 			}}

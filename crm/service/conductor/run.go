@@ -102,7 +102,7 @@ func (r *run) runSteps(request context.Context) Progress {
 			r.results.Set(step.Home.IDs(), drill.Result{State: drill.Failed, Detail: step.Title})
 			r.finish(ctx, drill.Failed, step.Title) // if this fails, Conductor.Run cleans up
 			r.awaitIdle(ctx)
-			return Progress{Error: err.Error(), Detail: step.Home.Whereabouts(r.status())}
+			return Progress{Error: err.Error(), Detail: step.Home.Locations(r.status())}
 		}
 		if step.Action == drill.CheckHome {
 			r.results.Set(step.Home.IDs(), r.record.Pass())

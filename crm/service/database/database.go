@@ -87,7 +87,7 @@ type Server struct {
 	Agent  mysql.Agent
 	Native func(resources.AgentID) bool // reports whether an agent is built into the daemon
 	// WithSecrets calls run with the resource's secrets resolved, and redacts them from the result (crm/service/secret).
-	Lend func(ctx context.Context, resource string, params map[string]string, run func(params map[string]string, missing []string) resources.Result) resources.Result
+	WithSecrets func(ctx context.Context, resource string, params map[string]string, run func(params map[string]string, missing []string) resources.Result) resources.Result
 }
 
 // AdminHandler answers [Ask], to root only.
@@ -210,7 +210,7 @@ func (s Server) find(now *readiness.Cluster, id string) (readiness.Database, err
 
 // withSecrets calls work with the secrets resolved in op's parameters, and redacts them from the error.
 func (s Server) withSecrets(ctx context.Context, op resources.Op, work func(resources.Op) error) error {
-	res := s.Lend(ctx, op.Resource, op.Params, func(params map[string]string, missing []string) resources.Result {
+	res := s.WithSecrets(ctx, op.Resource, op.Params, func(params map[string]string, missing []string) resources.Result {
 		if len(missing) > 0 {
 			return resources.Result{Reason: fmt.Sprintf(`the secret %s is not known on %s: set it with "crm resource secret set"`, strings.Join(missing, ", "), s.Node)}
 		}

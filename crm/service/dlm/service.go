@@ -186,7 +186,7 @@ func readFencing(c *cib.CIB) fencingSetup {
 	return fencingSetup{c.Configuration(), options.Read(c.Configuration(), now).Fencing(), fencing.Read(effective.Read(c.Root(), now), "", nil).Storage()}
 }
 
-func (f fencingSetup) blocker() error { return lockspace.Obstacle(f.enabled, f.storage) }
+func (f fencingSetup) blocker() error { return lockspace.CheckFencing(f.enabled, f.storage) }
 
 // machines reads what the cluster has recorded about its nodes.
 func (f fencingSetup) machines(c *cib.CIB) map[string]lockspace.Machine {

@@ -23,13 +23,13 @@ func Announcement(p problem.Problem, now time.Time) command.Told {
 
 // KindHiccup is the kind under which a node reports a brief loss of contact. Earlier releases would drop an entry with a
 // new field.
-const ToldHiccup = "hiccup"
+const KindHiccup = "hiccup"
 
 // fromReport converts an event that a node has reported through the log to a history event.
 func fromReport(t command.Told) api.HistoryEvent {
 	e := api.HistoryEvent{ID: t.ID, Kind: api.EventKind(t.Kind), Time: t.Time.UTC(), Warning: t.Warning, Text: t.Text, User: t.User,
 		Nodes: t.Nodes, Resources: t.Resources, Problem: t.Problem}
-	if t.Kind == ToldHiccup {
+	if t.Kind == KindHiccup {
 		e.Kind = api.EventNode
 		e.Hiccup = true
 	}

@@ -26,7 +26,7 @@ func TestNotedAndHandedIn(t *testing.T) {
 	p.Until = at.Add(62 * time.Second)
 	for _, r := range []*Recorder{here, there} {
 		c := cib.Empty()
-		r.See(Applied{Index: 7, Before: c, After: c, Entry: command.Entry{Kind: command.KindTold, Told: append(open, Announcement(p, p.Until))}})
+		r.Observe(Applied{Index: 7, Before: c, After: c, Entry: command.Entry{Kind: command.KindTold, Told: append(open, Announcement(p, p.Until))}})
 		r.CatchUp()
 		all, _ := r.List(api.EventQuery{}, nil)
 		if len(all) != 2 || !all[0].Warning || all[1].Text != "Resolved after 1 min 2 s: Node b has no quorum" || r.OpenProblems() != nil {
@@ -43,7 +43,7 @@ func TestDeparted(t *testing.T) {
 		before, r := start(t), NewRecorder(nil, slog.New(slog.DiscardHandler))
 		e := command.Entry{Kind: command.KindNode, Node: &command.Node{Name: "a", ID: "1", Set: map[string]string{"crmd": "offline", "in_ccm": "false", "expected": tt.expected, "fenced": tt.fenced}}}
 		after, _ := command.Apply(before, e)
-		r.See(Applied{Index: 7, Before: before, After: after, Entry: e})
+		r.Observe(Applied{Index: 7, Before: before, After: after, Entry: e})
 		if got := r.Departed(); len(got) != tt.want {
 			t.Errorf("%+v: %v have left in good order", tt, got)
 		}

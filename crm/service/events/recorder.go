@@ -62,7 +62,7 @@ func NewRecorder(storage Storage, log *slog.Logger) *Recorder {
 }
 
 // Observe queues the next applied entry. It never blocks.
-func (r *Recorder) See(a Applied) {
+func (r *Recorder) Observe(a Applied) {
 	r.mu.Lock()
 	if last := len(r.inbox) - 1; last >= maxWaiting {
 		a.Before = r.inbox[last].Before

@@ -65,7 +65,7 @@ func (a *applyRun) runSteps(ctx context.Context, steps []Step) error {
 		if err := a.runStep(context.WithoutCancel(ctx), s); err != nil {
 			return fmt.Errorf("could not %s: %w", s.What, err)
 		}
-		a.Person.Tell("Done: " + s.String() + ".")
+		a.Person.Print("Done: " + s.String() + ".")
 	}
 	return nil
 }

@@ -216,7 +216,7 @@ func (p *Plan) test(ctx context.Context) error {
 				if answer.Off {
 					return exit.Errorf(exit.Unsatisfied, "%s reports that %s is off, although that node is running; check which machine it controls", d.ID, target)
 				}
-				p.Person.Tell(fmt.Sprintf("Tested from %s: %s reports that %s is on (%.1f s).", from, d.ID, target, time.Since(began).Seconds()))
+				p.Person.Print(fmt.Sprintf("Tested from %s: %s reports that %s is on (%.1f s).", from, d.ID, target, time.Since(began).Seconds()))
 				if from != target {
 					slowest = max(slowest, time.Since(began))
 				}
@@ -231,7 +231,7 @@ func (p *Plan) test(ctx context.Context) error {
 func (p *Plan) warnIfSlow(target string, status time.Duration) {
 	warning := fencing.TooSlow(p.view, target, fencing.Device{Agent: p.Kind.agent}.EstimateOff(status))
 	if warning != "" && p.Voters <= 2 {
-		p.Person.Tell("Warning: " + warning + `. This is an estimate; "crm cluster drill --fence" measures it.`)
+		p.Person.Print("Warning: " + warning + `. This is an estimate; "crm cluster drill --fence" measures it.`)
 	}
 }
 

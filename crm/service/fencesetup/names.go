@@ -69,7 +69,7 @@ func (p *Plan) findMachine(ctx context.Context, d Device) (plug string, _ error)
 	var reason string
 	switch found := matching(machines, node, hostname); {
 	case len(found) == 1:
-		p.Person.Tell(fmt.Sprintf("Found %s on %s: %s.", node, d.params["ip"], describe(found)))
+		p.Person.Print(fmt.Sprintf("Found %s on %s: %s.", node, d.params["ip"], describe(found)))
 		return found[0].plug, nil
 	case len(machines) == 0:
 		return "", exit.Errorf(exit.Unsatisfied, "%s shows no machines to %s; check that user's permissions", d.params["ip"], d.params["username"])

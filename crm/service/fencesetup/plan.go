@@ -40,7 +40,7 @@ type Person interface {
 	Ask(setting, meaning string) string
 	// Password prompts for the password of "USER at HOST". If stored is true, an empty answer keeps the stored password.
 	Password(login string, stored bool) (cluster.Secret, error)
-	Tell(line string)
+	Print(line string)
 }
 
 // Plan lists the changes that turn fencing on. [Make] creates it, and [Plan.Apply] executes it.

@@ -35,7 +35,7 @@ func (p *Plan) prepareSBD(ctx context.Context) error {
 	for _, node := range p.Nodes {
 		watchdog, err := p.Machines.Run(ctx, node, Script{"sbd-host", []string{strings.Join(paths, ";")}})
 		if err == nil && watchdog != "" {
-			p.Person.Tell("sbd on " + node + " will use the watchdog " + watchdog + "; to choose another, set SBD_WATCHDOG_DEV in /etc/default/sbd.")
+			p.Person.Print("sbd on " + node + " will use the watchdog " + watchdog + "; to choose another, set SBD_WATCHDOG_DEV in /etc/default/sbd.")
 			err = p.planWatchdogDrivers(ctx, node, watchdog)
 		}
 		if err != nil {
@@ -139,7 +139,7 @@ func (p *Plan) testSharing(ctx context.Context, paths []string) error {
 			return exit.Errorf(exit.Usage, "%s and %s are the same disk; name each disk once", other, path)
 		}
 		seen[h.UUID] = path
-		p.Person.Tell("Tested: " + strings.Join(p.Nodes, " and ") + " share " + path + ".")
+		p.Person.Print("Tested: " + strings.Join(p.Nodes, " and ") + " share " + path + ".")
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func (p *Plan) testSBD(ctx context.Context) error {
 		if answer.Failure != "" {
 			return exit.Errorf(exit.Unsatisfied, "fencing is on, but %s cannot fence %s yet: %s", from, target, answer.Failure)
 		}
-		p.Person.Tell(fmt.Sprintf("Tested from %s: sbd runs on %s, and fencing it takes %s.", from, target, answer.Output))
+		p.Person.Print(fmt.Sprintf("Tested from %s: sbd runs on %s, and fencing it takes %s.", from, target, answer.Output))
 	}
 	return nil
 }

@@ -116,7 +116,7 @@ type unattended struct{}
 
 func (unattended) Ask(string, string) string                     { return "" }
 func (unattended) Password(string, bool) (cluster.Secret, error) { return []byte("new"), nil }
-func (unattended) Tell(string)                                   {}
+func (unattended) Print(string)                                  {}
 
 func (w *world) setUp(t *testing.T, command string, commit func() error) (*Plan, error) {
 	words := strings.Fields(command)

@@ -119,7 +119,7 @@ func (p *Plan) awaitWatchdogs(ctx context.Context) error {
 		if !options.Read(doc.Configuration(), time.Now()).Truth("have-watchdog") {
 			return errors.New("not every node feeds a watchdog; journalctl -u systoled says why")
 		}
-		p.Person.Tell("Tested: the watchdogs of " + strings.Join(p.Nodes, " and ") + " are armed.")
+		p.Person.Print("Tested: the watchdogs of " + strings.Join(p.Nodes, " and ") + " are armed.")
 		return nil
 	})
 }

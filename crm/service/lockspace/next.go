@@ -38,7 +38,7 @@ type Machine struct {
 }
 
 // CheckFencing returns an error unless fencing is safe for GFS2. storage is a fence device that only cuts off disks, or "".
-func Obstacle(fencing bool, storage string) error {
+func CheckFencing(fencing bool, storage string) error {
 	switch {
 	case !fencing:
 		return errors.New("GFS2 needs fencing: configure a fence device and set stonith-enabled=true")

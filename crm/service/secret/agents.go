@@ -41,7 +41,7 @@ type agent struct {
 
 // Execute runs the operation with its secrets.
 func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
-	return a.secrets.Lend(ctx, op.Resource, op.Params, func(params map[string]string, missing []string) resources.Result {
+	return a.secrets.WithSecrets(ctx, op.Resource, op.Params, func(params map[string]string, missing []string) resources.Result {
 		if len(missing) > 0 && op.Action != resources.ActionStop {
 			return resources.Result{Status: resources.StatusNoSecrets, Code: resources.ErrConfigured, Reason: fmt.Sprintf(
 				"secret \"%s\" of %s is not known on this node: set it with \"crm resource secret set\", then run \"crm resource cleanup %[2]s\"",
@@ -54,7 +54,7 @@ func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 
 // WithSecrets calls run with the references in params replaced by the resource's secrets. Unknown secrets are omitted, and
 // named in missing. It redacts the secrets from the result, and also the values of parameters with names such as "password".
-func (s *Server) Lend(ctx context.Context, resource string, params map[string]string, run func(params map[string]string, missing []string) resources.Result) resources.Result {
+func (s *Server) WithSecrets(ctx context.Context, resource string, params map[string]string, run func(params map[string]string, missing []string) resources.Result) resources.Result {
 	resolved, missing := s.resolve(ctx, resource, params)
 	return redact.Result(redactResult(run(resolved, missing), params, resolved), redact.Among(params, nil))
 }

@@ -349,13 +349,13 @@ func TestLentSecretsDoNotComeBack(t *testing.T) {
 		return resources.Result{Code: resources.ErrGeneric, Reason: text, Output: text, Stdout: []byte(text)}
 	}
 	params := map[string]string{"passwd": Reference}
-	if res := s.Lend(t.Context(), "ipmi", params, output); res.Reason != `login with "" failed, missing [passwd]` {
+	if res := s.WithSecrets(t.Context(), "ipmi", params, output); res.Reason != `login with "" failed, missing [passwd]` {
 		t.Errorf("an unknown secret: %s", res.Reason)
 	}
 	if _, err := s.set(t.Context(), Change{Key: Key{"ipmi", "passwd"}, Value: []byte("tell no one")}); err != nil {
 		t.Fatal(err)
 	}
-	res := s.Lend(t.Context(), "ipmi", params, output)
+	res := s.WithSecrets(t.Context(), "ipmi", params, output)
 	for _, text := range []string{res.Reason, res.Output, string(res.Stdout)} {
 		if text != `login with "(secret)" failed, missing []` {
 			t.Errorf("the device says %s", text)

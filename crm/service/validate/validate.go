@@ -28,10 +28,10 @@ type Verdict int
 
 // The verdicts.
 const (
-	Unasked Verdict = iota // no node with the agent answered
-	Doubt                  // the agent lacks something, which may be there later or on another node
-	Refused                // it cannot run with these parameters
-	Fine                   // the parameters are accepted
+	Unasked      Verdict = iota // no node with the agent answered
+	Inconclusive                // the agent lacks something, which may be there later or on another node
+	Refused                     // it cannot run with these parameters
+	Fine                        // the parameters are accepted
 )
 
 // Answer is the result for one Question.
@@ -101,15 +101,15 @@ func (l Local) askAgent(ctx context.Context, q Question) Answer {
 	case ctx.Err() != nil:
 		a.Reason = "its agent did not answer in time"
 	case res.Status == resources.StatusNoSecrets:
-		a.Verdict = Doubt
+		a.Verdict = Inconclusive
 	case res.Code == resources.OK || res.Code == resources.ErrUnimplemented:
 		a.Verdict, a.Reason = Fine, ""
 	case res.Code != resources.ErrConfigured && res.Code != resources.ErrArgs:
-		a.Verdict = Doubt
+		a.Verdict = Inconclusive
 	case l.Native(q.Agent) || !l.probeSucceeds(ctx, agent, op):
 		a.Verdict = Refused
 	default:
-		a.Verdict = Doubt
+		a.Verdict = Inconclusive
 	}
 	if a.Verdict != Fine && a.Reason == "" {
 		a.Reason = "the agent gave no reason"

@@ -64,10 +64,10 @@ func TestVerdicts(t *testing.T) {
 	}{
 		{"takes them", "systole", script{resources.OK, 0}, Fine},
 		{"has no validate-all", "other", script{resources.ErrUnimplemented, 0}, Fine},
-		{"misses a program or a file system", "systole", script{resources.ErrInstalled, 0}, Doubt},
+		{"misses a program or a file system", "systole", script{resources.ErrInstalled, 0}, Inconclusive},
 		{"cannot be right", "systole", script{resources.ErrConfigured, resources.NotRunning}, Refused},
 		{"a script whose probe fails too", "other", script{resources.ErrConfigured, resources.ErrConfigured}, Refused},
-		{"a script that misses a mount", "other", script{resources.ErrConfigured, resources.NotRunning}, Doubt},
+		{"a script that misses a mount", "other", script{resources.ErrConfigured, resources.NotRunning}, Inconclusive},
 		{"a script and wrong arguments", "other", script{resources.ErrArgs, resources.ErrArgs}, Refused},
 	} {
 		got := local("a", map[string]script{"X": c.agent}).Ask(t.Context(), []Question{question(id(c.provider, "X"))})[0]

@@ -25,7 +25,7 @@ func (s *Study) findBlockers(st *status.Status) {
 	s.ignoresQuorum = st.Options.NoQuorum == status.NoQuorumIgnore
 	s.blockers = map[string]forecast.Cause{}
 	for _, node := range s.nodes {
-		if cause := s.cluster.Obstacle(node); cause.Reason != "" {
+		if cause := s.cluster.Blocker(node); cause.Reason != "" {
 			s.blockers[node] = cause
 		}
 	}

@@ -25,7 +25,7 @@ func (s *Study) readRideOut() *RideOut {
 		layout = division.Pair
 	}
 	v := effective.Read(s.root, s.now)
-	rideOut := division.Reprieve(v, layout)
+	rideOut := division.RideOut(v, layout)
 	if layout == division.Pair {
 		rideOut = pair.ReadBudget(lease.Default(), v.Options()).Shorten(rideOut)
 	}

@@ -196,7 +196,7 @@ func (v *View) banner() (lines []Line, ok bool) {
 
 // Danger returns a warning about the services whose data no fencing protects, with the remedy, or "" if there are none.
 func Danger(conf *cib.Element, now time.Time) string {
-	u := risk.Look(conf, now)
+	u := risk.FindUnfenced(conf, now)
 	if len(u.Data) > 0 {
 		u.Data = ServiceNames(conf, u.Data, now)
 	}

@@ -122,8 +122,8 @@ func (c *finder) findSharedCable() {
 	}
 	r, e := c.Pair, c.Pair.Exposure
 	var why string
-	switch r.Impasse(c.ev.View) {
-	case pair.NoImpasse:
+	switch r.Blocker(c.ev.View) {
+	case pair.NoBlocker:
 		return
 	case pair.NeedsProof:
 		why = "two-node-takeover allows nothing without proof"

@@ -71,8 +71,8 @@ func (s site) checkAlerts(a audience) {
 	case m := <-a.mails:
 		const clock = "15:04:05.000"
 		s.Logf("the mail about the loss came at %s, the power switch was used at %s", m.Taken.Format(clock), first.At.Format(clock))
-		if !strings.Contains(m.Said, fmt.Sprintf("Node %s is lost", first.Plug)) || m.Taken.Sub(first.At) > s.Lab.Long(letterWithin) {
-			s.Errorf("the first mail must come at once and say that %s is lost, but it says\n%s", first.Plug, m.Said)
+		if !strings.Contains(m.Transcript, fmt.Sprintf("Node %s is lost", first.Plug)) || m.Taken.Sub(first.At) > s.Lab.Long(letterWithin) {
+			s.Errorf("the first mail must come at once and say that %s is lost, but it says\n%s", first.Plug, m.Transcript)
 		}
 	default:
 		s.Error("no mail came")

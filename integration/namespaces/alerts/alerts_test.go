@@ -75,8 +75,8 @@ func TestAlertsArrive(t *testing.T) {
 	s.Node("c").PowerCut()
 	select {
 	case m := <-s.mails:
-		if !strings.Contains(m.Said, "Node c is lost") {
-			t.Errorf("the mail says\n%s", m.Said)
+		if !strings.Contains(m.Transcript, "Node c is lost") {
+			t.Errorf("the mail says\n%s", m.Transcript)
 		}
 		after := m.Taken.Sub(s.noticed("c"))
 		t.Logf("the mail came %v after the loss was noticed", after.Round(time.Millisecond))

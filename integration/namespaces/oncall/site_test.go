@@ -109,7 +109,7 @@ func (s *site) takeMails() (server string) {
 		for {
 			select {
 			case m := <-mails:
-				s.mails.add(strings.ReplaceAll(m.Said, "=\n", "")) // quoted-printable breaks long lines
+				s.mails.add(strings.ReplaceAll(m.Transcript, "=\n", "")) // quoted-printable breaks long lines
 			case <-s.ctx.Done():
 				return
 			}

@@ -24,7 +24,7 @@ func Of(conf *cib.Element, nodes []string, now time.Time) []string {
 	for _, line := range outcomes(v) {
 		lines = append(lines, "  "+line)
 	}
-	if u := risk.Look(conf, now); len(u.Data) > 0 && u.Accepted == "" {
+	if u := risk.FindUnfenced(conf, now); len(u.Data) > 0 && u.Accepted == "" {
 		lines = append(lines, fmt.Sprintf("Nothing fences %s, so the cluster refuses this site until you set up fencing or accept the risk:", forecast.Some(u.Data)),
 			fmt.Sprintf("  crm configure property %s=%s", risk.Waiver, now.Format(time.DateOnly)))
 	}
@@ -46,7 +46,7 @@ func outcomes(v *effective.View) (lines []string) {
 	for _, text := range order {
 		lines = append(lines, forecast.Some(names[text])+": "+text)
 	}
-	for _, cause := range forecast.Obstacles(v, fencing.Ways) {
+	for _, cause := range forecast.Blockers(v, fencing.Ways) {
 		listed := slices.ContainsFunc(services, func(s forecast.Service) bool { return s.Cause == cause })
 		if cause.Reason == forecast.NoDevice && !listed {
 			lines = append(lines, fmt.Sprintf(`%v, so a failover from there waits for "stonith_admin --confirm"`, cause))

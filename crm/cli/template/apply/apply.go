@@ -225,7 +225,7 @@ func (s *session) setSecrets(ctx context.Context, site template.Site, secrets []
 			_, err = vault.Set(ctx, change)
 		}
 		if err != nil {
-			return source.Coded(err)
+			return source.WithExitCode(err)
 		}
 	}
 	return nil
@@ -237,7 +237,7 @@ func (s *session) askPassword(ctx context.Context, device string) (typed []byte,
 	}
 	for len(typed) == 0 && err == nil {
 		fmt.Fprintf(s.IO.Err, "BMC password for %s: ", strings.TrimPrefix(device, "fence-"))
-		typed, err = cli.Password(ctx, s.IO.In.(*os.File))
+		typed, err = cli.ReadPassword(ctx, s.IO.In.(*os.File))
 		fmt.Fprintln(s.IO.Err)
 	}
 	return typed, err

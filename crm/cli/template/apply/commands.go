@@ -37,7 +37,7 @@ func Commands() []*shell.Command {
 		{
 			Name: "show", Args: "TEMPLATE", Short: "Show a template's variables, with their defaults and descriptions",
 			Min: 1, Max: 1, Shows: shell.Shows(templateShow, printTemplate),
-			Complete: shell.InTurn(shell.Words(names...), shell.Words()), Example: "crm template show ha-lamp",
+			Complete: shell.ByPosition(shell.Words(names...), shell.Words()), Example: "crm template show ha-lamp",
 		},
 	}, each...)
 }
@@ -237,7 +237,7 @@ func prompter(ctx context.Context, c *shell.Call) form.Prompter {
 	}
 	return func(v form.Variable, def string, wrong error) (string, error) {
 		if wrong != nil {
-			c.Complain(wrong)
+			c.PrintError(wrong)
 		} else {
 			fmt.Fprintf(c.IO.Err, "%s: %s (%s)\n", v.Name, v.Meaning, v.Kind())
 			for _, price := range v.Tradeoffs {

@@ -42,9 +42,9 @@ func newSession(ctx context.Context, c *shell.Call, t *template.Template, task t
 	}
 	switch {
 	case err != nil && client != nil && api.ExitCode(err) != api.CodeNotConnected:
-		return nil, source.Coded(err)
+		return nil, source.WithExitCode(err)
 	case err != nil && task != printSite:
-		return nil, fmt.Errorf("%w\nthis command needs a running cluster: run crm cluster init --start on one machine, and crm cluster join --start on each other one", source.Coded(err))
+		return nil, fmt.Errorf("%w\nthis command needs a running cluster: run crm cluster init --start on one machine, and crm cluster join --start on each other one", source.WithExitCode(err))
 	case err != nil:
 		c.Info("no cluster is running here, so the machines were not checked, and any variables that you did not set have example values")
 		return &session{Call: c, template: t, task: task}, nil
@@ -76,14 +76,14 @@ func newSession(ctx context.Context, c *shell.Call, t *template.Template, task t
 func (s *session) inspectCluster(ctx context.Context, q inspect.Questions) (err error) {
 	s.Cluster = template.Cluster{Addresses: map[string]netip.Addr{}, Attributes: map[string]map[string]string{}}
 	if s.Machines, err = s.inspectWhenIdle(ctx, q); err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	if err := s.checkPairResponds(); err != nil && s.task != removeSite {
 		return err
 	}
 	// The CIB is read last. If the peer has just loaded the site, its virtual IP must not count as a conflict.
 	if s.status, err = s.client.Status(ctx); err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	doc, err := s.Source.Read(ctx)
 	if err != nil {

@@ -30,7 +30,7 @@ func (s *session) printSteps(heading string, steps []template.Step) {
 func (s *session) runWork(ctx context.Context, w template.Work, commit func() error) error {
 	busy, err := inspect.MarkBusy(ctx, inspect.AnswersDir)
 	if err != nil {
-		return source.Coded(err)
+		return source.WithExitCode(err)
 	}
 	defer busy.Close()
 	err = s.runSteps(ctx, w.Before)

@@ -46,7 +46,7 @@ func relevantFindings(cluster template.Cluster, found []verify.Finding) []verify
 // loadOffline loads a site into an empty CIB in memory.
 func loadOffline(ctx context.Context, c *shell.Call, site template.Output) (*cib.CIB, error) {
 	nodes := "configure\nnode " + strings.Join(site.Nodes, "\nnode ") + "\n" + site.Assumed
-	return c.OnPaper(ctx, shell.Script{Name: "nodes", Text: nodes}, shell.Script{Name: "script", Text: "up\n" + site.Script()})
+	return c.OnEmptyCIB(ctx, shell.Script{Name: "nodes", Text: nodes}, shell.Script{Name: "script", Text: "up\n" + site.Script()})
 }
 
 // secretsOf returns "RESOURCE PARAMETER" for every reference to a secret.

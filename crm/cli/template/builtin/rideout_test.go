@@ -21,7 +21,7 @@ import (
 func quickIn(t *testing.T, script string, layout division.Layout) string {
 	_, script, _ = strings.Cut(script, "\nconfigure\n")
 	root := cib.New("cib").Append(configuration(t, "node one\nnode two\n"+script))
-	return string(division.Reprieve(effective.Read(root, time.Now()), layout).Quick)
+	return string(division.RideOut(effective.Read(root, time.Now()), layout).Quick)
 }
 
 func TestWhatTemplatesMoveBeforeFencing(t *testing.T) {

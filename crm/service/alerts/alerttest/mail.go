@@ -13,8 +13,8 @@ import (
 
 // Mail is the transcript of what a client has sent in one SMTP connection.
 type Mail struct {
-	Said  string
-	Taken time.Time
+	Transcript string
+	Taken      time.Time
 }
 
 // maxWaiting is how many mails or notifications are buffered until the test reads them.
@@ -51,7 +51,7 @@ func serveSMTP(c net.Conn, all chan<- Mail) {
 	data := false
 	for answer("220 here"); lines.Scan(); {
 		line := lines.Text()
-		m.Said += line + "\n"
+		m.Transcript += line + "\n"
 		switch verb, _, _ := strings.Cut(line, " "); {
 		case data && line != ".":
 		case data:

@@ -44,7 +44,7 @@ func (c cluster) Secret(ctx context.Context, resource, parameter string) (string
 		return "", err
 	}
 	stored, err := secret.Admin{API: client}.Get(ctx, secret.Key{Resource: resource, Parameter: parameter})
-	return string(stored.Value), source.Coded(err)
+	return string(stored.Value), source.WithExitCode(err)
 }
 
 func (c cluster) Start(ctx context.Context, resources []string) error {
