@@ -292,7 +292,7 @@ prop: ## property tests with CHECKS random inputs each, others in each run (SEED
 	go test -count=1 -run Prop -timeout 60m $(call linking,pgregory.net/rapid) -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),0)
 
 prop-scheduler: ## plan for CHECKS random clusters with every feature mixed (SEED=0 draws others each time)
-	$(call test,./crm/scheduler/... ./crm/control/recheck ./crm/status,-count=1 -run Prop -timeout 2h -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),1))
+	$(call test,./crm/scheduler/... ./crm/control/plancache ./crm/status,-count=1 -run Prop -timeout 2h -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),1))
 
 fuzz: ## fuzz one target: make fuzz PKG=./crm/cib TARGET=FuzzParse FUZZTIME=30s
 	go test -run '^$$' -fuzz '^$(TARGET)$$' -fuzztime $(FUZZTIME) $(PKG)

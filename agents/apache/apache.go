@@ -22,11 +22,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/daemon"
+	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 	"systole/agents/internal/retry"
-	"systole/agents/internal/silence"
-	"systole/agents/internal/upkeep"
+	"systole/agents/internal/routinecheck"
 	"systole/agents/internal/web"
 	"systole/agents/nofollow"
 	"systole/agents/process"
@@ -65,7 +65,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case op.Action != resources.ActionStop:
 		return ocferr.Result(ctx, err)
 	}
-	maintenance := upkeep.Server{
+	maintenance := routinecheck.Server{
 		Dir: a.Dir, Op: op, Test: s.test, Reopen: s.reload, ReopenReloads: true, Certificates: s.needs.certificates, Reload: s.reload,
 		PID:   func() int { return d.PID(ctx) },
 		Files: func() []string { return s.needs.files },
@@ -73,7 +73,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if s.proxyProtocol {
 		ctx = web.ExpectProxy(ctx)
 	}
-	diagnosis := silence.Server{Dir: a.Dir, Op: op, Kind: silence.Pool, Processes: d.Processes(ctx)}
+	diagnosis := hangcheck.Server{Dir: a.Dir, Op: op, Kind: hangcheck.Pool, Processes: d.Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
 		err = maintenance.Start(func() error { return d.Start(ctx, s.launch, s.checkReady) })
@@ -102,13 +102,13 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 func (s server) stop(ctx context.Context) error {
 	d := s.daemon()
 	pid := d.PID(ctx)
-	if master, err := proc.Open(pid); err == nil { // otherwise Stop finds out why
+	if master, err := procfs.Open(pid); err == nil { // otherwise Stop finds out why
 		polling, cancel := context.WithCancel(ctx)
 		defer cancel()
 		go func() {
 			defer master.Close()
 			for retry.Sleep(polling, workerPoll) {
-				if left := proc.Living(proc.Family(pid)); len(left) == 1 && left[0].PID == pid {
+				if left := procfs.Living(procfs.Family(pid)); len(left) == 1 && left[0].PID == pid {
 					_ = master.Signal(unix.SIGTERM) // repeated, because it ignores one that comes before its wait
 				}
 			}
@@ -122,16 +122,16 @@ const workerPoll = 20 * time.Millisecond
 
 // daemon describes how to recognise the server's processes. Workers have the same command line as their master.
 func (s server) daemon() daemon.Daemon {
-	kind := func(p proc.Process) bool {
+	kind := func(p procfs.Process) bool {
 		return daemon.IsNamed(p, s.program) || slices.ContainsFunc(layouts, func(l layout) bool { return strings.HasPrefix(p.Command, l.program+" ") })
 	}
 	return daemon.Daemon{
 		Name: "apache", PIDFile: s.pidfile, Log: s.path(s.log), Kind: kind,
-		Master: func(p proc.Process) bool {
-			parent, _ := proc.Find(p.Parent)
+		Master: func(p procfs.Process) bool {
+			parent, _ := procfs.Find(p.Parent)
 			return p.Session == p.PID || !kind(parent)
 		},
-		Match: func(p proc.Process) daemon.Match { return s.match(p.Command) },
+		Match: func(p procfs.Process) daemon.Match { return s.match(p.Command) },
 	}
 }
 
@@ -213,7 +213,7 @@ func (s server) variable(name string) string {
 }
 
 // url returns the base URL for checks, or "" if the server listens only at addresses that this node lacks.
-func (s server) url(master proc.Process) string {
+func (s server) url(master procfs.Process) string {
 	held := daemon.Held(master.PID)
 	if len(held) == 0 { // its descriptors cannot be seen
 		return s.base(s.port, s.ipv6)
@@ -226,7 +226,7 @@ func (s server) url(master proc.Process) string {
 }
 
 // checkReady returns nil once the server answers. A start and a reload wait for that.
-func (s server) checkReady(ctx context.Context, master proc.Process) error {
+func (s server) checkReady(ctx context.Context, master procfs.Process) error {
 	base := s.url(master)
 	if base == "" {
 		return nil
@@ -235,7 +235,7 @@ func (s server) checkReady(ctx context.Context, master proc.Process) error {
 }
 
 // monitor checks the master and then a worker. It requests pages if a status page is set, or at check level 10.
-func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
+func (s server) monitor(ctx context.Context, diagnosis hangcheck.Server) error {
 	master, err := s.daemon().Monitor(ctx)
 	if err != nil {
 		return err
@@ -250,7 +250,7 @@ func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
 		if !diagnosis.Op.IsProbe() {
 			status = func(ctx context.Context) error { return probeWorker(ctx, master, web.Address(base)) }
 		}
-		return diagnosis.Ping(ctx, silence.Most(ctx), status)
+		return diagnosis.Ping(ctx, hangcheck.Most(ctx), status)
 	}
 	return diagnosis.ProbeAndAsk(ctx, "tcp", web.Address(base), func(ctx context.Context) error {
 		if !thorough {
@@ -261,17 +261,17 @@ func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
 }
 
 // probeWorker checks that a worker reacts to a connection. Unlike a request, it adds no line to the access log.
-func probeWorker(ctx context.Context, master proc.Process, addr string) error {
+func probeWorker(ctx context.Context, master procfs.Process, addr string) error {
 	if err := daemon.Listens(ctx, master, "tcp", addr); err != nil {
 		return err
 	}
-	if err := silence.Probe(ctx, "tcp", addr); err != nil {
+	if err := hangcheck.Probe(ctx, "tcp", addr); err != nil {
 		return fmt.Errorf("cannot query %s: %w", addr, err)
 	}
 	return nil
 }
 
-func (s server) checkStatus(ctx context.Context, master proc.Process, base string) error {
+func (s server) checkStatus(ctx context.Context, master procfs.Process, base string) error {
 	status, err := web.OnServer(s.status, base, "")
 	if err != nil {
 		return err

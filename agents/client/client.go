@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"systole/agents/internal/visitor"
+	"systole/agents/internal/pagecheck"
 	"systole/agents/internal/web"
 )
 
@@ -119,7 +119,7 @@ func describe(chain []*x509.Certificate) *Certificate {
 	_, distrust := leaf.Verify(x509.VerifyOptions{Intermediates: intermediates})
 	c := &Certificate{Names: leaf.DNSNames, Key: fmt.Sprintf("%x", sha256.Sum256(leaf.RawSubjectPublicKeyInfo)),
 		SelfSigned: slices.Equal(leaf.RawIssuer, leaf.RawSubject), Trusted: distrust == nil, Expired: time.Now().After(leaf.NotAfter)}
-	first := visitor.FirstToExpire(leaf, chain[1:], time.Now())
+	first := pagecheck.FirstToExpire(leaf, chain[1:], time.Now())
 	c.NotBefore, c.NotAfter = first.NotBefore, first.NotAfter
 	if len(c.Names) == 0 {
 		c.Names = []string{leaf.Subject.CommonName}

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 	"systole/resources"
 )
 
@@ -31,14 +31,14 @@ func CodeOf(resource string, agent resources.AgentID) (c Code) {
 		if program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", p.PID)); err == nil {
 			c.Programs = append(c.Programs, strings.TrimSuffix(program, " (deleted)"))
 		}
-		if !slices.ContainsFunc(all, func(parent proc.Process) bool { return parent.PID == p.Parent }) {
+		if !slices.ContainsFunc(all, func(parent procfs.Process) bool { return parent.PID == p.Parent }) {
 			c.Modules = append(c.Modules, modulesOf(p.PID)...)
 			var st unix.Stat_t
 			if unix.Stat(fmt.Sprint("/proc/", p.PID), &st) == nil {
 				c.Users = append(c.Users, st.Uid)
 			}
 		}
-		birth, alive := proc.BirthOf(p.PID)
+		birth, alive := procfs.BirthOf(p.PID)
 		if began := time.Now().Add(-birth.Age()); alive && began.After(c.Newest) {
 			c.Newest = began
 		}
@@ -49,19 +49,19 @@ func CodeOf(resource string, agent resources.AgentID) (c Code) {
 }
 
 // origins caches each process's Origin. It may be stale for a sleeping process that was moved to another control group.
-var origins proc.Memo[Origin]
+var origins procfs.Memo[Origin]
 
 // processesOf returns a resource's processes. It scans all of /proc only if the resource's unit or scope has none.
-func processesOf(resource string, agent resources.AgentID) []proc.Process {
-	units, _ := proc.Systemd()
+func processesOf(resource string, agent resources.AgentID) []procfs.Process {
+	units, _ := procfs.Systemd()
 	members := units.MembersOfAny(func(unit string) bool {
 		return Origin{unit: unit}.Is(resource, agent) || strings.HasPrefix(unit, "systole-"+resource)
 	})
 	members = slices.DeleteFunc(members, func(pid int) bool { return !OriginOf(pid).Is(resource, agent) })
 	if len(members) > 0 {
-		return proc.Living(members)
+		return procfs.Living(members)
 	}
-	return proc.Select(func(pid int) bool {
+	return procfs.Select(func(pid int) bool {
 		origin, _ := origins.Of(pid, func() (Origin, bool) { return OriginOf(pid), true })
 		return origin.Is(resource, agent)
 	})

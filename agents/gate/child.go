@@ -14,8 +14,8 @@ import (
 
 	"github.com/google/renameio/v2"
 
+	"systole/agents/internal/childproc"
 	"systole/agents/internal/mounts"
-	"systole/agents/internal/resident"
 )
 
 // This file is the gate's process. The agent starts this program again, and agents.RunChild then calls Child.
@@ -28,7 +28,7 @@ func Child() int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	var c config
-	if !resident.Begin(kind, func(settings config) error { c = settings; return c.open() }) {
+	if !childproc.Begin(kind, func(settings config) error { c = settings; return c.open() }) {
 		return 1
 	}
 	var states serverStates

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/daemon"
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 )
 
 // This file puts a socket filter (socket(7), SO_ATTACH_FILTER) on the listening sockets of other processes.
@@ -61,8 +61,8 @@ func eachListener(ports []uint16, change func(socket int) error) error {
 	sockets := daemon.TCPSockets()
 	maps.DeleteFunc(sockets, func(_ string, at netip.AddrPort) bool { return !slices.Contains(ports, at.Port()) })
 	failed := map[string]error{}
-	for _, holder := range proc.Holders(slices.Collect(maps.Keys(sockets))) {
-		for _, fd := range proc.Descriptors(holder.PID, allDescriptors) {
+	for _, holder := range procfs.Holders(slices.Collect(maps.Keys(sockets))) {
+		for _, fd := range procfs.Descriptors(holder.PID, allDescriptors) {
 			if len(sockets) == 0 {
 				return nil
 			}

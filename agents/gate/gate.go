@@ -11,12 +11,12 @@ import (
 	"path/filepath"
 	"time"
 
+	"systole/agents/internal/childproc"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/resident"
 	"systole/resources"
 )
 
-const kind resident.Kind = "gate"
+const kind childproc.Kind = "gate"
 
 const noticeSuffix = ".closed"
 
@@ -38,7 +38,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	c.Notice = p.File(noticeSuffix)
 	switch op.Action {
 	case resources.ActionStart:
-		err = resident.Start(ctx, p, c)
+		err = childproc.Start(ctx, p, c)
 	case resources.ActionStop:
 		if err = p.Stop(ctx); err == nil {
 			err = c.open()
@@ -52,7 +52,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return ocferr.Result(ctx, err)
 }
 
-func (c config) monitor(ctx context.Context, p resident.Process, op resources.Op) resources.Result {
+func (c config) monitor(ctx context.Context, p childproc.Process, op resources.Op) resources.Result {
 	runs, why := p.PID() != 0, readNotice(c.Notice)
 	switch {
 	case runs && why != "" && !op.IsProbe():

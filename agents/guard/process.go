@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 	"systole/agents/process"
 )
 
@@ -231,11 +231,11 @@ func listener(path string) (pid int, err error) {
 		}
 		socket := "socket:[" + f[inode] + "]"
 		isChild := func(pid int) bool {
-			return proc.SessionOf(pid) == pid && slices.Contains(proc.EarlySockets(pid), socket)
+			return procfs.SessionOf(pid) == pid && slices.Contains(procfs.EarlySockets(pid), socket)
 		}
-		found := proc.Select(isChild) // a renewal waits, so the descriptors of all processes are the last resort
+		found := procfs.Select(isChild) // a renewal waits, so the descriptors of all processes are the last resort
 		if len(found) == 0 {
-			found = proc.Holders([]string{socket})
+			found = procfs.Holders([]string{socket})
 		}
 		if len(found) > 0 {
 			return found[0].PID, nil

@@ -22,7 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 	"systole/agents/internal/retry"
 	"systole/agents/internal/web"
 	"systole/agents/nofollow"
@@ -131,11 +131,11 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 // running returns the server's PID, even if its pid file was removed or overwritten.
 func (s server) running() (pid int, ok bool) {
 	mine := envPIDFile + "=" + s.pidfile
-	if pid = proc.ReadPIDFile(s.pidfile); proc.Began(pid, mine) {
+	if pid = procfs.ReadPIDFile(s.pidfile); procfs.Began(pid, mine) {
 		return pid, true
 	}
-	found := proc.Select(func(pid int) bool {
-		return proc.SessionOf(pid) == pid && proc.Name(pid) == Metadata.Name && proc.Beside(pid) && proc.Began(pid, mine)
+	found := procfs.Select(func(pid int) bool {
+		return procfs.SessionOf(pid) == pid && procfs.Name(pid) == Metadata.Name && procfs.Beside(pid) && procfs.Began(pid, mine)
 	})
 	if len(found) == 0 {
 		return 0, false
@@ -151,7 +151,7 @@ func (s server) start(ctx context.Context) error {
 		return err
 	}
 	defer output.Close()
-	if !proc.Began(proc.ReadPIDFile(s.pidfile), envPIDFile+"="+s.pidfile) {
+	if !procfs.Began(procfs.ReadPIDFile(s.pidfile), envPIDFile+"="+s.pidfile) {
 		if err := s.spawn(ctx, output); err != nil {
 			return err
 		}
@@ -239,10 +239,10 @@ func (s server) checkHealth(ctx context.Context) error {
 
 func (s server) stop(ctx context.Context) error {
 	if pid, running := s.running(); running {
-		h, err := proc.Open(pid)
+		h, err := procfs.Open(pid)
 		if err == nil {
 			defer h.Close()
-			if !h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: 2 * drainTime}, proc.Step{Signal: unix.SIGKILL}) {
+			if !h.End(ctx, procfs.Step{Signal: unix.SIGTERM, Grace: 2 * drainTime}, procfs.Step{Signal: unix.SIGKILL}) {
 				return fmt.Errorf("the server (process %d) did not exit", pid)
 			}
 		} else if !errors.Is(err, unix.ESRCH) {
@@ -266,7 +266,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 		return false
 	}
 	pid, running := s.running()
-	h, err := proc.Open(pid)
+	h, err := procfs.Open(pid)
 	if !running || err != nil {
 		return ctx.Err() == nil
 	}

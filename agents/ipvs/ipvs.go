@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/kernel"
 	"systole/agents/ipvs/table"
@@ -388,7 +388,7 @@ func (i instance) pidfile() string { return control.PIDFile(i.dir, i.name) }
 func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	i, _ := a.read(op) // its name is enough
 	pid, alive := i.process()
-	h, err := proc.Open(pid)
+	h, err := procfs.Open(pid)
 	if !alive || err != nil {
 		return ctx.Err() == nil
 	}

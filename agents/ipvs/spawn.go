@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/kernel"
 	"systole/agents/process"
@@ -23,15 +23,15 @@ import (
 
 // process is the living process of this resource.
 func (i instance) process() (pid int, alive bool) {
-	pid = proc.ReadPIDFile(i.pidfile())
+	pid = procfs.ReadPIDFile(i.pidfile())
 	mine := func(pid int) bool {
-		return proc.Began(pid, "SYSTOLE_CHILD="+ChildName, envResource+"="+i.name, envDir+"="+i.dir)
+		return procfs.Began(pid, "SYSTOLE_CHILD="+ChildName, envResource+"="+i.name, envDir+"="+i.dir)
 	}
 	if _, err := os.Stat(i.record()); err != nil || pid != 0 {
 		return pid, mine(pid)
 	}
 	// It was started, and has lost its pid file.
-	found := proc.Select(func(pid int) bool { return proc.SessionOf(pid) == pid && proc.Beside(pid) && mine(pid) })
+	found := procfs.Select(func(pid int) bool { return procfs.SessionOf(pid) == pid && procfs.Beside(pid) && mine(pid) })
 	if len(found) == 0 {
 		return 0, false
 	}
@@ -97,7 +97,7 @@ func (i instance) killIfHung(ctx context.Context) error {
 	if ctx.Err() != nil { // no time is left for a successor
 		return err
 	}
-	if !h.End(ctx, proc.Step{Signal: unix.SIGKILL}) {
+	if !h.End(ctx, procfs.Step{Signal: unix.SIGKILL}) {
 		return fmt.Errorf("the director's process (%d) does not answer, and did not exit when it was killed", pid)
 	}
 	return nil
@@ -137,8 +137,8 @@ func (i instance) await(ctx context.Context, pid int) error {
 }
 
 // openProcess returns neither a handle nor an error if the process is gone.
-func openProcess(pid int) (*proc.Handle, error) {
-	h, err := proc.Open(pid)
+func openProcess(pid int) (*procfs.Handle, error) {
+	h, err := procfs.Open(pid)
 	if errors.Is(err, unix.ESRCH) || errors.Is(err, unix.EINVAL) {
 		return nil, nil
 	}

@@ -19,11 +19,11 @@ import (
 	"systole/agents/internal/retry"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/peer"
-	"systole/agents/mysql/internal/rpc"
+	"systole/agents/mysql/internal/peerapi"
 	"systole/agents/mysql/internal/seed"
-	"systole/agents/mysql/internal/server"
 	"systole/agents/mysql/internal/timing"
 	"systole/resources"
 )
@@ -70,7 +70,7 @@ func runTask[T any](ctx context.Context, m *machine, task Task) (answer T, err e
 // peers has the machine's parameters for replication.
 func (m *machine) peers() *peer.Group {
 	cfg := m.agent.config(m.operation())
-	return &peer.Group{Server: &server.Server{Dialect: m.dialect}, Account: cfg.Account, Port: cfg.Port, TLS: cfg.TLS}
+	return &peer.Group{Server: &mysqld.Server{Dialect: m.dialect}, Account: cfg.Account, Port: cfg.Port, TLS: cfg.TLS}
 }
 
 func (m *machine) holds(p Position) bool {
@@ -240,7 +240,7 @@ func TestPasswordsChange(t *testing.T) {
 		a.do(resources.ActionStart, resources.OK)
 		c.level(b, a)
 
-		os.Remove(filepath.Join(b.params["datadir"], server.LoginFile))
+		os.Remove(filepath.Join(b.params["datadir"], mysqld.LoginFile))
 		b.says(resources.ActionMonitor, resources.DegradedPromoted, "test_passwd")
 		b.but("test_passwd", "new").do(resources.ActionMonitor, resources.RunningPromoted)
 		b.do(resources.ActionMonitor, resources.RunningPromoted)
@@ -285,7 +285,7 @@ func TestCompareUnderWrites(t *testing.T) {
 func TestMySQLDoesNotCloneMyISAM(t *testing.T) {
 	_, a, _ := newShop(t)
 	a.exec("CREATE TABLE shop.m (n INT) ENGINE=MyISAM")
-	if _, err := runTask[seed.Offer](t.Context(), a, rpc.TaskOffer); !strings.Contains(fmt.Sprint(err), "shop.m") {
+	if _, err := runTask[seed.Offer](t.Context(), a, peerapi.TaskOffer); !strings.Contains(fmt.Sprint(err), "shop.m") {
 		t.Errorf("the offer fails with %v", err)
 	}
 }
@@ -295,7 +295,9 @@ func TestStalledCopyHoldsUpNoClient(t *testing.T) {
 	_, a, _ := newShop(t)
 	out, in := io.Pipe()
 	defer out.Close()
-	go func() { in.CloseWithError(a.agent.Answer(t.Context(), a.operation(), Request{Task: rpc.TaskCopy}, in)) }()
+	go func() {
+		in.CloseWithError(a.agent.Answer(t.Context(), a.operation(), Request{Task: peerapi.TaskCopy}, in))
+	}()
 	seen := bufio.NewReader(out)
 	for { // these files are copied under the lock
 		text, err := seen.ReadString(0)
@@ -361,7 +363,7 @@ func TestWritableReplicaIsClosedAgain(t *testing.T) {
 			b.exec("SET GLOBAL read_only=0")
 			b.probe(resources.OK)
 			b.do(action, resources.OK)
-			if !option.IsOn(b.word("SELECT @@global.read_only")) {
+			if !optionfile.IsOn(b.word("SELECT @@global.read_only")) {
 				t.Errorf("the replica is writable after a %s", action)
 			}
 			b.do(resources.ActionMonitor, resources.OK)

@@ -23,8 +23,8 @@ import (
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
 )
@@ -148,11 +148,11 @@ func productOf(t *testing.T) (*product, string) {
 		t.Skip("it starts real servers: make suites runs it")
 	}
 	if !strings.Contains(t.Name(), "MySQL") {
-		i := slices.IndexFunc(server.Programs[:2], disk.Exists)
+		i := slices.IndexFunc(mysqld.Programs[:2], disk.Exists)
 		if i < 0 {
 			t.Skip("needs mariadb-server")
 		}
-		return products[dialect.MariaDB], server.Programs[i]
+		return products[dialect.MariaDB], mysqld.Programs[i]
 	}
 	long(t)
 	prefix := os.Getenv("SYSTOLE_MYSQL")
@@ -548,7 +548,7 @@ func testFailover(t *testing.T) {
 	if got := a.word("SELECT GROUP_CONCAT(n ORDER BY n) FROM shop.t"); got != "1,2,3" {
 		t.Errorf("a has %q", got)
 	}
-	if got := a.word("SELECT @@global.read_only"); !option.IsOn(got) {
+	if got := a.word("SELECT @@global.read_only"); !optionfile.IsOn(got) {
 		t.Error("a replica may be written")
 	}
 
@@ -619,7 +619,7 @@ func testDivergedPrimaryIsKeptOut(t *testing.T) {
 	if res := b.do(resources.ActionPromote, resources.ErrGeneric); !strings.Contains(res.Reason, "no replica was acknowledging that primary's transactions") || !strings.Contains(res.Reason, "accept_data_loss") {
 		t.Errorf("reason %q", res.Reason)
 	}
-	if got := b.word("SELECT @@global.read_only"); !option.IsOn(got) {
+	if got := b.word("SELECT @@global.read_only"); !optionfile.IsOn(got) {
 		t.Fatal("b was refused and may be written")
 	}
 	b.params["accept_data_loss"] = "true"
@@ -736,7 +736,7 @@ func testWithoutDC(t *testing.T) {
 	a.exec("CREATE DATABASE shop")
 	c.deaf = true
 	a.do(resources.ActionDemote, resources.OK)
-	if got := a.word("SELECT @@global.read_only"); !option.IsOn(got) {
+	if got := a.word("SELECT @@global.read_only"); !optionfile.IsOn(got) {
 		t.Error("demoted, and it may be written")
 	}
 	a.do(resources.ActionPromote, resources.ErrGeneric)

@@ -14,12 +14,12 @@ import (
 	"log/slog"
 	"sync"
 
+	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 	"systole/agents/internal/retry"
-	"systole/agents/internal/silence"
 	"systole/agents/mysql/internal/inspect"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/timing"
 	"systole/resources"
 )
@@ -64,12 +64,12 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return a.operation(s, op).WithEvents(ctx, s.WithDiskSpace(op, res))
 }
 
-func (a Agent) execute(ctx context.Context, s server.Server, op resources.Op) resources.Result {
+func (a Agent) execute(ctx context.Context, s mysqld.Server, op resources.Op) resources.Result {
 	s.Diagnosis = a.diagnosis(s, op)
 	if s.Diagnosis.Hung() {
-		s.AnswerWithin = silence.Grace
+		s.AnswerWithin = hangcheck.Grace
 	}
-	if server.Promotable(op) {
+	if mysqld.Promotable(op) {
 		return a.operation(s, op).Execute(ctx)
 	}
 	var err error
@@ -89,15 +89,15 @@ func (a Agent) execute(ctx context.Context, s server.Server, op resources.Op) re
 	return ocferr.Result(ctx, err)
 }
 
-func (a Agent) diagnosis(s server.Server, op resources.Op) silence.Server {
+func (a Agent) diagnosis(s mysqld.Server, op resources.Op) hangcheck.Server {
 	process := sync.OnceValue(func() int {
 		p, _ := s.Process()
 		return p.PID
 	})
-	return silence.Server{
-		Dir: a.Dir, Op: op, Kind: silence.Database,
+	return hangcheck.Server{
+		Dir: a.Dir, Op: op, Kind: hangcheck.Database,
 		Processes: func() []int { return []int{process()} },
-		Spare:     func(context.Context) bool { return server.Promotable(op) },
+		Spare:     func(context.Context) bool { return mysqld.Promotable(op) },
 	}
 }
 
@@ -126,15 +126,15 @@ func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 	if !running {
 		return ctx.Err() == nil
 	}
-	h, err := proc.Open(p.PID)
+	h, err := procfs.Open(p.PID)
 	if err != nil {
 		return ctx.Err() == nil
 	}
 	defer h.Close()
-	if !server.Promotable(op) {
+	if !mysqld.Promotable(op) {
 		return h.Wait(ctx)
 	}
-	alive, release := server.WhileAlive(ctx, h)
+	alive, release := mysqld.WhileAlive(ctx, h)
 	defer release()
 	a.operation(s, op).AwaitChange(alive, p)
 	return ctx.Err() == nil

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/role"
-	"systole/agents/mysql/internal/server"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/process"
 	"systole/resources"
@@ -17,38 +17,38 @@ import (
 // This file turns a resource's parameters into a server and an operation.
 
 // readServer parses and validates the parameters that describe the server.
-func readServer(op resources.Op) (server.Server, error) {
+func readServer(op resources.Op) (mysqld.Server, error) {
 	v, err := Metadata.Resolve(op.Params)
 	if err != nil {
-		return server.Server{}, ocferr.With(resources.ErrConfigured, err)
+		return mysqld.Server{}, ocferr.With(resources.ErrConfigured, err)
 	}
-	s := server.Server{
+	s := mysqld.Server{
 		Config: v.String("config"), DataDir: v.String("datadir"), ErrorLog: v.String("log"), PIDFile: v.String("pid"),
 		Socket: v.String("socket"),
 		User:   v.String("user"), Group: v.String("group"), Create: v.Bool("enable_creation"), TestTable: v.String("test_table"),
 		Account: session.Account{User: v.String("test_user"), Password: v.String("test_passwd")},
 	}
-	s.Replicated = server.Promotable(op)
+	s.Replicated = mysqld.Promotable(op)
 	s.LoginOptional = !s.Replicated && s.Account == session.Account{User: "root"}
 	if s.Args, err = process.Words(v.String("additional_parameters")); err != nil {
-		return server.Server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("additional_parameters", "%w", err))
+		return mysqld.Server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("additional_parameters", "%w", err))
 	}
 	if s.TakePaths(); filepath.Ext(s.ErrorLog) == "" {
 		s.ErrorLog += ".err" // as the server does
 	}
-	if !server.TableName.MatchString(s.TestTable) {
-		return server.Server{}, ocferr.With(resources.ErrConfigured,
+	if !mysqld.TableName.MatchString(s.TestTable) {
+		return mysqld.Server{}, ocferr.With(resources.ErrConfigured,
 			Metadata.Wrong("test_table", "%q is not a valid table name; expected a name such as mysql.user", s.TestTable))
 	}
-	if s.Accepted, err = option.ParseAccepted(v.String("accept_nondurable")); err != nil {
-		return server.Server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("accept_nondurable", "%w", err))
+	if s.Accepted, err = optionfile.ParseAccepted(v.String("accept_nondurable")); err != nil {
+		return mysqld.Server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("accept_nondurable", "%w", err))
 	}
-	s.Program, err = server.Program(v.String("binary"))
+	s.Program, err = mysqld.Program(v.String("binary"))
 	return s, err
 }
 
 // operation returns the [role.Operation] that runs op on an instance of a promotable clone.
-func (a Agent) operation(s server.Server, op resources.Op) *role.Operation {
+func (a Agent) operation(s mysqld.Server, op resources.Op) *role.Operation {
 	return role.New(s, a.config(op))
 }
 

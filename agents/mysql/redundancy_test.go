@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/mysql/internal/dialect"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
 )
@@ -107,7 +107,7 @@ func TestSettingsThatChange(t *testing.T) {
 		if n := c.note("a"); len(n.With) > 0 {
 			t.Errorf("the note still proves something: %v", n)
 		}
-		a.exec(timeout + option.Forever)
+		a.exec(timeout + optionfile.Forever)
 		c.settle("b is a member again", func() bool { return c.note("b").Gen == 2 && c.protected("b")() }, "a", "b")
 	})
 }

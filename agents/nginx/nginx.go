@@ -22,10 +22,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/daemon"
+	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/proc"
-	"systole/agents/internal/silence"
-	"systole/agents/internal/upkeep"
+	"systole/agents/internal/procfs"
+	"systole/agents/internal/routinecheck"
 	"systole/agents/internal/web"
 	"systole/agents/process"
 	"systole/resources"
@@ -162,7 +162,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	}
 	maintenance := s.upkeep(ctx, a.Dir, op)
 	maintenance.Unreadable = err
-	diagnosis := silence.Server{Dir: a.Dir, Op: op, Processes: s.daemon(ctx).Processes(ctx)}
+	diagnosis := hangcheck.Server{Dir: a.Dir, Op: op, Processes: s.daemon(ctx).Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
 		err = maintenance.Start(func() error { return s.daemon(ctx).Start(ctx, s.launch, s.checkReady) })
@@ -186,18 +186,18 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return maintenance.Review(ctx, ocferr.Result(ctx, err))
 }
 
-func (s server) upkeep(ctx context.Context, dir string, op resources.Op) upkeep.Server {
+func (s server) upkeep(ctx context.Context, dir string, op resources.Op) routinecheck.Server {
 	d := s.daemon(ctx)
 	if op.CheckLevel >= 10 {
 		s.url = "" // the monitor itself asks for it
 	}
-	return upkeep.Server{
+	return routinecheck.Server{
 		Dir: dir, Op: op, Test: s.test, Reload: s.reload,
 		Certificates: func() []string { return s.needs().certificates },
 		PID:          func() int { return d.PID(ctx) },
 		Files:        func() []string { return s.needs().files },
 		Reopen:       func(ctx context.Context) error { return d.Signal(ctx, unix.SIGUSR1, nil) },
-		Checks:       map[string]upkeep.Check{"status": {Run: s.stillResponds}},
+		Checks:       map[string]routinecheck.Check{"status": {Run: s.stillResponds}},
 	}
 }
 
@@ -220,7 +220,7 @@ func (s server) reload(ctx context.Context) error {
 }
 
 // accepting reports whether a worker takes new connections, unlike one that "is shutting down".
-func accepting(p proc.Process) bool { return p.Command == "nginx: worker process" }
+func accepting(p procfs.Process) bool { return p.Command == "nginx: worker process" }
 
 func (s server) args() []string { return append([]string{"-c", s.configfile}, s.options...) }
 
@@ -246,11 +246,11 @@ func (s server) daemon(ctx context.Context) daemon.Daemon {
 	})
 	return daemon.Daemon{
 		Name: "nginx", PIDFile: s.pidfile, Log: s.log,
-		Kind: func(p proc.Process) bool {
+		Kind: func(p procfs.Process) bool {
 			return daemon.IsNamed(p, s.program) || strings.HasPrefix(p.Command, "nginx: ")
 		},
-		Master: func(p proc.Process) bool { return strings.Contains(p.Command, masterTitle) },
-		Match:  func(p proc.Process) daemon.Match { return s.match(p.Command, builtIn) },
+		Master: func(p procfs.Process) bool { return strings.Contains(p.Command, masterTitle) },
+		Match:  func(p procfs.Process) daemon.Match { return s.match(p.Command, builtIn) },
 	}
 }
 
@@ -275,7 +275,7 @@ func (s server) match(title string, builtIn func() string) daemon.Match {
 }
 
 // listens returns an error if another server would answer in this one's place. The status URL may lead through a proxy of another kind.
-func (s server) listens(ctx context.Context, master proc.Process) error {
+func (s server) listens(ctx context.Context, master procfs.Process) error {
 	if err := daemon.Listens(ctx, master, "tcp", s.addr); err != nil {
 		return err
 	}
@@ -286,7 +286,7 @@ func (s server) listens(ctx context.Context, master proc.Process) error {
 	return err
 }
 
-func (s server) checkReady(ctx context.Context, master proc.Process) error {
+func (s server) checkReady(ctx context.Context, master procfs.Process) error {
 	if err := s.listens(ctx, master); err != nil {
 		return err
 	}
@@ -306,7 +306,7 @@ func (s server) responds(ctx context.Context) error {
 	return nil
 }
 
-func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
+func (s server) monitor(ctx context.Context, diagnosis hangcheck.Server) error {
 	master, err := s.daemon(ctx).Monitor(ctx)
 	if err != nil {
 		return err

@@ -24,10 +24,10 @@ import (
 
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/fastcgi"
+	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/proc"
-	"systole/agents/internal/silence"
-	"systole/agents/internal/upkeep"
+	"systole/agents/internal/procfs"
+	"systole/agents/internal/routinecheck"
 	"systole/agents/nofollow"
 	"systole/agents/process"
 	"systole/resources"
@@ -158,13 +158,13 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		return ocferr.Absent(op, err)
 	}
 	d := s.daemon()
-	maintenance := upkeep.Server{
+	maintenance := routinecheck.Server{
 		Dir: a.Dir, Op: op, Test: s.test, Unreadable: err,
 		PID:    func() int { return d.PID(ctx) },
 		Files:  func() []string { return append([]string{s.program, s.config}, s.included...) },
 		Reopen: func(ctx context.Context) error { return d.Signal(ctx, unix.SIGUSR1, nil) },
 	}
-	diagnosis := silence.Server{Dir: a.Dir, Op: op, Kind: silence.Pool, Processes: d.Processes(ctx)}
+	diagnosis := hangcheck.Server{Dir: a.Dir, Op: op, Kind: hangcheck.Pool, Processes: d.Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
 		err = maintenance.Start(func() error { return d.Start(ctx, s.launch, s.checkReady) })
@@ -190,10 +190,10 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 func (s server) daemon() daemon.Daemon {
 	return daemon.Daemon{
 		Name: "php-fpm", PIDFile: s.pidfile, Log: s.log, Match: s.match,
-		Kind: func(p proc.Process) bool {
+		Kind: func(p procfs.Process) bool {
 			return daemon.IsNamed(p, s.program) || strings.HasPrefix(p.Command, "php-fpm: ")
 		},
-		Master: func(p proc.Process) bool { return strings.HasPrefix(p.Command, masterTitle) },
+		Master: func(p procfs.Process) bool { return strings.HasPrefix(p.Command, masterTitle) },
 	}
 }
 
@@ -203,7 +203,7 @@ const masterTitle = "php-fpm: master process"
 // usualFiles are where distributions have the configuration.
 var usualFiles = regexp.MustCompile(`^/etc/(php/[^/]+/fpm/)?php-fpm\.conf$`)
 
-func (s server) match(p proc.Process) daemon.Match {
+func (s server) match(p procfs.Process) daemon.Match {
 	shown, titled := strings.CutPrefix(p.Command, masterTitle+" (")
 	if !titled { // it is about to become a master, or is a worker
 		shown, _ = daemon.Option(p.Command, "--fpm-config")
@@ -214,7 +214,7 @@ func (s server) match(p proc.Process) daemon.Match {
 		file = cmp.Or(usualFiles.FindString(shown), "/etc/php-fpm.conf")
 	}
 	m := daemon.MatchFile(shown, file)
-	if m == daemon.SameFile && proc.ReadPIDFile(s.otherPIDFile) != p.PID { // the title has no options
+	if m == daemon.SameFile && procfs.ReadPIDFile(s.otherPIDFile) != p.PID { // the title has no options
 		return daemon.Exact
 	}
 	return m
@@ -273,7 +273,7 @@ func (s server) launch(ctx context.Context) error {
 }
 
 // listens returns an error if another server would answer in the place of a pool.
-func (s server) listens(ctx context.Context, master proc.Process) error {
+func (s server) listens(ctx context.Context, master procfs.Process) error {
 	for _, p := range s.all() {
 		network, addr := fastcgi.Address(p.listen)
 		if network == "tcp" && len(s.monitored) == 0 {
@@ -286,7 +286,7 @@ func (s server) listens(ctx context.Context, master proc.Process) error {
 	return nil
 }
 
-func (s server) checkReady(ctx context.Context, master proc.Process) error {
+func (s server) checkReady(ctx context.Context, master procfs.Process) error {
 	if err := s.listens(ctx, master); err != nil {
 		return err
 	}
@@ -329,7 +329,7 @@ func (s server) all() []pool {
 	return s.pools
 }
 
-func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
+func (s server) monitor(ctx context.Context, diagnosis hangcheck.Server) error {
 	master, err := s.daemon().Monitor(ctx)
 	if err != nil {
 		return err

@@ -3,12 +3,12 @@ package process
 import (
 	"strings"
 
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 )
 
 // Origin returns the systemd unit of a process, and the resource whose operation has started it. Either is "" if it is not known.
 func Origin(pid int) (unit, resource string) {
-	units, _ := proc.Systemd()
+	units, _ := procfs.Systemd()
 	unit = units.Of(pid)
 	if _, _, mark, ok := parseMark(markOf(pid)); ok {
 		return unit, mark[strings.LastIndexByte(mark, '/')+1:]

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 	"systole/resources"
 )
 
@@ -34,12 +34,12 @@ func mark(ctx context.Context) []string {
 	return []string{fmt.Sprintf("%s=%d:%d:%s", markName, session, (boottime() + left).Milliseconds(), name)}
 }
 
-var marks proc.Memo[string]
+var marks procfs.Memo[string]
 
 // markOf returns the variable's value in a process; "" if it has none.
 func markOf(pid int) string {
 	value, _ := marks.Of(pid, func() (string, bool) {
-		env, readable := proc.Environment(pid)
+		env, readable := procfs.Environment(pid)
 		return env.Get(markName), readable
 	})
 	return value
@@ -68,15 +68,15 @@ func boottime() time.Duration {
 // is done; its error is [ErrStuck]. A [Command.Lasting] process is waited for just as long, and then left running.
 func Outlived(prefix string) map[string]func(ctx context.Context) error {
 	found := map[string][]outlived{}
-	for _, p := range proc.Select(leadsOnlyGroup) {
+	for _, p := range procfs.Select(leadsOnlyGroup) {
 		pid := p.PID
 		if !mayBeOperation(p, owner(pid)) {
 			continue
 		}
-		value, _ := proc.Variable(pid, markName)
+		value, _ := procfs.Variable(pid, markName)
 		session, end, name, ok := parseMark(value)
 		name, ours := strings.CutPrefix(name, prefix)
-		if p, alive := proc.Find(pid); ok && ours && alive && p.Session == session {
+		if p, alive := procfs.Find(pid); ok && ours && alive && p.Session == session {
 			found[name] = append(found[name], outlived{pid, value, end})
 		}
 	}
@@ -97,12 +97,12 @@ func Outlived(prefix string) map[string]func(ctx context.Context) error {
 // leadsOnlyGroup is the part of [mayBeOperation] that needs no file.
 func leadsOnlyGroup(pid int) bool {
 	group, _ := unix.Getpgid(pid)
-	return group == pid && proc.SessionOf(pid) != pid
+	return group == pid && procfs.SessionOf(pid) != pid
 }
 
 // mayBeOperation reports whether another daemon's [Run] may have started p. A process of another user never counts: a
 // service that runs as that user knows the mark, and could block its resource for ever.
-func mayBeOperation(p proc.Process, owner int) bool {
+func mayBeOperation(p procfs.Process, owner int) bool {
 	return p.Group == p.PID && p.Session != p.PID && p.Parent != os.Getpid() && owner == os.Geteuid()
 }
 
@@ -123,12 +123,12 @@ type outlived struct {
 }
 
 func (p outlived) wait(ctx context.Context) error {
-	h, err := proc.Open(p.pid)
+	h, err := procfs.Open(p.pid)
 	if err != nil {
 		return nil // it has ended
 	}
 	defer h.Close()
-	if value, _ := proc.Variable(p.pid, markName); value != p.mark {
+	if value, _ := procfs.Variable(p.pid, markName); value != p.mark {
 		return nil
 	}
 	timely, cancel := context.WithTimeout(ctx, p.end-boottime())
@@ -136,7 +136,7 @@ func (p outlived) wait(ctx context.Context) error {
 	if h.Wait(timely) {
 		return nil
 	}
-	if lasting, _ := proc.Variable(p.pid, lastingName); lasting != "" {
+	if lasting, _ := procfs.Variable(p.pid, lastingName); lasting != "" {
 		return nil
 	}
 	exited := make(chan struct{})

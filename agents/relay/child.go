@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"systole/agents/internal/resident"
+	"systole/agents/internal/childproc"
 )
 
 // This file is the relay's process. The agent starts this program again, and agents.RunChild then calls Child.
@@ -25,7 +25,7 @@ const nobody = 65534
 func Child() int {
 	var c config
 	var listeners []net.Listener
-	began := resident.Begin(kind, func(settings config) (err error) {
+	began := childproc.Begin(kind, func(settings config) (err error) {
 		c = settings
 		listeners, err = c.open()
 		return err

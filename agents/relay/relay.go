@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"systole/agents/internal/childproc"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/resident"
 	"systole/resources"
 )
 
-const kind resident.Kind = name
+const kind childproc.Kind = name
 
 // name is an untyped constant, because [ChildName] was released as one.
 const name = "relay"
@@ -35,7 +35,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	}
 	switch p := kind.Of(a.Dir, op); op.Action {
 	case resources.ActionStart:
-		err = resident.Start(ctx, p, c)
+		err = childproc.Start(ctx, p, c)
 	case resources.ActionStop:
 		err = c.stop(ctx, p)
 	case resources.ActionMonitor:
@@ -47,7 +47,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return ocferr.Result(ctx, err)
 }
 
-func (c config) monitor(p resident.Process) error {
+func (c config) monitor(p childproc.Process) error {
 	if p.PID() == 0 {
 		return ocferr.Errorf(resources.NotRunning, "the relay's process is not running")
 	}
@@ -59,7 +59,7 @@ func (c config) monitor(p resident.Process) error {
 	return nil
 }
 
-func (c config) stop(ctx context.Context, p resident.Process) error {
+func (c config) stop(ctx context.Context, p childproc.Process) error {
 	if err := p.Stop(ctx); err != nil {
 		return err
 	}

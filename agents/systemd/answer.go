@@ -11,9 +11,9 @@ import (
 
 	"systole/agents/check"
 	"systole/agents/check/probe"
+	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
-	"systole/agents/internal/silence"
 	"systole/resources"
 )
 
@@ -45,7 +45,7 @@ func parseCheck(params map[string]string) (c serverCheck, err error) {
 		return c, fmt.Errorf("check_address=%q is not valid: expected ADDRESS:PORT", params["check_address"])
 	}
 	c.address = netip.AddrPortFrom(cmp.Or(c.spec.ConnectTo, c.address.Addr()), cmp.Or(c.spec.Port, c.address.Port()))
-	c.within, err = silence.Round(params, max(silence.Brief, c.spec.Timeout))
+	c.within, err = hangcheck.Round(params, max(hangcheck.Brief, c.spec.Timeout))
 	return c, err
 }
 
@@ -67,14 +67,14 @@ func (a *Agent) checkServer(ctx context.Context, bus Bus, op resources.Op, st St
 	if failed && a.cfg.outlastStall(ctx) {
 		err = a.awaitAnswer(ctx, bus, server, c, st)
 	}
-	if errors.Is(err, silence.ErrHung) && a.isLastCopy(ctx, op) {
+	if errors.Is(err, hangcheck.ErrHung) && a.isLastCopy(ctx, op) {
 		return a.restartInPlace(ctx, bus, op, err)
 	}
 	return err
 }
 
 // awaitAnswer repeats a check that gets wrong answers until it passes or its time is over.
-func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server silence.Server, c serverCheck, st State) error {
+func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server hangcheck.Server, c serverCheck, st State) error {
 	asking, cancel := whileAwake(ctx, c.within)
 	defer cancel()
 	examine := server.Ping
@@ -99,7 +99,7 @@ func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server silence.Server,
 			return ocferr.Errorf(resources.Degraded, "the server is not checked: %v", complaint)
 		case errors.Is(complaint, syscall.ECONNREFUSED) && c.toleratesRefusal(st):
 			return ocferr.Errorf(resources.Degraded, "unit %s is active, but does not listen on port %d", a.unit, c.address.Port())
-		case errors.Is(complaint, silence.ErrHung), !retry.Sleep(asking, retryInterval):
+		case errors.Is(complaint, hangcheck.ErrHung), !retry.Sleep(asking, retryInterval):
 			return fmt.Errorf("unit %s is active, but fails the check on port %d: %w", a.unit, c.address.Port(), complaint)
 		}
 	}
@@ -134,7 +134,7 @@ func (c serverCheck) ask(ctx context.Context) error {
 	case errors.Is(err, probe.ErrOutOfReach):
 		return nil
 	case probe.IsFull(err):
-		return silence.NoRoom(err)
+		return hangcheck.NoRoom(err)
 	}
 	return err
 }

@@ -13,8 +13,8 @@ import (
 
 	"github.com/miekg/dns"
 
+	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/silence"
 )
 
 // examined puts the question of a monitor to a server for one round.
@@ -27,7 +27,7 @@ func examined(t *testing.T, check string, at net.Addr) error {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	return silence.Server{}.Page(ctx, c.within, c.ask)
+	return hangcheck.Server{}.Page(ctx, c.within, c.ask)
 }
 
 func TestChecksOverTLS(t *testing.T) {
@@ -79,7 +79,7 @@ func TestLostDatagramIsRepeated(t *testing.T) {
 	if err := examined(t, "dns empty", conn.LocalAddr()); err != nil {
 		t.Errorf("after a lost query: %v", err)
 	}
-	if err := examined(t, "dns empty", conn.LocalAddr()); !errors.Is(err, silence.ErrHung) {
+	if err := examined(t, "dns empty", conn.LocalAddr()); !errors.Is(err, hangcheck.ErrHung) {
 		t.Errorf("a silent server gives %v, want it hung", err)
 	}
 }

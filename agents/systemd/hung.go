@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 
+	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/proc"
-	"systole/agents/internal/silence"
+	"systole/agents/internal/procfs"
 	"systole/resources"
 )
 
@@ -26,10 +26,10 @@ type Copies interface {
 func (a *Agent) hasCopies(op resources.Op) bool { return a.cfg.Copies != nil && op.Meta["clone"] != "" }
 
 // server describes the unit's server to package silence.
-func (a *Agent) server(op resources.Op, st State, c serverCheck) silence.Server {
-	units, _ := proc.Systemd()
-	server := silence.Server{
-		Dir: a.cfg.StateDir, Op: op, Address: c.address.String(), Firm: op.Params[silence.Parameter] != "",
+func (a *Agent) server(op resources.Op, st State, c serverCheck) hangcheck.Server {
+	units, _ := procfs.Systemd()
+	server := hangcheck.Server{
+		Dir: a.cfg.StateDir, Op: op, Address: c.address.String(), Firm: op.Params[hangcheck.Parameter] != "",
 		Processes: func() []int { return units.Members(cmp.Or(st.ID, a.unit)) },
 	}
 	if a.hasCopies(op) {
@@ -48,7 +48,7 @@ func (a *Agent) isLastCopy(ctx context.Context, op resources.Op) bool {
 	if !a.hasCopies(op) || !wantsRestart {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, silence.Brief)
+	ctx, cancel := context.WithTimeout(ctx, hangcheck.Brief)
 	defer cancel()
 	spare, err := a.cfg.Copies.Spare(ctx, op)
 	return err == nil && !spare && a.cfg.Copies.Managed(op)
@@ -73,7 +73,7 @@ func (a *Agent) restartInPlace(ctx context.Context, bus Bus, op resources.Op, hu
 // endIfHung stops a unit that a monitor has found hung, and kills it after a short time. The stop that follows reports
 // errors.
 func (a *Agent) endIfHung(ctx context.Context, bus Bus, op resources.Op) {
-	server := silence.Server{Dir: a.cfg.StateDir, Op: op}
+	server := hangcheck.Server{Dir: a.cfg.StateDir, Op: op}
 	if !server.Hung() {
 		return
 	}
@@ -81,7 +81,7 @@ func (a *Agent) endIfHung(ctx context.Context, bus Bus, op resources.Op) {
 	if bus.Queue(ctx, Stop, a.unit, InTurn) != nil {
 		return
 	}
-	grace, cancel := context.WithTimeout(ctx, silence.Grace)
+	grace, cancel := context.WithTimeout(ctx, hangcheck.Grace)
 	defer cancel()
 	for range polls(grace) {
 		if st, err := bus.State(ctx, a.unit); err != nil || st.down() {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 	"systole/resources"
 )
 
@@ -30,6 +30,6 @@ func (st State) reportExtension(ctx context.Context) {
 
 // members returns the processes that are in the unit now.
 func (st State) members() []int {
-	units, _ := proc.Systemd()
+	units, _ := procfs.Systemd()
 	return units.Members(st.ID)
 }

@@ -14,9 +14,9 @@ import (
 	"slices"
 	"strings"
 
-	"systole/agents/internal/headway"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/upkeep"
+	"systole/agents/internal/routinecheck"
+	"systole/agents/internal/startprogress"
 	"systole/resources"
 )
 
@@ -231,7 +231,7 @@ func (a *Agent) start(ctx context.Context, bus Bus) error {
 	if err := a.claim(ctx, bus, st); err != nil {
 		return err
 	}
-	defer headway.Watch(ctx, st.members)()
+	defer startprogress.Watch(ctx, st.members)()
 	if st, err = a.runJob(ctx, bus, Start); err != nil {
 		return err
 	}
@@ -348,7 +348,7 @@ func (a *Agent) examine(ctx context.Context, bus Bus, op resources.Op) (st State
 
 // outdated warns if the running program has been replaced on disk, except during an installation, which may restart it.
 func (a *Agent) outdated(st State) error {
-	file := upkeep.ReplacedCode(st.MainPID)
+	file := routinecheck.ReplacedCode(st.MainPID)
 	if file == "" || a.cfg.installing() {
 		return nil
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 	"systole/agents/internal/retry"
 	"systole/resources"
 )
@@ -41,7 +41,7 @@ func (a *Agent) Watch(ctx context.Context, _ resources.Op) bool {
 	case isYoung && st.hidesDeath() && !known.Occupant.isDaemon():
 		return retry.Sleep(ctx, recheckInterval)
 	}
-	h, err := proc.Open(pid)
+	h, err := procfs.Open(pid)
 	if err != nil {
 		return ctx.Err() == nil
 	}

@@ -14,7 +14,7 @@ import (
 	"systole/resources"
 )
 
-// This file runs the claim command, which has a hosting provider route the address to this node. crm/service/claim
+// This file runs the claim command, which has a hosting provider route the address to this node. crm/service/vipclaim
 // decides when. The secret goes only into the command's environment, and no error quotes the command's arguments.
 
 // The parameters of the command.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/visitor"
+	"systole/agents/internal/pagecheck"
 )
 
 // This file notices a site that offers visitors more than it should.
@@ -31,7 +31,7 @@ func has(tree, name string) bool {
 }
 
 // checkRoot warns if the front page is forbidden because the document root is the application's top directory.
-func (s site) checkRoot(ctx context.Context, front visitor.Page) error {
+func (s site) checkRoot(ctx context.Context, front pagecheck.Page) error {
 	public := PublicDir(s.directory)
 	if front.Status != http.StatusForbidden || public == "" {
 		return nil

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/visitor"
+	"systole/agents/internal/pagecheck"
 	"systole/resources"
 )
 
@@ -29,10 +29,10 @@ func Visit(ctx context.Context, url, docroot string) (answered bool, _ error) {
 
 // Distrust says why a client on this machine would reject a chain, which begins with the site's certificate.
 func Distrust(chain []*x509.Certificate) error {
-	return visitor.Distrust(chain[0], chain[1:], time.Now())
+	return pagecheck.Distrust(chain[0], chain[1:], time.Now())
 }
 
 // ValidUntil returns when a client on this machine stops trusting such a chain.
 func ValidUntil(chain []*x509.Certificate) time.Time {
-	return visitor.FirstToExpire(chain[0], chain[1:], time.Now()).NotAfter
+	return pagecheck.FirstToExpire(chain[0], chain[1:], time.Now()).NotAfter
 }

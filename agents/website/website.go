@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"systole/agents/internal/durable"
+	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/pagecheck"
 	"systole/agents/internal/phpmodules"
-	"systole/agents/internal/silence"
-	"systole/agents/internal/visitor"
 	"systole/resources"
 )
 
@@ -69,7 +69,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	}
 	switch op.Action {
 	case resources.ActionStart:
-		visitor.Forget(s.pages.Server(a.Dir, op))
+		pagecheck.Forget(s.pages.Server(a.Dir, op))
 		err = errors.Join(os.MkdirAll(filepath.Dir(marker), 0o755), os.WriteFile(marker, nil, 0o644))
 	case resources.ActionMonitor:
 		_, err = os.Stat(marker)
@@ -89,7 +89,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 
 // site holds the parameters of one resource.
 type site struct {
-	pages     visitor.Site
+	pages     pagecheck.Site
 	directory string
 }
 
@@ -98,14 +98,14 @@ func read(params map[string]string) (site, error) {
 	if err != nil {
 		return site{}, err
 	}
-	u, err := visitor.ParseURL(v.String("url"))
+	u, err := pagecheck.ParseURL(v.String("url"))
 	if err != nil {
 		return site{}, Metadata.Wrong("url", "%w", err)
 	}
 	if _, _, err := net.SplitHostPort(v.String("address")); err != nil {
 		return site{}, Metadata.Wrong("address", "%q is not HOST:PORT", v.String("address"))
 	}
-	return site{visitor.Site{URL: u, Address: v.String("address")}, v.String("directory")}, nil
+	return site{pagecheck.Site{URL: u, Address: v.String("address")}, v.String("directory")}, nil
 }
 
 func (s site) checkDirectory(ctx context.Context) error {
@@ -115,10 +115,10 @@ func (s site) checkDirectory(ctx context.Context) error {
 	return durable.Ensure(ctx, s.directory)
 }
 
-func (s site) checkServing(ctx context.Context, server silence.Server) error {
+func (s site) checkServing(ctx context.Context, server hangcheck.Server) error {
 	s.pages.Docroot = filepath.Join(s.directory, PublicDir(s.directory))
 	s.pages = s.pages.WithHistory(server)
-	return s.pages.ConfirmOutage(server, visitor.Check(ctx, server, s.checkFront))
+	return s.pages.ConfirmOutage(server, pagecheck.Check(ctx, server, s.checkFront))
 }
 
 func (s site) checkFront(ctx context.Context) error {

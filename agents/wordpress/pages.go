@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/visitor"
+	"systole/agents/internal/pagecheck"
 )
 
 // This file checks the pages for the monitor. A start requests none, so no page can keep the site from getting its address.
@@ -51,7 +51,7 @@ func (s site) checkPost(ctx context.Context) error {
 }
 
 // checkLogin accepts a login page that has been moved or protected, as long as the front page is WordPress's.
-func (s site) checkLogin(ctx context.Context, front visitor.Page) error {
+func (s site) checkLogin(ctx context.Context, front pagecheck.Page) error {
 	login, err := s.pages.Get(ctx, "/wp-login.php")
 	host := formHost(login)
 	foreignFront := front.Status == http.StatusOK && !bytes.Contains(front.Body, []byte("wp-"))
@@ -72,7 +72,7 @@ func (s site) checkLogin(ctx context.Context, front visitor.Page) error {
 var formAction = regexp.MustCompile(`id="loginform"[^>]* action="([^"]*)"`)
 
 // formHost returns the site that the login form is sent to. WordPress takes it from WP_SITEURL, whatever the request says.
-func formHost(login visitor.Page) string {
+func formHost(login pagecheck.Page) string {
 	if m := formAction.FindSubmatch(login.Body); m != nil {
 		if u, err := url.Parse(string(m[1])); err == nil {
 			return u.Hostname()

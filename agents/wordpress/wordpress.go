@@ -25,11 +25,11 @@ import (
 	"time"
 
 	"systole/agents/internal/durable"
+	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/pagecheck"
 	"systole/agents/internal/phpmodules"
 	"systole/agents/internal/retry"
-	"systole/agents/internal/silence"
-	"systole/agents/internal/visitor"
 	"systole/resources"
 )
 
@@ -74,7 +74,7 @@ type site struct {
 	docroot, contentDir, uploads, config string
 	settings                             string
 	visitorCron                          bool
-	pages                                visitor.Site
+	pages                                pagecheck.Site
 	db                                   database
 	authSecret                           string
 	user, group                          string
@@ -99,7 +99,7 @@ func (a Agent) read(op resources.Op) (site, error) {
 	s := site{
 		docroot: v.String("docroot"), user: v.String("user"), group: v.String("group"),
 		settings: v.String("settings"), visitorCron: v.Bool("visitor_cron"),
-		pages:      visitor.Site{FPM: v.String("fpm"), Address: v.String("address"), Docroot: v.String("docroot")},
+		pages:      pagecheck.Site{FPM: v.String("fpm"), Address: v.String("address"), Docroot: v.String("docroot")},
 		db:         database{v.String("db_host"), v.String("db_name"), v.String("db_user"), v.String("db_password"), v.String("table_prefix")},
 		authSecret: cmp.Or(v.String("auth_secret"), v.String("db_password")), post: v.String("post"),
 		install: v.Bool("install"), title: v.String("title"), adminUser: v.String("admin_user"),
@@ -113,7 +113,7 @@ func (a Agent) read(op resources.Op) (site, error) {
 	if s.postRegex, err = regexp.Compile(v.String("post_regex")); err != nil {
 		errs = append(errs, Metadata.Wrong("post_regex", "%w", err))
 	}
-	s.pages.URL, err = visitor.ParseURL(v.String("url"))
+	s.pages.URL, err = pagecheck.ParseURL(v.String("url"))
 	if err != nil {
 		errs = append(errs, Metadata.Wrong("url", "%w", err))
 	}
@@ -148,7 +148,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	}
 	switch op.Action {
 	case resources.ActionStart:
-		visitor.Forget(s.pages.Server(a.cfg.Dir, op))
+		pagecheck.Forget(s.pages.Server(a.cfg.Dir, op))
 		err = s.start(ctx)
 	case resources.ActionStop:
 		err = s.stop()
@@ -259,16 +259,16 @@ func (s site) checkUploads(ctx context.Context) error {
 }
 
 // checkServing checks the database, and then the pages. If both fail, it reports the database's error.
-func (s site) checkServing(ctx context.Context, server silence.Server) error {
+func (s site) checkServing(ctx context.Context, server hangcheck.Server) error {
 	database := func() error { return server.Ping(ctx, 2*queryTimeout, s.checkDatabase) }
 	if err := database(); err != nil {
 		return err
 	}
 	pages := server
 	if server.Op.CheckLevel >= strictLevel {
-		pages.Kind = silence.Pool
+		pages.Kind = hangcheck.Pool
 	}
-	err := visitor.Check(ctx, pages, s.checkPages)
+	err := pagecheck.Check(ctx, pages, s.checkPages)
 	if err != nil && ocferr.Busy(err) == "" {
 		return cmp.Or(database(), err)
 	}
@@ -279,9 +279,9 @@ func (s site) checkDatabase(ctx context.Context) error {
 	hasSite, err := s.db.ask(ctx)
 	switch {
 	case busyReason(err) != nil:
-		return silence.TurnedAway(busyReason(err))
-	case silence.Unanswered(err):
-		return silence.TurnedAway(errors.New("it cannot query the database, which does not answer"))
+		return hangcheck.TurnedAway(busyReason(err))
+	case hangcheck.Unanswered(err):
+		return hangcheck.TurnedAway(errors.New("it cannot query the database, which does not answer"))
 	case err != nil:
 		return ocferr.Outage(ocferr.Errorf(resources.Degraded, "cannot query the database: %w", err))
 	case !hasSite:

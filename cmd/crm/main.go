@@ -15,9 +15,9 @@ import (
 
 	"systole/agents"
 	"systole/crm/cli"
-	"systole/crm/cli/commands"
-	"systole/crm/cli/console"
+	"systole/crm/cli/cmdtree"
 	"systole/crm/cli/ra"
+	"systole/crm/console"
 )
 
 func main() {
@@ -52,7 +52,7 @@ func run(ctx context.Context, argv []string) int {
 	case t != nil:
 		return t(ctx, stdio, args)
 	case name == console.Program: // systoled's child
-		return console.Run(commands.Run)(ctx, stdio, args)
+		return console.Run(cmdtree.Run)(ctx, stdio, args)
 	case slices.Contains(agents.Native(), name):
 		return agents.Main(ctx, name, args, os.Environ(), stdio.Out, stdio.Err)
 	default:

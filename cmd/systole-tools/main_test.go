@@ -19,7 +19,7 @@ func TestStartsSmall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, heavy := range []string{"systole/crm/cli/shell", "systole/crm/cli/console", "systole/crm/consensus/store", "github.com/hashicorp/raft", "github.com/gdamore/tcell/v3", "encoding/gob", "systole/agents"} {
+	for _, heavy := range []string{"systole/crm/cli/shell", "systole/crm/console", "systole/crm/consensus/store", "github.com/hashicorp/raft", "github.com/gdamore/tcell/v3", "encoding/gob", "systole/agents"} {
 		if strings.Contains("\n"+string(deps), "\n"+heavy+"\n") {
 			t.Errorf("systole-tools links %s", heavy)
 		}

@@ -11,16 +11,16 @@ import (
 	"systole/crm/consensus/transport"
 	"systole/crm/control/pair"
 	"systole/crm/problem"
-	"systole/crm/service/claim"
 	"systole/crm/service/secret"
+	"systole/crm/service/vipclaim"
 	"systole/resources"
 	"systole/resources/executor"
 )
 
-// This file connects crm/service/claim to the node, its links and its secrets.
+// This file connects crm/service/vipclaim to the node, its links and its secrets.
 
-func (d *daemon) newClaimer() *claim.Claimer {
-	return claim.New(claim.Config{
+func (d *daemon) newClaimer() *vipclaim.Claimer {
+	return vipclaim.New(vipclaim.Config{
 		Name: d.id.Node, Node: claimingNode{d}, RunCommand: d.runClaimCommand, Log: d.log.With("part", "claim"),
 	})
 }
@@ -43,7 +43,7 @@ func (d *daemon) runClaimCommand(ctx context.Context, op resources.Op) resources
 	return d.secrets.WithSecrets(ctx, op.Resource, op.Params, run)
 }
 
-// claimingNode implements claim.Node. It goes through the daemon, because the claimer is created before the node.
+// claimingNode implements vipclaim.Node. It goes through the daemon, because the claimer is created before the node.
 type claimingNode struct{ d *daemon }
 
 func (n claimingNode) Remaining() time.Duration     { return n.d.node.Remaining() }
@@ -60,9 +60,9 @@ func (n claimingNode) Apart() bool {
 	return paired && report.State.Disconnected() && report.Facts.Takeover > pair.Nothing
 }
 
-func (n claimingNode) View() claim.View {
+func (n claimingNode) View() vipclaim.View {
 	d := n.d
-	s := claim.View{Lapses: d.node.Lapses(), Reunions: d.node.Reunions(), Others: map[string]claim.Presence{}}
+	s := vipclaim.View{Lapses: d.node.Lapses(), Reunions: d.node.Reunions(), Others: map[string]vipclaim.Presence{}}
 	if report, paired := d.node.Pair(); paired {
 		s.Peer = report.Peer
 	}
@@ -70,7 +70,7 @@ func (n claimingNode) View() claim.View {
 	for r := range command.Records(d.node.CIB()) {
 		if r.Name != d.id.Node {
 			heard := slices.ContainsFunc(d.fabric.Peer(r.Name).Links, works)
-			s.Others[r.Name] = claim.Presence{Reachable: heard, Online: r.Online, Incarnation: r.Incarnation}
+			s.Others[r.Name] = vipclaim.Presence{Reachable: heard, Online: r.Online, Incarnation: r.Incarnation}
 		}
 	}
 	return s

@@ -18,7 +18,7 @@ import (
 
 	"systole/agents/process"
 	"systole/crm/api"
-	"systole/crm/cli/console"
+	"systole/crm/console"
 )
 
 func (d *daemon) consoleDir() string { return filepath.Join(d.conf.ClusterDir, "console") }

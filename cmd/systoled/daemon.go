@@ -37,31 +37,31 @@ import (
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
-	"systole/crm/control/recheck"
+	"systole/crm/control/plancache"
 	"systole/crm/lease"
 	"systole/crm/node"
 	"systole/crm/node/watchdog"
+	"systole/crm/readiness/datasearch"
+	"systole/crm/readiness/samefiles"
+	"systole/crm/readiness/standby"
 	"systole/crm/service/alerts"
-	"systole/crm/service/claim"
 	"systole/crm/service/cluster"
-	"systole/crm/service/conductor"
 	"systole/crm/service/database"
-	"systole/crm/service/datasearch"
 	"systole/crm/service/dlm"
+	"systole/crm/service/drillrunner"
 	"systole/crm/service/events"
 	"systole/crm/service/fencesetup"
 	"systole/crm/service/inspect"
-	"systole/crm/service/lvs/directors"
+	"systole/crm/service/lvs/directorstate"
 	"systole/crm/service/lvs/doctor"
-	"systole/crm/service/lvs/visitors"
+	"systole/crm/service/lvs/drainorders"
 	"systole/crm/service/metrics"
 	"systole/crm/service/mountguard"
 	"systole/crm/service/report"
 	"systole/crm/service/rpc"
-	"systole/crm/service/samefiles"
 	"systole/crm/service/secret"
-	"systole/crm/service/standby"
 	"systole/crm/service/validate"
+	"systole/crm/service/vipclaim"
 	"systole/resources"
 	"systole/resources/executor"
 )
@@ -93,8 +93,8 @@ type daemon struct {
 	vault    *secret.Vault
 	standby  *standby.Checker
 	mounts   *mountguard.Guard
-	claims   *claim.Claimer
-	drills   *conductor.Conductor
+	claims   *vipclaim.Claimer
+	drills   *drillrunner.Conductor
 	reexec   atomic.Bool // the program is to be re-executed; see reload.go
 
 	networks vip.Networks
@@ -253,14 +253,14 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	if err != nil {
 		return err
 	}
-	balancing := directors.NewServer(directors.ServerOptions{Node: d.id.Node, Dir: os.Getenv("HA_RSCTMP"), Members: d.members, Peers: d.peerClient()})
+	balancing := directorstate.NewServer(directorstate.ServerOptions{Node: d.id.Node, Dir: os.Getenv("HA_RSCTMP"), Members: d.members, Peers: d.peerClient()})
 	lookup := d.secrets.Agents(d.agents.Lookup)
 	d.mounts = mountguard.New(mountguard.Config{Name: d.id.Node, StateDir: d.conf.ClusterDir, Node: guardedNode{d}, Lookup: lookup, Log: d.log.With("part", "mounts")})
 	d.claims = d.newClaimer()
 	gate := &standby.Gate{}
 	c := node.Config{
 		Name: d.id.Node, Cluster: d.id.Cluster, Version: release.Version(), Witness: d.conf.Witness || d.id.Witness,
-		Fabric: d.fabric, Clock: store.Boottime, Alarm: alarm, Ending: ending, Timing: d.timing, Planner: recheck.Planner(controller.Scheduler()), Log: d.log,
+		Fabric: d.fabric, Clock: store.Boottime, Alarm: alarm, Ending: ending, Timing: d.timing, Planner: plancache.Planner(controller.Scheduler()), Log: d.log,
 		Load:   new(cpuSampler).load,
 		Store:  store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
 		Voters: d.conf.Voters, Gossip: d.gossipStates, Warnings: d.warnings, Problems: d.problems,
@@ -322,7 +322,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Rivals: pairNetwork{d.log, &d.networks, d.wire}.conflictingMACs, FullRunDir: d.fullRunDir,
 		Data: data, Reload: d.reloadResource, Promotion: databases.Blockers, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
 	files.Services = d.standby
-	d.drills = &conductor.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
+	d.drills = &drillrunner.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
 		Remember: d.node.Remember, Check: d.standby.Everywhere, Clients: d.standby, SameData: d.standby.SameData,
 		Peers: d.peerClient(), Log: d.log.With("part", "drill")}
 	setup := &fencesetup.Server{Node: d.id.Node, CIB: d.node.CIB, Fence: c.Fencer.Fence, Peers: d.peerClient(), Log: d.log.With("part", "fencing")}
@@ -339,7 +339,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Admin: routes{
 			"/": d.admin.AdminHandler(), alerts.AdminPrefix: trial.Handler(), alerts.ServersPath: servers.Handler(), validate.AdminPrefix: validator.AdminHandler(),
 			report.AdminPrefix: reporter.AdminHandler(), doctor.AdminPrefix: lvs.AdminHandler(), secret.AdminPrefix: d.secrets.AdminHandler(), inspect.AdminPath: machine.AdminHandler(),
-			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(), conductor.AdminPrefix: d.drills.AdminHandler(),
+			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(), drillrunner.AdminPrefix: d.drills.AdminHandler(),
 			fencesetup.AdminPrefix: setup.Mount(peers), standby.MoveAdminPath: d.standby.MoveHandler(), database.AdminPath: databases.AdminHandler(),
 		}.handler(),
 		Peers: peers, Joining: d.admin.JoinHandler(),
@@ -366,9 +366,9 @@ func (d *daemon) openAgents(late *lateNode, addresses resources.AddressGuard, me
 }
 
 // visitors returns the server that relays entrance orders between nodes. It may be created before the agents.
-func (d *daemon) visitors(late *lateNode) visitors.Server {
+func (d *daemon) visitors(late *lateNode) drainorders.Server {
 	obey := func(ctx context.Context, o entrance.Order) error { return d.agents.Obey(ctx, o) }
-	return visitors.Server{Node: d.id.Node, Status: late.status, Obey: obey, Peers: d.peerClient()}
+	return drainorders.Server{Node: d.id.Node, Status: late.status, Obey: obey, Peers: d.peerClient()}
 }
 
 func (d *daemon) reloadResource(ctx context.Context, resource string) error {

@@ -27,9 +27,9 @@ import (
 	"systole/crm/lease"
 	"systole/crm/node"
 	"systole/crm/node/leaseholder"
+	"systole/crm/readiness"
 	"systole/crm/service/lvs"
 	"systole/crm/status"
-	"systole/crm/view/readiness"
 )
 
 // lateNode forwards to the node once it exists, because the agents and the guard are created first. Until then it returns

@@ -25,7 +25,7 @@ import (
 	"systole/conf/release"
 	"systole/crm/consensus/store"
 	"systole/crm/exit"
-	"systole/crm/service/datasearch"
+	"systole/crm/readiness/datasearch"
 )
 
 func main() {

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"systole/conf"
-	"systole/crm/cli/console"
+	"systole/crm/console"
 	"systole/crm/exit"
 )
 

@@ -1,5 +1,5 @@
 // Package examples holds the example sites as embedded files. It is only data:
-// crm/cli/template/examples defines how they are adapted to another site.
+// crm/setup/template/examples defines how they are adapted to another site.
 package examples
 
 import "embed"

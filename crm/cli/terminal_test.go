@@ -7,11 +7,11 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
-	"systole/crm/cli/clitest"
+	"systole/crm/cli/terminaltest"
 )
 
 func TestPassword(t *testing.T) {
-	keyboard, terminal := clitest.Terminal(t)
+	keyboard, terminal := terminaltest.Terminal(t)
 	keyboard.WriteString("sesame\r\x04")
 	if typed, err := ReadPassword(t.Context(), terminal); string(typed) != "sesame" || err != nil {
 		t.Errorf("got %q, %v", typed, err)

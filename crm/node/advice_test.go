@@ -11,7 +11,7 @@ import (
 
 	"systole/crm/command"
 	"systole/crm/problem"
-	"systole/crm/view/readiness"
+	"systole/crm/readiness"
 	"systole/resources"
 )
 

@@ -9,7 +9,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
-	"systole/crm/control/bounds"
+	"systole/crm/control/sizelimit"
 	"systole/crm/isotime"
 )
 
@@ -33,7 +33,7 @@ func tooLarge(before *cib.CIB, e command.Entry) error {
 	if reply.Code != 0 {
 		return nil // the commit will return this error
 	}
-	err := bounds.Check(before.Root(), after.Root())
+	err := sizelimit.Check(before.Root(), after.Root())
 	if _, long := command.Encode(e); err == nil && errors.Is(long, command.ErrTooLarge) {
 		err = fmt.Errorf("%w (the change has %d bytes)", long, size)
 	}

@@ -18,7 +18,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cli"
-	"systole/crm/cli/commands"
+	"systole/crm/cli/cmdtree"
 	"systole/crm/cli/tools"
 )
 
@@ -71,7 +71,7 @@ func newTerminal(t *testing.T) *terminal {
 
 func execute(ctx context.Context, line string, env map[string]string) commandResult {
 	words := strings.Fields(strings.ReplaceAll(line, "'", ""))
-	program := map[string]cli.Program{"crm": commands.Run, "stonith_admin": tools.StonithAdmin}[words[0]]
+	program := map[string]cli.Program{"crm": cmdtree.Run, "stonith_admin": tools.StonithAdmin}[words[0]]
 	if program == nil {
 		return commandResult{127, "command not found"}
 	}

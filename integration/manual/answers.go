@@ -13,14 +13,14 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cli/commands"
+	"systole/crm/cli/cmdtree"
 	"systole/crm/cli/shell"
 )
 
 // answers makes the page about the output of commands with -o json. It has the types of the answers with their comments
 // from the source.
 func answers() (string, error) {
-	forms := shell.Answers(commands.Tree())
+	forms := shell.Answers(cmdtree.Tree())
 	a := answerPage{comments: map[string]map[string]string{}, described: map[reflect.Type]bool{}}
 	var b strings.Builder
 	b.WriteString("# JSON output\n\nAppend `-o json` to any `crm` command that displays information to get its output as JSON. The format is stable: fields may be added, but they are never renamed or removed.\n" +

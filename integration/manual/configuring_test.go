@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cli/goldentest"
+	"systole/crm/admin/goldentest"
 )
 
 const configuring = "docs/configuring.md"

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/admin/change"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
 	"systole/crm/exit"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"systole/crm/admin/change"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
 )
 
 // This file draws the ride-out (rules R1 to R5 in crm/lease/DESIGN.md), and silences that end near its beginning or its end.

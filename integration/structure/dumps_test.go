@@ -18,9 +18,10 @@ var mayDump = map[string]string{
 	"agents/realserver/route.go":         "the kernel cannot filter rules",
 	"agents/realserver/survey/survey.go": "crm lvs doctor describes the whole machine",
 	"agents/guard":                       "only when a daemon starts, or has died",
-	"agents/internal/silence":            "only while a server does not answer",
+	"agents/internal/hangcheck":          "only while a server does not answer",
 	"crm/service/inspect":                "a template is offered the machine's networks",
 	"crm/cli":                            "a command for people",
+	"crm/console/certificate.go":         "only when the console makes its certificate",
 	"integration":                        "checks the product independently",
 }
 

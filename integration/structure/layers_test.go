@@ -12,13 +12,16 @@ import (
 var core = []string{
 	"acl", "cib", "clitext", "command", "effective", "exit", "isotime", "lease", "model", "options", "problem", "quorum",
 	"redact", "rules", "scheduler", "score", "simulate", "status", "transition",
-	"control/activity", "control/audit", "control/bounds", "control/catalog", "control/controller", "control/division",
-	"control/drill", "control/forecast", "control/interlock", "control/pair", "control/promotion", "control/recheck", "control/risk",
-	"view", "service/lockspace",
+	"control/activity", "control/audit", "control/sizelimit", "control/catalog", "control/controller", "control/division",
+	"control/drill", "control/forecast", "control/interlock", "control/pair", "control/promotion", "control/plancache", "control/risk",
+	"view", "readiness", "service/lockspace",
 }
 
+// readinessIO has the packages below crm/readiness that gather the evidence. They count as part of crm/service.
+var readinessIO = []string{"crm/readiness/standby", "crm/readiness/datasearch", "crm/readiness/samefiles", "crm/readiness/usage"}
+
 // shell has the folders whose other packages may use goroutines, sockets and files.
-var shell = []string{"api", "consensus", "control/fencing", "service", "node", "cli"}
+var shell = []string{"api", "consensus", "control/fencing", "service", "node", "admin", "setup", "console", "cli"}
 
 // layer is a row of DESIGN.md §1.
 type layer int
@@ -48,7 +51,7 @@ func layerOf(pkg string) layer {
 		return agents
 	case under(pkg, "cmd"), under(pkg, "integration"), under(pkg, "conf/internal"):
 		return programs
-	case under(pkg, "conf"):
+	case under(pkg, "conf"), underAny(pkg, readinessIO):
 		return shellLayer
 	}
 	rest, ok := strings.CutPrefix(pkg, "crm/")
@@ -91,15 +94,20 @@ func TestImportsPointDown(t *testing.T) {
 
 // groups are the insides of the daemon and of the commands, lowest first. Each may import only those before it.
 var groups = []string{
-	"crm/consensus", "crm/control", "crm/view", "crm/service", "crm/node",
-	"crm/cli", "crm/cli/tools", "crm/cli/console", "crm/cli/shell",
-	"crm/cli/lvscmd", "crm/cli/clustercmd", "crm/cli/sitecmd", "crm/cli/template/apply", "crm/cli/commands",
+	"crm/consensus", "crm/control", "crm/view", "crm/service", "crm/node", "crm/admin", "crm/setup",
+	"crm/cli", "crm/cli/tools", "crm/console", "crm/cli/shell",
+	"crm/cli/lvscmd", "crm/cli/clustercmd", "crm/cli/sitecmd", "crm/cli/templatecmd", "crm/cli/cmdtree",
 }
 
 // height returns the place of a package in groups, or -1 for the library.
 func height(pkg string) int {
-	if pkg == "crm/api" { // it serves the forecast
+	switch {
+	case pkg == "crm/api": // it serves the forecast
 		return slices.Index(groups, "crm/control")
+	case underAny(pkg, readinessIO):
+		return slices.Index(groups, "crm/service")
+	case under(pkg, "crm/readiness"):
+		return slices.Index(groups, "crm/view")
 	}
 	for i, group := range slices.Backward(groups) {
 		if under(pkg, group) {

@@ -13,7 +13,7 @@ import (
 var documentOwners = []string{
 	"crm/cib", "crm/command", "crm/effective", // the document, the records in it, and the meaning of its configuration
 	"crm/status", "crm/scheduler/actions/attributes.go", "crm/view/display/history.go", // also read histories that Pacemaker wrote
-	"crm/simulate", "crm/control/recheck/recheck.go", // write and compare status sections
+	"crm/simulate", "crm/control/plancache/plancache.go", // write and compare status sections
 	"crm/view/analyze/parts.go", "crm/view/explain/edit.go", "crm/api/eventacl.go", // edit a copy to try something out
 	"integration", // checks the product independently
 }
@@ -85,7 +85,7 @@ func TestFailuresAndMembershipHaveOneReader(t *testing.T) {
 // processListers are the files that may list /proc. Those besides the reader look for a watchdog's holder, and for a
 // directory's writers.
 var processListers = []string{
-	"agents/internal/proc/census.go", "crm/node/watchdog/try.go", "crm/cli/template/datastep/tree.go",
+	"agents/internal/procfs/census.go", "crm/node/watchdog/try.go", "crm/setup/template/datastep/tree.go",
 }
 
 func TestProcessesHaveOneReader(t *testing.T) {
@@ -102,7 +102,7 @@ func TestProcessesHaveOneReader(t *testing.T) {
 				}
 				word, ok := call.Args[0].(*ast.BasicLit)
 				if ok && listing.MatchString(word.Value) {
-					t.Errorf("%s lists all processes: ask agents/internal/proc", s.position(n))
+					t.Errorf("%s lists all processes: ask agents/internal/procfs", s.position(n))
 				}
 			}
 		}

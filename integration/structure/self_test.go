@@ -40,7 +40,7 @@ func TestChecksFindViolations(t *testing.T) {
 	}
 	for pkg, want := range map[string]layer{
 		"resources": contract, "resources/executor": executor, "agents/vip": agents, "crm/cib": coreLayer,
-		"crm/cli/tools/mon": shellLayer, "cmd/crm": programs, "conf": shellLayer, "crm/util": unknown, "util": unknown,
+		"crm/cli/tools/crmmon": shellLayer, "cmd/crm": programs, "conf": shellLayer, "crm/util": unknown, "util": unknown,
 	} {
 		if got := layerOf(pkg); got != want {
 			t.Errorf("layer of %s: %s, want %s", pkg, layerNames[got], layerNames[want])

@@ -19,12 +19,12 @@ import (
 const namesFile = "crm/control/catalog/names.go"
 
 // knowTemplates may spell them.
-var knowTemplates = []string{"crm/control/catalog", "crm/cli/template", "integration"}
+var knowTemplates = []string{"crm/control/catalog", "crm/setup/template", "integration"}
 
 // judges are the packages that draw conclusions about services. There, even a name that is an ordinary word is refused.
 var judges = []string{
-	"crm/view/health", "crm/view/readiness", "crm/view/sitebackup", "crm/control/drill", "crm/service/conductor",
-	"crm/service/standby",
+	"crm/view/health", "crm/readiness", "crm/view/sitebackup", "crm/control/drill", "crm/service/drillrunner",
+	"crm/readiness/standby",
 }
 
 // borrowed has the library's files that need a name, and cannot import the catalog. Each may have only this text.
@@ -101,9 +101,9 @@ func readTemplateNames(t *testing.T, all tree) (names templateNames) {
 // the commands may mention any.
 func (names templateNames) spelled(pkg, text string) string {
 	switch {
-	case under(pkg, "crm/cli") && strings.Contains(text, " "):
+	case underAny(pkg, []string{"crm/cli", "crm/setup"}) && strings.Contains(text, " "):
 		return ""
-	case underAny(pkg, judges) && slices.Contains(names.words, text):
+	case slices.Contains(judges, pkg) && slices.Contains(names.words, text):
 		return text
 	}
 	return names.distinct.FindString(text)

@@ -12,7 +12,7 @@ import (
 
 // realProcesses matches the directories whose tests run servers, daemons or machines in real time.
 var realProcesses = regexp.MustCompile(`^(agents|cmd|integration/(demo|lab|manual|namespaces)|` +
-	`crm/(cli/site|cli/template/datastep|service/fencesetup))(/|$)`)
+	`crm/(setup/site|setup/template/datastep|service/fencesetup))(/|$)`)
 
 // runsProcesses leaves out the packages in those directories that have no means to start a process.
 func runsProcesses(dir string) bool {

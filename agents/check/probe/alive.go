@@ -4,12 +4,12 @@ import (
 	"context"
 	"net/netip"
 
-	"systole/agents/internal/silence"
+	"systole/agents/internal/hangcheck"
 )
 
 // Alive checks that a server reacts when a connection is opened and closed, whatever its protocol. It sends no request.
 func Alive(ctx context.Context, server netip.AddrPort) error {
-	return silence.Probe(ctx, "tcp", server.String())
+	return hangcheck.Probe(ctx, "tcp", server.String())
 }
 
 func (q *request) alive(ctx context.Context) (success, error) {

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/agents/internal/silence"
+	"systole/agents/internal/hangcheck"
 )
 
 // dialogue is a connection for a line-based protocol: SMTP, FTP, IMAP or POP3. It reads at most maxAnswer bytes.
@@ -33,7 +33,7 @@ func (d dialogue) readLine(words ...string) (string, error) {
 		return strings.HasPrefix(text, word) || err != nil && strings.HasPrefix(word, text)
 	}
 	if len(words) > 0 && !slices.ContainsFunc(words, begins) {
-		err = silence.Wrong(fmt.Errorf("the server replied %q; expected %s", clip(text), strings.Join(words, " or ")))
+		err = hangcheck.Wrong(fmt.Errorf("the server replied %q; expected %s", clip(text), strings.Join(words, " or ")))
 	}
 	return text, err
 }

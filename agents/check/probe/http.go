@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"systole/agents/internal/silence"
+	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/web"
 )
 
@@ -49,7 +49,7 @@ func (q *request) http(ctx context.Context) (success, error) {
 		return success{}, err
 	}
 	if err := q.checkResponse(resp.StatusCode, body); err != nil {
-		return success{}, silence.Wrong(err)
+		return success{}, hangcheck.Wrong(err)
 	}
 	return passed("HTTP status %d", resp.StatusCode)
 }

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strings"
 
-	"systole/agents/internal/silence"
+	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/web"
 )
 
@@ -25,7 +25,7 @@ func (q *request) page(ctx context.Context) (success, error) {
 	case response.Status == 0: // an error in the body does not count
 		return success{}, err
 	case response.Status/100 != 2:
-		return success{}, silence.Wrong(fmt.Errorf("HTTP status %d: expected 200-299", response.Status))
+		return success{}, hangcheck.Wrong(fmt.Errorf("HTTP status %d: expected 200-299", response.Status))
 	}
 	return passed("HTTP status %d", response.Status)
 }

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"systole/agents/internal/silence"
+	"systole/agents/internal/hangcheck"
 )
 
 // This file distinguishes a slow server from a dead one. A slow one misses the timeout, but its machine shows a sign of
@@ -60,7 +60,7 @@ func (q *request) connect(ctx context.Context, d net.Dialer, network string) (ne
 
 // timedOut reports whether no answer came. It checks the error too, because a dial may notice the deadline first.
 func timedOut(ctx context.Context, err error) bool {
-	if silence.IsWrong(err) {
+	if hangcheck.IsWrong(err) {
 		return false
 	}
 	return ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded)

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"systole/agents/check"
-	"systole/agents/internal/silence"
+	"systole/agents/internal/hangcheck"
 )
 
 // This file has the checks of the kinds tcp and udp.
@@ -96,7 +96,7 @@ func (c *prefixed) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	rest, fits := strings.CutPrefix(c.awaited, string(p[:min(n, len(c.awaited))]))
 	if !fits {
-		return 0, silence.Wrong(fmt.Errorf("malformed %s response %q", c.protocol, clip(string(p[:n]))))
+		return 0, hangcheck.Wrong(fmt.Errorf("malformed %s response %q", c.protocol, clip(string(p[:n]))))
 	}
 	c.awaited = rest
 	return n, err
@@ -104,5 +104,5 @@ func (c *prefixed) Read(p []byte) (int, error) {
 
 // mismatch returns the error of an answer other than the expected.
 func mismatch(got string) error {
-	return silence.Wrong(fmt.Errorf("the response %q does not match the expect option", got))
+	return hangcheck.Wrong(fmt.Errorf("the response %q does not match the expect option", got))
 }

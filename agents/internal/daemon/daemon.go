@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 	"systole/agents/nofollow"
 	"systole/agents/process"
 	"systole/resources"
@@ -32,31 +32,31 @@ type Daemon struct {
 	// Log is where the server says why it has ended; "" if that is not known.
 	Log string
 	// Kind reports whether a process runs this program, and has not just reused a PID. Master is false for workers.
-	Kind, Master func(proc.Process) bool
+	Kind, Master func(procfs.Process) bool
 	// Match compares what a process shows of its configuration with this server's.
-	Match func(proc.Process) Match
+	Match func(procfs.Process) Match
 }
 
 // IsNamed reports whether a process has a program's name (comm has 15 bytes).
-func IsNamed(p proc.Process, program string) bool {
+func IsNamed(p procfs.Process, program string) bool {
 	name := filepath.Base(program)
 	return p.Name == name[:min(len(name), 15)]
 }
 
 // Running returns the master process, if there is one. It scans all processes unless the pid file names it.
-func (d Daemon) Running(ctx context.Context) (proc.Process, bool) {
+func (d Daemon) Running(ctx context.Context) (procfs.Process, bool) {
 	if p, ok := d.ownPIDFileMaster(); ok {
 		return p, true
 	}
-	found := proc.Select(d.masterFilter(ctx))
+	found := procfs.Select(d.masterFilter(ctx))
 	if len(found) == 0 {
-		return proc.Process{}, false
+		return procfs.Process{}, false
 	}
 	return found[0], true
 }
 
 // ownPIDFileMaster returns the master that the pid file names, unless it belongs to another server.
-func (d Daemon) ownPIDFileMaster() (proc.Process, bool) {
+func (d Daemon) ownPIDFileMaster() (procfs.Process, bool) {
 	p, ok := d.pidFileMaster()
 	return p, ok && d.Match(p) != Foreign
 }
@@ -67,10 +67,10 @@ func (d Daemon) masterFilter(ctx context.Context) func(pid int) bool {
 	if d.PIDFile == "" {
 		least = SameFile
 	}
-	master := func(p proc.Process) bool { return d.Kind(p) && d.Master(p) && d.Match(p) >= least }
+	master := func(p procfs.Process) bool { return d.Kind(p) && d.Master(p) && d.Match(p) >= least }
 	return func(pid int) bool {
-		isMaster := proc.SessionOf(pid) == pid && proc.Resembles(pid, d.Kind) && proc.Is(pid, master)
-		return isMaster && proc.Beside(pid) && (d.PIDFile == "" || scope.Rival(pid) == "")
+		isMaster := procfs.SessionOf(pid) == pid && procfs.Resembles(pid, d.Kind) && procfs.Is(pid, master)
+		return isMaster && procfs.Beside(pid) && (d.PIDFile == "" || scope.Rival(pid) == "")
 	}
 }
 
@@ -81,8 +81,8 @@ func (d Daemon) PID(ctx context.Context) int {
 }
 
 // pidFileMaster is the master in the pid file, of this server or another.
-func (d Daemon) pidFileMaster() (proc.Process, bool) {
-	p, ok := proc.Find(proc.ReadPIDFile(d.PIDFile))
+func (d Daemon) pidFileMaster() (procfs.Process, bool) {
+	p, ok := procfs.Find(procfs.ReadPIDFile(d.PIDFile))
 	return p, ok && d.Kind(p) && d.Master(p)
 }
 
@@ -90,7 +90,7 @@ func (d Daemon) pidFileMaster() (proc.Process, bool) {
 func (d Daemon) checkPIDFile() error {
 	if p, ok := d.pidFileMaster(); ok && d.Match(p) == Foreign {
 		return fmt.Errorf("the pid file %s belongs to %s, which is running with a different configuration; stop and disable that server, or give this resource a pid file of its own",
-			d.PIDFile, proc.Describe(p))
+			d.PIDFile, procfs.Describe(p))
 	}
 	return nil
 }
@@ -98,37 +98,37 @@ func (d Daemon) checkPIDFile() error {
 // orphanFilter returns a test for workers that a dead master has left in its session, outside the scope. It returns nil
 // if there can be none.
 func (d Daemon) orphanFilter(ctx context.Context, session int) func(pid int) bool {
-	if _, reused := proc.Find(session); reused || session == 0 {
+	if _, reused := procfs.Find(session); reused || session == 0 {
 		return nil
 	}
 	scope := process.ScopeOf(ctx)
-	worker := func(p proc.Process) bool { return d.Kind(p) && d.Match(p) != Foreign }
+	worker := func(p procfs.Process) bool { return d.Kind(p) && d.Match(p) != Foreign }
 	return func(pid int) bool {
-		return proc.SessionOf(pid) == session && proc.Is(pid, worker) && !scope.Has(pid) && scope.Rival(pid) == ""
+		return procfs.SessionOf(pid) == session && procfs.Is(pid, worker) && !scope.Has(pid) && scope.Rival(pid) == ""
 	}
 }
 
 // leftovers lists what is left of a server without its master.
-func (d Daemon) leftovers(ctx context.Context, session int) []proc.Process {
+func (d Daemon) leftovers(ctx context.Context, session int) []procfs.Process {
 	left := process.ScopeOf(ctx).Processes()
 	if strays := d.orphanFilter(ctx, session); strays != nil {
-		left = append(left, proc.Select(strays)...)
+		left = append(left, procfs.Select(strays)...)
 	}
 	return left
 }
 
 // Monitor returns the living master. Its error has the code NotRunning if nothing at all is left of the server.
-func (d Daemon) Monitor(ctx context.Context) (proc.Process, error) {
+func (d Daemon) Monitor(ctx context.Context) (procfs.Process, error) {
 	if master, running := d.Running(ctx); running {
 		return master, nil
 	}
-	if n := len(d.leftovers(ctx, proc.ReadPIDFile(d.PIDFile))); n > 0 {
-		return proc.Process{}, fmt.Errorf("the master process of %s is gone, but %d of its workers are still running", d.Name, n)
+	if n := len(d.leftovers(ctx, procfs.ReadPIDFile(d.PIDFile))); n > 0 {
+		return procfs.Process{}, fmt.Errorf("the master process of %s is gone, but %d of its workers are still running", d.Name, n)
 	}
 	if err := d.checkPIDFile(); err != nil {
-		return proc.Process{}, ocferr.With(resources.NotRunning, err)
+		return procfs.Process{}, ocferr.With(resources.NotRunning, err)
 	}
-	return proc.Process{}, ocferr.Errorf(resources.NotRunning, "the pid file %s does not identify a running master process", d.PIDFile)
+	return procfs.Process{}, ocferr.Errorf(resources.NotRunning, "the pid file %s does not identify a running master process", d.PIDFile)
 }
 
 // Present reports whether anything of the server lives, perhaps although its program or configuration is gone.
@@ -146,7 +146,7 @@ const (
 // Stop sends the master the signal quit and waits for graceful, unless that is 0. It then sends TERM and KILL, and ends
 // leftover workers. It scans all processes afterwards only if the server was outside its scope.
 func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Duration) error {
-	session := proc.ReadPIDFile(d.PIDFile)
+	session := procfs.ReadPIDFile(d.PIDFile)
 	master, running := d.Running(ctx)
 	inScope := running && process.ScopeOf(ctx).Has(master.PID)
 	if running {
@@ -173,7 +173,7 @@ func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Durati
 
 // terminate signals a master until it has exited. The caller finds out whether it has.
 func terminate(ctx context.Context, master int, quit unix.Signal, graceful time.Duration) error {
-	h, err := proc.Open(master)
+	h, err := procfs.Open(master)
 	if errors.Is(err, unix.ESRCH) {
 		return nil
 	}
@@ -181,9 +181,9 @@ func terminate(ctx context.Context, master int, quit unix.Signal, graceful time.
 		return err
 	}
 	defer h.Close()
-	ladder := []proc.Step{{Signal: unix.SIGTERM, Grace: termGrace}, {Signal: unix.SIGKILL, Grace: killGrace}}
+	ladder := []procfs.Step{{Signal: unix.SIGTERM, Grace: termGrace}, {Signal: unix.SIGKILL, Grace: killGrace}}
 	if graceful > 0 {
-		ladder = slices.Insert(ladder, 0, proc.Step{Signal: quit, Grace: graceful})
+		ladder = slices.Insert(ladder, 0, procfs.Step{Signal: quit, Grace: graceful})
 	}
 	h.End(ctx, ladder...)
 	return nil
@@ -192,7 +192,7 @@ func terminate(ctx context.Context, master int, quit unix.Signal, graceful time.
 // remains reports whether a master, or a worker of the session, is still running. It scans all processes once.
 func (d Daemon) remains(ctx context.Context, session int) bool {
 	isMaster, isStray := d.masterFilter(ctx), d.orphanFilter(ctx, session)
-	return len(proc.Select(func(pid int) bool { return isMaster(pid) || isStray != nil && isStray(pid) })) > 0
+	return len(procfs.Select(func(pid int) bool { return isMaster(pid) || isStray != nil && isStray(pid) })) > 0
 }
 
 // cleanUp ends leftover processes, and removes the pid file, whose PID could be reused.
@@ -216,7 +216,7 @@ func (d Daemon) cleanUp(ctx context.Context, session int) error {
 // Watch waits until the master exits, and returns false if ctx ends first.
 func (d Daemon) Watch(ctx context.Context) bool {
 	master, running := d.Running(ctx)
-	h, err := proc.Open(master.PID)
+	h, err := procfs.Open(master.PID)
 	if !running || err != nil {
 		return ctx.Err() == nil
 	}

@@ -5,19 +5,19 @@ import (
 	"slices"
 	"sync"
 
-	"systole/agents/internal/proc"
-	"systole/agents/internal/silence"
+	"systole/agents/internal/hangcheck"
+	"systole/agents/internal/procfs"
 	"systole/agents/process"
 )
 
 // Processes returns a function that lists the master and its workers. The master is found at the first call.
 func (d Daemon) Processes(ctx context.Context) func() []int {
 	master := sync.OnceValue(func() int { return d.PID(ctx) })
-	return func() []int { return proc.Family(master()) }
+	return func() []int { return procfs.Family(master()) }
 }
 
 // EndIfHung kills a server that a monitor has found hung, so that [Daemon.Stop] does not wait for its requests.
-func (d Daemon) EndIfHung(ctx context.Context, server silence.Server) {
+func (d Daemon) EndIfHung(ctx context.Context, server hangcheck.Server) {
 	if !server.Hung() {
 		return
 	}
@@ -30,9 +30,9 @@ func (d Daemon) EndIfHung(ctx context.Context, server silence.Server) {
 		_ = scope.End(ctx) // the stop reports what is left
 		return
 	}
-	family := proc.Family(master)
+	family := procfs.Family(master)
 	_ = process.EndAll(ctx, d.Name, func(pid int) bool { // the stop reports what is left
-		isChild := slices.Contains(family, pid) && proc.ParentOf(pid) == master
-		return pid == master || proc.SessionOf(pid) == master || isChild
+		isChild := slices.Contains(family, pid) && procfs.ParentOf(pid) == master
+		return pid == master || procfs.SessionOf(pid) == master || isChild
 	})
 }

@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 	"systole/agents/internal/retry"
 	"systole/agents/internal/web"
 )
@@ -26,7 +26,7 @@ import (
 
 // Listens returns an error if a process outside this master's server listens at a "tcp" or "unix" address. It returns
 // nil if nobody listens there, or if the address is on another machine.
-func Listens(ctx context.Context, master proc.Process, network, addr string) error {
+func Listens(ctx context.Context, master procfs.Process, network, addr string) error {
 	var sockets []string
 	if network == "unix" {
 		sockets = unixListeners(ctx, addr)
@@ -35,12 +35,12 @@ func Listens(ctx context.Context, master proc.Process, network, addr string) err
 			sockets = append(sockets, socketsFor(tcpListeners(), local)...)
 		}
 	}
-	held := proc.Files(master.PID)
+	held := procfs.Files(master.PID)
 	sockets = slices.DeleteFunc(sockets, func(s string) bool { return slices.Contains(held, s) })
 	if len(sockets) == 0 || len(held) == 0 { // no foreign socket, or the master has just exited
 		return nil
 	}
-	others := slices.DeleteFunc(proc.Holders(sockets), func(p proc.Process) bool { return p.Session == master.PID })
+	others := slices.DeleteFunc(procfs.Holders(sockets), func(p procfs.Process) bool { return p.Session == master.PID })
 	if len(others) == 0 {
 		return nil // only old workers from before a reload
 	}
@@ -49,7 +49,7 @@ func Listens(ctx context.Context, master proc.Process, network, addr string) err
 
 // Held returns the TCP addresses at which a process listens, sorted.
 func Held(pid int) (addrs []netip.AddrPort) {
-	files := proc.Files(pid)
+	files := procfs.Files(pid)
 	for _, l := range tcpListeners() {
 		if slices.Contains(files, l.name) {
 			addrs = append(addrs, l.addr)
@@ -69,7 +69,7 @@ func CanListen(master int, host, port string) error {
 	if host != "" && !ip.IsValid() { // a name
 		return nil
 	}
-	files := proc.Files(master)
+	files := procfs.Files(master)
 	for _, l := range tcpListeners() {
 		has := l.addr.Addr()
 		wildcard := has.Is4() == ip.Is4() && (has.IsUnspecified() || ip.IsUnspecified())
@@ -96,7 +96,7 @@ func Listeners(port uint16) (names []string) {
 			sockets = append(sockets, l.name)
 		}
 	}
-	for _, p := range proc.Holders(sockets) {
+	for _, p := range procfs.Holders(sockets) {
 		names = append(names, p.Name)
 	}
 	slices.Sort(names)
@@ -105,12 +105,12 @@ func Listeners(port uint16) (names []string) {
 
 // TakenError names the process that listens at an address in a server's place.
 type TakenError struct {
-	By   proc.Process
+	By   procfs.Process
 	Addr string
 }
 
 func (e TakenError) Error() string {
-	return fmt.Sprintf("another server, %s, is listening on %s; stop and disable that server, or correct the address", proc.Describe(e.By), e.Addr)
+	return fmt.Sprintf("another server, %s, is listening on %s; stop and disable that server, or correct the address", procfs.Describe(e.By), e.Addr)
 }
 
 // listener is a listening TCP socket. name is "socket:[INODE]", as in /proc/PID/fd.
@@ -180,7 +180,7 @@ func unixListeners(ctx context.Context, path string) []string {
 	if len(names) < 2 {
 		return names
 	}
-	held := proc.Files(peer(ctx, path))
+	held := procfs.Files(peer(ctx, path))
 	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(held, name) })
 }
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/source"
 	"systole/crm/cli"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"

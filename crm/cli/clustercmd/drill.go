@@ -6,14 +6,14 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/source"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/source"
 	"systole/crm/control/drill"
 	"systole/crm/exit"
-	"systole/crm/service/conductor"
+	"systole/crm/readiness"
+	"systole/crm/service/drillrunner"
 	"systole/crm/status"
 	"systole/crm/view/display"
-	"systole/crm/view/readiness"
 )
 
 // This file implements "crm cluster drill", a test failover. The daemon runs it; this command confirms and shows it.
@@ -29,7 +29,7 @@ func clusterDrill(ctx context.Context, c *shell.Call) error {
 	if err != nil {
 		return err
 	}
-	var request conductor.Request
+	var request drillrunner.Request
 	if len(c.Args) > 0 {
 		if request.Service = c.Args[0]; request.Service == "" {
 			return exit.Errorf(exit.Usage, "the name of the service is empty; leave it out to drill all services")
@@ -37,7 +37,7 @@ func clusterDrill(ctx context.Context, c *shell.Call) error {
 	}
 	request.Fence, _ = c.Flags.GetBool("fence")
 	request.Force, _ = c.Flags.GetBool("force")
-	request.Agreed, err = conductor.Plan(ctx, client, request)
+	request.Agreed, err = drillrunner.Plan(ctx, client, request)
 	if err != nil {
 		return source.WithExitCode(err)
 	}
@@ -47,7 +47,7 @@ func clusterDrill(ctx context.Context, c *shell.Call) error {
 		return err
 	}
 	c.IO.Printf("\n")
-	outcome, err := conductor.Drill(ctx, client, request, func(p conductor.Progress) { printDrillStep(c, p) })
+	outcome, err := drillrunner.Drill(ctx, client, request, func(p drillrunner.Progress) { printDrillStep(c, p) })
 	if err != nil {
 		return source.WithExitCode(err)
 	}
@@ -84,7 +84,7 @@ func printDrillPlan(c *shell.Call, plan drill.Plan) {
 	}
 }
 
-func printDrillStep(c *shell.Call, p conductor.Progress) {
+func printDrillStep(c *shell.Call, p drillrunner.Progress) {
 	line := fmt.Sprintf("%6.1f s  %s", p.Took.Seconds(), p.Step)
 	switch {
 	case p.Error != "":

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"systole/conf"
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
 )

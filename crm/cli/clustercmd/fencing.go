@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/change"
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cli"
-	"systole/crm/cli/change"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/source"
 	"systole/crm/control/controller"
 	"systole/crm/effective"
 	"systole/crm/exit"

@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/source"
 	"systole/crm/exit"
-	"systole/crm/service/samefiles"
+	"systole/crm/readiness/samefiles"
 	"systole/crm/view/display"
 )
 

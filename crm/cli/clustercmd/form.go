@@ -13,8 +13,8 @@ import (
 
 	"systole/conf"
 	"systole/conf/release"
+	"systole/crm/admin/source"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/source"
 	"systole/crm/consensus/transport"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"

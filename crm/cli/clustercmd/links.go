@@ -8,8 +8,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"systole/crm/admin/source"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/source"
 	"systole/crm/consensus/transport"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"

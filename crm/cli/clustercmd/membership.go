@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/conf/release"
+	"systole/crm/admin/source"
 	"systole/crm/cli"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/source"
 	"systole/crm/control/forecast"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"

@@ -27,11 +27,11 @@ import (
 	"systole/crm/control/division"
 	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/readiness"
 	"systole/crm/redact"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
 	"systole/crm/status"
-	"systole/crm/view/readiness"
 	"systole/resources"
 )
 

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
 )

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/admin/verify"
 	"systole/crm/cib"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/verify"
 	record "systole/crm/command"
 	"systole/crm/control/pair"
 	"systole/crm/control/risk"

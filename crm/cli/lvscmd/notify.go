@@ -7,8 +7,8 @@ import (
 	"io"
 
 	"systole/agents/ipvs/director"
+	"systole/crm/admin/source"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/service/alerts"
 )

@@ -16,7 +16,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cli"
 	"systole/crm/cli/shell"
-	"systole/crm/service/lvs/directors"
+	"systole/crm/service/lvs/directorstate"
 )
 
 // balanced is a cluster with directors; this node's own are asked by their sockets.
@@ -26,7 +26,7 @@ type balanced struct {
 }
 
 func (b balanced) Directors(ctx context.Context) ([]api.NodeDirectors, error) {
-	here := directors.Look(ctx, b.dir)
+	here := directorstate.Look(ctx, b.dir)
 	here.Node = "a"
 	return []api.NodeDirectors{here,
 		{Node: "b", Directors: []control.Status{{Resource: "lvs", Role: control.Standby}}},

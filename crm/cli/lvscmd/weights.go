@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/admin/source"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/service/lvs"
 )

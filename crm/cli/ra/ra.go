@@ -12,8 +12,8 @@ import (
 
 	"systole/agents"
 	"systole/agents/ocf"
+	"systole/crm/admin/source"
 	"systole/crm/cli"
-	"systole/crm/cli/source"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 	"systole/resources"

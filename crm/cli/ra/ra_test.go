@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"systole/agents"
-	"systole/crm/cli/source"
+	"systole/crm/admin/source"
 	"systole/crm/exit"
 	"systole/resources"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"systole/crm/cli/source"
+	"systole/crm/admin/source"
 	"systole/crm/exit"
 	"systole/crm/service/alerts"
 )

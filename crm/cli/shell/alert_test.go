@@ -16,7 +16,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cli"
-	"systole/crm/cli/commands"
+	"systole/crm/cli/cmdtree"
 	"systole/crm/service/alerts"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
@@ -80,7 +80,7 @@ func (a *alerting) serve(t *testing.T) func(input string, args ...string) (statu
 		io := cli.IO{In: strings.NewReader(input), Out: &out, Err: &out, Name: "crm", Env: func(name string) string {
 			return map[string]string{"SYSTOLE_SOCKET": socket, "HOME": home, "PATH": os.Getenv("PATH")}[name]
 		}}
-		return commands.Run(t.Context(), &io, args), out.String()
+		return cmdtree.Run(t.Context(), &io, args), out.String()
 	}
 }
 

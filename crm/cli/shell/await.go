@@ -5,8 +5,8 @@ import (
 	"errors"
 	"strings"
 
+	"systole/crm/admin/source"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
 	record "systole/crm/command"
 	"systole/crm/exit"
 	"systole/crm/status"

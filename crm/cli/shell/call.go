@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"systole/crm/cli/source"
+	"systole/crm/admin/source"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 	"systole/resources/plaintext"

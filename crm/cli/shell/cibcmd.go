@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"systole/crm/admin/source"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 )

@@ -11,17 +11,17 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/change"
+	"systole/crm/admin/preview"
+	"systole/crm/admin/source"
+	"systole/crm/admin/verify"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
-	"systole/crm/cli/importer/oldcib"
-	"systole/crm/cli/importer/outlook"
-	"systole/crm/cli/preview"
-	"systole/crm/cli/source"
-	"systole/crm/cli/verify"
 	"systole/crm/clitext"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/options"
+	"systole/crm/setup/importer/oldcib"
+	"systole/crm/setup/importer/takeover"
 	"systole/resources"
 )
 
@@ -153,7 +153,7 @@ func (sh *Shell) loadXML(e *editSession, doc []byte, mode clitext.LoadMode) erro
 	if oldcib.FromHeartbeat(old) && !addsToSite {
 		sh.applyImportStep(e, oldcib.Takeover)
 		sh.Info(`ha.cf was not read; to keep its deadtime and ping nodes, use "crm import cib" instead`)
-		sh.infoEach(outlook.Of(e.draft.Configuration(), nil, sh.Now()))
+		sh.infoEach(takeover.Of(e.draft.Configuration(), nil, sh.Now()))
 	}
 	sh.adaptToLiveCluster(e, root)
 	return nil

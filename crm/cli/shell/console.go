@@ -15,9 +15,9 @@ import (
 	"golang.org/x/term"
 
 	"systole/crm/acl"
+	"systole/crm/admin/source"
 	"systole/crm/cli"
-	"systole/crm/cli/console/account"
-	"systole/crm/cli/source"
+	"systole/crm/console/account"
 	"systole/crm/exit"
 	"systole/crm/service/secret"
 )

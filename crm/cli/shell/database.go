@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/agents/mysql"
+	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/cli/source"
 	"systole/crm/consensus/wake"
 	"systole/crm/exit"
 	"systole/crm/service/database"

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
+	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/cli/source"
-	"systole/crm/service/lvs/directors"
+	"systole/crm/service/lvs/directorstate"
 )
 
 // Directors returns the state of the LVS directors (load balancers) on all nodes, for crm monitor and crm lvs status.
@@ -28,5 +28,5 @@ func (c *Call) Directors(ctx context.Context) (nodes []api.NodeDirectors, localO
 			return nodes, "", source.WithExitCode(err)
 		}
 	}
-	return []api.NodeDirectors{directors.Look(ctx, c.IO.Getenv("HA_RSCTMP"))}, localOnly, nil
+	return []api.NodeDirectors{directorstate.Look(ctx, c.IO.Getenv("HA_RSCTMP"))}, localOnly, nil
 }

@@ -2,7 +2,7 @@
 // CIB (the cluster's XML configuration and status). Commands form a tree of levels, such as "crm resource start". The
 // same tree serves single commands, interactive sessions and scripts, and generates help, completion and the manual.
 //
-// Other packages declare further commands as a [Command], and get a [Call] when one runs. crm/cli/commands passes them
+// Other packages declare further commands as a [Command], and get a [Call] when one runs. crm/cli/cmdtree passes them
 // to [Tree]; this package imports none of them.
 //
 // A [Shell] belongs to one goroutine. It owns the draft of the configuration, which is committed at once for a single

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/admin/change"
+	"systole/crm/admin/source"
+	"systole/crm/admin/verify"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
-	"systole/crm/cli/source"
-	"systole/crm/cli/verify"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 )

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/isotime"
 	"systole/crm/status"

@@ -13,7 +13,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cli"
-	"systole/crm/cli/commands"
+	"systole/crm/cli/cmdtree"
 )
 
 // eventDaemon is a cluster to which something happened.
@@ -54,7 +54,7 @@ func TestHistoryEvents(t *testing.T) {
 	crm := func(args ...string) (string, int) {
 		var out bytes.Buffer
 		io := cli.IO{In: bytes.NewReader(nil), Out: &out, Err: &out, Name: "crm", Env: func(name string) string { return map[string]string{"SYSTOLE_SOCKET": socket}[name] }}
-		code := commands.Run(t.Context(), &io, args)
+		code := cmdtree.Run(t.Context(), &io, args)
 		return out.String(), code
 	}
 	for _, tt := range []struct {

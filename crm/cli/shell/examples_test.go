@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"systole/crm/cli"
-	"systole/crm/cli/commands"
+	"systole/crm/cli/cmdtree"
 )
 
 // The LVS examples load as they stand into the cluster they are written for, and verify.
@@ -110,7 +110,7 @@ func load(t *testing.T, nodes []string, scripts ...string) string {
 		io := cli.IO{In: bytes.NewReader(nil), Out: &out, Err: &errs, Name: "crm", Env: func(name string) string {
 			return map[string]string{"CIB_file": file, "HOME": t.TempDir(), "PATH": os.Getenv("PATH")}[name]
 		}}
-		if rc := commands.Run(context.Background(), &io, args); rc != 0 {
+		if rc := cmdtree.Run(context.Background(), &io, args); rc != 0 {
 			t.Errorf("crm %v: status %d\n%s%s", args, rc, out.String(), errs.String())
 		}
 		all.Write(errs.Bytes())

@@ -9,16 +9,16 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
 	"systole/crm/control/pair"
 	"systole/crm/exit"
 	"systole/crm/problem"
+	"systole/crm/readiness"
 	"systole/crm/status"
 	"systole/crm/transition"
 	"systole/crm/view/explain"
-	"systole/crm/view/readiness"
 )
 
 // This file implements "crm explain". Package explain computes the answer from the CIB; this file adds what only the

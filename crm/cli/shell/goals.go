@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cli/change"
+	"systole/crm/admin/change"
 	"systole/crm/status"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/admin/change"
+	"systole/crm/admin/source"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
-	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/status"
 )

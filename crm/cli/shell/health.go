@@ -12,17 +12,17 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
-	"systole/crm/cli/source"
+	"systole/crm/admin/source"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
 	"systole/crm/control/forecast"
 	"systole/crm/exit"
 	"systole/crm/problem"
-	"systole/crm/service/standby"
+	"systole/crm/readiness"
+	"systole/crm/readiness/standby"
 	"systole/crm/status"
 	"systole/crm/view/incident"
-	"systole/crm/view/readiness"
 	"systole/resources/plaintext"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"systole/crm/control/forecast"
 	"systole/crm/problem"
-	"systole/crm/service/standby"
+	"systole/crm/readiness"
+	"systole/crm/readiness/standby"
 	"systole/crm/view/incident"
-	"systole/crm/view/readiness"
 )
 
 // Nagios takes what follows a bar for performance data, whereas a person needs the bar to paste a command.

@@ -12,7 +12,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cli"
-	"systole/crm/cli/commands"
+	"systole/crm/cli/cmdtree"
 	"systole/crm/control/forecast"
 	"systole/crm/problem"
 )
@@ -40,7 +40,7 @@ func TestHealthWithoutForecast(t *testing.T) {
 	go server.Serve(l)
 	var out bytes.Buffer
 	io := cli.IO{In: bytes.NewReader(nil), Out: &out, Err: &out, Name: "crm", Env: func(name string) string { return map[string]string{"SYSTOLE_SOCKET": socket}[name] }}
-	code := commands.Run(t.Context(), &io, []string{"health"})
+	code := cmdtree.Run(t.Context(), &io, []string{"health"})
 	if got := out.String(); code != 1 || !strings.HasPrefix(got, "WARNING: Node b has lost its address\n") || !strings.Contains(got, "no forecast") {
 		t.Errorf("exit status %d:\n%s", code, got)
 	}

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 	"systole/crm/redact"

@@ -12,17 +12,17 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
-	"systole/crm/cli/importer"
-	"systole/crm/cli/importer/haresources"
-	"systole/crm/cli/importer/ipvsadm"
-	"systole/crm/cli/importer/keepalived"
-	"systole/crm/cli/importer/ldirectord"
-	"systole/crm/cli/importer/oldcib"
-	"systole/crm/cli/importer/outlook"
-	"systole/crm/cli/importer/piranha"
-	"systole/crm/cli/source"
+	"systole/crm/admin/source"
 	"systole/crm/clitext"
 	"systole/crm/exit"
+	"systole/crm/setup/importer"
+	"systole/crm/setup/importer/haresources"
+	"systole/crm/setup/importer/ipvsadm"
+	"systole/crm/setup/importer/keepalived"
+	"systole/crm/setup/importer/ldirectord"
+	"systole/crm/setup/importer/oldcib"
+	"systole/crm/setup/importer/piranha"
+	"systole/crm/setup/importer/takeover"
 	"systole/resources/plaintext"
 )
 
@@ -127,7 +127,7 @@ func printCrashOutlook(ctx context.Context, c *Call, r importer.Result, loaded b
 		c.Warn("the result needs editing before it can be loaded: %v", err)
 		return nil
 	}
-	fmt.Fprintf(c.IO.Err, "\n%s\n", strings.Join(outlook.Of(draft.Configuration(), r.Nodes, c.Now()), "\n"))
+	fmt.Fprintf(c.IO.Err, "\n%s\n", strings.Join(takeover.Of(draft.Configuration(), r.Nodes, c.Now()), "\n"))
 	if devices := r.Report.Unfinished; len(devices) > 0 {
 		fmt.Fprintf(c.IO.Err, "Fencing with %s fails until you add the missing parameters, and so does a takeover that waits for it.\n", strings.Join(devices, ", "))
 	}

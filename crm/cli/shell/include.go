@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cli/importer"
-	"systole/crm/cli/source"
+	"systole/crm/admin/source"
+	"systole/crm/setup/importer"
 )
 
 // This file resolves the include directives in the files of "crm import". Those files are often copies from another

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/peterh/liner"
-	"systole/crm/cli/source"
+	"systole/crm/admin/source"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 )

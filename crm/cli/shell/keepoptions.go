@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/admin/change"
+	"systole/crm/admin/verify"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
-	"systole/crm/cli/verify"
 	"systole/crm/options"
 )
 

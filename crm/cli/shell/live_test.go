@@ -14,7 +14,7 @@ import (
 	"systole/agents"
 	"systole/crm/api"
 	"systole/crm/cli"
-	"systole/crm/cli/commands"
+	"systole/crm/cli/cmdtree"
 	"systole/crm/problem"
 	"systole/crm/service/cluster"
 	"systole/crm/service/validate"
@@ -124,7 +124,7 @@ func outputAgainst(t *testing.T, h api.Handler, command string) (status int, std
 	io := cli.IO{In: strings.NewReader(input), Out: &out, Err: &errs, Name: "crm", Env: func(name string) string {
 		return map[string]string{"SYSTOLE_SOCKET": socket, "CIB_shadow_dir": filepath.Dir(socket), "HOME": t.TempDir(), "PATH": os.Getenv("PATH")}[name]
 	}}
-	code := commands.Run(t.Context(), &io, strings.Fields(command))
+	code := cmdtree.Run(t.Context(), &io, strings.Fields(command))
 	return int(code), out.String(), errs.String()
 }
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/admin/change"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/model"

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cli/shell/monitor"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/mon"
+	"systole/crm/cli/tools/crmmon"
 	"systole/crm/exit"
 	"systole/crm/service/lvs"
 	"systole/crm/view/display"
@@ -53,7 +53,7 @@ func (c *Call) fetchSnapshot(ctx context.Context) (*monitor.Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := mon.Fetch(ctx, c.Source, display.Options{})
+	v, err := crmmon.Fetch(ctx, c.Source, display.Options{})
 	if err != nil {
 		return nil, errors.New(source.Message(err))
 	}

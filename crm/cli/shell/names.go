@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/admin/change"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 )

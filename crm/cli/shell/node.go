@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/admin/change"
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
-	"systole/crm/cli/source"
 	"systole/crm/cli/tools"
 	"systole/crm/clitext"
 	record "systole/crm/command"

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"systole/crm/admin/change"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
 	"systole/crm/effective"
 )
 

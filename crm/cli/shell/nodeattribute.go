@@ -3,8 +3,8 @@ package shell
 import (
 	"context"
 
+	"systole/crm/admin/change"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
 	"systole/crm/cli/tools"
 )
 

@@ -7,13 +7,13 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
 	"systole/crm/exit"
-	"systole/crm/service/standby"
+	"systole/crm/readiness"
+	"systole/crm/readiness/standby"
 	"systole/crm/view/display"
-	"systole/crm/view/readiness"
 )
 
 // This file checks a move, ban or standby before it is committed, while the service still runs. It warns or refuses if

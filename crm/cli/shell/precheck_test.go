@@ -8,7 +8,7 @@ import (
 
 	"systole/crm/cli"
 	"systole/crm/exit"
-	"systole/crm/view/readiness"
+	"systole/crm/readiness"
 )
 
 func TestBlockersAskWarnOrRefuse(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/options"
 	"systole/resources"

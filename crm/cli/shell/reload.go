@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/cli/source"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/model"

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 
+	"systole/crm/admin/change"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
 	"systole/crm/exit"
+	"systole/crm/readiness"
 	"systole/crm/status"
-	"systole/crm/view/readiness"
 )
 
 // This file implements "crm resource move", "ban" and "clear", which create and remove location constraints.

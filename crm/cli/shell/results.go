@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/admin/verify"
 	"systole/crm/cib"
-	"systole/crm/cli/tools/mon"
-	"systole/crm/cli/verify"
+	"systole/crm/cli/tools/crmmon"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 	"systole/crm/scheduler"
@@ -22,7 +22,7 @@ import (
 
 // board returns the state of the cluster in its JSON form.
 func (c *Call) board(ctx context.Context) (display.Board, error) {
-	v, err := mon.Fetch(ctx, c.Source, display.Options{})
+	v, err := crmmon.Fetch(ctx, c.Source, display.Options{})
 	if err != nil {
 		return display.Board{}, err
 	}
@@ -92,7 +92,7 @@ func resourceOperations(ctx context.Context, c *Call) ([]display.Operation, erro
 	if err := c.checkNames(ctx, names[0], names[1]); err != nil {
 		return nil, err
 	}
-	v, err := mon.Fetch(ctx, c.Source, display.Options{Resource: names[0], Node: names[1]})
+	v, err := crmmon.Fetch(ctx, c.Source, display.Options{Resource: names[0], Node: names[1]})
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"systole/crm/cli"
-	"systole/crm/cli/tools/simulate"
+	"systole/crm/cli/tools/crmsimulate"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 )
@@ -132,7 +132,7 @@ func configureSimulate(ctx context.Context, c *Call) error {
 // simulate runs crm_simulate on a document.
 func (sh *Shell) simulate(ctx context.Context, doc string, args []string) error {
 	stdio := &cli.IO{In: strings.NewReader(doc), Out: sh.IO.Out, Err: sh.IO.Err, Env: sh.IO.Env, Name: "crm_simulate"}
-	if code := simulate.Run(ctx, stdio, args); code != 0 {
+	if code := crmsimulate.Run(ctx, stdio, args); code != 0 {
 		return exit.Errorf(exit.Code(code), "crm_simulate exited with status %d", code)
 	}
 	return nil

@@ -8,26 +8,26 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"systole/crm/cli"
-	"systole/crm/cli/commands"
+	"systole/crm/cli/cmdtree"
 	"systole/crm/cli/ra"
 	"systole/crm/cli/shell"
 	"systole/crm/cli/tools"
 	"systole/crm/cli/tools/cibtools"
-	"systole/crm/cli/tools/mon"
-	"systole/crm/cli/tools/simulate"
+	"systole/crm/cli/tools/crmmon"
+	"systole/crm/cli/tools/crmsimulate"
 )
 
 // TestMain lets the scripts call the programs by name.
 func TestMain(m *testing.M) {
-	shell.WholeTree = commands.Tree
+	shell.WholeTree = cmdtree.Tree
 	programs := map[string]cli.Program{
-		"crm": commands.Run, "crm_resource": tools.CrmResource, "crm_attribute": tools.CrmAttribute, "crm_standby": tools.CrmStandby,
+		"crm": cmdtree.Run, "crm_resource": tools.CrmResource, "crm_attribute": tools.CrmAttribute, "crm_standby": tools.CrmStandby,
 		"crm_failcount": tools.CrmFailcount, "crm_master": tools.CrmMaster, "crm_ticket": tools.CrmTicket, "crm_node": tools.CrmNode,
 		"crmadmin": tools.Crmadmin, "attrd_updater": tools.AttrdUpdater, "stonith_admin": tools.StonithAdmin, "pacemakerd": tools.Pacemakerd,
 		"pacemaker-controld": tools.Controld, "pacemaker-schedulerd": tools.Schedulerd, "pacemaker-fenced": tools.Fenced,
 		"corosync-quorumtool": tools.CorosyncQuorumtool, "corosync-cfgtool": tools.CorosyncCfgtool, "pacemaker-based": tools.Based,
 		"cibadmin": cibtools.Cibadmin, "crm_diff": cibtools.CrmDiff, "crm_verify": cibtools.CrmVerify, "crm_shadow": cibtools.CrmShadow,
-		"crm_mon": mon.Run, "crm_simulate": simulate.Run,
+		"crm_mon": crmmon.Run, "crm_simulate": crmsimulate.Run,
 	}
 	mains := map[string]func(){}
 	for name, t := range programs {

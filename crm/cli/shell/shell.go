@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/pflag"
 	"systole/conf/release"
+	"systole/crm/admin/source"
 	"systole/crm/cli"
 	"systole/crm/cli/ra"
-	"systole/crm/cli/source"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 	"systole/crm/view/display"

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"sync"
 
+	"systole/crm/admin/source"
+	"systole/crm/admin/verify"
 	"systole/crm/api"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/mon"
-	"systole/crm/cli/verify"
+	"systole/crm/cli/tools/crmmon"
 	"systole/crm/problem"
 )
 
@@ -33,7 +33,7 @@ func showStatus(ctx context.Context, c *Call) error {
 		}
 		args = append(args, words...)
 	}
-	daemon := &mon.Daemon{
+	daemon := &crmmon.Daemon{
 		Status:   sync.OnceValues(func() (api.Status, error) { return c.DaemonStatus(ctx) }), // takes seconds while there is no DC
 		Problems: sync.OnceValues(func() ([]problem.Problem, error) { return c.Source.Problems(ctx) }),
 	}
@@ -41,7 +41,7 @@ func showStatus(ctx context.Context, c *Call) error {
 	if forPeople {
 		daemon.Layout, _ = c.screen()
 	}
-	if err := c.runTool(ctx, "crm_mon", mon.AsSystole(daemon), args...); err != nil || !c.Source.Live() || !forPeople {
+	if err := c.runTool(ctx, "crm_mon", crmmon.AsSystole(daemon), args...); err != nil || !c.Source.Live() || !forPeople {
 		return err
 	}
 	st, _ := daemon.Status() // the status itself has been shown

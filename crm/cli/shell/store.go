@@ -3,9 +3,9 @@ package shell
 import (
 	"context"
 
+	"systole/crm/admin/preview"
+	"systole/crm/admin/source"
 	"systole/crm/cib"
-	"systole/crm/cli/preview"
-	"systole/crm/cli/source"
 )
 
 // proposal is a configuration change for [Shell.store].

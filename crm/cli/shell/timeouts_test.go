@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"systole/agents"
+	"systole/crm/admin/verify"
 	"systole/crm/cib"
 	"systole/crm/cli/ra"
-	"systole/crm/cli/verify"
 	"systole/crm/clitext"
 	"systole/resources"
 )

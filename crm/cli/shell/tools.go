@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
+	"systole/crm/admin/source"
 	"systole/crm/cli"
 	"systole/crm/cli/ra"
-	"systole/crm/cli/source"
 	"systole/crm/exit"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strconv"
 
+	"systole/crm/admin/change"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
 	"systole/crm/exit"
 	"systole/crm/status"
 )

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/admin/verify"
 	"systole/crm/cib"
-	"systole/crm/cli/verify"
 	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/readiness"
 	"systole/crm/service/validate"
 	"systole/crm/view/display"
-	"systole/crm/view/readiness"
 	"systole/resources"
 )
 

@@ -13,16 +13,16 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/source"
 	"systole/crm/cli"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/site"
-	"systole/crm/cli/source"
-	"systole/crm/cli/template/lamp"
-	"systole/crm/cli/template/local"
 	"systole/crm/control/catalog"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/service/inspect"
+	"systole/crm/setup/site"
+	"systole/crm/setup/template/lamp"
+	"systole/crm/setup/template/local"
 	"systole/crm/status"
 	"systole/crm/view/health"
 )

@@ -7,18 +7,18 @@ import (
 	"strings"
 
 	"systole/agents/website"
+	"systole/crm/admin/source"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/site"
-	"systole/crm/cli/source"
-	"systole/crm/cli/template/lamp"
-	"systole/crm/cli/template/local"
 	"systole/crm/control/catalog"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/service/secret"
+	"systole/crm/setup/site"
+	"systole/crm/setup/template/lamp"
+	"systole/crm/setup/template/local"
 )
 
-// This file connects crm/cli/site with the cluster.
+// This file connects crm/setup/site with the cluster.
 
 // App returns the resource that has the site's URL as a parameter.
 func App(view *effective.View) (effective.Resource, bool) {
@@ -28,7 +28,7 @@ func App(view *effective.View) (effective.Resource, bool) {
 	return view.Resource(catalog.Lamp.ID(catalog.App))
 }
 
-// Open collects what crm/cli/site needs to know of this machine's web site. The caller locks the site before changing it.
+// Open collects what crm/setup/site needs to know of this machine's web site. The caller locks the site before changing it.
 func Open(ctx context.Context, c *shell.Call) (site.Site, error) {
 	client, err := c.Source.Client()
 	if err != nil {

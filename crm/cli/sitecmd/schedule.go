@@ -9,12 +9,12 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/source"
 	"systole/crm/cib"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/site"
-	"systole/crm/cli/source"
 	"systole/crm/control/catalog"
 	"systole/crm/exit"
+	"systole/crm/setup/site"
 	"systole/crm/view/display"
 	"systole/crm/view/sitebackup"
 )

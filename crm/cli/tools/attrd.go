@@ -9,17 +9,17 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/effective"
 	"systole/crm/exit"
 )
 
 // AttrdUpdater is the program attrd_updater, with which agents set node attributes that last until the node restarts.
-var AttrdUpdater = call.Tool{
+var AttrdUpdater = cmdline.Tool{
 	Name:  "attrd_updater",
 	About: "query and update transient node attributes",
 	Notes: "\nExample: record the connectivity score, writing it at most once every five seconds\n  attrd_updater -n pingd -U 100 -d 5s\n",
-	Commands: []call.Command{
+	Commands: []cmdline.Command{
 		{
 			Name: "update", Short: "U", Help: "set the attribute to `value`; the CIB is updated after the attribute's delay (see -d)",
 			Takes: "pattern node", Refuses: "all",
@@ -41,7 +41,7 @@ var AttrdUpdater = call.Tool{
 	Precedence:    "refresh query",
 	Exclusive:     []string{"name pattern", "all node"},
 	OptionalValue: []string{"-Y", "--update-delay", "--update-delay-only"},
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		var a attrdCall
 		fs.StringVarP(&a.Name, "name", "n", "", "name of the attribute")
 		fs.StringVarP(&a.pattern, "pattern", "P", "", "act on all attributes whose names match this pattern")
@@ -54,8 +54,8 @@ var AttrdUpdater = call.Tool{
 		fs.StringP("lifetime", "l", "", "ignored; these attributes always last until the node restarts")
 		fs.StringP("wait", "W", "", "ignored; the command always waits until the daemon has the value")
 		fs.BoolP("quiet", "q", false, "ignored; updates never print anything")
-		call.Hide(fs, "set", "section", "lifetime", "wait", "quiet")
-		call.Alias(fs, "value", "v", "update")
+		cmdline.Hide(fs, "set", "section", "lifetime", "wait", "quiet")
+		cmdline.Alias(fs, "value", "v", "update")
 		fs.SetNormalizeFunc(longAliases(map[string]string{"update-delay-only": "update-delay"}))
 		return onCluster(func(p *program, _ []string) error { return a.run(p) })
 	},

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+	"systole/crm/admin/change"
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/command"
 	"systole/crm/effective"
 	"systole/crm/exit"
@@ -37,12 +37,12 @@ var CrmAttribute = crmAttribute.Run
 // whichAttribute are the options that select an attribute.
 const whichAttribute = "name id set-name pattern promotion lifetime node type utilization"
 
-var crmAttribute = call.Tool{
+var crmAttribute = cmdline.Tool{
 	Name:          "crm_attribute",
 	About:         "query and change cluster options and node attributes",
 	Notes:         "\nExample: record which site a node is in\n  crm_attribute --node a --name site --update north\n",
 	OptionalValue: []string{"-p", "--promotion"},
-	Commands: []call.Command{
+	Commands: []cmdline.Command{
 		{Name: "query", Short: "G", Help: "print the value", ReadOnly: true},
 		{Name: "update", Short: "v", Help: "set the `value`"},
 		{Name: "delete", Short: "D", Help: "delete the attribute or option"},
@@ -52,7 +52,7 @@ var crmAttribute = call.Tool{
 	GlobalOptions: whichAttribute + " default quiet inhibit-policy-engine",
 	Exclusive:     []string{"pattern promotion name", "pattern id"},
 	Narrowing:     "node",
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		var a attribute
 		fs.StringVarP(&a.name, "name", "n", "", "name of the attribute or option")
 		fs.StringVarP(&a.id, "id", "i", "", "id of the nvpair")
@@ -66,10 +66,10 @@ var crmAttribute = call.Tool{
 		fs.BoolVarP(&a.utilization, "utilization", "z", false, "act on a utilization attribute of the node")
 		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print only the value")
 		defineAll(fs)
-		call.Alias(fs, "quiet-old", "Q", "quiet")
-		call.Alias(fs, "node-old", "U", "node")
+		cmdline.Alias(fs, "quiet-old", "Q", "quiet")
+		cmdline.Alias(fs, "node-old", "U", "node")
 		fs.BoolP("inhibit-policy-engine", "!", false, "ignored; the cluster reacts to every change")
-		call.Hide(fs, "inhibit-policy-engine")
+		cmdline.Hide(fs, "inhibit-policy-engine")
 		fs.Lookup("promotion").NoOptDefVal = " "
 		fs.SetNormalizeFunc(longAliases(map[string]string{
 			"attr-name": "name", "attr-value": "update", "attr-id": "id", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node",

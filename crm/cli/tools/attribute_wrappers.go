@@ -10,7 +10,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/cli"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 )
 
@@ -39,10 +39,10 @@ func CrmMaster(ctx context.Context, stdio *cli.IO, args []string) int {
 }
 
 // CrmStandby is the program crm_standby. It reads and writes the node attribute standby, which keeps resources off a node.
-var CrmStandby = call.Tool{
+var CrmStandby = cmdline.Tool{
 	Name:  "crm_standby",
 	About: "query and change a node's standby mode",
-	Commands: []call.Command{
+	Commands: []cmdline.Command{
 		{Name: "query", Short: "G", Help: "print whether the node is in standby", ReadOnly: true},
 		{Name: "update", Short: "v", Help: "set standby mode to `value` (on or off)"},
 		{Name: "delete", Short: "D", Help: "let the node run resources again"},
@@ -50,13 +50,13 @@ var CrmStandby = call.Tool{
 	Default:       "query",
 	GlobalOptions: "lifetime node id quiet",
 	Narrowing:     "node",
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		a := attribute{name: "standby"}
 		a.lifetime(fs)
 		fs.StringVarP(&a.node, "node", "N", "", "node to act on (default: the local node)")
 		fs.StringVarP(&a.id, "id", "i", "", "id of the nvpair")
 		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print only the value")
-		call.Alias(fs, "node-old", "U", "node")
+		cmdline.Alias(fs, "node-old", "U", "node")
 		fs.SetNormalizeFunc(longAliases(map[string]string{"attr-value": "update", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node"}))
 		return onCluster(func(p *program, _ []string) error {
 			a.command(p)

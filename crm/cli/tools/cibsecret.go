@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
+	"systole/crm/admin/change"
+	"systole/crm/admin/source"
 	"systole/crm/cib"
 	"systole/crm/cli"
-	"systole/crm/cli/change"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
@@ -24,7 +24,7 @@ import (
 
 // Cibsecret is the program cibsecret. It stores a resource parameter in the daemon's secret store, and only a reference
 // in the CIB.
-var Cibsecret = call.Tool{
+var Cibsecret = cmdline.Tool{
 	Name:      "cibsecret",
 	About:     "keep sensitive resource parameters out of the CIB",
 	TextOnly:  true,
@@ -42,13 +42,13 @@ Commands:
 Example: give a database its password without leaving it in the shell's history
   cibsecret set db test_passwd < /root/password
 `,
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		apart := fs.BoolP("no-cib", "C", false, "do not read or write the CIB")
 		// An XML report would repeat the command line, and the secret with it.
 		format := fs.String("output-as", "text", "ignored; the output is always text")
 		to := fs.String("output-to", "-", "must be -, for standard output")
 		fs.Bool("text-fancy", false, "ignored")
-		call.Hide(fs, "output-as", "output-to", "text-fancy")
+		cmdline.Hide(fs, "output-as", "output-to", "text-fancy")
 		return onCluster(func(p *program, args []string) error {
 			if *to != "-" {
 				return exit.Errorf(exit.Usage, "--output-to must be -; redirect the output instead")

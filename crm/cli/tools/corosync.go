@@ -10,7 +10,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cli"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/control/pair"
 	"systole/crm/exit"
 	"systole/crm/quorum"
@@ -51,10 +51,10 @@ func ignoreOthers(stdio *cli.IO, tool string, args []string, letters string) {
 	var ignored []string
 	for _, a := range args {
 		if !strings.HasPrefix(a, "-") || strings.Trim(a[1:], letters) != "" {
-			ignored = append(ignored, call.Unexpected(a))
+			ignored = append(ignored, cmdline.Unexpected(a))
 		}
 	}
-	c := &call.Call{IO: stdio, Tool: tool}
+	c := &cmdline.Call{IO: stdio, Tool: tool}
 	c.Ignore(ignored...)
 }
 
@@ -130,7 +130,7 @@ func runCorosyncTool(ctx context.Context, stdio *cli.IO, name string, args []str
 		stdio.Printf("%s", corosyncHelp[name])
 		return 0
 	}
-	c := &call.Call{IO: stdio, Ctx: ctx, Tool: name}
+	c := &cmdline.Call{IO: stdio, Ctx: ctx, Tool: name}
 	return c.End(onCluster(func(p *program, _ []string) error {
 		st, err := p.status()
 		if err != nil {

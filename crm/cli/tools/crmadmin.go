@@ -8,17 +8,17 @@ import (
 	"github.com/spf13/pflag"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 	"systole/crm/status"
 )
 
 // Crmadmin is the program crmadmin, which prints the DC (the node that coordinates the cluster) and the state of nodes.
-var Crmadmin = call.Tool{
+var Crmadmin = cmdline.Tool{
 	Name:          "crmadmin",
 	About:         "show the state of the cluster controller",
 	OptionalValue: []string{"-N", "--nodes"},
-	Commands: []call.Command{
+	Commands: []cmdline.Command{
 		{Name: "dc_lookup", Short: "D", Help: "print the node that is the DC", ReadOnly: true},
 		{Name: "status", Short: "S", Help: "print the state of the controller on a `node`", ReadOnly: true},
 		{
@@ -29,12 +29,12 @@ var Crmadmin = call.Tool{
 	},
 	Precedence:    "dc_lookup status pacemakerd",
 	GlobalOptions: "quiet timeout",
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		bash := fs.BoolP("bash-export", "B", false, "list nodes as shell assignments")
 		quiet := fs.BoolP("quiet", "q", false, "print only the essential information")
 		timeout := fs.StringP("timeout", "t", "", "maximum time to wait")
 		fs.StringP("ipc-name", "i", "", "ignored; the daemon identifies callers by their user ID")
-		call.Hide(fs, "ipc-name")
+		cmdline.Hide(fs, "ipc-name")
 		return onCluster(func(p *program, _ []string) error {
 			limit, err := parseDuration(*timeout)
 			if err != nil {
@@ -126,7 +126,7 @@ func (p *program) clusterNodes(kinds []string, bash, quiet bool) error {
 	order := []string{"cluster", "guest", "remote"}
 	for _, kind := range kinds {
 		if kind != "all" && !slices.Contains(order, kind) {
-			p.Ignore(call.Unexpected(kind) + "; the node types are all, cluster, guest and remote")
+			p.Ignore(cmdline.Unexpected(kind) + "; the node types are all, cluster, guest and remote")
 			kinds = []string{"all"}
 		}
 	}

@@ -6,19 +6,19 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+	"systole/crm/admin/change"
+	"systole/crm/admin/source"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
 )
 
 // CrmNode is the program crm_node, which prints the cluster's membership and removes nodes.
-var CrmNode = call.Tool{
+var CrmNode = cmdline.Tool{
 	Name:  "crm_node",
 	About: "show cluster membership",
-	Commands: []call.Command{
+	Commands: []cmdline.Command{
 		{Name: "name", Short: "n", Help: "print this node's name", ReadOnly: true},
 		{Name: "cluster-id", Short: "i", Help: "print this node's id", ReadOnly: true},
 		{Name: "list", Short: "l", Help: "list all nodes: id, name, state", ReadOnly: true},
@@ -29,10 +29,10 @@ var CrmNode = call.Tool{
 	},
 	Precedence:    "remove name-for-id",
 	GlobalOptions: "force corosync",
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		force := fs.BoolP("force", "f", false, "confirm the removal of a node")
 		fs.BoolP("corosync", "C", false, "ignored; there is only one cluster stack")
-		call.Hide(fs, "corosync")
+		cmdline.Hide(fs, "corosync")
 		return onCluster(func(p *program, _ []string) error {
 			switch p.Command {
 			case "remove":

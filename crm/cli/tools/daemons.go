@@ -7,7 +7,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/cli"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/options"
 )
 
@@ -16,10 +16,10 @@ func Pacemakerd(ctx context.Context, stdio *cli.IO, args []string) int {
 	for _, a := range args {
 		switch a {
 		case "-$", "--version":
-			call.Version(stdio)
+			cmdline.Version(stdio)
 			return 0
 		case "-F", "--features":
-			stdio.Printf("Pacemaker %s (Build: %s)\n Supporting v%s: agent-manpages cibsecrets systemd\n", options.Version, call.Build, cib.CurrentFeatureSet)
+			stdio.Printf("Pacemaker %s (Build: %s)\n Supporting v%s: agent-manpages cibsecrets systemd\n", options.Version, cmdline.Build, cib.CurrentFeatureSet)
 			return 0
 		case "-?", "-h", "--help":
 			stdio.Printf("pacemakerd - show the version and features of the cluster manager\n\nOptions:\n  -$, --version    print the version\n  -F, --features   print version and features\n\nThe cluster is started by systoled.\n")
@@ -39,7 +39,7 @@ func daemon(d options.Daemon) cli.Program {
 				stdio.Printf("%s\n", strings.TrimRight(string(options.Metadata(d).XML()), "\n"))
 				return 0
 			case "version", "-$", "--version":
-				stdio.Printf("CRM Version: %s (%s)\n", options.Version, call.Build)
+				stdio.Printf("CRM Version: %s (%s)\n", options.Version, cmdline.Build)
 				return 0
 			}
 		}

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/agents/drbd"
+	"systole/crm/admin/source"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	entry "systole/crm/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
@@ -39,11 +39,11 @@ var DRBDFencePeer = drbdHandler("drbd-fence-peer", "prevent an unreachable DRBD 
 // DRBDUnfencePeer is the program drbd-unfence-peer, which releases the hold.
 var DRBDUnfencePeer = drbdHandler("drbd-unfence-peer", "allow a DRBD peer to be promoted again once it is in sync (DRBD's after-resync-target handler, or unfence-peer in DRBD 9)", detached(mirror.unfence, spawnSelf), drbd.Tools{}).Run
 
-func drbdHandler(name, about string, do func(mirror, *program) error, kernel drbd.Tools) call.Tool {
-	return call.Tool{
+func drbdHandler(name, about string, do func(mirror, *program) error, kernel drbd.Tools) cmdline.Tool {
+	return cmdline.Tool{
 		Name: name, About: about,
 		Notes: "\nDRBD passes the resource name in DRBD_RESOURCE; see the agent ocf:systole:drbd.\n",
-		Flags: func(fs *pflag.FlagSet) call.Work {
+		Flags: func(fs *pflag.FlagSet) cmdline.Work {
 			wait := fs.Duration("timeout", 90*time.Second, "how long to wait for the cluster")
 			return onCluster(func(p *program, _ []string) error {
 				m := mirror{kernel: kernel, resource: p.Getenv("DRBD_RESOURCE"), peers: strings.Fields(p.Getenv("DRBD_PEERS") + " " + p.Getenv("DRBD_PEER"))}
@@ -142,7 +142,7 @@ func (m mirror) fence(p *program) error {
 				return err
 			}
 			if err == nil {
-				return call.ExitSilently(answer)
+				return cmdline.ExitSilently(answer)
 			}
 			blocker = err
 		}

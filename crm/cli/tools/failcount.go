@@ -6,31 +6,31 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 	"systole/crm/model"
 	"systole/crm/score"
 )
 
 // CrmFailcount is the program crm_failcount, which prints and clears how often a resource has failed on a node.
-var CrmFailcount = call.Tool{
+var CrmFailcount = cmdline.Tool{
 	Name:  "crm_failcount",
 	About: "query and clear a resource's fail count on a node",
-	Commands: []call.Command{
+	Commands: []cmdline.Command{
 		{Name: "query", Short: "G", Help: "print the fail count", ReadOnly: true},
 		{Name: "delete", Short: "D", Help: "clear the fail count and the resource's history"},
 		{Name: "update", Short: "v", Help: "set the fail count to `value`; only 0, which clears it, is supported"},
 	},
 	Default:       "query",
 	GlobalOptions: "resource node operation interval quiet",
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		var a resourceCall
 		fs.StringVarP(&a.resource, "resource", "r", "", "resource to act on")
 		fs.StringVarP(&a.node, "node", "N", "", "node to act on (default: the local node)")
 		fs.StringVarP(&a.operation, "operation", "n", "", "act only on failures of this operation")
 		fs.StringVarP(&a.interval, "interval", "I", "", "act only on failures of the operation with this interval")
 		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print only the number")
-		call.Alias(fs, "node-old", "U", "node")
+		cmdline.Alias(fs, "node-old", "U", "node")
 		fs.SetNormalizeFunc(longAliases(map[string]string{"attr-value": "update", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node", "resource-id": "resource"}))
 		return onCluster(func(p *program, _ []string) (err error) {
 			switch a.resource = cmp.Or(a.resource, p.Getenv("OCF_RESOURCE_INSTANCE")); {

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"systole/crm/cli/tools/cibtools"
-	"systole/crm/cli/tools/mon"
-	"systole/crm/cli/tools/simulate"
+	"systole/crm/cli/tools/crmmon"
+	"systole/crm/cli/tools/crmsimulate"
 )
 
 // What cannot be done as it is written changes nothing.
@@ -120,12 +120,12 @@ func TestVerifyNamesWhatIsNotKept(t *testing.T) {
 
 func TestSimulateInPlaceWithANewNode(t *testing.T) {
 	s := newStory(t)
-	if code, _, errs := s.call(simulate.Run, "-L -X -u c"); code != 0 {
+	if code, _, errs := s.call(crmsimulate.Run, "-L -X -u c"); code != 0 {
 		t.Fatalf("status %d: %s", code, errs)
 	}
 	s.play(CrmNode, step{"-l", 0, "1 a member\n2 b member\nc c member\n"})
 	s.serve()
-	s.play(simulate.Run, step{"-L -X", 64, "needs a file"})
+	s.play(crmsimulate.Run, step{"-L -X", 64, "needs a file"})
 }
 
 func TestMonitorFilters(t *testing.T) {
@@ -134,12 +134,12 @@ func TestMonitorFilters(t *testing.T) {
 		{"--resource www", "www", `id="ip"`}, {"--resource mail", "packs", `id="log"`}, {"--resource u:1", "u:1", "u:0"}, {"--resource box-docker-1", "box-docker-1", "192.0.2."},
 	} {
 		for _, format := range []string{"text", "xml"} {
-			if _, out, _ := s.call(mon.Run, "-1 -U all -I resources --output-as="+format+" "+c.args); !strings.Contains(out, c.want) || strings.Contains(out, c.not) {
+			if _, out, _ := s.call(crmmon.Run, "-1 -U all -I resources --output-as="+format+" "+c.args); !strings.Contains(out, c.want) || strings.Contains(out, c.not) {
 				t.Errorf("%s:\n%s", c.args, out)
 			}
 		}
 	}
-	if _, out, _ := s.call(mon.Run, "-1 --resource box --node b"); strings.Count(out, "192.0.2.") != 1 {
+	if _, out, _ := s.call(crmmon.Run, "-1 --resource box --node b"); strings.Count(out, "192.0.2.") != 1 {
 		t.Errorf("--node b:\n%s", out)
 	}
 }

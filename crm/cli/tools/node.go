@@ -6,10 +6,10 @@ import (
 	"regexp"
 	"slices"
 
+	"systole/crm/admin/change"
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
-	"systole/crm/cli/source"
 	"systole/crm/command"
 	"systole/crm/exit"
 	"systole/crm/status"

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cli/tools/mon"
+	"systole/crm/cli/tools/crmmon"
 )
 
 // Node names are host names, so their case does not matter.
@@ -17,7 +17,7 @@ func TestNodeNameInAnotherCase(t *testing.T) {
 	if code, _, errs := s.call(CrmResource, "-r web -B -N B"); code != 0 || !strings.Contains(s.cib(), `"cli-ban-web-on-b"`) {
 		t.Errorf("ban from B: status %d, %s", code, errs)
 	}
-	if _, out, _ := s.call(mon.Run, "-1 --node A --exclude=all --include=nodes"); !strings.Contains(out, "[ a ]") {
+	if _, out, _ := s.call(crmmon.Run, "-1 --node A --exclude=all --include=nodes"); !strings.Contains(out, "[ a ]") {
 		t.Errorf("crm_mon --node A printed %q", out)
 	}
 }

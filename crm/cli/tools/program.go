@@ -10,22 +10,22 @@ import (
 	"fmt"
 	"time"
 
+	"systole/crm/admin/source"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 )
 
 // program is one run of a tool, with the CIB that it works on: the live cluster's, a file or a shadow.
 type program struct {
-	*call.Call
+	*cmdline.Call
 	src *source.Source
 	now time.Time
 }
 
-// onCluster adapts a function that needs a [program] to a [call.Work].
-func onCluster(work func(p *program, args []string) error) call.Work {
-	return func(c *call.Call, args []string) error {
+// onCluster adapts a function that needs a [program] to a [cmdline.Work].
+func onCluster(work func(p *program, args []string) error) cmdline.Work {
+	return func(c *cmdline.Call, args []string) error {
 		p := &program{Call: c, src: source.Open(c.Getenv), now: time.Now()}
 		err := work(p, args)
 		if exit.Of(err) == exit.Disconnect && p.src.Live() && c.XML == nil { // agents look for these words

@@ -3,8 +3,8 @@ package tools
 import (
 	"systole/crm/cli"
 	"systole/crm/cli/tools/cibtools"
-	"systole/crm/cli/tools/mon"
-	"systole/crm/cli/tools/simulate"
+	"systole/crm/cli/tools/crmmon"
+	"systole/crm/cli/tools/crmsimulate"
 )
 
 // Programs are the tools by name.
@@ -20,12 +20,12 @@ var Programs = map[string]cli.Program{
 	"crm_error":            cibtools.CrmError,
 	"crm_failcount":        CrmFailcount,
 	"crm_master":           CrmMaster,
-	"crm_mon":              mon.Run,
+	"crm_mon":              crmmon.Run,
 	"crm_node":             CrmNode,
 	"crm_resource":         CrmResource,
 	"crm_rule":             cibtools.CrmRule,
 	"crm_shadow":           cibtools.CrmShadow,
-	"crm_simulate":         simulate.Run,
+	"crm_simulate":         crmsimulate.Run,
 	"crm_standby":          CrmStandby,
 	"crm_ticket":           CrmTicket,
 	"crm_verify":           cibtools.CrmVerify,

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
+	"systole/crm/admin/source"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 )
 
@@ -41,7 +41,7 @@ const (
 	inPart  = "node meta utilization set-name nvpair operation interval lifetime promoted expired"
 )
 
-var resourceCommands = []call.Command{
+var resourceCommands = []cmdline.Command{
 	{Name: "list", Short: "L", Help: "list resources with their state", Takes: "resource", ReadOnly: true},
 	{Name: "list-raw", Short: "l", Help: "list the ids of all primitives, including each clone instance", ReadOnly: true},
 	{
@@ -103,7 +103,7 @@ var resourceCommands = []call.Command{
 }
 
 // CrmResource is the program crm_resource, which queries and manages resources.
-var CrmResource = call.Tool{
+var CrmResource = cmdline.Tool{
 	Name:  "crm_resource",
 	About: "query and manage cluster resources",
 	Notes: "\nWith --validate, --digests and --force-ACTION, NAME=VALUE arguments override the configured parameters.\n" +
@@ -114,7 +114,7 @@ var CrmResource = call.Tool{
 	GlobalOptions: "quiet force xml-file resource-type", // scripts from Heartbeat 2 give the type with every command
 	Exclusive:     []string{"meta utilization", "resource class", "resource provider", "resource agent"},
 	Narrowing:     "resource node",
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		a := &resourceCall{}
 		fs.StringVarP(&a.resource, "resource", "r", "", "resource to act on")
 		fs.StringVarP(&a.node, "node", "N", "", "node to act on")
@@ -138,10 +138,10 @@ var CrmResource = call.Tool{
 		fs.BoolVarP(&a.quiet, "quiet", "Q", false, "print less output")
 		fs.BoolVarP(&a.force, "force", "f", false, "override safety checks, and act on the named resource itself instead of its whole group or clone")
 		file := fs.StringP("xml-file", "x", "", "work on the CIB in `file`")
-		call.Alias(fs, "master", "", "promoted")
-		call.Alias(fs, "host-uname", "H", "node")
-		call.Alias(fs, "list-cts", "c", "list-raw")
-		call.Hide(fs, "get-property", "set-property", "xml-file")
+		cmdline.Alias(fs, "master", "", "promoted")
+		cmdline.Alias(fs, "host-uname", "H", "node")
+		cmdline.Alias(fs, "list-cts", "c", "list-raw")
+		cmdline.Hide(fs, "get-property", "set-property", "xml-file")
 		fs.SetNormalizeFunc(longAliases(map[string]string{
 			"migrate": "move", "un-move": "clear", "un-migrate": "clear", "unmove": "clear", "reprobe": "refresh", "host": "node", "force-monitor": "force-check", "resource-id": "resource",
 		}))

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 	"systole/crm/model"
 	"systole/crm/status"
@@ -102,7 +102,7 @@ func (a *resourceCall) printAgentResult(p *program, what string, agent resources
 	if out := strings.TrimSpace(reply.Output); out != "" && !a.quiet {
 		p.Println(out)
 	}
-	return call.ExitSilently(exit.Code(reply.Code))
+	return cmdline.ExitSilently(exit.Code(reply.Code))
 }
 
 // actionElement returns an agent's result in the XML form that pcs parses.

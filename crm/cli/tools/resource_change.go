@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"systole/crm/admin/change"
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
-	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/rules"
 	"systole/crm/status"

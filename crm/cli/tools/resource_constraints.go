@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/admin/change"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
 	"systole/crm/model"
 	"systole/crm/scheduler"
 	"systole/crm/score"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/admin/change"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
 	"systole/crm/command"
 	"systole/crm/status"
 	"systole/resources"

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/admin/change"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
 	"systole/crm/exit"
 	"systole/crm/model"
 	"systole/crm/status"

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
+	"systole/crm/admin/change"
+	"systole/crm/admin/source"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
-	"systole/crm/cli/source"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/model"

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/admin/change"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/model"

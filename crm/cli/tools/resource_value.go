@@ -3,8 +3,8 @@ package tools
 import (
 	"fmt"
 
+	"systole/crm/admin/change"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/status"

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 	"systole/resources"
 )
@@ -27,12 +27,12 @@ type stonithCall struct {
 }
 
 // StonithAdmin is the program stonith_admin, which fences nodes manually, and lists fence devices and the fencing history.
-var StonithAdmin = call.Tool{
+var StonithAdmin = cmdline.Tool{
 	Name:          "stonith_admin",
 	About:         "fence nodes manually, and show fence devices and fencing history",
 	Notes:         "\nExample: confirm that a node is powered off, after checking it yourself\n  stonith_admin --confirm a\n",
 	OptionalValue: []string{"-H", "--history"},
-	Commands: []call.Command{
+	Commands: []cmdline.Command{
 		{Name: "reboot", Short: "B", Help: "fence a `node` by rebooting it", Takes: "tolerance delay device option env-option secret-option"},
 		{Name: "fence", Short: "F", Help: "fence a `node`", Takes: "tolerance delay device option env-option secret-option"},
 		{Name: "unfence", Short: "U", Help: "unfence a `node`", Takes: "tolerance delay"},
@@ -50,7 +50,7 @@ var StonithAdmin = call.Tool{
 		{Name: "query", Short: "Q", Help: "check whether a `device` is available", ReadOnly: true},
 	},
 	GlobalOptions: "timeout tag quiet",
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		a := &stonithCall{}
 		fs.StringVarP(&a.agent, "agent", "a", "", "the fence agent")
 		options := fs.StringArrayP("option", "o", nil, "pass the option `NAME=VALUE` to the agent; while a pair waits, -B and -F use it instead of the configured value")

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/term"
 
+	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/quorum"
 	"systole/crm/redact"

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"systole/crm/cli"
-	"systole/crm/cli/clitest"
+	"systole/crm/cli/terminaltest"
 )
 
 func TestConfirmAnswersOnlyPeople(t *testing.T) {
@@ -18,7 +18,7 @@ func TestConfirmAnswersOnlyPeople(t *testing.T) {
 		t.Errorf("without a terminal: exit %d, %q, %q", code, out, errs)
 	}
 
-	screen, terminal := clitest.Terminal(t)
+	screen, terminal := terminaltest.Terminal(t)
 	var out bytes.Buffer
 	code := StonithAdmin(t.Context(), &cli.IO{Out: &out, Err: terminal, Env: func(name string) string { return s.env[name] }}, []string{"--confirm", "a"})
 	fmt.Fprintln(terminal) // so that there is a line to read in any case

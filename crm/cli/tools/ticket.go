@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	"systole/crm/admin/change"
+	"systole/crm/admin/source"
 	"systole/crm/cib"
-	"systole/crm/cli/change"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 	"systole/crm/status"
 )
@@ -25,10 +25,10 @@ type ticketCall struct {
 }
 
 // CrmTicket is the program crm_ticket. A ticket allows one of several sites to run the resources that depend on it.
-var CrmTicket = call.Tool{
+var CrmTicket = cmdline.Tool{
 	Name:  "crm_ticket",
 	About: "manage the tickets that allow a site to run resources",
-	Commands: []call.Command{
+	Commands: []cmdline.Command{
 		{Name: "info", Short: "l", Help: "list tickets", ReadOnly: true},
 		{Name: "details", Short: "L", Help: "list tickets with all their attributes", ReadOnly: true},
 		{Name: "raw", Short: "w", Help: "list the ids of tickets", ReadOnly: true},
@@ -46,7 +46,7 @@ var CrmTicket = call.Tool{
 	Default:       "info",
 	GlobalOptions: "ticket force quiet",
 	Exclusive:     []string{"grant revoke", "standby activate"},
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		a := &ticketCall{}
 		fs.StringVarP(&a.ticket, "ticket", "t", "", "ticket to act on")
 		fs.VarP(&a.values, "attr-value", "v", "value to set; -S and -v may be repeated")
@@ -56,7 +56,7 @@ var CrmTicket = call.Tool{
 		fs.BoolP("quiet", "Q", false, "ignored; changes never print anything")
 		fs.StringP("set-name", "n", "", "ignored; a ticket has no attribute sets")
 		fs.StringP("nvpair", "i", "", "ignored; a ticket's attributes have no ids")
-		call.Hide(fs, "quiet", "set-name", "nvpair")
+		cmdline.Hide(fs, "quiet", "set-name", "nvpair")
 		return onCluster(func(p *program, _ []string) error {
 			a.hasFallback = fs.Changed("default")
 			if len(a.names) != len(a.values) || slices.Contains(a.values, "") {
@@ -242,7 +242,7 @@ func (a *ticketCall) get(p *program, name string) error {
 	case a.hasFallback:
 		value = a.fallback
 	default:
-		return call.ExitSilently(exit.NoSuch)
+		return cmdline.ExitSilently(exit.NoSuch)
 	}
 	p.printValue("value", value)
 	return nil

@@ -1,6 +1,6 @@
 package forecast
 
-// This file has the API types for a service's conditions, which crm/view/readiness computes.
+// This file has the API types for a service's conditions, which crm/readiness computes.
 
 // Conditions say whether a service serves its clients, and whether it would fail over.
 type Conditions struct {

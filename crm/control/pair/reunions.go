@@ -2,7 +2,7 @@ package pair
 
 // This file counts how often a pair has recovered from being apart. No decision of the pair depends on it.
 
-// Reunions has counters for crm/service/claim, which polls too seldom to see every state. The zero value is ready.
+// Reunions has counters for crm/service/vipclaim, which polls too seldom to see every state. The zero value is ready.
 type Reunions struct {
 	// All counts the times when the two have come together, or the peer was proven off after they had parted.
 	All uint64

@@ -19,8 +19,8 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/consensus/transport"
+	"systole/crm/readiness"
 	"systole/crm/service/rpc"
-	"systole/crm/view/readiness"
 	"systole/resources"
 )
 

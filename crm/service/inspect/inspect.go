@@ -26,7 +26,7 @@ import (
 	"systole/agents/realserver/survey"
 	"systole/conf/release"
 	"systole/crm/api"
-	"systole/crm/service/datasearch"
+	"systole/crm/readiness/datasearch"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"systole/crm/service/datasearch"
-	"systole/crm/view/leftbehind"
+	"systole/crm/readiness/datasearch"
+	"systole/crm/readiness/leftbehind"
 )
 
 // This file finds where the units in [Questions.Services] write, outside of [Questions.Dirs].

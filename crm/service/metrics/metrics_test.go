@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"systole/crm/admin/goldentest"
 	"systole/crm/cib"
-	"systole/crm/cli/goldentest"
 	"systole/crm/control/forecast"
 )
 

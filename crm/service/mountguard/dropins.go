@@ -8,8 +8,8 @@ import (
 
 	"systole/crm/consensus/wake"
 	"systole/crm/problem"
+	"systole/crm/readiness"
 	"systole/crm/view/display"
-	"systole/crm/view/readiness"
 	"systole/resources"
 )
 

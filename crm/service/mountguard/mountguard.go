@@ -17,7 +17,7 @@ import (
 
 	"systole/agents/systemd"
 	"systole/crm/cib"
-	"systole/crm/view/readiness"
+	"systole/crm/readiness"
 	"systole/resources"
 	"systole/resources/executor"
 )

@@ -11,7 +11,7 @@ import (
 	"systole/agents/filesystem"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/risk"
-	"systole/crm/view/readiness"
+	"systole/crm/readiness"
 	"systole/resources"
 	"systole/resources/servers"
 )

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"systole/crm/cli"
-	"systole/crm/cli/commands"
+	"systole/crm/cli/cmdtree"
 	"systole/crm/cli/ra"
 	"systole/crm/cli/tools"
 	"systole/crm/exit"
@@ -209,7 +209,7 @@ func inProcess(t *testing.T, env map[string]string, input, line string) outcome 
 	args := words(line)
 	program := tools.Programs[args[0]]
 	if args[0] == "crm" {
-		program = commands.Run
+		program = cmdtree.Run
 	}
 	var out, errs bytes.Buffer
 	stdio := &cli.IO{In: strings.NewReader(input), Out: &out, Err: &errs, Agents: ra.Open, Env: func(name string) string { return env[name] }}

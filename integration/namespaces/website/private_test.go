@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cli/template"
-	"systole/crm/cli/template/form"
-	"systole/crm/cli/template/lamp"
 	"systole/crm/service/inspect"
+	"systole/crm/setup/template"
+	"systole/crm/setup/template/form"
+	"systole/crm/setup/template/lamp"
 )
 
 // requests has a status and a file for each request. A script answers 202 if it runs.

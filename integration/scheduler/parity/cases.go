@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"systole/crm/cli"
-	simulation "systole/crm/cli/tools/simulate"
+	simulation "systole/crm/cli/tools/crmsimulate"
 )
 
 // Case is one test case.

@@ -13,7 +13,7 @@ import (
 
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/gtid"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/nofollow"
 )
 
@@ -88,7 +88,7 @@ func ignoreEnd(err error) error {
 }
 
 // Cut cuts what is not among the kept transactions off the newest binary log, and saves it in a file beside it.
-func (s Store) Cut(set option.Settings, kept gtid.Position) (saved string, err error) {
+func (s Store) Cut(set optionfile.Settings, kept gtid.Position) (saved string, err error) {
 	newest, err := s.newestListed(logIndex(set, s.Dialect))
 	if err != nil {
 		return "", err

@@ -11,7 +11,7 @@ import (
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/nofollow"
 )
 
@@ -27,7 +27,7 @@ type Log struct {
 }
 
 // privateLog shares no file with another data directory.
-var privateLog = Log{Stem: option.DefaultLog, Index: option.DefaultLog + ".index"}
+var privateLog = Log{Stem: optionfile.DefaultLog, Index: optionfile.DefaultLog + ".index"}
 
 // Options make a server write this log.
 func (l Log) Options() []string {
@@ -62,12 +62,12 @@ func indexFile(value string) string {
 }
 
 // logIndex returns the file that lists the binary logs.
-func logIndex(s option.Settings, d dialect.Dialect) string {
+func logIndex(s optionfile.Settings, d dialect.Dialect) string {
 	return cmp.Or(indexFile(s["log-bin-index"]), stemOf(d, s["log-bin"])+".index")
 }
 
 // NamedLogs returns the stems that log-bin and log-basename name. If there are two, the server takes the later option.
-func NamedLogs(s option.Settings, d dialect.Dialect) (stems []string) {
+func NamedLogs(s optionfile.Settings, d dialect.Dialect) (stems []string) {
 	name := s["log-bin"]
 	if name != "ON" && name != "OFF" && isUsableStem(stemOf(d, name)) {
 		stems = append(stems, stemOf(d, name))
@@ -80,7 +80,7 @@ func NamedLogs(s option.Settings, d dialect.Dialect) (stems []string) {
 
 // Choose returns the log for the next launch. users are the settings without the agent's options. joined means that
 // this node has been an instance before.
-func (s Store) Choose(users option.Settings, joined bool) Log {
+func (s Store) Choose(users optionfile.Settings, joined bool) Log {
 	if stem := s.parametersLog(); stem != "" {
 		return Log{Stem: stem}
 	}
@@ -90,11 +90,11 @@ func (s Store) Choose(users option.Settings, joined bool) Log {
 	}
 	written := s.lastWritten(record.Stem)
 	if written.IsZero() && record.Log != privateLog { // its files were moved or deleted, or their disk is missing
-		return Log{Stem: s.LatestLog([]string{s.usersLog(users), option.DefaultLog})}
+		return Log{Stem: s.LatestLog([]string{s.usersLog(users), optionfile.DefaultLog})}
 	}
 	switch {
-	case s.lastWritten(option.DefaultLog).After(written): // an earlier release has run the server since
-		return Log{Stem: option.DefaultLog}
+	case s.lastWritten(optionfile.DefaultLog).After(written): // an earlier release has run the server since
+		return Log{Stem: optionfile.DefaultLog}
 	case s.hasOtherStamp(record):
 		return privateLog
 	}
@@ -102,13 +102,13 @@ func (s Store) Choose(users option.Settings, joined bool) Log {
 }
 
 // firstLog chooses the log of a data directory that has no [Record] yet.
-func (s Store) firstLog(users option.Settings, joined bool) Log {
+func (s Store) firstLog(users optionfile.Settings, joined bool) Log {
 	stem := s.usersLog(users)
 	fromCluster := disk.Exists(filepath.Join(s.DataDir, "systole"))
-	defaultWritten := s.lastWritten(option.DefaultLog)
+	defaultWritten := s.lastWritten(optionfile.DefaultLog)
 	isLeftOver := !fromCluster && s.lastWritten(stem).After(defaultWritten)
 	if !defaultWritten.IsZero() && !isLeftOver {
-		return Log{Stem: option.DefaultLog}
+		return Log{Stem: optionfile.DefaultLog}
 	}
 	isNewHere := fromCluster || joined || !disk.Exists(filepath.Join(s.DataDir, "mysql"))
 	isOfOtherData := isNewHere && s.outsideFiles(stem, users["log-bin-index"]) != nil
@@ -120,13 +120,13 @@ func (s Store) firstLog(users option.Settings, joined bool) Log {
 
 // parametersLog returns the stem in additional_parameters, which override the agent's options; "" if there is none.
 func (s Store) parametersLog() string {
-	given := option.Settings{}
+	given := optionfile.Settings{}
 	given.AddArgs(s.Args)
 	return s.LatestLog(NamedLogs(given, s.Dialect))
 }
 
 // usersLog returns the stem that the server had without the agent.
-func (s Store) usersLog(users option.Settings) string {
+func (s Store) usersLog(users optionfile.Settings) string {
 	stems := NamedLogs(users, s.Dialect)
 	switch name, isSet := users["log-bin"]; {
 	case name == "OFF" && s.logFiles(name) != nil: // as a value, it is a name like any other
@@ -134,12 +134,12 @@ func (s Store) usersLog(users option.Settings) string {
 	case name == "ON", name == "" && (isSet || s.Dialect == dialect.MySQL):
 		stems = append(stems, s.listedLogs(users)...)
 	}
-	return cmp.Or(s.LatestLog(stems), option.DefaultLog)
+	return cmp.Or(s.LatestLog(stems), optionfile.DefaultLog)
 }
 
 // listedLogs returns the stems in the indexes of binary logs. They show the name that a server has chosen by itself, which
 // may have come from another pid file or host name.
-func (s Store) listedLogs(users option.Settings) (stems []string) {
+func (s Store) listedLogs(users optionfile.Settings) (stems []string) {
 	indexes, _ := fs.Glob(os.DirFS(s.DataDir), "*.index") // the pattern is valid
 	if index := users["log-bin-index"]; index != "" {
 		indexes = []string{indexFile(index)}

@@ -10,7 +10,7 @@ import (
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 )
 
 // layout is a data directory "data" beside a directory "logs". In its texts, LOGS stands for the second.
@@ -53,7 +53,7 @@ func (l *layout) write(names string) {
 // expect chooses and records a log, as a launch does.
 func (l *layout) expect(options string, joined bool, want string) {
 	l.t.Helper()
-	users := option.Settings{}
+	users := optionfile.Settings{}
 	users.AddArgs(slices.Concat(strings.Fields(l.expand(options)), l.Args))
 	chosen := l.Choose(users, joined)
 	if got := strings.Join(chosen.Options(), " "); got != "--log-bin="+l.expand(want) {
@@ -139,7 +139,7 @@ func FuzzLogRecord(f *testing.F) {
 		l := newLayout(t, dialect.MySQL)
 		os.WriteFile(l.InData(recordFile), []byte(record), 0o600)
 		os.WriteFile(l.InData("a.index"), []byte(index), 0o600)
-		if chosen := l.Choose(option.Settings{}, false); chosen.Stem == "" {
+		if chosen := l.Choose(optionfile.Settings{}, false); chosen.Stem == "" {
 			t.Error("the log has no name")
 		}
 	})

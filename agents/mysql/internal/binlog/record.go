@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/nofollow"
 )
 
@@ -71,7 +71,7 @@ func (s Store) hasOtherStamp(record Record) bool {
 }
 
 // Outside lists the files of the binary and relay logs that belong to the data, but are not in its directory.
-func (s Store) Outside(set option.Settings) []string {
+func (s Store) Outside(set optionfile.Settings) []string {
 	record, _ := s.ReadRecord()
 	own := Log{Stem: cmp.Or(s.parametersLog(), record.Stem), Index: cmp.Or(record.Index, set["log-bin-index"])}
 	files := slices.Concat(s.outsideFiles(own.Stem, own.Index),

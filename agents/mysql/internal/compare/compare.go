@@ -16,9 +16,9 @@ import (
 	"systole/agents/internal/retry"
 	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/peer"
-	"systole/agents/mysql/internal/rpc"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/peerapi"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 )
@@ -30,13 +30,13 @@ type Comparer struct {
 	// Node is this node.
 	Node string
 	// Server is the local server. Its dialect must be known.
-	Server *server.Server
+	Server *mysqld.Server
 	// Attrs say who is the primary, and where replicas run.
 	Attrs attrs.Store
 	// Peers are asked only for their positions: the replication account cannot read tables.
 	Peers *peer.Group
 	// Daemons compute the replicas' checksums.
-	Daemons rpc.Client
+	Daemons peerapi.Client
 	Log     *slog.Logger
 }
 
@@ -122,7 +122,7 @@ func (c comparison) run(ctx context.Context, found *Comparison) error {
 	if _, err := c.Attrs.RequirePrimary(ctx); err != nil || !proven {
 		return err
 	}
-	_, err = rpc.Ask[struct{}](ctx, c.Daemons, c.replica, rpc.Request{Task: rpc.TaskVerdict, Different: different})
+	_, err = peerapi.Ask[struct{}](ctx, c.Daemons, c.replica, peerapi.Request{Task: peerapi.TaskVerdict, Different: different})
 	return err
 }
 
@@ -135,14 +135,14 @@ func verdictOf(found Comparison) (different []string, proven bool) {
 }
 
 func (c comparison) tablesOfBoth(ctx context.Context) ([]session.Table, error) {
-	theirs, err := rpc.Ask[[]rpc.TableName](ctx, c.Daemons, c.replica, rpc.Request{Task: rpc.TaskTables})
+	theirs, err := peerapi.Ask[[]peerapi.TableName](ctx, c.Daemons, c.replica, peerapi.Request{Task: peerapi.TaskTables})
 	if err != nil {
 		return nil, err
 	}
 	tables, err := c.here.UserTables(ctx)
-	ours := map[rpc.TableName]bool{}
+	ours := map[peerapi.TableName]bool{}
 	for _, t := range tables {
-		ours[rpc.TableName{Schema: t.Schema, Name: t.Name}] = true
+		ours[peerapi.TableName{Schema: t.Schema, Name: t.Name}] = true
 	}
 	for _, name := range theirs {
 		if !ours[name] {
@@ -240,7 +240,7 @@ func (c comparison) pinBoth(ctx context.Context, t session.Table, reader *sessio
 		return nil, nil, err
 	}
 	answer, err := c.Daemons.Stream(ctx, c.replica,
-		rpc.Request{Task: rpc.TaskChecksum, Table: rpc.TableName{Schema: t.Schema, Name: t.Name}})
+		peerapi.Request{Task: peerapi.TaskChecksum, Table: peerapi.TableName{Schema: t.Schema, Name: t.Name}})
 	return own, answer, err
 }
 
@@ -254,7 +254,7 @@ func holdWrites(ctx context.Context, c *session.Session, t session.Table) error 
 }
 
 // SendChecksum is the replica's side. It writes an empty line once it has its snapshot, and then the table's checksum.
-func (m *Comparer) SendChecksum(ctx context.Context, name rpc.TableName, w io.Writer) error {
+func (m *Comparer) SendChecksum(ctx context.Context, name peerapi.TableName, w io.Writer) error {
 	c := m.Server.Connect()
 	defer c.Close()
 	t := session.Table{Schema: name.Schema, Name: name.Name}
@@ -265,16 +265,16 @@ func (m *Comparer) SendChecksum(ctx context.Context, name rpc.TableName, w io.Wr
 	if _, err := fmt.Fprintln(w); err != nil {
 		return err
 	}
-	return rpc.Reply(ctx, w, sum)
+	return peerapi.Reply(ctx, w, sum)
 }
 
 // TableNames lists this server's tables for the primary.
-func (m *Comparer) TableNames(ctx context.Context) (names []rpc.TableName, err error) {
+func (m *Comparer) TableNames(ctx context.Context) (names []peerapi.TableName, err error) {
 	c := m.Server.Connect()
 	defer c.Close()
 	tables, err := c.UserTables(ctx)
 	for _, t := range tables {
-		names = append(names, rpc.TableName{Schema: t.Schema, Name: t.Name})
+		names = append(names, peerapi.TableName{Schema: t.Schema, Name: t.Name})
 	}
 	return names, err
 }
@@ -282,12 +282,12 @@ func (m *Comparer) TableNames(ctx context.Context) (names []rpc.TableName, err e
 // TakeVerdict marks this replica as flawed if tables differ, and otherwise removes that mark. Other marks stay.
 func (m *Comparer) TakeVerdict(different []string) error {
 	switch mark := m.Server.Flaw(); {
-	case mark != "" && !strings.HasPrefix(mark, server.FlawDiffers):
+	case mark != "" && !strings.HasPrefix(mark, mysqld.FlawDiffers):
 		return nil
 	case len(different) == 0:
 		return m.Server.SetFlaw("")
 	}
-	return m.Server.SetFlaw(server.FlawDiffers + strings.Join(different, ", "))
+	return m.Server.SetFlaw(mysqld.FlawDiffers + strings.Join(different, ", "))
 }
 
 // ContentDigest returns a hash of the position and tables of an idle server; "" if they cannot be read in time.

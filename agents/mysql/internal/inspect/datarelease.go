@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"systole/agents/internal/upkeep"
+	"systole/agents/internal/routinecheck"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/timing"
 	"systole/agents/nofollow"
@@ -35,7 +35,7 @@ func (n inspector) checkDataRelease(ctx context.Context) error {
 	running, err2 := c.Rows(ctx, "SELECT VERSION() AS version FROM DUAL WHERE VERSION() LIKE '%MariaDB%'")
 	switch {
 	case err1 != nil, err2 != nil:
-		return upkeep.ErrUnknown
+		return routinecheck.ErrUnknown
 	case len(running) == 0:
 		return nil
 	}

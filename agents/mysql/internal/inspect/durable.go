@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"systole/agents/internal/upkeep"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/internal/routinecheck"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 )
@@ -21,19 +21,19 @@ func (n inspector) checkSettings(ctx context.Context) error {
 	defer cancel()
 	c := n.server.Connect()
 	defer c.Close()
-	names := append(slices.Collect(maps.Keys(option.Hazards)), "log_bin", "version")
+	names := append(slices.Collect(maps.Keys(optionfile.Hazards)), "log_bin", "version")
 	variables, err := c.Show(ctx, "VARIABLES", names...)
 	if err != nil {
-		return upkeep.ErrUnknown
+		return routinecheck.ErrUnknown
 	}
 	if !strings.Contains(variables["version"], "MariaDB") {
-		status, err := c.Show(ctx, "STATUS", option.RedoLog)
+		status, err := c.Show(ctx, "STATUS", optionfile.RedoLog)
 		if err != nil {
-			return upkeep.ErrUnknown
+			return routinecheck.ErrUnknown
 		}
 		maps.Copy(variables, status)
 	}
-	return option.FragileSettings(variables, n.server.Accepted, n.server.Config)
+	return optionfile.FragileSettings(variables, n.server.Accepted, n.server.Config)
 }
 
 // checkTables warns of tables that are not crash-safe. Its queries open no table, except in schemas with Aria tables.
@@ -43,9 +43,9 @@ func (n inspector) checkTables(ctx context.Context) error {
 	}
 	c := n.server.Connect()
 	defer c.Close()
-	found, err := c.Tables(ctx, "table_schema NOT IN "+session.QuoteAll(session.SystemSchemas)+" AND UPPER(engine) IN "+session.QuoteAll(append([]string{"ARIA"}, option.FragileEngines...)))
+	found, err := c.Tables(ctx, "table_schema NOT IN "+session.QuoteAll(session.SystemSchemas)+" AND UPPER(engine) IN "+session.QuoteAll(append([]string{"ARIA"}, optionfile.FragileEngines...)))
 	if err != nil {
-		return upkeep.ErrUnknown
+		return routinecheck.ErrUnknown
 	}
 	var fragile []session.Table
 	asked := map[string]bool{}
@@ -57,7 +57,7 @@ func (n inspector) checkTables(ctx context.Context) error {
 			asked[t.Schema] = true
 			unlogged, err := c.Tables(ctx, "table_schema = "+session.Quote(t.Schema)+" AND engine = 'Aria' AND create_options NOT LIKE '%transactional=1%'")
 			if err != nil {
-				return upkeep.ErrUnknown
+				return routinecheck.ErrUnknown
 			}
 			fragile = append(fragile, unlogged...)
 		}

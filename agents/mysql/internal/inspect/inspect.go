@@ -15,11 +15,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/upkeep"
+	"systole/agents/internal/routinecheck"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 	"systole/agents/process"
@@ -29,13 +29,13 @@ import (
 // This file lists a monitor's additional checks, above all whether the running server could be started again.
 
 // inspector has the checks of one server.
-type inspector struct{ server server.Server }
+type inspector struct{ server mysqld.Server }
 
 // Checks returns the checks of a server. They remember their results in dir.
-func Checks(s server.Server, op resources.Op, dir string) upkeep.Server {
+func Checks(s mysqld.Server, op resources.Op, dir string) routinecheck.Server {
 	n := inspector{s}
 	files := func() []string { return n.inputs().all() }
-	checks := map[string]upkeep.Check{
+	checks := map[string]routinecheck.Check{
 		"datadir":     {Run: func(ctx context.Context) error { return n.server.CheckDataDir(ctx, op) }, Files: files},
 		"socket":      {Run: func(ctx context.Context) error { return n.server.CheckSocket(ctx, op) }, Files: files},
 		"connections": {Run: n.checkConnections},
@@ -43,7 +43,7 @@ func Checks(s server.Server, op resources.Op, dir string) upkeep.Server {
 		"settings":    {Run: n.checkSettings},
 		"tables":      {Run: n.checkTables, Files: n.server.SchemaDirectories},
 	}
-	return upkeep.Server{
+	return routinecheck.Server{
 		Dir: dir, Op: op, Reopen: n.reopenLogs, IsData: n.inSchema,
 		PID: func() int {
 			p, _ := n.server.Process()
@@ -64,7 +64,7 @@ func (n inspector) checkConnections(ctx context.Context) error {
 	full, err := c.Rows(ctx, "SHOW GLOBAL STATUS WHERE Variable_name = 'Threads_connected' AND Value > @@global.max_connections")
 	switch {
 	case err != nil && !session.IsCrowded(err):
-		return upkeep.ErrUnknown
+		return routinecheck.ErrUnknown
 	case err != nil, len(full) > 0:
 		return errors.New(`the server refuses new clients, because all its connections are in use; raise max_connections, or find their users with "SHOW PROCESSLIST"`)
 	}
@@ -104,7 +104,7 @@ func (in *inputs) add(path string) {
 	}
 	in.read = append(in.read, path)
 	text, _ := os.ReadFile(path) // the server reports what it cannot read
-	included, named := option.ParseFile(string(text))
+	included, named := optionfile.ParseFile(string(text))
 	in.named = append(in.named, named...)
 	below, _ := filepath.Glob(filepath.Join(path, "*.cnf"))
 	for _, file := range slices.Concat(included, below) {
@@ -127,22 +127,24 @@ func (n inspector) startable(ctx context.Context, op resources.Op) error {
 	if _, err := n.server.Owner(); err != nil {
 		return err
 	}
-	if p, _ := n.server.Process(); server.HasOption(p, "defaults-file", n.server.Config) && !disk.Exists(n.server.Config) {
+	if p, _ := n.server.Process(); mysqld.HasOption(p, "defaults-file", n.server.Config) && !disk.Exists(n.server.Config) {
 		return fmt.Errorf("the configuration file %s is gone; restore it", n.server.Config)
 	}
 	if started, err := os.Stat(n.server.PIDFile); err == nil && !n.inputs().changedSince(started.ModTime()) {
 		return nil
 	}
 	settingsOf := n.server.Settings
-	if server.Promotable(op) {
+	if mysqld.Promotable(op) {
 		instance, node := n.server, cmp.Or(op.Node, op.Meta["on_node"])
-		settingsOf = func(ctx context.Context) (option.Settings, error) { return instance.ConfigureReplication(ctx, node) }
+		settingsOf = func(ctx context.Context) (optionfile.Settings, error) {
+			return instance.ConfigureReplication(ctx, node)
+		}
 	}
 	set, err := settingsOf(ctx)
 	if err != nil {
 		return cmp.Or(n.testOptions(ctx), err)
 	}
-	for _, name := range option.FileOptions {
+	for _, name := range optionfile.FileOptions {
 		if file := set[name]; filepath.IsAbs(file) && !disk.Exists(file) {
 			return fmt.Errorf("%s, which the option %s names, does not exist", file, name)
 		}
@@ -166,17 +168,17 @@ func (n inspector) testOptions(ctx context.Context) error {
 	}
 	empty, err := os.MkdirTemp("", "systole-mysql-")
 	if err != nil {
-		return upkeep.ErrUnknown
+		return routinecheck.ErrUnknown
 	}
 	defer os.RemoveAll(empty)
 	if err := os.Chown(empty, owner.UID, owner.GID); err != nil {
-		return upkeep.ErrUnknown
+		return routinecheck.ErrUnknown
 	}
 	apart := []string{"--datadir=" + empty, "--pid-file=" + filepath.Join(empty, "pid"), "--user=" + n.server.User,
 		"--skip-log-error"}
 	args := slices.Concat(n.server.Configuration(), n.server.Args, apart, onlyParse[d])
 	as, _, _ := n.server.StartAs(ctx) // the program reports what is wrong with its options
-	exit, err := process.Run(ctx, process.Command{Path: n.server.Program, Args: args, Env: server.Environment, Dir: empty, User: as})
+	exit, err := process.Run(ctx, process.Command{Path: n.server.Program, Args: args, Env: mysqld.Environment, Dir: empty, User: as})
 	if err != nil {
 		return err
 	}
@@ -209,14 +211,14 @@ func refusedOption(code int, stderr string, known func(option string) bool) erro
 		}
 	}
 	if code != 0 && unknown == nil {
-		return errors.New(server.LastError([]byte(stderr)))
+		return errors.New(mysqld.LastError([]byte(stderr)))
 	}
 	return nil
 }
 
 // knows reports whether the running server has a variable or a plugin with the name of an option.
 func (n inspector) knows(ctx context.Context, given string) bool {
-	name := option.VariableName(given)
+	name := optionfile.VariableName(given)
 	c := n.server.Connect()
 	defer c.Close()
 	variables, _ := c.Show(ctx, "VARIABLES", name)

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"systole/agents/mysql/internal/dialect"
-	"systole/agents/mysql/internal/option"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 	"systole/agents/nofollow"
@@ -60,7 +60,7 @@ func (g *Group) replicationAccount() string { return session.Quote(g.Account.Use
 func (g *Group) accountsDigest(ctx context.Context, c *session.Session) string {
 	digest := sha256.New()
 	fmt.Fprintln(digest, g.Login(), g.Server.AgentAccount(), replicationPrivileges(ctx, c))
-	for _, who := range []string{g.replicationAccount(), server.AgentUser + "@localhost"} {
+	for _, who := range []string{g.replicationAccount(), mysqld.AgentUser + "@localhost"} {
 		definition, _ := c.Rows(ctx, "SHOW CREATE USER "+who) // it may not exist
 		grants, _ := c.Rows(ctx, "SHOW GRANTS FOR "+who)
 		fmt.Fprintln(digest, definition, grants)
@@ -98,14 +98,14 @@ func (g *Group) makeReplicationAccount(ctx context.Context, c *session.Session) 
 // init_connect that may write, which would fail on every replica and end the connection.
 func replicationPrivileges(ctx context.Context, c *session.Session) string {
 	statements, _ := c.Value(ctx, "SELECT @@global.init_connect") // the next monitor asks again
-	if option.OnlySets(statements) {
+	if optionfile.OnlySets(statements) {
 		return dialect.Privileges[c.Dialect]
 	}
 	return dialect.Privileges[c.Dialect] + ", " + dialect.SkipsInitConnect[c.Dialect]
 }
 
 func (g *Group) makeAgentAccount(ctx context.Context, c *session.Session) error {
-	const who = server.AgentUser + "@localhost"
+	const who = mysqld.AgentUser + "@localhost"
 	if now, err := c.Value(ctx, "SELECT CURRENT_USER()"); err != nil || now == who {
 		return err
 	}

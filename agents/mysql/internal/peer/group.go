@@ -14,7 +14,7 @@ import (
 	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 	"systole/resources"
@@ -25,7 +25,7 @@ type Group struct {
 	// Node is this node.
 	Node string
 	// Server is the local server. The others are assumed to have its dialect.
-	Server *server.Server
+	Server *mysqld.Server
 	// Attrs say where instances run, and under which addresses.
 	Attrs attrs.Store
 	// Account is the replication account as configured. Logins use Login, which may shorten its password.

@@ -7,7 +7,7 @@ import (
 	"net"
 
 	"systole/agents/mysql/internal/dialect"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 )
 
@@ -39,14 +39,14 @@ func (g *Group) host(node string, permanent map[string]map[string]string) string
 }
 
 // Link returns how the others connect to this node's instance.
-func (g *Group) Link(permanent map[string]map[string]string) option.Link {
-	return option.Link{Host: g.host(g.Node, permanent), Port: g.Port, TLS: g.TLS.Require}
+func (g *Group) Link(permanent map[string]map[string]string) optionfile.Link {
+	return optionfile.Link{Host: g.host(g.Node, permanent), Port: g.Port, TLS: g.TLS.Require}
 }
 
 // LinkBlocker names the setting of this node's server that keeps other instances from connecting to it; "" if none is found.
 func (g *Group) LinkBlocker(ctx context.Context, c *session.Session) string {
-	variables, _ := c.Show(ctx, "VARIABLES", option.LinkVariables...) // on error, no blocker is found
-	set := option.Settings{}
+	variables, _ := c.Show(ctx, "VARIABLES", optionfile.LinkVariables...) // on error, no blocker is found
+	set := optionfile.Settings{}
 	for name, value := range variables {
 		set.Set(name, value)
 	}

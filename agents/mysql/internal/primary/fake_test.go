@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/binlogevent"
 	"systole/agents/mysql/internal/dialect"
-	"systole/agents/mysql/internal/event"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/peer"
-	"systole/agents/mysql/internal/server"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
 )
@@ -65,10 +65,10 @@ func (f *fake) members() string {
 
 func (f *fake) primary(meta map[string]string) *Primary {
 	dir, log := f.t.TempDir(), slog.New(slog.DiscardHandler)
-	s := &server.Server{DataDir: dir, Socket: filepath.Join(dir, "sock")}
+	s := &mysqld.Server{DataDir: dir, Socket: filepath.Join(dir, "sock")}
 	store := attrs.New(f, resources.Op{Node: "a", Resource: "db", Meta: meta}, "readable")
 	return &Primary{Node: "a", Server: s, Attrs: store, SemiSync: true, Log: log,
-		Peers: &peer.Group{Node: "a", Server: s, Attrs: store}, Events: &event.Manager{Server: s, Log: log}}
+		Peers: &peer.Group{Node: "a", Server: s, Attrs: store}, Events: &binlogevent.Manager{Server: s, Log: log}}
 }
 
 func (f *fake) monitor(p *Primary) error {
@@ -141,7 +141,7 @@ func (f *fake) QueryContext(_ context.Context, query string, _ []driver.NamedVal
 		all = rows{{"value": map[bool]string{true: "ON", false: "OFF"}[f.waits]}}
 	case strings.Contains(query, "@@global.gtid_strict_mode"):
 		all = rows{{}}
-		for _, o := range option.Required[dialect.MariaDB] {
+		for _, o := range optionfile.Required[dialect.MariaDB] {
 			all[0][o.Name] = o.Value
 		}
 		if f.timeout != "" {

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/binlogevent"
 	"systole/agents/mysql/internal/dialect"
-	"systole/agents/mysql/internal/event"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/peer"
-	"systole/agents/mysql/internal/server"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 )
@@ -26,13 +26,13 @@ type Primary struct {
 	// Node is this node.
 	Node string
 	// Server is the local server. Its dialect must be known.
-	Server *server.Server
+	Server *mysqld.Server
 	// Attrs stores the list of members, which is written before the server's settings are changed.
 	Attrs attrs.Store
 	// Peers is used to explain why no replica connects.
 	Peers *peer.Group
 	// Events records the scheduled events for the next primary.
-	Events *event.Manager
+	Events *binlogevent.Manager
 	// SemiSync means that commits are to wait for a member. Without it, nobody becomes one.
 	SemiSync bool
 	// Single means that the clone has only one instance, so no replica is expected.
@@ -225,7 +225,7 @@ func (p *Primary) observeReplicas(
 	if err != nil {
 		return s, err
 	}
-	s.Unsound = cmp.Or(set.Check(c.Dialect, option.Always), lineage.Outsiders(notes[p.Node], s, hosts))
+	s.Unsound = cmp.Or(set.Check(c.Dialect, optionfile.Always), lineage.Outsiders(notes[p.Node], s, hosts))
 	s.Waiting, err = c.IsOn(ctx, dialect.Waits)
 	return s, err
 }

@@ -7,8 +7,8 @@ import (
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 	"systole/resources"
@@ -18,7 +18,7 @@ import (
 // cluster has already run is never refused by these checks.
 
 // admit refuses the first start of a new clone's server if replication could not work.
-func (o *Operation) admit(ctx context.Context, set option.Settings) error {
+func (o *Operation) admit(ctx context.Context, set optionfile.Settings) error {
 	stoppedByAgent := o.op.Action != resources.ActionStart
 	if stoppedByAgent || o.hasRunInClone() {
 		return nil
@@ -48,12 +48,12 @@ func (o *Operation) hidesExistingData(ctx context.Context) bool {
 		return false
 	}
 	set, _ := o.server.Settings(ctx) // what cannot be read is for a start to report
-	return server.Server{DataDir: set["datadir"]}.HasTableFiles()
+	return mysqld.Server{DataDir: set["datadir"]}.HasTableFiles()
 }
 
 func (o *Operation) hasRunInClone() bool {
 	dir := o.server.DataDir
-	return disk.Exists(filepath.Join(dir, server.LoginFile)) || disk.Exists(filepath.Join(dir, "systole"))
+	return disk.Exists(filepath.Join(dir, mysqld.LoginFile)) || disk.Exists(filepath.Join(dir, "systole"))
 }
 
 // checkTableNames fails if the primary has another lower_case_table_names, so that this server would not find its tables.

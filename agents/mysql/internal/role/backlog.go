@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/errant"
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/session"
-	"systole/agents/mysql/internal/stray"
 	"systole/agents/mysql/internal/timing"
 	"systole/agents/nofollow"
 )
@@ -48,7 +48,7 @@ func (o *Operation) applyBacklog(ctx context.Context, c *session.Session, d time
 		}
 	}
 	if now, err := c.Replication(ctx); err == nil && now.ApplyError != "" {
-		return fmt.Errorf("%w, and replication has stopped: %s; fix the replication error, or set accept_data_loss=true", errBacklog, stray.WithoutQuery(now.ApplyError))
+		return fmt.Errorf("%w, and replication has stopped: %s; fix the replication error, or set accept_data_loss=true", errBacklog, errant.WithoutQuery(now.ApplyError))
 	}
 	return errBacklog
 }

@@ -19,8 +19,8 @@ import (
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/option"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
 )
@@ -193,7 +193,7 @@ func (s *fakeServer) QueryContext(ctx context.Context, query string, args []driv
 		return threadsOf(s.fetcher, s.applier), nil
 	case has("@@global.gtid_strict_mode"):
 		settings := map[string]string{}
-		for _, o := range option.Required[dialect.MariaDB] {
+		for _, o := range optionfile.Required[dialect.MariaDB] {
 			settings[o.Name] = o.Value
 		}
 		return rowOf(settings), nil
@@ -263,7 +263,7 @@ func newFixture(t *testing.T, cfg Config, notes ...string) *fixture {
 	dir := t.TempDir()
 	cfg.Op.Node, cfg.Op.Resource = "b", "db"
 	cfg.Cluster, cfg.Log = f.cluster, slog.New(slog.DiscardHandler)
-	s := server.Server{DataDir: dir, PIDFile: filepath.Join(dir, "pid"), Socket: filepath.Join(dir, "sock")}
+	s := mysqld.Server{DataDir: dir, PIDFile: filepath.Join(dir, "pid"), Socket: filepath.Join(dir, "sock")}
 	f.Operation = New(s, cfg)
 	return f
 }

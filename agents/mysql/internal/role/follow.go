@@ -11,7 +11,7 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
 )
@@ -33,7 +33,7 @@ func (o *Operation) follow(ctx context.Context) error {
 		return err
 	}
 	node, last, _ := lineage.Latest(notes)
-	if !hasPrimary(o.op.Node, notes) || strings.HasPrefix(o.server.Flaw(), server.FlawStray) {
+	if !hasPrimary(o.op.Node, notes) || strings.HasPrefix(o.server.Flaw(), mysqld.FlawStray) {
 		return nil
 	}
 	now, err := c.Replication(ctx)

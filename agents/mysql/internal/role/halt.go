@@ -6,9 +6,9 @@ import (
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/errant"
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/session"
-	"systole/agents/mysql/internal/stray"
 )
 
 // This file decides about replication that has stopped. The agent starts it again only where that helps: not after an SQL error,
@@ -16,14 +16,14 @@ import (
 
 // transientErrors are the SQL errors that a retry may cure: a full disk, a lock, a killed thread, a damaged relay log,
 // and a stray transaction that has been removed.
-var transientErrors = []string{"3", "1021", "1026", "1114", "1205", "1213", "1317", "1927", "1594", "13121", stray.OutOfOrder}
+var transientErrors = []string{"3", "1021", "1026", "1114", "1205", "1213", "1317", "1927", "1594", "13121", errant.OutOfOrder}
 
 // haltReason returns why replication is left stopped; nil if it is to be set up again.
 func haltReason(now session.Replication, d dialect.Dialect, rebuilding string) error {
 	switch {
 	case now.ApplyError != "" && !now.Applying && !slices.Contains(transientErrors, now.ApplyErrno):
 		return ocferr.Lastingf("replication has stopped at an error (%s); repair the data and run %q, or %s",
-			stray.WithoutQuery(now.ApplyError), dialect.StartReplica[d], rebuilding)
+			errant.WithoutQuery(now.ApplyError), dialect.StartReplica[d], rebuilding)
 	case now.ApplyError != "", now.FetchError != "":
 		return nil
 	}

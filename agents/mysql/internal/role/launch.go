@@ -10,7 +10,7 @@ import (
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/peer"
 	"systole/agents/mysql/internal/timing"
 )
@@ -121,7 +121,7 @@ func (o *Operation) holds(ctx context.Context, p gtid.Position) bool {
 
 // arrangeCut makes the server discard the transactions that were uncommitted when it died, and returns the next phase.
 // Nothing is discarded if a statement that cannot be undone follows such a transaction.
-func (o *Operation) arrangeCut(set option.Settings, notes map[string]lineage.Note) phase {
+func (o *Operation) arrangeCut(set optionfile.Settings, notes map[string]lineage.Note) phase {
 	switch {
 	case o.server.Dialect == dialect.MariaDB:
 		o.server.CloneArgs = append(o.server.CloneArgs, "--init-rpl-role=SLAVE")
@@ -138,7 +138,7 @@ func (o *Operation) arrangeCut(set option.Settings, notes map[string]lineage.Not
 }
 
 // enterReplicaRole parks the events of a primary that died, before the scheduler runs, and closes the server to writers again.
-func (o *Operation) enterReplicaRole(ctx context.Context, set option.Settings) error {
+func (o *Operation) enterReplicaRole(ctx context.Context, set optionfile.Settings) error {
 	c := o.server.Connect()
 	defer c.Close()
 	if is, err := c.IsOn(ctx, dialect.ReadOnly); !is { // a primary that was found running
@@ -147,7 +147,7 @@ func (o *Operation) enterReplicaRole(ctx context.Context, set option.Settings) e
 	if err := o.events.Park(ctx, c); err != nil {
 		return err
 	}
-	if option.Normalize(cmp.Or(set["event-scheduler"], dialect.EventScheduler[c.Dialect])) == "ON" {
+	if optionfile.Normalize(cmp.Or(set["event-scheduler"], dialect.EventScheduler[c.Dialect])) == "ON" {
 		if err := c.Exec(ctx, "SET GLOBAL event_scheduler=ON"); err != nil {
 			return err
 		}

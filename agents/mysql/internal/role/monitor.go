@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/silence"
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
@@ -74,7 +74,7 @@ func (o *Operation) resultIfAlive(
 		}
 	case !o.expectedPromoted() && mayHaveOnlyCopy():
 		res = resources.Result{Code: resources.Degraded, Reason: "the server failed its health check but will not be restarted, because it may have the only copy of acknowledged writes: " + err.Error()}
-		if errors.Is(err, silence.ErrHung) {
+		if errors.Is(err, hangcheck.ErrHung) {
 			res.Busy = resources.BusyStalled
 		}
 		return res, true

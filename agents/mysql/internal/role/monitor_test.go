@@ -6,8 +6,8 @@ import (
 
 	wire "github.com/go-sql-driver/mysql"
 
+	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/silence"
 	"systole/agents/mysql/internal/lineage"
 	"systole/resources"
 )
@@ -59,7 +59,7 @@ func TestWhichMonitorsFail(t *testing.T) {
 		{name: "a cluster that does not answer", err: clusterFault(errNoDC), want: resources.Degraded},
 		{name: "a broken replica", err: broken, want: fails},
 		{name: "a broken replica with the only copy", err: broken, onlyCopy: true, want: resources.Degraded},
-		{name: "a hung replica with the only copy", err: silence.ErrHung, onlyCopy: true, want: resources.Degraded},
+		{name: "a hung replica with the only copy", err: hangcheck.ErrHung, onlyCopy: true, want: resources.Degraded},
 		{name: "a broken primary", role: "Promoted", err: broken, onlyCopy: true, want: fails},
 
 		{name: "a replica refuses the login", a: primaryWithB, b: replicaIn, err: denied, want: resources.Degraded},

@@ -7,15 +7,15 @@ import (
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/binlogevent"
 	"systole/agents/mysql/internal/compare"
-	"systole/agents/mysql/internal/event"
+	"systole/agents/mysql/internal/errant"
+	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/peer"
+	"systole/agents/mysql/internal/peerapi"
 	"systole/agents/mysql/internal/primary"
-	"systole/agents/mysql/internal/rpc"
 	"systole/agents/mysql/internal/seed"
-	"systole/agents/mysql/internal/server"
 	"systole/agents/mysql/internal/session"
-	"systole/agents/mysql/internal/stray"
 	"systole/resources"
 )
 
@@ -50,7 +50,7 @@ type Config struct {
 // Daemon is what outlives an operation. All fields are required.
 type Daemon struct {
 	// Open reaches the agents of other nodes.
-	Open rpc.Opener
+	Open peerapi.Opener
 	// Manages reports whether the cluster may change an instance on this node.
 	Manages func(instance string) bool
 	// RideOut is the cluster option.
@@ -68,7 +68,7 @@ type Operation struct {
 	op  resources.Op
 	log *slog.Logger
 	// server is the only state that changes. All parts below share it, so a dialect that one has learnt holds for all.
-	server *server.Server
+	server *mysqld.Server
 	// attrs have this node's note, which must never claim more than the server holds.
 	attrs attrs.Store
 	// files keep what earlier operations have observed about this server.
@@ -76,7 +76,7 @@ type Operation struct {
 	// peers are asked through SQL. One that does not answer proves nothing.
 	peers *peer.Group
 	// daemons may be asked only if cfg.Daemon is set.
-	daemons rpc.Client
+	daemons peerapi.Client
 	// primary is used only while the server is writable, or the cluster calls it promoted.
 	primary *primary.Primary
 	// seeder replaces the data only before a launch, and with the consent of permitInstall.
@@ -84,13 +84,13 @@ type Operation struct {
 	// comparer reads tables, and marks a replica that differs.
 	comparer *compare.Comparer
 	// strays handles transactions that were run on the replica itself, before it follows or is promoted.
-	strays *stray.Cleaner
+	strays *errant.Cleaner
 	// events disables the scheduled events whenever the server is not the primary.
-	events *event.Manager
+	events *binlogevent.Manager
 }
 
 // New returns an operation on its own copy of s. It does no I/O.
-func New(s server.Server, cfg Config) *Operation {
+func New(s mysqld.Server, cfg Config) *Operation {
 	var daemon Daemon
 	if cfg.Daemon != nil {
 		daemon = *cfg.Daemon
@@ -98,7 +98,7 @@ func New(s server.Server, cfg Config) *Operation {
 	node, log := cfg.Op.Node, cfg.Log
 	o := &Operation{cfg: cfg, op: cfg.Op, log: log, server: &s, files: runFiles{&s}}
 	o.attrs = attrs.New(cfg.Cluster, cfg.Op, cfg.ReaderAttribute)
-	o.daemons = rpc.Client{Open: daemon.Open, Resource: o.attrs.Resource()}
+	o.daemons = peerapi.Client{Open: daemon.Open, Resource: o.attrs.Resource()}
 	o.peers = &peer.Group{
 		Node: node, Server: &s, Attrs: o.attrs, Account: cfg.Account, Port: cfg.Port, TLS: cfg.TLS, Log: log,
 	}
@@ -106,8 +106,8 @@ func New(s server.Server, cfg Config) *Operation {
 		Node: node, Resource: o.attrs.Resource(), Server: &s, Jobs: daemon.Seedings, Daemons: o.daemons, Log: log,
 	}
 	o.comparer = &compare.Comparer{Node: node, Server: &s, Attrs: o.attrs, Peers: o.peers, Daemons: o.daemons, Log: log}
-	o.strays = &stray.Cleaner{Node: node, Server: &s, Log: log}
-	o.events = &event.Manager{Node: node, Server: &s, Log: log}
+	o.strays = &errant.Cleaner{Node: node, Server: &s, Log: log}
+	o.events = &binlogevent.Manager{Node: node, Server: &s, Log: log}
 	o.primary = &primary.Primary{
 		Node: node, Server: &s, Attrs: o.attrs, Peers: o.peers, Events: o.events, Log: log,
 		SemiSync: cfg.SemiSync, Single: cfg.Op.Meta["clone_max"] == "1", RideOut: daemon.RideOut,

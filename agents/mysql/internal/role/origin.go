@@ -7,7 +7,7 @@ import (
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 )
@@ -56,7 +56,7 @@ func (o *Operation) checkOrigin(
 	// Releases up to 1.1.0 record neither origin nor tables, and give no copies.
 	mayHaveOlderData, digest := o.cfg.Daemon != nil && permanent[primary][o.attrs.TablesAttr()] == "true", ""
 	if len(origin) > 0 {
-		mayHaveOlderData, digest = option.IsOn(origin[0]["had_tables"]), origin[0]["digest"]
+		mayHaveOlderData, digest = optionfile.IsOn(origin[0]["had_tables"]), origin[0]["digest"]
 	}
 	has, err := o.server.HasTables(ask, c)
 	switch {

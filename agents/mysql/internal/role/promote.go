@@ -18,7 +18,7 @@ import (
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 	"systole/resources"
@@ -44,7 +44,7 @@ func (o *Operation) promoteOrWait(ctx context.Context) resources.Result {
 // scoreWhilePostponed reports whether a promotion's error only puts it off, and which score the instance has meanwhile.
 func scoreWhilePostponed(err error) (score int, postponed bool) {
 	later := errors.Is(err, errLater)
-	if errors.Is(err, errUnproven) || later && (isEmpty(err) || errors.Is(err, server.ErrDetached)) {
+	if errors.Is(err, errUnproven) || later && (isEmpty(err) || errors.Is(err, mysqld.ErrDetached)) {
 		return attrs.ScoreNever, true
 	}
 	return -1, later
@@ -87,7 +87,7 @@ func (o *Operation) preparePromotion(ctx context.Context) (self lineage.Instance
 // promote makes this instance the primary, after it is shown to hold everything.
 func (o *Operation) promote(ctx context.Context) error {
 	if o.Starting() || o.managed() && o.lacksOptions(ctx) {
-		return fmt.Errorf("%w: %w", errLater, server.ErrDetached)
+		return fmt.Errorf("%w: %w", errLater, mysqld.ErrDetached)
 	}
 	self, err := o.preparePromotion(ctx)
 	if errors.Is(err, errBacklog) || err != nil && o.server.IsRunning() && o.peers.MayHaveOnlyCopy(ctx) {

@@ -11,8 +11,8 @@ import (
 
 	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/rpc"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/peerapi"
 )
 
 func TestPostponedPromotion(t *testing.T) {
@@ -26,7 +26,7 @@ func TestPostponedPromotion(t *testing.T) {
 		{errNoDC, false, 0},
 		{later(errBacklog), true, -1},
 		{later(emptyError("a has data")), true, attrs.ScoreNever},
-		{later(server.ErrDetached), true, attrs.ScoreNever},
+		{later(mysqld.ErrDetached), true, attrs.ScoreNever},
 		{errUnproven, true, attrs.ScoreNever},
 	} {
 		if score, postponed := scoreWhilePostponed(c.err); postponed != c.postponed || postponed && score != c.score {
@@ -64,7 +64,7 @@ func TestOtherMembersMustVouch(t *testing.T) {
 		{"its daemon does not answer", "", errors.New("no route"), lineage.StateAcking},
 		{"release 1.1.0 has to be trusted", "", errors.ErrUnsupported, lineage.StateIn},
 	} {
-		open := func(context.Context, string, rpc.Request) (io.ReadCloser, error) {
+		open := func(context.Context, string, peerapi.Request) (io.ReadCloser, error) {
 			return io.NopCloser(strings.NewReader(c.answer)), c.err
 		}
 		notes := notesOf(t, primaryWithB+",c:5", replicaIn, "replica term=2 nonce=x gen=5 state=in")

@@ -10,8 +10,8 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/seed"
-	"systole/agents/mysql/internal/server"
 	"systole/resources"
 )
 
@@ -134,10 +134,10 @@ func (o *Operation) mayInstallCopy(ctx context.Context) bool {
 // explainFlaw returns what a mark means for this replica; nil if it has none.
 func (o *Operation) explainFlaw(mark string) error {
 	const because = "this replica cannot take over, because "
-	if statement, is := strings.CutPrefix(mark, server.FlawStray); is {
+	if statement, is := strings.CutPrefix(mark, mysqld.FlawStray); is {
 		return ocferr.Lastingf(because+"it has a change that the primary lacks (%s); %s", statement, o.rebuildAdvice())
 	}
-	if tables, is := strings.CutPrefix(mark, server.FlawDiffers); is {
+	if tables, is := strings.CutPrefix(mark, mysqld.FlawDiffers); is {
 		return ocferr.Lastingf(because+"its data differs from the primary's (in %s); %s", tables, o.rebuildAdvice())
 	}
 	if mark == "" {

@@ -12,7 +12,7 @@ import (
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/seed"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
@@ -64,7 +64,7 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 	if err != nil {
 		return err
 	}
-	f.unfit = cmp.Or(o.explainFlaw(f.self.Filter), set.Check(c.Dialect, option.Always))
+	f.unfit = cmp.Or(o.explainFlaw(f.self.Filter), set.Check(c.Dialect, optionfile.Always))
 	if !f.hasPrimary && f.backlog == nil {
 		f.refused = o.stillRefused(ctx, f.self, notes, permanent)
 	}

@@ -12,13 +12,13 @@ import (
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/nofollow"
 )
 
 // runFiles are small files beside the pid file, in which one operation leaves the state of replication for the next.
-type runFiles struct{ server *server.Server }
+type runFiles struct{ server *mysqld.Server }
 
 // drainedFile means that the server was stopped with no backlog, and how far it was. Like the pid file, it does not outlive a boot.
 func (f runFiles) drainedFile() string { return f.server.PIDFile + ".drained" }

@@ -11,13 +11,13 @@ import (
 	"path/filepath"
 	"time"
 
-	"systole/agents/internal/headway"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
+	"systole/agents/internal/startprogress"
 	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/timing"
 	"systole/agents/nofollow"
 	"systole/resources"
@@ -38,10 +38,10 @@ const (
 // startup is the state of an unfinished start. It is stored as JSON in startupFile.
 type startup struct {
 	Phase   phase
-	Timeout time.Duration   `json:"Patience"` // the start's timeout
-	Since   time.Time       // of the start, or of its last progress
-	Work    headway.Reading // the server's I/O counters at Since
-	Logged  int64           // the size of the error log before the launch
+	Timeout time.Duration         `json:"Patience"` // the start's timeout
+	Since   time.Time             // of the start, or of its last progress
+	Work    startprogress.Reading // the server's I/O counters at Since
+	Logged  int64                 // the size of the error log before the launch
 }
 
 const (
@@ -117,7 +117,7 @@ func (o *Operation) resumeStart(ctx context.Context, st startup) error {
 		return clusterFault(err)
 	}
 	timeout := timing.ShortWait
-	if server.Listens(o.server.Socket) { // it has recovered, and a login may take its time on a busy machine
+	if mysqld.Listens(o.server.Socket) { // it has recovered, and a login may take its time on a busy machine
 		timeout = timing.QueryTimeout
 	}
 	o.server.Detach = func(ctx context.Context) bool { return retry.Sleep(ctx, timeout) }
@@ -145,7 +145,7 @@ func (o *Operation) reasonToRestart(ctx context.Context) string {
 
 // lacksOptions reports whether the server lacks the options for replication, because it ran before it joined the clone.
 func (o *Operation) lacksOptions(ctx context.Context) bool {
-	if p, running := o.server.Process(); !running || server.HasOption(p, "report-host", o.op.Node) {
+	if p, running := o.server.Process(); !running || mysqld.HasOption(p, "report-host", o.op.Node) {
 		return false
 	}
 	notes, _, err := o.attrs.Notes(ctx)
@@ -184,14 +184,14 @@ func (o *Operation) tryStart(ctx context.Context, st startup) error {
 	case o.server.IsRunning() && st.Phase != phaseWaiting:
 		err = o.server.Start(ctx)
 	case st.Phase == phaseRecovering:
-		return o.server.ExitError(server.Output{Logged: st.Logged})
+		return o.server.ExitError(mysqld.Output{Logged: st.Logged})
 	default:
 		st.Since, st.Work, st.Logged = time.Now(), 0, disk.Size(o.server.ErrorLog)
 		st.Phase, err = o.launch(ctx, st.Phase)
 	}
 	refusedToCut := err != nil && st.Phase == phaseCutting && ctx.Err() == nil && !o.server.IsRunning()
 	switch {
-	case errors.Is(err, server.ErrDetached):
+	case errors.Is(err, mysqld.ErrDetached):
 		return o.awaitRecovery(ctx, st)
 	case refusedToCut:
 		o.log.Info("cannot start the server in recovery mode to discard unacknowledged transactions; starting the server normally, with its whole binary log", "reason", err)
@@ -226,13 +226,13 @@ func (o *Operation) reasonToWait(ctx context.Context, st startup) error {
 // awaitRecovery lets a server go on starting for as long as it makes progress.
 func (o *Operation) awaitRecovery(ctx context.Context, st startup) error {
 	p, _ := o.server.Process()
-	if work := headway.Read(p.PID); work.Beyond(st.Work) {
+	if work := startprogress.Read(p.PID); work.Beyond(st.Work) {
 		st.Work, st.Since = work, time.Now()
 	}
 	if time.Since(st.Since) > st.Timeout {
 		return fmt.Errorf("the server has not started, and has made no progress for %v (set by op start timeout=); see %s", st.Timeout, o.server.ErrorLog)
 	}
-	return o.postponeStart(ctx, st, fmt.Errorf("%w, and may be recovering from a crash; see %s", server.ErrDetached,
+	return o.postponeStart(ctx, st, fmt.Errorf("%w, and may be recovering from a crash; see %s", mysqld.ErrDetached,
 		o.server.ErrorLog))
 }
 

@@ -7,9 +7,9 @@ import (
 
 	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/errant"
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/session"
-	"systole/agents/mysql/internal/stray"
 	"systole/agents/mysql/internal/timing"
 )
 
@@ -70,7 +70,7 @@ func (f replicaFacts) fault() error {
 	case f.notFollowing != nil:
 		return fmt.Errorf("this replica is not following the primary (%s): %w", node, f.notFollowing)
 	case !now.Applying:
-		return fmt.Errorf("replication has stopped: %s", cmp.Or(stray.WithoutQuery(now.ApplyError), "no reason is given"))
+		return fmt.Errorf("replication has stopped: %s", cmp.Or(errant.WithoutQuery(now.ApplyError), "no reason is given"))
 	case !now.Connected:
 		return fmt.Errorf("%w %s at %s (%s)", errNoLink, node, now.Source, cmp.Or(now.FetchError, "no response"))
 	case !last.Is(f.self.Term, f.self.Nonce):

@@ -4,13 +4,13 @@ import (
 	"context"
 	"time"
 
-	"systole/agents/internal/proc"
+	"systole/agents/internal/procfs"
 	"systole/agents/internal/retry"
+	"systole/agents/mysql/internal/binlogevent"
 	"systole/agents/mysql/internal/dialect"
-	"systole/agents/mysql/internal/event"
+	"systole/agents/mysql/internal/errant"
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/session"
-	"systole/agents/mysql/internal/stray"
 	"systole/agents/mysql/internal/timing"
 	"systole/agents/nofollow"
 )
@@ -55,7 +55,7 @@ func (s sample) joining(node string, before sample) bool {
 const samplesWithNotes = 20
 
 // AwaitChange returns when a monitor is needed or ctx is done. A server that does not answer is left to the regular monitor.
-func (o *Operation) AwaitChange(ctx context.Context, p proc.Process) {
+func (o *Operation) AwaitChange(ctx context.Context, p procfs.Process) {
 	err := retry.Until(ctx, timing.SampleInterval, func(ctx context.Context) (err error) {
 		o.server.Dialect, err = o.server.Identify(ctx, p)
 		return err
@@ -102,7 +102,7 @@ func (o *Operation) sample(ctx context.Context) (s sample, err error) {
 		return s, err
 	}
 	var events string
-	var stray stray.Found
+	var stray errant.Found
 	var threads threadSet
 	replica, _ := c.IsOn(ctx, dialect.ReadOnly)
 	if replica {
@@ -110,7 +110,7 @@ func (o *Operation) sample(ctx context.Context) (s sample, err error) {
 		stray, _ = o.strays.Find(ctx, c)
 		threads, _ = o.files.replicationThreads(ctx, c)
 	} else {
-		events = event.Digest(ctx, c)
+		events = binlogevent.Digest(ctx, c)
 	}
 	confirming, err := c.IsOn(ctx, dialect.Confirms)
 	seeding, _ := o.seeder.Progress()

@@ -16,8 +16,8 @@ import (
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 	"systole/agents/nofollow"
@@ -60,24 +60,24 @@ func (s *Seeder) OfferCopy(ctx context.Context) (o Offer, err error) {
 }
 
 // runningLayout returns the running server's settings for its files. The option files may have changed since it started.
-func (s *Seeder) runningLayout(ctx context.Context) (option.Settings, error) {
+func (s *Seeder) runningLayout(ctx context.Context) (optionfile.Settings, error) {
 	names := []string{
 		pageSize, lowerCase, dataFilePath, dataHome, redoHome, undoHome, ariaHome, "tmpdir", "open-files-limit",
 	}
 	for i, name := range names {
-		names[i] = option.VariableName(name)
+		names[i] = optionfile.VariableName(name)
 	}
 	c := s.Server.Connect()
 	defer c.Close()
 	values, err := c.Show(ctx, "VARIABLES", names...)
-	set := option.Settings{}
+	set := optionfile.Settings{}
 	for name, value := range values {
 		set.Set(name, value)
 	}
 	return set, err
 }
 
-func (s *Seeder) dataFormat(set option.Settings) *Format {
+func (s *Seeder) dataFormat(set optionfile.Settings) *Format {
 	format := formatOf(set)
 	for i, file := range format.System {
 		format.System[i].Size = disk.Size(s.spacePath(set, file))
@@ -130,7 +130,7 @@ func (s *Seeder) checkEngines(ctx context.Context) error {
 }
 
 // dataSize estimates the size of a copy: tablespaces and databases, also behind links, but no logs or foreign files.
-func (s *Seeder) dataSize(set option.Settings) (total int64, err error) {
+func (s *Seeder) dataSize(set optionfile.Settings) (total int64, err error) {
 	for _, file := range s.dataFormat(set).System {
 		total += file.Size
 	}
@@ -217,7 +217,7 @@ func (s *Seeder) sendClone(ctx context.Context, w io.Writer) error {
 	if err := c.Exec(ctx, "CLONE LOCAL DATA DIRECTORY="+session.Quote(filepath.Join(dir, "data"))); err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timing.QueryTimeout)
 		defer cancel()
-		_ = c.Kill(ctx, "user = '"+server.AgentUser+"' AND info LIKE 'CLONE LOCAL%'") // it would go on without its client
+		_ = c.Kill(ctx, "user = '"+mysqld.AgentUser+"' AND info LIKE 'CLONE LOCAL%'") // it would go on without its client
 		return err
 	}
 	clone, err := nofollow.OpenRoot(filepath.Join(dir, "data"))

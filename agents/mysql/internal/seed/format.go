@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"systole/agents/mysql/internal/dialect"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 )
 
 // This file decides whether a server's settings fit a copy, and how much room the server needs beside it.
@@ -39,10 +39,10 @@ type SpaceFile struct {
 
 func (f SpaceFile) String() string { return fmt.Sprintf("%s:%dM", f.Name, f.Size>>20) }
 
-func formatOf(set option.Settings) Format {
+func formatOf(set optionfile.Settings) Format {
 	return Format{
 		PageSize:  cmp.Or(parseSize(set[pageSize]), 16<<10),
-		LowerCase: option.Normalize(set[lowerCase]) == "ON",
+		LowerCase: optionfile.Normalize(set[lowerCase]) == "ON",
 		System:    systemFiles(set),
 	}
 }
@@ -66,11 +66,11 @@ func (f Format) mismatch(data Format) (name, value string) {
 	return "", ""
 }
 
-func systemFiles(set option.Settings) []SpaceFile {
+func systemFiles(set optionfile.Settings) []SpaceFile {
 	return parseSpace(cmp.Or(set[dataFilePath], "ibdata1:12M:autoextend"))
 }
 
-func temporaryFiles(set option.Settings) []SpaceFile {
+func temporaryFiles(set optionfile.Settings) []SpaceFile {
 	return parseSpace(cmp.Or(set[tempFilePath], "ibtmp1:12M:autoextend"))
 }
 
@@ -103,7 +103,7 @@ type demand struct {
 }
 
 // redoLog returns the space for the redo log. The defaults are those of MariaDB 10.6 and MySQL 8.4.
-func redoLog(set option.Settings, d dialect.Dialect) demand {
+func redoLog(set optionfile.Settings, d dialect.Dialect) demand {
 	const fileSize, capacity = "innodb-log-file-size", "innodb-redo-log-capacity"
 	switch size := parseSize(set[fileSize]); {
 	case d == dialect.MariaDB:

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/nofollow"
 )
 
@@ -19,7 +19,7 @@ import (
 
 // Install swaps the data for the copy, if permit agrees, which it may do only for a complete copy. It always finishes
 // an interrupted swap, so call it before each launch: no server may see half of a copy. Accept or Undo must follow.
-func (s *Seeder) Install(set option.Settings, permit func() (bool, error)) error {
+func (s *Seeder) Install(set optionfile.Settings, permit func() (bool, error)) error {
 	return s.inWorkspace(func(w workspace) error {
 		if w.isSwapping() {
 			return s.resume(w, set)
@@ -107,7 +107,7 @@ func (s *Seeder) inWorkspace(work func(workspace) error) error {
 }
 
 // resume takes the remaining steps of an exchange.
-func (s *Seeder) resume(w workspace, set option.Settings) error {
+func (s *Seeder) resume(w workspace, set optionfile.Settings) error {
 	if !w.has(planFile) { // release 1.2 has begun it
 		if err := s.writePlan(w, set); err != nil {
 			return err
@@ -129,14 +129,14 @@ func (s *Seeder) resume(w workspace, set option.Settings) error {
 }
 
 // planFor plans the installation of a copy, or says why there can be none.
-func (s *Seeder) planFor(set option.Settings, copyDir string) (plan, error) {
+func (s *Seeder) planFor(set optionfile.Settings, copyDir string) (plan, error) {
 	kept, inTheWay := s.keptNames(set, copyDir)
 	incoming, err := s.incoming(set, copyDir)
 	p := plan{Time: time.Now(), Kept: kept, Outside: s.outsideFiles(set), Incoming: incoming}
 	return p, cmp.Or(s.checkPlaces(set), inTheWay, err)
 }
 
-func (s *Seeder) writePlan(w workspace, set option.Settings) error {
+func (s *Seeder) writePlan(w workspace, set optionfile.Settings) error {
 	p, err := s.planFor(set, w.path(copyReady))
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 )
 
 // This file finds out where a server's files are, and which of them are data.
@@ -32,7 +32,7 @@ var logOptions = append([]string{"log-bin", "log-bin-index", "relay-log", "relay
 func (s *Seeder) inData(path string) string { return s.Server.Logs().InData(path) }
 
 // outsideFiles lists the files that belong to the data, but are not directly in the data directory.
-func (s *Seeder) outsideFiles(set option.Settings) []string {
+func (s *Seeder) outsideFiles(set optionfile.Settings) []string {
 	files := s.Server.Logs().Outside(set)
 	for _, p := range s.places(set) {
 		files = append(files, p.pathsFor(p.dir)...)
@@ -48,11 +48,11 @@ func (s *Seeder) outsideFiles(set option.Settings) []string {
 
 // keptNames lists the entries of the data directory that a swap must leave in place. It fails if one of them contains
 // tables, there or in one of the copies.
-func (s *Seeder) keptNames(set option.Settings, copies ...string) ([]string, error) {
+func (s *Seeder) keptNames(set optionfile.Settings, copies ...string) ([]string, error) {
 	reasons := map[string]string{}
 	for path, setting := range s.machinePaths(set) {
 		if name := s.entryOf(path); name != "" {
-			reasons[name] = "is used for " + option.VariableName(setting)
+			reasons[name] = "is used for " + optionfile.VariableName(setting)
 		}
 	}
 	entries, err := os.ReadDir(s.Server.DataDir)
@@ -76,7 +76,7 @@ func (s *Seeder) keptNames(set option.Settings, copies ...string) ([]string, err
 }
 
 // machinePaths returns the paths that the server expects to find, each with a setting that names it.
-func (s *Seeder) machinePaths(set option.Settings) map[string]string {
+func (s *Seeder) machinePaths(set optionfile.Settings) map[string]string {
 	paths := map[string]string{
 		s.Server.ErrorLog: "log-error", s.Server.PIDFile: "pid-file", s.Server.Socket: "socket", s.Server.Config: "config",
 	}

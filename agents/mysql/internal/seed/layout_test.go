@@ -8,8 +8,8 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"systole/agents/mysql/internal/option"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/optionfile"
 )
 
 func seederWith(t *testing.T, names ...string) *Seeder {
@@ -20,12 +20,12 @@ func seederWith(t *testing.T, names ...string) *Seeder {
 	if err := errors.Join(os.CopyFS(dir+"/real", files), os.Symlink("real", dir+"/data")); err != nil {
 		t.Fatal(err)
 	}
-	return &Seeder{Server: &server.Server{DataDir: dir + "/data", ErrorLog: dir + "/real/log/error", User: "nobody"}}
+	return &Seeder{Server: &mysqld.Server{DataDir: dir + "/data", ErrorLog: dir + "/real/log/error", User: "nobody"}}
 }
 
 func TestMachineFilesStay(t *testing.T) {
 	s := seederWith(t, "log/error", "ssl/key", "secret", "tmp/#sql1.frm", "logs/b.000001", "keyring", "keyrings/t.frm")
-	got, err := s.keptNames(option.Settings{
+	got, err := s.keptNames(optionfile.Settings{
 		"ssl-key": "ssl/key", "file-key-management-filekey": "FILE:secret", "tmpdir": "/tmp:tmp", "log-bin": "logs/b",
 		"relay-log": "relay", "secure-file-priv": s.Server.DataDir,
 	})
@@ -54,12 +54,12 @@ func TestSizeFollowsLinksAndOmitsLogs(t *testing.T) {
 }
 
 func TestSystemTablespaceMustFit(t *testing.T) {
-	data := formatOf(option.Settings{dataFilePath: "ibdata1:76M", pageSize: "16384"})
+	data := formatOf(optionfile.Settings{dataFilePath: "ibdata1:76M", pageSize: "16384"})
 	for value, fits := range map[string]bool{
 		"": true, "ibdata1:76m": true, "ibdata1:10M:autoextend:max:1G": true,
 		"ibdata1:12M": false, "ibdata1:1G:autoextend": false, "other:76M": false, "ibdata1:76M;ibdata2:1M": false,
 	} {
-		if name, _ := formatOf(option.Settings{dataFilePath: value, pageSize: "16k"}).mismatch(data); (name == "") != fits {
+		if name, _ := formatOf(optionfile.Settings{dataFilePath: value, pageSize: "16k"}).mismatch(data); (name == "") != fits {
 			t.Errorf("%q: the misfit is %q", value, name)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/nofollow"
 )
 
@@ -34,7 +34,7 @@ const maxCrossMountBytes = 1 << 30
 type place struct{ option, dir, pattern string }
 
 // places returns the configured places, except for those that are the data directory.
-func (s *Seeder) places(set option.Settings) (found []place) {
+func (s *Seeder) places(set optionfile.Settings) (found []place) {
 	all := []place{
 		{redoHome, set[redoHome], "ib_logfile[0-9]*"},
 		{undoHome, set[undoHome], "undo[0-9][0-9][0-9]"},
@@ -55,7 +55,7 @@ func (s *Seeder) places(set option.Settings) (found []place) {
 	return found
 }
 
-func (s *Seeder) spacePath(set option.Settings, file SpaceFile) string {
+func (s *Seeder) spacePath(set optionfile.Settings, file SpaceFile) string {
 	return s.inData(filepath.Join(set[dataHome], file.Name))
 }
 
@@ -70,11 +70,11 @@ func (p place) pathsFor(dir string) (paths []string) {
 
 func (s *Seeder) refusePlace(p place, why string) error {
 	return fmt.Errorf("%s on %s names %s, %s; change that, or restore a backup of the primary by hand",
-		option.VariableName(p.option), s.Node, p.dir, why)
+		optionfile.VariableName(p.option), s.Node, p.dir, why)
 }
 
 // checkPlaces refuses the places that no copy can be taken from or to.
-func (s *Seeder) checkPlaces(set option.Settings) error {
+func (s *Seeder) checkPlaces(set optionfile.Settings) error {
 	owner, err := s.Server.Owner()
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func (s *Seeder) checkPlaces(set option.Settings) error {
 }
 
 // incoming returns the destinations of the copy's files outside the data directory. It fails if they lack the space.
-func (s *Seeder) incoming(set option.Settings, copyDir string) (all []string, err error) {
+func (s *Seeder) incoming(set optionfile.Settings, copyDir string) (all []string, err error) {
 	var carried int64
 	for _, p := range s.places(set) {
 		paths := p.pathsFor(copyDir)

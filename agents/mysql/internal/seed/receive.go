@@ -17,9 +17,9 @@ import (
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
-	"systole/agents/mysql/internal/rpc"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/optionfile"
+	"systole/agents/mysql/internal/peerapi"
 	"systole/agents/nofollow"
 	"systole/agents/process"
 )
@@ -65,7 +65,7 @@ func (s *Seeder) fetchCopy(ctx context.Context, from string, report reporter) er
 	return w.rename(name, copyReady)
 }
 
-func (s *Seeder) acceptOffer(ctx context.Context, from string, set option.Settings) (o Offer, err error) {
+func (s *Seeder) acceptOffer(ctx context.Context, from string, set optionfile.Settings) (o Offer, err error) {
 	if _, err := s.keptNames(set); err != nil {
 		return o, err
 	}
@@ -73,7 +73,7 @@ func (s *Seeder) acceptOffer(ctx context.Context, from string, set option.Settin
 	if err != nil {
 		return o, err
 	}
-	if o, err = rpc.Ask[Offer](ctx, s.Daemons, from, rpc.Request{Task: rpc.TaskOffer}); err != nil {
+	if o, err = peerapi.Ask[Offer](ctx, s.Daemons, from, peerapi.Request{Task: peerapi.TaskOffer}); err != nil {
 		return o, err
 	}
 	if o.Series != series {
@@ -82,7 +82,7 @@ func (s *Seeder) acceptOffer(ctx context.Context, from string, set option.Settin
 	if o.Format != nil {
 		if name, value := formatOf(set).mismatch(*o.Format); name != "" {
 			return o, fmt.Errorf("%s on %s does not fit the data on %s, which has %s: set it as on %[3]s",
-				option.VariableName(name), s.Node, from, value)
+				optionfile.VariableName(name), s.Node, from, value)
 		}
 	}
 	return o, s.checkRoom(set, o.Size)
@@ -90,7 +90,7 @@ func (s *Seeder) acceptOffer(ctx context.Context, from string, set option.Settin
 
 // checkRoom checks the free space for a copy and for the files that a server creates beside it. It counts the space of
 // the old temporary files as free, since the stop removes them.
-func (s *Seeder) checkRoom(set option.Settings, size int64) (err error) {
+func (s *Seeder) checkRoom(set optionfile.Settings, size int64) (err error) {
 	var beside []demand
 	add := func(dir string, d demand) {
 		switch {
@@ -110,7 +110,7 @@ func (s *Seeder) checkRoom(set option.Settings, size int64) (err error) {
 }
 
 func (s *Seeder) download(ctx context.Context, from, dir string, owner disk.Owner, report reporter) error {
-	stream, err := s.Daemons.Stream(ctx, from, rpc.Request{Task: rpc.TaskCopy})
+	stream, err := s.Daemons.Stream(ctx, from, peerapi.Request{Task: peerapi.TaskCopy})
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func readCopy(stream io.Reader, unpack func(io.Reader) error) error {
 	if err != nil {
 		return fmt.Errorf(broken, err)
 	}
-	failure, err := io.ReadAll(io.LimitReader(outcome, server.MaxTail))
+	failure, err := io.ReadAll(io.LimitReader(outcome, mysqld.MaxTail))
 	switch {
 	case err != nil:
 		return fmt.Errorf(broken, err)

@@ -11,8 +11,8 @@ import (
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
-	"systole/agents/mysql/internal/rpc"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/peerapi"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/nofollow"
 )
@@ -25,11 +25,11 @@ type Seeder struct {
 	// Resource is the key of this instance's job.
 	Resource string
 	// Server has the data that is copied or replaced. It is never started or stopped here.
-	Server *server.Server
+	Server *mysqld.Server
 	// Jobs outlive the operation. They are nil outside a daemon, where a copy can be installed but not begun.
 	Jobs *Jobs
 	// Daemons sends requests to the agent on the primary's node.
-	Daemons rpc.Client
+	Daemons peerapi.Client
 	Log     *slog.Logger
 }
 

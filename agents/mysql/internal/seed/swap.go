@@ -13,7 +13,7 @@ import (
 
 	"systole/agents/mysql/internal/binlog"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/nofollow"
 )
 
@@ -36,7 +36,7 @@ type plan struct {
 // MySQL's server UUID.
 func (p plan) keeps(name string) bool {
 	isSetting := slices.Contains([]string{".cnf", ".my", ".pem", ".crt", ".key", ".flag"}, filepath.Ext(name))
-	isFixture := name == "lost+found" || name == option.HiddenDir
+	isFixture := name == "lost+found" || name == optionfile.HiddenDir
 	return isSetting && name != "auto.cnf" || isFixture || slices.Contains(p.Kept, name)
 }
 

@@ -12,8 +12,8 @@ import (
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/process"
 )
 
@@ -25,7 +25,7 @@ const backupTool, streamTool = "mariadb-backup", "mbstream"
 var releaseFiles = []string{"mariadb_upgrade_info", "mysql_upgrade_info"}
 
 // copyable returns the server's kind and release series, or why it can neither give nor take a copy.
-func (s *Seeder) copyable(ctx context.Context, set option.Settings) (series string, err error) {
+func (s *Seeder) copyable(ctx context.Context, set optionfile.Settings) (series string, err error) {
 	if err := s.checkPlaces(set); err != nil {
 		return "", err
 	}
@@ -41,7 +41,7 @@ func (s *Seeder) needRoom(dir string, size int64, more ...demand) error {
 	need, parts := size+size/10+32<<20, ""
 	for _, d := range more {
 		need += d.bytes
-		parts += fmt.Sprintf("; %s takes %s", option.VariableName(d.option), mebibytes(d.bytes))
+		parts += fmt.Sprintf("; %s takes %s", optionfile.VariableName(d.option), mebibytes(d.bytes))
 	}
 	if free, known := disk.Free(dir); known && free < need {
 		return fmt.Errorf("the copy needs %s in %s on %s, but only %s are free%s",
@@ -62,7 +62,7 @@ func (s *Seeder) runTool(ctx context.Context, name string, c process.Command) er
 	if c.User, err = s.Server.Credential(); err != nil {
 		return err
 	}
-	c.Path, c.Env, c.Abrupt = s.tool(name), slices.Concat(server.Environment, c.Env), true
+	c.Path, c.Env, c.Abrupt = s.tool(name), slices.Concat(mysqld.Environment, c.Env), true
 	exit, err := process.Run(ctx, c)
 	switch {
 	case err != nil, exit.Code == 0:

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/nofollow"
 )
 
@@ -44,7 +44,7 @@ func (s *Seeder) workspace() (workspace, error) {
 	}
 	base, w := filepath.Dir(data), workspace{data: filepath.Base(data), prefix: filepath.Base(data) + "."}
 	if isMountPoint(data) {
-		base, w.data, w.prefix = data, ".", option.HiddenDir+"/"
+		base, w.data, w.prefix = data, ".", optionfile.HiddenDir+"/"
 	}
 	w.Root, err = nofollow.OpenRoot(base)
 	return w, err

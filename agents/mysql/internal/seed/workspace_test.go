@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/mysqld"
 )
 
 func TestSwapResumes(t *testing.T) {
@@ -36,7 +36,7 @@ func TestSwapResumes(t *testing.T) {
 		if err := os.CopyFS(base, files); err != nil {
 			t.Fatal(err)
 		}
-		w, err := (&Seeder{Server: &server.Server{DataDir: filepath.Join(base, "d")}}).workspace()
+		w, err := (&Seeder{Server: &mysqld.Server{DataDir: filepath.Join(base, "d")}}).workspace()
 		if err != nil {
 			t.Fatal(err)
 		}

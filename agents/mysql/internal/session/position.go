@@ -8,7 +8,7 @@ import (
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/timing"
 )
 
@@ -39,7 +39,7 @@ func (c *Session) Instance(ctx context.Context, node string) (lineage.Instance, 
 	if err != nil {
 		return i, err
 	}
-	i.ReadOnly = option.IsOn(first[0]["ro"])
+	i.ReadOnly = optionfile.IsOn(first[0]["ro"])
 	if i.Applied, err = gtid.ParseUnion(first[0]["logged"], first[0]["applied"]); err != nil {
 		return i, fmt.Errorf("%s: %w", node, err)
 	}

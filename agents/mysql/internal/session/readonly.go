@@ -9,7 +9,7 @@ import (
 
 	"systole/agents/internal/retry"
 	"systole/agents/mysql/internal/dialect"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/timing"
 )
 
@@ -21,7 +21,7 @@ func (c *Session) WhileAdmitted(ctx context.Context, write func() error) error {
 	if err != nil {
 		return err
 	}
-	if !option.IsOn(sealed) {
+	if !optionfile.IsOn(sealed) {
 		return write()
 	}
 	if err := c.Exec(ctx, dialect.Unseal[c.Dialect]); err != nil {
@@ -53,7 +53,7 @@ func (c *Session) RefuseWrites(ctx context.Context) error {
 // AdmitAgent lets this agent write its tables on a server that is read-only.
 func (c *Session) AdmitAgent(ctx context.Context) error {
 	sealed, err := c.Value(ctx, dialect.AskSealed[c.Dialect])
-	if err != nil || !option.IsOn(sealed) {
+	if err != nil || !optionfile.IsOn(sealed) {
 		return err
 	}
 	return c.Exec(ctx, dialect.Unseal[c.Dialect])

@@ -9,7 +9,7 @@ import (
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/timing"
 )
 
@@ -97,7 +97,7 @@ func (c *Session) Replication(ctx context.Context) (r Replication, err error) {
 		Denied: s["Last_IO_Errno"] == "1045", ApplyErrno: s["Last_SQL_Errno"],
 	}
 	r.Keeps = r.Fetching || r.Applying || dialect.Traits[d].KeepsBacklog
-	columns := option.Settings{}
+	columns := optionfile.Settings{}
 	for column, value := range s {
 		columns.Set(column, value)
 	}
@@ -108,10 +108,10 @@ func (c *Session) Replication(ctx context.Context) (r Replication, err error) {
 }
 
 // Variables returns the present values of the options that must always hold.
-func (c *Session) Variables(ctx context.Context) (option.Settings, error) {
+func (c *Session) Variables(ctx context.Context) (optionfile.Settings, error) {
 	var columns []string
-	for _, o := range option.Required[c.Dialect] {
-		if o.Holds == option.Always {
+	for _, o := range optionfile.Required[c.Dialect] {
+		if o.Holds == optionfile.Always {
 			columns = append(columns, "@@global."+strings.ReplaceAll(o.Name, "-", "_")+" AS "+Identifier(o.Name))
 		}
 	}

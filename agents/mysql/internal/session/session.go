@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/mysql/internal/dialect"
-	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/timing"
 )
 
@@ -215,7 +215,7 @@ func IsDenied(err error) bool { return HasCode(err, 1045, 1698, 1524, 1820, 1862
 // IsOn reads a global boolean variable.
 func (c *Session) IsOn(ctx context.Context, variable dialect.Phrase) (bool, error) {
 	value, err := c.Value(ctx, "SELECT @@global."+variable[c.Dialect])
-	return err == nil && option.IsOn(value), err
+	return err == nil && optionfile.IsOn(value), err
 }
 
 // SetSwitch sets a global boolean variable.

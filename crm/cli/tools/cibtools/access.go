@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"systole/crm/acl"
+	"systole/crm/admin/source"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 	"systole/crm/view/display"
 )
@@ -22,7 +22,7 @@ var accessMarks = map[string]struct{ line, colour string }{
 }
 
 // showAccess implements cibadmin --show-access: it prints the CIB or a section, marked with one user's permissions.
-func (a *admin) showAccess(r *call.Call) error {
+func (a *admin) showAccess(r *cmdline.Call) error {
 	coloured := a.access == "color" || a.access == "auto" && r.Terminal
 	name := cmp.Or(a.user, r.Getenv("CIB_user"))
 	switch {

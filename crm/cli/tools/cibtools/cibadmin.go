@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 	"systole/crm/options"
 )
@@ -37,7 +37,7 @@ const (
 	withAll  = withData + " scope xpath"
 )
 
-var adminCommands = []call.Command{
+var adminCommands = []cmdline.Command{
 	{
 		Name: "query", Short: "Q", Help: "print the CIB, one section, or the matches of an XPath",
 		Takes: "scope xpath node-path no-children show-access", ReadOnly: true,
@@ -58,7 +58,7 @@ var adminCommands = []call.Command{
 }
 
 // Cibadmin is the program cibadmin, which queries and changes the CIB as XML.
-var Cibadmin = call.Tool{
+var Cibadmin = cmdline.Tool{
 	Name:  "cibadmin",
 	About: "query and change the CIB as XML",
 	Notes: "\nExamples:\n  cibadmin --query --scope resources\n  cibadmin --modify --allow-create --scope crm_config --xml-file options.xml\n" +
@@ -71,7 +71,7 @@ var Cibadmin = call.Tool{
 	GlobalOptions: "force timeout user sync-call local node no-bcast",
 	Exclusive:     []string{withData, "xpath show-access"},
 	Narrowing:     "xpath",
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		var a admin
 		fs.BoolVarP(&a.force, "force", "f", false, "allow potentially dangerous operations")
 		fs.IntVarP(&a.timeout, "timeout", "t", 30, "seconds to wait for an answer")
@@ -89,16 +89,16 @@ var Cibadmin = call.Tool{
 		fs.StringVarP(&a.access, "show-access", "S", "", "with --query and --user: mark the parts that the user may read or write, using `text` or color")
 		fs.Lookup("show-access").NoOptDefVal = "auto"
 		fs.StringP("node", "N", "", "ignored; all nodes have the same CIB")
-		call.Alias(fs, "host", "h", "node")
+		cmdline.Alias(fs, "host", "h", "node")
 		fs.BoolP("no-bcast", "b", false, "ignored; a change always reaches all nodes")
-		call.Hide(fs, "features", "no-bcast")
+		cmdline.Hide(fs, "features", "no-bcast")
 		fs.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 			if name == "obj_type" {
 				name = "scope"
 			}
 			return pflag.NormalizedName(name)
 		})
-		return func(r *call.Call, args []string) error {
+		return func(r *cmdline.Call, args []string) error {
 			a.data.hasText = fs.Changed("xml-text")
 			fs.Visit(func(f *pflag.Flag) { // in the order of the command line
 				a.scopeLast = f.Name == "scope" || a.scopeLast && f.Name != "xpath"
@@ -114,20 +114,20 @@ var changes = map[string]cib.OpKind{
 	"patch": cib.OpPatch, "replace": cib.OpReplace, "delete": cib.OpDelete, "delete-all": cib.OpDeleteAll,
 }
 
-func (a *admin) run(r *call.Call, args []string) error {
+func (a *admin) run(r *cmdline.Call, args []string) error {
 	command := r.Command
 	switch {
 	case command == "":
 		return exit.Errorf(exit.Usage, "specify a command, such as --query; --help lists the commands")
 	case len(args) > 1:
-		return call.ExtraArgError(r.Tool, args[1])
+		return cmdline.ExtraArgError(r.Tool, args[1])
 	case a.paths && a.xpath == "":
 		r.Ignore("--node-path, which applies only to --xpath")
 		a.paths = false
 	case strings.HasPrefix(command, "delete") && a.xpath != "" && a.data.given():
 		return exit.Errorf(exit.Usage, "both an XPath and XML were given, so nothing was deleted; specify either the XPath or the XML, not both")
 	case slices.Contains([]string{"erase", "delete-all", "upgrade"}, command) && !a.force:
-		return call.PlainError(exit.Unsafe, "this command can have far-reaching effects: repeat it with --force to confirm")
+		return cmdline.PlainError(exit.Unsafe, "this command can have far-reaching effects: repeat it with --force to confirm")
 	}
 	ctx, cancel := context.WithTimeout(r.Ctx, time.Duration(max(a.timeout, 1))*time.Second)
 	defer cancel()
@@ -153,7 +153,7 @@ func (a *admin) run(r *call.Call, args []string) error {
 	return a.change(ctx, r, changes[command])
 }
 
-func (a *admin) query(ctx context.Context, r *call.Call) error {
+func (a *admin) query(ctx context.Context, r *cmdline.Call) error {
 	if a.access != "" {
 		return a.showAccess(r)
 	}
@@ -192,7 +192,7 @@ func (a *admin) trimmed(e *cib.Element) *cib.Element {
 	return e
 }
 
-func (a *admin) find(src *source.Source, r *call.Call, c *cib.CIB) error {
+func (a *admin) find(src *source.Source, r *cmdline.Call, c *cib.CIB) error {
 	x, err := cib.CompileXPath(a.xpath)
 	if err != nil {
 		return a.callError(src, "query", exit.With(exit.NoSuch, err))
@@ -202,7 +202,7 @@ func (a *admin) find(src *source.Source, r *call.Call, c *cib.CIB) error {
 	case err != nil:
 		return a.callError(src, "query", exit.With(exit.NoSuch, err))
 	case len(found) == 0:
-		return a.callError(src, "query", call.ExitSilently(exit.NoSuch))
+		return a.callError(src, "query", cmdline.ExitSilently(exit.NoSuch))
 	case a.paths:
 		for _, p := range found {
 			r.Println(p.IDPath(c.Root()))
@@ -219,7 +219,7 @@ func (a *admin) find(src *source.Source, r *call.Call, c *cib.CIB) error {
 	return nil
 }
 
-func (a *admin) change(ctx context.Context, r *call.Call, kind cib.OpKind) error {
+func (a *admin) change(ctx context.Context, r *cmdline.Call, kind cib.OpKind) error {
 	src := source.Open(r.Getenv).As(a.user)
 	if !knownScope(a.scope) {
 		return a.callError(src, string(kind), exit.Errorf(exit.NoSuch, "there is no section %q; valid sections are %s", a.scope, strings.Join(cib.Sections(), ", ")))
@@ -242,7 +242,7 @@ func (a *admin) change(ctx context.Context, r *call.Call, kind cib.OpKind) error
 		case err != nil && a.data.hasText:
 			return a.callError(src, string(kind), exit.With(exit.NoSuch, err))
 		case err != nil:
-			return call.PlainError(exit.Config, "%s cannot be read as XML: %v", a.data.name(), err)
+			return cmdline.PlainError(exit.Config, "%s cannot be read as XML: %v", a.data.name(), err)
 		}
 		if data.Name() == "cib" {
 			upgrade := cib.Present
@@ -321,7 +321,7 @@ func write(ctx context.Context, src *source.Source, op cib.Op) (output string, e
 }
 
 // printUpgradeNotes prints what an upgrade dropped and, with -V, what it changed.
-func printUpgradeNotes(r *call.Call, notes cib.Notes) {
+func printUpgradeNotes(r *cmdline.Call, notes cib.Notes) {
 	for _, n := range notes.Lost {
 		fmt.Fprintf(r.Err, "%s: not kept: %s\n", r.Tool, n)
 	}
@@ -340,25 +340,25 @@ func (a *admin) callError(src *source.Source, request string, err error) error {
 		return err
 	}
 	if code == exit.Disconnect {
-		return call.PlainError(code, textNoCluster+"\n%s", err)
+		return cmdline.PlainError(code, textNoCluster+"\n%s", err)
 	}
 	name := "Call"
 	if src.Live() {
 		name = "Call cib_" + request
 	}
 	if why := err.Error(); why != "" {
-		return call.PlainError(code, "%s failed: %s\n%s", name, text, why)
+		return cmdline.PlainError(code, "%s failed: %s\n%s", name, text, why)
 	}
-	return call.PlainError(code, "%s failed: %s", name, text)
+	return cmdline.PlainError(code, "%s failed: %s", name, text)
 }
 
-func (a *admin) digest(r *call.Call, versioned bool) error {
+func (a *admin) digest(r *cmdline.Call, versioned bool) error {
 	if !a.data.given() {
-		return call.PlainError(exit.Usage, "provide the XML with -X, -x or -p")
+		return cmdline.PlainError(exit.Usage, "provide the XML with -X, -x or -p")
 	}
 	e, err := a.data.parse(r)
 	if err != nil {
-		return call.PlainError(exit.Config, "%s cannot be read as XML: %v", a.data.name(), err)
+		return cmdline.PlainError(exit.Config, "%s cannot be read as XML: %v", a.data.name(), err)
 	}
 	r.Println(Digest(e, versioned))
 	return nil

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/cib"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 )
 
@@ -16,7 +16,7 @@ type differ struct {
 
 // CrmDiff is the program crm_diff. It prints the difference of two documents as a patch (exit status 1), or applies a
 // patch.
-var CrmDiff = call.Tool{
+var CrmDiff = cmdline.Tool{
 	Name:      "crm_diff",
 	About:     "compare two configurations, or apply a patch",
 	Notes:     "\nExample:\n  crm_diff --original old.xml --new new.xml > patch.xml\n  crm_diff --original old.xml --patch patch.xml\n",
@@ -24,7 +24,7 @@ var CrmDiff = call.Tool{
 	TextOnly:  true,
 	Exclusive: []string{"original-string original", "patch new-string new"},
 	ReadOnly:  true,
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		var d differ
 		fs.StringVarP(&d.original.file, "original", "o", "", "file with the original XML, or - for standard input")
 		fs.StringVarP(&d.original.text, "original-string", "O", "", "the original XML, as a string")
@@ -34,8 +34,8 @@ var CrmDiff = call.Tool{
 		fs.BoolVarP(&d.asCIB, "cib", "c", false, "include versions and the digest in the comparison")
 		fs.BoolVarP(&d.noVersion, "no-version", "u", false, "leave versions out of the comparison and the patch")
 		stdin := fs.BoolP("stdin", "s", false, "ignored; use - as a file name")
-		call.Hide(fs, "stdin")
-		return func(r *call.Call, _ []string) error {
+		cmdline.Hide(fs, "stdin")
+		return func(r *cmdline.Call, _ []string) error {
 			if *stdin {
 				r.Ignore("--stdin; use - as a file name to read standard input")
 			}
@@ -45,9 +45,9 @@ var CrmDiff = call.Tool{
 	},
 }.Run
 
-func (d *differ) run(r *call.Call) error {
+func (d *differ) run(r *cmdline.Call) error {
 	if d.asCIB && d.noVersion {
-		return call.PlainError(exit.Usage, "error: -u/--no-version incompatible with -c/--cib")
+		return cmdline.PlainError(exit.Usage, "error: -u/--no-version incompatible with -c/--cib")
 	}
 	original, err := d.read(r, d.original, "first")
 	if err != nil {
@@ -72,7 +72,7 @@ func (d *differ) run(r *call.Call) error {
 		out = out.With("digest", Digest(changed, true))
 	}
 	printXML(r.Out, out)
-	return call.ExitSilently(exit.Error)
+	return cmdline.ExitSilently(exit.Error)
 }
 
 // versioned returns e. With --no-version, it first copies the version and writer attributes of original into e.
@@ -90,18 +90,18 @@ func (d *differ) versioned(e, original *cib.Element) *cib.Element {
 	return e
 }
 
-func (d *differ) read(r *call.Call, doc document, which string) (*cib.Element, error) {
+func (d *differ) read(r *cmdline.Call, doc document, which string) (*cib.Element, error) {
 	if !doc.given() {
-		return nil, call.PlainError(exit.DataErr, "the %s document is missing: specify the first document with --original, and the second with --new or --patch", which)
+		return nil, cmdline.PlainError(exit.DataErr, "the %s document is missing: specify the first document with --original, and the second with --new or --patch", which)
 	}
 	e, err := doc.parse(r)
 	if err != nil {
-		return nil, call.PlainError(exit.DataErr, "the %s document, %s, cannot be read: %v", which, doc.name(), err)
+		return nil, cmdline.PlainError(exit.DataErr, "the %s document, %s, cannot be read: %v", which, doc.name(), err)
 	}
 	return e, nil
 }
 
-func (d *differ) apply(r *call.Call, original *cib.Element) error {
+func (d *differ) apply(r *cmdline.Call, original *cib.Element) error {
 	diff, err := d.read(r, d.patch, "second")
 	if err != nil {
 		return err

@@ -7,9 +7,9 @@ package cibtools
 import (
 	"io"
 
+	"systole/crm/admin/source"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 )
 
 // document is an XML input of a tool: a text from the command line, a file, or standard input.
@@ -21,7 +21,7 @@ type document struct {
 
 func (d document) given() bool { return d.hasText || d.file != "" || d.pipe }
 
-func (d document) parse(r *call.Call) (*cib.Element, error) {
+func (d document) parse(r *cmdline.Call) (*cib.Element, error) {
 	doc, err := d.read(r)
 	if err != nil {
 		return nil, err
@@ -29,7 +29,7 @@ func (d document) parse(r *call.Call) (*cib.Element, error) {
 	return cib.Parse(doc)
 }
 
-func (d document) read(r *call.Call) ([]byte, error) {
+func (d document) read(r *cmdline.Call) ([]byte, error) {
 	switch {
 	case d.hasText:
 		return []byte(d.text), nil

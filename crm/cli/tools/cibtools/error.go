@@ -9,12 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/crm/cib"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 )
 
 // CrmError is the program crm_error, which prints the names and texts of exit statuses and errno values.
-var CrmError = call.Tool{
+var CrmError = cmdline.Tool{
 	Name:      "crm_error",
 	About:     "explain an exit status or error code",
 	Notes:     "\nExample:\n  crm_error --exit 105\n",
@@ -22,18 +22,18 @@ var CrmError = call.Tool{
 	TakesArgs: true,
 	Exclusive: []string{"exit rc"},
 	ReadOnly:  true,
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		names := fs.BoolP("name", "n", false, "print the symbolic name too")
 		list := fs.BoolP("list", "l", false, "list all known codes")
 		statuses := fs.BoolP("exit", "X", false, "treat the numbers as exit statuses, not system errors")
 		fs.BoolP("rc", "r", false, "treat the numbers as system error (errno) codes; this is the default")
-		return func(r *call.Call, args []string) error {
+		return func(r *cmdline.Call, args []string) error {
 			explain := errno
 			if *statuses {
 				explain = exitStatus
 			}
 			if *list && len(args) > 0 {
-				r.Ignore(call.Unexpected(args[0]))
+				r.Ignore(cmdline.Unexpected(args[0]))
 				args = nil
 			}
 			if len(args) == 0 {
@@ -61,7 +61,7 @@ var CrmError = call.Tool{
 	},
 }.Run
 
-func printCode(r *call.Call, n int, name, text string, names, listed bool) {
+func printCode(r *cmdline.Call, n int, name, text string, names, listed bool) {
 	switch {
 	case r.XML != nil:
 		e := cib.New("result-code", "code", strconv.Itoa(n))

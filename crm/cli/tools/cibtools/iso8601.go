@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 	"systole/crm/isotime"
 )
@@ -42,7 +42,7 @@ func (f timeForm) format(t time.Time) string {
 }
 
 // ISO8601 is the program iso8601, which parses and prints dates, periods and durations.
-var ISO8601 = call.Tool{
+var ISO8601 = cmdline.Tool{
 	Name:      "iso8601",
 	About:     "parse and print ISO 8601 dates",
 	Notes:     "\nExample:\n  iso8601 --date '2024-01-31 12:00:00 +01:00' --duration P1M\n",
@@ -50,7 +50,7 @@ var ISO8601 = call.Tool{
 	TextOnly:  true,
 	Exclusive: []string{"now date", "epoch seconds ordinal week"},
 	ReadOnly:  true,
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		var f timeForm
 		now := fs.BoolP("now", "n", false, "print the current time")
 		date := fs.StringP("date", "d", "", "parse a date and time")
@@ -62,7 +62,7 @@ var ISO8601 = call.Tool{
 		fs.BoolVarP(&f.local, "local", "L", false, "print the time in its original time zone")
 		fs.BoolVarP(&f.ordinal, "ordinal", "O", false, "print the day of the year")
 		fs.BoolVarP(&f.week, "week", "W", false, "print week and weekday")
-		return func(r *call.Call, _ []string) error {
+		return func(r *cmdline.Call, _ []string) error {
 			present := time.Now()
 			at, result := time.Time{}, ""
 			switch {
@@ -97,7 +97,7 @@ var ISO8601 = call.Tool{
 				r.Printf("Period: %s to %s\n", f.format(p.Start), f.format(p.End))
 			}
 			if fs.Changed("expected") && result != *expected {
-				return call.ExitSilently(exit.Error)
+				return cmdline.ExitSilently(exit.Error)
 			}
 			return nil
 		}

@@ -8,28 +8,28 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/source"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 	"systole/crm/isotime"
 	"systole/crm/rules"
 )
 
 // CrmRule is the program crm_rule, which checks whether a date-based rule is in effect at a given time.
-var CrmRule = call.Tool{
+var CrmRule = cmdline.Tool{
 	Name:     "crm_rule",
 	About:    "check whether a rule is in effect",
 	Notes:    "\nExample:\n  crm_rule --check --rule nightly --date '2024-01-31 23:00:00'\n",
 	OnCIB:    true,
 	ReadOnly: true,
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		var d document
 		check := fs.BoolP("check", "c", false, "check whether the rules are in effect")
 		fs.StringVarP(&d.text, "xml-text", "X", "", "the CIB as XML, or - for standard input")
 		date := fs.StringP("date", "d", "", "time at which to evaluate the rules (default: now)")
 		ids := fs.StringArrayP("rule", "r", nil, "id of a rule; may be given more than once")
-		return func(r *call.Call, _ []string) error {
+		return func(r *cmdline.Call, _ []string) error {
 			switch {
 			case !*check:
 				return exit.Errorf(exit.Usage, "specify a command: --check")
@@ -54,7 +54,7 @@ var CrmRule = call.Tool{
 	},
 }.Run
 
-func ruleSource(r *call.Call, d document) (*cib.Element, error) {
+func ruleSource(r *cmdline.Call, d document) (*cib.Element, error) {
 	if !d.given() {
 		c, err := source.Open(r.Getenv).Read(r.Ctx)
 		if err != nil {
@@ -70,7 +70,7 @@ func ruleSource(r *call.Call, d document) (*cib.Element, error) {
 }
 
 // checkRules answers for each rule; the status is that of the last.
-func checkRules(r *call.Call, root *cib.Element, ids []string, now time.Time) error {
+func checkRules(r *cmdline.Call, root *cib.Element, ids []string, now time.Time) error {
 	var last exit.Code
 	var failures []error
 	for _, id := range ids {
@@ -86,9 +86,9 @@ func checkRules(r *call.Call, root *cib.Element, ids []string, now time.Time) er
 		}
 	}
 	if len(failures) > 0 {
-		return call.PlainError(last, "%s", errors.Join(failures...))
+		return cmdline.PlainError(last, "%s", errors.Join(failures...))
 	}
-	return call.ExitSilently(last)
+	return cmdline.ExitSilently(last)
 }
 
 // checkRule evaluates the single date expression of a rule. Other expressions would need a node or a resource, and a

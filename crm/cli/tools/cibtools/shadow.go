@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/source"
 	"systole/crm/cib"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 )
 
@@ -27,13 +27,13 @@ type shadow struct {
 }
 
 // CrmShadow is the program crm_shadow, which manages shadow CIBs: copies in files, on which changes can be tried.
-var CrmShadow = call.Tool{
+var CrmShadow = cmdline.Tool{
 	Name:     "crm_shadow",
 	About:    "try changes on a copy of the configuration",
 	Notes:    "\nExamples:\n  crm_shadow --create trial\n  crm_shadow --diff\n  crm_shadow --commit trial --force\n",
 	OnCIB:    true,
 	TextOnly: true,
-	Commands: []call.Command{
+	Commands: []cmdline.Command{
 		{Name: "which", Short: "w", Help: "print the name of the active shadow", ReadOnly: true},
 		{Name: "display", Short: "p", Help: "print the active shadow", ReadOnly: true},
 		{Name: "edit", Short: "E", Help: "edit the active shadow with $EDITOR"},
@@ -48,26 +48,26 @@ var CrmShadow = call.Tool{
 	},
 	OneCommand:    true,
 	GlobalOptions: "force batch",
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		var s shadow
 		fs.BoolVarP(&s.force, "force", "f", false, "allow potentially dangerous operations")
 		fs.BoolVarP(&s.batch, "batch", "b", false, "do not start a shell")
 		fs.BoolVarP(&s.all, "all", "a", false, "with --commit: commit the status section too")
 		fs.StringVarP(&s.schema, "validate-with", "v", "", "schema of an empty shadow")
-		return func(r *call.Call, _ []string) error {
+		return func(r *cmdline.Call, _ []string) error {
 			s.command, s.name, s.environment = r.Command, r.Value, r.Getenv
 			return s.run(r)
 		}
 	},
 }.Run
 
-func (s *shadow) run(r *call.Call) error {
+func (s *shadow) run(r *cmdline.Call) error {
 	switch s.command {
 	case "":
 		return exit.Errorf(exit.Usage, "specify a command, such as --create NAME; --help lists the commands")
 	case "which", "display", "edit", "diff", "file":
 		if s.name = s.environment("CIB_shadow"); s.name == "" {
-			return call.PlainError(exit.NoSuch, "no shadow is in use: CIB_shadow is not set")
+			return cmdline.PlainError(exit.NoSuch, "no shadow is in use: CIB_shadow is not set")
 		}
 		return s.query(r)
 	}
@@ -92,12 +92,12 @@ func (s *shadow) cluster() *source.Source {
 func (s *shadow) read() (*cib.CIB, error) {
 	doc, err := source.ReadFile(s.path())
 	if err != nil {
-		return nil, call.PlainError(exit.NoSuch, "shadow %s cannot be read: %v", s.name, err)
+		return nil, cmdline.PlainError(exit.NoSuch, "shadow %s cannot be read: %v", s.name, err)
 	}
 	return cib.ParseCIB(doc)
 }
 
-func (s *shadow) query(r *call.Call) error {
+func (s *shadow) query(r *cmdline.Call) error {
 	switch s.command {
 	case "which":
 		r.Println(s.name)
@@ -117,7 +117,7 @@ func (s *shadow) query(r *call.Call) error {
 	return nil
 }
 
-func (s *shadow) edit(r *call.Call) error {
+func (s *shadow) edit(r *cmdline.Call) error {
 	editor := s.environment("EDITOR")
 	if editor == "" {
 		return exit.Errorf(exit.NotConfigured, "the environment variable EDITOR is not set: set it to the editor you want to use")
@@ -133,7 +133,7 @@ func (s *shadow) edit(r *call.Call) error {
 }
 
 // child prepares a child process with this tool's streams, and with CIB_shadow set.
-func (s *shadow) child(r *call.Call, argv ...string) *exec.Cmd {
+func (s *shadow) child(r *cmdline.Call, argv ...string) *exec.Cmd {
 	c := exec.CommandContext(r.Ctx, argv[0], argv[1:]...)
 	c.Stdin, c.Stdout, c.Stderr = r.In, r.Out, r.Err
 	c.Env = append(os.Environ(), "CIB_shadow="+s.name)
@@ -141,7 +141,7 @@ func (s *shadow) child(r *call.Call, argv ...string) *exec.Cmd {
 }
 
 // diff prints the difference for people: -- gone, ++ new, + changed, +~ moved.
-func (s *shadow) diff(r *call.Call) error {
+func (s *shadow) diff(r *cmdline.Call) error {
 	ours, err := s.read()
 	if err != nil {
 		return err
@@ -158,10 +158,10 @@ func (s *shadow) diff(r *call.Call) error {
 	for _, c := range p.Changes {
 		printChange(r, c)
 	}
-	return call.ExitSilently(exit.Error)
+	return cmdline.ExitSilently(exit.Error)
 }
 
-func printChange(r *call.Call, c cib.Change) {
+func printChange(r *cmdline.Call, c cib.Change) {
 	switch c.Kind {
 	case cib.ChangeDelete:
 		if c.Position >= 0 {
@@ -195,12 +195,12 @@ func printChange(r *call.Call, c cib.Change) {
 
 func clusterError(err error) error {
 	if exit.Of(err) == exit.Disconnect {
-		return call.PlainError(exit.Disconnect, textNoCluster+"\n%v", err)
+		return cmdline.PlainError(exit.Disconnect, textNoCluster+"\n%v", err)
 	}
 	return err
 }
 
-func (s *shadow) change(r *call.Call) error {
+func (s *shadow) change(r *cmdline.Call) error {
 	_, err := os.Stat(s.path())
 	exists := err == nil
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -209,15 +209,15 @@ func (s *shadow) change(r *call.Call) error {
 	switch s.command {
 	case "create", "create-empty":
 		if exists && !s.force {
-			return call.PlainError(exit.CantCreate, "shadow %s already exists: use --force to replace it", s.name)
+			return cmdline.PlainError(exit.CantCreate, "shadow %s already exists: use --force to replace it", s.name)
 		}
 	case "commit", "delete":
 		if !s.force {
-			return call.PlainError(exit.Usage, "repeat the command with --force to confirm: --commit overwrites the cluster's configuration, and --delete removes the shadow")
+			return cmdline.PlainError(exit.Usage, "repeat the command with --force to confirm: --commit overwrites the cluster's configuration, and --delete removes the shadow")
 		}
 	}
 	if !exists && (s.command == "commit" || s.command == "switch" || s.command == "reset") {
-		return call.PlainError(exit.NoSuch, "there is no shadow %s", s.name)
+		return cmdline.PlainError(exit.NoSuch, "there is no shadow %s", s.name)
 	}
 	switch s.command {
 	case "create-empty":
@@ -240,7 +240,7 @@ func (s *shadow) change(r *call.Call) error {
 	return s.use(r, "To work on the shadow:")
 }
 
-func (s *shadow) createEmpty(r *call.Call) error {
+func (s *shadow) createEmpty(r *cmdline.Call) error {
 	root := cib.Empty().Root()
 	if s.schema != "" {
 		root = root.With("validate-with", s.schema)
@@ -253,7 +253,7 @@ func (s *shadow) createEmpty(r *call.Call) error {
 }
 
 // put writes the shadow and takes it into use.
-func (s *shadow) put(r *call.Call, root *cib.Element) error {
+func (s *shadow) put(r *cmdline.Call, root *cib.Element) error {
 	if err := os.MkdirAll(filepath.Dir(s.path()), 0o750); err != nil {
 		return exit.Errorf(exit.CantCreate, "cannot create the shadow directory: %w", err)
 	}
@@ -267,7 +267,7 @@ func (s *shadow) put(r *call.Call, root *cib.Element) error {
 }
 
 // use starts a shell that uses the shadow or, in batch mode, prints the command that selects it.
-func (s *shadow) use(r *call.Call, how string) error {
+func (s *shadow) use(r *cmdline.Call, how string) error {
 	shell := s.environment("SHELL")
 	if s.batch || !r.Terminal || shell == "" {
 		r.Printf("%s\n  CIB_shadow=%s ; export CIB_shadow\n", how, s.name)
@@ -284,7 +284,7 @@ func (s *shadow) use(r *call.Call, how string) error {
 }
 
 // commit makes the shadow's configuration, or with --all the whole of it, the cluster's.
-func (s *shadow) commit(r *call.Call) error {
+func (s *shadow) commit(r *cmdline.Call) error {
 	c, err := s.read()
 	if err != nil {
 		return err

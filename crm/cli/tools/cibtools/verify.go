@@ -6,31 +6,31 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/source"
+	"systole/crm/admin/verify"
 	"systole/crm/cib"
 	"systole/crm/cli"
-	"systole/crm/cli/source"
-	"systole/crm/cli/tools/call"
-	"systole/crm/cli/verify"
+	"systole/crm/cli/tools/cmdline"
 	"systole/crm/exit"
 )
 
 // CrmVerify is the program crm_verify, which checks a configuration, and exits with status 78 on errors. -V prints the
 // errors, and -VV adds the warnings.
-var CrmVerify = call.Tool{
+var CrmVerify = cmdline.Tool{
 	Name:      "crm_verify",
 	About:     "check a configuration",
 	Notes:     "\nExamples:\n  crm_verify --live-check -VV\n  crm_verify --xml-file cib.xml -V\n",
 	OnCIB:     true,
 	Exclusive: []string{withData + " live-check"},
 	ReadOnly:  true,
-	Flags: func(fs *pflag.FlagSet) call.Work {
+	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		var d document
 		live := fs.BoolP("live-check", "L", false, "check the running cluster, or the file named by CIB_file")
 		fs.StringVarP(&d.file, "xml-file", "x", "", "file to check")
 		fs.BoolVarP(&d.pipe, "xml-pipe", "p", false, "check the XML on standard input")
 		fs.StringVarP(&d.text, "xml-text", "X", "", "the XML to check")
 		save := fs.StringP("save-xml", "S", "", "save the checked XML to this file")
-		return func(r *call.Call, _ []string) error {
+		return func(r *cmdline.Call, _ []string) error {
 			// Agents are asked only when their advice is shown. Opening them may start the program again, so it comes before any input is read.
 			var agents cli.Agents
 			if r.Verbose > 1 && r.Agents != nil {
@@ -51,7 +51,7 @@ var CrmVerify = call.Tool{
 	},
 }.Run
 
-func toVerify(r *call.Call, live bool, d document) (root *cib.Element, name string, err error) {
+func toVerify(r *cmdline.Call, live bool, d document) (root *cib.Element, name string, err error) {
 	switch {
 	case d.given():
 		root, err = d.parse(r)
@@ -87,7 +87,7 @@ func toVerify(r *call.Call, live bool, d document) (root *cib.Element, name stri
 
 // check prints the findings. Schema errors are always printed, and the rest according to -V. If imported is true, the
 // document may come from Pacemaker, so unsupported features are always printed too.
-func check(r *call.Call, root *cib.Element, name string, agents cli.Agents, imported bool) error {
+func check(r *cmdline.Call, root *cib.Element, name string, agents cli.Agents, imported bool) error {
 	bad := false
 	printed := make(map[string]bool)
 	for _, p := range cib.Validate(root) {
@@ -134,7 +134,7 @@ func check(r *call.Call, root *cib.Element, name string, agents cli.Agents, impo
 		hint = textMore
 	}
 	if r.XML != nil {
-		return call.ExitSilently(exit.Config)
+		return cmdline.ExitSilently(exit.Config)
 	}
 	return exit.Errorf(exit.Config, "the configuration is not valid%s", hint)
 }

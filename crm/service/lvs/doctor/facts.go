@@ -18,7 +18,7 @@ import (
 	"systole/agents/ipvs/syncprobe"
 	"systole/agents/ipvs/table"
 	"systole/agents/realserver/survey"
-	"systole/crm/service/lvs/directors"
+	"systole/crm/service/lvs/directorstate"
 )
 
 // Questions lists the lookups and tests that a node is to run.
@@ -97,7 +97,7 @@ func Collect(ctx context.Context, node string, q Questions) Facts {
 				f.Error = err.Error()
 			}
 		}
-		running := directors.Look(ctx, control.DefaultDir).Directors
+		running := directorstate.Look(ctx, control.DefaultDir).Directors
 		f.addDown(running)
 		if err := f.collectFullNAT(running); err != nil {
 			f.Error = err.Error()

@@ -1,0 +1,139 @@
+// Package childproc runs the process of an agent whose service is this program itself, started again through
+// agents.RunChild. The process outlives the daemon. It is known by its name and its environment, never by a pid alone.
+package childproc
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"systole/agents/internal/procfs"
+	"systole/agents/nofollow"
+	"systole/agents/process"
+	"systole/resources"
+)
+
+// Kind is the type of an agent, such as "relay". The names that follow from it must never change, because a daemon
+// adopts the processes of earlier releases.
+type Kind string
+
+func (k Kind) processName() string { return "systole-" + string(k) }
+
+func (k Kind) settingsVariable() string { return "SYSTOLE_" + strings.ToUpper(string(k)) }
+
+const (
+	// The process writes ready, or an error, to this pipe, and closes it.
+	reportFD = 3
+	ready    = "ready"
+)
+
+// Begin is the child process's first call. It passes the settings of [Start] to open, and reports the result to the
+// agent. If it returns false, the process must exit.
+func Begin[Settings any](k Kind, open func(Settings) error) bool {
+	_ = os.WriteFile("/proc/self/comm", []byte(k.processName()), 0) // without its name, the first monitor fails
+	report := os.NewFile(reportFD, "report")
+	defer report.Close()
+	var settings Settings
+	err := json.Unmarshal([]byte(os.Getenv(k.settingsVariable())), &settings)
+	if err == nil {
+		err = open(settings)
+	}
+	if err != nil {
+		fmt.Fprint(report, err)
+		return false
+	}
+	fmt.Fprint(report, ready)
+	return true
+}
+
+// Process is the child process of one resource, whether it runs or not.
+type Process struct {
+	kind Kind
+	stem string
+}
+
+// Of returns the process of an operation's resource, whose files are in dir.
+func (k Kind) Of(dir string, op resources.Op) Process {
+	return Process{k, filepath.Join(dir, string(k)+"-"+url.PathEscape(cmp.Or(op.Instance, op.Resource)))}
+}
+
+// File returns the path of the resource's file with a suffix.
+func (p Process) File(suffix string) string { return p.stem + suffix }
+
+func (p Process) pidFile() string { return p.File(".pid") }
+
+func (p Process) identity() string { return p.kind.settingsVariable() + "_PIDFILE=" + p.pidFile() }
+
+func (p Process) is(pid int) bool {
+	return procfs.Name(pid) == p.kind.processName() && procfs.Began(pid, p.identity())
+}
+
+func (p Process) isInOurNamespace(pid int) bool { return p.is(pid) && procfs.Beside(pid) }
+
+// PID returns the process's PID, or 0 if it does not run.
+func (p Process) PID() int {
+	if pid := procfs.ReadPIDFile(p.pidFile()); p.is(pid) {
+		return pid
+	}
+	if found := procfs.Select(p.isInOurNamespace); len(found) > 0 {
+		return found[0].PID
+	}
+	return 0
+}
+
+// Start returns when the process is ready. It leaves a running one alone. The settings are passed as JSON.
+func Start[Settings any](ctx context.Context, p Process, settings Settings) error {
+	if p.PID() != 0 {
+		return nil
+	}
+	text, err := json.Marshal(settings)
+	if err := errors.Join(err, nofollow.MkdirAll(filepath.Dir(p.stem), 0o755)); err != nil {
+		return err
+	}
+	report, childsEnd, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer report.Close()
+	env := []string{
+		"SYSTOLE_CHILD=" + p.kind.processName(), p.identity(), p.kind.settingsVariable() + "=" + string(text),
+	}
+	command := process.Command{Path: "/proc/self/exe", Env: env, Files: []*os.File{childsEnd}, Service: true}
+	pid, err := process.Spawn(ctx, command)
+	childsEnd.Close()
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { report.Close() })()
+	if reply, _ := io.ReadAll(report); string(reply) != ready {
+		return fmt.Errorf("the %s did not start: %s", p.kind, cmp.Or(string(reply), "it gave no reason"))
+	}
+	return nofollow.WriteFile(p.pidFile(), []byte(strconv.Itoa(pid)+"\n"), 0o644)
+}
+
+// Stop ends the process.
+func (p Process) Stop(ctx context.Context) error {
+	if err := process.EndAll(ctx, "the "+string(p.kind), p.isInOurNamespace); err != nil {
+		return err
+	}
+	os.Remove(p.pidFile()) // a stale one does no harm
+	return process.ScopeOf(ctx).End(ctx)
+}
+
+// Wait returns true when the process has ended, and false if ctx ends first.
+func (p Process) Wait(ctx context.Context) bool {
+	h, err := procfs.Open(p.PID())
+	if err != nil {
+		return ctx.Err() == nil
+	}
+	defer h.Close()
+	return h.Wait(ctx)
+}

@@ -1,0 +1,72 @@
+package pagecheck
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"systole/agents/internal/hangcheck"
+	"systole/agents/internal/ocferr"
+	"systole/agents/nofollow"
+	"systole/resources"
+)
+
+// This file distinguishes a lasting outage from a passing error, and from a WordPress update.
+
+// updateWithin is how long WordPress may close the site for an update of its own. Writing all its files to a mirror takes minutes.
+const updateWithin = 5 * time.Minute
+
+// ConfirmOutage returns the result of a check, but lets it count as an outage only if two monitors in a row have seen it.
+func (s Site) ConfirmOutage(server hangcheck.Server, verdict error) error {
+	switch {
+	case ocferr.Impact(verdict) != resources.ImpactOutage:
+		forgetOutage(server)
+		return verdict
+	case s.updating(time.Now()):
+		return nil
+	case server.Dir == "", wasDown(server):
+		return verdict
+	}
+	if errors.Join(os.MkdirAll(server.Dir, 0o755), os.WriteFile(downMark(server), nil, 0o600)) != nil {
+		return verdict // the next monitor would not know either
+	}
+	return ocferr.WithImpact("", verdict)
+}
+
+// Forget drops what earlier monitors have seen.
+func Forget(server hangcheck.Server) {
+	_ = os.Remove(servedMark(server)) // there may be none
+	forgetOutage(server)
+}
+
+func forgetOutage(server hangcheck.Server) {
+	if wasDown(server) {
+		_ = os.Remove(downMark(server)) // at worst, the next outage counts at once
+	}
+}
+
+func downMark(server hangcheck.Server) string {
+	return filepath.Join(server.Dir, "visitor-"+filepath.Base(server.Op.Resource)+".down")
+}
+
+func wasDown(server hangcheck.Server) bool { return has(server.Dir, filepath.Base(downMark(server))) }
+
+func (s Site) isWordPress() bool { return has(s.Docroot, "wp-load.php") }
+
+func has(dir, name string) bool {
+	_, err := os.Lstat(filepath.Join(dir, name))
+	return dir != "" && err == nil
+}
+
+// updating reports whether WordPress has recently closed the site for an update, with the file .maintenance.
+func (s Site) updating(now time.Time) bool {
+	if !s.isWordPress() {
+		return false
+	}
+	text, _ := nofollow.ReadFile(filepath.Join(s.Docroot, ".maintenance")) // there is usually none
+	var began int64
+	_, err := fmt.Sscanf(string(text), "<?php $upgrading = %d;", &began)
+	return err == nil && now.Sub(time.Unix(began, 0)).Abs() < updateWithin
+}

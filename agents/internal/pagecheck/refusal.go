@@ -1,0 +1,77 @@
+package pagecheck
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+
+	"systole/agents/internal/hangcheck"
+	"systole/agents/internal/ocferr"
+)
+
+// This file distinguishes a site that refuses the monitor on purpose from one that has lost its front page. A marker
+// file records that the page has been served since the resource started, and holds the path of the index file at that
+// time.
+
+// WithHistory returns a copy of the site whose checks read and write the marker file.
+func (s Site) WithHistory(server hangcheck.Server) Site {
+	s.servedMark = servedMark(server)
+	s.resource = server.Op.Resource
+	return s
+}
+
+func servedMark(server hangcheck.Server) string {
+	if server.Dir == "" {
+		return ""
+	}
+	return filepath.Join(server.Dir, "visitor-"+filepath.Base(server.Op.Resource)+".served")
+}
+
+func (s Site) served() (index string, ever bool) {
+	text, err := os.ReadFile(s.servedMark)
+	return string(text), err == nil
+}
+
+func (s Site) noteServed() {
+	index := s.index()
+	if noted, ever := s.served(); s.servedMark == "" || ever && noted == index {
+		return
+	}
+	if os.MkdirAll(filepath.Dir(s.servedMark), 0o755) == nil {
+		_ = os.WriteFile(s.servedMark, []byte(index), 0o600) // at worst, a refusal counts as intended
+	}
+}
+
+func (s Site) index() string {
+	for _, name := range []string{"index.php", "app.php", "index.html", "index.htm"} {
+		if has(s.Docroot, name) {
+			return filepath.Join(s.Docroot, name)
+		}
+	}
+	return ""
+}
+
+// lostIndex returns an error if the front page is refused, and the file behind it is gone.
+func (s Site) lostIndex(front Page) error {
+	if front.Status != http.StatusForbidden && front.Status != http.StatusNotFound {
+		return nil
+	}
+	expected, _ := s.served()
+	if s.isWordPress() {
+		expected = filepath.Join(s.Docroot, "index.php")
+	}
+	if expected == "" || s.index() != "" {
+		return nil
+	}
+	return fmt.Errorf("the front page has status %d, and %s is missing; restore the site's files", front.Status, expected)
+}
+
+// newRefusal warns of status 403 on a page that used to work. It is no outage, because the owner may have restricted access.
+func (s Site) newRefusal(front Page) error {
+	if _, ever := s.served(); !ever || front.Status != http.StatusForbidden {
+		return nil
+	}
+	return ocferr.Advisef("the front page used to answer, but now has status 403, perhaps for every visitor; check the access rules and file permissions. "+
+		"If this is intended, allow requests from this machine, or run crm resource restart %s", s.resource)
+}

@@ -1,0 +1,56 @@
+package routinecheck
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+)
+
+// This file reloads a server after its certificate was renewed. The usual renewal hook only reloads the distribution's unit.
+
+// certificates are digests of the contents, by file.
+type certificates map[string]string
+
+func (s Server) certificates() certificates {
+	if s.Certificates == nil {
+		return nil
+	}
+	found := certificates{}
+	for _, file := range s.Certificates() {
+		if text, err := os.ReadFile(file); err == nil {
+			found[file] = fmt.Sprintf("%x", sha256.Sum256(text))
+		}
+	}
+	return found
+}
+
+// renewed returns a certificate file whose contents have changed, or "". A new file does not count: its author reloads.
+func renewed(before, now certificates) string {
+	for _, file := range slices.Sorted(maps.Keys(now)) {
+		if before[file] != "" && before[file] != now[file] {
+			return file
+		}
+	}
+	return ""
+}
+
+// loadCertificates reloads the server once after each renewal, and warns if that fails.
+func (s Server) loadCertificates(ctx context.Context, m *state) string {
+	now := s.certificates()
+	file := renewed(m.Certificates, now)
+	if file == "" {
+		m.Certificates = now
+		delete(m.Verdicts, renewalCheck)
+		return ""
+	}
+	return m.check(ctx, renewalCheck, Check{s.Files, func(ctx context.Context) error {
+		if err := s.Reload(ctx); err != nil {
+			return fmt.Errorf("the server has not loaded the renewed certificate %s: %w", file, err)
+		}
+		m.Certificates = now
+		return nil
+	}})
+}

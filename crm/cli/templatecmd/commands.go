@@ -1,0 +1,256 @@
+package templatecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"systole/crm/cli/clustercmd"
+	"systole/crm/cli/shell"
+	"systole/crm/exit"
+	"systole/crm/setup/template"
+	"systole/crm/setup/template/builtin"
+	"systole/crm/setup/template/examples"
+	"systole/crm/setup/template/form"
+)
+
+// Commands returns the subcommands of crm template: list, show, and one for each template and each example.
+func Commands() []*shell.Command {
+	var each []*shell.Command
+	for _, t := range builtin.Templates {
+		each = append(each, templateCommand(t))
+	}
+	for _, e := range examples.All {
+		each = append(each, exampleCommand(e))
+	}
+	var names []string
+	for _, c := range each {
+		names = append(names, c.Name)
+	}
+	return append([]*shell.Command{
+		{Name: "list", Short: "List the templates", Shows: shell.Shows(templateList, printTemplates)},
+		{
+			Name: "show", Args: "TEMPLATE", Short: "Show a template's variables, with their defaults and descriptions",
+			Min: 1, Max: 1, Shows: shell.Shows(templateShow, printTemplate),
+			Complete: shell.ByPosition(shell.Words(names...), shell.Words()), Example: "crm template show ha-lamp",
+		},
+	}, each...)
+}
+
+func newCommand(name, short string, variables []form.Variable) *shell.Command {
+	var words []string
+	for _, v := range form.Settable(variables) {
+		words = append(words, v.Name+"=")
+	}
+	return &shell.Command{Name: name, Short: short, Max: -1, Harmless: true, Complete: shell.Words(words...)}
+}
+
+// exampleCommand returns the command that writes an adapted example.
+func exampleCommand(e *examples.Example) *shell.Command {
+	variables := e.Variables()
+	c := newCommand(e.Name, e.Short, variables)
+	c.Args, c.Flags = "[--var NAME=VALUE]… [--output FILE|DIR/|-] [--yes] [--force]", templateFlags
+	c.Long = "On a terminal, the command prompts for any variables that you have not set. " +
+		"Without a terminal, those variables get their default values (see crm template show " + e.Name + "). " +
+		"The configuration is written only if it passes verification. " +
+		"The nodes named in the variables are not contacted. Load the resulting script with crm -f."
+	c.Example = "crm template " + e.Name + " --output site/\n" +
+		"crm template " + e.Name + " --yes --var " + variables[0].Name + "=" + variables[0].Default
+	c.Run = func(ctx context.Context, c *shell.Call) error { return writeExample(ctx, c, e) }
+	return c
+}
+
+// templateCommand returns the command that sets up, updates or removes a template's site.
+func templateCommand(t *template.Template) *shell.Command {
+	name := string(t.Name)
+	c := newCommand(name, t.Short, t.Variables())
+	c.Args, c.Changes = "[NAME=VALUE]… [--apply | --update | --output FILE|DIR/|-] [--yes]", true
+	c.Flags = func(fs *pflag.FlagSet) { taskFlags(fs, t) }
+	c.Long = "The command inspects the machines of the cluster, and prompts only for values that it cannot detect " +
+		"(crm template show " + name + " lists the variables). " +
+		"Run the command with --apply on each machine, at once or in turn; " +
+		"in turn, you enter the values only on the first machine. " +
+		"Repeating the command on a machine that is already set up changes nothing. " +
+		"Without --apply, the command only prints the configuration and the steps that it would take."
+	c.Example = cmp.Or(t.Example, "crm template "+name+" --apply address=192.0.2.10")
+	if t.SupportsRemove() {
+		c.Args = "[NAME=VALUE]… [--apply | --update | --remove | --output FILE|DIR/|-] [--yes]"
+	}
+	c.Run = func(ctx context.Context, c *shell.Call) error { return runTemplate(ctx, c, t) }
+	return c
+}
+
+func taskFlags(fs *pflag.FlagSet, t *template.Template) {
+	templateFlags(fs)
+	clustercmd.PasswordFileFlag(fs)
+	fs.Bool("apply", false, "prepare this machine, and load the configuration as soon as that is possible")
+	update := "bring a running " + t.Noun + " up to date, or change its " + strings.Join(t.Changeable(), ", ")
+	fs.Bool("update", false, update+"; shows the differences and keeps your edits")
+	if t.SupportsRemove() {
+		fs.Bool("remove", false,
+			"take the "+t.Noun+" out of the cluster, and run it on this machine alone with its current data")
+		fs.Bool("keep-storage", false, "with --remove, mount the storage from /etc/fstab instead of copying the data back")
+	}
+}
+
+func templateFlags(fs *pflag.FlagSet) {
+	fs.StringArray("var", nil, "set a variable (`NAME=VALUE`); can also be given as a plain argument")
+	fs.StringP("output", "o", "-", "write the crm script to `FILE`; if FILE is a directory, write all of the template's files there")
+	fs.BoolP("yes", "y", false, "do not prompt; use defaults for variables that are not given")
+	fs.Bool("force", false, "overwrite existing files")
+}
+
+// templateTask is the mode of a template's command. Its value is the name of the option.
+type templateTask string
+
+const (
+	printSite  templateTask = "output"
+	applySite  templateTask = "apply"
+	updateSite templateTask = "update"
+	removeSite templateTask = "remove"
+)
+
+func chosenTask(c *shell.Call) (templateTask, error) {
+	tasks := slices.DeleteFunc([]templateTask{applySite, updateSite, removeSite}, func(t templateTask) bool {
+		set, _ := c.Flags.GetBool(string(t))
+		return !set
+	})
+	if len(tasks) == 0 || c.Flags.Changed("output") {
+		tasks = append(tasks, printSite)
+	}
+	switch {
+	case len(tasks) > 1:
+		return "", exit.Errorf(exit.Usage, "--%s and --%s are mutually exclusive", tasks[0], tasks[1])
+	case tasks[0] != removeSite && c.Flags.Changed("keep-storage"):
+		return "", exit.Errorf(exit.Usage, "--keep-storage needs --remove")
+	}
+	return tasks[0], nil
+}
+
+func givenAnswers(c *shell.Call, name string, variables []form.Variable) (form.Answers, error) {
+	given, _ := c.Flags.GetStringArray("var")
+	return form.Parse(name, variables, slices.Concat(c.Args, given))
+}
+
+func writeExample(ctx context.Context, c *shell.Call, e *examples.Example) error {
+	answers, err := givenAnswers(c, e.Name, e.Variables())
+	if err != nil {
+		return err
+	}
+	if _, err := form.Choose(e.Variables(), answers, form.Sources{Prompt: prompter(ctx, c)}); err != nil {
+		return err
+	}
+	site, err := e.Render(answers)
+	if err != nil {
+		return err
+	}
+	secrets, found, err := verifySite(ctx, c, site)
+	c.WarnOfFindings(found)
+	if err != nil {
+		return err
+	}
+	return writeOutput(c, site, secrets)
+}
+
+func runTemplate(ctx context.Context, c *shell.Call, t *template.Template) error {
+	answers, err := givenAnswers(c, string(t.Name), t.Variables())
+	if err != nil {
+		return err
+	}
+	if err := absoluteArchive(answers); err != nil {
+		return err
+	}
+	task, err := chosenTask(c)
+	if err != nil {
+		return err
+	}
+	s, err := newSession(ctx, c, t, task, answers)
+	switch {
+	case err != nil:
+		return err
+	case task == removeSite:
+		return s.remove(ctx, answers)
+	case task == updateSite && s.template.Updatable(s.Cluster, answers):
+		return s.update(ctx, answers)
+	}
+	return s.setUp(ctx, answers)
+}
+
+// setUp chooses the values and renders the site. It then applies the site, or writes it to --output.
+func (s *session) setUp(ctx context.Context, answers form.Answers) (err error) {
+	if s.choices, err = s.template.Choose(answers, s.Cluster, s.recordingPrompter(ctx)); err != nil {
+		return err
+	}
+	site, err := s.template.Render(answers, s.Cluster, s.Now().Format(time.DateOnly))
+	if err != nil {
+		return err
+	}
+	secrets, found, err := verifySite(ctx, s.Call, site.Output())
+	if s.task == printSite { // with --apply, the commit prints the findings
+		s.WarnOfFindings(relevantFindings(s.Cluster, found))
+	}
+	if err != nil {
+		return err
+	}
+	if s.client == nil {
+		return writeOutput(s.Call, site.Output(), secrets)
+	}
+	plan, err := s.plan(ctx, site)
+	if err != nil {
+		s.printValues()
+		s.printAnswers()
+		return fmt.Errorf("%w\nnothing was changed", err)
+	}
+	if s.task != printSite {
+		return s.apply(ctx, site, plan, secrets)
+	}
+	s.printPlan(site, plan)
+	if plan.Loaded {
+		s.Warn("do not load this script: the site already runs, and the script lacks all later changes, " +
+			"such as fencing; see crm configure show")
+	}
+	return writeOutput(s.Call, site.Output(), secrets)
+}
+
+// recordingPrompter is [prompter], but also records the variables in s.asked.
+func (s *session) recordingPrompter(ctx context.Context) form.Prompter {
+	ask := prompter(ctx, s.Call)
+	if ask == nil {
+		return nil
+	}
+	return func(v form.Variable, def string, wrong error) (string, error) {
+		s.asked = append(s.asked, v.Name)
+		return ask(v, def, wrong)
+	}
+}
+
+// prompter returns the function that prompts for a variable, or nil with --yes or without a terminal.
+func prompter(ctx context.Context, c *shell.Call) form.Prompter {
+	prompt := c.Prompt(ctx)
+	if yes, _ := c.Flags.GetBool("yes"); yes || prompt == nil {
+		return nil
+	}
+	return func(v form.Variable, def string, wrong error) (string, error) {
+		if wrong != nil {
+			c.PrintError(wrong)
+		} else {
+			fmt.Fprintf(c.IO.Err, "%s: %s (%s)\n", v.Name, v.Meaning, v.Kind())
+			for _, price := range v.Tradeoffs {
+				fmt.Fprintln(c.IO.Err, "  "+price)
+			}
+		}
+		if def != "" {
+			def = " [" + def + "]"
+		}
+		answer, err := prompt(v.Name + def + ": ")
+		if err != nil {
+			return "", exit.With(exit.NoInput, fmt.Errorf("the variable %q has no value, so nothing was written: %w", v.Name, err))
+		}
+		return strings.TrimSpace(answer), nil
+	}
+}

@@ -1,0 +1,79 @@
+package templatecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"systole/crm/admin/source"
+	"systole/crm/effective"
+	"systole/crm/exit"
+	"systole/crm/service/inspect"
+	"systole/crm/setup/template"
+	"systole/crm/setup/template/local"
+)
+
+const undoTimeout = 5 * time.Minute
+
+func (s *session) printSteps(heading string, steps []template.Step) {
+	if len(steps) > 0 {
+		fmt.Fprintf(s.IO.Err, "%s:\n", heading)
+	}
+	for _, step := range steps {
+		fmt.Fprintf(s.IO.Err, "  - %s\n", step.What)
+	}
+}
+
+// runWork runs w.Before, commit (which may be nil) and w.After. Meanwhile, inspections report the machine as busy.
+func (s *session) runWork(ctx context.Context, w template.Work, commit func() error) error {
+	busy, err := inspect.MarkBusy(ctx, inspect.AnswersDir)
+	if err != nil {
+		return source.WithExitCode(err)
+	}
+	defer busy.Close()
+	err = s.runSteps(ctx, w.Before)
+	if err == nil && commit != nil {
+		err = commit()
+	}
+	if err != nil {
+		return errors.Join(err, s.undo(ctx, w.Undo))
+	}
+	return s.runSteps(ctx, w.After)
+}
+
+// undo runs the steps, even after an interrupt, but only if the site is known to have the same resources as before. A
+// commit that reported an error may still have taken effect.
+func (s *session) undo(ctx context.Context, steps []template.Step) error {
+	if steps == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+	defer cancel()
+	doc, err := s.Source.Read(ctx)
+	if err != nil {
+		return fmt.Errorf("the service may be down until you run the command again: %w", err)
+	}
+	var ids []string
+	for _, r := range effective.Read(doc.Root(), s.Now()).Resources() {
+		ids = append(ids, r.ID)
+	}
+	if !slices.Equal(s.template.OwnResources(ids), s.template.OwnResources(s.Resources)) {
+		return nil
+	}
+	return s.runSteps(ctx, steps)
+}
+
+func (s *session) runSteps(ctx context.Context, steps []template.Step) error {
+	for _, step := range steps {
+		switch err := local.CarryOut(ctx, s.Source, step); {
+		case err != nil && ctx.Err() != nil:
+			return exit.Errorf(exit.Error, "%s: interrupted; to finish, run the command again with the same answers", step.What)
+		case err != nil:
+			return exit.Errorf(exit.Error, "%s: %w\nthe earlier steps were completed; fix this error, and run the command again with the same answers", step.What, err)
+		}
+		s.IO.Printf("Done: %s.\n", step.What)
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package templatecmd
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"systole/crm/admin/source"
+	"systole/crm/consensus/wake"
+	"systole/crm/control/catalog"
+	"systole/crm/control/forecast"
+	"systole/crm/setup/template"
+	"systole/crm/status"
+)
+
+// This file prints the closing messages of --apply. They report the daemon's conditions Serving (clients get answers)
+// and Ready (a failover would work); the command makes no checks of its own.
+
+// servingTimeout is how long to wait for Serving, because a unit may be active before its server listens.
+const servingTimeout = 15 * time.Second
+
+// printSummary reports on a site that has just been loaded. It reports Ready only if all machines are prepared.
+func (s *session) printSummary(ctx context.Context, site template.Site, allPrepared bool) {
+	if allPrepared {
+		s.AskStandbys(ctx)
+	}
+	s.printOutcome(site, s.awaitServing(ctx, site), allPrepared)
+}
+
+func (s *session) printOutcome(site template.Site, c forecast.Conditions, allPrepared bool) {
+	switch c.Serving.Status {
+	case forecast.ConditionTrue:
+		s.IO.Printf("%s (%s).\n", site.Serving, c.Serving.Evidence)
+	case forecast.ConditionNotChecked:
+		s.IO.Printf("%s is up. Whether clients are served was not checked: %s.\n", site.Address, c.Serving.Evidence)
+	default:
+		s.printNotServing(c)
+	}
+	s.IO.Printf("%s", site.Afterwards)
+	if allPrepared && !isUnmet(c.Serving) {
+		s.printNotReady(c)
+	}
+	s.IO.Printf("%s%s", site.FirewallAdvice(s.Cluster), site.AlertAdvice(s.Cluster))
+}
+
+// printJoinSummary reports on a site that was already running when this machine was prepared for it.
+func (s *session) printJoinSummary(ctx context.Context, site template.Site) {
+	s.AskStandbys(ctx)
+	c := s.awaitServing(ctx, site)
+	switch {
+	case isUnmet(c.Serving):
+		s.printNotServing(c)
+	case isUnmet(c.Ready):
+		s.printNotReady(c)
+	default:
+		s.printDone()
+	}
+	s.IO.Printf("%s", site.FirewallAdvice(s.Cluster))
+}
+
+// isUnmet reports whether a condition is false or unknown.
+func isUnmet(c forecast.Condition) bool {
+	return c.Status != forecast.ConditionTrue && c.Status != forecast.ConditionNotChecked
+}
+
+func (s *session) printDone() {
+	s.IO.Printf("The %s is running; there is nothing left to do.\n", s.template.Noun)
+}
+
+func (s *session) printNotServing(c forecast.Conditions) {
+	s.IO.Printf("WARNING: the %s is running, but has not been seen to serve clients: %s; see crm health\n",
+		s.template.Noun, c.Serving.Evidence)
+}
+
+func (s *session) printNotReady(c forecast.Conditions) {
+	if isUnmet(c.Ready) {
+		s.IO.Printf("The %s is running, but a failover may not work yet: %s; see crm health\n",
+			s.template.Noun, c.Ready.Evidence)
+	}
+}
+
+func (s *session) awaitServing(ctx context.Context, site template.Site) (c forecast.Conditions) {
+	waiting, cancel := context.WithTimeout(ctx, servingTimeout)
+	defer cancel()
+	wake.Until(waiting, 500*time.Millisecond, func() bool {
+		c = s.conditionsOf(ctx, site)
+		return !isUnmet(c.Serving)
+	})
+	return c
+}
+
+func (s *session) conditionsOf(ctx context.Context, site template.Site) forecast.Conditions {
+	service, _, _ := s.serviceOf(ctx, site)
+	f, err := s.client.Failover(ctx, false)
+	if i := slices.IndexFunc(f.Conditions, func(c forecast.Conditions) bool { return c.Service == service.Name }); i >= 0 {
+		return f.Conditions[i]
+	}
+	missing := forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: "the daemon reports nothing about it"}
+	if err != nil {
+		missing = forecast.Condition{Status: forecast.ConditionUnknown, Evidence: source.Message(err)}
+	}
+	return forecast.Conditions{Serving: missing, Ready: missing}
+}
+
+// serviceOf finds a loaded site by its virtual IP resource. It returns false if that or the CIB is not available.
+func (s *session) serviceOf(ctx context.Context, site template.Site) (catalog.Service, *status.Status, bool) {
+	doc, err := s.Source.Read(ctx)
+	if err != nil {
+		return catalog.Service{}, nil, false
+	}
+	now := status.Unpack(doc.Root(), s.Now())
+	v, found := catalog.NewIndex(now).Of(site.Names().ID(catalog.VIP))
+	return v, now, found
+}
+
+// printDrillHint says how to test a failover. crm cluster drill cannot move an address that follows a primary.
+func (s *session) printDrillHint(ctx context.Context, site template.Site) {
+	v, now, found := s.serviceOf(ctx, site)
+	if !found {
+		return
+	}
+	if _, follows := catalog.Followed(catalog.PrimaryChecks(now), site.Names().ID(catalog.VIP)); follows {
+		s.IO.Println("To test a failover, use the server's own switchover.")
+		return
+	}
+	s.IO.Printf("To test a failover once the standby is ready: crm cluster drill %s\n", v.Name)
+}

@@ -1,0 +1,64 @@
+package templatecmd
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"systole/crm/admin/verify"
+	"systole/crm/cib"
+	"systole/crm/cli/ra"
+	"systole/crm/cli/shell"
+	"systole/crm/effective"
+	"systole/crm/model"
+	"systole/crm/service/secret"
+	"systole/crm/setup/template"
+	"systole/resources"
+)
+
+// This file verifies a site's configuration offline, before anything is written or changed.
+
+// offlineAgents lets verification accept missing third-party agents, since the site may be for other machines.
+type offlineAgents struct{ *ra.Agents }
+
+func (offlineAgents) Elsewhere(_ context.Context, id resources.AgentID) bool {
+	return id.Provider != "systole"
+}
+
+// verifySite loads a site into an empty CIB, and verifies it as crm configure verify does. It also returns the secrets
+// that the configuration refers to.
+func verifySite(ctx context.Context, c *shell.Call, site template.Output) (secrets []string, found []verify.Finding, err error) {
+	base, err := loadOffline(ctx, c, site)
+	if err != nil {
+		return nil, nil, err
+	}
+	found = verify.Check(ctx, base.Root(), offlineAgents{c.Agents})
+	return secretsOf(effective.Read(base.Root(), c.Now())), found, verify.Error(found)
+}
+
+// relevantFindings drops the findings about failover if the cluster has fence devices, which the offline CIB lacks.
+func relevantFindings(cluster template.Cluster, found []verify.Finding) []verify.Finding {
+	misjudged := func(f verify.Finding) bool { return cluster.HasFenceDevices && f.Rank == verify.AboutFailover }
+	return slices.DeleteFunc(slices.Clone(found), misjudged)
+}
+
+// loadOffline loads a site into an empty CIB in memory.
+func loadOffline(ctx context.Context, c *shell.Call, site template.Output) (*cib.CIB, error) {
+	nodes := "configure\nnode " + strings.Join(site.Nodes, "\nnode ") + "\n" + site.Assumed
+	return c.OnEmptyCIB(ctx, shell.Script{Name: "nodes", Text: nodes}, shell.Script{Name: "script", Text: "up\n" + site.Script()})
+}
+
+// secretsOf returns "RESOURCE PARAMETER" for every reference to a secret.
+func secretsOf(v *effective.View) []string {
+	var found []string
+	for _, r := range v.Resources() {
+		params := v.PossibleParams(r)
+		for _, name := range slices.Sorted(maps.Keys(params)) {
+			if r.Kind == model.Primitive && slices.Contains(params[name], secret.Reference) {
+				found = append(found, r.ID+" "+name)
+			}
+		}
+	}
+	return found
+}

@@ -1,0 +1,278 @@
+package console
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/admin/change"
+	"systole/crm/admin/preview"
+	"systole/crm/api"
+	"systole/crm/cib"
+	"systole/crm/cli"
+	"systole/crm/command"
+	"systole/crm/exit"
+	"systole/crm/problem"
+)
+
+// This file implements the console's buttons. Each action is a crm command that runs in the signed-in user's name, so
+// the daemon's access lists decide whether it is allowed. The browser can choose only from a fixed table of commands.
+
+// Request is an action that a console user has asked for. Fields that the action does not use are empty.
+type Request struct {
+	Do       string `json:"do"` // a key of actions, or "confirm"
+	Resource string `json:"resource,omitempty"`
+	Node     string `json:"node,omitempty"`
+	Version  string `json:"version,omitempty"` // of the configuration
+}
+
+// These placeholders in actions are replaced with the fields of a [Request].
+const (
+	theResource = "RESOURCE"
+	theNode     = "NODE"
+	theVersion  = "VERSION"
+)
+
+// confirm is the action that confirms that a node is off. It goes to the daemon directly, because "crm node clearstate"
+// does something else to a node that responds.
+const (
+	confirm        = "confirm"
+	confirmCommand = "stonith_admin --confirm "
+)
+
+// actions maps every other action of the page to the arguments of crm.
+var actions = map[string][]string{
+	"move":        {"resource", "move", theResource, theNode},
+	"clear":       {"resource", "clear", theResource},
+	"cleanup":     {"resource", "cleanup", theResource},
+	"start":       {"resource", "start", theResource},
+	"stop":        {"resource", "stop", theResource},
+	"unmanage":    {"resource", "maintenance", theResource, "on"},
+	"manage":      {"resource", "maintenance", theResource, "off"},
+	"standby":     {"node", "standby", theNode},
+	"online":      {"node", "online", theNode},
+	"maintenance": {"node", "maintenance", theNode},
+	"ready":       {"node", "ready", theNode},
+	"hands-on":    {"maintenance", "off"},
+	"rollback":    {"configure", "rollback", theVersion},
+}
+
+// requestFor returns the action that a problem recommends, or nil if the console cannot run it.
+func requestFor(p problem.Problem) *Request {
+	switch p.Fix.Action {
+	case problem.Confirm:
+		return &Request{Do: confirm, Node: p.Fix.Target}
+	case problem.EndMaintenance:
+		return &Request{Do: "hands-on"}
+	case problem.Cleanup, problem.Clear, problem.Start:
+		return &Request{Do: string(p.Fix.Action), Resource: p.Fix.Target}
+	}
+	return nil
+}
+
+var versionPattern = regexp.MustCompile(`^[0-9]+\.[0-9]+(\.[0-9]+)?$`)
+
+// args returns the crm arguments for a request. It accepts only resources and nodes that the user can see in the CIB,
+// so that no value can become an option or another command.
+func (w Request) args(root *cib.Element) ([]string, error) {
+	template, known := actions[w.Do]
+	if !known {
+		return nil, errors.New("this console does not support that action; reload the page")
+	}
+	args := slices.Clone(template)
+	for i, a := range args {
+		switch a {
+		case theResource:
+			if e, _ := change.Resource(root, w.Resource); e == nil || e.ID() != w.Resource {
+				return nil, errors.New("there is no resource " + w.Resource + " any more")
+			}
+			args[i] = w.Resource
+		case theNode:
+			if n := change.Node(root, w.Node); n == nil || n.Get("uname") != w.Node || strings.HasPrefix(w.Node, "-") {
+				return nil, errors.New("there is no node " + w.Node + " any more")
+			}
+			args[i] = w.Node
+		case theVersion:
+			if !versionPattern.MatchString(w.Version) {
+				return nil, errors.New("invalid configuration version")
+			}
+			args[i] = w.Version
+		}
+	}
+	return args, nil
+}
+
+// Answer is a crm command with its output, for a preview or a completed action.
+type Answer struct {
+	Command string   `json:"command"`
+	Lines   []string `json:"lines"`
+}
+
+// checkedRequest is a request that is valid for the cluster as the user sees it.
+type checkedRequest struct {
+	Request
+	snapshot snapshot
+	args     []string // of crm; none for a confirmation
+}
+
+// readRequest decodes and validates the body of an HTTP request.
+func (s *Server) readRequest(r *http.Request) (a checkedRequest, err error) {
+	if err := json.NewDecoder(r.Body).Decode(&a.Request); err != nil {
+		return a, errors.New("the request is not valid; reload the page")
+	}
+	if a.snapshot, err = s.readSnapshot(r.Context(), snapshot{}); err != nil {
+		return a, err
+	}
+	if a.Do != confirm {
+		a.args, err = a.Request.args(a.snapshot.cib.Root())
+		return a, err
+	}
+	// The question may have been open for a long time, and the node may be back.
+	if !slices.ContainsFunc(a.snapshot.problems, func(p problem.Problem) bool { w := requestFor(p); return w != nil && *w == a.Request }) {
+		return a, fmt.Errorf("your confirmation was ignored, because the cluster is not waiting for confirmation that %s is off", a.Node)
+	}
+	return a, nil
+}
+
+// command returns the command line that has the same effect.
+func (a checkedRequest) command() string {
+	if a.Do == confirm {
+		return confirmCommand + a.Node
+	}
+	return "crm " + strings.Join(a.args, " ")
+}
+
+// permitted reports whether the user's roles allow an action, so that the page can hide its button. It asks the daemon
+// for a dry run. A refusal for any other reason counts as permitted, so that the user gets to read that reason.
+func (s *Server) permitted(r *http.Request, _ *session) (any, error) {
+	a, err := s.readRequest(r)
+	switch {
+	case err != nil:
+		return nil, err
+	case !a.snapshot.status.Restricted:
+		return true, nil
+	case a.snapshot.status.ReadOnly || a.Do == confirm:
+		return false, nil
+	case a.Do == "cleanup": // it has no dry run, and needs the right to change the resource's history
+		after := api.CIBOperation{Op: api.OpReplace, Section: "status", XML: withoutFailures(a.snapshot.cib.Root(), a.Resource).Child("status").String()}
+		reply, err := s.Daemon.Propose(r.Context(), api.Proposal{DryRun: true, Operations: []api.CIBOperation{after}})
+		return reply.Code != api.CodePrivilege, err
+	}
+	_, err = s.crm(r.Context(), append([]string{"--dry-run"}, a.args...)...)
+	if code := int(exit.Of(err)); slices.Contains([]int{api.CodeQuorum, api.CodeNoDC, api.CodeNotConnected, api.CodeTimeout}, code) {
+		return nil, err // the permission was not checked
+	}
+	return exit.Of(err) != exit.InsufficientPriv, nil
+}
+
+// preview says what the cluster would do. Nothing is changed.
+func (s *Server) preview(r *http.Request, _ *session) (any, error) {
+	a, err := s.readRequest(r)
+	if err != nil {
+		return nil, err
+	}
+	out, err := s.dryRun(r.Context(), a)
+	return Answer{a.command(), lines(out)}, err
+}
+
+func (s *Server) dryRun(ctx context.Context, a checkedRequest) (string, error) {
+	root := a.snapshot.cib.Root()
+	switch a.Do {
+	case confirm:
+		return "", nil
+	case "cleanup":
+		var out strings.Builder
+		err := preview.Write(&out, root, withoutFailures(root, a.Resource), time.Now())
+		return out.String(), err
+	}
+	plan, err := s.crmWithWarnings(ctx, append([]string{"--dry-run"}, a.args...)...)
+	if a.Version == "" || err != nil {
+		return plan, err
+	}
+	now := fmt.Sprintf("%s.%s", root.Get("admin_epoch"), root.Get("epoch"))
+	changes, err := s.crm(ctx, "configure", "diff", now, a.Version) // a rollback's preview also shows the differences
+	return changes + plan, err
+}
+
+// act carries out an action in the user's name.
+func (s *Server) act(r *http.Request, x *session) (any, error) {
+	a, err := s.readRequest(r)
+	if err != nil {
+		return nil, err
+	}
+	var out string
+	if a.Do == confirm {
+		err = s.Daemon.ConfirmFence(r.Context(), a.Node)
+	} else {
+		out, err = s.crmWithWarnings(r.Context(), a.args...)
+	}
+	s.Log.Info("requested from the console", "user", x.name, "command", a.command(), "err", err)
+	return Answer{a.command(), lines(out)}, err
+}
+
+// withoutFailures returns the CIB as it would be after a cleanup of a resource.
+func withoutFailures(root *cib.Element, resource string) *cib.Element {
+	c, err := cib.FromRoot(root)
+	if err != nil {
+		return root
+	}
+	e, _ := change.Resource(root, resource)
+	for _, x := range change.Primitives(e) {
+		c, _ = command.Apply(c, command.Entry{Kind: command.KindCleanup, Cleanup: &command.Cleanup{Resource: x.ID(), FailedOnly: true}})
+	}
+	return c.Root()
+}
+
+// crm runs a crm command as the user in ctx, and returns its standard output. An error contains crm's messages.
+func (s *Server) crm(ctx context.Context, args ...string) (string, error) {
+	output, _, err := s.run(ctx, args)
+	return output, err
+}
+
+// crmWithWarnings is like [Server.crm], but appends crm's warnings to the output.
+func (s *Server) crmWithWarnings(ctx context.Context, args ...string) (string, error) {
+	output, warnings, err := s.run(ctx, args)
+	return output + warnings, err
+}
+
+// run runs one crm command at a time, and returns its standard output and its warnings.
+func (s *Server) run(ctx context.Context, args []string) (output, warnings string, _ error) {
+	select {
+	case s.runningCrm <- struct{}{}:
+		defer func() { <-s.runningCrm }()
+	case <-ctx.Done():
+		return "", "", context.Cause(ctx)
+	}
+	var out, stderr bytes.Buffer
+	code := s.Crm(ctx, &cli.IO{In: strings.NewReader(""), Out: &out, Err: &stderr, Env: s.Env, Name: "crm"}, args)
+	if code != 0 && (out.Len() == 0 || stderr.Len() > 0) { // a status with only stdout is a result, as from diff
+		return "", "", exit.Errorf(exit.Code(code), "%s", strings.Join(lines(out.String()+stderr.String()), " "))
+	}
+	for line := range strings.Lines(stderr.String()) {
+		if strings.HasPrefix(line, "WARNING: ") {
+			warnings += line
+		}
+	}
+	return out.String(), warnings, nil
+}
+
+// lines splits crm's output into non-empty lines, without prefixes such as "ERROR: ".
+func lines(text string) []string {
+	out := []string{}
+	for line := range strings.Lines(text) {
+		for _, mark := range []string{"ERROR: ", "WARNING: ", "INFO: ", "  * "} {
+			line = strings.TrimPrefix(line, mark)
+		}
+		if line = strings.Join(strings.Fields(line), " "); line != "" {
+			out = append(out, line)
+		}
+	}
+	return out
+}

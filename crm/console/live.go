@@ -1,0 +1,162 @@
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"time"
+
+	"systole/crm/admin/change"
+	"systole/crm/api"
+	"systole/crm/cib"
+	"systole/crm/consensus/wake"
+	"systole/crm/problem"
+	"systole/crm/service/lvs"
+	"systole/crm/status"
+	"systole/crm/view/display"
+	"systole/crm/view/health"
+)
+
+// These intervals pace the stream of updates to the browser. A commit is shown at once. Problems and transitions are
+// polled at every heartbeat, as they can change without a commit.
+// After a few missed heartbeats, the page (contact.js) reports this node as lost.
+const (
+	minUpdateInterval = 200 * time.Millisecond
+	heartbeatInterval = time.Second
+)
+
+// snapshot is the cluster's state as one user may see it.
+type snapshot struct {
+	status   api.Status
+	cib      *cib.CIB
+	problems []problem.Problem
+	failover string
+}
+
+// readSnapshot fetches the state for the user in ctx. It reuses the CIB of last if nothing has been committed since.
+func (s *Server) readSnapshot(ctx context.Context, last snapshot) (snapshot, error) {
+	st, err := s.Daemon.Status(ctx)
+	if err != nil {
+		return last, err
+	}
+	problems, err := s.Daemon.Problems(ctx)
+	if err != nil {
+		return last, err
+	}
+	c := last.cib
+	if c == nil || !st.Quorum || !last.status.Quorum || st.Index != last.status.Index {
+		if c, err = s.localCIB(ctx); err != nil {
+			return last, err
+		}
+	}
+	return snapshot{st, c, problems, s.Daemon.FailoverSummary(ctx, st)}, nil
+}
+
+// localCIB returns this node's copy of the CIB, as the user in ctx may see it. It needs no quorum.
+func (s *Server) localCIB(ctx context.Context) (*cib.CIB, error) {
+	r, err := s.Daemon.CIB(ctx, true)
+	if err != nil {
+		return nil, err
+	}
+	return cib.ParseCIB([]byte(r.XML))
+}
+
+func (s *Server) overview(ctx context.Context) (Overview, error) {
+	snap, err := s.readSnapshot(ctx, snapshot{})
+	if err != nil {
+		return Overview{}, err
+	}
+	return overviewOf(snap, time.Now()), nil
+}
+
+func overviewOf(snap snapshot, now time.Time) Overview {
+	c := snap.cib
+	v := display.View{Status: status.Unpack(c.Root(), now), Updated: now, Danger: display.Danger(c.Configuration(), now)}
+	p := buildOverview(v.Board(), health.Calm(v.Status), snap.status, snap.problems)
+	p.Failover = snap.failover
+	p.Farm = lvs.FarmText(v.Status)
+	for i := range p.Rows {
+		p.Rows[i].Moved = len(change.ManualConstraints(c.Root(), p.Rows[i].ID)) > 0
+	}
+	return p
+}
+
+// live streams the [Overview] as server-sent events until the browser disconnects or the session ends. Every poll sends
+// a heartbeat, and the overview only if it has changed.
+func (s *Server) live(w http.ResponseWriter, r *http.Request) {
+	x := s.session(r)
+	if x == nil {
+		refuse(w, http.StatusUnauthorized, "sign in first")
+		return
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	changes := s.changes(ctx) // not as the user: only wake-ups are used, so no access list has to be read
+	ctx = asUser(ctx, x.name)
+	w.Header().Set("Content-Type", "text/event-stream")
+	out := http.NewResponseController(w)
+	var snap snapshot
+	var last string
+	for s.session(r) == x {
+		var next string
+		var err error
+		if snap, err = s.readSnapshot(ctx, snap); err != nil {
+			next = errorEvent(err)
+		} else {
+			next = event("picture", overviewOf(snap, time.Now()))
+		}
+		now := time.Now()
+		text := event("beat", heartbeat{now, snap.status.Index})
+		if next != last {
+			text += next
+		}
+		last = next
+		_ = out.SetWriteDeadline(now.Add(writeTimeout)) // a test's recorder has none
+		if _, err := w.Write([]byte(text)); err != nil || out.Flush() != nil {
+			return
+		}
+		if !wake.Sleep(ctx, minUpdateInterval) || !wake.Doze(ctx, heartbeatInterval-minUpdateInterval, changes) {
+			return
+		}
+	}
+}
+
+// heartbeat shows that the stream is alive. The page corrects its clock by Now, and fetches events when Index changes.
+type heartbeat struct {
+	Now   time.Time `json:"now"`
+	Index uint64    `json:"index"`
+}
+
+// errorEvent returns the event for a failed poll: the daemon has refused the account, or does not respond.
+func errorEvent(err error) string {
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodePrivilege {
+		return event("refused", e.Message)
+	}
+	return event("lost", err.Error())
+}
+
+func event(name string, data any) string {
+	text, _ := json.Marshal(data) // plain data
+	return "event: " + name + "\ndata: " + string(text) + "\n\n"
+}
+
+// changes signals each commit on this node until ctx ends. If the watch fails, the stream still polls at every heartbeat.
+func (s *Server) changes(ctx context.Context) <-chan struct{} {
+	c := make(chan struct{}, 1)
+	go func() {
+		for ctx.Err() == nil {
+			for _, err := range s.Daemon.Watch(ctx, 0) {
+				if err != nil {
+					break
+				}
+				select {
+				case c <- struct{}{}:
+				default: // one is waiting already
+				}
+			}
+			wake.Sleep(ctx, heartbeatInterval)
+		}
+	}()
+	return c
+}

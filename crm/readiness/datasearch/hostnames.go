@@ -1,0 +1,69 @@
+package datasearch
+
+import (
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"systole/crm/readiness"
+	"systole/crm/readiness/leftbehind"
+	"systole/crm/view/lists"
+)
+
+// This file finds data that a service stores under the host name, in the directories that fail over.
+
+// maxStoredEntries reaches the upper levels of a directory, where a server divides its data by host.
+const maxStoredEntries = 4000
+
+// findHostNamed adds to the report the directories with this host's name, and their twins with a peer's name.
+func (m *machine) findHostNamed(s *target) {
+	own := leftbehind.Spellings(m.hostname)
+	peers := slices.DeleteFunc(leftbehind.Spellings(m.Peers...), func(name string) bool {
+		return name == "" || slices.Contains(own, name)
+	})
+	except := slices.Concat(m.Except, s.Except)
+	visit := func(parent string, entries []fs.DirEntry) (further []string) {
+		names := slices.DeleteFunc(subdirectories(entries), func(name string) bool {
+			dir := filepath.Join(parent, name)
+			return !leftbehind.MayHoldData("/"+name) || readiness.Covers(except, dir)
+		})
+		for _, name := range names {
+			named, ok := leftbehind.NamedAfter(name, own)
+			if !ok || named.IsOneOfSeries(names, peers) || len(s.report.HostNamed) == maxTraces {
+				further = append(further, name)
+				continue
+			}
+			dir := filepath.Join(parent, name)
+			s.report.HostNamed = append(s.report.HostNamed, dir)
+			for _, peer := range lists.SortedSet(peers) {
+				if slices.Contains(names, named.On(peer)) {
+					m.addTwin(s, dir, filepath.Join(parent, named.On(peer)))
+				}
+			}
+		}
+		return further
+	}
+	for _, top := range s.Listed {
+		m.descend(top, maxStoredEntries, visit)
+	}
+}
+
+// addTwin reports two directories as twins, unless the service uses both, as one that keeps data about each machine does.
+func (m *machine) addTwin(s *target, own, other string) {
+	twin := leftbehind.Twin{min(own, other), max(own, other)}
+	if !m.worksIn(s, other) && (m.worksIn(s, own) || slices.Contains(m.Known.Twins, twin)) {
+		s.report.Twins = append(s.report.Twins, twin)
+	}
+}
+
+// worksIn reports whether a service has a file open in dir, or anything there has changed since it started.
+func (m *machine) worksIn(s *target, dir string) bool {
+	const maxSampled = 1000
+	paths := append(m.pathsIn(dir, maxSampled), dir)
+	return slices.ContainsFunc(s.writers, func(w leftbehind.Writer) bool {
+		return leftbehind.Contains(dir, w.Open) || slices.ContainsFunc(paths, func(name string) bool {
+			f, _ := m.stat(name)
+			return w.AfterStart(f.Modified)
+		})
+	})
+}

@@ -1,0 +1,142 @@
+package datasearch
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"systole/agents/footprint"
+	"systole/crm/readiness"
+	"systole/crm/readiness/leftbehind"
+	"systole/crm/readiness/samefiles"
+)
+
+// This file is the child's access to the file systems: which of them may be searched, and bounded ways to read them.
+
+type machine struct {
+	request
+	// root is put before each path. Only tests have one.
+	root     string
+	hostname string
+	accounts *accounts
+	// disks are the mount points of local file systems; excluded are all others, which the walk never enters.
+	disks, excluded []string
+	// storage are the mount points at which storage that moves is mounted now.
+	storage []string
+	// aliases are the other paths to the files of each listed directory.
+	aliases map[string][]string
+}
+
+// localTypes are the file systems that no other machine sees.
+var localTypes = []string{"bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "jfs", "reiserfs", "tmpfs", "xfs", "zfs"}
+
+func openMachine(o request) (*machine, error) {
+	mounted, err := footprint.Mounts()
+	if err != nil {
+		return nil, err
+	}
+	m := &machine{request: o, excluded: slices.Clone(o.MountPoints)}
+	moving := map[string]bool{} // by device
+	for _, mount := range mounted {
+		moving[mount.Device] = moving[mount.Device] || mount.Whole && slices.Contains(o.MountPoints, mount.Point)
+	}
+	for _, mount := range mounted {
+		isLocal := slices.Contains(localTypes, mount.Type) && !moving[mount.Device] && !o.RootOnly
+		if isLocal || mount.Point == "/" {
+			m.disks = append(m.disks, mount.Point)
+		} else {
+			m.excluded = append(m.excluded, mount.Point)
+		}
+		if moving[mount.Device] {
+			m.storage = append(m.storage, mount.Point)
+		}
+	}
+	var listed []string
+	for _, v := range o.Services {
+		listed = append(listed, v.Listed...)
+	}
+	if m.aliases, err = footprint.Aliases(listed); err != nil {
+		return nil, err
+	}
+	for _, dir := range o.MountPoints { // the way there may have a link
+		if real, ok := m.resolve(filepath.Dir(dir)); ok {
+			m.excluded = append(m.excluded, filepath.Join(real, filepath.Base(dir)))
+		}
+	}
+	m.accounts = readAccounts(m)
+	m.hostname, err = os.Hostname()
+	return m, err
+}
+
+// resolve follows symbolic links. It returns false if they lead into an excluded file system.
+func (m *machine) resolve(name string) (string, bool) {
+	return samefiles.ResolveOutside(name, m.excluded)
+}
+
+// isLocal reports whether a path without symbolic links may be searched.
+func (m *machine) isLocal(name string) bool {
+	return !readiness.Within(name, m.excluded...) && !readiness.Covers(m.Except, name)
+}
+
+// stat is os.Lstat. Unlike other values of leftbehind.File, its result may be any kind of file.
+func (m *machine) stat(name string) (f leftbehind.File, exists bool) {
+	info, err := os.Lstat(m.root + name)
+	if err != nil {
+		return f, false
+	}
+	owner := leftbehind.UID(info.Sys().(*syscall.Stat_t).Uid)
+	return leftbehind.File{Path: name, Owner: owner, Mode: info.Mode(), Size: info.Size(), Modified: info.ModTime()}, true
+}
+
+func (m *machine) exists(name string) bool {
+	_, exists := m.stat(name)
+	return exists
+}
+
+// list returns at most some entries of a directory. It ignores errors, because services remove theirs at any time.
+func (m *machine) list(dir string, most int) []fs.DirEntry {
+	f, err := os.OpenFile(m.root+dir, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	entries, _ := f.ReadDir(most)
+	return entries
+}
+
+// descend visits a tree level by level, until it has seen a number of entries. visit returns the names to enter.
+func (m *machine) descend(top string, most int, visit func(dir string, entries []fs.DirEntry) []string) {
+	share := most / 4 // so that one large directory leaves something for the others
+	for queue := []string{top}; len(queue) > 0 && most > 0; queue = queue[1:] {
+		entries := m.list(queue[0], share)
+		most -= len(entries) + 1
+		for _, name := range visit(queue[0], entries) {
+			if dir := filepath.Join(queue[0], name); !slices.Contains(m.excluded, dir) {
+				queue = append(queue, dir)
+			}
+		}
+	}
+}
+
+// pathsIn returns the paths in the upper levels of a tree, about as many as most.
+func (m *machine) pathsIn(tree string, most int) (paths []string) {
+	m.descend(tree, most, func(dir string, entries []fs.DirEntry) []string {
+		for _, e := range entries {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+		return subdirectories(entries)
+	})
+	return paths
+}
+
+func subdirectories(entries []fs.DirEntry) (names []string) {
+	for _, e := range entries {
+		if e.IsDir() {
+			names = append(names, e.Name())
+		}
+	}
+	slices.Sort(names)
+	return names
+}

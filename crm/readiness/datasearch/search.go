@@ -1,0 +1,138 @@
+package datasearch
+
+import (
+	"slices"
+	"time"
+
+	"systole/crm/readiness"
+	"systole/crm/readiness/leftbehind"
+)
+
+// This file runs one search: it judges files for each service, and records a trace for each directory with data.
+
+// maxTraces bounds the report of one service.
+const maxTraces = 32
+
+// target is a service that is being searched for, with the report so far.
+type target struct {
+	Service
+	writers []leftbehind.Writer
+	// declared are the state directories of its units.
+	declared []leftbehind.Trace
+	report   leftbehind.Report
+}
+
+// search returns a report for each target. The cheap sources come first, so they count even if the walk is cut short.
+func (m *machine) search(targets []*target) (reports []leftbehind.Report) {
+	for _, s := range targets {
+		m.addDeclared(s)
+		m.addKnown(s)
+		m.addOpen(s)
+		m.findHostNamed(s)
+	}
+	complete := m.walk(targets, maxEntries)
+	for _, s := range targets {
+		s.report.Partial = !complete
+		s.report.Guesses = slices.DeleteFunc(s.report.Guesses, func(t leftbehind.Trace) bool { return !s.isUnreported(t.File) })
+		reports = append(reports, s.report)
+	}
+	return reports
+}
+
+// addDeclared adds the units' StateDirectory= directories, addKnown the earlier findings, and addOpen the open files.
+func (m *machine) addDeclared(s *target) {
+	for _, t := range s.declared {
+		if m.isLocal(t.Dir) && s.isUnreported(t.Dir) && !m.isDivided(s, t.Dir) {
+			s.report.Traces = append(s.report.Traces, t)
+		}
+	}
+}
+
+func (m *machine) addKnown(s *target) {
+	for _, w := range s.writers {
+		for _, t := range m.Known.Traces {
+			if f, ok := m.localFile(t.File); ok && t.Unit == w.Name {
+				m.addTrace(&s.report.Traces, s, w, f)
+			}
+		}
+	}
+}
+
+func (m *machine) addOpen(s *target) {
+	for _, w := range s.writers {
+		for _, name := range w.Open {
+			if f, ok := m.localFile(name); ok {
+				m.judge(s, f)
+			}
+		}
+	}
+}
+
+func (m *machine) localFile(name string) (leftbehind.File, bool) {
+	if !m.isLocal(name) {
+		return leftbehind.File{}, false
+	}
+	f, exists := m.stat(name)
+	return f, exists && f.Mode.IsRegular()
+}
+
+// judge adds a file to the traces or the guesses if one of the service's units may have written it.
+func (m *machine) judge(s *target, f leftbehind.File) {
+	for _, w := range s.writers {
+		switch w.Wrote(f) {
+		case leftbehind.Strong:
+			m.addTrace(&s.report.Traces, s, w, f)
+		case leftbehind.OnlyOwner:
+			m.addTrace(&s.report.Guesses, s, w, f)
+		}
+	}
+}
+
+func (m *machine) addTrace(list *[]leftbehind.Trace, s *target, w leftbehind.Writer, f leftbehind.File) {
+	if !s.isUnreported(f.Path) || !hasRoomFor(*list, f.Path) {
+		return
+	}
+	t := leftbehind.Trace{Unit: w.Name, Node: m.Node, File: f.Path}
+	t.Dir = w.DirOf(f, func(name string) leftbehind.Dir {
+		dir, _ := m.stat(name)
+		return leftbehind.Dir{Owner: dir.Owner, Mode: dir.Mode, Divided: m.isDivided(s, name)}
+	})
+	*list = append(*list, t)
+}
+
+// isAlias reports whether f is a file of a listed directory under another path, such as the source of a bind mount.
+// Once the shared storage covers that directory, a file that changes at the other path is no longer the one that moves.
+func (m *machine) isAlias(s *target, f leftbehind.File) bool {
+	return slices.ContainsFunc(s.Listed, func(dir string) bool {
+		hasDiverged := readiness.Within(dir, m.storage...) && s.changedInThisRun(f)
+		return readiness.Within(f.Path, m.aliases[dir]...) && !hasDiverged
+	})
+}
+
+func (s *target) changedInThisRun(f leftbehind.File) bool {
+	var started time.Time
+	for _, w := range s.writers {
+		if w.Started.After(started) {
+			started = w.Started
+		}
+	}
+	return !started.IsZero() && f.Modified.After(started)
+}
+
+// isDivided reports whether dir contains a mount point, or a path that is listed or excepted, and so cannot move as a whole.
+func (m *machine) isDivided(s *target, dir string) bool {
+	return leftbehind.Contains(dir, slices.Concat(s.Listed, s.Except, m.Except, m.disks, m.excluded))
+}
+
+// isUnreported reports whether a path could still be a new finding: it is not listed, excepted or covered by a trace.
+func (s *target) isUnreported(name string) bool {
+	isAnswered := readiness.Within(name, s.Listed...) || readiness.Covers(s.Except, name)
+	return !isAnswered && hasRoomFor(s.report.Traces, name)
+}
+
+// hasRoomFor reports whether a list is below its limit, and does not cover a path yet.
+func hasRoomFor(list []leftbehind.Trace, name string) bool {
+	return len(list) < maxTraces && !slices.ContainsFunc(list, func(t leftbehind.Trace) bool {
+		return t.File == name || t.Dir != "" && readiness.Within(name, t.Dir)
+	})
+}

@@ -1,0 +1,248 @@
+// Package leftbehind decides which files a service has written, and so which of its data a failover would leave behind. The
+// kernel does not record who wrote a file, so a [Writer] infers that from owners, times and the unit's configuration.
+//
+// It does no I/O: crm/readiness/datasearch reads the machine. It only advises, and nothing may start or stop because of
+// it. See DESIGN.md.
+package leftbehind
+
+import (
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/readiness"
+)
+
+// UID is the number of an account.
+type UID uint32
+
+// Root is the superuser.
+const Root UID = 0
+
+// Role describes what an account is for.
+type Role int
+
+const (
+	Daemon        Role = iota
+	Person             // has mail or files here
+	Administrator      // also works in a shell here
+)
+
+// Account is a user of the machine.
+type Account struct {
+	Home string // "" if it has none of its own
+	Role Role
+}
+
+// File is a regular file.
+type File struct {
+	Path     string
+	Owner    UID
+	Mode     fs.FileMode
+	Size     int64
+	Modified time.Time
+}
+
+// Unit is what is known about a unit of systemd.
+type Unit struct {
+	Name string
+	// Started is zero if it has not run since the boot.
+	Started time.Time
+	// Earlier is when its last few runs began; zero if that is not known.
+	Earlier time.Time
+	// RunsAs are the accounts of its processes. Serves are those to which it may switch.
+	RunsAs, Serves []UID
+	// Open are the files that it has open for writing.
+	Open []string
+	// State are the directories that systemd makes for its data, and those in /var that have its name.
+	State []string
+	// Places are the paths that it names, and HomePlaces those that are relative to each user's home.
+	Places, HomePlaces []string
+	// LogsIn reports that it has a PAM file, and so lets the machine's users log in.
+	LogsIn bool
+}
+
+// Writer is a unit together with the facts about its machine. Call [Writer.Wrote] for each file, then [Writer.DirOf].
+type Writer struct {
+	Unit
+	// Neighbours are the running units of other services.
+	Neighbours []Unit
+	// Declared are the state directories in all unit files, also of units that do not run.
+	Declared []string
+	Account  func(UID) Account
+}
+
+// Evidence describes why a file counts as a unit's data.
+type Evidence int
+
+const (
+	None      Evidence = iota
+	OnlyOwner          // a guess: a backup or a cron job makes such files too
+	Strong             // the unit has the file open, or names its place
+)
+
+// Wrote returns the evidence that a file is data of the unit.
+func (w Writer) Wrote(f File) Evidence {
+	e, isOpen := Strong, slices.Contains(w.Open, f.Path)
+	if !isOpen {
+		e = w.evidence(f)
+	}
+	if e == None || !MayBeData(f.Path) || !isOpen && w.belongsToNeighbour(f) {
+		return None
+	}
+	return e
+}
+
+func strongIf(holds bool) Evidence {
+	if holds {
+		return Strong
+	}
+	return None
+}
+
+// evidence judges a file that the unit does not have open. The rules are those of "Whose file is it?" in DESIGN.md.
+func (w Writer) evidence(f File) Evidence {
+	ofEarlierRun := !w.Earlier.IsZero() && f.Modified.After(w.Earlier) && !isCode(f)
+	recent := w.AfterStart(f.Modified) || ofEarlierRun
+	inHome, isInHome := w.inHome(f)
+	switch {
+	case isInHome && w.mayActAs(f.Owner) && readiness.Within(inHome, w.HomePlaces...):
+		return strongIf(recent || f.Size > 0)
+	case isInHome && isDotfile(inHome):
+		return None
+	case (w.owns(f) || f.Owner != Root && w.Privileged()) && readiness.Within(f.Path, w.State...):
+		return strongIf(recent || f.Size > 0)
+	case !recent, f.Owner == Root && isInstalled(f):
+		return None
+	case w.innermostPlace(f.Path) != "":
+		return strongIf(w.owns(f) || w.maySwitchTo(f.Owner) || f.Mode&othersWrite != 0)
+	case isInHome && w.offersHomes() && w.Account(f.Owner).Role == Person:
+		return strongIf(w.maySwitchTo(f.Owner) && !strings.HasPrefix(inHome, "."))
+	case w.ownerFits(f):
+		return OnlyOwner
+	}
+	return None
+}
+
+const othersWrite fs.FileMode = 0o002
+
+// AfterStart reports whether t is after the start of the unit's present run.
+func (u Unit) AfterStart(t time.Time) bool { return !u.Started.IsZero() && t.After(u.Started) }
+
+// Uses reports whether the unit runs as an account other than root, or serves it.
+func (u Unit) Uses(id UID) bool {
+	return id != Root && (slices.Contains(u.RunsAs, id) || slices.Contains(u.Serves, id))
+}
+
+// Privileged reports whether the unit has a process of root.
+func (u Unit) Privileged() bool { return slices.Contains(u.RunsAs, Root) }
+
+// offersHomes is true for a server that logs users in, and does not confine itself to a part of their homes.
+func (u Unit) offersHomes() bool { return u.LogsIn && u.Privileged() && len(u.HomePlaces) == 0 }
+
+func (u Unit) mayActAs(id UID) bool { return u.Privileged() || u.Uses(id) }
+
+// maySwitchTo reports whether the unit could act as an account, and nobody else is likely to write that account's files.
+func (w Writer) maySwitchTo(id UID) bool {
+	return id != Root && w.Privileged() && w.Account(id).Role != Administrator && !w.NeighbourUses(id)
+}
+
+// NeighbourUses reports whether another service works with an account.
+func (w Writer) NeighbourUses(id UID) bool {
+	return slices.ContainsFunc(w.Neighbours, func(n Unit) bool { return n.Uses(id) })
+}
+
+// owns reports whether a file belongs to one of the unit's accounts. Root counts only if the unit has no other.
+func (u Unit) owns(f File) bool {
+	return u.Uses(f.Owner) || f.Owner == Root && slices.Equal(u.RunsAs, []UID{Root})
+}
+
+// ownerFits reports whether the owner alone suggests that the unit wrote a recent file, in a place that it does not name.
+func (w Writer) ownerFits(f File) bool {
+	if !w.Uses(f.Owner) {
+		return false
+	}
+	inHome, isInHome := w.inHome(f)
+	switch role := w.Account(f.Owner).Role; {
+	case role == Administrator:
+		return !isInHome && !w.Privileged()
+	case role == Person && !slices.Contains(w.RunsAs, f.Owner):
+		return isInHome && strings.Contains(inHome, "/") && !strings.HasPrefix(inHome, ".")
+	}
+	return true
+}
+
+func (w Writer) inHome(f File) (relative string, ok bool) {
+	home := w.Account(f.Owner).Home
+	if home == "" {
+		return "", false
+	}
+	return strings.CutPrefix(f.Path, home+"/")
+}
+
+func isDotfile(relative string) bool { return relative[0] == '.' && path.Dir(relative) == "." }
+
+// belongsToNeighbour reports whether another unit has a file open, or names its place more exactly.
+func (w Writer) belongsToNeighbour(f File) bool {
+	ours := w.innermostPlace(f.Path)
+	if declared := (Unit{State: w.Declared}).innermostPlace(f.Path); len(declared) > len(ours) {
+		return true
+	}
+	return slices.ContainsFunc(w.Neighbours, func(n Unit) bool {
+		isCloser := slices.Contains(n.RunsAs, f.Owner) && len(n.innermostPlace(f.Path)) > len(ours)
+		return isCloser || slices.Contains(n.Open, f.Path)
+	})
+}
+
+// innermostPlace returns the deepest of the unit's directories that contains a path; "" if none does.
+func (u Unit) innermostPlace(name string) (place string) {
+	for _, p := range slices.Concat(u.State, u.Places) {
+		if len(p) > len(place) && readiness.Within(name, p) {
+			place = p
+		}
+	}
+	return place
+}
+
+// Dir is what [Writer.DirOf] must know about a directory.
+type Dir struct {
+	Owner UID
+	Mode  fs.FileMode
+	// Divided reports that it cannot move as a whole: it is or contains a mount point, or a path that is listed already.
+	Divided bool
+}
+
+// DirOf returns the outermost directory around a file that still belongs to the unit, so that the user has to list only
+// one. It returns "" for a file that is directly in a shared directory such as /var/lib.
+func (w Writer) DirOf(f File, stat func(string) Dir) string {
+	dir := path.Dir(f.Path)
+	if IsCommon(dir) {
+		return ""
+	}
+	for {
+		parent := path.Dir(dir)
+		isPublic := stat(dir).Mode&othersWrite != 0 // what is around it has another purpose
+		if isPublic || IsCommon(parent) || !w.extendsTo(parent, stat(parent), f.Owner) {
+			return dir
+		}
+		dir = parent
+	}
+}
+
+// extendsTo reports whether the unit's data directory may be widened to the directory name.
+func (w Writer) extendsTo(name string, dir Dir, owner UID) bool {
+	account := w.Account(owner)
+	isShared := slices.ContainsFunc(w.Neighbours, func(n Unit) bool {
+		return slices.Contains(n.RunsAs, owner) && Contains(name, n.Places)
+	})
+	isNamed := w.innermostPlace(name) != ""
+	switch {
+	case dir.Divided, isShared, account.Role != Daemon && name == account.Home && !isNamed:
+		return false
+	case readiness.Within(name, w.State...), owner != Root && dir.Owner == owner:
+		return true
+	}
+	return isNamed && (owner == Root || account.Role == Person)
+}

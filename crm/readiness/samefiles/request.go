@@ -1,0 +1,87 @@
+package samefiles
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"systole/crm/api"
+	"systole/crm/readiness"
+)
+
+// This file works out which paths "crm cluster diff" and "crm cluster copy" compare between which nodes.
+
+// Request asks for comparisons.
+type Request struct {
+	// From is the node with which the others are compared; by default the one that is asked.
+	From string
+	// To is the only other node; by default all that may run the resource, or all for a path that no resource lists.
+	To string
+	// Paths are absolute paths or patterns; by default those of same-files.
+	Paths []string
+	// Display reports that no copy follows. Then the differing lines are wanted, and so are the lists that do not apply to From.
+	Display bool
+}
+
+type pairing struct{ from, to string }
+
+func (p pairing) compare(q pairing) int {
+	return cmp.Or(strings.Compare(p.from, q.from), strings.Compare(p.to, q.to))
+}
+
+// pairings returns the patterns for each pair of nodes. workers are the members except witnesses.
+func (r Request) pairings(lists []readiness.FileList, workers []string) (map[pairing]Scope, error) {
+	if len(r.Paths) > 0 {
+		lists = r.namedLists(lists, workers)
+	}
+	if len(lists) == 0 {
+		return nil, usageError("no files are listed: name a path, or set the meta attribute same-files of a resource")
+	}
+	all := map[pairing]Scope{}
+	for _, l := range lists {
+		from := r.From
+		if !slices.Contains(l.Nodes, from) {
+			if !r.Display || len(l.Nodes) == 0 {
+				continue
+			}
+			from = l.Nodes[0]
+		}
+		for _, to := range l.Nodes {
+			if to != from && (r.To == "" || r.To == to) {
+				pair := pairing{from, to}
+				all[pair] = Scope{Patterns: append(all[pair].Patterns, l.Patterns...), Units: append(all[pair].Units, l.Units...)}
+			}
+		}
+	}
+	if len(all) == 0 {
+		return nil, usageError("%s does not share these files with %s: name the nodes with --from and --to, and the paths", r.From, cmp.Or(r.To, "another node"))
+	}
+	return all, nil
+}
+
+// namedLists returns a file list for each path of the request, with the nodes on which it is compared.
+func (r Request) namedLists(configured []readiness.FileList, workers []string) (named []readiness.FileList) {
+	for _, path := range r.Paths {
+		var nodes []string
+		listed := false
+		for _, l := range configured {
+			if l.Touches(path) {
+				listed = true
+				nodes = append(nodes, l.Nodes...)
+			}
+		}
+		switch {
+		case r.To != "":
+			nodes = []string{r.From, r.To}
+		case !listed:
+			nodes = workers
+		}
+		named = append(named, readiness.FileList{Patterns: []string{path}, Nodes: nodes})
+	}
+	return named
+}
+
+func usageError(format string, args ...any) error {
+	return &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf(format, args...)}
+}

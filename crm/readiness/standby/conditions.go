@@ -1,0 +1,151 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/control/drill"
+	"systole/crm/control/forecast"
+	"systole/crm/problem"
+	"systole/crm/readiness"
+)
+
+// This file collects the last findings of all nodes, from which [readiness.Assess] derives the state of each service.
+
+// Assess waits for a node's findings for collectTimeout, or for refreshTimeout if it has earlier ones to show.
+const (
+	collectTimeout = time.Second
+	refreshTimeout = 300 * time.Millisecond
+)
+
+// layout is what one CIB says about the services and their addresses. It is immutable.
+type layout struct {
+	doc       *cib.CIB
+	services  []readiness.Outline
+	vips      []readiness.VirtualIP
+	addresses []readiness.Address
+	running   []readiness.ActiveResource // of this node
+	allOnline bool
+}
+
+// layout returns the layout of the current CIB, from a cache while that is unchanged.
+func (c *Checker) layout() *layout {
+	doc := c.cfg.CIB()
+	if last := c.lastLayout.Load(); last != nil && last.doc == doc {
+		return last
+	}
+	cluster := readiness.Read(drill.Pinned(doc.Root(), nil), time.Now()) // the node that a drill has left is a standby
+	l := &layout{doc, cluster.Outlines(), cluster.VirtualIPs(), cluster.Addresses(), cluster.ActiveResources(c.cfg.Node), allOnline(doc)}
+	c.lastLayout.Store(l)
+	return l
+}
+
+// allOnline reports whether no node is lost. Nodes that have been shut down or fenced do not count.
+func allOnline(doc *cib.CIB) bool {
+	for r := range command.Records(doc) {
+		if !r.Online && !r.Gone() {
+			return false
+		}
+	}
+	return true
+}
+
+// address returns a virtual IP by its resource ID. If that is unknown it catches up first, as the caller may have a newer CIB.
+func (c *Checker) address(ctx context.Context, resource string) (readiness.Address, error) {
+	for range 2 {
+		for _, a := range c.layout().addresses {
+			if a.Resource == resource {
+				return a, nil
+			}
+		}
+		c.cfg.CatchUp(ctx)
+	}
+	return readiness.Address{}, errors.New(resource + " is not a running virtual IP")
+}
+
+// Assess returns a plain forecast with the conditions that follow from the open problems and from the last findings.
+func (c *Checker) Assess(ctx context.Context, plain forecast.Forecast, open []problem.Problem) (assessed forecast.Forecast) {
+	online := slices.DeleteFunc(c.cfg.Workers(), func(node string) bool { return !command.RecordOf(c.cfg.CIB(), node).Online })
+	reports := api.FromAll(online, func(node string) Report { return c.lastReport(ctx, node) })
+	e := readiness.Evidence{Now: time.Now(), Forecast: plain, Problems: Update(open, reports)}
+	for _, r := range reports {
+		e.Findings = append(e.Findings, r.Findings...)
+	}
+	assessed = plain.Given(open).Without("", "")
+	c.recoverPanic(func() { assessed = readiness.Assess(c.layout().services, e) })
+	return assessed
+}
+
+// lastReport fetches a node's last findings. If it does not answer, the report has an Error and the cached ones, which expire.
+func (c *Checker) lastReport(ctx context.Context, node string) Report {
+	c.mu.Lock()
+	known, within := c.collected[node], refreshTimeout
+	c.mu.Unlock()
+	if known == nil {
+		known, within = []readiness.Finding{unfinished(node, "it does not answer")}, collectTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	r, err := reportRoute.Local(c.cfg.Node, c.report).Ask(ctx, c.cfg.Peers, node, struct{}{})
+	if isOlderRelease(err) {
+		known = []readiness.Finding{readiness.Finding{Node: node}.With(readiness.NotChecked, "it runs an earlier release")}
+	}
+	if err != nil {
+		return Report{Node: node, Findings: known, Error: err.Error()}
+	}
+	c.collect(r)
+	return r
+}
+
+// collect keeps the findings of a report, and converts their times to this node's clock.
+func (c *Checker) collect(r Report) {
+	for i := range r.Findings {
+		if f := &r.Findings[i]; !f.At.IsZero() {
+			f.At = time.Now().Add(f.At.Sub(r.At))
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.collected[r.Node] = slices.Clone(r.Findings)
+}
+
+// report returns this node's last findings. It runs no check.
+func (c *Checker) report(context.Context, struct{}) (Report, error) {
+	r := Report{Node: c.cfg.Node, At: time.Now(), Problems: c.Problems()}
+	for _, e := range c.results.matching(func(*entry) bool { return true }) {
+		r.Findings = append(r.Findings, e.finding)
+	}
+	if !c.assigned[standbyChecks].Load() {
+		r.Findings = append(r.Findings, unfinished(c.cfg.Node, "its checks have not begun yet"))
+	}
+	return r, nil
+}
+
+// AddressFindings has a node inspect one of its virtual IPs now. That opens no problem sooner than the rounds would.
+func (c *Checker) AddressFindings(ctx context.Context, node, resource string) ([]readiness.Finding, error) {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
+	return addressesRoute.Local(c.cfg.Node, c.addressFindings).Ask(ctx, c.cfg.Peers, node, []string{resource})
+}
+
+// addressFindings reruns the checks of the given addresses only, because the server behind another one may hang.
+func (c *Checker) addressFindings(ctx context.Context, resources []string) (all []readiness.Finding, _ error) {
+	c.cfg.CatchUp(ctx)
+	isAsked := func(e *entry) bool {
+		return e.finding.Check.OfAddress() && slices.Contains(resources, e.finding.Resource)
+	}
+	c.results.each(func(e *entry) { e.inconclusive = e.inconclusive || isAsked(e) })
+	select {
+	case <-requestRound(c.requests[addressChecks], cibChanged):
+	case <-ctx.Done():
+	}
+	for _, e := range c.results.matching(isAsked) {
+		all = append(all, e.finding)
+	}
+	return all, ctx.Err()
+}

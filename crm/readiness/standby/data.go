@@ -1,0 +1,134 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/readiness"
+	"systole/crm/readiness/datasearch"
+	"systole/crm/readiness/leftbehind"
+)
+
+// This file checks that all data of this node's services would fail over with them. crm/readiness/datasearch searches.
+
+// recordsTimeout bounds the wait for the stored findings of the other nodes.
+const recordsTimeout = 5 * time.Second
+
+type dataSearch struct {
+	services []readiness.DataService
+	except   []string
+	ended    time.Time
+	findings []readiness.Finding // one for each service
+}
+
+func (in *inspector) dataTasks() (tasks []readiness.Task) {
+	for _, v := range in.cluster.DataServices(in.Node) {
+		tasks = append(tasks, readiness.Task{Key: v.Key()})
+	}
+	return tasks
+}
+
+// checkData returns a service's finding from the last search. It searches again after a change, or to confirm a fault.
+func (in *inspector) checkData(ctx context.Context, d readiness.Task) readiness.Finding {
+	services, except := in.cluster.DataServices(in.Node), in.cluster.Exceptions()
+	last := in.searched
+	unchanged := reflect.DeepEqual(services, last.services) && slices.Equal(except, last.except)
+	if !unchanged || time.Since(last.ended) >= confirmAfter {
+		findings := in.checker.searchData(ctx, in.cluster, services)
+		*last = dataSearch{services, except, time.Now(), findings}
+	}
+	if i := slices.IndexFunc(last.findings, func(f readiness.Finding) bool { return f.Key == d.Key }); i >= 0 {
+		return last.findings[i]
+	}
+	return readiness.Finding{Key: d.Key, Node: in.Node}.With(readiness.Unanswered, "the cluster changed during the check")
+}
+
+// searchData searches this machine, stores the results, and returns a finding for each service.
+func (c *Checker) searchData(ctx context.Context, in *readiness.Cluster, services []readiness.DataService) []readiness.Finding {
+	if len(services) == 0 {
+		return nil
+	}
+	var wanted []datasearch.Service
+	for _, v := range services {
+		wanted = append(wanted, datasearch.Service{Units: v.Units, Listed: v.Listed})
+	}
+	reports, err := c.cfg.Data.Search(ctx, wanted, c.peerRecords(ctx, in))
+	findings := make([]readiness.Finding, len(services))
+	for i, v := range services {
+		if err != nil {
+			findings[i] = readiness.Finding{Key: v.Key(), Node: c.cfg.Node}.With(readiness.Unanswered, err.Error())
+			continue
+		}
+		findings[i] = leftbehind.Judge(v, c.cfg.Node, reports[i])
+		if err := c.cfg.Data.Remember(wanted[i], reports[i]); err != nil {
+			c.cfg.Log.Warn("cannot record which data would not move", "rsc", v.Name, "err", err)
+		}
+	}
+	return findings
+}
+
+// peerRecords fetches the other nodes' stored findings. For a node that is down or has an earlier release it has only the name.
+func (c *Checker) peerRecords(ctx context.Context, in *readiness.Cluster) []datasearch.Record {
+	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
+	defer cancel()
+	peers := slices.DeleteFunc(c.cfg.Workers(), func(node string) bool { return node == c.cfg.Node })
+	return api.FromAll(peers, func(node string) datasearch.Record {
+		if in.Online(node) {
+			if m, err := dataRecordRoute.Local(c.cfg.Node, c.dataRecord).Ask(ctx, c.cfg.Peers, node, struct{}{}); err == nil {
+				return m
+			}
+		}
+		return datasearch.Record{Names: []string{node}}
+	})
+}
+
+func (c *Checker) dataRecord(context.Context, struct{}) (datasearch.Record, error) {
+	return c.cfg.Data.Recorded(), nil
+}
+
+// SameData returns an error if a service that has moved to a node has begun a second set of data there.
+// resources are its primitives. A node of an earlier release has no such check, and passes.
+func (c *Checker) SameData(ctx context.Context, node string, resources []string) error {
+	findings, err := dataRoute.Local(c.cfg.Node, c.searchDataNow).Ask(ctx, c.cfg.Peers, node, resources)
+	if isOlderRelease(err) {
+		return nil
+	}
+	for _, f := range findings {
+		switch p, _ := f.Problem(); f.Verdict {
+		case readiness.Twinned:
+			return errors.New(p.Summary + ": it has both " + f.Detail + "; " + leftbehind.FixName)
+		case readiness.Unanswered:
+			return errors.New("cannot check " + f.String())
+		}
+	}
+	return err
+}
+
+// searchDataNow searches for the services that have one of some resources.
+func (c *Checker) searchDataNow(ctx context.Context, resources []string) ([]readiness.Finding, error) {
+	c.cfg.CatchUp(ctx)
+	in := readiness.Read(c.cfg.CIB().Root(), time.Now())
+	moved := slices.DeleteFunc(in.DataServices(c.cfg.Node), func(v readiness.DataService) bool {
+		return !v.HasAny(resources)
+	})
+	return c.searchData(ctx, in, moved), nil
+}
+
+// dataBlockers searches before a planned move, which is also the last chance to record what stays behind.
+func (c *Checker) dataBlockers(ctx context.Context, m readiness.Move) (all []readiness.Obstacle) {
+	findings, _ := c.searchDataNow(ctx, m.Stops[c.cfg.Node]) // a failure is a finding
+	for _, f := range findings {
+		if p, faulty := f.Problem(); faulty {
+			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: p.Brief()})
+		} else if f.Verdict == readiness.Unanswered {
+			all = append(all, readiness.Obstacle{Weight: readiness.Unknown, Text: "cannot check " + f.String()})
+		} else if f.Verdict == readiness.Noted {
+			all = append(all, readiness.Obstacle{Weight: readiness.Unknown, Text: f.Detail})
+		}
+	}
+	return all
+}

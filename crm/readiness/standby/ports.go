@@ -1,0 +1,238 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"os"
+	"slices"
+
+	"systole/agents/check"
+	"systole/agents/footprint"
+	"systole/agents/ipvs/config"
+	"systole/agents/ipvs/table"
+	"systole/crm/control/risk"
+	"systole/crm/readiness"
+	"systole/resources/plaintext"
+	"systole/resources/servers"
+)
+
+// This file works out which ports clients use at a virtual IP of this node. It takes them from client-ports, from the
+// LVS directors and from the health checks, and otherwise guesses from the listening sockets.
+
+// firstEphemeral is where Linux begins to choose ports, which are different on each machine.
+const firstEphemeral = 32768
+
+type socket struct {
+	readiness.Port
+	owner owner
+	// atAddress reports that it takes what is sent to the virtual IP.
+	atAddress bool
+}
+
+// owner classifies the program behind a socket. The greater the value, the likelier it is that clients of the address use it.
+type owner int
+
+const (
+	somethingElse  owner = iota // another service, or the machine's administration
+	unmanaged                   // a program outside the cluster, a container's proxy, systemd or the kernel
+	boundToAddress              // a program that no constraint ties to it, and that may bind every address
+	behindAddress               // a resource that a constraint ties to the address, or a proxy that is bound to it
+)
+
+// proxies listen on behalf of others. systemd and the kernel have no name.
+var proxies = []string{"", "docker-proxy", "conmon", "rootlessport"}
+
+// TCPPorts returns the TCP client ports of a virtual IP, as its holder sees them.
+func (c *Checker) TCPPorts(ctx context.Context, f readiness.VirtualIP) ([]readiness.Port, error) {
+	return portsRoute.Local(c.cfg.Node, c.tcpPorts).Ask(ctx, c.cfg.Peers, f.Node, f.Resource)
+}
+
+func (c *Checker) tcpPorts(ctx context.Context, resource string) ([]readiness.Port, error) {
+	a, err := c.address(ctx, resource)
+	return slices.DeleteFunc(clientPorts(a, c.layout()), func(p readiness.Port) bool { return p.UDP }), err
+}
+
+func clientPorts(a readiness.Address, l *layout) []readiness.Port {
+	var sockets []socket
+	for _, listener := range footprint.Sockets() {
+		sockets = append(sockets, socketOf(listener, a.VirtualIP, l.running, l.vips))
+	}
+	for _, listener := range footprint.UDPListeners() {
+		s := socketOf(listener, a.VirtualIP, l.running, l.vips)
+		s.UDP = true
+		sockets = append(sockets, s)
+	}
+	return choosePorts(a, sockets, virtualServices(a))
+}
+
+// socketOf classifies a listener with regard to the virtual IP f.
+func socketOf(l footprint.Listener, f readiness.VirtualIP, running []readiness.ActiveResource, vips []readiness.VirtualIP) socket {
+	known, _ := servers.Lookup(l.Program)
+	s := socket{Port: readiness.Port{Number: l.Addr.Port(), Server: known.Kind}}
+	s.atAddress = l.Blocks(netip.AddrPortFrom(f.Address, s.Number))
+	if s.Number == 22 || s.Number >= firstEphemeral || l.Program == "sshd" || l.Program == "systoled" {
+		return s // fail2ban would shut out a node that keeps connecting to SSH
+	}
+	var holders []string
+	for _, t := range running {
+		if server := risk.Server(t.Agent); l.Of(t.Resource, t.Agent) || server.KernelPort == s.Number {
+			s.Server = cmp.Or(s.Server, server.Kind)
+			holders = append(holders, t.Resource)
+		}
+	}
+	leadsToHolder := func(vip readiness.VirtualIP) bool {
+		return slices.ContainsFunc(holders, func(resource string) bool { return slices.Contains(vip.Behind, resource) })
+	}
+	switch bound := l.Addr.Addr() == f.Address; {
+	case leadsToHolder(f), bound && holders == nil && slices.Contains(proxies, l.Program):
+		s.owner = behindAddress
+	case bound && !slices.ContainsFunc(vips, leadsToHolder):
+		s.owner = boundToAddress
+	case holders == nil:
+		s.owner = unmanaged
+	}
+	return s
+}
+
+// virtualServices reads the ports of an address from the configurations of the directors. Their monitors report a mistake.
+func virtualServices(a readiness.Address) (ports []readiness.Port) {
+	for _, params := range a.Directors {
+		file, _ := os.ReadFile(params["config"])
+		parsed, _ := config.Parse(cmp.Or(string(plaintext.Read(file)), params["services"]), config.Defaults{})
+		for _, v := range parsed.Virtuals {
+			if v.Addr.Addr() == a.Address && v.Addr.Port() != 0 && v.Protocol != table.SCTP {
+				ports = append(ports, readiness.Port{Number: v.Addr.Port(), UDP: v.Protocol == table.UDP, Certainty: readiness.Declared,
+					Forwarded: true, ChecksFrontPage: slices.ContainsFunc(v.Reals, checksFrontPage)})
+			}
+		}
+	}
+	return ports
+}
+
+// checksFrontPage reports whether a director requests the front page of a real server, and needs no login for it.
+func checksFrontPage(r config.Real) bool {
+	return slices.ContainsFunc(r.Checks, func(s check.Spec) bool {
+		return asksForPage(s) && s.Path == "/" && s.Port == 0 && s.User == "" && s.Headers == nil
+	})
+}
+
+// specAt returns the health check that is configured for a port; zero if there is none.
+func specAt(a readiness.Address, port uint16) check.Spec {
+	spec, _ := check.Parse(a.Checks[port].Text)
+	return spec
+}
+
+func asksForPage(spec check.Spec) bool {
+	return spec.Kind == check.Page || spec.Kind == check.HTTP || spec.Kind == check.HTTPS
+}
+
+// checkedPorts returns the client ports that health checks name. It skips a page that shows who is primary, which is
+// likely to be a manager's. It also skips port 80 if the check uses another port, because 80 is the templates' default.
+func checkedPorts(a readiness.Address) (ports []readiness.Port) {
+	for number, own := range a.Checks {
+		spec := specAt(a, number)
+		asksManager := own.Primary && asksForPage(spec) && spec.Port == 0
+		mayBeDefault := number == 80 && spec.Port != 0 && spec.Port != number
+		asksPort := spec.Kind != "" && spec.Kind != check.Ping && spec.AsksTarget() && number != 0
+		if asksPort && !asksManager && !mayBeDefault {
+			isUDP := spec.Kind.SendsDatagrams() && !spec.TLS && spec.Port == 0
+			ports = append(ports, readiness.Port{Number: number, UDP: isUDP, Certainty: readiness.Declared})
+		}
+	}
+	return ports
+}
+
+// choosePorts returns the ports of client-ports or, without that, those of the directors, the checks and the listeners.
+func choosePorts(a readiness.Address, sockets []socket, forwarded []readiness.Port) (ports []readiness.Port) {
+	open := slices.DeleteFunc(slices.Clone(sockets), func(s socket) bool { return !s.atAddress })
+	known := slices.Concat(forwarded, checkedPorts(a), guessPorts(open))
+	if a.Ports != nil {
+		known = listedPorts(a.Ports, known, open)
+	}
+	isLikely := func(p readiness.Port) bool { return p.Certainty >= readiness.Likely }
+	if a.Ports == nil && !slices.ContainsFunc(known, isLikely) { // the server may listen on the wrong address
+		known = append(known, guessPorts(slices.DeleteFunc(sockets, func(s socket) bool { return s.owner != behindAddress || s.UDP }))...)
+	}
+	for _, p := range known {
+		if slices.ContainsFunc(ports, samePort(p)) {
+			continue
+		}
+		if i := slices.IndexFunc(open, func(s socket) bool { return samePort(p)(s.Port) }); i >= 0 {
+			p.Listens, p.Server = true, open[i].Server
+		}
+		if p.Number == 443 && a.AwaitsTLS && !p.Listens {
+			continue
+		}
+		if isWebPort(p) {
+			p.Server = servers.Web
+		}
+		ports = append(ports, p)
+	}
+	slices.SortStableFunc(ports, func(a, b readiness.Port) int { return cmp.Compare(a.Number, b.Number) })
+	return ports
+}
+
+func isWebPort(p readiness.Port) bool { return p.Number == 80 || p.Number == 443 }
+
+func samePort(p readiness.Port) func(readiness.Port) bool {
+	return func(q readiness.Port) bool { return p.Number == q.Number && p.UDP == q.UDP }
+}
+
+// listedPorts returns the ports for the numbers in client-ports. A number means TCP, unless it is in use only for UDP.
+func listedPorts(numbers []uint16, known []readiness.Port, open []socket) (ports []readiness.Port) {
+	for _, s := range open {
+		known = append(known, s.Port)
+	}
+	for _, number := range numbers {
+		uses := slices.DeleteFunc(slices.Clone(known), func(p readiness.Port) bool { return p.Number != number })
+		if len(uses) == 0 {
+			uses = []readiness.Port{{Number: number}}
+		}
+		for _, p := range uses {
+			p.Certainty = readiness.Declared
+			ports = append(ports, p)
+		}
+	}
+	return ports
+}
+
+// guessPorts returns the ports of the likeliest [owner], and those of a web server outside the cluster, which is likely
+// to be a reverse proxy. Of other programs' UDP ports only DNS counts, because a time server binds every address.
+func guessPorts(open []socket) (ports []readiness.Port) {
+	served := unmanaged
+	for _, s := range open {
+		if !s.UDP || s.owner == behindAddress {
+			served = max(served, s.owner)
+		}
+	}
+	for _, s := range open {
+		isWeb, isDNS := isWebPort(s.Port), s.Number == 53 && served != behindAddress
+		isUsed := s.owner == behindAddress || s.owner != somethingElse && (isDNS || !s.UDP && (isWeb || s.owner == served))
+		if s.owner > unmanaged || isWeb || isDNS || s.Server != "" && s.Server != servers.Other {
+			s.Certainty = readiness.Likely
+		}
+		if isUsed {
+			ports = append(ports, s.Port)
+		}
+	}
+	return ports
+}
+
+// withHistory copies the history of the ports in before to those in now. It also keeps a guessed port that used to answer, since
+// a dead server has no sockets, unless an equally likely port replaces it. Only a new port replaces 80 or 443.
+func withHistory(before, now []readiness.Port) []readiness.Port {
+	all := slices.Clone(now)
+	for _, old := range before {
+		isReplaced := slices.ContainsFunc(now, func(p readiness.Port) bool {
+			return p.Certainty >= old.Certainty && !(isWebPort(old) && slices.ContainsFunc(before, samePort(p)))
+		})
+		if i := slices.IndexFunc(now, samePort(old)); i >= 0 {
+			all[i].Answered, all[i].Visited, all[i].Page = old.Answered, old.Visited, old.Page
+			all[i].Listened = old.Listened || old.Listens
+		} else if old.Answered && old.Certainty != readiness.Declared && !isReplaced {
+			all = append(all, old)
+		}
+	}
+	return all
+}

@@ -1,0 +1,243 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"systole/agents/check"
+	"systole/agents/client"
+	"systole/agents/footprint"
+	"systole/agents/netquery"
+	"systole/crm/readiness"
+)
+
+// This file has the probes that a node sends on behalf of the holder of a virtual IP. Each request names a resource and
+// not an address, so that a node can be made to connect only to the cluster's own addresses.
+
+const (
+	probeTimeout = 5 * time.Second
+	visitTimeout = client.Within + 5*time.Second
+)
+
+// probeRequest asks a node to try some ports of a virtual IP.
+type probeRequest struct {
+	Resource string
+	Ports    []readiness.Port
+	// Limited reports that the holder's firewall counts connections.
+	Limited bool
+}
+
+type probeResponse struct {
+	Replies []readiness.Reply
+	// OnNIC reports that the node has the address too, and not as a real server of LVS.
+	OnNIC bool
+}
+
+func (h *localAddress) probeFrom(ctx context.Context, node string, ports []readiness.Port) (probeResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	request := probeRequest{h.Resource, ports, node != h.Node && footprint.CountsConnections()}
+	return probeRoute.Local(h.cfg.Node, h.probePorts).Ask(ctx, h.cfg.Peers, node, request)
+}
+
+func (c *Checker) probePorts(ctx context.Context, q probeRequest) (probeResponse, error) {
+	a, err := c.address(ctx, q.Resource)
+	if err != nil {
+		return probeResponse{}, err
+	}
+	got := probeResponse{make([]readiness.Reply, len(q.Ports)), a.Node != c.cfg.Node && client.IsOnNIC(a.Address)}
+	var running sync.WaitGroup
+	for i, p := range q.Ports {
+		running.Go(func() { got.Replies[i] = c.pacedProbe(ctx, a, target{a.Node, a.Address, q.Limited}, p) })
+	}
+	running.Wait()
+	return got, ctx.Err()
+}
+
+// probe tries one port at the address to. It sends nothing that a server logs, or counts as a failed login.
+func (c *Checker) probe(ctx context.Context, a readiness.Address, to netip.Addr, p readiness.Port) readiness.Reply {
+	const dnsPort = 53
+	at, spec, sender := netip.AddrPortFrom(to, p.Number), specAt(a, p.Number), to
+	var err error
+	switch isRealServer := to == a.Address && a.Node != c.cfg.Node && client.IsLocal(to); {
+	case isRealServer:
+		return probeThroughDirector(ctx, to, p)
+	case !p.UDP:
+		err = client.Touch(ctx, at)
+	case spec.Kind == check.UDP && !spec.Expect.Empty():
+		sender, err = client.Exchange(ctx, at, spec.Send, spec.Expect.Match)
+	case spec.Kind == check.DNS || p.Number == dnsPort:
+		sender, err = client.Query(ctx, at)
+	default:
+		return readiness.Reply{Error: "it has no check"}
+	}
+	switch {
+	case err == syscall.ECONNREFUSED && (to == a.Address || !client.IsRejected(at)):
+		return readiness.Reply{Outcome: readiness.Refused, Error: err.Error()}
+	case err != nil:
+		return readiness.Reply{Outcome: readiness.Dropped, Error: err.Error()}
+	case sender != to:
+		return readiness.Reply{Outcome: readiness.Accepted, Sender: sender}
+	}
+	return readiness.Reply{Outcome: readiness.Accepted}
+}
+
+// probeThroughDirector probes from a real server of LVS, which has the address itself, so a plain connection would not leave it.
+func probeThroughDirector(ctx context.Context, address netip.Addr, p readiness.Port) readiness.Reply {
+	if p.UDP {
+		return readiness.Reply{Error: "the other node has that address too"}
+	}
+	switch a, err := client.Knock(ctx, address, p.Number); {
+	case err != nil:
+		return readiness.Reply{Error: "the other node has that address too, and " + err.Error()}
+	case a.Refusal != "":
+		return readiness.Reply{Outcome: readiness.Dropped, Error: a.Refusal}
+	}
+	return readiness.Reply{Outcome: readiness.Accepted}
+}
+
+// visitRequest asks a node to fetch pages or certificates from a virtual IP. Releases up to 1.3.0 send it too.
+type visitRequest struct {
+	Resource  string
+	Questions []client.Question
+	// Own replaces the virtual IP with the node's own address in that network.
+	Own bool `json:",omitempty"`
+	// Ignored takes a key that release 1.3.0 sends, because a request with an unknown key is refused.
+	Ignored bool `json:"MayKnock,omitempty"`
+}
+
+// Visit has a node ask a virtual IP. It returns an answer for each question.
+func (c *Checker) Visit(ctx context.Context, node, resource string, questions []client.Question) ([]client.Answer, error) {
+	return c.visitFrom(ctx, node, visitRequest{Resource: resource, Questions: questions})
+}
+
+func (c *Checker) visitFrom(ctx context.Context, node string, v visitRequest) ([]client.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
+	defer cancel()
+	return visitRoute.Local(c.cfg.Node, c.visit).Ask(ctx, c.cfg.Peers, node, v)
+}
+
+func (c *Checker) visit(ctx context.Context, v visitRequest) ([]client.Answer, error) {
+	a, err := c.address(ctx, v.Resource)
+	switch {
+	case err != nil:
+		return nil, err
+	case v.Own:
+		a.Address = ownAddress(ctx, a.Address)
+	case a.Node != c.cfg.Node && client.IsLocal(a.Address):
+		return nil, errors.New(c.cfg.Node + " has that address too")
+	}
+	answers := make([]client.Answer, len(v.Questions))
+	var running sync.WaitGroup
+	for i, q := range v.Questions {
+		running.Go(func() {
+			if answers[i].Port = q.Port; q.HTTP || q.TLS {
+				answers[i] = client.Ask(ctx, a.Address, q)
+			} else if err := client.Touch(ctx, netip.AddrPortFrom(a.Address, q.Port)); err != nil {
+				answers[i].Refusal = err.Error()
+			}
+		})
+	}
+	running.Wait()
+	return answers, ctx.Err()
+}
+
+// ownAddress is this machine's address in the network of a virtual IP, or else the one at which a peer has asked it.
+func ownAddress(ctx context.Context, virtual netip.Addr) netip.Addr {
+	around, _ := netquery.Around(virtual) // after an error the list is empty
+	if i := slices.IndexFunc(around, func(a netquery.Address) bool { return a.IP != virtual }); i >= 0 {
+		return around[i].IP
+	}
+	local, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
+	at, _ := netip.ParseAddrPort(fmt.Sprint(local))
+	if own := at.Addr().Unmap(); own.Is4() == virtual.Is4() {
+		return own
+	}
+	return netip.Addr{}
+}
+
+// standbyRequest asks a standby what listens on the client ports of a virtual IP, and gives it their history for a failover.
+type standbyRequest struct {
+	Resource string
+	// Config is the [clientConfig] for which the Ports are valid. Questions has one for each of them.
+	Config    string
+	Ports     []readiness.Port
+	Questions []client.Question
+}
+
+// standbyResponse is what the standby sees itself. The holder adds the replies, by probing the standby's address Own.
+type standbyResponse struct {
+	Own     netip.Addr // the standby's firewall counts connections
+	Limited bool
+	Ports   []readiness.StandbyObservation
+}
+
+// describeStandby answers a standbyRequest.
+func (c *Checker) describeStandby(ctx context.Context, q standbyRequest) (standbyResponse, error) {
+	a, err := c.address(ctx, q.Resource)
+	if err != nil {
+		return standbyResponse{}, err
+	}
+	c.saveHandover(q)
+	here := standbyResponse{Own: ownAddress(ctx, a.Address), Limited: footprint.CountsConnections()}
+	tcp, udp := footprint.Bound()
+	for i, p := range q.Ports {
+		o, sockets := readiness.StandbyObservation{Port: p}, tcp
+		if p.UDP {
+			sockets = udp
+		}
+		for _, l := range sockets {
+			if l.Addr.Port() == p.Number {
+				o.Bound = append(o.Bound, l.Addr.Addr())
+				o.CoversAddress = o.CoversAddress || l.Blocks(netip.AddrPortFrom(a.Address, p.Number))
+				o.CoversOwn = o.CoversOwn || l.Blocks(netip.AddrPortFrom(here.Own, p.Number))
+			}
+		}
+		if question := q.Questions[i]; o.CoversOwn && o.CoversAddress && (question.TLS || p.Page) {
+			o.Fault = serverFault(client.Ask(ctx, here.Own, question), p.Page)
+		}
+		here.Ports = append(here.Ports, o)
+	}
+	return here, nil
+}
+
+func serverFault(a client.Answer, hasPage bool) string {
+	switch {
+	case a.Certificate != nil && a.Certificate.Expired:
+		return "has an expired certificate"
+	case a.Certificate != nil && time.Now().Before(a.Certificate.NotBefore):
+		return "has a certificate that is not valid yet"
+	case hasPage && a.Refusal == "":
+		return pageFault(a)
+	}
+	return ""
+}
+
+// saveHandover keeps the history of an address's ports, in case the address comes to this node.
+func (c *Checker) saveHandover(q standbyRequest) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.handovers[q.Resource] = q
+}
+
+// takeHandover returns and forgets that history. It clears Visited, because each node has a firewall of its own.
+func (c *Checker) takeHandover(a readiness.Address) (ports []readiness.Port) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if q := c.handovers[a.Resource]; q.Config == clientConfig(a) {
+		ports = slices.Clone(q.Ports)
+	}
+	delete(c.handovers, a.Resource)
+	for i := range ports {
+		ports[i].Visited = false
+	}
+	return ports
+}

@@ -1,0 +1,243 @@
+package standby
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/control/fencing"
+	"systole/crm/problem"
+	"systole/crm/readiness"
+	"systole/crm/view/lists"
+)
+
+// This file schedules the rounds of checks. A check that hangs is abandoned, so that the round goes on.
+
+const (
+	// tick is how long the CIB must be unchanged before new checks run.
+	tick = time.Second
+	// checkInterval and confirmAfter together announce a fault within five minutes. A fault that is gone sooner, such as an edit
+	// that is copied at once, pages nobody.
+	checkInterval = 3 * time.Minute
+	confirmAfter  = time.Minute
+	// warmUp replaces confirmAfter for the checks of addresses. A server also gets that long to answer after its address arrives.
+	warmUp = 20 * time.Second
+	// recheckInterval is how often addresses are probed, and the checks without a good result are repeated.
+	recheckInterval = 10 * time.Second
+	// backoffFactor is how many times its own duration a round delays the next one.
+	backoffFactor = 3
+	// minReadTimeout is the least time that a check gets for reading files. It ends before "crm health --check" does.
+	minReadTimeout = 5 * time.Second
+	// stallsAfter is the least time after which a check that is still running no longer counts with its last result.
+	stallsAfter = time.Second
+)
+
+// trigger is the reason for a round. It decides which checks are due.
+type trigger uint8
+
+const (
+	cibChanged  trigger = iota // the checks that have no result
+	recheck                    // also those that have found a fault
+	routine                    // all checks
+	userRequest                // all checks, and a fault is a problem at once
+)
+
+// request asks for a round now.
+type request struct {
+	trigger trigger
+	done    chan struct{}
+}
+
+const maxRequests = 64
+
+// requestRound returns a channel that is closed after the round.
+func requestRound(requests chan<- request, why trigger) <-chan struct{} {
+	r := request{why, make(chan struct{})}
+	select {
+	case requests <- r:
+	default: // the caller gets the last results
+	}
+	return r.done
+}
+
+// loop runs the rounds of one group of checks until ctx is done. maxBackoff bounds the pause after a slow round.
+func (c *Checker) loop(ctx context.Context, requests <-chan request, maxBackoff time.Duration, round func(context.Context, trigger)) {
+	var lastRoutine, lastRecheck, notBefore time.Time
+	var previous, checked *cib.CIB
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case r := <-requests:
+			c.serveRequests(ctx, r, requests, round)
+			continue
+		case <-ticker.C:
+		}
+		why, began, current := cibChanged, time.Now(), c.cfg.CIB()
+		hasSettled := current == previous && current != checked
+		previous = current
+		switch {
+		case began.Before(notBefore), !c.cfg.InTouch():
+			continue
+		case began.Sub(lastRoutine) >= checkInterval:
+			why, lastRoutine, lastRecheck = routine, began, began
+		case began.Sub(lastRecheck) >= recheckInterval:
+			why, lastRecheck = recheck, began
+		case !hasSettled:
+			continue
+		}
+		checked = current
+		c.recoverPanic(func() { round(ctx, why) })
+		notBefore = began.Add(min(backoffFactor*time.Since(began), maxBackoff))
+	}
+}
+
+// serveRequests runs one round for all requests that wait.
+func (c *Checker) serveRequests(ctx context.Context, first request, more <-chan request, round func(context.Context, trigger)) {
+	defer close(first.done)
+	for range len(more) {
+		r := <-more
+		first.trigger = max(first.trigger, r.trigger)
+		defer close(r.done)
+	}
+	c.recoverPanic(func() { round(ctx, first.trigger) })
+}
+
+// recoverPanic calls run and logs a panic. The checks use the scheduler's code, and a bug there must not end the daemon.
+func (c *Checker) recoverPanic(run func()) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			c.cfg.Log.Error("the standby checks have failed; this is a bug in Systole, please report it", "err", cause)
+		}
+	}()
+	run()
+}
+
+// standbyRound runs the checks that are due, except for those of this node's addresses.
+func (c *Checker) standbyRound(ctx context.Context, why trigger) {
+	anyDue := why >= routine || c.lastCIB != c.cfg.CIB()
+	c.results.each(func(e *entry) { anyDue = anyDue || !e.finding.Check.OfAddress() && e.isDue(why) })
+	if !anyDue {
+		return
+	}
+	if why >= routine {
+		c.devicesChecked, c.searched = time.Time{}, &dataSearch{}
+	}
+	skipDevices := time.Since(c.devicesChecked) < deviceInterval
+	in := c.roundInspector(why, skipDevices)
+	c.lastCIB = in.doc
+	for _, d := range c.assignTasks(in) {
+		id := checkID{Key: d.Key}
+		if ctx.Err() != nil || !c.results.get(id).isDue(why) {
+			continue
+		}
+		if !c.attempt(ctx, in, d, why) { // the abandoned check may still write to the old inspector
+			c.searched = &dataSearch{}
+			in = c.roundInspector(why, skipDevices)
+		}
+		if d.Targets != nil && !skipDevices && !c.results.get(id).inconclusive {
+			c.devicesChecked = time.Now()
+		}
+	}
+}
+
+func (c *Checker) roundInspector(why trigger, skipDevices bool) *inspector {
+	in := c.newInspector()
+	in.failing = func(k readiness.Key) bool { return c.results.get(checkID{Key: k}).fault != nil }
+	in.searched, in.skipDevices, in.purpose = c.searched, skipDevices, fencing.RoutineCheck
+	if why == userRequest {
+		in.purpose = fencing.AskedCheck
+	}
+	return in
+}
+
+// assignTasks enters this round's checks in the table, and returns them. Those that hang come last, to delay no others.
+func (c *Checker) assignTasks(in *inspector) []readiness.Task {
+	tasks := slices.Concat(in.tasks, in.deviceTasks(), in.unitTasks(), in.dataTasks())
+	titles, services := map[checkID]string{}, in.cluster.Catalog()
+	for _, d := range tasks {
+		titles[checkID{Key: d.Key}] = services.Title(d.Resource)
+	}
+	c.assign(standbyChecks, titles)
+	hangs := func(d readiness.Task) bool { return c.results.get(checkID{Key: d.Key}).hangs() }
+	last := lists.Filter(tasks, hangs)
+	return append(slices.DeleteFunc(tasks, hangs), last...)
+}
+
+// attempt runs one check in a goroutine, because a context cannot end a call that hangs in a file system. It returns
+// false if it has abandoned the check.
+func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Task, why trigger) (ended bool) {
+	id, began, done := checkID{Key: d.Key}, time.Now(), make(chan struct{})
+	var e *entry
+	c.results.with(id, func(current *entry) {
+		e = current
+		e.running++
+		e.watchdog = newWatchdog(d, e.took)
+		in.watchdog = e.watchdog
+	})
+	watchdog := in.watchdog
+	defer watchdog.Stop()
+	c.attempts.Go(func() {
+		defer close(done)
+		f := readiness.Finding{Key: d.Key, Node: c.cfg.Node}.With(readiness.Unanswered, "the check has failed; see the log")
+		c.recoverPanic(func() { f = in.check(ctx, d) })
+		c.results.mu.Lock()
+		defer c.results.mu.Unlock()
+		if e.running--; ctx.Err() == nil {
+			e.record(f, why)
+		}
+		if since := watchdog.since.Swap(nil); since != nil && f.Verdict.Concludes() {
+			e.took = max(time.Since(*since), time.Millisecond)
+		}
+	})
+	select {
+	case <-done:
+		return true
+	case <-ctx.Done():
+	case <-watchdog.C:
+		f := readiness.Finding{Key: d.Key, Node: c.cfg.Node, Peer: d.Peer}
+		c.results.with(id, func(e *entry) {
+			if e.running > 0 {
+				e.record(f.With(readiness.Overdue, "has not ended after "+problem.Length(time.Since(began))), why)
+			}
+		})
+	}
+	return false
+}
+
+// watchdog fires when a check is overdue.
+type watchdog struct {
+	*time.Timer
+	// forFiles is how long the check may take from when it only reads files.
+	forFiles time.Duration
+	// since is when the check began, or went on after its agent's validation. It is nil before that, and after the end.
+	since atomic.Pointer[time.Time]
+}
+
+// newWatchdog starts the timer for a check, long enough for all its timeouts. took is the duration of its last attempt.
+func newWatchdog(d readiness.Task, took time.Duration) *watchdog {
+	limit := time.Minute + 2*d.Op.Timeout + 2*deviceTimeout*time.Duration(len(d.Targets))
+	if d.Check == readiness.LeftBehind {
+		limit = checkInterval
+	}
+	w := &watchdog{Timer: time.NewTimer(limit), forFiles: usageTimeout}
+	if took > 0 {
+		w.forFiles = max(minReadTimeout, backoffFactor*took)
+	}
+	if d.Check != readiness.Validation || d.Targets != nil {
+		w.since.Store(new(time.Now()))
+	}
+	return w
+}
+
+// readsFiles switches to the shorter limit, as the rest of the check waits for no agent. It does nothing on a nil watchdog.
+func (w *watchdog) readsFiles() {
+	if w != nil {
+		w.Reset(w.forFiles)
+		w.since.CompareAndSwap(nil, new(time.Now()))
+	}
+}

@@ -1,0 +1,169 @@
+// Package standby periodically checks that this node could take over the resources that run elsewhere.
+//
+// It also probes this node's virtual IPs as a client would. [Checker.Run] has one goroutine for each of the two jobs,
+// and both write their findings to one table. It never starts a resource, and writes to the CIB only that a fence
+// device misreports a node. crm/readiness decides what is checked, and has the DESIGN.md.
+package standby
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/consensus/wake"
+	"systole/crm/problem"
+	"systole/crm/readiness"
+	"systole/crm/readiness/datasearch"
+	"systole/crm/readiness/samefiles"
+	"systole/crm/readiness/usage"
+	"systole/crm/view/lists"
+	"systole/resources"
+)
+
+// shutdownTimeout is enough to kill an agent that ignores SIGTERM.
+const shutdownTimeout = time.Second
+
+// Config is what a [Checker] needs of its node. All fields are required.
+type Config struct {
+	Node string
+	CIB  func() *cib.CIB
+	// CatchUp waits until CIB has the change that the user may just have made.
+	CatchUp func(context.Context)
+	// HasLease reports whether this node has a lease, so that its CIB is current.
+	InTouch func() bool
+	// Announced returns the open problems of the history, including those of an earlier run of the daemon.
+	Announced func() []problem.Problem
+	// FullRunDir measures /run, and returns its problem if it is full.
+	FullRunDir func() []problem.Problem
+	// Lookup finds agents. They get their secrets, and do not pass the Gate.
+	Lookup  Lookup
+	Native  func(resources.AgentID) bool // reports whether an agent is Systole's own
+	Gate    *Gate
+	Compare func(ctx context.Context, from, to string, scope samefiles.Scope) (samefiles.Comparison, error)
+	Data    *datasearch.Searcher
+	// Strays returns the units of a resource that run here without the cluster's knowledge.
+	Strays func(ctx context.Context, resource string) ([]string, error)
+	// Reload is "crm resource reload" on this node.
+	Reload func(ctx context.Context, resource string) error
+	// Promotion returns the reasons not to switch the primaries of databases in a move.
+	Promotion func(context.Context, readiness.Move) []readiness.Obstacle
+	// Responders returns the MAC addresses of other machines that answer for a virtual IP, given its parameters. The proxies are
+	// those that a pair ignores in a takeover, as it does every third machine.
+	Rivals func(ctx context.Context, params map[string]string) (macs, proxies []string)
+	// Fence runs a fence device, without passing the Gate.
+	Fence Fencer
+	// Answers reports whether another node is running at this moment.
+	Answers func(ctx context.Context, node string) bool
+	Propose func(context.Context, command.Entry) (command.Reply, error)
+	// Workers lists the members except witnesses; Peers is an HTTP client whose URL host is a node name.
+	Workers func() []string
+	Peers   *http.Client
+	Log     *slog.Logger
+}
+
+// Checker checks that this node could take over. Make it with [New], serve its handlers, and call [Checker.Run] once. [Checker.Problems]
+// has the faults that the periodic rounds have confirmed, and [Checker.Everywhere] asks all nodes for a round now. It never starts a
+// resource, and is safe for concurrent use.
+type Checker struct {
+	cfg      Config
+	results  resultTable
+	requests [groups]chan request
+	// assigned reports for each group that its checks have been entered in results.
+	assigned   [groups]atomic.Bool
+	lastLayout atomic.Pointer[layout]
+	cache      usage.Cache
+	attempts   sync.WaitGroup
+
+	// Only the standby rounds use these.
+	devicesChecked time.Time
+	lastCIB        *cib.CIB
+	searched       *dataSearch
+	// Only the address rounds use this. It is by resource.
+	addresses map[string]*localAddress
+
+	mu        sync.Mutex                     // for the rest
+	collected map[string][]readiness.Finding // by node
+	handovers map[string]standbyRequest      // by resource
+	pacers    map[string]*pacer              // by node
+}
+
+// group is a set of checks that share their rounds. There are two, so that a slow validation does not delay the addresses.
+type group int
+
+const (
+	standbyChecks group = iota
+	addressChecks
+	groups // their number
+)
+
+func (g group) has(c readiness.Check) bool { return c.OfAddress() == (g == addressChecks) }
+
+// New makes a Checker, which does nothing before Run.
+func New(cfg Config) *Checker {
+	return &Checker{cfg: cfg, searched: &dataSearch{}, requests: [groups]chan request{make(chan request, maxRequests), make(chan request, maxRequests)},
+		collected: map[string][]readiness.Finding{}, handovers: map[string]standbyRequest{}, pacers: map[string]*pacer{}}
+}
+
+// Problems returns the confirmed faults, and never waits.
+func (c *Checker) Problems() []problem.Problem {
+	inherited := slices.Concat(c.inherited(standbyChecks), c.inherited(addressChecks))
+	open := slices.Concat(c.results.problems(), inherited)
+	slices.SortFunc(open, problem.Compare)
+	return open
+}
+
+// inherited returns the problems of the daemon's previous run, until the result table has taken them over.
+func (c *Checker) inherited(g group) []problem.Problem {
+	if c.assigned[g].Load() {
+		return nil
+	}
+	return lists.Filter(c.cfg.Announced(), func(p problem.Problem) bool {
+		key, ours := readiness.KeyOf(p)
+		return ours && p.SeenBy == c.cfg.Node && g.has(key.Check)
+	})
+}
+
+func (c *Checker) assign(g group, titles map[checkID]string) {
+	c.results.assign(c.cfg.Node, g.has, titles, c.inherited(g))
+	c.assigned[g].Store(true)
+}
+
+// Run checks until ctx is done. It does not wait for a check that hangs in a file system, which would keep the daemon from ending.
+func (c *Checker) Run(ctx context.Context) {
+	var loops sync.WaitGroup
+	loops.Go(func() { c.loop(ctx, c.requests[standbyChecks], confirmAfter, c.standbyRound) })
+	loops.Go(func() { c.loop(ctx, c.requests[addressChecks], recheckInterval, c.addressRound) })
+	for wake.Next(ctx, recheckInterval) {
+		c.ageResults()
+	}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		loops.Wait()
+		c.attempts.Wait()
+	}()
+	select {
+	case <-ended:
+	case <-time.After(shutdownTimeout):
+	}
+}
+
+// ageResults adds one interval to the time for which each check has had no result. Counting intervals means that a pause of the
+// machine expires nothing. While a node is absent, which explains a missing result, only checks that hang age.
+func (c *Checker) ageResults() {
+	isComplete := c.cfg.InTouch()
+	for r := range command.Records(c.cfg.CIB()) {
+		isComplete = isComplete && r.Online
+	}
+	c.results.each(func(e *entry) {
+		if isComplete || e.hangs() {
+			e.waited += recheckInterval
+		}
+	})
+}

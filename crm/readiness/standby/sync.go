@@ -1,0 +1,57 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"systole/agents/ipvs/syncprobe"
+	"systole/agents/ipvs/table"
+	"systole/crm/readiness"
+)
+
+// This file checks that a standby LVS director gets a copy of the connection table. The active director sends test
+// messages to the multicast group of the IPVS sync daemons, and the standby reports whether they arrive.
+
+// checkSync adds that result to the finding about a standby's ports, unless that is a fault already or has no result.
+func (h *localAddress) checkSync(ctx context.Context, s readiness.Standby, ports readiness.Finding) readiness.Finding {
+	isForwarded := slices.ContainsFunc(h.ports, func(p readiness.Port) bool { return p.Forwarded })
+	syncs := slices.ContainsFunc(h.Directors, func(params map[string]string) bool { return params["sync_interface"] != "" })
+	if !isForwarded || !syncs || !s.Directs || ports.Verdict != readiness.Passed && ports.Verdict != readiness.NotChecked {
+		return ports
+	}
+	socket, err := openSync(table.Master)
+	if err != nil {
+		return ports.With(readiness.Unanswered, err.Error())
+	}
+	defer socket.Close()
+	go socket.Send(h.Node)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	switch received, err := syncRoute.Local(h.cfg.Node, receivesSync).Ask(ctx, h.cfg.Peers, s.Node, h.Node); {
+	case isOlderRelease(err):
+		return ports.With(readiness.NotChecked, "the ports and the connection table of "+s.Node+", which runs an earlier release")
+	case err != nil:
+		return ports.With(readiness.Unanswered, err.Error())
+	case !received:
+		return ports.WithoutSync(socket.Group)
+	}
+	return ports
+}
+
+func receivesSync(_ context.Context, sender string) (bool, error) {
+	socket, err := openSync(table.Backup)
+	if err != nil {
+		return false, err
+	}
+	defer socket.Close()
+	return socket.Receives(sender), nil
+}
+
+func openSync(state table.DaemonState) (*syncprobe.Socket, error) {
+	daemons, err := syncprobe.Daemons()
+	if i := slices.IndexFunc(daemons, func(d table.Daemon) bool { return d.State == state }); i >= 0 {
+		return syncprobe.Open(daemons[i])
+	}
+	return nil, errors.Join(err, errors.New("the "+state.String()+" sync daemon of IPVS is not running"))
+}

@@ -1,0 +1,136 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/control/risk"
+	"systole/crm/readiness"
+	"systole/crm/readiness/usage"
+	"systole/resources/servers"
+)
+
+// This file compares a server's files and programs with those on its active node, by means of crm/readiness/usage.
+
+const usageTimeout = 20 * time.Second
+
+type usageReply struct {
+	usage.Usage
+	err error
+}
+
+// open returns a resource as this machine has it.
+func (in *inspector) open(ctx context.Context, resource string) (usage.Server, error) {
+	i := slices.IndexFunc(in.workloads(), func(w readiness.Workload) bool { return w.Resource == resource })
+	if i < 0 {
+		return usage.Server{Machine: in.machine}, nil // it may not run on this node, and so uses nothing
+	}
+	return in.machine.Open(ctx, in.workloads()[i])
+}
+
+func (c *Checker) usage(ctx context.Context, resource string) (usage.Usage, error) {
+	s, err := c.newInspector().open(ctx, resource)
+	if err != nil || !s.Runs {
+		return usage.Usage{}, err
+	}
+	return s.Usage(ctx)
+}
+
+// localAndActive returns the local server, and its usage on the active node (asked once in a round; empty from an older release).
+func (in *inspector) localAndActive(ctx context.Context, d readiness.Task) (usage.Server, usage.Usage, error) {
+	in.watchdog.readsFiles()
+	there, known := in.usages[d.Resource]
+	if !known {
+		there.Usage, there.err = usageRoute.Ask(ctx, in.Peers, d.Peer, d.Resource)
+		if isOlderRelease(there.err) {
+			there.err = nil
+		}
+		in.usages[d.Resource] = there
+	}
+	here, err := in.open(ctx, d.Resource)
+	return here, there.Usage, errors.Join(there.err, err)
+}
+
+// unmetUsage lists what the server uses on its active node, and this node lacks.
+func (in *inspector) unmetUsage(ctx context.Context, d readiness.Task) ([]string, error) {
+	if !d.ComparesUsage() {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
+	defer cancel()
+	here, there, err := in.localAndActive(ctx, d)
+	if err != nil {
+		return nil, err
+	}
+	return here.Lacks(ctx, d.Peer, there)
+}
+
+func (in *inspector) skew(ctx context.Context, d readiness.Task) (usage.Skew, error) {
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
+	defer cancel()
+	here, there, err := in.localAndActive(ctx, d)
+	if err != nil {
+		return usage.Skew{}, err
+	}
+	return here.Skew(ctx, d.Peer, there)
+}
+
+func (in *inspector) compareVersions(ctx context.Context, d readiness.Task) readiness.Finding {
+	f := readiness.Finding{Key: d.Key, Node: in.Node, Peer: d.Peer}
+	skew, err := in.skew(ctx, d)
+	detail := strings.Trim(skew.Packages+"; "+skew.Binaries, "; ")
+	switch {
+	case err != nil:
+		return f.With(readiness.Unanswered, "its versions are not known: "+err.Error())
+	case skew.Packages != "" && risk.Server(d.Op.Agent).Kind == servers.Database:
+		return f.With(readiness.Faulty, detail+". A move to the newer release is one-way, because that may convert the data")
+	case detail != "":
+		return f.With(readiness.Faulty, detail)
+	}
+	return f.With(readiness.Passed, "")
+}
+
+// Upgrading implements samefiles.Services. Either node may be the standby.
+func (c *Checker) Upgrading(ctx context.Context, from, to string) string {
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
+	defer cancel()
+	route := skewRoute.Local(c.cfg.Node, c.packageSkew)
+	forward, _ := route.Ask(ctx, c.cfg.Peers, to, from) // the check of the versions reports an error
+	backward, _ := route.Ask(ctx, c.cfg.Peers, from, to)
+	return cmp.Or(forward, backward)
+}
+
+// packageSkew describes the first difference between the packages of this node and of the node active; "" if there is none.
+func (c *Checker) packageSkew(ctx context.Context, active string) (string, error) {
+	in := c.newInspector()
+	for _, d := range in.tasks {
+		if d.Check != readiness.Versions || d.Peer != active {
+			continue
+		}
+		if skew, err := in.skew(ctx, d); err != nil || skew.Packages != "" {
+			return skew.Packages, err
+		}
+	}
+	return "", nil
+}
+
+// Files implements samefiles.Services.
+func (c *Checker) Files(ctx context.Context, resources []string) (patterns []string, _ error) {
+	in := c.newInspector()
+	for _, id := range resources {
+		s, err := in.open(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		files, err := s.Files(ctx)
+		if err != nil {
+			return nil, err
+		}
+		patterns = append(patterns, files...)
+	}
+	return patterns, nil
+}

@@ -1,0 +1,180 @@
+// Package usage finds out what a server uses on its active node (files, certificates, programs), and what a standby lacks.
+//
+// It works from the server's unit, processes, packages and configuration files, whatever the product is. It only reads,
+// and never in a file system that the cluster mounts. crm/readiness/standby calls it. See crm/readiness/DESIGN.md.
+package usage
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/agents/footprint"
+	"systole/agents/systemd"
+	"systole/crm/readiness"
+	"systole/crm/readiness/samefiles"
+	"systole/crm/view/lists"
+)
+
+// Usage is what a server uses on one machine.
+type Usage struct {
+	// Paths are the existing files and directories that its unit or its configuration names.
+	Paths []string
+	// Mounts are the directories among them that are file systems with some content.
+	Mounts []string
+	// Expiry has the expiry time of each certificate among them.
+	Expiry   map[string]time.Time
+	Programs []Program
+	// Access has the permissions of the directories among the paths. Groups has the groups of the server's users.
+	Access map[string]Access
+	Groups map[string][]string
+	// Accounts is a checksum of its own users and their passwords.
+	Accounts string
+	// Edited is the last change of its configuration, and Loaded the last time at which it may have read that.
+	Edited, Loaded time.Time
+}
+
+// Machine describes the local machine. Fill it in, and call [Machine.Open] for each workload.
+type Machine struct {
+	Systemd systemd.Config
+	Cache   *Cache
+	// MountPoints are those of the cluster, and Except the patterns of the files that may differ.
+	MountPoints, Except []string
+}
+
+// In returns this machine as a member of a cluster.
+func In(c *readiness.Cluster, cache *Cache) Machine {
+	m := Machine{Cache: cache, Except: c.Exceptions()}
+	dirs := c.MountPoints()
+	for _, dir := range dirs {
+		m.MountPoints = append(m.MountPoints, dir)
+		if parent, outside := samefiles.ResolveOutside(filepath.Dir(dir), dirs); outside { // the way there may have a link
+			m.MountPoints = append(m.MountPoints, filepath.Join(parent, filepath.Base(dir)))
+		}
+	}
+	return m
+}
+
+// Shared reports whether a path leads into a file system that the cluster mounts.
+func (m Machine) Shared(path string) bool {
+	_, local := samefiles.ResolveOutside(path, m.MountPoints)
+	return !local
+}
+
+// volatile are the directories that are filled while a machine or a service runs.
+var volatile = []string{"/run", "/var/run", "/var/lock", "/tmp", "/var/tmp", "/var/cache", "/proc", "/sys", "/dev", "/snap", "/etc/systemd/system.control"}
+
+// Server is a workload on this machine, from [Machine.Open]. Call [Server.Usage] on the active node, and pass the result to
+// [Server.Lacks] and [Server.Skew] on the standby. It never changes the machine.
+type Server struct {
+	Machine
+	readiness.Workload
+	unit systemd.Definition // zero for another agent
+}
+
+// Open reads the unit of a workload, if it has one.
+func (m Machine) Open(ctx context.Context, w readiness.Workload) (s Server, err error) {
+	s = Server{Machine: m, Workload: w}
+	if readiness.IsUnit(w.Agent) {
+		s.unit, err = m.Systemd.Define(systemd.WithShared(ctx, m.Shared), w.Agent.Type)
+	}
+	if errors.Is(err, systemd.ErrNoSystemd) {
+		return s, nil
+	}
+	return s, err
+}
+
+// isPrerequisite reports whether a path has to exist before the start, and so can be compared. That is false for what
+// the start creates, what may differ, and what is on volatile or shared storage.
+func (s Server) isPrerequisite(path string) bool {
+	switch {
+	case !filepath.IsAbs(path), readiness.Within(path, s.unit.Made...), readiness.Covers(s.Except, path):
+		return false
+	case strings.Contains(path, "/.well-known"): // an ACME client makes it when it needs it
+		return false
+	case s.ForeignStorage && !readiness.Within(path, "/etc", "/usr"):
+		return false
+	}
+	_, lasting := samefiles.ResolveOutside(path, volatile, s.MountPoints)
+	return lasting
+}
+
+// stat returns nil for a path that is absent or is no prerequisite.
+func (s Server) stat(path string) fs.FileInfo {
+	if !s.isPrerequisite(path) {
+		return nil
+	}
+	info, _ := os.Stat(path)
+	return info
+}
+
+func (s Server) lacks(path string) bool {
+	if !s.isPrerequisite(path) {
+		return false
+	}
+	_, err := os.Stat(path)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// isOutput reports whether a file is likely to be written by the server.
+func isOutput(path string) bool {
+	inVar := readiness.Within(path, "/var") && !readiness.Within(path, "/var/www")
+	amongLogs := slices.Contains([]string{"log", "logs"}, filepath.Base(filepath.Dir(path))) || strings.HasSuffix(path, "_log")
+	return inVar || amongLogs || slices.Contains([]string{".log", ".out", ".err", ".pid", ".lock", ".state", ".db", ".sqlite", ".sqlite3"}, filepath.Ext(path))
+}
+
+// Usage collects what a server that runs here uses.
+func (s Server) Usage(ctx context.Context) (u Usage, err error) {
+	named, edited, err := s.configuredPaths(ctx)
+	if err != nil {
+		return u, err
+	}
+	code := s.code()
+	u = Usage{Expiry: map[string]time.Time{}, Accounts: s.accountsChecksum(ctx), Edited: edited, Loaded: later(s.unit.Changed, code.Newest)}
+	for _, path := range named {
+		switch info := s.stat(path); {
+		case info == nil:
+		case info.IsDir(), info.Mode().IsRegular() && !isOutput(path):
+			u.Paths = append(u.Paths, path)
+		default:
+			u.Paths = append(u.Paths, filepath.Dir(path))
+		}
+		if end := s.expiry(path); !end.IsZero() {
+			u.Expiry[path] = end
+		}
+	}
+	u.Paths = lists.SortedSet(u.Paths)
+	u.Groups = memberships(code.Users)
+	u.Access = map[string]Access{}
+	for _, path := range u.Paths {
+		if info := s.stat(path); info != nil && info.IsDir() {
+			u.Access[path] = accessTo(info)
+			if isMountPoint(path) && !isEmpty(path) {
+				u.Mounts = append(u.Mounts, path)
+			}
+		}
+	}
+	u.Programs, err = s.programs(ctx, code)
+	return u, err
+}
+
+// code returns the programs and users of the server's running processes.
+func (s Server) code() footprint.Code {
+	agent := s.Agent
+	if s.unit.Unit != "" { // the resource may name an alias
+		agent.Type = s.unit.Unit
+	}
+	return footprint.CodeOf(s.Resource, agent)
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,101 @@
+package readiness
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"systole/crm/control/catalog"
+	"systole/crm/control/risk"
+	"systole/crm/effective"
+	"systole/crm/model"
+	"systole/crm/status"
+	"systole/resources"
+	"systole/resources/servers"
+)
+
+// This file describes a primitive as a server, from the configuration. crm/readiness/usage finds the rest on the machine.
+
+// Workload is a primitive as one node runs it, or would run it.
+type Workload struct {
+	// Op is its validate-all there.
+	resources.Op
+	Server servers.Server
+	// Config are the files that its agent names. Listed are those of same-files, also of its group or clone.
+	Config, Listed []string
+	// ForeignStorage reports that a prerequisite may mount something in a place that the cluster does not know.
+	ForeignStorage bool
+	Runs, Managed  bool // whether it runs on that node now, and whether the cluster manages it there
+}
+
+// IsServer reports whether an agent runs programs of its own, and not just a kernel's feature or a check.
+func IsServer(agent resources.AgentID) bool {
+	isUnit := knownToSystemd(agent) && !Mounts(agent)
+	return isUnit || risk.Server(agent).Title != ""
+}
+
+// IsSite reports whether an agent watches a web application, whose code another resource runs.
+func IsSite(agent resources.AgentID) bool {
+	return agent.Provider == "systole" && catalog.WatchesWebApp(agent)
+}
+
+// Workloads returns the primitives that a node runs or may run.
+func (c *Cluster) Workloads(node string) (all []Workload) {
+	n, known := c.s.Node(node)
+	if !known {
+		return nil
+	}
+	for _, r := range c.probedOn(n) {
+		runs := slices.ContainsFunc(n.Active, func(i status.ResID) bool { return c.s.Resources[i].BaseID == r.BaseID })
+		if runs || c.eligible.Allows(r.Index, n.Index) {
+			all = append(all, Workload{Op: c.validateAll(r, n), Server: risk.Server(agentOf(r)), Config: c.filesOn(r, n.Index), Listed: c.listsAround(r).Paths,
+				ForeignStorage: c.hasForeignStorage(r), Runs: runs, Managed: r.Managed && !n.Maintenance})
+		}
+	}
+	return all
+}
+
+func (c *Cluster) hasForeignStorage(r *status.Resource) bool {
+	for id := range c.prerequisites(r.BaseID) {
+		first, configured := c.ev.Resource(id)
+		if !configured {
+			continue
+		}
+		agent := first.Agent()
+		if agent.Class == resources.ClassOCF && (agent.Type == "ZFS" || risk.Of(agent) == risk.Unknown) {
+			return true
+		}
+	}
+	return false
+}
+
+// servedFrom returns the active node of a cloned unit, which is the one with the virtual IP that depends on the unit.
+// It returns "" without such an address, and for a database, whose instances have settings of their own.
+func (c *Cluster) servedFrom(r *status.Resource) string {
+	if !IsUnit(agentOf(r)) || !c.cloned(r) || risk.IsDatabase(agentOf(r).Type) {
+		return ""
+	}
+	for _, f := range c.VirtualIPs() {
+		if c.prerequisites(f.Resource)[r.BaseID] {
+			return f.Node
+		}
+	}
+	return ""
+}
+
+// Unmonitored reports whether a primitive is a service that has no recurring monitor.
+func Unmonitored(v *effective.View, id string) bool {
+	r, configured := v.Resource(id)
+	if !configured || r.Kind != model.Primitive || !IsServer(r.Agent()) || slices.Contains([]string{".timer", ".path"}, path.Ext(r.Type)) {
+		return false
+	}
+	return !effective.Monitored(r.Resource)
+}
+
+// Unmonitored calls the function [Unmonitored] for this cluster.
+func (c *Cluster) Unmonitored(id string) bool { return Unmonitored(c.ev.View, id) }
+
+// HasAgent reports whether any primitive has an agent or a unit of that name.
+func (c *Cluster) HasAgent(name string) bool {
+	return slices.ContainsFunc(c.ev.Resources(), func(r effective.Resource) bool { return strings.TrimSuffix(r.Type, ".service") == name })
+}

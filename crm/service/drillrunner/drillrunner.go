@@ -1,0 +1,128 @@
+// Package drillrunner runs "crm cluster drill" in the daemon: a failover test that moves services to their standby and back.
+//
+// A drill runs in the goroutine of its request. If that is lost, [Conductor.Run] on any node removes the drill's
+// constraints. crm/control/drill makes the plan, and has the DESIGN.md.
+package drillrunner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/consensus/wake"
+	"systole/crm/control/drill"
+	"systole/crm/readiness/standby"
+	"systole/crm/status"
+)
+
+// Conductor is one node's part in drills. All exported fields are required.
+type Conductor struct {
+	Node string
+	// RunDir is emptied by a boot.
+	RunDir string
+	CIB    func() *cib.CIB
+	// CatchUp waits until CIB has every committed change.
+	CatchUp func(context.Context)
+	Backend api.Backend
+	// RecordEvent writes an event into the history.
+	Remember func(context.Context, command.Told)
+	// Check runs the standby checks of all nodes.
+	Check   func(context.Context) []standby.Report
+	Clients Clients
+	// SameData returns an error if some primitives have begun a second set of data on a node.
+	SameData func(ctx context.Context, node string, resources []string) error
+	// Peers is an HTTP client whose URL host is a node name.
+	Peers *http.Client
+	Log   *slog.Logger
+
+	conducting   atomic.Bool // this node is running a drill
+	shuttingDown atomic.Bool // the daemon is ending
+}
+
+const (
+	cleanupInterval = 2 * time.Second
+	// writeTimeout outlasts the election of a DC.
+	writeTimeout  = 30 * time.Second
+	retryInterval = 250 * time.Millisecond
+)
+
+// Run removes what an abandoned drill has left behind, until ctx is done.
+func (c *Conductor) Run(ctx context.Context) {
+	defer c.shuttingDown.Store(true)
+	ctx = api.WithPeer(ctx, api.Peer{User: "hacluster"})
+	for wake.Next(ctx, cleanupInterval) {
+		before := c.CIB()
+		if !c.abandoned(before) {
+			continue
+		}
+		after := drill.Pinned(before.Root(), nil)
+		last := drill.Last(after)
+		if last.State == drill.InProgress {
+			last.State = drill.Interrupted
+			after = last.Into(after, drill.ResultsIn(status.Unpack(after, time.Now())))
+		}
+		if err := c.propose(ctx, before, after); err != nil {
+			c.Log.Debug("an interrupted drill cannot be cleaned up yet", "err", err)
+			continue
+		}
+		c.Log.Info("an interrupted drill was cleaned up", "node", last.Node)
+	}
+}
+
+// abandoned reports whether the CIB has the record or the constraints of a drill that no node is running any more.
+func (c *Conductor) abandoned(doc *cib.CIB) bool {
+	last := drill.Last(doc.Root())
+	switch {
+	case last.State != drill.InProgress:
+		return drill.Constrains(doc.Root())
+	case last.Node == c.Node:
+		return !c.conducting.Load()
+	}
+	return !command.RecordOf(doc, last.Node).Online
+}
+
+// update applies edit to the newest configuration, and retries a failed commit. An error from edit is not retried.
+func (c *Conductor) update(ctx context.Context, edit func(root *cib.Element) (*cib.Element, error)) error {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	for {
+		c.CatchUp(ctx)
+		before := c.CIB()
+		after, err := edit(before.Root())
+		if err != nil {
+			return err
+		}
+		err = c.propose(ctx, before, after)
+		if err == nil || !wake.Sleep(ctx, retryInterval) {
+			return err
+		}
+	}
+}
+
+// propose commits a change, unless the configuration has changed since it was read.
+func (c *Conductor) propose(ctx context.Context, before *cib.CIB, after *cib.Element) error {
+	patch := cib.Diff(before.Root(), after)
+	if patch.Empty() {
+		return nil
+	}
+	patch.Source = nil
+	patch.Target = nil
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	reply, err := c.Backend.Propose(ctx, api.Proposal{
+		Operations:    []api.CIBOperation{api.OperationOf(cib.Op{Kind: cib.OpPatch, Data: patch.XML()})},
+		ExpectVersion: fmt.Sprintf("%d.%d", before.Version().AdminEpoch, before.Version().Epoch),
+		Origin:        "crm cluster drill",
+	})
+	if err == nil && reply.Code != 0 {
+		return errors.New(reply.Message)
+	}
+	return err
+}

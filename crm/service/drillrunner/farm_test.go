@@ -1,0 +1,68 @@
+package drillrunner
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"systole/agents/client"
+	"systole/agents/ipvs/control"
+	"systole/agents/ipvs/director"
+	"systole/crm/api"
+	"systole/crm/cib"
+	"systole/crm/control/catalog/farmtest"
+	"systole/crm/control/drill"
+)
+
+// farmNetwork has the faults of a farm whose active machine is b.
+type farmNetwork struct {
+	api.Backend
+	Clients
+	cutOff, down string
+}
+
+func (n farmNetwork) Visit(_ context.Context, from, _ string, questions []client.Question) (answers []client.Answer, _ error) {
+	for _, q := range questions {
+		a := client.Answer{Port: q.Port}
+		if from == n.cutOff && q.Port == 3307 {
+			a.Refusal = "no answer"
+		}
+		answers = append(answers, a)
+	}
+	return answers, nil
+}
+
+func (n farmNetwork) Directors(context.Context) ([]api.NodeDirectors, error) {
+	var v director.Virtual
+	for _, node := range []string{"a", "b", "c"} {
+		s := director.Server{Node: node, State: director.StateUp}
+		if node == n.down {
+			s.State, s.Reason = director.StateDown, "no answer"
+		}
+		v.Servers = append(v.Servers, s)
+	}
+	active := control.Status{Resource: "lvs", Role: control.Active, Services: []director.Virtual{v}}
+	return []api.NodeDirectors{{Node: "b", Directors: []control.Status{active}}}, nil
+}
+
+func TestDrillChecksTheWholeFarm(t *testing.T) {
+	doc := farmtest.Settled(t, farmtest.Roles{Webs: "a b c"})
+	for want, network := range map[string]farmNetwork{
+		"the share answers a, c; the director sends visitors to a, b, c":          {},
+		"on b, asked from c: 169.254.1.1 port 3307 cannot be reached (no answer)": {cutOff: "c"},
+		"the director on b sends no visitors to a: no answer":                     {down: "a"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := run{Conductor: &Conductor{Backend: network, Clients: network, CIB: func() *cib.CIB { return doc }}}
+			found, err := r.checkFarm(t.Context(), drill.Services{{ID: "share", Node: "b", Members: []string{"share-ip"}}})
+			got := strings.Join(found, "; ")
+			if err != nil {
+				got = err.Error()
+			}
+			if !strings.HasSuffix(got, want) {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		})
+	}
+}

@@ -1,0 +1,172 @@
+package drillrunner
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/cib"
+	"systole/crm/consensus/wake"
+	"systole/crm/control/drill"
+	"systole/crm/control/fencing"
+	"systole/crm/control/pair"
+	"systole/crm/effective"
+	"systole/crm/problem"
+	"systole/crm/service/rpc"
+	"systole/crm/status"
+)
+
+// This file has the steps of "crm cluster drill --fence": it evacuates a node, resets it with its fence device,
+// verifies that it has really rebooted, and waits for its return.
+
+var bootRoute = rpc.Route[bootRequest, string]{Path: rpc.Prefix + "drill/boot"}
+
+const (
+	bootIDTimeout = 3 * time.Second
+	syncTimeout   = time.Minute
+	// powerOffTimeout is how long a node may still answer after its device has reported the reset.
+	powerOffTimeout = 10 * time.Second
+	// powerOffPollInterval is how often a node is asked while its power is being cut.
+	powerOffPollInterval = 100 * time.Millisecond
+)
+
+type bootRequest struct {
+	// Sync writes the node's caches to its disks, because its power is about to be cut.
+	Sync bool
+}
+
+// Mount answers other nodes with a random token that lasts until this node's next boot. A container has no boot ID of its own.
+func (c *Conductor) Mount(mux *rpc.Mux) {
+	bootRoute.Mount(mux, func(_ context.Context, r bootRequest) (string, error) {
+		if r.Sync {
+			syscall.Sync()
+		}
+		path := filepath.Join(c.RunDir, "drill")
+		token, err := os.ReadFile(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			token = []byte(rand.Text())
+			err = os.WriteFile(path, token, 0o600)
+		}
+		return string(token), err
+	})
+}
+
+// bootToken fetches a node's boot token; see [Conductor.Mount].
+func (r *run) bootToken(ctx context.Context, node string, request bootRequest) (token string, err error) {
+	timeout := bootIDTimeout
+	if request.Sync {
+		timeout = syncTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return bootRoute.Ask(ctx, r.Peers, node, request)
+}
+
+// evacuate stops the clones and replicas that still run on the node, and has it sync its disks.
+func (r *run) evacuate(ctx context.Context, round drill.Round) error {
+	err := r.write(ctx, func(root *cib.Element) (*cib.Element, error) {
+		emptied := drill.Emptied(status.Unpack(root, time.Now()), round)
+		return emptied, drill.Try(emptied, time.Now(), round.Away)
+	})
+	if err != nil {
+		return err
+	}
+	if err := r.watch(ctx, retryInterval, func(*status.Status) (bool, error) { return r.idle(ctx), nil }); err != nil {
+		return err
+	}
+	r.boot, err = r.bootToken(ctx, round.Node, bootRequest{Sync: true})
+	r.CatchUp(ctx)
+	return cmp.Or(err, r.newFailure(r.status()), requireEmpty(r.status(), round.Node))
+}
+
+func requireEmpty(s *status.Status, node string) error {
+	n, known := s.Node(node)
+	if !known {
+		return fmt.Errorf("%s has left the cluster", node)
+	}
+	for _, i := range n.Active {
+		if !s.Resources[i].FenceDevice {
+			return fmt.Errorf("%s still runs on %s", s.Resources[i].BaseID, node)
+		}
+	}
+	return nil
+}
+
+// timedFence fences the node and measures how soon its power goes. For a pair it also notes whether that is too slow.
+func (r *run) timedFence(ctx context.Context, round drill.Round) (detail string, _ error) {
+	doc := r.CIB()
+	measuring, stop := context.WithCancel(ctx)
+	lasted := make(chan time.Duration)
+	go func() { lasted <- r.timeUntilOff(measuring, round.Node) }()
+	err := r.fence(ctx, round)
+	stop()
+	took := <-lasted
+	if err != nil {
+		return "", err
+	}
+	if slices.Contains(pair.MachinesIn(doc.Root(), time.Now()), round.Node) {
+		view := effective.Read(doc.Root(), time.Now())
+		r.tooSlow = fencing.TooSlow(view, round.Node, took-fencing.PairDelay(view, r.Node, round.Node))
+	}
+	return fmt.Sprintf("off after %.1f s", took.Seconds()), nil
+}
+
+// timeUntilOff polls a node until ctx is done, and returns for how long it answered with its old boot token.
+func (r *run) timeUntilOff(ctx context.Context, node string) (lasted time.Duration) {
+	began := time.Now()
+	for wake.Sleep(ctx, powerOffPollInterval) {
+		if boot, _ := r.bootToken(ctx, node, bootRequest{}); boot == r.boot {
+			lasted = time.Since(began)
+		}
+	}
+	return lasted + powerOffPollInterval
+}
+
+// fence resets the node, whatever stonith-action is. It judges by the boot token, as the request dies with a fenced DC.
+func (r *run) fence(ctx context.Context, round drill.Round) error {
+	r.online = slices.DeleteFunc(r.online, func(node string) bool { return node == round.Node })
+	// A device that is interrupted between off and on would leave the node off.
+	_, refused := r.Backend.Fence(context.WithoutCancel(ctx), api.FenceRequest{Target: round.Node, Action: "reboot", Reason: "crm cluster drill"})
+	began := time.Now()
+	return r.watch(ctx, retryInterval, func(*status.Status) (bool, error) {
+		boot, _ := r.bootToken(ctx, round.Node, bootRequest{}) // a node that is off does not answer
+		if boot == r.boot && time.Since(began) > powerOffTimeout {
+			return false, cmp.Or(refused, notReset(round.Node))
+		}
+		return boot != r.boot, nil
+	})
+}
+
+func notReset(node string) error {
+	return fmt.Errorf("the fence device reported success, but %s was not reset; check which machine the device controls", node)
+}
+
+// rejoin waits until the node is back with a new boot token, and the cluster is idle.
+func (r *run) rejoin(ctx context.Context, round drill.Round) error {
+	began := time.Now()
+	err := r.watch(ctx, time.Second, func(s *status.Status) (bool, error) {
+		boot, unreachable := r.bootToken(ctx, round.Node, bootRequest{})
+		switch {
+		case boot == r.boot:
+			return false, notReset(round.Node)
+		case time.Since(began) > returnTimeout:
+			return false, fmt.Errorf("%s has not rejoined after %s; check that it boots and starts systoled", round.Node, problem.Length(returnTimeout))
+		}
+		return unreachable == nil && isOnline(s, round.Node) && r.idle(ctx), nil
+	})
+	if err != nil {
+		return err
+	}
+	r.online = append(r.online, round.Node)
+	r.fenced = append(r.fenced, round.Node)
+	return r.pin(ctx, round.Away)
+}

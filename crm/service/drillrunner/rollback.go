@@ -1,0 +1,81 @@
+package drillrunner
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/cib"
+	"systole/crm/control/drill"
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// This file moves the services back to their own node after a drill has failed on the standby.
+
+// recoveryTimeout is how long the cluster may recover by itself. It never becomes idle while a monitor fails after each restart.
+const recoveryTimeout = 5 * time.Second
+
+func triesStandby(s drill.Step) bool {
+	return s.Action == drill.MoveAway || s.Action == drill.CheckAway
+}
+
+// rollBack removes the drill's constraints after a failed step on the standby. If the services do not return, it moves them.
+func (r *run) rollBack(ctx context.Context, failed drill.Step) {
+	if !triesStandby(failed) {
+		return
+	}
+	began := time.Now()
+	if err := r.pin(ctx, nil); err != nil {
+		return
+	}
+	_, _ = r.Backend.Settle(ctx, recoveryTimeout) // the outcome is read from the CIB
+	r.CatchUp(ctx)
+	if !r.mayReturn(failed) {
+		r.awaitIdle(ctx)
+	}
+	r.report(Progress{Step: "Let the cluster recover", Took: time.Since(began)})
+	if len(failed.Home.Missing(r.status())) == 0 {
+		return
+	}
+	if !r.mayReturn(failed) {
+		r.cleanUpFailures(ctx, failed)
+	}
+	r.tolerateExisting()
+	r.rollbackNode = failed.Node
+	_ = r.runAndReport(ctx, failed.Return()) // it reports its own failure
+}
+
+// mayReturn reports whether the scheduler would run the services on their own nodes again.
+func (r *run) mayReturn(s drill.Step) bool {
+	return drill.Try(drill.Pinned(r.CIB().Root(), s.Home), time.Now(), s.Home) == nil
+}
+
+// cleanUpFailures cleans up the drill's failures on a standby that have left a resource stopped: "not configured" and
+// on-fail=stop would keep it from its own node too. It pins the services first, or the cluster would try the standby again.
+func (r *run) cleanUpFailures(ctx context.Context, s drill.Step) {
+	caused := slices.DeleteFunc(failures(r.status()), func(f failure) bool {
+		unrelated := r.tolerated[f] || f.node == s.Node || !r.scope.Covers(f.resource)
+		mayRun := f.action == resources.ActionStop || !r.stopped(f)
+		return unrelated || mayRun
+	})
+	if len(caused) == 0 {
+		return
+	}
+	if err := r.write(ctx, func(root *cib.Element) (*cib.Element, error) { return drill.Pinned(root, s.Home), nil }); err != nil {
+		return
+	}
+	for _, f := range caused {
+		if _, err := r.Backend.Resource(ctx, api.ResourceRequest{Verb: api.ResourceCleanup, Resource: f.resource, Node: f.node, Force: true}); err != nil {
+			r.Log.Warn("cannot clean up after the drill", "rsc", f.resource, "node", f.node, "err", err)
+		}
+	}
+	r.CatchUp(ctx)
+}
+
+func (r *run) stopped(f failure) bool {
+	s := r.status()
+	n, known := s.Node(f.node)
+	return known && !slices.ContainsFunc(n.Active, func(i status.ResID) bool { return s.Resources[i].BaseID == f.resource })
+}

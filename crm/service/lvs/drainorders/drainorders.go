@@ -1,0 +1,80 @@
+// Package drainorders delivers the orders with which ocf:systole:entrance drains client connections before a farm's site
+// moves. They go to the directors or the real servers; agents/entrance/DESIGN.md has the protocol.
+//
+// It contacts only nodes that are online, and never waits for one much longer than the order allows.
+package drainorders
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"systole/agents/entrance"
+	"systole/crm/api"
+	"systole/crm/service/lvs"
+	"systole/crm/service/rpc"
+	"systole/crm/status"
+)
+
+var orderRoute = rpc.Route[entrance.Order, struct{}]{Path: rpc.Prefix + "lvs/visitors", Limit: maxMessage}
+
+const (
+	// transitMargin is added to an order's own timeout, for the network and for the last TCP resets.
+	transitMargin = 700 * time.Millisecond
+	// maxMessage bounds an order and its answer, in bytes.
+	maxMessage = 1 << 10
+)
+
+// Server sends orders, and takes those of other nodes. It is safe for concurrent use.
+type Server struct {
+	Node string
+	// Status returns the cluster's state as this node knows it.
+	Status func() *status.Status
+	// Obey carries out an order on this node.
+	Obey func(context.Context, entrance.Order) error
+	// Peers is an HTTP client whose URL host is a node name.
+	Peers *http.Client
+}
+
+// Mount adds the route on which other nodes send their orders.
+func (s Server) Mount(mux *rpc.Mux) {
+	orderRoute.Mount(mux, func(ctx context.Context, o entrance.Order) (struct{}, error) { return struct{}{}, s.Obey(ctx, o) })
+}
+
+// Send delivers an order to all its recipients at once, and waits for them.
+func (s Server) Send(ctx context.Context, o entrance.Order) error {
+	ctx, cancel := context.WithTimeout(ctx, o.Within+transitMargin)
+	defer cancel()
+	return errors.Join(api.FromAll(s.recipients(o.Step), func(node string) error {
+		if err := s.sendTo(ctx, node, o); err != nil {
+			return fmt.Errorf("%s on %s: %w", o.Step, node, err)
+		}
+		return nil
+	})...)
+}
+
+// recipients returns the real servers and this node for the step Finish, and the directors for any other step.
+func (s Server) recipients(step entrance.Step) []string {
+	if step != entrance.Finish {
+		return lvs.DirectorNodes(s.Status())
+	}
+	nodes := lvs.RealServerNodes(s.Status())
+	if !slices.Contains(nodes, s.Node) {
+		nodes = append(nodes, s.Node)
+	}
+	return nodes
+}
+
+func (s Server) sendTo(ctx context.Context, node string, o entrance.Order) error {
+	if node != s.Node {
+		_, err := orderRoute.Ask(ctx, s.Peers, node, o)
+		return err
+	}
+	if o.Step == entrance.Finish {
+		o.Step = entrance.Leave
+	}
+	return s.Obey(ctx, o)
+}

@@ -1,0 +1,426 @@
+package keepalived
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"systole/crm/setup/importer"
+)
+
+// This file does what keepalived does before it parses: it strips comments, joins continued lines, reads include files,
+// and expands conditions (@ID), definitions ($NAME=VALUE) and loops (~SEQ, ~LST).
+
+// These limits keep a few lines of source from filling the memory.
+const (
+	maxRead     = 1_000_000 // lines of one machine's files, each as often as it is included
+	maxFiles    = 100_000   // that include lines match, each as often as it is matched
+	maxLines    = 100_000
+	maxLine     = 16 << 10
+	maxNesting  = 16 // include files, and definitions in definitions
+	maxExpanded = 8 << 20
+)
+
+// home is the directory of keepalived.conf on its original machine.
+const home = "/etc/keepalived"
+
+// line is a preprocessed line, with the source line that it comes from.
+type line struct {
+	at   importer.Place
+	text string
+}
+
+// definition is the value of $NAME=VALUE, with its source lines.
+type definition struct {
+	at    []importer.Place
+	value string
+}
+
+// preprocessor turns one machine's files into lines.
+type preprocessor struct {
+	configID string   // of the machine, which @ID lines are for; "" is unknown
+	ids      []string // of all machines whose files are here
+	open     importer.Opener
+	report   *importer.Report
+
+	params   map[string]definition
+	defined  []importer.Place // all lines of definitions, which may contain a secret
+	lines    []line           // the result
+	read     int              // lines of files
+	matched  int              // files of include lines
+	made     int              // lines that definitions and repetitions have made
+	size     int              // their bytes
+	err      error            // a limit has ended the reading
+	seen     []string         // the files being read, outermost first
+	dir      string           // of the file, on its machine
+	selected bool             // some @ condition has matched this machine
+	foreign  []line           // the @ conditions, by ID, for machines whose files were not given
+}
+
+// file preprocesses one file, which was in the directory dir on its machine.
+func (p *preprocessor) file(f importer.File, dir string) {
+	f = p.report.Add(f, comments)
+	outer := p.dir
+	p.seen, p.dir = append(p.seen, f.Name), dir
+	defer func() { p.seen, p.dir = p.seen[:len(p.seen)-1], outer }()
+	src := f.Lines()
+	for i := 0; i < len(src) && p.err == nil; i++ {
+		at := importer.Place{File: f.Name, Line: i + 1}
+		p.read++
+		if p.read > maxRead {
+			p.err = fmt.Errorf("%s: each machine's files are limited to %d lines in total; import them in several parts", at, maxRead)
+			return
+		}
+		text := strings.TrimSpace(importer.Uncommented(src[i], comments))
+		if text == "" {
+			p.report.Comment(at)
+			continue
+		}
+		if name, ok := included(text); ok {
+			p.include(f, at, name)
+			continue
+		}
+		places := []importer.Place{at}
+		for strings.HasSuffix(text, `\`) { // the value goes on; empty lines do not end it
+			text = strings.TrimSpace(strings.TrimSuffix(text, `\`))
+			next := ""
+			for ; next == "" && i+1 < len(src); i++ {
+				place := importer.Place{File: f.Name, Line: i + 2}
+				if next = strings.TrimSpace(importer.Uncommented(src[i+1], comments)); next == "" {
+					p.report.Comment(place)
+					continue
+				}
+				places = append(places, place)
+			}
+			text += "\n" + next
+		}
+		if !defines(text) {
+			text = strings.ReplaceAll(text, "\n", " ")
+		}
+		p.expand(places, text, 0)
+	}
+}
+
+const comments = "#!"
+
+// included returns the file name of an include line, or of one of its variants.
+func included(text string) (name string, ok bool) {
+	keyword, rest, _ := strings.Cut(strings.ReplaceAll(text, "\t", " "), " ")
+	if !slices.Contains([]string{"include", "includer", "includem", "includew", "includeb", "includea"}, keyword) {
+		return "", false
+	}
+	return strings.Trim(strings.TrimSpace(rest), `"'`), true
+}
+
+// expand handles a leading @ID, $NAME=, ~SEQ or ~LST, substitutes definitions, and then expands the result again.
+func (p *preprocessor) expand(at []importer.Place, text string, depth int) {
+	if depth > 0 {
+		p.made, p.size = p.made+1, p.size+len(text)+1
+	}
+	switch {
+	case depth > maxNesting:
+		p.report.Unsupported(at[0], "these definitions expand without end")
+		return
+	case len(text) > maxLine:
+		p.report.Unsupported(at[0], "a line is limited to %d bytes after its definitions are expanded", maxLine)
+		return
+	case depth > 0 && (p.made > maxLines || p.size > maxExpanded):
+		p.report.Unsupported(at[0], "definitions, conditions and repetitions may expand to at most %d lines or %d MiB in total", maxLines, maxExpanded>>20)
+		return
+	}
+	text = strings.TrimSpace(text)
+	switch {
+	case text == "":
+		p.report.Needless(at[0], "")
+		return
+	case text[0] == '@':
+		if rest, here := p.condition(at[0], text, depth == 0); here {
+			p.expand(at, rest, depth+1)
+		}
+		return
+	case text[0] == '$' && p.define(at, text):
+		return
+	case text[0] == '~' && p.repeat(at, text, depth):
+		return
+	}
+	if changed := p.substitute(at[0], text); changed != text {
+		for l := range strings.SplitSeq(changed, "\n") {
+			p.expand(at, l, depth+1)
+		}
+		return
+	}
+	if name, ok := included(text); ok {
+		p.report.Unsupported(at[0], "keepalived ignores an include line that contains a substitution or a condition, and so does the import; if you need %s, use a plain include line", name)
+		return
+	}
+	p.lines = append(p.lines, line{at[0], text})
+}
+
+// condition takes @ID or @^ID off a line, and says whether the line is for this machine.
+func (p *preprocessor) condition(at importer.Place, text string, own bool) (rest string, here bool) {
+	id := text[1:]
+	if i := strings.IndexAny(id, " \t\n"); i >= 0 {
+		id, rest = id[:i], strings.TrimSpace(id[i:])
+	}
+	id, not := strings.CutPrefix(id, "^")
+	switch {
+	case p.configID == "":
+		p.report.Unsupported(at, "this line depends on whether the machine's config-id is %q; specify which machine this file is from (NODE=FILE)", id)
+		return "", false
+	case (id == p.configID) != not:
+		p.selected = true
+		return rest, true
+	case !slices.Contains(p.ids, id):
+		p.foreign = append(p.foreign, line{at, id})
+		return "", false
+	}
+	if own { // otherwise the source line expands to other lines too
+		p.report.Needless(at, "the @ condition excludes this line on machine %q", p.configID)
+	}
+	return "", false
+}
+
+// reportForeign reports the lines for unknown machines. If no condition has matched this machine, keepalived probably
+// ran with another --config-id, so those lines may have been in effect.
+func (p *preprocessor) reportForeign() {
+	for _, l := range p.foreign {
+		if p.selected {
+			p.report.Needless(l.at, "the @ condition excludes this line on machine %q", p.configID)
+		} else {
+			p.report.Unsupported(l.at, "this line is left out, because no @ condition in this file matches machine %q. If that machine runs keepalived with --config-id %s, change @%[2]s to @%[1]s", p.configID, l.text)
+		}
+	}
+}
+
+// defines reports whether a line is a definition, perhaps under a condition.
+func defines(text string) bool {
+	for strings.HasPrefix(text, "@") {
+		_, text, _ = strings.Cut(text, " ")
+		text = strings.TrimSpace(text)
+	}
+	name, _, ok := strings.Cut(strings.TrimPrefix(text, "$"), "=")
+	return ok && text[0] == '$' && isName(name)
+}
+
+// define reads $NAME=VALUE.
+func (p *preprocessor) define(at []importer.Place, text string) bool {
+	name, value, ok := strings.Cut(text[1:], "=")
+	if !ok || !isName(name) {
+		return false
+	}
+	for _, place := range at {
+		p.report.Needless(place, "")
+	}
+	p.params[name] = definition{at, strings.TrimSpace(value)}
+	p.defined = append(p.defined, at...)
+	return true
+}
+
+func isName(s string) bool {
+	return s != "" && (s[0] < '0' || s[0] > '9') && !strings.ContainsFunc(s, func(r rune) bool { return !isNameRune(r) })
+}
+
+func isNameRune(r rune) bool {
+	return r == '_' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
+}
+
+// substitute replaces ${NAME}, and $NAME before a blank or the end, with their values. Undefined names stay.
+func (p *preprocessor) substitute(at importer.Place, text string) string {
+	var b strings.Builder
+	for i := 0; i < len(text) && b.Len() <= maxLine; i++ {
+		name, end := "", i+1
+		if text[i] == '$' {
+			name, end = reference(text, i)
+		}
+		value, ok := p.value(at, name)
+		if name == "" || !ok {
+			b.WriteByte(text[i])
+			continue
+		}
+		b.WriteString(value)
+		i = end - 1
+	}
+	return b.String()
+}
+
+// reference parses the name after the $ at index i, and returns it with the index of its end.
+func reference(text string, i int) (name string, end int) {
+	if rest, ok := strings.CutPrefix(text[i+1:], "{"); ok {
+		if name, _, closed := strings.Cut(rest, "}"); closed {
+			return name, i + len(name) + 3
+		}
+		return "", i + 1
+	}
+	end = i + 1
+	for end < len(text) && isNameRune(rune(text[end])) {
+		end++
+	}
+	if end < len(text) && strings.IndexByte(" \t\n", text[end]) < 0 {
+		return "", i + 1
+	}
+	return text[i+1 : end], end
+}
+
+// value returns the value of a definition, or of one of keepalived's built-in names.
+func (p *preprocessor) value(at importer.Place, name string) (string, bool) {
+	if d, ok := p.params[name]; ok {
+		for _, place := range d.at {
+			p.report.Taken(place)
+		}
+		return d.value, true
+	}
+	word, rest, _ := strings.Cut(name, " ")
+	switch word {
+	case "_HASH":
+		return "#", true
+	case "_BANG":
+		return "!", true
+	case "_PWD":
+		p.report.Changed(at, "keepalived replaced ${_PWD} with the file's directory on the original machine; the import uses %s, so check that path", p.dir)
+		return p.dir, true
+	case "_INSTANCE":
+		return p.configID, p.configID != ""
+	case "_RANDOM":
+		from, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
+		if from == "" {
+			from = "0"
+		}
+		p.report.Changed(at, "keepalived gave ${%s} a new random value at each start; the import always uses %s", name, from)
+		return from, true
+	}
+	return "", false
+}
+
+// repeat expands the rest of a line once for each value of ~SEQ(var, start, step, end), ~SEQx or ~LST(var, value…).
+func (p *preprocessor) repeat(at []importer.Place, text string, depth int) bool {
+	kind, rest, ok := strings.Cut(text[1:], "(")
+	inner, rest, closed := strings.Cut(rest, ")")
+	if !ok || !slices.Contains([]string{"SEQ", "SEQx", "LST"}, kind) {
+		return false
+	}
+	args := elements(p.substitute(at[0], inner))
+	if !closed || len(args) < 2 {
+		p.report.Unsupported(at[0], "~%s needs a name and values in parentheses", kind)
+		return true
+	}
+	names, rows := args[0], args[1:]
+	if kind != "LST" {
+		var err error
+		if rows, err = sequence(slices.Concat(rows...), kind == "SEQx"); err != nil {
+			p.report.Unsupported(at[0], "~%s: %v", kind, err)
+		}
+	}
+	before := map[string]definition{}
+	for _, n := range names {
+		before[n] = p.params[n]
+	}
+	for _, row := range rows {
+		if len(row) != len(names) {
+			p.report.Unsupported(at[0], "~%s has %d values for %d names", kind, len(row), len(names))
+			break
+		}
+		for i, n := range names {
+			p.params[n] = definition{value: row[i]}
+		}
+		p.expand(at, rest, depth+1)
+	}
+	for n, d := range before {
+		p.params[n] = d
+		if d.at == nil {
+			delete(p.params, n)
+		}
+	}
+	return true
+}
+
+// elements splits at commas; braces hold several values together: a, {b, c}.
+func elements(s string) [][]string {
+	var out [][]string
+	for s = strings.TrimSpace(s); s != ""; s = strings.TrimLeft(s, " \t,") {
+		group, rest, ok := strings.Cut(strings.TrimPrefix(s, "{"), "}")
+		if s[0] != '{' || !ok {
+			group, rest, _ = strings.Cut(s, ",")
+		}
+		values := strings.Split(group, ",")
+		for i := range values {
+			values[i] = strings.TrimSpace(values[i])
+		}
+		out, s = append(out, values), rest
+	}
+	return out
+}
+
+// sequence counts from start by step to end; step and start may be left out.
+func sequence(args []string, hex bool) ([][]string, error) {
+	var n []int
+	for _, a := range args {
+		v, err := strconv.ParseInt(a, 0, 32)
+		if err != nil {
+			return nil, fmt.Errorf("%q is not a number", a)
+		}
+		n = append(n, int(v))
+	}
+	sign := func(up bool) int {
+		if up {
+			return 1
+		}
+		return -1
+	}
+	switch len(n) {
+	case 1:
+		n = []int{sign(n[0] > 0), sign(n[0] > 0), n[0]}
+	case 2:
+		n = []int{n[0], sign(n[1] >= n[0]), n[1]}
+	case 3:
+	default:
+		return nil, fmt.Errorf("expected at most 3 numbers (start, step and end), but found %d", len(n))
+	}
+	if n[1] == 0 || (n[2]-n[0])/n[1] < 0 || (n[2]-n[0])/n[1] > maxLines/10 {
+		return nil, fmt.Errorf("counting from %d in steps of %d never reaches %d", n[0], n[1], n[2])
+	}
+	format := "%d"
+	if hex {
+		format = "%x"
+	}
+	var out [][]string
+	for v := n[0]; n[1] > 0 && v <= n[2] || n[1] < 0 && v >= n[2]; v += n[1] {
+		out = append(out, []string{fmt.Sprintf(format, v)})
+	}
+	return out, nil
+}
+
+// include preprocesses the files that a pattern matches.
+func (p *preprocessor) include(from importer.File, at importer.Place, pattern string) {
+	if p.open == nil || len(p.seen) > maxNesting {
+		p.report.Unsupported(at, "%s is not read by this import; pass it as a separate file", pattern)
+		return
+	}
+	files, err := p.open(from.Name, pattern)
+	if err != nil {
+		p.report.Unsupported(at, "%v", err)
+		return
+	}
+	p.matched += len(files)
+	if p.matched > maxFiles {
+		p.err = fmt.Errorf("%s: each machine's include lines may match at most %d files in total; check whether files include each other", at, maxFiles)
+		return
+	}
+	if len(files) == 0 {
+		p.report.Needless(at, "no matching file was found")
+	}
+	dir := path.Dir(pattern)
+	if !path.IsAbs(dir) {
+		dir = path.Join(p.dir, dir)
+	}
+	for _, f := range files {
+		if slices.Contains(p.seen, f.Name) {
+			p.report.Unsupported(at, "%s includes itself", f.Name)
+			continue
+		}
+		p.report.Taken(at)
+		p.report.Opened(at, f)
+		p.file(f, dir)
+	}
+}

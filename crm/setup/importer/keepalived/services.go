@@ -1,0 +1,125 @@
+package keepalived
+
+import (
+	"slices"
+	"strings"
+
+	"systole/crm/setup/importer"
+)
+
+// This file merges the virtual servers of all files. All directors get the same table, so every difference is reported.
+
+// mergeServices collects the services of all files. If they differ, the first file wins, and the differences are reported.
+func (p *plan) mergeServices() {
+	type known struct {
+		service importer.Service
+		site    *site
+	}
+	first := map[string]known{}
+	for n, s := range p.sites {
+		own := map[string]bool{}
+		for _, v := range s.services {
+			own[v.Name()] = true
+			switch w, ok := first[v.Name()]; {
+			case !ok && n > 0:
+				p.report.Changed(v.At, "%s appears only in this file, but every director will now serve it", v.Name())
+				fallthrough
+			case !ok:
+				first[v.Name()] = known{v, s}
+				fallthrough
+			case w.site == s: // twice in one file
+				p.services = append(p.services, v)
+			default:
+				p.compare(w.service, v)
+			}
+		}
+		for _, v := range p.services {
+			if !own[v.Name()] {
+				p.report.Changed(v.At, "this service is missing from %s, but every director will now serve it", s.file)
+			}
+		}
+	}
+}
+
+// everywhere is the note for a line that now applies to all directors, although another file lacks it.
+const everywhere = "%s does not have this line, but the line now applies to every director; if that is wrong, make the files agree"
+
+// compare reports where two files differ in a service, at the lines of both.
+func (p *plan) compare(first, other importer.Service) {
+	firsts, others := parts(first), parts(other)
+	for _, l := range first.Lines {
+		if key := partKey(l); l[0].Text != "check" && others[key] == nil {
+			p.report.Changed(l[0].At, "this server is missing from the service definition at %s, but will now be used by every director", other.At)
+		}
+	}
+	for _, head := range other.Lines {
+		switch key := partKey(head); {
+		case head[0].Text == "check":
+		case firsts[key] == nil:
+			p.report.Unsupported(head[0].At, "this line is left out: the import uses the definition at %s for the service %s, and that definition does not have this line", first.At, first.Name())
+		default:
+			p.comparePart(firsts[key], others[key])
+		}
+	}
+}
+
+// parts groups a service's lines by subject: the service itself, its sorry server, or a real server with its checks.
+func parts(s importer.Service) map[string][]importer.Statement {
+	all, key := map[string][]importer.Statement{}, ""
+	for _, l := range s.Lines {
+		if l[0].Text != "check" {
+			key = partKey(l)
+		}
+		all[key] = append(all[key], l)
+	}
+	return all
+}
+
+// partKey returns a line's keyword with its address or its kind of check, such as "real 10.0.0.1:80".
+func partKey(l importer.Statement) string {
+	what, _, _ := strings.Cut(l[1].Text, " ")
+	return l[0].Text + " " + what
+}
+
+// comparePart compares the lines of a part in both directions.
+func (p *plan) comparePart(first, other []importer.Statement) {
+	for _, l := range other {
+		like := counterpart(first, l)
+		for _, w := range l {
+			if i := indexOfWord(like, w); i >= 0 {
+				p.alike = append(p.alike, [2]importer.Place{w.At, like[i].At})
+			} else if partKey(l) != noCheck {
+				p.report.Unsupported(w.At, "these settings differ from those at %s, which are used instead: use the same settings in every file", first[0][0].At)
+			}
+		}
+	}
+	for _, l := range first {
+		like := counterpart(other, l)
+		for _, w := range l {
+			if indexOfWord(like, w) < 0 && w.Text != "" && partKey(l) != noCheck {
+				p.report.Changed(w.At, everywhere, other[0][0].At)
+			}
+		}
+	}
+}
+
+// noCheck is the statement that the import adds for a server without checks.
+const noCheck = "check none"
+
+// counterpart returns the line that equals l, else the first with the same subject, else nil.
+func counterpart(lines []importer.Statement, l importer.Statement) (found importer.Statement) {
+	for _, o := range lines {
+		if o.String() == l.String() {
+			return o
+		}
+		if found == nil && partKey(o) == partKey(l) {
+			found = o
+		}
+	}
+	return found
+}
+
+// indexOfWord returns the index of a word in a line, or -1.
+func indexOfWord(l importer.Statement, w importer.Word) int {
+	return slices.IndexFunc(l, func(o importer.Word) bool { return o.Text == w.Text && o.Silent == w.Silent })
+}

@@ -1,0 +1,65 @@
+package oldcib
+
+import (
+	"slices"
+	"time"
+
+	"systole/crm/admin/change"
+	"systole/crm/cib"
+	"systole/crm/effective"
+	"systole/crm/setup/importer"
+	"systole/crm/setup/importer/haresources"
+)
+
+// This file sets what a node does when its peer is lost. It never allows a takeover where the old cluster waited for fencing.
+
+// Takeover sets the takeover options that match the behaviour of Heartbeat 2 with a default ha.cf.
+func Takeover(conf *cib.Element, now time.Time) (*cib.Element, cib.Notes) {
+	t := &translator{now: now}
+	t.setConf(conf)
+	t.takeover(haresources.ReadCluster(haresources.Source{}, &importer.Report{}, t.view().Options().Fencing()).Takeover)
+	return t.conf(), t.notes
+}
+
+// takeover sets the options in pair on a two-node cluster, unless the configuration has chosen its own. It also reports
+// fencing that is enabled without a device.
+func (t *translator) takeover(pair []importer.Setting) {
+	v := t.view()
+	_, chosen := v.Options().Lookup("two-node-takeover")
+	nodes := len(t.nodes())
+	mayBePair := nodes == 2 || nodes == 0
+	hasDevice := slices.ContainsFunc(v.Resources(), func(r effective.Resource) bool { return r.Class == "stonith" })
+	cannotFence := v.Options().Fencing() && !hasDevice
+	switch {
+	case cannotFence && nodes == 2:
+		t.option("stonith-enabled", "false")
+		t.lost(`fencing was on without a usable device, and nothing would start here; a failover now waits for "stonith_admin --confirm" until you run crm cluster fencing setup`)
+	case cannotFence:
+		t.lost("fencing is on without a usable device, so nothing will start: run crm cluster fencing setup")
+	}
+	if !mayBePair || chosen {
+		return
+	}
+	if v.Options().Text("no-quorum-policy") == "ignore" {
+		t.option("no-quorum-policy", "stop")
+	}
+	for _, s := range pair {
+		if _, own := v.Options().Lookup(s.Name); !own {
+			t.option(s.Name, s.Value)
+		}
+	}
+}
+
+func (t *translator) option(name, value string) {
+	t.root = change.SetProperty(t.root, name, value, t.now)
+	t.changed("%s is set", importer.Set(name, value))
+}
+
+func (t *translator) nodes() (names []string) {
+	for node := range t.conf().Child("nodes").Each("node") {
+		if kind := node.Get("type"); kind != "ping" && kind != "remote" {
+			names = append(names, node.Get("uname"))
+		}
+	}
+	return names
+}

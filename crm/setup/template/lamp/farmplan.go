@@ -1,0 +1,176 @@
+package lamp
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"systole/crm/control/catalog"
+	"systole/crm/service/inspect"
+	"systole/crm/setup/template"
+)
+
+// This file plans --apply for the machines of a farm. An extra machine gets copies of the pair's configuration files.
+
+// role is a node attribute that lets the cluster run one part of a farm on a machine. It is set after the preparation.
+type role struct {
+	attribute catalog.Attribute
+	purpose   string
+}
+
+var (
+	shareRole = role{catalog.ShareRole, "for sharing the site"}
+	webRole   = role{catalog.WebRole, "as a web machine"}
+	phpRole   = role{catalog.PHPRole, "for PHP"}
+	// roles are in the order in which they are given and withdrawn.
+	roles = []role{shareRole, webRole, phpRole}
+)
+
+func (r role) giveTo(node string) template.Step {
+	what := "let the cluster use " + node + " " + r.purpose
+	return template.Step{What: what, Script: template.SetAttribute(node, r.attribute, "prepared")}
+}
+
+// hasRole reports whether the answers assign a role to a machine, whether or not its attribute is set yet.
+func (v *Values) hasRole(node string, r role) bool {
+	machines := map[role]NodeSet{shareRole: v.PairNodes(), webRole: v.WebNodes(), phpRole: v.PHPNodes()}
+	return v.IsFarm() && slices.Contains(machines[r], node)
+}
+
+// addFarm adds the directors, the share address and the extra machines to a design.
+func (v *Values) addFarm(d *template.Design) {
+	d.Directors = template.Directors{Nodes: v.PairNodes()}
+	if v.Directors != nil {
+		d.Directors = template.Directors{Nodes: v.Directors, Sync: true}
+	}
+	for _, port := range []uint16{80, 443} {
+		service := inspect.VirtualService{Protocol: "tcp", Address: netip.AddrPortFrom(v.Address, port)}
+		d.Directors.Services = append(d.Directors.Services, service)
+	}
+	d.Addresses = []netip.Addr{v.Share()}
+	d.Grows = true
+	d.Routed = d.Addresses
+	d.OptionalResources = []string{"farm-db"}
+	for _, r := range []catalog.Resource{
+		catalog.FarmFiles, catalog.FarmGate, catalog.FarmPHP, catalog.FarmWeb, catalog.RealServer, catalog.ShareRoute,
+	} {
+		d.OptionalResources = append(d.OptionalResources, v.Names().ID(r))
+	}
+	for _, node := range v.extraNodes() {
+		f := template.ExtraMachine{Node: node}
+		if v.hasRole(node, phpRole) {
+			f.Roles = append(f.Roles, phpRole.attribute)
+			f.Runs = append(f.Runs, v.Names().ID(catalog.FarmPHP))
+		}
+		if v.hasRole(node, webRole) {
+			f.Roles = append(f.Roles, webRole.attribute)
+			f.Runs = append(f.Runs, v.Names().ID(catalog.FarmWeb))
+		}
+		d.ExtraMachines = append(d.ExtraMachines, f)
+	}
+}
+
+// roleNeeds returns what one machine needs for its roles in the farm.
+func (v *Values) roleNeeds(node string) template.Needs {
+	n := template.Needs{AppArmor: v.appArmorRules()}
+	if v.hasRole(node, shareRole) && v.Storage.IsMirrored() {
+		n.Packages = append(n.Packages, template.NFSServer)
+		n.Modules = append(n.Modules, "nfsd")
+	}
+	directsWhenActive := v.hasRole(node, shareRole) && v.Directors == nil
+	if directsWhenActive || slices.Contains(v.Directors, node) {
+		n.Modules = append(n.Modules, "ip_vs")
+	}
+	if v.hasRole(node, webRole) {
+		n.Packages = append(n.Packages, stacks[v.Web].server)
+		n.Stopped = webUnits
+	}
+	if v.hasRole(node, phpRole) || v.hasRole(node, webRole) && v.Web == Apache {
+		n.Packages = append(n.Packages, stacks[v.Web].interpreter, mysqlDriver)
+	}
+	if v.hasRole(node, webRole) || v.hasRole(node, phpRole) {
+		n.Packages = append(n.Packages, template.NFSClient)
+		n.Users = []string{v.WebUser}
+		n.Stopped = slices.Concat(n.Stopped, databaseUnits)
+	}
+	return n
+}
+
+// prepareFarm checks each machine of a farm, and adds the steps for its roles after those of the pair.
+func (p planner) prepareFarm() {
+	if !p.v.IsFarm() {
+		return
+	}
+	if r := p.Cluster.NFSServer; r != "" && r != "share-nfs" && p.Storage.IsMirrored() {
+		p.Refuse("a farm needs the kernel's NFS server, which the resource %s runs; "+
+			"a cluster can have only one of the two", r)
+	}
+	for _, at := range p.v.Places(p.v.farmNodes()) {
+		switch m := p.Cluster.Machine(at.Node); {
+		case !p.Cluster.IsMember(at.Node):
+			p.Refuse("%s is not a cluster member that runs resources; "+
+				"join it, or leave it out of webs=, php= and directors=", at.Node)
+		case m.Error != "": // an unreachable machine does not block the others
+		case !at.isOn(m):
+			p.Refuse("%s does not have the address %s on %s; run %s on the active machine, or correct machines=",
+				at.Node, at.Address, at.NIC, p.Names().Command("--update"))
+		case m.Groups == nil: // releases up to 1.1.0 do not report groups
+			p.Refuse("%s runs a release of Systole that cannot be part of a farm; upgrade it first", m.Node)
+		default:
+			p.prepareRoles(m)
+		}
+	}
+}
+
+func (p planner) prepareRoles(m inspect.Machine) {
+	p.CheckSoftware(m, p.v.roleNeeds(m.Node))
+	lacking := slices.DeleteFunc(slices.Clone(roles), func(r role) bool {
+		return !p.v.hasRole(m.Node, r) || p.Cluster.HasAttribute(m.Node, r.attribute)
+	})
+	if slices.Contains(p.v.extraNodes(), m.Node) {
+		p.prepareExtraMachine(m, lacking)
+	}
+	if slices.Contains(lacking, shareRole) && p.Storage.IsMirrored() {
+		const what = "stop and mask nfs-server, which the cluster will run instead"
+		p.Add(m.Node, template.Step{What: what, Script: texts.Render("takenfs.sh", p.v)})
+	}
+	if slices.Contains(lacking, shareRole) || slices.Contains(lacking, webRole) {
+		what := "let " + m.Node + " answer the certificate authority"
+		p.Add(m.Node, template.Step{What: what, Script: texts.Render("challenges.sh", p.v)})
+	}
+	for _, r := range lacking {
+		p.Add(m.Node, r.giveTo(m.Node))
+	}
+}
+
+// prepareExtraMachine plans for a machine outside the pair. lacking are its roles whose attributes are not set yet.
+func (p planner) prepareExtraMachine(m inspect.Machine, lacking []role) {
+	if p.Loaded {
+		for _, step := range p.Cluster.SkipFencingSteps(m.Node) {
+			p.Add(m.Node, step)
+		}
+	}
+	if len(lacking) == 0 {
+		return
+	}
+	source := p.Cluster.LastPrepared()
+	if source.Answers != p.Answers.Text && m.Node == p.Cluster.Here {
+		p.Refuse("%s gets its files from the pair; run this command on %s first", m.Node, p.Nodes.First)
+	}
+	if source.Answers == "" {
+		source = p.Cluster.Machine(p.Nodes.First)
+	}
+	if user := p.v.WebUser; m.Users[user] != "" && m.Users[user] != source.Users[user] {
+		p.Refuse("the user %s has UID %s on %s but %s on %s; run usermod -u %[2]s %[1]s on %[5]s",
+			user, source.Users[user], source.Node, m.Users[user], m.Node)
+	}
+	needs := p.v.roleNeeds(m.Node)
+	p.AllowInAppArmor(m, needs)
+	p.StopUnits(m, needs)
+	configuration := map[role][]string{webRole: p.v.WebFiles(), phpRole: p.v.PHPFiles()}
+	for _, r := range lacking {
+		paths := strings.Join(configuration[r], " ")
+		script := texts.Render("copy.sh", struct{ Source, Here, Paths string }{source.Node, m.Node, paths})
+		p.Add(m.Node, template.Step{What: "copy from " + source.Node + ": " + paths, Script: script})
+	}
+}

@@ -1,0 +1,167 @@
+package lamp
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"systole/crm/control/catalog"
+	"systole/crm/setup/template"
+	"systole/crm/setup/template/form"
+)
+
+// This file plans the part of --update that turns a pair into a farm, changes the roles, or turns it back into a pair.
+
+// refreshFarm detects machines= again, and drops share-address= if the farm ends, unless the owner has given them.
+func refreshFarm(c template.Cluster, answers, changes form.Answers) {
+	var next Values
+	_, _ = form.Fill(next.Variables(c), answers) // a wrong value is reported when the site is rendered
+	answers[machinesVariable] = cmp.Or(changes[machinesVariable], next.findAddresses(c), "none")
+	if !next.IsFarm() && changes[shareVariable] == "" {
+		delete(answers, shareVariable)
+	}
+}
+
+// planFarm adds this machine's steps for the farm to w, and checks the other machines.
+func (u Change) planFarm(p planner, w *template.Work) {
+	p.prepareFarm()
+	w.Before = slices.Concat(p.Steps[u.cluster.Here], w.Before)
+	if u.from.IsFarm() && !u.to.IsFarm() {
+		w.After = append(w.After, u.dismantleFarm()...)
+	}
+	if !u.Active {
+		return
+	}
+	if u.to.IsFarm() {
+		u.checkGrowth(p)
+	}
+	waits := u.to.Fencing.AfterCrash == template.Wait && !u.cluster.Options.Fencing() && !u.cluster.TakesOverEverything()
+	withdrawals := u.withdrawals()
+	w.Before = slices.Concat(u.To.CrashSettings(u.cluster, waits), w.Before, u.copyToFarm(), withdrawals.Before)
+	w.Undo = slices.Concat(withdrawals.Undo, w.Undo)
+	if list := strings.Join(u.obsoleteResources(), " "); list != "" {
+		what := "stop " + list + "; the site may be down until the new configuration is loaded"
+		w.Before = append(w.Before, template.Step{What: what, Script: "crm -w resource stop " + list})
+		what = "start " + list + " again"
+		w.Undo = append(w.Undo, template.Step{What: what, Script: "crm -w resource start " + list})
+	}
+}
+
+// checkGrowth refuses a farm if the site is being converted, a release is too old, or a name or the address is taken.
+func (u Change) checkGrowth(p planner) {
+	if u.LeavesPackage() {
+		p.Refuse("convert the site before it grows: run %s on both machines first",
+			u.to.Names().Command("--update app=upstream"))
+	}
+	for _, node := range u.to.farmNodes() {
+		if slices.Contains(u.cluster.Outdated, node) {
+			p.Refuse("%s runs a release of Systole that lacks some of a farm's agents; upgrade it first", node)
+		}
+	}
+	shareIP := catalog.Lamp.ID(catalog.ShareIP)
+	if !u.cluster.Has(shareIP) {
+		kinds := []string{"primitive", "group", "clone"}
+		for _, id := range template.Without(u.To.IDs(kinds...), u.From.IDs(kinds...)) {
+			if u.cluster.Has(id) {
+				p.Refuse("a farm needs the resource name %s, which is already in use; "+
+					"rename the existing resource with crm configure rename", id)
+			}
+		}
+	}
+	here, share := u.cluster.Machine(u.cluster.Here), u.to.Share()
+	inUse := template.HasAddress(here, share) || slices.Contains(here.AddressesInUse, share)
+	if inUse && u.cluster.VirtualIPs[shareIP] != share {
+		p.Refuse("%s is already in use; specify a free share-address", share)
+	}
+}
+
+// copyToFarm copies changed configuration files to the other machines that keep their web or PHP role.
+func (u Change) copyToFarm() (steps []template.Step) {
+	for _, f := range stacks[u.to.Web].files {
+		r := webRole
+		if f == phpFile {
+			r = phpRole
+		}
+		for _, m := range u.cluster.Machines {
+			keepsRole := u.cluster.HasAttribute(m.Node, r.attribute) && u.to.hasRole(m.Node, r)
+			if m.Node != u.cluster.Here && m.Error == "" && keepsRole && u.Changes(f.path) {
+				steps = append(steps, template.Step{
+					What:   "copy " + f.path + " to " + m.Node,
+					Script: "crm cluster copy --yes --from " + u.cluster.Here + " --to " + m.Node + " " + f.path,
+				})
+			}
+		}
+	}
+	return steps
+}
+
+// withdrawals removes the role attributes that machines lose. That drains and stops their servers while they can still
+// reach the NFS export. The active machine comes last.
+func (u Change) withdrawals() (w template.Work) {
+	others := template.Without(slices.Sorted(maps.Keys(u.cluster.Attributes)), []string{u.cluster.Here})
+	for _, node := range append(others, u.cluster.Here) {
+		for _, r := range roles {
+			if !u.cluster.HasAttribute(node, r.attribute) || u.to.hasRole(node, r) {
+				continue
+			}
+			w.Before = append(w.Before, template.Step{
+				What:   "stop using " + node + " " + r.purpose,
+				Script: "crm -w node attribute " + node + " delete " + string(r.attribute),
+			})
+			w.Undo = slices.Insert(w.Undo, 0, r.giveTo(node))
+		}
+	}
+	return w
+}
+
+// obsoleteResources returns what must stop before the commit if the directors move to or from their own machines.
+func (u Change) obsoleteResources() (ids []string) {
+	wereSeparate, areSeparate := u.from.Directors != nil, u.to.Directors != nil
+	committed := u.cluster.Has("directors") == areSeparate // the CIB has the new layout
+	switch {
+	case wereSeparate == areSeparate, committed: // the directors stay, or an earlier run has moved them
+	case areSeparate:
+		ids = []string{catalog.Lamp.ID(catalog.Director)}
+	case u.to.IsFarm():
+		ids = []string{"directors", "site-real"}
+	default:
+		ids = []string{"directors", "reals", "share-routes"}
+	}
+	return slices.DeleteFunc(ids, func(id string) bool { return !u.cluster.Has(id) })
+}
+
+func (u Change) dismantleFarm() (steps []template.Step) {
+	if u.from.Storage.IsMirrored() {
+		const what = "unmask nfs-server, and leave it disabled"
+		steps = append(steps, template.Step{What: what, Script: texts.Render("releasenfs.sh", u.from)})
+	}
+	if u.Active {
+		const what = "remove the farm's plugin"
+		steps = append(steps, template.Step{What: what, Script: texts.Render("unshare.sh", u.from)})
+	}
+	return steps
+}
+
+func (u Change) farmWarnings() (all []string) {
+	if !u.Active {
+		return nil
+	}
+	if u.to.IsFarm() && !u.from.IsFarm() {
+		all = append(all, "/srv/site will be mounted on every web machine; "+
+			"a cron job that must run only once has to test for /run/systole-website/app instead")
+	}
+	if u.to.IsFarm() && u.To.Voters(u.cluster) > 2 && u.cluster.TakesOverEverything() && !u.cluster.Options.Fencing() {
+		all = append(all, "takeover-deadline has no effect with more than two voters, so a takeover waits for "+
+			"minutes; to shorten that, run crm cluster fencing setup witness")
+	}
+	for _, node := range template.Without(u.From.Members(), u.To.Members()) {
+		switch {
+		case slices.Contains(u.cluster.Auxiliaries, node):
+			all = append(all, node+" stays in the cluster; before you retire it, run crm cluster leave there")
+		case u.cluster.IsMember(node):
+			all = append(all, node+" keeps its vote; before you switch it off, run crm cluster leave there")
+		}
+	}
+	return all
+}

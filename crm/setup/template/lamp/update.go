@@ -1,0 +1,137 @@
+package lamp
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"systole/crm/control/catalog"
+	"systole/crm/setup/template"
+	"systole/crm/setup/template/form"
+)
+
+// This file plans --update for the pair. convert.go and farmupdate.go add to that plan.
+
+// unusedWith lists, for each value of app, the variables that do not apply. An update drops their saved answers.
+var unusedWith = map[App][]string{
+	Packaged: {ArchiveVariable, webrootVariable},
+	Upstream: {wordPressVariable},
+	Own:      {ArchiveVariable, wordPressVariable, titleVariable, adminVariable, adminEmailVariable},
+}
+
+// UpdatedAnswers implements [template.Updater].
+func (v *Values) UpdatedAnswers(t *template.Template, c template.Cluster, changes form.Answers) (form.Answers, error) {
+	answers := t.LatestAnswers(c)
+	before := App(answers[appVariable])
+	maps.Copy(answers, changes)
+	answers[editionVariable] = string(lastEdition)
+	after := App(answers[appVariable])
+	for _, name := range unusedWith[after] {
+		if changes[name] == "" {
+			delete(answers, name)
+		}
+	}
+	refreshFarm(c, answers, changes)
+	return answers, checkDirection(c, before, after)
+}
+
+// Change is a [template.Update] with this template's old and new values. Get it from [ChangeOf].
+type Change struct {
+	template.Update
+	from, to *Values
+	cluster  template.Cluster
+}
+
+// ChangeOf returns the Change for an update, or false if the update belongs to another template.
+func ChangeOf(u template.Update, c template.Cluster) (Change, bool) {
+	from, _ := u.From.Values.(*Values)
+	to, ours := u.To.Values.(*Values)
+	return Change{u, from, to, c}, ours
+}
+
+// scheme returns the scheme of the site's URL in the CIB, which crm site https may have changed.
+func (u Change) scheme() string {
+	if strings.HasPrefix(URLIn(u.cluster), "https:") {
+		return "https"
+	}
+	return "http"
+}
+
+// URL is the site's address after the update.
+func (u Change) URL() string { return u.scheme() + "://" + u.to.Host }
+
+// Renames reports whether the site gets another host name.
+func (u Change) Renames() bool { return u.from.Host != u.to.Host }
+
+// Setup describes the site after the update.
+func (u Change) Setup() Setup { return setupOf(u.to, u.To.Rendered) }
+
+// PlanUpdate implements [template.Updater].
+func (v *Values) PlanUpdate(common *template.Planner, update template.Update, plan *template.UpdatePlan) {
+	u, _ := ChangeOf(update, common.Cluster)
+	if u.mustStartSerially() {
+		plan.Wanted = v.configuration(startSerial)
+	}
+	asRun := strings.NewReplacer(`url="http://`, `url="`+u.scheme()+`://`)
+	plan.Base, plan.Wanted = asRun.Replace(plan.Base), asRun.Replace(plan.Wanted)
+	plan.Warnings = slices.Concat(u.conversionWarnings(), u.farmWarnings())
+	plan.Before = u.steps()
+	if u.stopsWordPress() {
+		plan.Undo = []template.Step{{What: "keep the site running", Script: "crm -w resource start wordpress"}}
+	}
+	u.planFarm(planner{common, v}, &plan.Work)
+}
+
+// mustStartSerially reports whether the owner has changed the group of a 1.0.0 site, and may rely on its serial start.
+func (u Change) mustStartSerially() bool {
+	made := u.From.Statements("group")[0]
+	members := made[1:slices.Index(made, "meta")]
+	return u.from.Edition == firstEdition && !slices.Equal(u.cluster.Groups[catalog.Lamp.Group()], members)
+}
+
+func (u Change) stopsWordPress() bool {
+	return u.Active && u.LeavesPackage() && !isConverted(u.cluster)
+}
+
+// applyMirrorTimeouts runs one part of "drbdadm adjust"; the others would start a mirror that is down or disconnected
+// on purpose. "drbdadm net-options" does not read the options from the file.
+const applyMirrorTimeouts = `if drbdadm cstate site >/dev/null 2>&1; then
+	commands=$(drbdadm --dry-run adjust site)
+	printf '%s\n' "$commands" | sed -n '/ net-options /p' | PATH=$PATH:/lib/drbd sh -e
+fi`
+
+// steps returns what makes the revised files take effect. Only the active machine reloads or restarts servers.
+func (u Change) steps() (steps []template.Step) {
+	if u.Changes(u.to.MirrorFile()) {
+		steps = append(steps, template.Step{What: "apply DRBD's new timeouts", Script: applyMirrorTimeouts})
+	}
+	if !u.Active {
+		return append(steps, u.to.enableStep())
+	}
+	steps = append(steps, template.Step{What: "add what /srv/site lacks", Action: u.to.layout()}, u.to.enableStep())
+	for _, f := range stacks[u.to.Web].files {
+		if outdated := u.Changes(f.path) || u.getsArchive() || u.Renames(); outdated && f.activate != "" {
+			steps = append(steps, f.activation())
+		}
+	}
+	steps = append(steps, u.copyToPeer()...)
+	if u.stopsWordPress() {
+		const what = "stop the resource wordpress, which app replaces"
+		steps = append(steps, template.Step{What: what, Script: "crm -w resource stop wordpress"})
+	}
+	if !slices.Equal(urgentDatabaseSettings(u.From), urgentDatabaseSettings(u.To)) {
+		steps = append(steps, databaseFile.activation())
+	}
+	return steps
+}
+
+func (f siteFile) activation() template.Step {
+	return template.Step{What: "run " + f.activate, Script: f.activate}
+}
+
+// urgentDatabaseSettings returns the lines of my.cnf whose change needs a restart: all but comments and the TLS key.
+func urgentDatabaseSettings(s template.Site) []string {
+	return slices.DeleteFunc(strings.Split(s.Rendered.Text(databaseFile.path), "\n"), func(line string) bool {
+		return strings.HasSuffix(line, "/systole-tls.cnf") || strings.HasPrefix(line, "#")
+	})
+}

@@ -1,0 +1,150 @@
+// Package lvs is the template of two LVS directors, for real servers that need not be members of the cluster.
+package lvs
+
+import (
+	"embed"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"systole/agents/ipvs/table"
+	"systole/crm/control/catalog"
+	"systole/crm/service/inspect"
+	"systole/crm/setup/template"
+	"systole/crm/setup/template/form"
+)
+
+//go:embed texts
+var files embed.FS
+
+var texts = template.NewTexts(files)
+
+// Template is crm template lvs-pair.
+var Template = &template.Template{
+	Name:      catalog.LVSTemplate,
+	Short:     "Two machines: LVS directors for real servers that need not be members of the cluster",
+	Noun:      "site",
+	Main:      []catalog.Resource{"directors"},
+	New:       func() template.Values { return &Values{} },
+	CarryOver: carryServices,
+}
+
+// Values holds the variables of one site. The Meaning of each entry in Variables explains its field.
+type Values struct {
+	template.Pair
+	Servers   []netip.Addr
+	Port      uint16
+	Forward   Forward
+	Gateway   netip.Addr // only with [NAT]
+	Check     template.Check
+	Scheduler table.Scheduler
+}
+
+// Forward is how packets reach the real servers.
+type Forward string
+
+// The forwarding methods.
+const (
+	Direct Forward = "dr"
+	NAT    Forward = "masq"
+	Tunnel Forward = "tun"
+)
+
+const (
+	serversVariable   = "servers"
+	schedulerVariable = "scheduler"
+)
+
+// Variables implements [template.Values].
+func (v *Values) Variables(c template.Cluster) []form.Variable {
+	return slices.Concat(v.AddressVariables(c, form.Fixed), []form.Variable{{
+		Name: serversVariable, Value: form.Bind(&v.Servers, form.List("addresses", form.Exclusive(form.Address))),
+		Meaning: "the real servers",
+		Default: "10.77.0.13,10.77.0.14", Asked: form.Required, Update: form.Changeable,
+	}, {
+		Name: template.PortVariable, Value: form.Bind(&v.Port, form.Port),
+		Meaning: "the port to which clients connect, and on which the real servers listen",
+		Default: "80", Infer: template.UsualPort,
+	}, {
+		Name: "forward", Value: form.Bind(&v.Forward, form.OneOf(Direct, NAT, Tunnel)),
+		Meaning: "how packets reach the real servers: by direct routing, NAT or a tunnel",
+		Default: string(Direct), Asked: form.Required, DependsOn: serversVariable,
+		Find: func() string { return v.CommonValue(c, v.detectForward) }, FoundBy: "detected: the real servers' network",
+	}, {
+		Name: "gateway", Value: form.Bind(&v.Gateway, form.Exclusive(form.Address)),
+		Meaning: "the real servers' default gateway: a free address in their network; " +
+			"this address moves with the virtual IP",
+		Default: "10.78.0.254", Asked: form.Required,
+		When: form.Condition{Text: "forward=masq", Holds: func() bool { return v.Forward == NAT }},
+	}, {
+		Name: template.CheckVariable, Value: form.Bind(&v.Check, checkKind),
+		Meaning: `a page such as /health or https:/readyz, which must return status 200, or any other health check; ` +
+			`"tcp" tests only the connection`,
+		Default: "tcp", Asked: form.Never, Find: v.findPage, DependsOn: template.PortVariable, Update: form.Changeable,
+	}, {
+		Name: schedulerVariable, Value: form.Bind(&v.Scheduler, form.Scheduler),
+		Meaning: "the scheduling algorithm that selects a real server",
+		Default: "wlc", Asked: form.Never, Update: form.Changeable,
+	}}, v.FencingVariables(c, v.Stake))
+}
+
+// detectForward chooses direct routing if all real servers are in the virtual IP's subnet, and NAT if they are in one
+// other subnet of the director. Otherwise it returns "".
+func (v *Values) detectForward(m inspect.Machine) string {
+	theirs := template.NetOf(m, v.Servers[0])
+	elsewhere := func(server netip.Addr) bool { return template.NetOf(m, server) != theirs }
+	switch {
+	case theirs.Device == "" || slices.ContainsFunc(v.Servers, elsewhere):
+		return ""
+	case theirs == template.NetOf(m, v.Address):
+		return string(Direct)
+	}
+	return string(NAT)
+}
+
+func (v *Values) findPage() string {
+	if v.Port == 80 {
+		return "/"
+	}
+	return ""
+}
+
+// Questions implements [template.Values]. A machine reports its networks without being asked.
+func (v *Values) Questions(template.Cluster) inspect.Questions {
+	return inspect.Questions{Modules: []string{v.schedulerModule()}}
+}
+
+func (v *Values) schedulerModule() string { return "ip_vs_" + string(v.Scheduler) }
+
+// Stake implements [template.Values].
+func (v *Values) Stake() template.Workload { return template.StatelessWorkload }
+
+// Design implements [template.Values].
+func (v *Values) Design() (template.Design, error) {
+	d := template.Design{Configuration: texts.Render("lvs-pair.crm", v), Afterwards: texts.Render("lvs-pair.txt", v)}
+	d.Serving = "The site answers at " + v.Address.String()
+	d.Modules = []string{"ip_vs"}
+	d.Directors = template.Directors{Nodes: v.Nodes.List(), Sync: v.NIC != ""}
+	service := inspect.VirtualService{Address: netip.AddrPortFrom(v.Address, v.Port)}
+	for _, server := range v.Servers {
+		at := netip.AddrPortFrom(server, v.Port)
+		d.Trials = append(d.Trials, template.Trial{Check: v.Checked(), At: at})
+		if v.Forward == NAT {
+			service.Masqueraded = append(service.Masqueraded, at)
+		}
+	}
+	for _, service.Protocol = range v.Protocols() {
+		d.ClientPorts = append(d.ClientPorts, template.ClientPort(fmt.Sprint(v.Port, "/", service.Protocol)))
+		d.Directors.Services = append(d.Directors.Services, service)
+	}
+	if v.Forward == NAT {
+		d.Addresses = []netip.Addr{v.Gateway}
+	}
+	return d, nil
+}
+
+// Plan implements [template.Values].
+func (v *Values) Plan(p *template.Planner) {
+	p.CheckCluster()
+	p.PrepareMachines(nil)
+}

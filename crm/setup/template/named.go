@@ -1,0 +1,147 @@
+package template
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"systole/crm/control/catalog"
+	"systole/crm/exit"
+	"systole/crm/service/inspect"
+	"systole/crm/setup/template/form"
+)
+
+// This file handles templates that can be applied several times, such as service with name=pg and name=files. A site's
+// name prefixes the IDs of its resources, and is part of the names of its files.
+
+// NameVariable is the first variable of a template that can be applied several times.
+const NameVariable = "name"
+
+var plainName = form.Matching[string]("a name of up to 24 letters, digits, hyphens and underscores",
+	`^[A-Za-z][\w-]{0,23}$`, "shop")
+
+// SiteName parses the variable name.
+var SiteName = form.ZeroAs("none", form.Text("a name", func(s string) (string, error) {
+	if s == catalog.UnnamedGroup || s == "fence" || s == "all" { // to drbdadm, "all" means every mirror
+		return "", errors.New(s + " is reserved; choose another name")
+	}
+	return plainName.Parse(s)
+}))
+
+func (t *Template) allowsSeveralSites() bool { return t.Variables()[0].Name == NameVariable }
+
+func (t *Template) withName(site string) *Template {
+	one := *t
+	one.site = site
+	return &one
+}
+
+// OwnResources returns those of the resource IDs that belong to the named site.
+func (t *Template) OwnResources(ids []string) []string {
+	foreign := func(id string) bool { return id != t.site && !strings.HasPrefix(id, t.Names().Prefix()) }
+	return slices.DeleteFunc(slices.Clone(ids), foreign)
+}
+
+// InspectFunc inspects the machines again, and returns a new snapshot.
+type InspectFunc func(inspect.Questions) (Cluster, error)
+
+// ForSite returns a copy of t for the one site that the command is about, or t itself if that site has no name. It may
+// prompt for the leading variables, and adds the replies to answers. After getting a copy, the caller must inspect the
+// machines again with the copy's [Template.Questions].
+func (t *Template) ForSite(answers form.Answers, c Cluster, prompt form.Prompter, reinspect InspectFunc) (*Template, error) {
+	if !t.allowsSeveralSites() || c.Machines == nil {
+		return t, nil
+	}
+	if names := t.siteNames(c); len(answers) == 0 && len(names) == 1 && prompt == nil {
+		answers[NameVariable] = names[0] // a command without arguments means the only site
+	}
+	first, err := t.chooseLeading(func(v form.Variable) bool { return v.Name == NameVariable }, answers, c, prompt)
+	if err != nil {
+		return nil, err
+	}
+	one := t.withName(first.Common().Name)
+	if one.site == "" {
+		return t, nil
+	}
+	for _, m := range c.Machines {
+		if m.Error == "" && m.Sites == nil { // releases up to 1.1.0 have no named sites
+			return nil, errOlderRelease(m)
+		}
+	}
+	if c, err = one.inspectForSuggestion(answers, c.ForSite(one.Names()), prompt, reinspect); err != nil {
+		return nil, err
+	}
+	leads := func(v form.Variable) bool { return v.Leading }
+	one.leading, err = one.chooseLeading(leads, answers, c, prompt)
+	return one, err
+}
+
+// inspectForSuggestion inspects the machines again if an unanswered variable has a Suggest function. For example, dirs
+// can only be suggested once units is known, because the machines search for what those units write.
+func (t *Template) inspectForSuggestion(
+	answers form.Answers, c Cluster, prompt form.Prompter, reinspect InspectFunc,
+) (Cluster, error) {
+	all := t.Variables()
+	i := slices.IndexFunc(all, func(v form.Variable) bool { return v.Suggest != nil })
+	if i < 0 || answers[all[i].Name] != "" || t.LatestAnswers(c)[all[i].Name] != "" {
+		return c, nil
+	}
+	before := form.Names(all[:i], func(v form.Variable) bool { return v.Leading })
+	isBefore := func(v form.Variable) bool { return slices.Contains(before, v.Name) }
+	var err error
+	t.leading, err = t.chooseLeading(isBefore, answers, c, prompt)
+	if err != nil {
+		return c, err
+	}
+	return reinspect(t.Questions())
+}
+
+func errOlderRelease(m inspect.Machine) error {
+	return exit.Errorf(exit.Unsatisfied, "%s runs an earlier release of Systole; upgrade it first", m.Node)
+}
+
+// chooseLeading returns values in which only the variables selected by leads are set. It adds replies to answers.
+func (t *Template) chooseLeading(
+	leads func(form.Variable) bool, answers form.Answers, c Cluster, prompt form.Prompter,
+) (Values, error) {
+	v := t.newValues()
+	variables := slices.DeleteFunc(t.variables(v, c), func(v form.Variable) bool { return !leads(v) })
+	choices, err := t.choose(v, variables, maps.Clone(answers), c, prompt)
+	for _, choice := range choices {
+		if choice.Origin == form.FromUser {
+			answers[choice.Name] = choice.Value
+		}
+	}
+	return v, err
+}
+
+// siteNames returns the names under which the template has been applied, with "none" for no name.
+func (t *Template) siteNames(c Cluster) (names []string) {
+	unnamed := t.withName("").Names().Key()
+	for _, key := range c.siteKeys() {
+		if name, ours := strings.CutPrefix(key, unnamed+"-"); ours {
+			names = append(names, name)
+		}
+		if key == unnamed {
+			names = append(names, "none")
+		}
+	}
+	return names
+}
+
+// CheckExists returns an error if the answers name a site that no machine has.
+func (t *Template) CheckExists(c Cluster, answers form.Answers) error {
+	name := answers[NameVariable]
+	if name == "" || slices.Contains(t.siteNames(c), name) {
+		return nil
+	}
+	return t.withName(name).errNoSuchSite(c)
+}
+
+func (t *Template) errNoSuchSite(c Cluster) error {
+	if names := t.siteNames(Cluster{Machines: []inspect.Machine{c.Machine(c.Here)}}); names != nil {
+		return exit.Errorf(exit.NoSuch, "%s has no %s %s, only %s", c.Here, t.Noun, t.site, strings.Join(names, ", "))
+	}
+	return exit.Errorf(exit.NoSuch, "%s has no %s %s", c.Here, t.Noun, t.site)
+}

@@ -1,0 +1,83 @@
+package template
+
+import (
+	"slices"
+	"strings"
+
+	"systole/crm/setup/template/form"
+)
+
+// NodesVariable is the variable that lists a site's machines.
+const NodesVariable = "nodes"
+
+// Nodes are the machines that can have a site's address. They are two, unless the template is [Template.AnyNumber].
+type Nodes struct {
+	form.Both[string] // Second is empty if there is only one
+	More              []string
+}
+
+// List returns the node names in the order in which they were given.
+func (n Nodes) List() []string { return Without(slices.Concat(n.Both.List(), n.More), []string{""}) }
+
+// String is "a and b", or "a, b and c".
+func (n Nodes) String() string { return JoinAnd(n.List()) }
+
+// JoinAnd joins names for a message: "a, b and c".
+func JoinAnd(names []string) string {
+	last := len(names) - 1
+	if last < 1 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:last], ", ") + " and " + names[last]
+}
+
+// nodesKind parses a list of exactly many nodes, or of any length if many is 0.
+func nodesKind(many int) form.Kind[Nodes] {
+	list := form.ListOf(many, "nodes", form.Exclusive(form.Node))
+	return form.Kind[Nodes]{
+		What: list.What,
+		Parse: func(s string) (n Nodes, err error) {
+			all, err := list.Parse(s)
+			if err != nil {
+				return Nodes{}, err
+			}
+			n.First = all[0]
+			if len(all) > 1 {
+				n.Second, n.More = all[1], all[2:]
+			}
+			return n, nil
+		},
+		Format: func(n Nodes) string { return list.Format(n.List()) },
+		Claims: func(n Nodes) []string { return list.Claims(n.List()) },
+	}
+}
+
+func (p *Pair) nodesVariable(c Cluster) form.Variable {
+	v := form.Variable{
+		Name: NodesVariable, Value: form.Bind(&p.Nodes, nodesKind(2)),
+		Meaning: "the two machines",
+		Default: "a,b", Asked: form.Required,
+		Find: func() string { return p.findNodes(c) }, FoundBy: "detected: the cluster's members",
+	}
+	if p.anyNumber {
+		v.Value, v.Update = form.Bind(&p.Nodes, nodesKind(0)), form.Changeable
+		v.Meaning = "the machines that can have the virtual IP"
+	}
+	return v
+}
+
+func (p *Pair) findNodes(c Cluster) string {
+	if len(c.Machines) != 2 && !p.anyNumber {
+		return ""
+	}
+	var all []string
+	for _, m := range c.Machines {
+		all = append(all, m.Node)
+	}
+	return strings.Join(all, ",")
+}
+
+// FitsOneMachine reports whether the site may be set up in a one-node cluster. If not, its peer has yet to join.
+func (t *Template) FitsOneMachine(given form.Answers, c Cluster) bool {
+	return t.AnyNumber && (given[NodesVariable] == c.Here || t.siteNames(c) != nil)
+}

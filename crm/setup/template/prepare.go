@@ -1,0 +1,266 @@
+package template
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"systole/crm/service/inspect"
+	"systole/crm/setup/template/form"
+)
+
+// This file plans the steps of --apply that prepare each machine, and checks that it has the required software.
+
+// PrepareMachines plans for all members. storage plans one machine's side of the storage, and is nil without data.
+func (p *Planner) PrepareMachines(storage func(Side)) {
+	for _, m := range p.Cluster.Machines {
+		inPair := slices.Contains(p.Nodes.List(), m.Node)
+		switch {
+		case m.Error != "" && (inPair || p.Fencing.Way == ByWatchdog):
+			p.Refuse("%s cannot be checked: %s", m.Node, m.Error)
+		case inPair:
+			p.prepare(m, storage)
+		default:
+			p.enableWatchdog(m)
+		}
+	}
+}
+
+// prepare plans for one of the site's machines. Steps that may fail come before those that stop a server.
+func (p *Planner) prepare(m inspect.Machine, storage func(Side)) {
+	if p.isHalfUpdated(m) {
+		p.Refuse("%s has yet to be updated; run %s there", m.Node, p.Names().Command("--update"))
+	}
+	p.CheckSoftware(m, p.Needs)
+	p.checkNetwork(m)
+	p.testBMC(m)
+	p.AllowInAppArmor(m, p.Needs)
+	p.writeFiles(m)
+	p.copyFromPeer(m)
+	if storage != nil {
+		storage(p.Side(m.Node))
+	}
+	if p.needsAnswersSaved(m) {
+		for _, step := range p.Enable {
+			p.Add(m.Node, step)
+		}
+	}
+	p.StopUnits(m, p.Needs)
+	p.enableWatchdog(m)
+	p.SaveAnswers(m)
+	if p.needsAttribute(m) {
+		what := "let the cluster use " + m.Node + " for the " + p.Noun()
+		p.Add(m.Node, Step{What: what, Script: SetAttribute(m.Node, p.Attribute, "prepared")})
+	}
+}
+
+// LacksWatchdog reports whether a machine does not feed the watchdog on which the site's fencing relies.
+func (p *Planner) LacksWatchdog(m inspect.Machine) bool {
+	return p.Fencing.Way == ByWatchdog && !m.Watchdog
+}
+
+func (p *Planner) enableWatchdog(m inspect.Machine) {
+	if !p.LacksWatchdog(m) {
+		return
+	}
+	device := p.Fencing.Watchdog
+	if !HasFile(m, device) && !m.Modules["softdog"] {
+		p.Refuse("%s has no %s, and its kernel has no softdog module; "+
+			"load the driver for that machine's hardware watchdog, or specify fencing=none", m.Node, device)
+	}
+	what := "let systoled feed the watchdog " + device
+	p.Add(m.Node, Step{What: what, Script: commonTexts.Render("watchdog.sh", p.Fencing)})
+}
+
+// needsAnswersSaved reports whether the machine's saved answers differ and must be replaced. A machine of a loaded site
+// that has no other steps keeps its answers.
+func (p *Planner) needsAnswersSaved(m inspect.Machine) bool {
+	settled := p.Loaded && m.Answers != "" && p.Steps[m.Node] == nil
+	return m.Answers != p.Answers.Text && !settled
+}
+
+// SaveAnswers adds the step that saves the answers, if needed. [Planner.prepare] calls it after the other steps.
+func (p *Planner) SaveAnswers(m inspect.Machine) {
+	if p.needsAnswersSaved(m) {
+		p.Add(m.Node, p.saveAnswersStep(p.Rendered))
+	}
+}
+
+// isHalfUpdated reports whether only the other machine has run --update. Saving new answers on this one would make a
+// later update mistake its old files for the owner's edits.
+func (p *Planner) isHalfUpdated(m inspect.Machine) bool {
+	if !p.Loaded || m.Answers == "" || p.Template.AnyNumber { // without files, nothing is mistaken
+		return false
+	}
+	own, latest := p.Template.normalizedAnswers(m), p.Template.normalizedAnswers(p.Cluster.LastPrepared())
+	differs := func(v form.Variable) bool { return v.Update == form.Changeable && own[v.Name] != latest[v.Name] }
+	return slices.ContainsFunc(p.Template.Variables(), differs)
+}
+
+// needsAttribute reports whether a machine lacks [Design.Attribute], and will not get it from the configuration.
+func (p *Planner) needsAttribute(m inspect.Machine) bool {
+	getsIt := !p.Loaded && slices.Contains(p.IDs("node"), m.Node)
+	return p.Attribute != "" && !p.Admits(m.Node) && !getsIt
+}
+
+// Admits reports whether a node has [Design.Attribute], so that the cluster may run the site there.
+func (p *Planner) Admits(node string) bool { return p.Cluster.HasAttribute(node, p.Attribute) }
+
+// writeFiles writes the site's files. Once it is loaded they are the owner's, and only missing ones are written.
+func (p *Planner) writeFiles(m inspect.Machine) {
+	for _, f := range p.Rendered.Files {
+		if old, has := m.Files[f.Path]; !has || !p.Loaded && old.Checksum != inspect.Checksum(f.Text) {
+			p.Add(m.Node, Step{What: "write " + f.Path, File: f})
+		}
+	}
+}
+
+// copyFromPeer makes a replacement machine copy its peer's current files. The DRBD file is copied only if the owner has
+// edited it, and the disks have the same names as before.
+func (p *Planner) copyFromPeer(m inspect.Machine) {
+	if !p.needsAttribute(m) || !p.Loaded {
+		return
+	}
+	peer, mirror := p.Cluster.Machine(p.PeerOf(m.Node)), p.MirrorFile()
+	paths := Without(p.SameFiles, []string{mirror})
+	edited := HasFile(peer, mirror) && peer.Files[mirror].Checksum != inspect.Checksum(p.Rendered.Text(mirror))
+	if edited && p.Template.LatestAnswers(p.Cluster)[storageVariable] == p.Storage.Text {
+		paths = append(paths, mirror)
+	}
+	if len(paths) == 0 {
+		return
+	}
+	list := strings.Join(paths, " ")
+	p.Add(m.Node, Step{
+		What:   "copy from " + peer.Node + ": " + list,
+		Script: "set -f; crm cluster copy --yes --from " + peer.Node + " --to " + m.Node + " " + list,
+	})
+}
+
+// testBMC adds a step that queries the peer's BMC, so that a wrong address is found before the answers are saved.
+func (p *Planner) testBMC(m inspect.Machine) {
+	if p.Fencing.Way != ByIPMI || p.Loaded || m.Answers == p.Answers.Text {
+		return
+	}
+	peer := p.PeerOf(m.Node)
+	script := commonTexts.Render("bmc.sh", struct {
+		Fencing
+		Peer    string
+		Address netip.Addr
+	}{p.Fencing, peer, valueFor(p.Pair, p.Fencing.BMC, peer)})
+	p.Add(m.Node, Step{What: "ask the BMC of " + peer + " for its power status", Script: script})
+}
+
+// CheckSoftware refuses a machine that lacks a package, a user, a module or a unit.
+func (p *Planner) CheckSoftware(m inspect.Machine, n Needs) {
+	var missing []string
+	for _, pkg := range n.Packages {
+		if !pkg.InstalledOn(m) {
+			missing = append(missing, pkg.Name)
+		}
+	}
+	if missing != nil {
+		p.Refuse("%s is missing packages; there, %s", m.Node, m.Installer.Advice(strings.Join(missing, " ")))
+	}
+	p.CheckPrograms(m, n)
+	for _, name := range n.Users {
+		if m.Users[name] == "" && missing == nil { // else a package will create it
+			p.Refuse("%s has no user %s; create it with useradd --system", m.Node, name)
+		}
+	}
+	for _, name := range n.Modules {
+		if m.Modules[name] {
+			continue
+		}
+		remedy := moduleRemedy(m)
+		if name == mirrorModule {
+			remedy += ", or specify " + p.unmirroredOptions()
+		}
+		p.Refuse("the kernel on %s does not have the %s module; %s", m.Node, name, remedy)
+	}
+	for _, unit := range n.Units {
+		switch u, has := m.Units[unit]; {
+		case !has:
+			p.Refuse("%s has no systemd unit %s, or the unit is masked; "+
+				"install the unit on that machine, or specify another unit", m.Node, unit)
+		case u.Name == "systoled":
+			p.Refuse("on %s, the specified unit is the cluster's own daemon (systoled), which cannot be a resource; "+
+				"specify another unit", m.Node)
+		}
+	}
+	if HasFile(m, n.AgentFile) && m.Answers == "" {
+		p.Refuse("%s already has the file %s, which the cluster must write itself; move or rename the existing file",
+			m.Node, n.AgentFile)
+	}
+}
+
+// moduleRemedy returns advice on how to get a missing kernel module.
+func moduleRemedy(m inspect.Machine) string {
+	if m.Distribution == "ubuntu" {
+		return "run apt install linux-modules-extra-$(uname -r) there, and do the same for each new kernel"
+	}
+	return "install a kernel that has it (kernels for clouds have fewer modules)"
+}
+
+// StopUnits adds the steps that stop and disable the units which the cluster will run or replace.
+func (p *Planner) StopUnits(m inspect.Machine, n Needs) {
+	var stop []string
+	for _, name := range n.Stopped {
+		if u := m.Units[name]; u.Name == name && (u.Enabled || u.Active) { // an alias is listed under its own name too
+			stop = append(stop, name)
+		}
+	}
+	if list := strings.Join(stop, " "); list != "" {
+		p.Add(m.Node, Step{
+			What: "stop and disable " + list + " (anything currently being served will go offline); " +
+				"the cluster will start the site's own servers instead",
+			Script: disable("--now " + list),
+		})
+	}
+	for _, name := range n.Disabled {
+		if m.Units[name].Enabled {
+			p.Add(m.Node, Step{
+				What:   "disable " + name + " without stopping it, because the cluster will start it from now on",
+				Script: disable(name),
+			})
+		}
+	}
+}
+
+// disable returns a script that disables units. It retries without update-rc.d, which fails for some init scripts.
+func disable(arguments string) string {
+	command := "systemctl --quiet disable " + arguments
+	return command + " || SYSTEMCTL_SKIP_SYSV=1 " + command
+}
+
+// AllowInAppArmor adds the rules that the site's servers lack where a profile confines them.
+func (p *Planner) AllowInAppArmor(m inspect.Machine, n Needs) {
+	inService := p.Loaded && m.Answers != "" // its owner may have written other rules to the same effect
+	for _, profile := range m.Profiles {
+		switch missing := Without(n.AppArmor[profile.Program], profile.Rules); {
+		case len(missing) == 0:
+		case profile.Local != "":
+			script := commonTexts.Render("apparmor.sh", struct {
+				*Pair
+				Profile inspect.Profile
+				Rules   string
+			}{p.Pair, profile, strings.Join(missing, "\n")})
+			p.Add(m.Node, Step{What: "add AppArmor rules for the site's files to " + profile.Local, Script: script})
+		case !inService:
+			p.Refuse("on %s, the AppArmor profile %s includes no file for local rules; "+
+				"add these rules to it in %s, and reload it with apparmor_parser -r:\n    %s",
+				m.Node, profile.Name, cmp.Or(profile.File, "a file in /etc/apparmor.d"),
+				strings.Join(missing, "\n    "))
+		}
+	}
+}
+
+// CheckPrograms refuses a machine that lacks one of the owner's programs.
+func (p *Planner) CheckPrograms(m inspect.Machine, n Needs) {
+	for _, path := range n.Programs {
+		if !HasFile(m, path) {
+			p.Refuse("%s has no program %s; install it there first", m.Node, path)
+		}
+	}
+}

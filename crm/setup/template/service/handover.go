@@ -1,0 +1,196 @@
+package service
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"systole/crm/setup/template"
+	"systole/crm/setup/template/datastep"
+)
+
+// This file plans --apply, which moves a running service and its data into the cluster. The source (from=) formats the
+// storage and copies its directories there. Storage that the cluster may have used is never overwritten.
+
+// Plan implements [template.Values].
+func (v *Values) Plan(common *template.Planner) {
+	p := planner{common, v}
+	if !p.Loaded {
+		p.Creator = v.From
+	}
+	p.CheckCluster()
+	p.checkAccounts()
+	p.PrepareMachines(p.prepareStorage)
+	if !p.Loaded {
+		p.handOver()
+	}
+}
+
+func (p planner) checkAccounts() {
+	users, groups := p.v.accounts(p.Cluster)
+	p.CheckAccounts(p.v.dataSource(p.Cluster), users, groups)
+}
+
+// wasLoaded reports whether the service has been in the cluster before, so that the storage may have newer data.
+func (p planner) wasLoaded() bool {
+	return slices.ContainsFunc(p.Nodes.List(), func(node string) bool {
+		mark := p.Side(node).Mark
+		isOrigin := p.Cluster.Attributes[node][string(p.Attribute)] == datastep.Origin
+		return mark == datastep.HasData || mark == datastep.Returned || isOrigin
+	})
+}
+
+// prepareStorage plans one machine's side of the storage, and stops the units on the machine that is not the source.
+func (p planner) prepareStorage(s template.Side) {
+	if !p.Loaded { // save first: a formatted disk is no longer detected as the blank one
+		p.SaveAnswers(s.Machine)
+	}
+	isSource := s.Node == p.Creator
+	switch {
+	case p.Loaded && (s.Mark == datastep.Formatted || s.Mark == datastep.Returned): // an earlier run was interrupted
+		p.Add(s.Node, sealStep(s))
+	case isSource:
+		p.planSourceSide(s)
+	case s.Mark == datastep.Formatted:
+		p.Refuse("the storage was set up for the data of %s; specify from=%[1]s, or start again with %s",
+			s.Node, p.Names().Command("--remove"))
+	case p.Storage.Kind == datastep.Shared:
+		p.checkSameDisk(s, p.PeerSide(s))
+	default:
+		p.PlanSecondSide(s)
+	}
+	if !isSource && !p.Admits(s.Node) {
+		const what = "stop and disable %s; the files of this machine stay, but are no longer used"
+		p.Add(s.Node, p.v.takeOverUnits(p.v.Taken(), what))
+	}
+}
+
+func sealStep(s template.Side) template.Step {
+	const what = "record that the data now lives on the storage"
+	return template.Step{What: what, Action: datastep.Seal{Storage: s.Storage}}
+}
+
+// volumeSize returns the largest file system that fits on both disks, in bytes.
+func (p planner) volumeSize() int64 {
+	return min(p.Side(p.Nodes.First).Capacity(), p.Side(p.Nodes.Second).Capacity())
+}
+
+func (p planner) planSourceSide(s template.Side) {
+	name, format := s.Storage.Source, datastep.Format{Service: p.serviceOn(s)}
+	switch {
+	case s.Mark == datastep.Formatted || p.wasLoaded(): // never format again
+	case s.Mark == datastep.SecondHalf:
+		p.Refuse("%s on %s was set up as the empty half of the mirror; "+
+			"to use the data of %[2]s, erase that disk with wipefs --all", name, s.Node)
+	case p.Storage.IsNFS():
+		p.Add(s.Node, template.Step{What: "check that " + name + " is writable and unused", Action: format})
+	case p.MayFormat(s):
+		format.SizeKiB = p.volumeSize() >> 10
+		p.Add(s.Node, template.Step{What: "format the blank disk " + name, Action: format})
+	}
+}
+
+// checkSameDisk refuses storage=shared: if the two machines evidently see different disks.
+func (p planner) checkSameDisk(s, first template.Side) {
+	switch {
+	case s.Disk.Path == "":
+		p.Refuse("%s has no disk %s; if it has another name there, specify storage=shared:DISK,DISK",
+			s.Node, s.Storage.Source)
+	case first.Disk.Path == "": // refused for that side already
+	case s.Disk.Size != first.Disk.Size || s.HasVolume() != first.HasVolume():
+		p.Refuse(`%s on %s and %s on %s are not the same disk; to mirror them, leave out "shared:"`,
+			first.Storage.Source, first.Node, s.Storage.Source, s.Node)
+	}
+}
+
+// handOver sets [template.Plan.Handover]: which machines the source waits for, and whether it copies its data.
+func (p planner) handOver() {
+	source := p.Side(p.Creator)
+	p.Handover = &template.Handover{Work: template.Work{After: []template.Step{sealStep(source)}}}
+	for _, m := range p.Cluster.Machines {
+		wouldRunUnprepared := p.LacksWatchdog(m) || p.Admits(m.Node) && p.Steps[m.Node] != nil
+		if m.Node != source.Node && wouldRunUnprepared {
+			p.Handover.Awaits = append(p.Handover.Awaits, m.Node)
+		}
+	}
+	p.checkNFSServer()
+	if p.wasLoaded() {
+		p.Handover.Data = "The service keeps the data that is on the storage already. Nothing is copied."
+		p.checkUnusedSince(source, p.PeerSide(source))
+		return
+	}
+	p.fill(source, p.PeerSide(source))
+}
+
+// fill plans the steps that stop the units and copy the source's directories to the storage.
+func (p planner) fill(source, peer template.Side) {
+	if p.Cluster.Here == source.Node && p.Template.SavedAnswers(peer.Machine)[fromVariable] == peer.Node {
+		p.Refuse("both machines are set to use their own data; on %s, run %s from=%s first",
+			peer.Node, p.Names().Command("--apply"), source.Node)
+	}
+	dirs, units := p.v.Mounted(), p.v.Taken()
+	p.checkMovable(dirs, nil)
+	data, size := dataOn(source.Machine, dirs), p.volumeSize()
+	if size > 0 && data.Bytes > size/10*9 {
+		p.Refuse("%s has %s of data, which does not fit on a disk of %d MiB; specify a larger one with storage=",
+			source.Node, formatSize(data), size>>20)
+	}
+	fill := datastep.Fill{Service: p.serviceOn(source), Units: units, Dirs: dirs}
+	if p.Storage.IsMirrored() && peer.Disk.Size < source.Disk.Size {
+		fill.ShrinkToKiB = size >> 10
+	}
+	h := p.Handover
+	h.Data = fmt.Sprintf("The service keeps the data of %s (%s), and not that of %s (%s). "+
+		"It is down while the data is copied. The originals stay on both machines.",
+		source.Node, formatSize(data), peer.Node, formatSize(dataOn(peer.Machine, dirs)))
+	h.Before = []template.Step{
+		{What: "stop " + commaList(units) + ", and copy " + commaList(dirs) + " to the storage", Action: fill},
+		p.v.takeOverUnits(nil, "disable %s, which the cluster starts from now on"),
+	}
+	h.Undo = []template.Step{unitRelease{Values: p.v, Freed: units, Whole: true}.restore(source.Machine)}
+}
+
+// runsOn reports whether systemd runs one of the service's units on a machine.
+func (p planner) runsOn(s template.Side) bool {
+	return slices.ContainsFunc(p.Units, func(unit string) bool { return s.Units[unit].Active })
+}
+
+// checkUnusedSince refuses to reuse the storage of an earlier setup if the service may have run on local files since.
+func (p planner) checkUnusedSince(source, peer template.Side) {
+	wasReturned := source.Mark == datastep.Returned || peer.Mark == datastep.Returned
+	ranLocally := p.runsOn(source) || p.runsOn(peer) || wasReturned
+	if ranLocally || source.Mark == template.Unmarked || source.Mark == datastep.SecondHalf {
+		p.Refuse("%s has been in the cluster before, and its storage may differ from the local files; "+
+			"to start again from those, run %s on both machines", p.Name, p.Names().Command("--remove"))
+	}
+}
+
+func (p planner) checkNFSServer() {
+	if other := p.Cluster.NFSServer; p.v.Exports != nil && other != "" && other != p.Names().ID(nfsServer) {
+		p.Refuse("a machine can run only one NFS server, and the cluster has %s; "+
+			"add the exports to its service with --update", other)
+	}
+}
+
+// checkMovable refuses directories that cannot move to the storage. leaving are the mounts that this update removes.
+func (p planner) checkMovable(dirs, leaving []string) {
+	source := p.v.dataSource(p.Cluster)
+	staying := template.Without(slices.Sorted(maps.Keys(p.Cluster.Mounts)), leaving)
+	for _, dir := range dirs {
+		for _, mounted := range staying {
+			if mounted != "" && overlapsAny(dir, []string{mounted}) {
+				p.Refuse("%s overlaps %s, which the resource %s mounts; specify another directory",
+					dir, mounted, p.Cluster.Mounts[mounted])
+			}
+		}
+		if _, exists := source.Dirs[dir]; !exists {
+			p.Refuse("%s has no directory %s; create it there with the right owner, or correct its name",
+				source.Node, dir)
+		}
+		for _, node := range p.Nodes.List() {
+			if blocker := p.Cluster.Machine(node).Dirs[dir].Blocker; blocker != "" && !overlapsAny(dir, leaving) {
+				p.Refuse("%s on %s %s", dir, node, blocker)
+			}
+		}
+	}
+}

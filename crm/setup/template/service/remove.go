@@ -1,0 +1,119 @@
+package service
+
+import (
+	"slices"
+	"strings"
+
+	"systole/crm/setup/template"
+	"systole/crm/setup/template/datastep"
+)
+
+// This file plans --remove. It never erases the storage, and only the machine that got the data starts the service.
+
+// outcome is what a removal leaves on one machine.
+type outcome string
+
+const (
+	idle      outcome = "idle"    // older files, and nothing that runs
+	local     outcome = "local"   // the service, on the machine's own directories
+	onStorage outcome = "mounted" // the service, on the storage
+)
+
+// fstabMark returns the path of a file that exists once --remove has run with --keep-storage.
+func (v *Values) fstabMark() string { return v.Volume().MarkFile + ".fstab" }
+
+// PlanRemoval implements [template.Remover].
+func (v *Values) PlanRemoval(common *template.Planner, by template.RemovalMode) (r template.Removal) {
+	p := planner{common, v}
+	here := p.Side(p.Cluster.Here)
+	peer := p.PeerSide(here)
+	if p.Loaded {
+		r.Work = p.planHandBack(here, by)
+	} else if here.Mark == datastep.Returned && p.runsOn(peer) {
+		p.Refuse("%s has got the data of %s, but its units are running on %s; "+
+			"stop them there, and run this command again", here.Node, v.Name, peer.Node)
+	}
+	if p.getsData(here) {
+		r.After = append(r.After, p.settleStep(here))
+	}
+	result := p.outcomeOn(here, by)
+	freeing := unitRelease{Values: v, Freed: v.Taken(), Whole: true}
+	what := "leave " + commaList(v.Taken()) + " to systemd, without starting anything"
+	if result != idle {
+		freeing.Enabled, freeing.Started = v.Taken(), v.Taken()
+		what = "enable and start " + commaList(v.Taken())
+	}
+	removed := struct {
+		*Values
+		Here, Disk, Answers, Record string
+		Outcome                     outcome
+	}{v, here.Node, here.Storage.Source, p.Answers.Path, p.Template.RecordFile(), result}
+	r.After = append(r.After,
+		template.Step{What: what, Script: texts.Render("release.sh", freeing)},
+		template.Step{What: "remove the template's files", Script: texts.Render("forget.sh", removed)})
+	r.Outcome = texts.Render("removed.txt", removed)
+	return r
+}
+
+// getsData reports whether a machine receives the service's data in this run, or has received it in an earlier one.
+func (p planner) getsData(s template.Side) bool { return p.Loaded || s.Mark == datastep.Returned }
+
+func (p planner) outcomeOn(s template.Side, by template.RemovalMode) outcome {
+	keepsStorage := template.HasFile(s.Machine, p.v.fstabMark()) // as an interrupted run has chosen
+	if p.Loaded {
+		keepsStorage = by == template.ByMount
+	}
+	neverLeft := s.Node == p.v.From && !p.wasLoaded() && !p.Admits(s.Node) // --apply was abandoned before the handover
+	switch {
+	case p.getsData(s) && keepsStorage:
+		return onStorage
+	case p.getsData(s) || neverLeft:
+		return local
+	}
+	return idle
+}
+
+// planHandBack moves the service here, pauses it, copies the data out unless the storage is kept, and deletes it.
+func (p planner) planHandBack(here template.Side, by template.RemovalMode) (w template.Work) {
+	group := p.Names().Group()
+	made := p.Template.OwnResources(p.IDs("group", "clone", "primitive"))
+	ids := slices.DeleteFunc(made, func(id string) bool { return !p.Cluster.Has(id) })
+	if foreign := template.Without(p.Cluster.Groups[group], ids); len(foreign) > 0 {
+		p.Refuse("the group %s has members that the template has not made (%s); stop and delete them first",
+			group, commaList(foreign))
+	}
+	mounted := p.mountedNow()
+	if !slices.Equal(template.Union(mounted), p.v.Mounted()) {
+		p.Refuse("the group %s does not mount the directories that the template knows (%s); "+
+			"finish the last --update, or undo your edit", group, strings.Join(p.v.Mounted(), ","))
+		return w
+	}
+	slices.Reverse(ids) // a group before its members
+	deletion := datastep.Delete{Service: p.serviceOn(here), Resources: ids}
+	pause, resume := p.pause(here, mounted)
+	w.Undo = []template.Step{resume}
+	if !p.v.IsActive(here.Machine) {
+		fetch := datastep.Fetch{Service: p.serviceOn(here)}
+		w.Before = append(w.Before, template.Step{What: "move " + p.Name + " to " + here.Node, Action: fetch})
+	}
+	if by == template.ByCopy {
+		w.Before = append(w.Before, p.copyOut(here, mounted, pause)...)
+	} else {
+		w.Before = append(w.Before, pause)
+		deletion.KeepMounted = p.v.Mounted()
+	}
+	what := "delete the resources of " + p.Name + ", including the address " + p.Address.String()
+	w.Before = append(w.Before, template.Step{What: what, Action: deletion})
+	return w
+}
+
+func (p planner) settleStep(here template.Side) template.Step {
+	v := p.v
+	settle := datastep.Settle{Service: p.serviceOn(here), Units: v.Taken(), Dirs: v.Mounted()}
+	for _, dir := range v.Exports {
+		settle.Exports = append(settle.Exports, datastep.Export{
+			Dir: dir, Clients: v.Clients, Options: v.ExportOptions, FSID: template.UUID(v.Name, dir, "returned"),
+		})
+	}
+	return template.Step{What: "make the directories on " + here.Node + " independent of the cluster", Action: settle}
+}

@@ -1,0 +1,103 @@
+package service
+
+import (
+	"fmt"
+	"strings"
+
+	"systole/crm/control/catalog"
+	"systole/crm/service/inspect"
+	"systole/crm/setup/template"
+	"systole/crm/setup/template/datastep"
+)
+
+// This file builds the steps that --apply, --update and --remove share.
+
+// planner is the common planner with this template's values.
+type planner struct {
+	*template.Planner
+	v *Values
+}
+
+func commaList(names []string) string { return strings.Join(names, ", ") }
+
+// serviceOn describes the service for the steps that run on one machine.
+func (p planner) serviceOn(s template.Side) datastep.Service {
+	names := p.Names()
+	service := datastep.Service{
+		Name: p.Name, Node: s.Node, Attribute: string(p.Attribute),
+		Group: names.Group(), Volume: names.ID(catalog.Data), Storage: s.Storage,
+	}
+	if p.Storage.IsMirrored() {
+		service.Disks = names.ID("disks")
+	}
+	return service
+}
+
+// mountedNow are the directories that the cluster mounts for the service, in the order of its group.
+func (p planner) mountedNow() (dirs []string) {
+	for _, id := range p.Cluster.Groups[p.Names().Group()] {
+		for dir, by := range p.Cluster.Mounts {
+			if by == id && id == p.v.DirID(dir) {
+				dirs = append(dirs, dir)
+			}
+		}
+	}
+	return dirs
+}
+
+// takeOverUnits stops the units in stopped, and disables all of [Values.Taken]. what has a %s for the latter.
+func (v *Values) takeOverUnits(stopped []string, what string) template.Step {
+	script := texts.Render("take.sh", struct {
+		*Values
+		Stopped []string
+	}{v, stopped})
+	return template.Step{What: fmt.Sprintf(what, commaList(v.Taken())), Script: script}
+}
+
+// unitRelease is the data for release.sh, which returns the units in Freed to systemd, and enables or starts some.
+type unitRelease struct {
+	*Values
+	Freed, Enabled, Started []string
+	// Whole is true if the entire service leaves the cluster, so that its systemd drop-ins are removed too.
+	Whole bool
+}
+
+// restore returns an undo step that puts the freed units back into the state that they have on m now.
+func (r unitRelease) restore(m inspect.Machine) template.Step {
+	for _, unit := range r.Freed {
+		if m.Units[unit].Enabled {
+			r.Enabled = append(r.Enabled, unit)
+		}
+		if m.Units[unit].Active {
+			r.Started = append(r.Started, unit)
+		}
+	}
+	what := "after an error, put " + commaList(r.Freed) + " back as before, on the machine's own files"
+	return template.Step{What: what, Script: texts.Render("release.sh", r)}
+}
+
+// pause returns a step that stops the service except for its storage, and a step that starts it again.
+func (p planner) pause(s template.Side, mounted []string) (pause, resume template.Step) {
+	var ids []string
+	for _, dir := range mounted {
+		ids = append(ids, p.v.DirID(dir))
+	}
+	pause.What = "stop " + p.Name + ", and keep its storage mounted here"
+	pause.Action = datastep.Pause{Service: p.serviceOn(s), First: ids[0], Dirs: mounted}
+	resume.What = "let " + p.Name + " start again"
+	resume.Action = datastep.Resume{Mounts: ids}
+	return pause, resume
+}
+
+// copyOut pauses the service, and gives a machine the current files of some directories.
+func (p planner) copyOut(s template.Side, dirs []string, pause template.Step) []template.Step {
+	room := template.Step{
+		What:   "check that " + s.Node + " has room for " + commaList(dirs),
+		Action: datastep.CheckRoom{Service: p.serviceOn(s), Dirs: dirs},
+	}
+	return []template.Step{room, pause, {
+		What: "copy " + commaList(dirs) + " back to " + s.Node +
+			"; each old directory is kept as DIRECTORY.before-" + p.Name,
+		Action: datastep.CopyOut{Service: p.serviceOn(s), Dirs: dirs},
+	}}
+}

@@ -1,0 +1,128 @@
+package service
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"systole/crm/control/catalog"
+	"systole/crm/setup/template"
+	"systole/crm/setup/template/datastep"
+	"systole/crm/setup/template/form"
+)
+
+// This file plans --update for a service. What must be copied is derived from the CIB and never from the saved answers,
+// so a repeated update cannot put old files over a directory that is in use.
+
+// UpdatedAnswers implements [template.Updater].
+func (v *Values) UpdatedAnswers(t *template.Template, c template.Cluster, changes form.Answers) (form.Answers, error) {
+	answers := maps.Clone(changes)
+	answers[template.NameVariable] = v.Name
+	members := finder{v, c}.members()
+	if changes[unitsVariable] != "" && members != "" { // a unit such as postgresql may have new instances
+		answers[membersVariable] = members
+	}
+	_, err := t.Choose(answers, c, nil)
+	return answers, err
+}
+
+// PlanUpdate implements [template.Updater].
+func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *template.UpdatePlan) {
+	p, from := planner{common, v}, u.From.Values.(*Values)
+	plan.Warnings = v.Warnings(p.Cluster)
+	take := v.takeOverUnits(nil, "leave %s to the cluster")
+	if gone := template.Without(from.Taken(), v.Taken()); len(gone) > 0 {
+		take.What += "; " + commaList(gone) + " will stay stopped and disabled"
+		take.Script += texts.Render("unmask", unitRelease{Freed: gone})
+	}
+	plan.After = []template.Step{take}
+	if u.PeerUpdated { // the other machine has done the rest
+		return
+	}
+
+	here, mounted, units := p.Side(p.Cluster.Here), p.mountedNow(), p.newUnits()
+	added, dropped := template.Without(v.Mounted(), mounted), template.Without(mounted, v.Mounted())
+	p.checkUpdate(from, units)
+	p.checkMovable(added, dropped)
+	p.checkAddedDirs(added, mounted, u.Once[fromVariable])
+	if mounted == nil {
+		p.Refuse("the group %s has none of the template's directories left; use crm configure edit", v.Names().Group())
+		return
+	}
+	pause, resume := p.pause(here, mounted)
+	needsPause := !slices.Equal(u.From.IDs("primitive"), u.To.IDs("primitive"))
+	if !needsPause {
+		resume.What = "make sure that no earlier update has left " + p.Name + " stopped"
+	}
+	plan.After = append(plan.After, resume)
+	if !needsPause {
+		return
+	}
+	plan.Before = []template.Step{pause}
+	plan.Undo = []template.Step{resume}
+	if len(dropped) > 0 {
+		plan.Before = p.copyOut(here, dropped, pause)
+	}
+	if len(units) > 0 {
+		plan.Before = append(plan.Before, v.takeOverUnits(units, "stop and disable %s"))
+		plan.Undo = append(plan.Undo, unitRelease{Values: v, Freed: units}.restore(here.Machine))
+	}
+	if len(added) > 0 {
+		plan.Before = append(plan.Before, template.Step{
+			What:   "copy " + commaList(added) + " of " + here.Node + " to the storage; the originals stay",
+			Action: datastep.CopyIn{Service: p.serviceOn(here), Dirs: added},
+		})
+	}
+}
+
+// checkAddedDirs refuses to copy a new directory from this machine if the peer seems to have its data, unless from=
+// (the argument chosen) names this machine.
+func (p planner) checkAddedDirs(added, mounted []string, chosen string) {
+	here := p.Cluster.Machine(p.Cluster.Here)
+	peer := p.Cluster.Machine(p.PeerOf(here.Node))
+	usePeers := fmt.Sprintf("to use the files of %s, run crm -w resource move %s %[1]s and crm resource clear %[2]s, "+
+		"and repeat this command there", peer.Node, p.Names().Group())
+	switch chosen {
+	case here.Node: // the owner has confirmed this machine's files
+	case peer.Node:
+		if len(added) > 0 {
+			p.Refuse("from: an update copies only from the active machine; %s", usePeers)
+		}
+	case "":
+		for _, dir := range added {
+			dirs := []string{dir}
+			isOnStorage := withinAny(dir, mounted) // the peer has only an outdated original
+			if !isOnStorage && likelySource(here, peer, dirs) != here.Node {
+				p.Refuse("%s has %s on %s, but %s on %s; %s; to use those of %[5]s, add from=%[5]s",
+					dir, formatSize(dataOn(peer, dirs)), peer.Node, formatSize(dataOn(here, dirs)), here.Node, usePeers)
+			}
+		}
+	default:
+		p.Refuse("from: %s is not one of the machines %s", chosen, p.NodeList())
+	}
+}
+
+// newUnits returns the units that the cluster does not run for this service yet.
+func (p planner) newUnits() []string {
+	units := slices.DeleteFunc(p.v.memberUnits(), func(unit string) bool {
+		return slices.Contains(p.Cluster.Groups[p.Names().Group()], p.Cluster.Units[unit].ID)
+	})
+	if p.v.Exports != nil && p.Cluster.NFSServer == "" {
+		units = append(units, nfsUnit)
+	}
+	return units
+}
+
+func (p planner) checkUpdate(from *Values, newUnits []string) {
+	p.checkAccounts()
+	p.CheckUnits(newUnits)
+	p.checkNFSServer()
+	moves := p.Address != from.Address && p.Cluster.VirtualIPs[p.Names().ID(catalog.VIP)] != p.Address
+	for _, node := range p.Nodes.List() {
+		m := p.Cluster.Machine(node)
+		p.CheckSoftware(m, p.Needs)
+		if moves {
+			p.CheckAddresses(m)
+		}
+	}
+}

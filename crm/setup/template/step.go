@@ -1,0 +1,39 @@
+package template
+
+import (
+	"reflect"
+
+	"systole/crm/setup/template/datastep"
+)
+
+// Step is one change to a machine. It writes File, runs Script with sh -e, or carries out Action. A plan lists steps as
+// plain data, and package local executes them. Each step can safely be repeated.
+type Step struct {
+	What string // the description that the owner sees
+	File File   // with an absolute path
+	// Record is the base for the next update, if File is the saved answers. It is written first.
+	Record File
+	// Script is a short list of commands. Whatever copies, moves or deletes data is an Action.
+	Script string
+	Action datastep.Action
+	// Archive names a WordPress archive that must be unpacked before Action runs.
+	Archive string
+
+	_ [0]func() // forbids ==, which would panic on an action that has a list
+}
+
+// Equal reports whether two steps do the same.
+func (s Step) Equal(other Step) bool { return reflect.DeepEqual(s, other) }
+
+// Work lists the steps before and after one commit to the CIB.
+type Work struct {
+	Before []Step
+	// Undo restores the previous state. It runs after a failure, if the CIB is unchanged.
+	Undo  []Step
+	After []Step
+}
+
+// SetAttribute is the script that gives a node an attribute.
+func SetAttribute[Name ~string](node string, name Name, value string) string {
+	return "crm node attribute " + node + " set " + string(name) + " " + value
+}

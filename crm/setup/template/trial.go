@@ -1,0 +1,201 @@
+package template
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"systole/agents/check"
+	"systole/crm/redact"
+	"systole/crm/service/inspect"
+	"systole/crm/setup/template/frozen"
+)
+
+// This file evaluates trials. A trial runs one of the site's health checks during the inspection, before anything is
+// changed, because the cluster would stop a server that fails its check.
+
+// Trial is a health check of the site, with its target.
+type Trial struct {
+	Check Check
+	// At is the site's virtual IP and port. If neither Unit nor Unmanaged is set, it is a real server behind LVS.
+	At netip.AddrPort
+	// Unit is the unit to check, on each machine where it is active.
+	Unit string
+	// DataOn is the machine that has the unit's data. On another machine, a failed check is only a warning.
+	DataOn string
+	// Unmanaged is set instead of Unit for a server that the cluster does not run. It is checked on each machine.
+	Unmanaged inspect.UnmanagedRole
+}
+
+// IfChecked returns t as a list, which is empty for [NoCheck].
+func (t Trial) IfChecked() []Trial {
+	if t.Check == NoCheck {
+		return nil
+	}
+	return []Trial{t}
+}
+
+func (t Trial) question() inspect.Trial {
+	return inspect.Trial{Check: string(t.Check), At: t.At, Unit: t.Unit, Unmanaged: t.Unmanaged}
+}
+
+// remoteQuestion checks a node's server over the network, for a node whose release is too old to run trials.
+func (t Trial) remoteQuestion(c Cluster, node string) inspect.Trial {
+	return inspect.Trial{Check: string(t.Check), At: netip.AddrPortFrom(c.Addresses[node], t.At.Port())}
+}
+
+// trialsOn returns the trials to evaluate for one machine, without [Site.unmanagedTrials]. For a loaded site, those are
+// only the checks of units that the cluster does not run there yet.
+func (s Site) trialsOn(c Cluster, m inspect.Machine) (left []Trial) {
+	if !s.Template.Loaded(c) {
+		return slices.DeleteFunc(slices.Clone(s.Trials), func(t Trial) bool { return t.Unmanaged != "" })
+	}
+	var running Site
+	if m.Answers != "" {
+		running, _ = s.Template.render(s.Template.SavedAnswers(m)) // answers that are not valid have no trials
+	}
+	for _, t := range s.Trials {
+		if t.Unit == "" || slices.Contains(running.Trials, t) {
+			continue
+		}
+		if m.Answers != "" && t.DataOn != "" { // an update begins on the machine that has the data now
+			t.DataOn = c.Here
+		}
+		left = append(left, t)
+	}
+	return left
+}
+
+// addTrialQuestions adds the site's trials, and their units, to an inspection.
+func (s Site) addTrialQuestions(c Cluster, q *inspect.Questions) {
+	for _, t := range s.unmanagedTrials(c) {
+		q.Trials = append(q.Trials, t.question())
+	}
+	for _, node := range s.Members() {
+		m := c.Machine(node)
+		for _, t := range s.trialsOn(c, m) {
+			question := t.question()
+			if t.Unit != "" {
+				q.Units = Union(q.Units, []string{t.Unit})
+			}
+			if t.Unit != "" && RunsOldRelease(m) && c.Addresses[node].IsValid() {
+				question = t.remoteQuestion(c, node)
+			}
+			if !slices.Contains(q.Trials, question) {
+				q.Trials = append(q.Trials, question)
+			}
+		}
+	}
+}
+
+// RunsOldRelease reports whether a machine is reachable, and runs release 1.2.0 or an earlier one.
+func RunsOldRelease(m inspect.Machine) bool { return m.Error == "" && !savesRecords(m) }
+
+// checkTrials refuses the site if a trial has failed, or if a machine's release cannot parse the check.
+func (p *Planner) checkTrials() {
+	p.problems = append(p.problems, p.evaluateTrials(p.Cluster).refusals...)
+	if frozen.ReadsCheck(p.Template.Name, p.Answers.Text) {
+		return
+	}
+	for _, node := range p.Members() {
+		if m := p.Cluster.Machine(node); RunsOldRelease(m) {
+			p.problems = append(p.problems, errOlderRelease(m))
+		}
+	}
+}
+
+// trialReport collects the errors and warnings of the trials, with passwords redacted.
+type trialReport struct {
+	refusals []error
+	warnings []string
+}
+
+func (f *trialReport) refuse(format string, args ...any) {
+	f.refusals = append(f.refusals, errors.New(redact.Text(fmt.Sprintf(format, args...))))
+}
+
+func (f *trialReport) warn(format string, args ...any) {
+	f.warnings = append(f.warnings, redact.Text(fmt.Sprintf(format, args...)))
+}
+
+func (s Site) evaluateTrials(c Cluster) (f trialReport) {
+	for _, t := range s.unmanagedTrials(c) {
+		f.evaluateUnmanaged(t, c, s.Members())
+	}
+	for _, node := range s.Members() {
+		m := c.Machine(node)
+		for _, t := range s.trialsOn(c, m) {
+			switch {
+			case t.Unit == "":
+				f.evaluateRealServer(t, node, resultOf(m, t.question()))
+			case !RunsOldRelease(m):
+				f.evaluateUnit(t, node, resultOf(m, t.question()))
+			case m.Units[t.Unit].Active:
+				f.evaluateOldRelease(t, node, resultOf(c.Machine(c.Here), t.remoteQuestion(c, node)))
+			}
+		}
+	}
+	return f
+}
+
+// resultOf returns a machine's result for a trial. It is zero if the machine has not run the trial.
+func resultOf(m inspect.Machine, question inspect.Trial) inspect.TrialResult {
+	if i := slices.IndexFunc(m.Trials, func(r inspect.TrialResult) bool { return r.Trial == question }); i >= 0 {
+		return m.Trials[i]
+	}
+	return inspect.TrialResult{}
+}
+
+func (f *trialReport) evaluateUnit(t Trial, node string, r inspect.TrialResult) {
+	failure := fmt.Sprintf("%s on %s fails the check %q: %s", t.Unit, node, t.Check, r.Answer)
+	switch {
+	case r.Outcome == inspect.OutOfReach:
+		f.warn("the check of %s was not tried on %s, because the server may listen only at %s", t.Unit, node, t.At)
+	case r.Answer == "": // it has passed, or does not run
+	case r.Outcome == inspect.Closed && t.Check.Spec().Kind == check.Alive:
+		f.warn("%s; the cluster only warns of that; correct port=, or let the server listen on all addresses", failure)
+	case t.DataOn != "" && t.DataOn != node:
+		f.warn("%s; unless that is only because it lacks the data of %s, a failover will fail", failure, t.DataOn)
+	default:
+		f.refuse("%s; the cluster would stop it, so %s", failure, t.remedy(r))
+	}
+}
+
+// evaluateOldRelease evaluates a [Trial.remoteQuestion]. Only a wrong answer is an error: the port may be firewalled.
+func (f *trialReport) evaluateOldRelease(t Trial, node string, r inspect.TrialResult) {
+	switch {
+	case r.Outcome == inspect.Passed:
+	case r.Outcome == inspect.Failed && (t.DataOn == "" || t.DataOn == node):
+		f.refuse("%s on %s fails the check %q from outside: %s; %s, or upgrade Systole on %[2]s, so that it can try "+
+			"the check itself", t.Unit, node, t.Check, r.Answer, t.remedy(r))
+	default:
+		f.warn("the check of %s was not tried on %s, which runs an earlier release of Systole", t.Unit, node)
+	}
+}
+
+// evaluateRealServer refuses a wrong answer. A real server that is down is only a warning, since LVS copes with that.
+func (f *trialReport) evaluateRealServer(t Trial, node string, r inspect.TrialResult) {
+	switch r.Outcome {
+	case inspect.Failed:
+		f.refuse("%s fails the check %q from %s: %s; it would get no connections, so %s",
+			t.At, t.Check, node, r.Answer, t.remedy(r))
+	case inspect.Closed, inspect.Unanswered:
+		f.warn("%s does not answer %s: %s; it gets no connections until it does", t.At, node, r.Answer)
+	}
+}
+
+func (t Trial) remedy(r inspect.TrialResult) string {
+	spec := t.Check.Spec()
+	isPlain := spec.Kind == check.HTTP || spec.Kind == check.Page && t.At.Port() != 443
+	// A TLS port answers plain HTTP with status 400, or with something that is not HTTP.
+	hasStatus := strings.HasPrefix(r.Answer, "HTTP status") && !strings.HasPrefix(r.Answer, "HTTP status 400")
+	switch {
+	case r.Outcome == inspect.Closed:
+		return "correct port=, or let the server listen on all addresses"
+	case isPlain && !hasStatus:
+		return "correct check= or port=; for a server that speaks TLS, specify check=https:" + spec.Path
+	}
+	return "repair the server, or correct check= or port="
+}

@@ -1,0 +1,68 @@
+package vip
+
+import (
+	"fmt"
+	"maps"
+
+	"systole/crm/service/inspect"
+	"systole/crm/setup/template"
+	"systole/crm/setup/template/form"
+)
+
+// This file plans --update for vip, which adds or removes machines, or changes the port, check or claim command.
+
+// IsActive implements [template.Updater]. Any machine may change the configuration.
+func (v *Values) IsActive(inspect.Machine) bool { return true }
+
+// UpdatedAnswers implements [template.Updater].
+func (v *Values) UpdatedAnswers(t *template.Template, c template.Cluster, changes form.Answers) (form.Answers, error) {
+	answers := t.LatestAnswers(c)
+	if s, err := t.SiteOn(c.LastPrepared()); err == nil && s.Values.(*Values).FollowsPrimary() {
+		answers[followVariable] = string(Primary) // it may have been the default of the old check
+	}
+	maps.Copy(answers, changes)
+	return answers, nil
+}
+
+// PlanUpdate implements [template.Updater].
+func (v *Values) PlanUpdate(p *template.Planner, u template.Update, plan *template.UpdatePlan) {
+	if u.PeerUpdated {
+		return
+	}
+	from := u.From.Values.(*Values)
+	added := template.Without(v.Nodes.List(), from.Nodes.List())
+	for _, node := range added {
+		v.checkNewMachine(p, p.Cluster.Machine(node))
+	}
+	if v.Claim != from.Claim {
+		v.Claim.check(p)
+		for _, node := range template.Without(v.Nodes.List(), added) {
+			p.CheckPrograms(p.Cluster.Machine(node), p.Needs)
+		}
+	}
+	if v.Clone != "" && len(added) > 0 {
+		plan.Warnings = append(plan.Warnings, fmt.Sprintf(
+			"%s belongs to another site; the address can go to %s only if that site has them too",
+			v.Clone, template.JoinAnd(added)))
+	}
+	if gone := template.Without(from.Nodes.List(), v.Nodes.List()); len(gone) > 0 && v.Unit != "" && v.Clone == "" {
+		plan.Warnings = append(plan.Warnings,
+			fmt.Sprintf("%s will be stopped on %s, and stays disabled there", v.Unit, template.JoinAnd(gone)))
+	}
+	if v.Fencing.Way == template.ByIPMI && v.Nodes.Both != from.Nodes.Both {
+		p.Refuse("nodes: the BMCs belong to %s and %s, so list these first", from.Nodes.First, from.Nodes.Second)
+	}
+	if v.Fencing.Fences() && len(added) > 0 {
+		plan.Warnings = append(plan.Warnings,
+			"make sure that "+template.JoinAnd(added)+" can be fenced too; see crm cluster fencing setup")
+	}
+}
+
+// checkNewMachine refuses a new machine that could not serve, or that would disturb the site.
+func (v *Values) checkNewMachine(p *template.Planner, m inspect.Machine) {
+	p.CheckSoftware(m, p.Needs)
+	p.CheckNetworks(m)
+	if v.Runs == Once && m.Units[v.Unit].Active {
+		p.Refuse("%s is running on %s, but may run on only one machine; stop it there", v.Unit, m.Node)
+	}
+}

@@ -1,0 +1,62 @@
+package template
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"systole/crm/options"
+	"systole/crm/setup/template/form"
+)
+
+// Warnings lists what may surprise the owner about a site that can be loaded.
+func (s Site) Warnings(c Cluster) (warnings []string) {
+	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
+	for _, node := range s.Nodes.List() {
+		if NetOf(c.Machine(node), s.Address).Device == "" {
+			warn("%s is outside the subnets of %s on %s; check it for a typo, because clients reach it only if it is "+
+				"routed there", s.Address, cmp.Or(s.NIC, "auto"), node)
+		}
+	}
+	if chosen := form.Address.Format(s.Tiebreaker); chosen != s.effectiveTiebreaker(c) {
+		warn("tiebreaker=%s has no effect, because the cluster keeps its options; set the property "+
+			"two-node-tiebreaker yourself", cmp.Or(chosen, "none"))
+	}
+	return slices.Concat(warnings, s.VoteWarnings(c), s.evaluateTrials(c).warnings, s.Values.Warnings(c))
+}
+
+// AlertAdvice says how to get mail about failures. It is "" if the cluster has an alert, or the site adds one.
+func (s Site) AlertAdvice(c Cluster) string {
+	if c.HasAlert || s.Notify != "" {
+		return ""
+	}
+	return "The cluster has no alert, so nobody is notified of a failure. To get mail, run:\n" +
+		"    crm configure alert people mail attributes server=localhost select problems to ADDRESS\n"
+}
+
+// effectiveTiebreaker returns the tie-breaker that the cluster will have once the site is loaded, or "".
+func (s Site) effectiveTiebreaker(c Cluster) string {
+	if own, set := c.Options.Lookup("two-node-tiebreaker"); set || c.HasResources {
+		return own
+	}
+	return form.Address.Format(s.Tiebreaker)
+}
+
+// FailoverSummary describes what happens when a machine fails, and which risks remain.
+func (s Site) FailoverSummary(c Cluster) string {
+	policy := c.Options.UnfencedTakeover()
+	if policy == options.TakeoverUnchosen && s.Grows {
+		policy = options.TakeoverOnConfirmation // as CrashSettings will choose
+	}
+	hasMajority := s.Voters(c) > 2
+	workload := s.Values.Stake()
+	price := commonTexts.Render("price.txt", struct {
+		*Pair
+		Stake                           Workload
+		RunsOnce, HasMajority, Confirms bool
+		Tiebreaker                      string
+	}{s.Pair, workload, workload == SingleInstanceWorkload, hasMajority, hasMajority && policy == options.TakeoverOnConfirmation,
+		s.effectiveTiebreaker(c)})
+	return strings.TrimSpace(s.Caveat + "\n" + price)
+}
