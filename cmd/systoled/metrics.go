@@ -61,7 +61,7 @@ func (d *daemon) metricsSource() metrics.Source {
 
 // ownDirectors queries the processes of this node's IPVS directors. A director that does not answer is omitted.
 func ownDirectors() (all []metrics.Director) {
-	for _, st := range directorstate.Look(context.Background(), os.Getenv("HA_RSCTMP")).Directors {
+	for _, st := range directorstate.QueryLocal(context.Background(), os.Getenv("HA_RSCTMP")).Directors {
 		d := metrics.Director{Resource: st.Resource, Active: st.Role == control.Active}
 		for _, v := range st.Services {
 			service := metrics.Service{Name: v.Service, Quorum: v.Quorum}

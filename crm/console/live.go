@@ -73,7 +73,7 @@ func (s *Server) overview(ctx context.Context) (Overview, error) {
 func overviewOf(snap snapshot, now time.Time) Overview {
 	c := snap.cib
 	v := display.View{Status: status.Unpack(c.Root(), now), Updated: now, Danger: display.Danger(c.Configuration(), now)}
-	p := buildOverview(v.Board(), health.Calm(v.Status), snap.status, snap.problems)
+	p := buildOverview(v.Board(), health.HealthyHeadline(v.Status), snap.status, snap.problems)
 	p.Failover = snap.failover
 	p.Farm = lvs.FarmText(v.Status)
 	for i := range p.Rows {

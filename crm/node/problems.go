@@ -140,8 +140,8 @@ func (l *problemMonitor) judge(c *cib.CIB, forecastAge time.Duration) (j judgeme
 		f.Scope = r.Scope
 	}
 	f.Status = status.Unpack(c.Root(), f.Now)
-	f.Auxiliaries, f.Unled = v.local.auxiliaries(), v.local.pairWithoutDC()
-	if f.Unled == nil { // otherwise the CIB is outdated
+	f.Auxiliaries, f.PairWithoutDC = v.local.auxiliaries(), v.local.pairWithoutDC()
+	if f.PairWithoutDC == nil { // otherwise the CIB is outdated
 		j.forecast, j.outdated = l.forecaster.get(l.forecastFacts(f.Status, f.Pair), forecastAge)
 	}
 	f.Forecast = j.forecast

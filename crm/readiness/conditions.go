@@ -94,7 +94,7 @@ func withoutStale(services []Outline, all []Finding) []Finding {
 	}
 	return lists.Filter(all, func(f Finding) bool {
 		vip := vips[f.Resource]
-		return !f.Check.OfAddress() || vip.Node == f.Node && (vip.Unasked() == "" || f.Check == Duplicate)
+		return !f.Check.OfAddress() || vip.Node == f.Node && (vip.SkipReason() == "" || f.Check == Duplicate)
 	})
 }
 
@@ -140,7 +140,7 @@ func servingDespite(p problem.Problem) forecast.ConditionStatus {
 
 // servingAt returns the condition of a virtual IP that has no open problem, from its last probe.
 func (e Evidence) servingAt(vip VirtualIP) forecast.Condition {
-	if why := vip.Unasked(); why != "" {
+	if why := vip.SkipReason(); why != "" {
 		return forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: why}
 	}
 	i := slices.IndexFunc(e.Findings, func(f Finding) bool {

@@ -31,7 +31,7 @@ const (
 )
 
 // Blocker is a reason not to move now.
-type Obstacle struct {
+type Blocker struct {
 	Weight Weight
 	Text   string
 }
@@ -42,7 +42,7 @@ func (m Move) Nodes() []string {
 }
 
 // PredictMove simulates the CIB before and after a change. It returns a blocker if a service would then run nowhere.
-func Foresee(before, after *cib.Element, now time.Time) (Move, []Obstacle) {
+func PredictMove(before, after *cib.Element, now time.Time) (Move, []Blocker) {
 	was, is := settled(before, now), settled(after, now)
 	old, next := was.instances(), is.instances()
 	m := Move{Starts: map[string][]string{}, Stops: map[string][]string{}}
@@ -65,7 +65,7 @@ func Foresee(before, after *cib.Element, now time.Time) (Move, []Obstacle) {
 	if lost == nil {
 		return m, nil
 	}
-	return m, []Obstacle{was.outage(lost, is)}
+	return m, []Blocker{was.outage(lost, is)}
 }
 
 // maxTransitions is enough for a stack of promotable clones.
@@ -95,7 +95,7 @@ func serves(r *status.Resource) bool { return !r.Promotable || r.Role == status.
 
 // outage returns the blocker for primitives that would run nowhere. It is fatal unless the stop is evidently intended (they can
 // run only on their node, or all their nodes are put in standby), or an agent may still offer another node for a promotion.
-func (c *Cluster) outage(lost []*status.Resource, after *Cluster) Obstacle {
+func (c *Cluster) outage(lost []*status.Resource, after *Cluster) Blocker {
 	var names, reasons []string
 	var absent []*status.Node // the nodes that they leave, and those that cannot take over
 	hasStandby, mayBePromoted := false, false
@@ -116,7 +116,7 @@ func (c *Cluster) outage(lost []*status.Resource, after *Cluster) Obstacle {
 			}
 		}
 	}
-	o := Obstacle{Harmful, list(names) + " would stop, because no other node can take over (" + cmp.Or(list(reasons), `see "crm health"`) + ")"}
+	o := Blocker{Harmful, list(names) + " would stop, because no other node can take over (" + cmp.Or(list(reasons), `see "crm health"`) + ")"}
 	allPutInStandby := reasons != nil && !slices.ContainsFunc(absent, notPutInStandby)
 	if hasStandby && !mayBePromoted && !allPutInStandby {
 		o.Weight = Fatal
@@ -217,7 +217,7 @@ type Destination struct{ Resource, Node string }
 
 // AddSwitch adds the promotion of a database on its destination to a move, so that it is checked: [PredictMove] misses
 // a promotion that the scheduler would postpone. It returns a blocker if the database does not run there.
-func (c *Cluster) AddSwitch(m *Move, to Destination) []Obstacle {
+func (c *Cluster) AddSwitch(m *Move, to Destination) []Blocker {
 	d, _ := c.Database(to.Resource, to.Node)
 	id := d.Op.Resource
 	switch {
@@ -225,7 +225,7 @@ func (c *Cluster) AddSwitch(m *Move, to Destination) []Obstacle {
 	case slices.Contains(d.Replicas, to.Node):
 		m.Starts[to.Node] = append(m.Starts[to.Node], id)
 	default:
-		return []Obstacle{{Fatal, fmt.Sprintf(`%s is not ready to be promoted on %s: it is not running there (see "crm health")`, id, to.Node)}}
+		return []Blocker{{Fatal, fmt.Sprintf(`%s is not ready to be promoted on %s: it is not running there (see "crm health")`, id, to.Node)}}
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ location never vip -inf: c
 		"location there vip 200: b":       "map[] []",
 	} {
 		before := running(t, site+state, "")
-		m, blockers := Foresee(before.s.Source, running(t, site+state, leaves).s.Source, before.s.Now)
+		m, blockers := PredictMove(before.s.Source, running(t, site+state, leaves).s.Source, before.s.Now)
 		if got := fmt.Sprint(m.Starts, blockers); got != want {
 			t.Errorf("with %q: got %s, want %s", state, got, want)
 		}
@@ -67,7 +67,7 @@ location home vip 100: a
 			t.Fatal(err)
 		}
 		is := was.WithChildren(after.s.Source.Child("configuration"), was.Child("status"))
-		if _, got := Foresee(was, is, before.s.Now); len(got) != 1 || got[0].Weight != test.want {
+		if _, got := PredictMove(was, is, before.s.Now); len(got) != 1 || got[0].Weight != test.want {
 			t.Errorf("%s: got %v, want one blocker that is %s", name, got, test.want)
 		}
 	}

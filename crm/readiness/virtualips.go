@@ -46,7 +46,7 @@ type VirtualIP struct {
 }
 
 // SkipReason returns why the address is not probed as a client; "" if it is.
-func (f VirtualIP) Unasked() string {
+func (f VirtualIP) SkipReason() string {
 	switch {
 	case f.Ports != nil && len(f.Ports) == 0:
 		return f.Resource + " has " + ClientPorts + "=none"

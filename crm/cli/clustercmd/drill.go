@@ -69,7 +69,7 @@ func warnOfBlockers(ctx context.Context, c *shell.Call, plan drill.Plan) {
 	}
 	s := status.Unpack(doc.Root(), c.Now())
 	for _, round := range plan.Rounds {
-		move, _ := readiness.Foresee(doc.Root(), drill.Moved(s, round.Away), c.Now())
+		move, _ := readiness.PredictMove(doc.Root(), drill.Moved(s, round.Away), c.Now())
 		c.WarnOfMove(ctx, move)
 	}
 }

@@ -26,7 +26,7 @@ type balanced struct {
 }
 
 func (b balanced) Directors(ctx context.Context) ([]api.NodeDirectors, error) {
-	here := directorstate.Look(ctx, b.dir)
+	here := directorstate.QueryLocal(ctx, b.dir)
 	here.Node = "a"
 	return []api.NodeDirectors{here,
 		{Node: "b", Directors: []control.Status{{Resource: "lvs", Role: control.Standby}}},

@@ -28,5 +28,5 @@ func (c *Call) Directors(ctx context.Context) (nodes []api.NodeDirectors, localO
 			return nodes, "", source.WithExitCode(err)
 		}
 	}
-	return []api.NodeDirectors{directorstate.Look(ctx, c.IO.Getenv("HA_RSCTMP"))}, localOnly, nil
+	return []api.NodeDirectors{directorstate.QueryLocal(ctx, c.IO.Getenv("HA_RSCTMP"))}, localOnly, nil
 }

@@ -103,7 +103,7 @@ func dropUnready(answer *explain.Answer, q explain.Question, problems []problem.
 		if len(objections) == 0 {
 			return false
 		}
-		move, _ := readiness.Foresee(q.Root, s.Apply(q.Root), q.Now)
+		move, _ := readiness.PredictMove(q.Root, s.Apply(q.Root), q.Now)
 		unready := false
 		for _, p := range objections {
 			cloned := isCloned(q.Root, p.Subject) // clients would reach its instance

@@ -57,7 +57,7 @@ func (c *Call) fetchSnapshot(ctx context.Context) (*monitor.Snapshot, error) {
 	if err != nil {
 		return nil, errors.New(source.Message(err))
 	}
-	f := &monitor.Snapshot{Board: v.Board(), Calm: health.Calm(v.Status), Weights: lvs.Weights(v.Status.Source, v.Updated)}
+	f := &monitor.Snapshot{Board: v.Board(), Calm: health.HealthyHeadline(v.Status), Weights: lvs.Weights(v.Status.Source, v.Updated)}
 	f.Farm = lvs.FarmText(v.Status)
 	if f.Status, err = client.Status(ctx); err != nil {
 		return nil, errors.New(source.Message(source.WithExitCode(err)))

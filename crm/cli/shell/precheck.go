@@ -46,7 +46,7 @@ func (c *Call) precheckMove(ctx context.Context, edit func(*cib.Element) (*cib.E
 	if err != nil {
 		return nil
 	}
-	move, blockers := readiness.Foresee(before.Root(), after, c.Now())
+	move, blockers := readiness.PredictMove(before.Root(), after, c.Now())
 	if all, _ := c.Flags.GetBool("all"); all { // the outage is intended
 		blockers = nil
 	}
@@ -56,15 +56,15 @@ func (c *Call) precheckMove(ctx context.Context, edit func(*cib.Element) (*cib.E
 	return c.confirmOrRefuse(ctx, append(blockers, c.moveBlockers(ctx, move)...))
 }
 
-func (c *Call) moveBlockers(ctx context.Context, move readiness.Move) []readiness.Obstacle {
+func (c *Call) moveBlockers(ctx context.Context, move readiness.Move) []readiness.Blocker {
 	client, err := c.Source.Client()
 	if err != nil || len(move.Nodes()) == 0 {
 		return nil
 	}
-	found, err := standby.Obstacles(ctx, client, move)
+	found, err := standby.Blockers(ctx, client, move)
 	notOffered := api.ExitCode(err) == api.CodeProtocol || api.ExitCode(err) == api.CodeNoSuch // by an older daemon
 	if err != nil && !notOffered {
-		return []readiness.Obstacle{{Weight: readiness.Unknown, Text: "the nodes were not checked: " + source.Message(err)}}
+		return []readiness.Blocker{{Weight: readiness.Unknown, Text: "the nodes were not checked: " + source.Message(err)}}
 	}
 	return found
 }
@@ -74,16 +74,16 @@ func (c *Call) WarnOfMove(ctx context.Context, move readiness.Move) {
 	c.warnOf(c.moveBlockers(ctx, move))
 }
 
-func (c *Call) warnOf(blockers []readiness.Obstacle) {
+func (c *Call) warnOf(blockers []readiness.Blocker) {
 	for _, o := range blockers {
 		c.Warn("%s", display.Folded(o.Text))
 	}
 }
 
 // confirmOrRefuse prints the blockers. It asks a user about any harmful one, and refuses a script only for a fatal one.
-func (c *Call) confirmOrRefuse(ctx context.Context, blockers []readiness.Obstacle) error {
-	harmful := slices.ContainsFunc(blockers, func(o readiness.Obstacle) bool { return o.Weight != readiness.Unknown })
-	fatal := slices.IndexFunc(blockers, func(o readiness.Obstacle) bool { return o.Weight == readiness.Fatal })
+func (c *Call) confirmOrRefuse(ctx context.Context, blockers []readiness.Blocker) error {
+	harmful := slices.ContainsFunc(blockers, func(o readiness.Blocker) bool { return o.Weight != readiness.Unknown })
+	fatal := slices.IndexFunc(blockers, func(o readiness.Blocker) bool { return o.Weight == readiness.Fatal })
 	switch {
 	case c.opts.dryRun:
 	case harmful && c.Prompt(ctx) != nil:

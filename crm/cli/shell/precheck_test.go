@@ -30,7 +30,7 @@ func TestBlockersAskWarnOrRefuse(t *testing.T) {
 		if want.answer != script {
 			c.prompter = func(string) (string, error) { return want.answer, nil }
 		}
-		err := c.confirmOrRefuse(t.Context(), []readiness.Obstacle{{Weight: want.weight, Text: "the reason"}})
+		err := c.confirmOrRefuse(t.Context(), []readiness.Blocker{{Weight: want.weight, Text: "the reason"}})
 		if err != nil {
 			output.WriteString(err.Error())
 		}

@@ -27,11 +27,11 @@ func (s *Searcher) readRecord() (known leftbehind.Report) {
 
 // Add stores traces and removes none. It is for the plan of a template, which may never be applied.
 func (s *Searcher) Add(traces []leftbehind.Trace) error {
-	return s.Remember(Service{}, leftbehind.Report{Traces: traces})
+	return s.Store(Service{}, leftbehind.Report{Traces: traces})
 }
 
 // Store replaces the stored findings about a service.
-func (s *Searcher) Remember(v Service, found leftbehind.Report) error {
+func (s *Searcher) Store(v Service, found leftbehind.Report) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known := s.readRecord()

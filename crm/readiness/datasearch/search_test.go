@@ -63,7 +63,7 @@ func TestGuessLeavesNoTrace(t *testing.T) {
 		must(t, filepath.Walk(m.root+"/srv", func(name string, _ os.FileInfo, _ error) error { return os.Chown(name, user, -1) }))
 	}
 	got := m.search(targets)[0]
-	must(t, searcher.Remember(targets[0].Service, got))
+	must(t, searcher.Store(targets[0].Service, got))
 	known := searcher.readRecord()
 	if fmt.Sprint(leftbehind.Paths(got.Guesses), leftbehind.Paths(known.Traces), known.Guesses) != "[/srv/dumps] [/srv/mixed] []" {
 		t.Errorf("found %+v, and recorded %+v", got, known)
@@ -100,7 +100,7 @@ func TestTraceOutlastsRestart(t *testing.T) {
 		targets := shop(m, "/srv/data")
 		targets[0].writers[0].Started = started
 		m.Known = searcher.readRecord()
-		must(t, searcher.Remember(targets[0].Service, m.search(targets)[0]))
+		must(t, searcher.Store(targets[0].Service, m.search(targets)[0]))
 		return len(searcher.readRecord().Traces)
 	}
 	later := time.Now().Add(time.Hour)

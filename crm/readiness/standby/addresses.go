@@ -97,7 +97,7 @@ func (h *localAddress) id(check readiness.Check, standby string) checkID {
 
 func (h *localAddress) checks() []checkID {
 	ids := []checkID{h.id(readiness.Duplicate, "")}
-	if h.Unasked() != "" {
+	if h.SkipReason() != "" {
 		return ids
 	}
 	for _, s := range h.Standbys {
@@ -139,7 +139,7 @@ func (h *localAddress) inspect(ctx context.Context, why trigger) {
 		}
 	}
 	record(h.checkDuplicates(ctx))
-	if h.Unasked() != "" {
+	if h.SkipReason() != "" {
 		return
 	}
 	seen, err := h.observe(ctx)
@@ -193,7 +193,7 @@ func (h *localAddress) checkDuplicates(ctx context.Context) readiness.Finding {
 	if !h.layout().allOnline || !client.IsLocal(h.Address.Address) {
 		return f.With(readiness.Passed, "")
 	}
-	macs, proxies := h.cfg.Rivals(ctx, h.Params)
+	macs, proxies := h.cfg.Responders(ctx, h.Params)
 	return h.judgeDuplicates(f, macs, proxies, holders)
 }
 

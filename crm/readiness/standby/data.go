@@ -64,7 +64,7 @@ func (c *Checker) searchData(ctx context.Context, in *readiness.Cluster, service
 			continue
 		}
 		findings[i] = leftbehind.Judge(v, c.cfg.Node, reports[i])
-		if err := c.cfg.Data.Remember(wanted[i], reports[i]); err != nil {
+		if err := c.cfg.Data.Store(wanted[i], reports[i]); err != nil {
 			c.cfg.Log.Warn("cannot record which data would not move", "rsc", v.Name, "err", err)
 		}
 	}
@@ -119,15 +119,15 @@ func (c *Checker) searchDataNow(ctx context.Context, resources []string) ([]read
 }
 
 // dataBlockers searches before a planned move, which is also the last chance to record what stays behind.
-func (c *Checker) dataBlockers(ctx context.Context, m readiness.Move) (all []readiness.Obstacle) {
+func (c *Checker) dataBlockers(ctx context.Context, m readiness.Move) (all []readiness.Blocker) {
 	findings, _ := c.searchDataNow(ctx, m.Stops[c.cfg.Node]) // a failure is a finding
 	for _, f := range findings {
 		if p, faulty := f.Problem(); faulty {
-			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: p.Brief()})
+			all = append(all, readiness.Blocker{Weight: readiness.Harmful, Text: p.Brief()})
 		} else if f.Verdict == readiness.Unanswered {
-			all = append(all, readiness.Obstacle{Weight: readiness.Unknown, Text: "cannot check " + f.String()})
+			all = append(all, readiness.Blocker{Weight: readiness.Unknown, Text: "cannot check " + f.String()})
 		} else if f.Verdict == readiness.Noted {
-			all = append(all, readiness.Obstacle{Weight: readiness.Unknown, Text: f.Detail})
+			all = append(all, readiness.Blocker{Weight: readiness.Unknown, Text: f.Detail})
 		}
 	}
 	return all

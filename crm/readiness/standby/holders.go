@@ -59,11 +59,11 @@ func (in *inspector) checkHolders(ctx context.Context, d readiness.Task) readine
 	return f.With(readiness.Passed, "")
 }
 
-func (in *inspector) unmountBlockers(ctx context.Context, d readiness.Task) (all []readiness.Obstacle) {
+func (in *inspector) unmountBlockers(ctx context.Context, d readiness.Task) (all []readiness.Blocker) {
 	add := func(w readiness.Weight, format string, clauses ...string) {
 		if clauses != nil {
 			text := fmt.Sprintf(format, in.Node, d.Op.Params["directory"], joinFirst(clauses, "; "))
-			all = append(all, readiness.Obstacle{Weight: w, Text: text})
+			all = append(all, readiness.Blocker{Weight: w, Text: text})
 		}
 	}
 	h, err := in.holders(ctx, d)

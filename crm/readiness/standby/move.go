@@ -19,7 +19,7 @@ const MoveAdminPath = AdminPath + "/move"
 const moveCheckTimeout = 5 * time.Second
 
 // Blockers asks the daemon for the reasons not to carry out a move now.
-func Obstacles(ctx context.Context, c *api.Client, m readiness.Move) (all []readiness.Obstacle, err error) {
+func Blockers(ctx context.Context, c *api.Client, m readiness.Move) (all []readiness.Blocker, err error) {
 	ctx, cancel := context.WithTimeout(ctx, moveCheckTimeout+2*time.Second)
 	defer cancel()
 	err = c.Do(ctx, http.MethodPost, MoveAdminPath, m, &all)
@@ -28,7 +28,7 @@ func Obstacles(ctx context.Context, c *api.Client, m readiness.Move) (all []read
 
 // MoveHandler serves the requests of [Blockers].
 func (c *Checker) MoveHandler() http.Handler {
-	redacted := func(ctx context.Context, m readiness.Move) ([]readiness.Obstacle, error) {
+	redacted := func(ctx context.Context, m readiness.Move) ([]readiness.Blocker, error) {
 		all := c.blockers(ctx, m)
 		for i := range all {
 			all[i].Text = api.Redact(ctx, all[i].Text)
@@ -39,12 +39,12 @@ func (c *Checker) MoveHandler() http.Handler {
 }
 
 // blockers collects the blockers from all nodes of a move.
-func (c *Checker) blockers(ctx context.Context, m readiness.Move) []readiness.Obstacle {
+func (c *Checker) blockers(ctx context.Context, m readiness.Move) []readiness.Blocker {
 	ctx, cancel := context.WithTimeout(ctx, moveCheckTimeout+time.Second)
 	defer cancel()
 	workers := c.cfg.Workers()
 	nodes := slices.DeleteFunc(m.Nodes(), func(node string) bool { return !slices.Contains(workers, node) })
-	var all []readiness.Obstacle
+	var all []readiness.Blocker
 	for _, reply := range moveRoute.Local(c.cfg.Node, c.localBlockers).AskAll(ctx, c.cfg.Peers, nodes, m) {
 		if reply.Err != nil {
 			reply.Answer = c.lastKnownBlockers(m, reply.Node, reply.Err.Error())
@@ -54,13 +54,13 @@ func (c *Checker) blockers(ctx context.Context, m readiness.Move) []readiness.Ob
 	return all
 }
 
-func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []readiness.Obstacle, _ error) {
+func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []readiness.Blocker, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, moveCheckTimeout)
 	defer cancel()
 	c.cfg.CatchUp(ctx)
 	in := c.newInspector()
 	concerns, unfinished := in.cluster.Concerns(m, in.Node), ""
-	promotion, ports := make(chan []readiness.Obstacle, 1), make(chan []readiness.Obstacle, 1)
+	promotion, ports := make(chan []readiness.Blocker, 1), make(chan []readiness.Blocker, 1)
 	go func() { ports <- c.portBlockers(ctx, m) }()
 	go func() { promotion <- c.cfg.Promotion(ctx, m) }()
 	for _, d := range in.tasks {
@@ -75,7 +75,7 @@ func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []re
 			} else if f.Verdict == readiness.Unanswered {
 				unfinished = f.Detail
 			} else if faulty {
-				all = append(all, readiness.Obstacle{Weight: in.weight(d, f), Text: p.Brief()})
+				all = append(all, readiness.Blocker{Weight: in.weight(d, f), Text: p.Brief()})
 			}
 		}
 	}
@@ -86,14 +86,14 @@ func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []re
 }
 
 // portBlockers reports the targets whose client ports seem closed. That is never certain, and so never fatal.
-func (c *Checker) portBlockers(ctx context.Context, m readiness.Move) (all []readiness.Obstacle) {
+func (c *Checker) portBlockers(ctx context.Context, m readiness.Move) (all []readiness.Blocker) {
 	if len(m.Stops[c.cfg.Node]) == 0 {
 		return nil
 	}
 	findings, _ := c.addressFindings(ctx, m.Stops[c.cfg.Node]) // after an error these are the previous findings
 	for _, f := range findings {
 		if p, faulty := f.Problem(); faulty && f.Check == readiness.Ports && slices.Contains(m.Starts[f.Peer], f.Resource) {
-			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: p.Brief()})
+			all = append(all, readiness.Blocker{Weight: readiness.Harmful, Text: p.Brief()})
 		}
 	}
 	return all
@@ -111,13 +111,13 @@ func (in *inspector) weight(d readiness.Task, f readiness.Finding) readiness.Wei
 }
 
 // lastKnownBlockers returns the open problems of a node that has not finished its checks. They may be fixed, so none is fatal.
-func (c *Checker) lastKnownBlockers(m readiness.Move, node, why string) []readiness.Obstacle {
-	all := []readiness.Obstacle{{Weight: readiness.Unknown, Text: node + " was not checked: " + why}}
+func (c *Checker) lastKnownBlockers(m readiness.Move, node, why string) []readiness.Blocker {
+	all := []readiness.Blocker{{Weight: readiness.Unknown, Text: node + " was not checked: " + why}}
 	concerns := readiness.Read(c.cfg.CIB().Root(), time.Now()).Concerns(m, node)
 	for _, p := range c.cfg.Announced() {
 		key, ours := readiness.KeyOf(p)
 		if ours && p.SeenBy == node && slices.ContainsFunc(p.Nodes, func(peer string) bool { return concerns(key, peer) }) {
-			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: p.Brief()})
+			all = append(all, readiness.Blocker{Weight: readiness.Harmful, Text: p.Brief()})
 		}
 	}
 	return all

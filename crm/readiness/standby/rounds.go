@@ -81,7 +81,7 @@ func (c *Checker) loop(ctx context.Context, requests <-chan request, maxBackoff 
 		hasSettled := current == previous && current != checked
 		previous = current
 		switch {
-		case began.Before(notBefore), !c.cfg.InTouch():
+		case began.Before(notBefore), !c.cfg.HasLease():
 			continue
 		case began.Sub(lastRoutine) >= checkInterval:
 			why, lastRoutine, lastRecheck = routine, began, began

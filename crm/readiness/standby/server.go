@@ -31,7 +31,7 @@ const checkPath = rpc.Prefix + "readiness"
 var (
 	controlRoute    = rpc.Route[string, resources.Code]{Path: checkPath + "/control"}
 	needsRoute      = rpc.Route[struct{}, map[string]needs]{Path: checkPath + "/needs"}
-	moveRoute       = rpc.Route[readiness.Move, []readiness.Obstacle]{Path: checkPath + "/move"}
+	moveRoute       = rpc.Route[readiness.Move, []readiness.Blocker]{Path: checkPath + "/move"}
 	usageRoute      = rpc.Route[string, usage.Usage]{Path: checkPath + "/ask/usage"}
 	skewRoute       = rpc.Route[string, string]{Path: checkPath + "/ask/skew"}
 	portsRoute      = rpc.Route[string, []readiness.Port]{Path: checkPath + "/ask/ports"}
@@ -128,7 +128,7 @@ func (c *Checker) AdminHandler() http.Handler {
 // checkNow runs all checks of this node. One that has not ended when ctx does keeps its last result. It counts as unanswered
 // instead if it stalls, or if it is about an address, which is slow only if packets are lost or a server hangs.
 func (c *Checker) checkNow(ctx context.Context, _ struct{}) (Report, error) {
-	if !c.cfg.InTouch() {
+	if !c.cfg.HasLease() {
 		return Report{}, errors.New("it has no contact with a DC")
 	}
 	began := time.Now()

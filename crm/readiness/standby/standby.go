@@ -36,7 +36,7 @@ type Config struct {
 	// CatchUp waits until CIB has the change that the user may just have made.
 	CatchUp func(context.Context)
 	// HasLease reports whether this node has a lease, so that its CIB is current.
-	InTouch func() bool
+	HasLease func() bool
 	// Announced returns the open problems of the history, including those of an earlier run of the daemon.
 	Announced func() []problem.Problem
 	// FullRunDir measures /run, and returns its problem if it is full.
@@ -52,10 +52,10 @@ type Config struct {
 	// Reload is "crm resource reload" on this node.
 	Reload func(ctx context.Context, resource string) error
 	// Promotion returns the reasons not to switch the primaries of databases in a move.
-	Promotion func(context.Context, readiness.Move) []readiness.Obstacle
+	Promotion func(context.Context, readiness.Move) []readiness.Blocker
 	// Responders returns the MAC addresses of other machines that answer for a virtual IP, given its parameters. The proxies are
 	// those that a pair ignores in a takeover, as it does every third machine.
-	Rivals func(ctx context.Context, params map[string]string) (macs, proxies []string)
+	Responders func(ctx context.Context, params map[string]string) (macs, proxies []string)
 	// Fence runs a fence device, without passing the Gate.
 	Fence Fencer
 	// Answers reports whether another node is running at this moment.
@@ -157,7 +157,7 @@ func (c *Checker) Run(ctx context.Context) {
 // ageResults adds one interval to the time for which each check has had no result. Counting intervals means that a pause of the
 // machine expires nothing. While a node is absent, which explains a missing result, only checks that hang age.
 func (c *Checker) ageResults() {
-	isComplete := c.cfg.InTouch()
+	isComplete := c.cfg.HasLease()
 	for r := range command.Records(c.cfg.CIB()) {
 		isComplete = isComplete && r.Online
 	}

@@ -90,7 +90,7 @@ func onStandby(t *testing.T, announced []problem.Problem, story func(*machine)) 
 	}
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{t: t}
-		m.Checker = New(Config{Node: "b", CIB: func() *cib.CIB { return doc }, InTouch: func() bool { return true }, Gate: &Gate{},
+		m.Checker = New(Config{Node: "b", CIB: func() *cib.CIB { return doc }, HasLease: func() bool { return true }, Gate: &Gate{},
 			Peers: &http.Client{Transport: m}, FullRunDir: func() []problem.Problem { return nil },
 			Announced: func() []problem.Problem { return announced }, Native: func(resources.AgentID) bool { return false },
 			Lookup: func(resources.AgentID) (resources.Agent, error) { return m, nil }, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})

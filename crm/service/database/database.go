@@ -164,7 +164,7 @@ func (s Server) answer(ctx context.Context, q mysql.Request, w io.Writer) error 
 const checkTimeout = 4 * time.Second
 
 // Blockers returns the reasons, as far as this node knows them, why a move cannot switch a database's primary.
-func (s Server) Blockers(ctx context.Context, m readiness.Move) []readiness.Obstacle {
+func (s Server) Blockers(ctx context.Context, m readiness.Move) []readiness.Blocker {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	now := s.cluster()
@@ -181,10 +181,10 @@ func (s Server) Blockers(ctx context.Context, m readiness.Move) []readiness.Obst
 		}
 	}
 	reasons = append(reasons, api.FromAll(slices.Sorted(maps.Keys(promoted)), func(id string) string { return s.whyNotReady(ctx, promoted[id]) })...)
-	var all []readiness.Obstacle
+	var all []readiness.Blocker
 	for _, reason := range reasons {
 		if reason != "" {
-			all = append(all, readiness.Obstacle{Weight: readiness.Fatal, Text: reason})
+			all = append(all, readiness.Blocker{Weight: readiness.Fatal, Text: reason})
 		}
 	}
 	return all

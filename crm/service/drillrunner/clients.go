@@ -121,8 +121,8 @@ func (r *run) checkAddress(ctx context.Context, a address, node string) (evidenc
 		return untested + node + " runs an earlier release", nil
 	case err != nil:
 		return "", err
-	case a.Unasked() != "":
-		return untested + a.Unasked(), nil
+	case a.SkipReason() != "":
+		return untested + a.SkipReason(), nil
 	case f.Verdict == readiness.NotChecked:
 		return untested + f.Detail, nil
 	case f.Verdict != readiness.Passed && f.Verdict != readiness.Noted:

@@ -32,7 +32,7 @@ type Conductor struct {
 	CatchUp func(context.Context)
 	Backend api.Backend
 	// RecordEvent writes an event into the history.
-	Remember func(context.Context, command.Told)
+	RecordEvent func(context.Context, command.Told)
 	// Check runs the standby checks of all nodes.
 	Check   func(context.Context) []standby.Report
 	Clients Clients

@@ -153,7 +153,7 @@ func (r *run) finish(ctx context.Context, state drill.State, detail string) Prog
 	if err := r.write(ctx, record); err != nil {
 		return Progress{Error: "its result cannot be recorded: " + err.Error()}
 	}
-	r.Remember(ctx, command.Told{Kind: string(api.EventChange), Time: time.Now(), Warning: state != drill.Passed,
+	r.RecordEvent(ctx, command.Told{Kind: string(api.EventChange), Time: time.Now(), Warning: state != drill.Passed,
 		User: api.PeerFrom(ctx).User, Text: "Drill " + ended.String()})
 	if state == drill.Interrupted {
 		return Progress{Error: "it was interrupted"}

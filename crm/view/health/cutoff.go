@@ -27,7 +27,7 @@ func (c *finder) findWhileCutOff() {
 	switch {
 	case c.waitsForPeer():
 		c.addPairWaits()
-	case c.Unled != nil:
+	case c.PairWithoutDC != nil:
 		c.addPairWithoutDC()
 	default:
 		c.addNoQuorum()

@@ -37,7 +37,7 @@ type Facts struct {
 	// Auxiliaries are the nodes that voting-nodes=data has left without a vote; nil for a file.
 	Auxiliaries []string
 	// PairWithoutDC are the two machines of the pair, if the node is an auxiliary that has its lease but no DC.
-	Unled []string
+	PairWithoutDC []string
 	// Fencings has the failed attempts to fence nodes. Only the DC knows them.
 	Fencings map[string]problem.Attempts
 	// Silent are the voters that do not answer a node without quorum or without a DC. For a machine of a pair that is apart,
@@ -121,7 +121,7 @@ func newFinder(f Facts) *finder {
 	return &finder{
 		Facts: f, s: f.Status, primitives: primitivesOf(f.Status), awaitFencing: map[int][]string{}, ev: f.Status.Evaluator(),
 		index:  catalog.NewIndex(f.Status),
-		cutOff: f.waitsForPeer() || f.Unled != nil || !f.Status.Quorum,
+		cutOff: f.waitsForPeer() || f.PairWithoutDC != nil || !f.Status.Quorum,
 	}
 }
 

@@ -58,7 +58,7 @@ func TestFind(t *testing.T) {
 				}
 			case "calm":
 				s := status.Unpack(root, now)
-				return Calm(s) + "\n" + Services(s, "b", nil) + "\n"
+				return HealthyHeadline(s) + "\n" + Services(s, "b", nil) + "\n"
 			case "find":
 				return listed(Find(facts(t, d, root)))
 			default:
@@ -76,7 +76,7 @@ func facts(t *testing.T, d *datadriven.TestData, root *cib.Element) Facts {
 	d.MaybeScanArgs(t, "answering", &f.Answering)
 	d.MaybeScanArgs(t, "departed", &f.Departed)
 	d.MaybeScanArgs(t, "auxiliaries", &f.Auxiliaries)
-	d.MaybeScanArgs(t, "unled", &f.Unled)
+	d.MaybeScanArgs(t, "unled", &f.PairWithoutDC)
 	var served []string
 	d.MaybeScanArgs(t, "c-serves", &served)
 	f.Serving = map[string][]string{"c": served}

@@ -12,7 +12,7 @@ import (
 // This file describes which services run where, for headlines and mails.
 
 // HealthyHeadline returns the headline of a cluster that has no problems: "No problems; all services run on a".
-func Calm(s *status.Status) string {
+func HealthyHeadline(s *status.Status) string {
 	return "No problems" + newFinder(Facts{Status: s}).allRun()
 }
 

@@ -95,7 +95,7 @@ func (c *finder) lastRanOn(v *primitive, isOne func(node string) bool) bool {
 // addPairWithoutDC reports, on an auxiliary, that the pair has no DC. It leaves SeenBy empty: the pair announces its
 // own problems.
 func (c *finder) addPairWithoutDC() {
-	machines := c.Unled
+	machines := c.PairWithoutDC
 	p := problem.Problem{
 		Kind: problem.PairWaits, Subject: machines[0], Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Nodes: machines, Summary: listNames(machines) + " have not agreed on a DC", Command: "crm health",

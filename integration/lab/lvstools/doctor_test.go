@@ -103,7 +103,7 @@ func (c *clinic) findings() []string {
 	c.Helper()
 	spaces := map[string]*lab.Space{"client": c.client, "dir": c.dir, "web1": c.web1, "web2": c.web2}
 	ask := func(ctx context.Context, q doctor.Questions) (all []doctor.Facts, err error) {
-		if len(q.Toward) == 0 && q.Follow == nil {
+		if len(q.Toward) == 0 && q.Trace == nil {
 			if c.tables != nil {
 				return c.tables, nil
 			}

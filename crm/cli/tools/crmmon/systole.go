@@ -36,7 +36,7 @@ func (d *Daemon) addHeading(v *display.View, st api.Status) {
 	if err != nil {
 		return
 	}
-	d.Verdict = "OK: " + health.Calm(v.Status)
+	d.Verdict = "OK: " + health.HealthyHeadline(v.Status)
 	if len(all) > 0 {
 		d.Verdict = incident.Lead(incident.Group(all))
 	}

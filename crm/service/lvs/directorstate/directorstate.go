@@ -29,7 +29,7 @@ const (
 )
 
 // QueryLocal returns the status of the directors on this node, whose control sockets are in dir.
-func Look(ctx context.Context, dir string) (answer api.NodeDirectors) {
+func QueryLocal(ctx context.Context, dir string) (answer api.NodeDirectors) {
 	names := control.Resources(dir)
 	found := make([]control.Status, len(names))
 	errs := make([]error, len(names))
@@ -95,7 +95,7 @@ func (s *Server) queryLocal(ctx context.Context, _ struct{}) (api.NodeDirectors,
 		return api.NodeDirectors{}, err
 	}
 	defer release()
-	return Look(ctx, s.o.Dir), nil
+	return QueryLocal(ctx, s.o.Dir), nil
 }
 
 // acquire takes a slot of a semaphore, or fails after nodeTimeout.

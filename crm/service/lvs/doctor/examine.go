@@ -25,7 +25,7 @@ func Examine(ctx context.Context, ask Ask, directors []string) ([]Finding, error
 	if err != nil {
 		return nil, err
 	}
-	traces, err := ask(ctx, Questions{Follow: traceRequest(nodes)})
+	traces, err := ask(ctx, Questions{Trace: traceRequest(nodes)})
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ type Questions struct {
 	// Connect are the virtual services to which the node makes test connections.
 	Connect []Trial `json:"connect,omitempty"`
 	// Trace is the third round of [Examine]. Releases up to 1.3.0 refuse it.
-	Follow *TraceRequest `json:"follow,omitempty"`
+	Trace *TraceRequest `json:"follow,omitempty"`
 }
 
 // Trial requests a number of test connections to a TCP service.
@@ -92,12 +92,12 @@ func Collect(ctx context.Context, node string, q Questions) Facts {
 		} else if len(daemons) > 0 {
 			f.Sync = &daemons[0]
 		}
-		if q.Follow != nil {
-			if err := f.trace(ctx, *q.Follow); err != nil {
+		if q.Trace != nil {
+			if err := f.trace(ctx, *q.Trace); err != nil {
 				f.Error = err.Error()
 			}
 		}
-		running := directorstate.Look(ctx, control.DefaultDir).Directors
+		running := directorstate.QueryLocal(ctx, control.DefaultDir).Directors
 		f.addDown(running)
 		if err := f.collectFullNAT(running); err != nil {
 			f.Error = err.Error()

@@ -61,7 +61,7 @@ func TestOnlyDaemonsWithOneIDArePeers(t *testing.T) {
 func TestDirectorOfAnEarlierReleaseIsNotChecked(t *testing.T) {
 	found, err := Examine(t.Context(), func(_ context.Context, q Questions) ([]Facts, error) {
 		nodes := healthy(table.DirectRouting).Nodes
-		for i := 0; q.Follow != nil && i < len(nodes); i++ {
+		for i := 0; q.Trace != nil && i < len(nodes); i++ {
 			nodes[i] = Facts{Node: nodes[i].Node, Error: `cannot read the request body: json: unknown field "follow"`}
 		}
 		return nodes, nil

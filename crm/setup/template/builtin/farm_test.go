@@ -108,7 +108,7 @@ func TestFarmIsRefused(t *testing.T) {
 		{"webs=a,b", "b runs a release", func(c *Cluster) { c.Outdated = []string{"b"} }},
 		{"webs=a,b", "files-nfs", func(c *Cluster) { c.NFSServer = "files-nfs" }},
 		{"webs=a,b", "resource name lvs", func(c *Cluster) { c.Resources = append(c.Resources, "lvs") }},
-		{"webs=a,b", "on the active machine first", func(c *Cluster) { c.Machines[0].Files[lamp.SubstituteSign] = inspect.File{} }},
+		{"webs=a,b", "on the active machine first", func(c *Cluster) { c.Machines[0].Files[lamp.SubstituteMarker] = inspect.File{} }},
 	} {
 		c := grownPair(t)
 		if tc.spoil != nil {

@@ -52,14 +52,14 @@ const (
 )
 
 // SubstituteMarker is a file that exists on the farm machines which mount the site over NFS, but not on the active one.
-var SubstituteSign = substitute.ClaimFile(substitute.DefaultDir, catalog.Lamp.ID(catalog.Data))
+var SubstituteMarker = substitute.ClaimFile(substitute.DefaultDir, catalog.Lamp.ID(catalog.Data))
 
 // Stake implements [template.Values].
 func (v *Values) Stake() template.Workload { return template.StatefulWorkload }
 
 // IsActive implements [template.Updater].
 func (v *Values) IsActive(m inspect.Machine) bool {
-	return template.HasFile(m, catalog.LampDatabaseDir) && !template.HasFile(m, SubstituteSign)
+	return template.HasFile(m, catalog.LampDatabaseDir) && !template.HasFile(m, SubstituteMarker)
 }
 
 // HasOwnFiles reports whether the whole application is on the storage.
@@ -129,7 +129,7 @@ func Displaced(c template.Cluster) map[string]catalog.Template {
 // Questions implements [template.Values].
 func (v *Values) Questions(template.Cluster) inspect.Questions {
 	q := inspect.Questions{Users: slices.Clone(webUsers)}
-	q.Files = []string{catalog.LampDatabaseDir, SubstituteSign, debianWordPress + versionFile, v.archiveFile()}
+	q.Files = []string{catalog.LampDatabaseDir, SubstituteMarker, debianWordPress + versionFile, v.archiveFile()}
 	q.Files = append(q.Files, inspect.PHPProgram)
 	q.Files = slices.Concat(q.Files, servers.MySQL.Programs, stacks[Apache].server.Files, stacks[Nginx].server.Files)
 	for _, node := range v.farmNodes() {
