@@ -29,24 +29,59 @@ func TestLibraryKeepsReleasedNames(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	released, err := os.ReadFile(releasedNames)
-	if err != nil || len(released) == 0 {
-		t.Fatalf("no names in %s: %v", releasedNames, err)
+	released, present := readExports(t, releasedNames).names(), libraryExports(parse(t)).names()
+	if len(released) == 0 {
+		t.Fatalf("no names in %s", releasedNames)
 	}
-	present := libraryExports(parse(t))
-	for line := range strings.Lines(string(released)) {
+	for name := range released {
+		if !present[name] {
+			t.Errorf("%s was released: restore it", name)
+		}
+	}
+}
+
+// addedNames lists the names that the library has gained since the latest release, one on a line.
+const addedNames = "testdata/library-added.txt"
+
+// A released name stays for ever, so none may enter the library by accident.
+func TestLibraryGrowsOnlyByItsList(t *testing.T) {
+	released, added := readExports(t, releasedNames).names(), readExports(t, addedNames).names()
+	present := libraryExports(parse(t)).names()
+	for name := range present {
+		if !released[name] && !added[name] {
+			t.Errorf("%s is new in the library: unexport it, move it into an internal package, or list it in %s", name, addedNames)
+		}
+	}
+	for name := range added {
+		if !present[name] || released[name] {
+			t.Errorf("%s is not new in the library: remove it from %s", name, addedNames)
+		}
+	}
+}
+
+func readExports(t *testing.T, file string) exports {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	listed := exports{}
+	for line := range strings.Lines(string(text)) {
 		words := strings.Fields(line)
-		members, exists := present[words[0]]
-		if !exists {
-			t.Errorf("%s was released: restore it", words[0])
-			continue
-		}
-		for _, member := range words[1:] {
-			if !slices.Contains(members, member) {
-				t.Errorf("%s.%s was released: restore it", words[0], member)
-			}
+		listed[words[0]] = words[1:]
+	}
+	return listed
+}
+
+// names returns "package.Name" for each declaration, and "package.Name.Member" for each field and method.
+func (e exports) names() map[string]bool {
+	all := map[string]bool{}
+	for name, members := range e {
+		all[name] = true
+		for _, member := range members {
+			all[name+"."+member] = true
 		}
 	}
+	return all
 }
 
 func TestPackagesAreInTheLibraryOrInAGroup(t *testing.T) {
