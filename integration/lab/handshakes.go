@@ -14,7 +14,6 @@ type Handshakes struct {
 
 	mu       sync.Mutex
 	accepted map[string]time.Time      // by node, the last time
-	claimed  map[string]time.Time      // by node, its last ARP packet for the address
 	attempts map[attempt]attemptRecord // of the test's own clients
 }
 
@@ -26,7 +25,6 @@ type attempt struct {
 
 // attemptRecord is when and where an attempt went first, and how often it was sent.
 type attemptRecord struct {
-	at    time.Time
 	to    [6]byte
 	sends int
 }
@@ -34,7 +32,7 @@ type attemptRecord struct {
 // Handshakes begins a new record, and ends the one before.
 func (s *Segment) Handshakes(at netip.AddrPort) *Handshakes {
 	h := &Handshakes{
-		at: at, accepted: map[string]time.Time{}, claimed: map[string]time.Time{}, attempts: map[attempt]attemptRecord{},
+		at: at, accepted: map[string]time.Time{}, attempts: map[attempt]attemptRecord{},
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -50,21 +48,15 @@ func (h *Handshakes) LastAccepted(n *Node) time.Time {
 }
 
 // HeldBack counts the connections that the test has tried to open at a node's hardware address, and had to try again.
-// Those that came while the node still answered ARP for the address are deliberate: a node without the address ignores
-// them anyway.
-func (h *Handshakes) HeldBack(n *Node) (all, deliberate int) {
+func (h *Handshakes) HeldBack(n *Node) (held int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, record := range h.attempts {
-		if record.sends == 1 || record.to != [6]byte(n.lab.LAN.MAC(n)) {
-			continue
-		}
-		all++
-		if record.at.Before(h.claimed[n.Name]) {
-			deliberate++
+		if record.sends > 1 && record.to == [6]byte(n.lab.LAN.MAC(n)) {
+			held++
 		}
 	}
-	return all, deliberate
+	return held
 }
 
 // see notes a frame that a port of the switch has sent.
@@ -72,9 +64,6 @@ func (h *Handshakes) see(from string, f []byte) {
 	const flags, syn, ack = 13, 0x02, 0x10
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if arpSender(f) == h.at.Addr() {
-		h.claimed[from] = time.Now()
-	}
 	tcp := tcpHeader(f)
 	if tcp == nil || tcp[flags]&syn == 0 {
 		return
@@ -88,18 +77,9 @@ func (h *Handshakes) see(from string, f []byte) {
 		key := attempt{source.Port(), binary.BigEndian.Uint32(tcp[4:])}
 		record, repeated := h.attempts[key]
 		if !repeated {
-			record.at, record.to = time.Now(), [6]byte(f)
+			record.to = [6]byte(f)
 		}
 		record.sends++
 		h.attempts[key] = record
 	}
-}
-
-// arpSender returns the sender's address in an ARP frame, and the zero address for any other frame.
-func arpSender(f []byte) netip.Addr {
-	const sender = 28
-	if len(f) < sender+4 || binary.BigEndian.Uint16(f[12:]) != 0x0806 {
-		return netip.Addr{}
-	}
-	return netip.AddrFrom4([4]byte(f[sender:]))
 }

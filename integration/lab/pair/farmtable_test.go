@@ -138,15 +138,14 @@ func (s *shopSite) cutActive() seen {
 	return s.suffer(s.cutPower(active))
 }
 
-// heldBack checks that visitors came to the old machine during a planned move, and that it let them wait. It must
-// begin with that while it has the address.
+// heldBack checks that visitors came to the old machine during a planned move, and that it let them wait.
 func (s *shopSite) heldBack(v seen, old *lab.Node) {
-	held, deliberate := v.handshakes.HeldBack(old)
+	held := v.handshakes.HeldBack(old)
 	refused := len(v.requests.Refused())
-	s.Logf("%s has held back %d connections, %d of them while it had the address", old, held, deliberate)
-	if deliberate == 0 || refused > 0 {
+	s.Logf("%s has held back %d connections", old, held)
+	if held == 0 || refused > 0 {
 		s.Lab.Missed(v.began, "%s: visitors must wait for a move, but %d were held back and %d refused",
-			s.Name(), deliberate, refused)
+			s.Name(), held, refused)
 	}
 }
 
