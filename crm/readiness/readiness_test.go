@@ -37,7 +37,7 @@ func running(t *testing.T, text, change string) *Cluster {
 	return Read(load(rounds[len(rounds)-1].Execution.CIB, change), now)
 }
 
-func TestDuties(t *testing.T) {
+func TestPlannedChecks(t *testing.T) {
 	const site = `primitive disk ocf:systole:drbd
 clone disks disk meta promotable=true same-files=only
 location primary disks role=Promoted 100: a

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestFronts(t *testing.T) {
+func TestVirtualIPs(t *testing.T) {
 	const site = "primitive vip ocf:systole:IPaddr2 params ip=192.0.2.10\nprimitive web systemd:nginx\nprimitive mail systemd:postfix\nlocation l vip inf: a\n"
 	for text, want := range map[string]string{
 		"group g vip web meta client-ports=\"80 443\"":                        "[{vip a 192.0.2.10 [80 443] [web] false}]",

@@ -17,7 +17,7 @@ import (
 
 // testedElsewhere has the options whose effect no plan shows, with a test that sets the option and expects what the default would not do.
 var testedElsewhere = map[string]string{
-	"accept-unfenced-data":     "crm/control/risk.TestLook",
+	"accept-unfenced-data":     "crm/control/risk.TestFindUnfenced",
 	"batch-limit":              "crm/node.TestOptionsTakeEffect",
 	"cluster-delay":            "crm/node.TestOptionsTakeEffect",
 	"cluster-recheck-interval": "crm/control/controller.TestRecheck",
@@ -30,8 +30,8 @@ var testedElsewhere = map[string]string{
 	"node-action-limit":        "crm/control/controller.TestBurstIsBounded",
 	"OCF_CHECK_LEVEL":          "crm/node.TestOptionsTakeEffect",
 	"supplementary":            "crm/control/forecast.TestSupplementNeedNotFailOver",
-	"client-ports":             "crm/readiness.TestFronts",
-	"same-files":               "crm/readiness.TestDuties",
+	"client-ports":             "crm/readiness.TestVirtualIPs",
+	"same-files":               "crm/readiness.TestPlannedChecks",
 	"shutdown-escalation":      "crm/node.TestShutdownEscalation",
 	"start-delay":              "crm/node.TestOptionsTakeEffect",
 	"start-failure-is-fatal":   "crm/node.TestFailure",

@@ -96,7 +96,7 @@ type stopObligation struct {
 	since time.Time
 }
 
-// after returns the duty after a change of the CIB. If the node did not have to stop before, its time starts now.
+// after returns the obligation to stop after a change of the CIB. If the node did not have to stop before, its time starts now.
 func (d stopObligation) after(index uint64, stops bool) stopObligation {
 	if !d.stops {
 		d.since = time.Now()

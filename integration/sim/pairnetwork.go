@@ -128,7 +128,7 @@ func bothSeemDead(dc role) story {
 	}
 }
 
-// halfContact is the story of a switch that passes a pulse and its answer in the middle of an outage, so that only one machine is in touch
+// halfContact is the story of a switch that passes a heartbeat and its answer in the middle of an outage, so that only one machine is in touch
 // for a moment. Later both reach the gateway again, but not each other.
 func halfContact(dc, inTouch role) story {
 	return func(c *cluster, ctx context.Context) {

@@ -13,7 +13,7 @@ import (
 	"systole/resources"
 )
 
-// This file is the story of several services with slow operations, during which news keeps coming. parts.go checks their constraints.
+// This file is the story of several services with slow operations, during which events keep coming. parts.go checks their constraints.
 
 // strand is one service of several parts.
 type strand struct {

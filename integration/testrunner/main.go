@@ -141,11 +141,11 @@ func stepsOf(chosen []string) (steps []step, err error) {
 }
 
 // due returns what is to run: the whole step, some of its tests, or nothing. A failed test is repeated only if again names it.
-func due(standings map[testID]countedRuns, again string) (tests []testID) {
-	if s := standings[wholeStep]; again == "" && (s.due() || s.repeatable()) {
+func due(tally map[testID]countedRuns, again string) (tests []testID) {
+	if s := tally[wholeStep]; again == "" && (s.due() || s.repeatable()) {
 		return []testID{wholeStep}
 	}
-	for id, s := range standings {
+	for id, s := range tally {
 		_, name := id.split()
 		asked := name == again && (s.due() || s.repeatable())
 		if asked || again == "" && s.due() {
@@ -174,7 +174,7 @@ func runIfDue(ctx context.Context, out io.Writer, st step, again string) (ran bo
 	if err != nil {
 		return false, err
 	}
-	tests := due(rec.standings(st, src), again)
+	tests := due(rec.tally(st, src), again)
 	if tests == nil {
 		return false, nil
 	}

@@ -28,7 +28,7 @@ func (r record) code(st step, id testID, src *sources) string {
 // add stores the verdicts of one run. After a whole step, it forgets the tests that the step no longer has.
 func (r record) add(st step, run results, src *sources) {
 	if run[wholeStep].Verdict == passed {
-		for id, s := range r.standings(st, src) {
+		for id, s := range r.tally(st, src) {
 			if _, ran := run[id]; !ran && (s.old || !s.verdict().red()) {
 				delete(r, id)
 			}
@@ -49,7 +49,7 @@ type countedRuns struct {
 	old  bool
 }
 
-func (r record) standings(st step, src *sources) map[testID]countedRuns {
+func (r record) tally(st step, src *sources) map[testID]countedRuns {
 	all := map[testID]countedRuns{}
 	for id, runs := range r {
 		on := func(code string) []attempt {

@@ -34,23 +34,23 @@ func report(out io.Writer, steps []step, records map[step]record, src *sources, 
 	defer table.Flush()
 	fmt.Fprintln(table, "\nstep or test\tverdict\ttime\tcommit\tnote")
 	for _, st := range steps {
-		if !reportStep(table, st, records[st].standings(st, src), all) {
+		if !reportStep(table, st, records[st].tally(st, src), all) {
 			open++
 		}
 	}
 	return open
 }
 
-func reportStep(table io.Writer, st step, standings map[testID]countedRuns, all bool) (green bool) {
-	whole := standings[wholeStep]
+func reportStep(table io.Writer, st step, tally map[testID]countedRuns, all bool) (green bool) {
+	whole := tally[wholeStep]
 	if len(whole.runs) == 0 {
 		fmt.Fprintf(table, "%s: %s\tnot run\t\t\t\n", st.area, st.name)
 		return false
 	}
 	var details strings.Builder
 	sum, old, counts := passed, false, map[string]int{}
-	for _, id := range slices.Sorted(maps.Keys(standings)) {
-		s := standings[id]
+	for _, id := range slices.Sorted(maps.Keys(tally)) {
+		s := tally[id]
 		old = old || s.old
 		if s.verdict() != skipped {
 			sum = worse(sum, s.verdict())

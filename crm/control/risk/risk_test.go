@@ -11,7 +11,7 @@ import (
 	"systole/resources"
 )
 
-func TestLook(t *testing.T) {
+func TestFindUnfenced(t *testing.T) {
 	const fs = "primitive fs ocf:heartbeat:Filesystem params device=/dev/sdb directory=/srv fstype="
 	const two = "node a\nnode b\nproperty stonith-enabled=false\n"
 	for _, c := range []struct {

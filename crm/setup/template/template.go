@@ -28,8 +28,8 @@ type Values interface {
 	Variables(c Cluster) []form.Variable
 	// Questions returns what the template needs from an inspection. c is the result of the previous inspection.
 	Questions(c Cluster) inspect.Questions
-	// Stake returns the kind of workload that fails over with the address.
-	Stake() Workload
+	// Workload returns the kind of workload that fails over with the address.
+	Workload() Workload
 	// Design describes the site, or refuses values that do not fit together.
 	Design() (Design, error)
 	// Plan adds the steps of --apply to p, and reports errors with p.Refuse.
@@ -124,7 +124,7 @@ func (t *Template) choose(
 }
 
 func (t *Template) imply(answers form.Answers) {
-	if t.newValues().Stake().Stores() {
+	if t.newValues().Workload().Stores() {
 		implyAfterCrash(answers)
 	}
 	if t.Imply != nil {

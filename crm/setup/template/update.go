@@ -84,7 +84,7 @@ func (t *Template) Update(c Cluster, changes form.Answers, today string) (u Upda
 		return Update{}, err
 	}
 	u.From.today, u.To.today = today, today
-	if !u.To.Values.Stake().Stores() {
+	if !u.To.Values.Workload().Stores() {
 		return u.withoutStorage(c)
 	}
 	u.Active = u.To.Values.IsActive(here)

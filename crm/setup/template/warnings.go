@@ -50,10 +50,10 @@ func (s Site) FailoverSummary(c Cluster) string {
 		policy = options.TakeoverOnConfirmation // as CrashSettings will choose
 	}
 	hasMajority := s.Voters(c) > 2
-	workload := s.Values.Stake()
+	workload := s.Values.Workload()
 	price := commonTexts.Render("price.txt", struct {
 		*Pair
-		Stake                           Workload
+		Workload                        Workload
 		RunsOnce, HasMajority, Confirms bool
 		Tiebreaker                      string
 	}{s.Pair, workload, workload == SingleInstanceWorkload, hasMajority, hasMajority && policy == options.TakeoverOnConfirmation,

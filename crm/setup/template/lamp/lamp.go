@@ -54,8 +54,8 @@ const (
 // SubstituteMarker is a file that exists on the farm machines which mount the site over NFS, but not on the active one.
 var SubstituteMarker = substitute.ClaimFile(substitute.DefaultDir, catalog.Lamp.ID(catalog.Data))
 
-// Stake implements [template.Values].
-func (v *Values) Stake() template.Workload { return template.StatefulWorkload }
+// Workload implements [template.Values].
+func (v *Values) Workload() template.Workload { return template.StatefulWorkload }
 
 // IsActive implements [template.Updater].
 func (v *Values) IsActive(m inspect.Machine) bool {

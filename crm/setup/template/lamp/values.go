@@ -96,7 +96,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 		"either an NFS export, or a blank disk in each machine (mirrored by DRBD)")
 	return slices.Concat(v.AddressVariables(c, form.Fixed),
 		[]form.Variable{storage}, v.MirrorVariables(c), []form.Variable{v.NFSVariable()},
-		v.appVariables(c), v.serverVariables(c), v.Fencing.CrashVariables(c), v.FencingVariables(c, v.Stake),
+		v.appVariables(c), v.serverVariables(c), v.Fencing.CrashVariables(c), v.FencingVariables(c, v.Workload),
 		v.farmVariables(c))
 }
 

@@ -85,7 +85,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 		Name: schedulerVariable, Value: form.Bind(&v.Scheduler, form.Scheduler),
 		Meaning: "the scheduling algorithm that selects a real server",
 		Default: "wlc", Asked: form.Never, Update: form.Changeable,
-	}}, v.FencingVariables(c, v.Stake))
+	}}, v.FencingVariables(c, v.Workload))
 }
 
 // detectForward chooses direct routing if all real servers are in the virtual IP's subnet, and NAT if they are in one
@@ -116,8 +116,8 @@ func (v *Values) Questions(template.Cluster) inspect.Questions {
 
 func (v *Values) schedulerModule() string { return "ip_vs_" + string(v.Scheduler) }
 
-// Stake implements [template.Values].
-func (v *Values) Stake() template.Workload { return template.StatelessWorkload }
+// Workload implements [template.Values].
+func (v *Values) Workload() template.Workload { return template.StatelessWorkload }
 
 // Design implements [template.Values].
 func (v *Values) Design() (template.Design, error) {

@@ -48,8 +48,8 @@ const (
 	nfsServer catalog.Resource = "nfs"
 )
 
-// Stake implements [template.Values].
-func (v *Values) Stake() template.Workload { return template.StatefulWorkload }
+// Workload implements [template.Values].
+func (v *Values) Workload() template.Workload { return template.StatefulWorkload }
 
 // Volume is the service's file system.
 func (v *Values) Volume() template.Volume {

@@ -43,7 +43,7 @@ const (
 func (v *Values) Variables(c template.Cluster) []form.Variable {
 	f := finder{v, c}
 	return slices.Concat(v.subjectVariables(f), v.AddressVariables(c, form.Changeable), v.serverVariables(f),
-		v.storageVariables(c), v.Fencing.CrashVariables(c), v.FencingVariables(c, v.Stake))
+		v.storageVariables(c), v.Fencing.CrashVariables(c), v.FencingVariables(c, v.Workload))
 }
 
 var (

@@ -102,11 +102,11 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 			When:   form.Condition{Text: "service=none", Holds: func() bool { return v.Unit == "" }},
 		},
 		v.Claim.Variable(),
-	}, v.FencingVariables(c, v.Stake))
+	}, v.FencingVariables(c, v.Workload))
 }
 
-// Stake implements [template.Values].
-func (v *Values) Stake() template.Workload {
+// Workload implements [template.Values].
+func (v *Values) Workload() template.Workload {
 	if v.Runs == Once {
 		return template.SingleInstanceWorkload
 	}
