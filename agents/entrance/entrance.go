@@ -2,7 +2,8 @@
 // example of its database. Its stop holds back new connections and lets running requests finish; its start admits them
 // again.
 //
-// The agent only sends orders, which the daemons carry out. It never fails because another node does not answer.
+// The agent only sends orders to the daemons on the load balancers (directors) and backends (real servers). It never fails
+// because another node does not answer.
 package entrance
 
 import (
@@ -71,19 +72,19 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return ocferr.Result(ctx, err)
 	}
-	now := state(text)
-	c, wrong := read(op.Params)
+	current := state(text)
+	c, paramErr := read(op.Params)
 	switch {
 	case op.Action == resources.ActionStop:
-		if now != stopped && wrong == nil {
+		if current != stopped && paramErr == nil {
 			a.holdAndDrain(ctx, c)
 		}
 		return ocferr.Result(ctx, os.RemoveAll(file))
-	case op.Action == resources.ActionMonitor && now == stopped:
+	case op.Action == resources.ActionMonitor && current == stopped:
 		return resources.Result{Code: resources.NotRunning}
-	case wrong != nil:
-		return ocferr.Configured(wrong)
-	case op.Action == resources.ActionStart, op.Action == resources.ActionMonitor && now == opening:
+	case paramErr != nil:
+		return ocferr.Configured(paramErr)
+	case op.Action == resources.ActionStart, op.Action == resources.ActionMonitor && current == opening:
 		return ocferr.Result(ctx, a.admit(ctx, c, file))
 	case op.Action == resources.ActionMonitor, op.Action == resources.ActionValidateAll:
 		return resources.Result{}

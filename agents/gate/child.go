@@ -18,7 +18,8 @@ import (
 	"systole/agents/internal/mounts"
 )
 
-// This file is the gate's process. The agent starts this program again, and agents.RunChild then calls Child.
+// This file is the gate's process. It "closes" the gate, so that the node's ports ignore new clients, while a required server is
+// unreachable. The agent starts this program again, and agents.RunChild then calls Child.
 
 // ChildName is the value of the environment variable SYSTOLE_CHILD for the gate, and the name of its process.
 const ChildName = "systole-" + string(kind)
@@ -28,7 +29,11 @@ func Child() int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	var c config
-	if !childproc.Begin(kind, func(settings config) error { c = settings; return c.open() }) {
+	setUp := func(settings config) error {
+		c = settings
+		return c.open() // an earlier process may have left the gate closed
+	}
+	if !childproc.Begin(kind, setUp) {
 		return 1
 	}
 	var states serverStates

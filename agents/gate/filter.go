@@ -15,13 +15,14 @@ import (
 	"systole/agents/internal/procfs"
 )
 
-// This file puts a socket filter (socket(7), SO_ATTACH_FILTER) on the listening sockets of other processes.
+// This file makes other processes' listening sockets ignore new clients, by attaching a socket filter (socket(7),
+// SO_ATTACH_FILTER).
 
 // networkHeader is SKF_NET_OFF (linux/filter.h). Without it, an offset is in the TCP header.
 const networkHeader = 1<<32 - 0x100000
 
-// noNewClients drops a first SYN, unless it is for 127.0.0.0/8 or an IPv6 address that begins with 32 zero bits.
-// A jump skips that many instructions.
+// noNewClients is a BPF program that drops the SYN of a new connection, unless it is for loopback: 127.0.0.0/8, or an IPv6
+// address that begins with 32 zero bits. Jt and Jf are how many instructions to skip if the test is true or false.
 var noNewClients = []unix.SockFilter{
 	{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: 13}, // the flags
 	{Code: unix.BPF_ALU | unix.BPF_AND | unix.BPF_K, K: syn | ack},
@@ -70,7 +71,8 @@ func eachListener(ports []uint16, change func(socket int) error) error {
 			if _, wanted := sockets[name]; !wanted {
 				continue
 			}
-			if failed[name] = withCopy(holder.PID, fd, name, change); failed[name] == nil {
+			failed[name] = withCopy(holder.PID, fd, name, change)
+			if failed[name] == nil { // otherwise, try another process that has the same socket
 				delete(sockets, name)
 			}
 		}

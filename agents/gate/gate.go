@@ -22,7 +22,7 @@ const noticeSuffix = ".closed"
 
 // Agent starts, monitors and stops gates. It has no state and is safe for concurrent use.
 type Agent struct {
-	Dir string // for files that end with the boot
+	Dir string // for state files; a reboot must empty it
 }
 
 // MetaData returns the agent's OCF metadata as XML.
@@ -77,18 +77,18 @@ func (a Agent) AnyClosed() bool {
 	return notices != nil
 }
 
-// Watch blocks until ctx is done, or returns true at the exit of the process, and that the gate has closed or opened.
+// Watch returns true when the process exits, or the gate closes or opens. It returns false when ctx is done.
 func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 	p := kind.Of(a.Dir, op)
-	unchanged, changed := context.WithCancel(ctx)
-	defer changed()
+	watching, cancel := context.WithCancel(ctx)
+	defer cancel()
 	before := readNotice(p.File(noticeSuffix))
 	go func() {
-		defer changed()
-		for unchanged.Err() == nil && readNotice(p.File(noticeSuffix)) == before {
+		defer cancel()
+		for watching.Err() == nil && readNotice(p.File(noticeSuffix)) == before {
 			time.Sleep(testEvery)
 		}
 	}()
-	p.Wait(unchanged)
+	p.Wait(watching)
 	return ctx.Err() == nil
 }

@@ -128,11 +128,11 @@ func TestCutOffMachineTakesNoNewClients(t *testing.T) {
 	}
 	m := newMachine(t)
 	tests := time.Tick(testEvery)
-	for range fall + 1 {
+	for range maxFailures + 1 {
 		<-tests
 		m.expect(resources.ActionMonitor, resources.OK)
 	}
-	if n := m.accepted.Load(); n >= fall { // a starved process may complete one
+	if n := m.accepted.Load(); n >= maxFailures { // a starved process may complete one
 		t.Errorf("the database has seen %d of the tests", n)
 	}
 	early := m.visit("192.0.2.1:80")

@@ -13,14 +13,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file finds out which servers cannot be reached.
+// This file tests the servers that the node needs. If one is unreachable, the gate closes: the node ignores new clients.
 
-// The gate closes at most 2.6 s after the packets began to get lost, which leaves a director 2 s to notice.
+// With these values, the gate closes at most 2.6 s after a server became unreachable.
 const (
 	testEvery      = 500 * time.Millisecond
 	connectTimeout = 700 * time.Millisecond
-	// fall is the number of failures in a row that close the gate.
-	fall = 3
+	// maxFailures is the number of failures in a row that close the gate.
+	maxFailures = 3
 )
 
 // serverState counts the failed connections to one server.
@@ -32,9 +32,9 @@ type serverState struct {
 type serverStates []serverState
 
 // accumulate returns the new round, with the earlier failures added for each server that has failed again.
-func (ps serverStates) accumulate(round serverStates) serverStates {
+func (states serverStates) accumulate(round serverStates) serverStates {
 	for i, now := range round {
-		for _, before := range ps {
+		for _, before := range states {
 			if before.server == now.server && now.failures > 0 {
 				round[i].failures = before.failures + 1
 			}
@@ -44,10 +44,10 @@ func (ps serverStates) accumulate(round serverStates) serverStates {
 }
 
 // closeReason returns why the gate must be closed, or "" if all servers count as reachable.
-func (ps serverStates) closeReason() string {
+func (states serverStates) closeReason() string {
 	var lost []string
-	for _, p := range ps {
-		if p.failures >= fall {
+	for _, p := range states {
+		if p.failures >= maxFailures {
 			lost = append(lost, p.server.String())
 		}
 	}
@@ -77,12 +77,12 @@ func testAll(ctx context.Context, servers []netip.AddrPort) serverStates {
 func reachable(ctx context.Context, server netip.AddrPort) bool {
 	dialer := net.Dialer{Timeout: connectTimeout, KeepAlive: -1}
 	dialer.Control = func(_, _ string, s syscall.RawConn) (err error) {
-		refused := s.Control(func(fd uintptr) {
+		controlErr := s.Control(func(fd uintptr) {
 			err = errors.Join(
 				unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0),
 				unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}))
 		})
-		return errors.Join(refused, err)
+		return errors.Join(controlErr, err)
 	}
 	conn, err := dialer.DialContext(ctx, "tcp", server.String())
 	if err == nil {

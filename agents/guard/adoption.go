@@ -21,25 +21,26 @@ import (
 // This file lets a new daemon adopt the nftables tables of the previous one. It distinguishes them from tables that
 // were loaded from a saved firewall, whose addresses may be long out of date.
 
-// stamp identifies the boot and the daemon that wrote a table. It is the first rule's comment; release 1.0.0 wrote none.
-type stamp struct{ boot, daemon string }
+// writerID identifies the boot and the daemon that wrote a table. It is stored as the comment of the table's first rule. Tables
+// from release 1.0.0 have no such comment.
+type writerID struct{ boot, daemon string }
 
-const stampFormat = "do not save this table: boot %s daemon %s"
+const writerFormat = "do not save this table: boot %s daemon %s"
 
-func newStamp(runDir string) stamp {
-	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, all boots get the same stamp
-	return stamp{boot: fmt.Sprintf("%.4x", sha256.Sum256(boot)), daemon: fmt.Sprintf("%.4x", sha256.Sum256([]byte(runDir)))}
+func newWriterID(runDir string) writerID {
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, all boots get the same ID
+	return writerID{boot: fmt.Sprintf("%.4x", sha256.Sum256(boot)), daemon: fmt.Sprintf("%.4x", sha256.Sum256([]byte(runDir)))}
 }
 
-func (s stamp) String() string { return fmt.Sprintf(stampFormat, s.boot, s.daemon) }
+func (s writerID) String() string { return fmt.Sprintf(writerFormat, s.boot, s.daemon) }
 
-func (n *nft) stampOf(t *nftables.Table) (s stamp) {
+func (n *nft) writerOf(t *nftables.Table) (s writerID) {
 	for _, comment := range n.comments(t, chainOut) {
-		if _, err := fmt.Sscanf(comment, stampFormat, &s.boot, &s.daemon); err == nil {
+		if _, err := fmt.Sscanf(comment, writerFormat, &s.boot, &s.daemon); err == nil {
 			return s
 		}
 	}
-	return stamp{}
+	return writerID{}
 }
 
 // tables returns our tables by name, without those of another daemon on this machine.
@@ -55,8 +56,8 @@ func (n *nft) tables() (map[string]*nftables.Table, error) {
 }
 
 func (n *nft) ofOtherDaemon(t *nftables.Table) bool {
-	s := n.stampOf(t)
-	return s.boot == n.stamp.boot && s.daemon != n.stamp.daemon
+	s := n.writerOf(t)
+	return s.boot == n.writerID.boot && s.daemon != n.writerID.daemon
 }
 
 func deviceOf(t *nftables.Table) string {
@@ -86,10 +87,11 @@ func (n *nft) elements(t *nftables.Table, names ...string) (map[Address]nftables
 	return all, nil
 }
 
-// claimTimeout is how long an unconfirmed address stays guarded unless an agent protects it again.
+// claimTimeout is how long an adopted address that may be outdated stays guarded, unless an agent calls Protect for it again.
 const claimTimeout = 10 * time.Second
 
-// protected adopts the addresses in our tables.
+// protected adopts and returns the addresses in our tables. An address may be outdated if its table was saved in an earlier boot,
+// or if no device has the address. Such an address is marked as unconfirmed, and is released after claimTimeout.
 func (n *nft) protected() (as []Address, err error) {
 	tables, err := n.tables()
 	if err != nil {
@@ -100,27 +102,27 @@ func (n *nft) protected() (as []Address, err error) {
 		if err != nil {
 			return nil, err
 		}
-		boot := n.stampOf(t).boot
-		saved := boot != "" && boot != n.stamp.boot
+		boot := n.writerOf(t).boot
+		fromEarlierBoot := boot != "" && boot != n.writerID.boot
 		for a, e := range guarded {
-			if e.Timeout != 0 { // a daemon up to 1.3.0 has released it, and the first inspection removes it
+			if e.Timeout != 0 { // daemons up to 1.3.0 marked a released address with a timeout; repair removes the element
 				_ = flushUnresolved(a) // a failure must not keep the other addresses from their lease
 				continue
 			}
 			n.addrs[a] = true
 			n.frames.add(a)
 			as = append(as, a)
-			if saved {
+			if fromEarlierBoot {
 				n.unconfirmed[a] = boottime() + claimTimeout
 			}
 		}
 	}
-	present, err := configured()
+	onMachine, err := configured()
 	if err != nil {
 		return nil, err
 	}
 	for _, a := range as {
-		if !present[a.Addr] {
+		if !onMachine[a.Addr] {
 			n.unconfirmed[a] = boottime() + claimTimeout
 		}
 	}
@@ -133,11 +135,11 @@ const loopbackIndex = 1
 // configured returns the addresses of all devices except lo, where nothing is guarded.
 func configured() (map[netip.Addr]bool, error) {
 	all, err := addrs.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
-	present := map[netip.Addr]bool{}
+	onMachine := map[netip.Addr]bool{}
 	for _, a := range all {
 		if ip, ok := netip.AddrFromSlice(a.IP); ok && a.LinkIndex != loopbackIndex {
-			present[ip.Unmap()] = true
+			onMachine[ip.Unmap()] = true
 		}
 	}
-	return present, err
+	return onMachine, err
 }

@@ -35,7 +35,7 @@ func Child() int {
 
 // enforcer is the state of the guard process. serve's goroutine owns it.
 type enforcer struct {
-	addrs    map[Address]time.Duration // when valid_lft was last set
+	addrs    map[Address]time.Duration // the protected addresses, each with the time at which its valid_lft was last set
 	deadline time.Duration             // the end of the lease, on CLOCK_BOOTTIME
 	remove   func(Address) error
 	// shorten sets the lifetime of an address, if it is there.
@@ -51,7 +51,7 @@ type command struct {
 // firstConnectTimeout bounds the wait for the daemon that started this process.
 const firstConnectTimeout = 10 * time.Second
 
-// lateCommandTimeout is enough to read a command that is already queued, and far below lifetimeBound.
+// lateCommandTimeout is how long an expiry waits for a renewal that may already be queued on the socket.
 const lateCommandTimeout = 5 * time.Millisecond
 
 // pollInterval bounds every wait, because timers stop while the machine is suspended, but the lease does not.
@@ -61,11 +61,12 @@ const pollInterval = 250 * time.Millisecond
 func (k *enforcer) serve(listener net.Listener) {
 	commands, joined, left := make(chan command), make(chan struct{}), make(chan struct{})
 	go accept(listener, commands, joined, left)
-	connected, idle := 0, time.Now().Add(firstConnectTimeout)
+	connected, mayExitAt := 0, time.Now().Add(firstConnectTimeout)
 	for {
 		live := boottime() < k.deadline
-		if connected == 0 && (len(k.addrs) == 0 || !live) && time.Now().After(idle) {
-			return // nothing to guard any more; a new daemon starts a new process
+		nothingToGuard := len(k.addrs) == 0 || !live
+		if connected == 0 && nothingToGuard && time.Now().After(mayExitAt) {
+			return // a new daemon starts a new process
 		}
 		wait := pollInterval
 		if live && len(k.addrs) > 0 {
@@ -76,7 +77,7 @@ func (k *enforcer) serve(listener net.Listener) {
 			connected++
 		case <-left:
 			connected--
-			idle = time.Now()
+			mayExitAt = time.Now()
 		case c := <-commands:
 			c.answer <- k.execute(c.line)
 		case <-time.After(wait):
@@ -87,8 +88,8 @@ func (k *enforcer) serve(listener net.Listener) {
 	}
 }
 
-// expireUnlessRenewed removes the addresses, unless a later deadline is waiting to be read. That happens if this
-// process has been kept from running for longer than the daemon.
+// expireUnlessRenewed removes the addresses, unless a command with a later deadline is waiting to be read. That happens when this
+// process got no CPU time for a while, although the daemon kept renewing.
 func (k *enforcer) expireUnlessRenewed(commands <-chan command) {
 	late := time.After(lateCommandTimeout)
 	for boottime() >= k.deadline {
@@ -171,8 +172,8 @@ func (k *enforcer) sorted() []Address {
 	})
 }
 
-// valid_lft counts whole seconds. It is set again every lifetimeStep at most, and
-// the kernel may take an address away lifetimeEarly before its time.
+// An address's valid_lft counts whole seconds, and is refreshed at most once per lifetimeStep. The kernel may remove the address
+// up to lifetimeEarly too soon. Both are added to the lifetime, so that the address lasts as long as the lease.
 const (
 	lifetimeStep  = 300 * time.Millisecond
 	lifetimeEarly = 20 * time.Millisecond
@@ -187,8 +188,8 @@ func (k *enforcer) applyDeadline() {
 	}
 	left := k.deadline - now + lifetimeStep + lifetimeEarly
 	seconds := int((left + time.Second - 1) / time.Second)
-	for a, set := range k.addrs {
-		if now-set >= lifetimeStep {
+	for a, lastSet := range k.addrs {
+		if now-lastSet >= lifetimeStep {
 			if there, err := k.shorten(a, seconds); there && err == nil {
 				k.addrs[a] = now
 			}

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file notices changes of the firewall.
+// This file notices when another program changes the nftables ruleset, so that the guard can check its own tables at once.
 
 // watchCommits signals every nf_tables transaction except our renewals, until stop is called.
 func (n *nft) watchCommits(committed chan<- struct{}) (stop func(), err error) {

@@ -14,7 +14,7 @@ import (
 
 // This file reads one element of an nftables set, to verify a renewal. The kernel answers without the commit lock.
 
-// element is the state of one address in a set.
+// element is the state of one address in an nftables set. present is false if the set does not contain the address.
 type element struct {
 	present          bool
 	timeout, expires time.Duration // the timeout with which it was created, and the time that is left
@@ -33,12 +33,12 @@ func (f *netfilter) element(s set, addr netip.Addr) (element, error) {
 			return nil
 		})
 	})
-	question, err := c.messages[0].MarshalBinary()
+	query, err := c.messages[0].MarshalBinary()
 	if err := errors.Join(c.err, err); err != nil {
 		return element{}, err
 	}
-	start := unsafe.Pointer(unsafe.SliceData(question))
-	if _, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(f.fd), uintptr(start), uintptr(len(question))); errno != 0 {
+	start := unsafe.Pointer(unsafe.SliceData(query))
+	if _, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(f.fd), uintptr(start), uintptr(len(query))); errno != 0 {
 		return element{}, fmt.Errorf("cannot send to nf_tables: %w", errno)
 	}
 	answer, errno := f.receive()
@@ -58,7 +58,7 @@ func encodeKey(e *netlink.AttributeEncoder, addr netip.Addr) {
 const elementAnswer = unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWSETELEM
 
 func parseElement(answer []byte) (e element, err error) {
-	const head = unix.NLMSG_HDRLEN + 4 // and struct nfgenmsg
+	const head = unix.NLMSG_HDRLEN + 4 // the netlink header and struct nfgenmsg
 	if len(answer) < head || binary.NativeEndian.Uint16(answer[4:]) != elementAnswer {
 		if err := replyError(answer); !errors.Is(err, unix.ENOENT) {
 			return e, errors.Join(errors.New("cannot read an element of a live set"), err)

@@ -100,7 +100,7 @@ func (r request) frame(f family, key secret) (b [frameLength]byte) {
 
 const (
 	finestStep = 4 * time.Millisecond
-	// longestStepped is the largest timeout below longest. A longer lease is renewed in parts.
+	// longestStepped is the largest timeout for a finite lease. A longer lease is renewed in several parts.
 	longestStepped = 2 * time.Minute
 	// longest is the timeout for a lease without end.
 	longest = 364 * 24 * time.Hour
@@ -146,11 +146,12 @@ func frameRules(l lane, key secret, jiffy time.Duration) ([]byte, error) {
 	oneJiffy := (jiffy + time.Millisecond - 1).Truncate(time.Millisecond) // the kernel rounds down
 	lacksTicket := []expr.Any{load(f.source, f.length), &expr.Lookup{SourceRegister: 1, SetName: tickets, Invert: true}}
 
+	// The rules run in this order. Each frame ends in a drop, which tells the sender that the rules exist.
 	rule(opIs(opTicket), change(tickets, f.source, unix.NFT_DYNSET_OP_ADD, oneJiffy), drop)
 	rule(opIs(opSilence), remove, drop)
-	rule(lacksTicket, drop)
+	rule(lacksTicket, drop) // the sender was paused, so its timeout is out of date
 	rule(opIs(opReplace), remove)
-	for step, timeout := range timeouts {
+	for step, timeout := range timeouts { // a rule's timeout is a constant, so each timeout needs a rule
 		rule(equals(frameStep, byte(step)), create, change(live.Name, f.dest, unix.NFT_DYNSET_OP_UPDATE, timeout), drop)
 	}
 	b.addRule(lease, drop)
@@ -192,7 +193,7 @@ type changes struct {
 func (c *changes) add(kind netlink.HeaderType, flags netlink.HeaderFlags, fill func(*netlink.AttributeEncoder)) {
 	body := netlink.NewAttributeEncoder()
 	body.ByteOrder = binary.BigEndian
-	body.String(unix.NFTA_RULE_TABLE, c.table) // it has this number in all kinds of message
+	body.String(unix.NFTA_RULE_TABLE, c.table) // the table attribute has the same number for sets, chains and rules
 	fill(body)
 	b, err := body.Encode()
 	c.err = errors.Join(c.err, err)

@@ -14,9 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file extends the timeouts of the live addresses by sending renewal frames: packets to lo, on which nftables
-// rules act (framerules.go). Each renewal is verified by reading an element back. Nothing here waits for the commit
-// lock.
+// This file keeps the guarded addresses "live" (allowed to answer) by extending the timeouts of their elements in nftables sets.
+// It sends renewal frames: packets to lo, on which nftables rules act (framerules.go). Unlike a transaction, a frame never waits
+// for the kernel's commit lock. Each renewal is verified by reading an element back. Two terms: a "lane" is the live set of one
+// device and address family. A "ticket" is a set element that lasts one jiffy; the rules ignore a frame whose ticket has expired,
+// so a process that was paused cannot apply an outdated timeout.
 
 var (
 	errNoRules  = errors.New("the rules for renewal frames are missing")
@@ -30,13 +32,13 @@ type frames struct {
 	mu      sync.Mutex
 	lanes   map[lane]*laneState
 	sockets *frameSockets // nil until the first frame
-	ticket  uint32        // the last one
+	ticket  uint32        // the number of the last ticket issued
 }
 
 // laneState has the addresses of one live set.
 type laneState struct {
 	set set
-	key secret // zero while no rules are known to work
+	key secret // authenticates our frames to the rules; zero while no rules are known to work
 	// An unverified address's element may be missing, or come from a transaction, so it is renewed and read back alone.
 	verified, unverified []netip.Addr
 	failed               bool // the last renewal failed
@@ -81,7 +83,7 @@ func (t *laneState) remove(addr netip.Addr) {
 	t.unverified = slices.DeleteFunc(t.unverified, same)
 }
 
-// markUnverified has all elements read back at the next renewal, because a transaction may have written them.
+// markUnverified makes the next renewal read every element back, because a transaction may have rewritten the elements.
 func (f *frames) markUnverified() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -130,7 +132,7 @@ func (f *frames) close() error {
 	return errors.Join(unix.Close(sockets.packet), sockets.reader.close())
 }
 
-// grant is the timeout that the kernel got, and by how much it is shorter than the remaining lease.
+// grant is the timeout that the kernel was given. Frames offer only fixed timeouts, so it is shortfall less than the lease.
 type grant struct{ timeout, shortfall time.Duration }
 
 // renew lets all addresses answer for at most the remaining time, and returns the grant with the largest shortfall.
@@ -198,26 +200,27 @@ func (r round) renew(addrs []netip.Addr) error {
 			return err
 		}
 		now := boottime()
-		remaining := r.remaining() // read after the ticket is issued, so that a pause voids the frames
-		asked, given := request{op: opSilence}, grant{}
+		remaining := r.remaining()                      // read after the ticket is issued, so that a pause voids the frames
+		asked, given := request{op: opSilence}, grant{} // unless enough of the lease is left
 		if step, ok := stepWithin(remaining); ok {
 			asked = request{op: how, ticket: ticket, step: step}
 			given = grant{timeouts[step], remaining - timeouts[step]}
 		}
-		for _, asked.addr = range addrs {
+		for _, addr := range addrs {
+			asked.addr = addr
 			if err := r.send(asked); err != nil {
 				return err
 			}
 		}
-		if len(addrs) > 1 && !r.ticketValid(ticket) { // the last element could be right by chance
+		if len(addrs) > 1 && !r.ticketValid(ticket) { // only the last element is read back, and it could match by chance
 			continue
 		}
 		e, err := r.frames.sockets.reader.element(r.state.set, asked.addr)
 		switch {
 		case err != nil:
 			return err
-		case !e.matches(given.timeout, boottime()-now, r.frames.jiffy):
-		case e.present && e.timeout < longest-time.Second:
+		case !e.matches(given.timeout, boottime()-now, r.frames.jiffy): // the frame had no effect: try again
+		case e.present && e.timeout < longest-time.Second: // a transaction created the element: have a frame recreate it
 			how = opReplace
 		default:
 			if given.shortfall >= r.least.shortfall {
@@ -237,7 +240,7 @@ func (r round) ticketValid(ticket uint32) bool {
 	return err == nil && e.present
 }
 
-// matches reports whether the element got this timeout, elapsed ago. With the timeout 0, the element must be gone.
+// matches reports whether the element's expiry shows that it was given this timeout, elapsed ago. For 0, it must be absent.
 func (e element) matches(timeout, elapsed, jiffy time.Duration) bool {
 	if timeout == 0 || !e.present {
 		return timeout == 0 && !e.present
@@ -255,7 +258,7 @@ func (r round) send(asked request) error {
 	_, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(r.frames.sockets.packet), uintptr(unsafe.Pointer(&frame)),
 		frameLength, unix.MSG_DONTWAIT, uintptr(unsafe.Pointer(&to)), unix.SizeofSockaddrLinklayer)
 	switch errno {
-	case unix.ENOBUFS: // a rule has dropped it
+	case unix.ENOBUFS: // success: our rules drop each frame that they have handled
 		return nil
 	case 0:
 		r.state.key = secret{} // no rule dropped the frame, so a capture may have seen the secret

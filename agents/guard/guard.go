@@ -85,15 +85,14 @@ type call struct {
 	done chan error
 }
 
-// Config is what a guard is made of.
+// Config configures a Guard.
 type Config struct {
 	// Lease is read again during each renewal, also from within Renew, so that a pause of this process cannot lengthen
 	// it. If it is nil, only the argument of Renew counts.
 	Lease resources.Lease
 	// Dir is where the process guard has its socket (/run/systole).
 	Dir string
-	// Self is the program to run as the process guard; it must call
-	// agents.RunChild. "" is this executable.
+	// Self is the program to run as the guard process; it must call agents.RunChild. "" is this executable.
 	Self string
 	// Log may be nil, which discards the log.
 	Log *slog.Logger
@@ -106,12 +105,11 @@ func (c Config) logger() *slog.Logger {
 	return c.Log
 }
 
-// Open finds the best guard this kernel offers. Its error names what is missing
-// from each.
+// Open returns the best guard that this kernel offers. If there is none, the error says why each kind is unavailable.
 func Open(cfg Config) (*Guard, error) {
 	nft, nftErr := openNftables()
 	if nftErr == nil {
-		nft.stamp = newStamp(cfg.Dir)
+		nft.writerID = newWriterID(cfg.Dir)
 		return newGuard(cfg, nft), nil
 	}
 	proc, err := openProcess(cfg)
@@ -128,7 +126,7 @@ func newGuard(cfg Config, b backend) *Guard {
 		backend: b, lease: cfg.Lease, log: cfg.logger(),
 		due: make(chan struct{}, 1), expiry: time.NewTimer(endless), calls: make(chan call), ended: make(chan struct{}),
 	}
-	g.topUp = time.AfterFunc(endless, g.addRest)
+	g.topUp = time.AfterFunc(endless, g.topUpLease)
 	g.topUp.Stop()
 	return g
 }
@@ -136,9 +134,8 @@ func newGuard(cfg Config, b backend) *Guard {
 // Kind says how addresses are silenced.
 func (g *Guard) Kind() Kind { return g.backend.kind() }
 
-// Bound returns how long after the end of the lease every guarded address is
-// certainly silent, whatever became of this process. The give-up bound of the
-// node must not be smaller.
+// Bound returns how long after the end of the lease every guarded address is certainly silent, even if this process has died. The
+// node's give-up bound, which is how long other nodes wait before they take its resources over, must not be smaller.
 func (g *Guard) Bound() time.Duration { return g.backend.bound() }
 
 // Renew lets protected addresses answer for the remaining time from now; 0 or less silences them. It returns at once,
@@ -148,11 +145,12 @@ func (g *Guard) Renew(remaining time.Duration) {
 	until := boottime() + remaining
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	newer := until-g.end > clockTolerance
+	endAdvanced := until-g.end > clockTolerance
 	g.end = until
 	g.expiry.Reset(remaining)
 	extension := until - g.kernelEnd
-	if small := extension >= 0 && extension < remaining/minExtensionDivisor; small && newer {
+	small := extension >= 0 && extension < remaining/minExtensionDivisor
+	if small && endAdvanced {
 		return
 	}
 	g.pushLease()
@@ -196,8 +194,8 @@ func (g *Guard) sendFrames() error {
 	return nil
 }
 
-// addRest renews once more, because the last timeout was rounded down and no later end has come.
-func (g *Guard) addRest() {
+// topUpLease renews once more, because the last timeout was rounded down and no later end has come.
+func (g *Guard) topUpLease() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.end-boottime() >= minLive+finestStep {
@@ -244,8 +242,8 @@ func (g *Guard) Protect(ctx context.Context, device, addr string) error {
 	return g.submit(ctx, func() error { return g.backend.protect(a) })
 }
 
-// Leaving is called before the address is removed. When it has returned, nothing here
-// touches the address any more: to write its lifetime once more would bring it back.
+// Leaving is called before the address is removed. After it returns, the guard no longer updates the address's lifetime, because
+// such an update would add the address again.
 func (g *Guard) Leaving(ctx context.Context, device, addr string) error {
 	a, err := parse(device, addr)
 	if err != nil {
@@ -254,8 +252,7 @@ func (g *Guard) Leaving(ctx context.Context, device, addr string) error {
 	return g.submit(ctx, func() error { return g.backend.leaving(a) })
 }
 
-// Release ends Protect; it is called after the address was removed. Packets in its name
-// that wait for a neighbour's MAC address are discarded.
+// Release ends Protect, after the address was removed. It discards packets from the address that still wait for ARP.
 func (g *Guard) Release(ctx context.Context, device, addr string) error {
 	a, err := parse(device, addr)
 	if err != nil {
@@ -302,9 +299,10 @@ func (g *Guard) Run(ctx context.Context) error {
 	inspection := time.NewTimer(0)
 	defer inspection.Stop()
 	committed := make(chan struct{}, 1)
-	defer g.watchFirewall(committed)()
+	stopWatching := g.watchFirewall(committed)
+	defer stopWatching()
 	var inspected time.Duration
-	changed := false // the firewall, since the last inspection
+	changed := false // whether the firewall has changed since the last inspection
 	for {
 		due, expiry := g.due, g.expiry.C
 		if !g.backend.guards() {
@@ -315,7 +313,7 @@ func (g *Guard) Run(ctx context.Context) error {
 			return nil
 		case <-due:
 			g.renew()
-		case <-expiry:
+		case <-expiry: // the lease has ended; only the next inspection needs to be brought forward
 		case c := <-g.calls:
 			g.serve(c)
 		case <-committed:
@@ -330,7 +328,8 @@ func (g *Guard) Run(ctx context.Context) error {
 			changed = false
 		}
 		next := inspected + inspectRarely
-		if silencing := g.backend.guards() && g.newestEnd() <= boottime(); changed || silencing {
+		silencing := g.backend.guards() && g.newestEnd() <= boottime()
+		if changed || silencing {
 			next = inspected + inspectOften
 		}
 		inspection.Reset(next - boottime())
@@ -346,7 +345,7 @@ func (g *Guard) serve(c call) {
 	case err != nil:
 		c.done <- err
 	case first:
-		for !g.renewByBackend() {
+		for !g.renewByBackend() { // repeat if the renewal was too slow
 		}
 		c.done <- nil
 		g.renew()
@@ -414,7 +413,7 @@ func (g *Guard) adopt(ctx context.Context) bool {
 	}
 }
 
-// renewAdopted gives the adopted addresses a lease that came before they were known.
+// renewAdopted passes the lease on to the adopted addresses, in case Renew was called before they had been read.
 func (g *Guard) renewAdopted() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -477,11 +476,12 @@ func (g *Guard) renewByFrames() bool {
 	}
 	err := send()
 	if err != nil && boottime() >= g.retryAt {
-		if err = rewrite(); err != nil && g.repair() {
+		err = rewrite()
+		if err != nil && g.repair() { // a firewall reload had damaged the tables
 			err = rewrite()
 		}
 		if err != nil {
-			g.warnOfTransactions(err)
+			g.warnOfFallback(err)
 			g.retryAt = boottime() + framesRetryDelay
 		}
 	}
@@ -491,7 +491,7 @@ func (g *Guard) renewByFrames() bool {
 	return err == nil
 }
 
-func (g *Guard) warnOfTransactions(cause error) {
+func (g *Guard) warnOfFallback(cause error) {
 	if g.retryAt == 0 {
 		g.log.Warn("the lease on the virtual IPs is renewed by firewall transactions, so loading a large ruleset may "+
 			"interrupt them; check that lo is up and that no netdev egress chain on lo drops packets first", "err", cause)

@@ -7,7 +7,8 @@ import (
 	"github.com/google/nftables"
 )
 
-// This file compares the tables with what they should be, and repairs what a reload of the firewall has done to them.
+// This file checks the guard's nftables tables (one per device), and repairs them if a firewall reload has changed or deleted
+// them.
 
 // repair rewrites the tables that are wrong, and reports whether there were any. It deletes those that guard nothing.
 func (n *nft) repair() (repaired bool, err error) {
@@ -41,7 +42,7 @@ func (n *nft) deleteTable(t *nftables.Table) error {
 	})
 }
 
-// forgetExpired releases the adopted addresses that no agent has confirmed in time.
+// forgetExpired releases the addresses that were adopted from an earlier daemon, and that no agent has protected again in time.
 func (n *nft) forgetExpired() (err error) {
 	now := boottime()
 	for a, end := range n.unconfirmed {
@@ -61,9 +62,10 @@ func (n *nft) wanted() map[string][]Address {
 	return all
 }
 
-// hasRules reports whether a table is active and has its rules once. A file that is loaded without a flush doubles them.
+// hasRules reports whether a table is active and has each rule exactly once. Loading a saved firewall without a flush doubles
+// them.
 func (n *nft) hasRules(t *nftables.Table, want []Address) bool {
-	if !exists(deviceOf(t)) {
+	if !exists(deviceOf(t)) { // a missing device cannot have chains
 		return true
 	}
 	advertised := n.comments(t, chainTargets)
@@ -74,7 +76,7 @@ func (n *nft) hasRules(t *nftables.Table, want []Address) bool {
 	}
 	out := n.comments(t, chainOut)
 	complete := len(out) == rulesOut && len(n.comments(t, chainIn)) == rulesIn
-	return t.Flags == 0 && complete && out[0] == n.stamp.String()
+	return t.Flags == 0 && complete && out[0] == n.writerID.String()
 }
 
 // hasDynamicSets reports whether nft has loaded the table from a file, and so changed the flags of a live set.
@@ -105,7 +107,7 @@ func (n *nft) rewrite(device string, want []Address) error {
 	if exists(device) {
 		v6 = slices.DeleteFunc(slices.Clone(want), func(a Address) bool { return a.Addr.Is4() })
 	}
-	first := v6[:min(len(v6), rulesAtOnce)]
+	first := v6[:min(len(v6), rulesAtOnce)] // each IPv6 address needs a rule; the rest follow in further transactions
 	write := func() error {
 		if _, err := n.addTable(device); err != nil {
 			return err

@@ -7,9 +7,9 @@ import (
 	"github.com/google/nftables"
 )
 
-// Leftover is the resources.AddressGuard for a process that runs while the daemon is down. It releases single addresses
-// from the tables that the daemon has left in the kernel, and never renews or ends a lease. The process guard needs
-// none of this, because it ends with the lease.
+// Leftover is the resources.AddressGuard for a process that stops resources while the daemon is down. It removes single addresses
+// from the nftables tables that the daemon has left in the kernel, and never renews or ends a lease. The fallback guard process
+// needs no such cleanup, because it exits by itself when the lease ends.
 type Leftover struct{}
 
 // Protect does nothing: what the daemon has guarded stays guarded.
@@ -18,7 +18,7 @@ func (Leftover) Protect(context.Context, string, string) error { return nil }
 // Leaving does nothing.
 func (Leftover) Leaving(context.Context, string, string) error { return nil }
 
-// Release is like [Guard.Release]. It never fails a stop, because an address that stays guarded is silent.
+// Release is like [Guard.Release], but ignores errors: an address that stays guarded does not answer, so the stop has succeeded.
 func (Leftover) Release(_ context.Context, device, addr string) error {
 	_ = unguard(device, addr)
 	return nil

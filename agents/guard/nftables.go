@@ -24,9 +24,8 @@ const (
 	setGuarded6, setLive6 = "guarded6", "live6"
 )
 
-// minLive is the shortest time given to the kernel. It counts in jiffies (4 ms
-// at 250 Hz) and rounds down, and an element whose time rounds to zero would
-// never expire.
+// minLive is the shortest timeout given to the kernel. The kernel rounds a timeout down to jiffies (4 ms at 250 Hz), and an
+// element whose timeout rounds to zero would never expire.
 const minLive = 20 * time.Millisecond
 
 // nft is the nftables guard, owned by Run's goroutine. Each device has a netdev table with two sets per address family:
@@ -37,7 +36,7 @@ type nft struct {
 	frames     *frames
 	addrs      map[Address]bool
 	resolution time.Duration // how late the kernel may expire an element
-	stamp      stamp
+	writerID   writerID
 	// unconfirmed has the adopted addresses that may be stale, each with the time (CLOCK_BOOTTIME) of its release.
 	unconfirmed map[Address]time.Duration
 }
@@ -48,12 +47,12 @@ func openNftables() (*nft, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open netlink: %w", err)
 	}
-	quick, err := openNetfilter()
+	raw, err := openNetfilter()
 	if err != nil {
 		conn.CloseLasting()
 		return nil, err
 	}
-	n := &nft{conn: conn, raw: quick, frames: newFrames(),
+	n := &nft{conn: conn, raw: raw, frames: newFrames(),
 		addrs: map[Address]bool{}, unconfirmed: map[Address]time.Duration{}}
 	if err := n.measure(); err != nil {
 		n.close()
@@ -85,7 +84,7 @@ func sets(t *nftables.Table, v4 bool) (guarded, live *nftables.Set) {
 
 // protect guards an address. It writes the whole table, because a device that was recreated has lost its chains.
 func (n *nft) protect(a Address) error {
-	if err := n.change(func() error {
+	err := n.change(func() error {
 		lacksTarget := a.Addr.Is6() && !slices.Contains(n.comments(table(a.Device), chainTargets), a.Addr.String())
 		t, err := n.addTable(a.Device)
 		if err != nil {
@@ -96,7 +95,8 @@ func (n *nft) protect(a Address) error {
 		}
 		guarded, _ := sets(t, a.Addr.Is4())
 		return n.set(guarded, a.Addr)
-	}); err != nil {
+	})
+	if err != nil {
 		return fmt.Errorf("cannot guard %v on %s: %w", a.Addr, a.Device, err)
 	}
 	n.addrs[a] = true
@@ -108,7 +108,7 @@ func (n *nft) protect(a Address) error {
 // leaving does nothing, because this guard only filters packets, and never writes an address.
 func (n *nft) leaving(Address) error { return nil }
 
-// release discards what is queued in the address's name, and then stops guarding the address.
+// release discards the packets from the address that still wait for ARP, and then stops guarding the address.
 func (n *nft) release(a Address) error {
 	if !n.addrs[a] {
 		return nil
@@ -129,7 +129,7 @@ func (n *nft) release(a Address) error {
 	return nil
 }
 
-// queueRelease queues the changes that end the guard of an address, once no packet in its name is waiting.
+// queueRelease discards the packets that wait for ARP, and queues the removal of the address from both sets.
 func (n *nft) queueRelease(t *nftables.Table, a Address) error {
 	if err := flushUnresolved(a); err != nil {
 		return fmt.Errorf("cannot flush the unresolved neighbours: %w", err)
@@ -182,9 +182,7 @@ func (n *nft) add(t *nftables.Table, device string) (*nftables.Table, error) {
 	return t, nil
 }
 
-// set queues an element without a timeout. An element that is there
-// would keep its own, and deleting one that is not is an error: so it is added,
-// deleted and added, which is one change within a transaction.
+// set queues adding an element without a timeout. It removes the element first, because an existing one would keep its timeout.
 func (n *nft) set(s *nftables.Set, addr netip.Addr) error {
 	if err := n.unset(s, addr); err != nil {
 		return err
@@ -192,7 +190,7 @@ func (n *nft) set(s *nftables.Set, addr netip.Addr) error {
 	return n.conn.SetAddElements(s, []nftables.SetElement{{Key: addr.AsSlice()}})
 }
 
-// unset queues the removal of an element that may not be there.
+// unset queues the removal of an element. Deleting a missing element is an error, so it first adds the element.
 func (n *nft) unset(s *nftables.Set, addr netip.Addr) error {
 	e := []nftables.SetElement{{Key: addr.AsSlice(), Timeout: minLive}}
 	return errors.Join(n.conn.SetAddElements(s, e), n.conn.SetDeleteElements(s, []nftables.SetElement{{Key: addr.AsSlice()}}))
@@ -253,8 +251,7 @@ func (n *nft) change(f func() error) error {
 	return n.transaction(f)
 }
 
-// transaction sends what f queues as one batch; nothing of it stays queued
-// after an error.
+// transaction sends what f queues as one batch. After an error, nothing stays queued.
 func (n *nft) transaction(f func() error) error {
 	if err := f(); err != nil {
 		n.reopen()
@@ -275,8 +272,7 @@ func (n *nft) reopen() {
 	}
 }
 
-// Bounds of the self-test. It is short: a daemon that was killed has only the
-// rest of its lease to come back.
+// These are the limits of the self-test in measure. It must be short, because a restarted daemon has only the rest of its lease.
 const (
 	tryTimeout    = minLive
 	tryStep       = time.Millisecond
@@ -285,8 +281,7 @@ const (
 	anyDevice     = "lo" // exists on every machine, and is never guarded
 )
 
-// measure lets an element expire and sees how late it goes. The kernel compares
-// times when a packet looks an element up, so the lateness is a jiffy or two.
+// measure adds an element to a temporary table, and sets n.resolution to how late the kernel expires it: a jiffy or two.
 func (n *nft) measure() error {
 	t := &nftables.Table{Family: nftables.TableFamilyNetdev, Name: "systole-selftest"}
 	_, live := sets(t, true)
@@ -304,7 +299,8 @@ func (n *nft) measure() error {
 	}); err != nil {
 		return fmt.Errorf("cannot add an nftables set element with a timeout: %w", err)
 	}
-	began, seen := time.Now(), time.Duration(0) // how late it was still there
+	began := time.Now()
+	var overdue time.Duration // how long after its timeout the element was last seen
 	for wait := tryTimeout; ; wait = tryStep {
 		time.Sleep(wait) // oversleeping says nothing about the kernel's timeouts
 		elements, err := n.conn.GetSetElements(live)
@@ -312,11 +308,12 @@ func (n *nft) measure() error {
 			return err
 		}
 		if len(elements) == 0 {
-			n.resolution = max(minResolution, seen+2*tryStep)
+			n.resolution = max(minResolution, overdue+2*tryStep)
 			return nil
 		}
-		if seen = time.Since(began) - tryTimeout; seen > maxResolution {
-			return fmt.Errorf("an nftables set element with a timeout of %v was still present %v after it should have expired", tryTimeout, seen)
+		overdue = time.Since(began) - tryTimeout
+		if overdue > maxResolution {
+			return fmt.Errorf("an nftables set element with a timeout of %v was still present %v after it should have expired", tryTimeout, overdue)
 		}
 	}
 }

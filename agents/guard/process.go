@@ -57,8 +57,7 @@ func openProcess(cfg Config) (backend, error) {
 func (r *processGuard) kind() Kind   { return KindProcess }
 func (r *processGuard) guards() bool { return len(r.addrs) > 0 }
 
-// bound is that of valid_lft: the process may be starved, stopped or killed
-// together with the daemon, and then only the kernel is left.
+// bound assumes the worst case: the child is stopped or killed together with the daemon, and only valid_lft removes the address.
 func (r *processGuard) bound() time.Duration { return lifetimeBound }
 
 func (r *processGuard) close() error { return r.conn.Close() }
@@ -124,11 +123,11 @@ func (r *processGuard) send(format string, args ...any) (string, error) {
 		return "", err
 	}
 	// The deadline comes first, because the child removes an address that is protected without one.
-	known := []string{fmt.Sprintf("until %d", r.until)}
+	replay := []string{fmt.Sprintf("until %d", r.until)}
 	for a := range r.addrs {
-		known = append(known, fmt.Sprintf("protect %s %s", a.Device, a.Addr))
+		replay = append(replay, fmt.Sprintf("protect %s %s", a.Device, a.Addr))
 	}
-	for _, k := range known {
+	for _, k := range replay {
 		if _, err := r.exchange(k); err != nil {
 			return "", err
 		}
@@ -136,6 +135,7 @@ func (r *processGuard) send(format string, args ...any) (string, error) {
 	return r.exchange(command)
 }
 
+// refusal is an error reply from a child that is otherwise working.
 type refusal string
 
 func (e refusal) Error() string { return "guard process: " + string(e) }
@@ -174,7 +174,7 @@ func (r *processGuard) connect() error {
 	return nil
 }
 
-// spawn listens for the child, so that it can be reached before it runs.
+// spawn starts the child. It creates the listening socket and passes it on, so that connecting works before the child runs.
 func (r *processGuard) spawn(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -193,7 +193,7 @@ func (r *processGuard) spawn(path string) error {
 		return err
 	}
 	defer file.Close()
-	// The child gets the daemon's priority. Beside a real-time daemon on one processor, it would starve for 10 s otherwise.
+	// Alike gives the child the daemon's priority. Otherwise a real-time daemon could starve it on a single processor.
 	_, err = process.Spawn(context.Background(), process.Command{
 		Path: cmp.Or(r.cfg.Self, "/proc/self/exe"), Env: []string{childEnv}, Files: []*os.File{file}, Alike: true,
 	})
@@ -233,7 +233,7 @@ func listener(path string) (pid int, err error) {
 		isChild := func(pid int) bool {
 			return procfs.SessionOf(pid) == pid && slices.Contains(procfs.EarlySockets(pid), socket)
 		}
-		found := procfs.Select(isChild) // a renewal waits, so the descriptors of all processes are the last resort
+		found := procfs.Select(isChild) // try the cheap search first, because a renewal is waiting
 		if len(found) == 0 {
 			found = procfs.Holders([]string{socket})
 		}

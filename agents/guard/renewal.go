@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file renews the live sets by an nftables transaction, where frames do not work. That happens many times a
-// second, so it uses a raw socket with one request and one reply. google/nftables would wait for a reply to every part.
+// This file renews the "live" sets, which hold the virtual IPs that may answer, by an nftables transaction. It is the fallback
+// for renewal by packets (frames.go). It runs many times a second, so it uses a raw socket with one request and one reply.
 
 // set names an nftables set.
 type set struct {
@@ -37,9 +37,8 @@ func liveSets(addrs map[Address]bool) map[set][]netip.Addr {
 // maxElements is how many elements fit in a message: an attribute's length has 16 bits, and each takes 44 bytes.
 const maxElements = 1000
 
-// renewal returns the batch that empties the sets and fills them with elements of this
-// lifetime; with less than minLive they stay empty. The kernel answers the last
-// change, or with an error.
+// renewal returns the batch that empties the live sets, and refills them with elements that expire after remaining. If remaining
+// is less than minLive, the sets stay empty.
 func renewal(live map[set][]netip.Addr, remaining time.Duration) ([]byte, error) {
 	var changes []netlink.Message
 	add := func(kind netlink.HeaderType, flags netlink.HeaderFlags, s set, addrs []netip.Addr) error {
@@ -134,7 +133,8 @@ func (f *netfilter) do(batch []byte) error {
 		return fmt.Errorf("cannot send to nf_tables: %w", err)
 	}
 	var failed error
-	for answered := false; ; {
+	answered := false
+	for {
 		answer, errno := f.receive()
 		switch {
 		case errno == unix.EAGAIN && answered:

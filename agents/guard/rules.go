@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file builds the nftables rules that silence a virtual IP once its lease has expired.
+// This file builds the nftables rules that silence a virtual IP once the node's lease has expired. They use two sets: "guarded"
+// has all protected addresses, and "live" has those whose lease is still valid.
 
 // Offsets of the addresses from the network header (RFC 826, 791, 8200, 4861).
 const (
@@ -48,9 +49,9 @@ func (n *nft) addChains(t *nftables.Table, device string) {
 		Name: chainIn, Table: t, Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookIngress,
 		Priority: nftables.ChainPriorityFilter, Policy: &accept, Device: device,
 	})
-	neighbour := append(protocol(unix.ETH_P_IPV6), append(equals(ip6Next, unix.IPPROTO_ICMPV6), equals(ndType, typeNA)...)...)
+	isAdvert := slices.Concat(protocol(unix.ETH_P_IPV6), equals(ip6Next, unix.IPPROTO_ICMPV6), equals(ndType, typeNA))
 	n.conn.AddChain(targets(t))
-	n.addRule(out, n.stamp.String(), append(neighbour, &expr.Verdict{Kind: expr.VerdictJump, Chain: chainTargets}))
+	n.addRule(out, n.writerID.String(), append(isAdvert, &expr.Verdict{Kind: expr.VerdictJump, Chain: chainTargets}))
 	for _, r := range []struct {
 		chain         *nftables.Chain
 		match         []expr.Any
@@ -74,8 +75,9 @@ func (n *nft) addChains(t *nftables.Table, device string) {
 // targets returns the chain for neighbour advertisements, whose source may be another address than the one that they advertise.
 func targets(t *nftables.Table) *nftables.Chain { return &nftables.Chain{Name: chainTargets, Table: t} }
 
-// addTarget queues the rule for the advertisements of an IPv6 address. One rule could look up any target, but nft could not read
-// that rule back: it takes the field for a number. So the key is made from a field that nft knows as an address.
+// addTarget queues the rule that drops the neighbour advertisements for one IPv6 address. A single rule could look up any target,
+// but the nft program takes that field for a number, and could not load the rule from a saved firewall. So each address has a
+// rule, which makes the lookup key by loading the source address (a field that nft knows) and overwriting it with ip.
 func (n *nft) addTarget(t *nftables.Table, ip netip.Addr) {
 	const length = 16
 	match := []expr.Any{
@@ -135,7 +137,7 @@ func protocol(ethertype uint16) []expr.Any {
 // equals matches one byte at an offset of the network header.
 func equals(offset uint32, value byte) []expr.Any {
 	return []expr.Any{
-		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: 1},
+		load(offset, 1),
 		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{value}},
 	}
 }

@@ -21,7 +21,7 @@ func mustOpen(t *testing.T) *nft {
 	if err != nil {
 		t.Skip("needs the netdev family of nf_tables: ", err)
 	}
-	n.stamp = newStamp("")
+	n.writerID = newWriterID("")
 	return n
 }
 
@@ -120,18 +120,18 @@ func TestWhatANewDaemonKeeps(t *testing.T) {
 	var v View
 	for _, c := range []struct {
 		name, addr string
-		stamp      stamp
+		writerID   writerID
 		kept       bool
 	}{
-		{"this boot", vip4, newStamp(""), true},
-		{"release 1.0.0", vip4, stamp{}, true},
-		{"an earlier boot", vip4, stamp{"0", "0"}, false},
-		{"an address that is gone", vip6, newStamp(""), false},
-		{"another daemon", vip6, newStamp("/run/other"), true},
+		{"this boot", vip4, newWriterID(""), true},
+		{"release 1.0.0", vip4, writerID{}, true},
+		{"an earlier boot", vip4, writerID{"0", "0"}, false},
+		{"an address that is gone", vip6, newWriterID(""), false},
+		{"another daemon", vip6, newWriterID("/run/other"), true},
 	} {
 		a := Address{w.Near, netipMust(c.addr)}
 		previous := mustOpen(t)
-		previous.stamp = c.stamp
+		previous.writerID = c.writerID
 		must(t, previous.protect(a))
 		n := mustOpen(t)
 		_, err := n.protected()

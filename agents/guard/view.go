@@ -6,11 +6,11 @@ import (
 	"github.com/google/nftables"
 )
 
-// View reads what the nftables guard does, for other processes than the daemon. It never changes anything. The zero value is
-// ready; it keeps one netlink socket, and is not safe for concurrent use.
+// View lets other processes than the daemon read the sets of the nftables guard, which drops the packets of a virtual IP once the
+// node's lease has expired. The zero value is ready. A View keeps one netlink socket, and is not safe for concurrent use.
 type View struct{ conn *nftables.Conn }
 
-// Silenced reports whether the kernel drops an address's packets. If the sets cannot be read, it returns false.
+// Silenced reports whether an address is guarded but not live, so that its packets are dropped. On an error, it returns false.
 func (v *View) Silenced(a Address) bool {
 	if v.conn == nil {
 		conn, err := nftables.New(nftables.AsLasting())

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// alertTimeout bounds one call of the program: it only hands the changes on.
+	// alertTimeout limits one run of the alert command, which only passes the changes on to the daemon.
 	alertTimeout = 10 * time.Second
 	// alertMinDelay is the least time between two calls, so that servers that fail together are reported together. It
 	// doubles up to alertMaxDelay while the calls fail.
@@ -30,7 +30,7 @@ const (
 // lvs tell`. It keeps their order, and sends all queued ones at once. The reconciler never waits for it.
 type alertSender struct {
 	logEvent func(string)
-	program  func(ctx context.Context, argv, env []string, lines []byte) error // runs it
+	program  func(ctx context.Context, argv, env []string, lines []byte) error // runs the alert command; tests replace it
 
 	mu        sync.Mutex
 	argv, env []string
@@ -75,7 +75,7 @@ func (c *alertSender) run(ctx context.Context) {
 		case <-c.more:
 		}
 		err := c.flush(ctx)
-		if err != nil && wait == alertMinDelay {
+		if err != nil && wait == alertMinDelay { // log only the first failure of a series
 			c.logEvent(fmt.Sprintf("cannot report real server state changes to the cluster, so alerts are delayed; retrying: %v", err))
 		}
 		if !retry.Sleep(ctx, wait) {

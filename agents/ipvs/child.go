@@ -15,8 +15,7 @@ import (
 	"systole/agents/ipvs/kernel"
 )
 
-// ChildName is what the environment variable of agents.RunChild says in a
-// director's process.
+// ChildName is the value of the environment variable SYSTOLE_CHILD that makes agents.RunChild call [Child].
 const ChildName = "ipvs"
 
 const (
@@ -25,8 +24,8 @@ const (
 	envRespawned = "SYSTOLE_IPVS_AGAIN"
 )
 
-// Child is the director's process. It listens on descriptor 3. On TERM it ends
-// and leaves everything as it is. It returns the exit status.
+// Child is the main function of the load balancer's background process, and returns its exit status. It serves requests on
+// descriptor 3. On SIGTERM it exits and leaves the kernel's state as it is.
 func Child() int {
 	log := childLog()
 	if err := child(log); err != nil {
@@ -88,7 +87,7 @@ func childLog() *slog.Logger {
 	}
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
-			return slog.Attr{} // the log has its own
+			return slog.Attr{} // syslog adds its own timestamp
 		}
 		return a
 	}}))

@@ -13,15 +13,16 @@ import (
 )
 
 const (
-	// syncLag is how long a standby may not know of a connection. The kernel sends a message that is not full when it is 2 s old,
-	// checks once a second, and discards it when the sync daemon stops.
+	// syncLag is how long it may take until the standby director learns of a new connection. The kernel sends a partly filled
+	// sync message once it is 2 s old, checks that once a second, and discards the message if the sync daemon stops.
 	syncLag = 3200 * time.Millisecond
-	// handOverPoll is well below [quiesceTime], which each poll starts again.
+	// handOverPoll is well below [quiesceTime], because each poll must renew the refusal of new connections.
 	handOverPoll = 50 * time.Millisecond
 )
 
-// HandOver quiesces the directors of this machine before an address leaves. For as long as the stop is planned, it then waits until
-// their newest connections have ended or have reached the standby, which would otherwise reset them.
+// HandOver makes this machine's directors (load balancers) refuse new connections before a virtual IP moves away. During a
+// planned stop, it then waits until the newest connections have ended or been synced to the standby, which would otherwise reset
+// them.
 func HandOver(ctx context.Context, dir string, address netip.Addr) {
 	held := control.QuiesceAll(ctx, dir, address)
 	planned := func() bool { return ctx.Err() == nil && resources.OccasionOf(ctx) == resources.Planned }
@@ -42,7 +43,7 @@ func HandOver(ctx context.Context, dir string, address netip.Addr) {
 		if !slices.ContainsFunc(all, func(c table.Connection) bool { return mayBeNew(c, address, timeouts.TCP) }) {
 			return
 		}
-		control.Quiesced(ctx, dir, address)
+		control.QuiesceAll(ctx, dir, address) // keep refusing new connections
 	}
 }
 

@@ -38,11 +38,11 @@ const (
 	promotedDelay = time.Second
 )
 
-// Config is what the agent needs of the node.
+// Config connects the agent to the rest of the node.
 type Config struct {
 	Dir  string // for sockets and files; default control.DefaultDir
 	Self string // program to run as the director's process; it must call agents.RunChild; default this one
-	// Score sets a clone's promotion score after a delay, unless it is set again before. It may be nil.
+	// Score sets a clone's promotion score after a delay, unless a later call replaces it first. It may be nil.
 	Score func(ctx context.Context, op resources.Op, score int, delay time.Duration) error
 	// Feed is the program, with arguments, that prints the cluster's weights
 	// (`crm lvs feed`), and FeedEnv its environment; nil: there is none.
@@ -181,7 +181,7 @@ func failed(code resources.Code, err error) resources.Result {
 	return resources.Result{Code: code, Reason: err.Error(), Wrong: resources.WrongParams(err)}
 }
 
-// validate reads the configuration as the process will. A file that is missing may be there on another node.
+// validate loads the configuration as the process will. A missing file is ErrInstalled, because other nodes may have it.
 func (i instance) validate() (resources.Code, error) {
 	if _, err := load(i.setup); errors.Is(err, fs.ErrNotExist) {
 		return resources.ErrInstalled, err
@@ -319,7 +319,8 @@ func leftBehind(r *record) (bool, error) {
 	return len(daemons) > 0 && len(r.Daemons) > 0, err
 }
 
-// stop has the process undo everything; a dead or hung one is replaced to do so.
+// stop asks the process to undo its changes to the kernel and exit. If the process is dead or hung, a new one is started for
+// that.
 func (i instance) stop(ctx context.Context) (resources.Code, error) {
 	r, err := readRecord(i.record())
 	if err != nil {
@@ -327,7 +328,7 @@ func (i instance) stop(ctx context.Context) (resources.Code, error) {
 	}
 	if _, alive := i.process(); r != nil || alive {
 		if err := i.ensureProcess(ctx, false); err != nil {
-			if errors.Is(err, kernel.ErrNoIPVS) { // nothing can be left
+			if errors.Is(err, kernel.ErrNoIPVS) { // without IPVS, there is nothing to undo
 				return resources.OK, i.removeFiles()
 			}
 			return resources.ErrGeneric, err
@@ -386,7 +387,7 @@ func (i instance) pidfile() string { return control.PIDFile(i.dir, i.name) }
 
 // Watch blocks until ctx is done, or returns true at the exit of the process.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
-	i, _ := a.read(op) // its name is enough
+	i, _ := a.read(op) // only the name is needed, which is set even after an error
 	pid, alive := i.process()
 	h, err := procfs.Open(pid)
 	if !alive || err != nil {

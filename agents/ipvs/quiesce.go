@@ -10,14 +10,15 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// This file makes the director drop new connections for a moment, before its address or a shared database moves.
+// This file makes the director (load balancer) drop new connections for a moment; clients then resend their SYN. To "quiesce"
+// does so for a second, before the virtual IP moves. A "hold" lasts until it is lifted, for example while a database moves.
 
 const (
 	// quiesceTime is how long new connections are refused before an address leaves. It is short, as the address may return.
 	quiesceTime = time.Second
 	// handshakeTimeout bounds the wait for half-open connections, so that a SYN flood cannot delay a handover.
 	handshakeTimeout = 250 * time.Millisecond
-	// longestHold ends a hold if the entrance agent does not. Most clients have given up by then.
+	// longestHold ends a hold for which no Admit request comes. Most clients have given up by then.
 	longestHold = 30 * time.Second
 )
 
@@ -46,8 +47,8 @@ func (k *reconciler) refusing(now time.Time) bool {
 	return now.Before(k.quiescedUntil) || k.holding(now)
 }
 
-// beginRefusing returns the time. It notes it unless new connections are refused already, so that the handshakes are
-// waited for only once in a move.
+// beginRefusing returns the current time, and stores it in refusingSince unless new connections are already being refused. So a
+// hold that is followed by a quiesce waits for the handshakes only once.
 func (k *reconciler) beginRefusing() time.Time {
 	now := time.Now()
 	if !k.refusing(now) {
@@ -84,8 +85,8 @@ func handshaking(all []table.Connection, address netip.Addr) bool {
 	return slices.ContainsFunc(all, func(c table.Connection) bool { return c.State == "SYN_RECV" && c.Virtual.Addr() == address })
 }
 
-// quiesceSettings have the kernel drop every packet that would make a connection, and
-// no other (Documentation/networking/ipvs-sysctl.rst, drop_packet 3 at am_droprate 1).
+// quiesceSettings returns the sysctls that make IPVS drop only the packets that would create a connection, or nil if it should
+// not (Documentation/networking/ipvs-sysctl.rst, drop_packet 3 at am_droprate 1).
 func (k *reconciler) quiesceSettings(now time.Time) []setting {
 	if k.record.Role != control.Active || !k.refusing(now) || !k.sysctls.has("net/ipv4/vs/drop_packet") {
 		return nil // a user namespace has no such setting

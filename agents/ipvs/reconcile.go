@@ -25,16 +25,17 @@ func (k *reconciler) reconcile(now time.Time) {
 	if k.record.Role == "" || !k.configured {
 		return // no role or setup yet, so the changes of an earlier process stay
 	}
-	settings := errors.Join(k.syncSettings(), k.syncTimeouts())
-	var services, daemons error
+	settingsErr := errors.Join(k.syncSettings(), k.syncTimeouts())
+	var servicesErr, daemonsErr error
 	if k.record.Role == control.Active {
-		services = k.syncServices(now, true)
-		daemons = k.syncDaemons(table.Master)
+		servicesErr = k.syncServices(now, true)
+		daemonsErr = k.syncDaemons(table.Master)
 	} else {
-		daemons = k.syncDaemons(table.Backup)
-		services = k.syncServices(now, k.setup.Sync != nil && settings == nil && daemons == nil)
+		daemonsErr = k.syncDaemons(table.Backup)
+		cannotForward := k.setup.Sync != nil && settingsErr == nil && daemonsErr == nil
+		servicesErr = k.syncServices(now, cannotForward)
 	}
-	k.setProblem(errors.Join(settings, daemons, services, k.updateWarmth(now)), now)
+	k.setProblem(errors.Join(settingsErr, daemonsErr, servicesErr, k.updateWarmth(now)), now)
 }
 
 // setProblem records the outcome of a reconciliation, and logs a new error.
@@ -72,7 +73,8 @@ func (k *reconciler) syncServices(now time.Time, serve bool) error {
 	return errors.Join(translation, k.program(dec.Wanted, entries))
 }
 
-// program writes the wanted table to the kernel. If that is unchanged but the kernel differs, it counts a repair.
+// program writes the wanted table to the kernel. If the wanted table is the same as last time but the kernel's differs, somebody
+// else has changed it, and that counts as a repair.
 func (k *reconciler) program(wanted []table.Virtual, entries []table.Entry) error {
 	owned := keys(wanted)
 	if err := k.updateRecord(func(r *record) { r.Owned = union(r.Owned, owned) }); err != nil {
@@ -135,8 +137,8 @@ func (k *reconciler) results() map[string]check.Status {
 	return m
 }
 
-// syncDaemons runs the sync daemon of a state and no other. Where
-// synchronisation is configured both daemons are ours.
+// syncDaemons makes the kernel run the connection sync daemon with this state (master or backup), and stops the other one. If
+// synchronisation is not configured, it stops only the daemons that this director has started.
 func (k *reconciler) syncDaemons(state table.DaemonState) error {
 	running, err := k.kernel.Daemons()
 	if err != nil {
@@ -168,20 +170,22 @@ func (k *reconciler) syncDaemons(state table.DaemonState) error {
 		}
 		k.events.add("sync daemon stopped: " + d.State.String())
 	}
-	if k.status.Daemons = nil; k.setup.Sync != nil {
+	k.status.Daemons = nil
+	if k.setup.Sync != nil {
 		k.status.Daemons = []control.Daemon{{State: state.String(), Interface: k.setup.Sync.Interface, ID: k.setup.Sync.ID}}
 	}
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
 	return k.updateRecord(func(r *record) {
-		if r.Daemons = nil; k.setup.Sync != nil {
+		r.Daemons = nil
+		if k.setup.Sync != nil {
 			r.Daemons = []table.DaemonState{state}
 		}
 	})
 }
 
-// restartDaemon starts a daemon in the place of one that is set up otherwise.
+// restartDaemon starts a sync daemon. It first stops one that has the same state but other settings.
 func (k *reconciler) restartDaemon(want table.Daemon, running []table.Daemon) error {
 	if err := k.updateRecord(func(r *record) { r.Daemons = union(r.Daemons, []table.DaemonState{want.State}) }); err != nil {
 		return err
@@ -192,7 +196,7 @@ func (k *reconciler) restartDaemon(want table.Daemon, running []table.Daemon) er
 		}
 	}
 	if want.State == table.Backup && !k.warmth.began.IsZero() {
-		k.warmth.reset() // what was sent meanwhile is unknown here
+		k.warmth.reset() // this standby has missed the sync messages that were sent meanwhile
 	}
 	if err := k.kernel.StartDaemon(want); err != nil {
 		return err
@@ -207,8 +211,7 @@ func daemonMatches(have, want table.Daemon) bool {
 		(want.MaxLen == 0 || have.MaxLen == want.MaxLen) && (!want.Group.IsValid() || have.Group == want.Group)
 }
 
-// syncSettings gives the kernel's settings the wanted values, and those no
-// longer wanted their former ones.
+// syncSettings sets the sysctls that the configuration needs, and restores those that it no longer needs.
 func (k *reconciler) syncSettings() error {
 	before4, before6 := k.sysctls.beforeForwarding(k.record.Former)
 	wanted := append(wantedSettings(k.cfg, k.setup.Sync != nil, k.sysctls.interfaces(), before4, before6, k.sysctls.has), k.quiesceSettings(time.Now())...)
@@ -287,7 +290,7 @@ func (k *reconciler) restoreTimeouts() error {
 	return k.updateRecord(func(r *record) { r.Timeouts = nil })
 }
 
-// updateWarmth finds out whether a standby's table of connections is warm.
+// updateWarmth checks whether a standby is "warm": whether it has received the active director's connections.
 func (k *reconciler) updateWarmth(now time.Time) error {
 	if k.record.Role == control.Active {
 		k.warmth.warm = true // the active director knows all connections
@@ -334,7 +337,7 @@ func (k *reconciler) stop() error {
 	return nil
 }
 
-// updateRecord changes the record, in the file first if there is a difference.
+// updateRecord applies a change to the record of what a stop must undo. It writes the state file before it updates k.record.
 func (k *reconciler) updateRecord(change func(*record)) error {
 	next := k.record
 	change(&next)
@@ -356,7 +359,7 @@ func keys(vs []table.Virtual) []table.Key {
 	return ks
 }
 
-// union is a followed by what only b has, in a new slice.
+// union returns a new slice with the elements of a, followed by those of b that a lacks.
 func union[T comparable](a, b []T) []T {
 	u := slices.Clone(a)
 	for _, v := range b {
@@ -367,7 +370,7 @@ func union[T comparable](a, b []T) []T {
 	return u
 }
 
-// summaryOps are named in a message; the rest is counted.
+// summaryOps is how many operations a message lists; the rest are only counted.
 const summaryOps = 3
 
 func summary(ops []table.Op) string {

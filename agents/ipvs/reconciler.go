@@ -48,8 +48,8 @@ type reconciler struct {
 	synced        func() (int, error) // counts the connections received from the active director
 	connections   func() ([]table.Connection, error)
 	quiescedUntil time.Time // new connections are refused until then
-	heldUntil     time.Time // likewise, unless the entrance agent admits them earlier
-	// refusingSince is when the present or last refusal of new connections began.
+	heldUntil     time.Time // new connections are held back for a planned move until then, or until an Admit request
+	// refusingSince is when the current or last refusal of new connections began.
 	refusingSince time.Time
 	runner        *runner.Runner
 	sources       sources
@@ -66,14 +66,14 @@ type reconciler struct {
 	checks     map[string]*runner.Subscription       // by check.Check.Key
 	nodes      map[string]director.Weight            // the cluster's weights, by node
 	overrides  map[director.ServerID]director.Weight // an operator's weights
-	feedStop   context.CancelFunc
+	feedStop   context.CancelFunc                    // ends the feed: the command that reports the cluster's weights; nil if it is not running
 	feedArgv   []string
 	feedState  string
 
 	wanted       *[]table.Virtual // the table that was last written; nil after an error or a new request
 	translated   map[table.Family]translation
 	status       control.Status
-	warmth       warmth
+	warmth       warmth // whether a standby has received the active director's connections
 	hooks        *hooks
 	alerts       *alertSender
 	events       events
@@ -100,7 +100,7 @@ type waiter struct {
 }
 
 func newReconciler(resource, recordPath string, k kernelTable, log *slog.Logger) *reconciler {
-	kp := &reconciler{
+	r := &reconciler{
 		resource: resource, recordPath: recordPath, kernel: k, sysctls: sysctls{"/proc/sys"}, log: log,
 		checks:    map[string]*runner.Subscription{},
 		overrides: map[director.ServerID]director.Weight{},
@@ -108,10 +108,10 @@ func newReconciler(resource, recordPath string, k kernelTable, log *slog.Logger)
 		requests: make(chan request), changed: make(chan struct{}, 1),
 		tables: make(chan map[string]director.Weight), feedStates: make(chan string),
 	}
-	kp.runner = runner.New(runner.Options{New: kp.sources.prober})
-	kp.events.log = log
-	kp.hooks, kp.alerts = newHooks(kp.events.add), newAlertSender(kp.events.add)
-	return kp
+	r.runner = runner.New(runner.Options{New: r.sources.prober})
+	r.events.log = log
+	r.hooks, r.alerts = newHooks(r.events.add), newAlertSender(r.events.add)
+	return r
 }
 
 // run reconciles until a stop request, or until ctx is done. In the second case, it leaves the kernel to the next process.
@@ -185,7 +185,8 @@ func (k *reconciler) reply(err error) control.Answer {
 	}
 	s := k.status
 	s.Resource, s.PID, s.Since = k.resource, os.Getpid(), k.began
-	s.Role, s.Promotable, s.Warm, s.Feed = k.record.Role, k.record.Promotable, k.warmth.warm || k.setup.Sync == nil, k.feedState
+	s.Role, s.Promotable, s.Feed = k.record.Role, k.record.Promotable, k.feedState
+	s.Warm = k.warmth.warm || k.setup.Sync == nil
 	s.Holding = k.holding(time.Now())
 	s.Events = k.events.last()
 	return control.Answer{Status: &s}
@@ -284,9 +285,9 @@ func (k *reconciler) subscribe(cfg config.Config, kernel []table.Entry) error {
 	next := map[string]*runner.Subscription{}
 	for _, v := range cfg.Virtuals {
 		for _, r := range v.Reals {
-			from := check.Unknown
+			initial := check.Unknown
 			if serving[director.ServerID{Virtual: v.Key, Addr: r.Addr}] {
-				from = check.Up // an earlier process found it up
+				initial = check.Up // the kernel sends it traffic, so an earlier process found it up
 			}
 			for _, c := range director.Checks(r) {
 				if next[c.Key()] != nil {
@@ -296,7 +297,7 @@ func (k *reconciler) subscribe(cfg config.Config, kernel []table.Entry) error {
 					next[c.Key()] = s
 					continue
 				}
-				s, err := k.runner.Subscribe(c, from, func(check.Status) { k.wake() })
+				s, err := k.runner.Subscribe(c, initial, func(check.Status) { k.wake() })
 				if err != nil {
 					cancelExcept(next, k.checks)
 					return fmt.Errorf("line %d: %w", r.Line, err)
@@ -310,8 +311,8 @@ func (k *reconciler) subscribe(cfg config.Config, kernel []table.Entry) error {
 	return nil
 }
 
-// checkReturning repeats at once the failed checks of the nodes that are no longer drained. They have only just
-// started their servers.
+// checkReturning immediately repeats the failed health checks of the servers whose node is no longer drained in the new weights.
+// Such a node has just started its servers, and should not wait a whole check interval for traffic.
 func (k *reconciler) checkReturning(nodes map[string]director.Weight) {
 	for _, v := range k.cfg.Virtuals {
 		for _, r := range v.Reals {
@@ -402,7 +403,7 @@ func (k *reconciler) setRole(r control.Role) error {
 	return nil
 }
 
-// setOverride sets an operator's weight for the servers that fit.
+// setOverride sets an operator's weight; the zero Weight clears it. server is IP:PORT, IP or a node name; service "" means all.
 func (k *reconciler) setOverride(server, service string, w director.Weight) error {
 	found := false
 	for _, v := range k.cfg.Virtuals {
@@ -410,7 +411,9 @@ func (k *reconciler) setOverride(server, service string, w director.Weight) erro
 			continue
 		}
 		for _, r := range v.Reals {
-			if server != r.Addr.String() && server != r.Addr.Addr().String() && (server != r.Node || r.Node == "") {
+			byAddress := server == r.Addr.String() || server == r.Addr.Addr().String()
+			byNode := r.Node != "" && server == r.Node
+			if !byAddress && !byNode {
 				continue
 			}
 			found = true

@@ -27,9 +27,9 @@ type record struct {
 	Daemons []table.DaemonState `json:"daemons"`
 	// Former are the values of settings before we changed them, by path below /proc/sys.
 	Former map[string]string `json:"former"`
-	// Timeouts are the kernel's before we changed them; nil: we did not.
+	// Timeouts are the kernel's original connection timeouts, or nil if we have not changed them.
 	Timeouts *table.Timeouts `json:"timeouts,omitempty"`
-	// FullNAT says for each family where we may have firewall rules.
+	// FullNAT names, for each address family, the firewall backend in which we may have rules.
 	FullNAT map[table.Family]fullnat.Backend `json:"fullnat,omitempty"`
 	// Respawned is when a monitor last had to start the process again.
 	Respawned time.Time `json:"respawned,omitzero"`

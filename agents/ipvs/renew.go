@@ -14,18 +14,19 @@ import (
 	"systole/agents/ipvs/director"
 )
 
-// This file brings an upgrade to a director's process, which would otherwise run the old program until the resource stops.
+// This file restarts the director's background process after a package upgrade. It would otherwise keep running the old program.
 
 // exitGrace is how long the old process may take to exit.
 const exitGrace = 10 * time.Second
 
-// renew replaces a process whose program has been replaced. The kernel goes on forwarding meanwhile.
+// renew restarts the process if its executable has been replaced; the kernel goes on forwarding meanwhile. It does nothing if the
+// caller itself is still the old program, or if the restart would lose a weight that an operator has set.
 func (i instance) renew(ctx context.Context, st control.Status) error {
 	pid, alive := i.process()
 	if !alive || !replaced(pid) || replaced(os.Getpid()) || overridesWeights(st) {
 		return nil
 	}
-	if _, err := i.validate(); err != nil { // only the old process has a configuration that works
+	if _, err := i.validate(); err != nil { // a new process could not load the configuration, so keep the old one
 		return nil
 	}
 	h, err := procfs.Open(pid)
@@ -42,6 +43,7 @@ func (i instance) renew(ctx context.Context, st control.Status) error {
 	return err
 }
 
+// replaced reports whether the executable of a process has been deleted or replaced on disk.
 func replaced(pid int) bool {
 	program, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
 	return strings.HasSuffix(program, " (deleted)")

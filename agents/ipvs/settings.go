@@ -23,13 +23,13 @@ type setting struct{ path, value string }
 // are those that may forward packets. before4 and before6 come from sysctls.beforeForwarding. known reports whether the
 // kernel has a setting.
 func wantedSettings(c config.Config, sync bool, interfaces []string, before4, before6 []setting, known func(path string) bool) []setting {
-	var masq4, masq6, full, persistent bool
+	var masq4, masq6, fullNAT, persistent bool
 	for _, v := range c.Virtuals {
 		persistent = persistent || v.Persistent > 0
 		masq := v.Translates() || slices.ContainsFunc(v.Reals, func(r config.Real) bool { return r.Forward == table.Masquerade })
 		masq4 = masq4 || masq && v.Family == table.IPv4
 		masq6 = masq6 || masq && v.Family == table.IPv6
-		full = full || v.Translates()
+		fullNAT = fullNAT || v.Translates()
 	}
 	// A client may reuse a port while the kernel still has its old connection. Without these settings, the new one goes
 	// to the old server, or nowhere if that has gone (Documentation/networking/ipvs-sysctl.rst).
@@ -50,16 +50,16 @@ func wantedSettings(c config.Config, sync bool, interfaces []string, before4, be
 	if masq6 {
 		all = append(append(all, before6...), setting{forwarding6, "1"})
 	}
-	if full {
-		all = append(all, setting{"net/ipv4/vs/conntrack", "1"}) // or the firewall does not see what IPVS forwards
+	if fullNAT {
+		all = append(all, setting{"net/ipv4/vs/conntrack", "1"}) // otherwise the SNAT rules do not see what IPVS forwards
 	}
 	// A segment that connection tracking finds outside of its window is not translated back. It
 	// would reach this machine's own TCP, which resets the connection.
-	if liberal := "net/netfilter/nf_conntrack_tcp_be_liberal"; full && known(liberal) {
+	if liberal := "net/netfilter/nf_conntrack_tcp_be_liberal"; fullNAT && known(liberal) {
 		all = append(all, setting{liberal, "1"})
 	}
 	if persistent {
-		all = append(all, setting{"net/ipv4/vs/expire_quiescent_template", "1"}) // or a drained server keeps its clients
+		all = append(all, setting{"net/ipv4/vs/expire_quiescent_template", "1"}) // otherwise a drained server keeps its clients
 	}
 	if sync {
 		all = append(all,
@@ -96,26 +96,27 @@ const (
 	redirects4  = "net/ipv4/conf/all/accept_redirects"
 )
 
-// beforeForwarding returns the settings to write before this process turns forwarding on, because of its side effects.
-// former has the original values. In IPv4, accept_redirects becomes 0, and later 1, whatever it was. In IPv6, an
-// interface loses its advertised default route, and accepts no new one, unless accept_ra is 2.
+// beforeForwarding returns the sysctls to set before this process turns IP forwarding on, to deal with its side effects. Changing
+// IPv4 forwarding overwrites accept_redirects, so that is listed to have its value saved. With IPv6 forwarding, an interface
+// loses its advertised default route unless accept_ra is 2. former has the original values of the sysctls that were already
+// changed.
 func (s sysctls) beforeForwarding(former map[string]string) (v4, v6 []setting) {
-	was := func(path string) string {
+	original := func(path string) string {
 		value, changed := former[path]
 		if !changed {
-			value, _ = s.read(path) // a kernel without IPv6, an interface that has just gone
+			value, _ = s.read(path) // "" if the kernel has no IPv6, or the interface has just gone
 		}
 		return value
 	}
-	if was(forwarding4) == "0" {
+	if original(forwarding4) == "0" {
 		v4 = append(v4, setting{redirects4, "0"})
 	}
-	if was(forwarding6) != "0" {
+	if original(forwarding6) != "0" {
 		return v4, nil
 	}
 	entries, _ := os.ReadDir(filepath.Join(s.root, "net/ipv6/conf"))
 	for _, e := range entries {
-		if path := "net/ipv6/conf/" + e.Name() + "/accept_ra"; e.Name() != "all" && was(path) == "1" { // all has no effect
+		if path := "net/ipv6/conf/" + e.Name() + "/accept_ra"; e.Name() != "all" && original(path) == "1" { // all has no effect
 			v6 = append(v6, setting{path, "2"})
 		}
 	}

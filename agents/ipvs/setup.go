@@ -16,7 +16,7 @@ import (
 // maxFile bounds a configuration file.
 const maxFile = 16 << 20
 
-// load reads the configuration a setup names.
+// load parses a setup's configuration, from its file or its inline text, with the defaults from the resource's parameters.
 func load(s control.Setup) (config.Config, error) {
 	var d config.Defaults
 	var errs []error
@@ -43,7 +43,7 @@ func load(s control.Setup) (config.Config, error) {
 		errs = append(errs, fmt.Errorf("%s: %w", place, err))
 	}
 	if s.Sync != nil {
-		errs = append(errs, oneFamily(cfg))
+		errs = append(errs, checkSameFamily(cfg))
 	}
 	return cfg, errors.Join(errs...)
 }
@@ -71,9 +71,9 @@ func parseSorry(s string) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(a.Addr().Unmap(), a.Port()), nil
 }
 
-// oneFamily returns an error if a server's address family differs from its service's. The sync protocol cannot express
+// checkSameFamily returns an error if a server's address family differs from its service's. The sync protocol cannot express
 // that, so the kernel refuses such servers while a sync daemon runs.
-func oneFamily(c config.Config) error {
+func checkSameFamily(c config.Config) error {
 	var errs []error
 	for _, v := range c.Virtuals {
 		for _, r := range v.Reals {

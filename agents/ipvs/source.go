@@ -16,8 +16,8 @@ import (
 	"systole/agents/netquery"
 )
 
-// This file keeps checks from leaving with a virtual IP as their source. A real server has that address too, so it
-// would send its answer to itself.
+// This file keeps health checks from using a virtual IP as their source address. With direct routing, the real server (backend)
+// has that address too, so it would send its answer to itself.
 
 // sources chooses the source addresses of one director's checks. It is safe for concurrent use after configure.
 type sources struct {
@@ -35,7 +35,8 @@ func (s *sources) prober(c check.Check) (probe.Prober, error) {
 	}
 	return func(ctx context.Context) check.Result {
 		bound := c
-		if bound.Spec.Source = s.choose(c); bound.Spec.Source.IsValid() {
+		bound.Spec.Source = s.choose(c)
+		if bound.Spec.Source.IsValid() {
 			if ask, err := probe.New(bound); err == nil {
 				return ask(ctx)
 			}
@@ -44,7 +45,8 @@ func (s *sources) prober(c check.Check) (probe.Prober, error) {
 	}, nil
 }
 
-// choose returns the zero address if the kernel's choice is no virtual IP, or if the NIC has no other address.
+// choose returns a source address to use instead of a virtual IP. It returns the zero address, which leaves the choice to the
+// kernel, if the kernel would not choose a virtual IP or the NIC has no other address.
 func (s *sources) choose(c check.Check) netip.Addr {
 	server := cmp.Or(c.Spec.ConnectTo, c.Target.Addr()).Unmap()
 	options := netlink.RouteGetOptions{Oif: c.Spec.Device, Mark: c.Spec.SourceMark}
@@ -52,19 +54,19 @@ func (s *sources) choose(c check.Check) netip.Addr {
 	if err != nil || len(routes) == 0 {
 		return netip.Addr{}
 	}
-	usual, _ := netip.AddrFromSlice(routes[0].Src)
-	usual = usual.Unmap()
-	if !s.isVirtual(netquery.Address{IP: usual, Flags: unix.IFA_F_NODAD}) { // the real flags would cost a dump, so assume NODAD first
+	kernelChoice, _ := netip.AddrFromSlice(routes[0].Src)
+	kernelChoice = kernelChoice.Unmap()
+	if !s.isVirtual(netquery.Address{IP: kernelChoice, Flags: unix.IFA_F_NODAD}) { // a cheap first test; the real flags are read below
 		return netip.Addr{}
 	}
 	own, _ := netquery.Addresses(routes[0].LinkIndex, netquery.FamilyOf(server))
 	own = slices.DeleteFunc(own, func(a netquery.Address) bool {
 		return s.isVirtual(a) || a.Scope != unix.RT_SCOPE_UNIVERSE || a.Flags&unix.IFA_F_TENTATIVE != 0
 	})
-	if slices.ContainsFunc(own, func(a netquery.Address) bool { return a.IP == usual }) {
+	if slices.ContainsFunc(own, func(a netquery.Address) bool { return a.IP == kernelChoice }) {
 		return netip.Addr{}
 	}
-	if near, found := netquery.Near(own, usual); found {
+	if near, found := netquery.Near(own, kernelChoice); found {
 		return near.IP
 	}
 	if server.Is6() && len(own) > 0 { // IPv4 may have been given a subnet of its own for these servers
@@ -73,8 +75,8 @@ func (s *sources) choose(c check.Check) netip.Addr {
 	return netip.Addr{}
 }
 
-// isVirtual reports whether the director balances an address. A firewall mark names none, but the cluster adds its IPv6
-// addresses without duplicate address detection.
+// isVirtual reports whether an address is a virtual IP of a service. A firewall-mark service names no address, so then any IPv6
+// address without duplicate address detection (NODAD) counts: that is how the cluster adds its addresses.
 func (s *sources) isVirtual(a netquery.Address) bool {
 	return slices.ContainsFunc(*s.virtuals.Load(), func(v config.Virtual) bool {
 		return v.Addr.Addr() == a.IP || v.IsMark() && a.IP.Is6() && a.Flags&unix.IFA_F_NODAD != 0

@@ -21,7 +21,7 @@ import (
 
 // This file finds, starts and kills a director's process for the agent's operations. It never changes the kernel's table.
 
-// process is the living process of this resource.
+// process returns the PID of this resource's director process, and whether that process is alive.
 func (i instance) process() (pid int, alive bool) {
 	pid = procfs.ReadPIDFile(i.pidfile())
 	mine := func(pid int) bool {
@@ -30,7 +30,7 @@ func (i instance) process() (pid int, alive bool) {
 	if _, err := os.Stat(i.record()); err != nil || pid != 0 {
 		return pid, mine(pid)
 	}
-	// It was started, and has lost its pid file.
+	// The state file exists but the pid file is missing, so search for the process.
 	found := procfs.Select(func(pid int) bool { return procfs.SessionOf(pid) == pid && procfs.Beside(pid) && mine(pid) })
 	if len(found) == 0 {
 		return 0, false
@@ -77,7 +77,7 @@ func (i instance) ensureProcess(ctx context.Context, respawned bool) error {
 	return nil
 }
 
-// killIfHung kills a process that does not answer within half of the time that is left. The other half is for its successor.
+// killIfHung kills a process that does not answer within half of the operation's remaining time. The rest is for the restart.
 func (i instance) killIfHung(ctx context.Context) error {
 	pid, alive := i.process()
 	if !alive {
@@ -108,16 +108,16 @@ func (i instance) listen() (*os.File, error) {
 	if err := os.Remove(i.socket()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	// Made under another name, so that it is never there with another mode.
-	made := filepath.Join(i.dir, "."+filepath.Base(strings.TrimSuffix(i.socket(), ".sock")))
-	os.Remove(made)
-	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: made, Net: "unix"})
+	// Create the socket under a temporary name, so that it never appears at its real path with looser permissions.
+	temporary := filepath.Join(i.dir, "."+filepath.Base(strings.TrimSuffix(i.socket(), ".sock")))
+	os.Remove(temporary)
+	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: temporary, Net: "unix"})
 	if err != nil {
 		return nil, err
 	}
 	l.SetUnlinkOnClose(false)
 	defer l.Close()
-	if err := errors.Join(os.Chmod(made, 0o600), os.Rename(made, i.socket())); err != nil {
+	if err := errors.Join(os.Chmod(temporary, 0o600), os.Rename(temporary, i.socket())); err != nil {
 		return nil, err
 	}
 	return l.File()

@@ -33,8 +33,8 @@ type translation struct {
 	checkedAt time.Time // when the rules were last found in the kernel
 }
 
-// syncTranslation has the rules in the kernel before the servers that need them are in the table. The standby has
-// them too: a promotion does not wait for them, and a machine that cannot translate fails before it is needed.
+// syncTranslation writes the SNAT rules. It runs before the servers that need them are added to the IPVS table. A standby writes
+// them too, so that a promotion is quick, and a machine without NAT support fails before it is needed.
 func (k *reconciler) syncTranslation(entries []table.Entry, now time.Time) error {
 	var pools []netip.Addr
 	for _, v := range k.cfg.Virtuals {
@@ -68,7 +68,8 @@ func wantedRules(c config.Config, f table.Family, own []netip.Addr) (rules []ful
 // usable returns the addresses of a pool that this machine has; the others belong to another director. If it has none,
 // it returns all: they are then virtual IPs, which arrive after the promotion.
 func usable(pool, own []netip.Addr) []netip.Addr {
-	if here := slices.DeleteFunc(slices.Clone(pool), func(a netip.Addr) bool { return !slices.Contains(own, a) }); len(here) > 0 {
+	here := slices.DeleteFunc(slices.Clone(pool), func(a netip.Addr) bool { return !slices.Contains(own, a) })
+	if len(here) > 0 {
 		return here
 	}
 	return pool
@@ -109,7 +110,7 @@ func (k *reconciler) syncRules(f table.Family, rules []fullnat.Rule, now time.Ti
 		}
 	}
 	if last := k.translated[f]; reflect.DeepEqual(last.rules, rules) {
-		if now.Sub(last.checkedAt) < maxPollInterval { // reading iptables takes a process
+		if now.Sub(last.checkedAt) < maxPollInterval { // verify rarely, because reading iptables starts a process
 			return nil
 		}
 		names, err := k.firewall.Read(k.firewallFor(f))
@@ -130,7 +131,7 @@ func (k *reconciler) syncRules(f table.Family, rules []fullnat.Rule, now time.Ti
 	return nil
 }
 
-// removeRules removes what the record says may be there.
+// removeRules removes the rules of one family, if the state file says that some may have been written.
 func (k *reconciler) removeRules(f table.Family) error {
 	if k.record.FullNAT[f] == "" {
 		return nil
@@ -155,7 +156,7 @@ func (k *reconciler) firewallFor(f table.Family) fullnat.Firewall {
 	return fullnat.Firewall{Resource: k.resource, Family: f, Backend: k.record.FullNAT[f]}
 }
 
-// reportTranslation adds to the report, which has the order of the configuration, how each service is translated.
+// reportTranslation fills in the FullNAT field of each service's report. report is in the same order as k.cfg.Virtuals.
 func (k *reconciler) reportTranslation(report []director.Virtual) {
 	for i, v := range k.cfg.Virtuals {
 		rules := k.translated[v.Family].rules

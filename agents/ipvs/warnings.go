@@ -32,11 +32,11 @@ func (i instance) checkServers(ctx context.Context) error {
 	return serverWarning(st, func(v director.Virtual) bool { return i.acceptsConnections(ctx, v) })
 }
 
-// serverWarning returns the warnings of the services that serve nobody, or else those of the others. accepts says
-// whether one of a service's real servers accepts connections.
+// serverWarning returns warnings about the services that cannot serve any client or, if there are none, about those that are
+// impaired. accepts reports whether one of a service's real servers accepts TCP connections.
 func serverWarning(st control.Status, accepts func(director.Virtual) bool) error {
 	var unserved, impaired []error
-	waits := true
+	onlyStarting := true // every service without a server may just be waiting for the cluster to start one
 	for _, v := range st.Services {
 		failed := v.Failed()
 		hasServer := v.HasLiveServer() || v.Panic && accepts(v)
@@ -46,9 +46,9 @@ func serverWarning(st control.Status, accepts func(director.Virtual) bool) error
 				unserved = append(unserved, ocferr.Lastingf("the standby director has no live server for %s%s", v.Service, describe(failed)))
 			}
 		case !hasServer && v.Sorry == "":
-			waits = waits && v.Settling && failed == nil && !slices.ContainsFunc(v.Servers, isDownOutsideCluster)
+			onlyStarting = onlyStarting && v.Settling && failed == nil && !slices.ContainsFunc(v.Servers, isDownOutsideCluster)
 			unserved = append(unserved, ocferr.Outage(fmt.Errorf("%s has no live server%s", v.Service, describe(failed))))
-		case v.Settling && failed == nil:
+		case v.Settling && failed == nil: // its servers are probably still starting: no warning
 		case v.Sorry != "":
 			impaired = append(impaired, ocferr.Advisef("%s sends its clients to the sorry server %s%s", v.Service, v.Sorry, describe(failed)))
 		case v.Panic:
@@ -61,18 +61,18 @@ func serverWarning(st control.Status, accepts func(director.Virtual) bool) error
 		return ocferr.Warnings(impaired[:min(len(impaired), namedInWarning)]...)
 	}
 	warning := ocferr.Warnings(unserved[:min(len(unserved), namedInWarning)]...)
-	if waits && st.Role == control.Active {
+	if onlyStarting && st.Role == control.Active {
 		return ocferr.WithAdvice(resources.AdviceWait, warning)
 	}
 	return warning
 }
 
-// isDownOutsideCluster reports whether a server fails its checks, and is none that the cluster may be starting.
+// isDownOutsideCluster reports whether a server is down and is not on a cluster node, so the cluster cannot be starting it.
 func isDownOutsideCluster(s director.Server) bool {
 	return s.State == director.StateDown && s.Node == ""
 }
 
-// describe continues a warning with its cause and remedy.
+// describe returns the end of a warning: the failed servers, and a remedy.
 func describe(failed []director.Server) string {
 	if failed == nil {
 		return `; "crm lvs status" shows its real servers`

@@ -15,7 +15,7 @@ import (
 // Address is an address on a device.
 type Address struct {
 	IP netip.Addr
-	// Peer is the other end of a point-to-point address, if it is one. Bits then belongs to that.
+	// Peer is the other end of a point-to-point address, or the zero value. If it is set, Bits is the peer's prefix length.
 	Peer         netip.Addr
 	Bits, Device int
 	Flags        int // IFA_F_*
@@ -38,10 +38,10 @@ func (a Address) Delete() error {
 	}
 	header := addressHeader(FamilyOf(a.IP), a.Device)
 	header[1] = uint8(a.Bits)
-	ask := get(unix.RTM_DELADDR, header,
+	request := get(unix.RTM_DELADDR, header,
 		nlsock.Attribute(unix.IFA_LOCAL, a.IP.AsSlice()), nlsock.Attribute(unix.IFA_ADDRESS, far.AsSlice()))
-	ask.Flags = unix.NLM_F_ACK
-	return ask.Each(func([]byte) bool { return true })
+	request.Flags = unix.NLM_F_ACK
+	return request.Each(func([]byte) bool { return true })
 }
 
 // Addresses returns the addresses of one device, in the kernel's order.
@@ -54,7 +54,7 @@ func On(device int, ip netip.Addr) ([]Address, error) {
 	return addresses(device, FamilyOf(ip), func(a Address) bool { return a.Device == device && a.IP == ip })
 }
 
-// Holders returns the entries for an address on all devices. Unless there is none, it reads all addresses.
+// Holders returns the entries for an address on all devices. It reads all addresses, unless a quick test shows it to be absent.
 func Holders(ip netip.Addr) ([]Address, error) {
 	if absent(ip) {
 		return nil, nil
@@ -73,7 +73,7 @@ type Held struct {
 	Link netlink.Link
 }
 
-// Locate finds an address on a device that accept takes. Without an error, not found means that it is on none.
+// Locate finds an address on a device for which accept returns true. If err is nil and found is false, no such device has it.
 func Locate(ip netip.Addr, accept func(netlink.Link) bool) (h Held, found bool, err error) {
 	if h, found, _ = firstAccepted(likelyHolders(ip), accept); found {
 		return h, true, nil
@@ -136,20 +136,20 @@ func absent(ip netip.Addr) bool {
 		return false
 	}
 	defer unix.Close(fd)
-	// Netlink cannot look up an IPv4 address, but this option names a device by one.
+	// Netlink cannot look up a single IPv4 address. This option can: it fails unless some device has the address.
 	err = unix.SetsockoptInet4Addr(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_IF, ip.As4())
 	return errors.Is(err, unix.EADDRNOTAVAIL)
 }
 
 func lookUp6(ip netip.Addr) ([]Address, error) {
-	ask := get(unix.RTM_GETADDR, addressHeader(IPv6, anyDevice), nlsock.Attribute(unix.IFA_ADDRESS, ip.AsSlice()))
-	return collect(ask, parseAddress)
+	request := get(unix.RTM_GETADDR, addressHeader(IPv6, anyDevice), nlsock.Attribute(unix.IFA_ADDRESS, ip.AsSlice()))
+	return collect(request, parseAddress)
 }
 
 const anyDevice = 0
 
 func addresses(device int, family Family, keep func(Address) bool) ([]Address, error) {
-	if family == Both { // for which the kernel would ask other families, too
+	if family == Both { // with AF_UNSPEC, the kernel would list other families too
 		v4, err4 := addresses(device, IPv4, keep)
 		v6, err6 := addresses(device, IPv6, keep)
 		return append(v4, v6...), errors.Join(err4, err6)

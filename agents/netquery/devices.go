@@ -33,8 +33,8 @@ func listDevices(master int) nlsock.Request {
 	return dump(unix.RTM_GETLINK, header, optional(unix.IFLA_MASTER, master), brief)
 }
 
-// MACs knows the MAC addresses of all devices. It lists the devices once, and then follows the kernel's announcements,
-// for which it keeps a socket open until the process ends. The zero value is ready.
+// MACs caches the MAC addresses of all devices. It lists the devices once, and then follows the kernel's link events, for which
+// it keeps a socket open until the process ends. The zero value is ready.
 type MACs struct {
 	mu       sync.Mutex
 	events   *nlsock.Socket
@@ -91,7 +91,7 @@ func (m *MACs) update() error {
 	return err
 }
 
-// follow reads the announcements that have come. If some were lost, it forgets all.
+// follow applies the link events that are queued. If the kernel has dropped some, it empties the cache.
 func (m *MACs) follow() error {
 	for {
 		datagram, err := m.events.Receive(unix.MSG_DONTWAIT)

@@ -1,5 +1,5 @@
-// Package netquery asks the kernel about particular routes, addresses, devices and sockets, at a cost that does not
-// grow with the others. A router has a million routes, and a container host has thousands of devices and addresses.
+// Package netquery queries the kernel for particular routes, addresses, devices and sockets. It stays fast on a router with a
+// million routes, or on a container host with thousands of devices and addresses.
 //
 // It prefers a lookup to a dump, lets the kernel filter a dump (which needs Linux 4.20), and leaves a dump as soon as
 // it has the answer. Where only a whole list proves that something is absent, it reads the list without storing it.
@@ -30,11 +30,10 @@ func dump(kind uint16, parts ...[]byte) nlsock.Request {
 	return nlsock.Request{Protocol: unix.NETLINK_ROUTE, Kind: kind, Flags: unix.NLM_F_DUMP, Body: slices.Concat(parts...)}
 }
 
-// maxTries is far more often than a list changes while it is read.
+// maxTries limits how often an interrupted dump is repeated. It is far more than is needed in practice.
 const maxTries = 20
 
-// collect returns the replies that parse accepts. It repeats a dump that a change has interrupted, because what is
-// missing from it may be there.
+// collect returns the replies that parse accepts. It repeats a dump that a change has interrupted, which may lack entries.
 func collect[T any](r nlsock.Request, parse func(reply []byte) (T, bool)) (all []T, err error) {
 	for range maxTries {
 		all = nil
@@ -54,7 +53,7 @@ func collect[T any](r nlsock.Request, parse func(reply []byte) (T, bool)) (all [
 	return all, nil
 }
 
-// optional is an attribute with a number, or nothing for 0.
+// optional encodes a 32-bit netlink attribute, or returns nil if n is 0.
 func optional(kind uint16, n int) []byte {
 	if n == 0 {
 		return nil

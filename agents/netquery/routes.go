@@ -17,7 +17,7 @@ type Route struct {
 	Table, Metric  int
 	Type, Protocol uint8
 	Source         netip.Addr // the preferred one, if any
-	// Hop is empty if the route has several. They are in Multipath then.
+	// Hop is the route's next hop. If the route has several, Hop is empty and they are in Multipath.
 	Hop
 	Multipath []Hop
 
@@ -54,10 +54,10 @@ type Routes struct {
 // smallTable is how many routes are worth reading for a complete answer. That takes less than a millisecond.
 const smallTable = 500
 
-// errLargeTable means that a list was left after [smallTable] routes.
+// errLargeTable means that a scan was abandoned after [smallTable] routes.
 var errLargeTable = errors.New("the routing table is large")
 
-// All returns the routes. Use it only with a table or a protocol that is ours.
+// All returns all selected routes. Select a table or a protocol of your own, because the others may be huge.
 func (q Routes) All() ([]Route, error) {
 	return q.scan(netip.Addr{}, unlimited, func(Route) bool { return true })
 }
@@ -78,7 +78,8 @@ func (q Routes) Used(prefix netip.Prefix) (Route, bool) {
 	return Route{}, false
 }
 
-// Unused reports whether the table has no working route to exactly this prefix, because a shorter one of it is used instead.
+// Unused reports whether a lookup of the prefix finds a less specific route in the table, which shows that the table has no
+// working route to exactly this prefix.
 func (q Routes) Unused(prefix netip.Prefix) bool {
 	r, ok := q.lookUp(prefix.Addr())
 	return ok && q.selects(r) && r.To.Bits() < prefix.Bits()
@@ -94,8 +95,8 @@ func middleOf(prefix netip.Prefix) netip.Addr {
 	return address(b)
 }
 
-// Direct returns the longest of the direct routes to an address that accept takes. A default route does not count.
-// In a large table it finds only the route in use, and those that belong to the subnets of the machine's addresses.
+// Direct returns the most specific route to ip that has no gateway, is no default route, and passes accept. In a large table, it
+// considers only the route in use and the kernel's own routes to the subnets of the machine's addresses.
 func (q Routes) Direct(ip netip.Addr, accept func(Route) bool) (best Route, found bool, err error) {
 	fits := func(r Route) bool { return r.To.Contains(ip) && r.To.Bits() > 0 && r.Direct() && accept(r) }
 	if r, ok := q.lookUp(ip); ok && q.selects(r) && fits(r) {
@@ -143,8 +144,8 @@ func (q Routes) lookUp(ip netip.Addr) (Route, bool) {
 		flags |= unix.RTM_F_LOOKUP_TABLE
 	}
 	native.PutUint32(header[8:], flags)
-	ask := get(unix.RTM_GETROUTE, header, nlsock.Attribute(unix.RTA_DST, ip.AsSlice()), optional(unix.RTA_OIF, q.Device))
-	found, _ := collect(ask, func(reply []byte) (Route, bool) { return parseRoute(slices.Clone(reply)) })
+	request := get(unix.RTM_GETROUTE, header, nlsock.Attribute(unix.RTA_DST, ip.AsSlice()), optional(unix.RTA_OIF, q.Device))
+	found, _ := collect(request, func(reply []byte) (Route, bool) { return parseRoute(slices.Clone(reply)) })
 	if len(found) == 0 { // the kernel reports an unreachable address as an error
 		return Route{}, false
 	}
@@ -153,17 +154,17 @@ func (q Routes) lookUp(ip netip.Addr) (Route, bool) {
 
 const unlimited = -1
 
-// scan returns the routes that keep takes, in the kernel's order. It reads at most limit routes. If last is valid, no
-// wanted route begins after that address, which ends the scan of an IPv4 table early: it is listed in ascending order.
+// scan returns the routes for which keep is true, in the kernel's order, or errLargeTable after reading limit routes. If last is
+// valid, no wanted route begins above it. The kernel lists an IPv4 table in ascending order, so the scan can then stop early.
 func (q Routes) scan(last netip.Addr, limit int, keep func(Route) bool) (all []Route, err error) {
 	header := make([]byte, unix.SizeofRtMsg)
 	header[0], header[5] = uint8(q.Family), q.Protocol
-	ask := dump(unix.RTM_GETROUTE, header, optional(unix.RTA_TABLE, q.Table), optional(unix.RTA_OIF, q.Device))
+	request := dump(unix.RTM_GETROUTE, header, optional(unix.RTA_TABLE, q.Table), optional(unix.RTA_OIF, q.Device))
 	ordered := last.Is4() && q.Table != 0
 	read := 0
 	for range maxTries {
 		all, read = nil, 0
-		err = ask.Each(func(reply []byte) bool {
+		err = request.Each(func(reply []byte) bool {
 			r, ok := parseRoute(reply)
 			if !ok || !q.selects(r) {
 				return true
@@ -173,7 +174,8 @@ func (q Routes) scan(last netip.Addr, limit int, keep func(Route) bool) (all []R
 				all = append(all, r)
 			}
 			read++
-			return read != limit && !(ordered && last.Less(r.To.Addr()))
+			pastLast := ordered && last.Less(r.To.Addr())
+			return read != limit && !pastLast
 		})
 		if !errors.Is(err, ErrInterrupted) {
 			break
@@ -260,15 +262,15 @@ func (r Route) Delete() error {
 	return nil
 }
 
-// SetSource changes only the preferred source address of such a route. The zero value leaves the choice to the kernel.
+// SetSource changes the preferred source address of a route that this package has returned. The zero value unsets it.
 func (r Route) SetSource(source netip.Addr) error {
 	r.Source = source
 	return r.change(unix.RTM_NEWROUTE, unix.NLM_F_CREATE|unix.NLM_F_REPLACE)
 }
 
-// change hands the kernel's description back to it, without what it refuses to take, such as the flag linkdown.
+// change sends the kernel's own message for the route back as a request, without the parts that the kernel would reject.
 func (r Route) change(kind, flags uint16) error {
-	const nexthopID = 30 // RTA_NH_ID, which excludes the hop that the kernel lists beside it
+	const nexthopID = 30 // RTA_NH_ID; the kernel lists it with the hop, but does not accept both
 	body := slices.Clone(r.raw[:unix.SizeofRtMsg])
 	native.PutUint32(body[8:], native.Uint32(body[8:])&unix.RTNH_F_ONLINK)
 	for kind, value := range nlsock.Attributes(r.raw[unix.SizeofRtMsg:]) {
@@ -279,7 +281,7 @@ func (r Route) change(kind, flags uint16) error {
 	if r.Source.IsValid() {
 		body = append(body, nlsock.Attribute(unix.RTA_PREFSRC, r.Source.AsSlice())...)
 	}
-	ask := get(kind, body)
-	ask.Flags = flags | unix.NLM_F_ACK
-	return ask.Each(func([]byte) bool { return true })
+	request := get(kind, body)
+	request.Flags = flags | unix.NLM_F_ACK
+	return request.Each(func([]byte) bool { return true })
 }

@@ -14,7 +14,7 @@ import (
 // States is a set of TCP states: 1<<unix.BPF_TCP_ESTABLISHED and so on.
 type States uint32
 
-// The states of the two kinds of socket.
+// These are the sets of states of listening and of connected sockets.
 const (
 	Listening = States(sockdiag.Listening)
 	Connected = States(sockdiag.Connected)
@@ -46,7 +46,7 @@ type Sockets struct {
 
 // Each passes the sockets to take until that returns false. It needs the module tcp_diag.
 func (q Sockets) Each(take func(Socket) bool) error {
-	families := []Family{IPv6} // whose sockets take IPv4 too
+	families := []Family{IPv6} // an IPv6 socket may carry IPv4 too
 	if !q.Addr.Is6() {
 		families = append(families, IPv4)
 	}

@@ -32,13 +32,12 @@ func holders(ip netip.Addr) (devices []string, err error) {
 	return devices, err
 }
 
-// hostAddr returns the address as a real server holds it: for this host alone, and
-// never chosen as the source of what the host itself begins.
+// hostAddr returns the virtual IP as a real server holds it: without a subnet, and never the source of outgoing connections.
 func hostAddr(ip netip.Addr) *netlink.Addr {
 	a := &netlink.Addr{IPNet: &net.IPNet{IP: ip.AsSlice(), Mask: net.CIDRMask(ip.BitLen(), ip.BitLen())}}
 	if ip.Is4() {
 		a.Scope = unix.RT_SCOPE_HOST
-		a.Broadcast = net.IPv4zero.To4() // without one the library would work one out
+		a.Broadcast = net.IPv4zero.To4() // none; for nil, the netlink library would calculate one
 		return a
 	}
 	a.Flags = unix.IFA_F_NODAD // other nodes have the address too
@@ -74,16 +73,17 @@ func removeAddress(ip netip.Addr, device string) error {
 func ensureDevice(device string) error {
 	link, err := netlink.LinkByName(device)
 	if errors.As(err, &netlink.LinkNotFoundError{}) {
-		var made netlink.Link
-		switch attrs := (netlink.LinkAttrs{Name: device}); device {
+		var created netlink.Link
+		attrs := netlink.LinkAttrs{Name: device}
+		switch device {
 		case "tunl0":
-			made = &netlink.Iptun{LinkAttrs: attrs}
+			created = &netlink.Iptun{LinkAttrs: attrs}
 		case "ip6tnl0":
-			made = &netlink.Ip6tnl{LinkAttrs: attrs}
+			created = &netlink.Ip6tnl{LinkAttrs: attrs}
 		default:
 			return fmt.Errorf("there is no device %s on this node: create it, or set the nic parameter", device)
 		}
-		if err := netlink.LinkAdd(made); err != nil && !errors.Is(err, syscall.EEXIST) {
+		if err := netlink.LinkAdd(created); err != nil && !errors.Is(err, syscall.EEXIST) {
 			return fmt.Errorf("cannot create %s: %w; is the kernel module ipip (ip6_tunnel for IPv6) available?", device, err)
 		}
 		link, err = netlink.LinkByName(device)

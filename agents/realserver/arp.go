@@ -32,7 +32,7 @@ const (
 	answerWait = 50 * time.Millisecond
 )
 
-// control is the address the probed NIC has: the dummy address of RFC 7600.
+// control is the control address, which askedDevice really has: the dummy address of RFC 7600.
 var control = netip.AddrFrom4([4]byte{192, 0, 0, 8})
 
 // errNoProbe means that the test is not possible on this kernel. Its settings are checked anyway.
@@ -60,8 +60,7 @@ func askKernel(ctx context.Context, dir string, vips []netip.Addr) (answered net
 	}
 	defer removePair()
 	defer unix.Close(fd)
-	// ask sends questions and reads until the last one is answered; it returns the
-	// first address somebody answered for.
+	// ask sends an ARP request for each address, and returns the first address for which an answer comes.
 	ask := func(vips ...netip.Addr) (netip.Addr, error) {
 		for _, vip := range vips {
 			if err := unix.Send(fd, frame.Probe(hw, vip).Marshal(), 0); err != nil {
@@ -79,7 +78,8 @@ func askKernel(ctx context.Context, dir string, vips []netip.Addr) (answered net
 		}
 	}
 	vips = slices.DeleteFunc(slices.Clone(vips), netip.Addr.Is6)
-	switch answered, err = ask(append(vips, control)...); {
+	answered, err = ask(append(vips, control)...)
+	switch {
 	case err != nil || answered == control:
 		return netip.Addr{}, err
 	case !answered.IsValid():
@@ -88,8 +88,7 @@ func askKernel(ctx context.Context, dir string, vips []netip.Addr) (answered net
 	return answered, nil
 }
 
-// probePair makes the NICs and a socket on the asking one. A pair left by a
-// process that was killed is replaced.
+// probePair creates the veth pair and a packet socket on askingDevice. It replaces a pair that a killed process has left.
 func probePair() (hw net.HardwareAddr, fd int, err error) {
 	removePair()
 	err = netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: askedDevice}, PeerName: askingDevice})
@@ -139,15 +138,14 @@ func up(device string) (netlink.Link, error) {
 	return link, nil
 }
 
-// removePair removes both: a virtual NIC goes with its peer.
+// removePair deletes the veth pair; deleting one end removes both.
 func removePair() {
 	if link, err := netlink.LinkByName(askedDevice); err == nil && link.Type() == "veth" {
 		_ = netlink.LinkDel(link) // the next probe tries again
 	}
 }
 
-// firstAnswer waits for an ARP answer for one of the addresses; it is invalid
-// when none comes.
+// firstAnswer returns the first of the addresses for which an ARP reply arrives, or the zero value at the deadline.
 func firstAnswer(fd int, vips []netip.Addr, deadline time.Time) (netip.Addr, error) {
 	buf := make([]byte, 256)
 	for {

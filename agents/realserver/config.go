@@ -48,7 +48,8 @@ func read(params map[string]string) (config, error) {
 	}
 	for _, s := range words(v.String("vip")) {
 		ip, err := netip.ParseAddr(s)
-		switch ip = ip.Unmap(); {
+		ip = ip.Unmap()
+		switch {
 		case err != nil || ip.Zone() != "":
 			problem("vip", "%q is not a plain IP address; specify the address without a prefix length", s)
 		case ip.IsUnspecified() || ip.IsLoopback() || ip.IsMulticast():
@@ -107,19 +108,19 @@ func (c config) local() []netip.Addr {
 	return c.vips
 }
 
-// sysctlRule is a setting below /proc/sys with its accepted values. The first is written if the present one is not accepted.
+// sysctlRule is a setting below /proc/sys with its accepted values. The first is written if the current one is not accepted.
 type sysctlRule struct {
 	key      string
 	accepted []string
 }
 
-// sysctlRules returns the settings that the mode needs. towards is the device that leads to the gateway. For
+// sysctlRules returns the settings that the mode needs. gatewayDevice is the device that leads to the gateway. For
 // arp_ignore, arp_announce and rp_filter, the kernel uses the larger of conf/all and the device's own value.
-func (c config) sysctlRules(towards string) []sysctlRule {
-	var ns []sysctlRule
+func (c config) sysctlRules(gatewayDevice string) []sysctlRule {
+	var rules []sysctlRule
 	add := func(family, setting string, devices []string, accepted ...string) {
 		for _, d := range devices {
-			ns = append(ns, sysctlRule{"net/" + family + "/conf/" + d + "/" + setting, accepted})
+			rules = append(rules, sysctlRule{"net/" + family + "/conf/" + d + "/" + setting, accepted})
 		}
 	}
 	for _, vip := range c.local() {
@@ -127,21 +128,20 @@ func (c config) sysctlRules(towards string) []sysctlRule {
 			add("ipv4", "arp_ignore", []string{"all", d}, arpIgnoreValues...)
 			add("ipv4", "arp_announce", []string{"all", d}, "2")
 			if c.mode == tunnel {
-				// Replies do not go back through the tunnel, so a strict filter would drop the requests. 2 overrides a
-				// 1 in conf/all.
+				// Replies do not go back through the tunnel, so strict reverse path filtering (1) would drop the requests.
 				add("ipv4", "rp_filter", []string{d}, "2")
 			}
 		}
 	}
-	if c.gateway.Is4() && towards != "" {
+	if c.gateway.Is4() && gatewayDevice != "" {
 		// On a shared network, the director's redirects would make replies bypass it.
-		add("ipv4", "accept_redirects", []string{"all", towards}, "0")
+		add("ipv4", "accept_redirects", []string{"all", gatewayDevice}, "0")
 	}
-	if c.gateway.Is6() && towards != "" {
-		add("ipv6", "accept_redirects", []string{towards}, "0")
+	if c.gateway.Is6() && gatewayDevice != "" {
+		add("ipv6", "accept_redirects", []string{gatewayDevice}, "0")
 	}
-	slices.SortFunc(ns, func(a, b sysctlRule) int { return strings.Compare(a.key, b.key) })
-	return slices.CompactFunc(ns, func(a, b sysctlRule) bool { return a.key == b.key })
+	slices.SortFunc(rules, func(a, b sysctlRule) int { return strings.Compare(a.key, b.key) })
+	return slices.CompactFunc(rules, func(a, b sysctlRule) bool { return a.key == b.key })
 }
 
 // arpIgnoreValues are the values of arp_ignore with which a device does not answer for an address on lo.

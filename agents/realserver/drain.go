@@ -12,18 +12,19 @@ import (
 	"systole/resources"
 )
 
-// This file lets a stopping real server wait until its connections have ended.
+// This file lets a stopping real server (a backend of the load balancer, or director) wait until its connections have ended.
 
 // settle is how long there must be no connections before the address goes. The director may not know of the drain yet.
 const settle = time.Second
 
 const (
 	pollEvery = 100 * time.Millisecond
-	// reserve is what a stop needs after draining.
+	// reserve is the part of a stop's timeout that is kept for the steps after draining.
 	reserve = 2 * time.Second
 )
 
-// cannotFinish reports whether a drain is pointless, because the backend is down or the stop is a recovery.
+// cannotFinish reports whether a drain is pointless, because the resource that the requests depend on (the parameter backend,
+// such as a database) is down, or the stop is part of a recovery.
 func (a *Agent) cannotFinish(ctx context.Context, c config) bool {
 	if c.backend == "" {
 		return false
@@ -46,22 +47,21 @@ func (a *Agent) awaitRequests(ctx context.Context, c config, delay time.Duration
 	}
 }
 
-// await waits until count has been 0 for the time quiet, or until ctx ends; what
-// cannot be counted is taken for busy. left is the last count, -1 when unknown.
+// await waits until count has returned 0 for the duration quiet, or until ctx ends. An error from count is treated as busy. left
+// is the last count, or -1 after an error.
 func await(ctx context.Context, quiet time.Duration, count func() (int, error)) (left int, err error) {
 	ticker := time.NewTicker(pollEvery)
 	defer ticker.Stop()
-	began := time.Now()
-	idle := began
+	lastBusy := time.Now()
 	for {
 		now := time.Now()
 		if left, err = count(); err != nil {
 			left = -1
 		}
 		if left != 0 {
-			idle = now
+			lastBusy = now
 		}
-		if left == 0 && now.Sub(idle) >= quiet {
+		if left == 0 && now.Sub(lastBusy) >= quiet {
 			return 0, nil
 		}
 		select {
@@ -92,8 +92,9 @@ const (
 	timerTimeWait = 3
 )
 
-// busy reports whether a connection may still carry data, or was closed within settle. A short one falls between two
-// polls, but shows that the director is still sending. Behind NAT, it could be one of the director's checks.
+// busy reports whether a connection may still carry data, or was closed less than settle ago. A short connection can fall between
+// two polls, but its TIME_WAIT shows that the director still sends clients. In NAT mode it could be a health check, so it is
+// ignored.
 func (c config) busy(s netquery.Socket) bool {
 	if s.State == stateTimeWait && s.Timer == timerTimeWait && c.mode != nat {
 		return s.Expires > timeWait-settle
@@ -104,7 +105,7 @@ func (c config) busy(s netquery.Socket) bool {
 // maxCounted bounds the work of one poll. The number is only reported.
 const maxCounted = 1000
 
-// connections counts the local ends of TCP connections to the service, up to [mostCounted].
+// connections counts the local ends of TCP connections to the service, up to maxCounted.
 func (c config) connections() (int, error) {
 	n := 0
 	for _, sockets := range c.sockets() {

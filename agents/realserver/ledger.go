@@ -30,22 +30,22 @@ type ledger struct {
 }
 
 type change struct {
-	Before string `json:"before"`
-	Set    string `json:"set"`
+	Before string `json:"before"` // the original value
+	Set    string `json:"set"`    // the value that the agent wrote
 }
 
-// enter records that a resource needs settings, and other things by their names. now has the present values of the
-// settings. It returns the values that the caller must write to the kernel.
-func (l *ledger) enter(user string, needs []sysctlRule, now map[string]string, things ...string) (write map[string]string) {
+// enter records that the resource user needs some settings, and some items (addresses and routes, by name). current has the
+// kernel's values of the settings. It returns the values that the caller must write to the kernel.
+func (l *ledger) enter(user string, needs []sysctlRule, current map[string]string, items ...string) (write map[string]string) {
 	write = map[string]string{}
-	keys := append([]string{}, things...)
+	keys := append([]string{}, items...)
 	for _, n := range needs {
 		keys = append(keys, n.key)
-		if slices.Contains(n.accepted, now[n.key]) {
+		if slices.Contains(n.accepted, current[n.key]) {
 			continue
 		}
 		write[n.key] = n.accepted[0]
-		before := now[n.key]
+		before := current[n.key]
 		if known, ok := l.Settings[n.key]; ok {
 			before = known.Before // somebody has changed our value; keep the one from before the first start
 		}
@@ -70,10 +70,10 @@ func (l *ledger) setDraining(user string, draining bool) {
 	l.Draining[user] = true
 }
 
-// onlyUser reports whether no other resource needs a thing.
-func (l *ledger) onlyUser(user, thing string) bool {
+// onlyUser reports whether no resource other than user needs a setting, address or route.
+func (l *ledger) onlyUser(user, item string) bool {
 	for other, keys := range l.Users {
-		if other != user && slices.Contains(keys, thing) {
+		if other != user && slices.Contains(keys, item) {
 			return false
 		}
 	}
@@ -82,14 +82,14 @@ func (l *ledger) onlyUser(user, thing string) bool {
 
 // leave removes a resource. It returns the earlier values that the caller must write back to the kernel: of settings that
 // no other resource needs, and that nobody else has changed meanwhile.
-func (l *ledger) leave(user string, now map[string]string) (write map[string]string) {
+func (l *ledger) leave(user string, current map[string]string) (write map[string]string) {
 	write = map[string]string{}
 	delete(l.Users, user)
 	for key, c := range l.Settings {
 		if !l.onlyUser(user, key) {
 			continue
 		}
-		if now[key] == c.Set {
+		if current[key] == c.Set {
 			write[key] = c.Before
 		}
 		delete(l.Settings, key)

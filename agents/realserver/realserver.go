@@ -1,4 +1,5 @@
-// Package realserver is the agent ocf:systole:realserver: a node behind an LVS director. See DESIGN.md.
+// Package realserver is the agent ocf:systole:realserver, which makes a node a backend ("real server") of an LVS load balancer
+// ("director"). The node accepts packets for the virtual IP, but must not answer ARP for it. See DESIGN.md.
 //
 // The order matters. A start turns off ARP for the virtual IP before it adds the address. A stop has the director send
 // no new connections, waits for the open ones, removes the address, and then restores the sysctls. All changes are
@@ -26,7 +27,7 @@ import (
 	"systole/resources"
 )
 
-// Config is what the agent needs of the node.
+// Config connects the agent to the rest of the node.
 type Config struct {
 	// Dir is for the ledger (/run/resource-agents).
 	Dir string
@@ -53,8 +54,7 @@ func New(cfg Config) *Agent {
 	return &Agent{cfg, testARP}
 }
 
-// DrainAttribute begins the name of the node attribute by which a real server
-// that stops asks for no new connections; the resource's id follows.
+// DrainAttribute, followed by the resource's ID, names the node attribute that asks the director for no new connections.
 const DrainAttribute = resources.DrainAttribute
 
 // MetaData returns the agent's OCF metadata as XML.
@@ -62,10 +62,12 @@ func (a *Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(
 
 // Execute runs one resource operation, such as start, stop or monitor.
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
-	user, note := cmp.Or(op.Instance, op.Resource), ""
+	user, note := cmp.Or(op.Instance, op.Resource), "" // user is the resource's name in the ledger
 	c, err := read(op.Params)
 	if err != nil {
-		if l, unread := readLedger(a.cfg.Dir); (op.Action == resources.ActionStop || op.IsProbe()) && (unread != nil || l.runs(user)) {
+		l, ledgerErr := readLedger(a.cfg.Dir)
+		mayBeRunning := ledgerErr != nil || l.runs(user)
+		if mayBeRunning && (op.Action == resources.ActionStop || op.IsProbe()) {
 			return failed("the resource's parameters have changed since it was started, and the new values are not valid: " + err.Error())
 		}
 		return ocferr.Configured(err)
@@ -256,20 +258,20 @@ func (a *Agent) stop(ctx context.Context, c config, op resources.Op, user string
 		return note, err
 	}
 	defer b.close()
-	alone := func(thing string) bool { return b.onlyUser(user, thing) }
-	if err := errors.Join(c.removeAddresses(alone), c.removeRoutes(alone)); err != nil {
+	unshared := func(item string) bool { return b.onlyUser(user, item) }
+	if err := errors.Join(c.removeAddresses(unshared), c.removeRoutes(unshared)); err != nil {
 		return note, err
 	}
 	now := map[string]string{}
 	for key := range b.Settings {
 		now[key], _ = sysctl(key) // a device that has gone has nothing to restore
 	}
-	// The kernel first: if this process ends in between, the next stop does it again.
-	before := b.ledger.clone()
-	if err := writeSysctls(before.leave(user, now)); err != nil {
+	// Restore the sysctls before saving the ledger, so that the next stop repeats this if the process dies in between.
+	updated := b.ledger.clone()
+	if err := writeSysctls(updated.leave(user, now)); err != nil {
 		return note, err
 	}
-	b.ledger = before
+	b.ledger = updated
 	return note, b.save()
 }
 
@@ -282,10 +284,10 @@ func (a *Agent) stopWithoutLedger(c config, why error) (note string, err error) 
 }
 
 // removeAddresses removes the addresses that no other resource needs. It leaves one that a director has on a NIC.
-func (c config) removeAddresses(alone func(thing string) bool) error {
+func (c config) removeAddresses(unshared func(item string) bool) error {
 	var errs []error
 	for _, vip := range c.local() {
-		if d := c.device(vip); alone(addressName(vip, d)) {
+		if d := c.device(vip); unshared(addressName(vip, d)) {
 			errs = append(errs, removeAddress(vip, d))
 		}
 	}
@@ -306,7 +308,7 @@ func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user strin
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	quiet := settle
+	quiet := settle // how long to allow for the director to notice; 0 if it was not notified
 	if a.cfg.Attribute == nil {
 		quiet = 0
 	} else {

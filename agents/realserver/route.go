@@ -27,14 +27,14 @@ const (
 	tablesFrom   = 0x53000000
 )
 
-// table returns the routing table of a gateway's replies: the same on every start.
+// table returns the number of the routing table for a gateway. It is a hash of the address, so every start gets the same one.
 func table(gateway netip.Addr) int {
 	h := fnv.New32a()
 	h.Write(gateway.AsSlice()) // a hash never fails
 	return tablesFrom | int(h.Sum32()&0xffffff)
 }
 
-// gatewayDevice returns the device on which the gateway is a neighbour.
+// gatewayDevice returns the device through which the gateway is directly reachable, or "" if no gateway is configured.
 func (c config) gatewayDevice() (string, error) {
 	if !c.gateway.IsValid() {
 		return "", nil
@@ -146,18 +146,18 @@ func (c config) missing() (string, error) {
 	if !c.gateway.IsValid() {
 		return "", nil
 	}
-	there, err := c.routesThere()
+	there, err := c.installedRoutes()
 	if err != nil {
 		return "", err
 	}
-	want := 2
+	want := 2 // the two /1 routes
 	if len(c.ports) > 0 {
 		want = 1
 	}
 	if len(there) < want {
 		return fmt.Sprintf("the route through the gateway %v is missing", c.gateway), nil
 	}
-	rules, err := c.rulesThere()
+	rules, err := c.installedRules()
 	if err != nil {
 		return "", err
 	}
@@ -169,17 +169,17 @@ func (c config) missing() (string, error) {
 	return "", nil
 }
 
-// routesThere returns our routes through the gateway in the table the configuration uses.
-func (c config) routesThere() ([]netquery.Route, error) {
-	in := unix.RT_TABLE_MAIN
+// installedRoutes returns our routes through the gateway in the table the configuration uses.
+func (c config) installedRoutes() ([]netquery.Route, error) {
+	tableID := unix.RT_TABLE_MAIN
 	if len(c.ports) > 0 {
-		in = table(c.gateway)
+		tableID = table(c.gateway)
 	}
-	routes, err := netquery.Routes{Family: netquery.FamilyOf(c.gateway), Table: in, Protocol: ownProtocol}.All()
+	routes, err := netquery.Routes{Family: netquery.FamilyOf(c.gateway), Table: tableID, Protocol: ownProtocol}.All()
 	return slices.DeleteFunc(routes, func(r netquery.Route) bool { return r.Gateway != c.gateway.WithZone("") }), err
 }
 
-func (c config) rulesThere() ([]netlink.Rule, error) {
+func (c config) installedRules() ([]netlink.Rule, error) {
 	if len(c.ports) == 0 {
 		return nil, nil
 	}
@@ -194,27 +194,28 @@ func sameRule(a, b netlink.Rule) bool {
 	return a.Table == b.Table && a.IPProto == b.IPProto && a.Sport != nil && b.Sport != nil && a.Sport.Start == b.Sport.Start
 }
 
-// removeRoutes takes rules and routes away that nobody else relies on.
-func (c config) removeRoutes(alone func(thing string) bool) error {
+// removeRoutes removes the rules and routes for which unshared, given their name in the ledger, reports that no other resource
+// needs them.
+func (c config) removeRoutes(unshared func(item string) bool) error {
 	if !c.gateway.IsValid() {
 		return nil
 	}
-	rules, err := c.rulesThere()
+	rules, err := c.installedRules()
 	if err != nil {
 		return err
 	}
 	for _, r := range c.rules() {
-		if !alone(ruleName(c.gateway, r.Sport.Start)) || !slices.ContainsFunc(rules, func(have netlink.Rule) bool { return sameRule(have, r) }) {
+		if !unshared(ruleName(c.gateway, r.Sport.Start)) || !slices.ContainsFunc(rules, func(have netlink.Rule) bool { return sameRule(have, r) }) {
 			continue
 		}
 		if err := netlink.RuleDel(&r); err != nil && !errors.Is(err, syscall.ENOENT) {
 			return fmt.Errorf("cannot remove the routing rule for port %d through %v: %w", r.Sport.Start, c.gateway, err)
 		}
 	}
-	if !alone(c.routing()[0]) {
+	if !unshared(c.routing()[0]) { // the first name stands for the routes
 		return nil
 	}
-	routes, err := c.routesThere()
+	routes, err := c.installedRoutes()
 	if err != nil {
 		return err
 	}

@@ -17,17 +17,16 @@ func sysctl(key string) (string, error) {
 	return strings.TrimSpace(string(text)), err
 }
 
-// readSysctls reads settings.
 func readSysctls(keys []string) (map[string]string, error) {
-	now := map[string]string{}
+	current := map[string]string{}
 	for _, key := range keys {
 		value, err := sysctl(key)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read kernel setting: %w", err)
 		}
-		now[key] = value
+		current[key] = value
 	}
-	return now, nil
+	return current, nil
 }
 
 // writeSysctls changes settings, all of them even if one fails.
@@ -51,14 +50,14 @@ func keysOf(needs []sysctlRule) []string {
 
 // unmet describes the settings that have a wrong value, or returns "".
 func unmet(needs []sysctlRule) (string, error) {
-	now, err := readSysctls(keysOf(needs))
+	current, err := readSysctls(keysOf(needs))
 	if err != nil {
 		return "", err
 	}
 	var wrong []string
 	for _, n := range needs {
-		if !slices.Contains(n.accepted, now[n.key]) {
-			wrong = append(wrong, fmt.Sprintf("%s is %s, not %s", strings.ReplaceAll(n.key, "/", "."), now[n.key], n.accepted[0]))
+		if !slices.Contains(n.accepted, current[n.key]) {
+			wrong = append(wrong, fmt.Sprintf("%s is %s, not %s", strings.ReplaceAll(n.key, "/", "."), current[n.key], n.accepted[0]))
 		}
 	}
 	return strings.Join(wrong, "; "), nil

@@ -41,8 +41,9 @@ func Child() int {
 	return 1
 }
 
+// open creates the listening sockets, and then gives up root.
 func (c config) open() (listeners []net.Listener, err error) {
-	syscall.Umask(0)
+	syscall.Umask(0) // every local user may connect to the Unix sockets
 	for _, e := range c.Listen {
 		l, err := e.listen()
 		if err != nil {
@@ -66,7 +67,8 @@ func dropRoot() error {
 
 func (c config) serve(l net.Listener, to endpoint) {
 	for {
-		switch client, err := l.Accept(); {
+		client, err := l.Accept()
+		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil: // out of descriptors
@@ -80,8 +82,8 @@ func (c config) serve(l net.Listener, to endpoint) {
 }
 
 func (c config) admits(from net.Addr) bool {
-	tcp, remote := from.(*net.TCPAddr)
-	return !remote || tcp.IP.IsLoopback() || slices.Contains(c.Allow, tcp.AddrPort().Addr().Unmap())
+	tcp, isTCP := from.(*net.TCPAddr)
+	return !isTCP || tcp.IP.IsLoopback() || slices.Contains(c.Allow, tcp.AddrPort().Addr().Unmap())
 }
 
 func (c config) relay(client net.Conn, to endpoint) {
@@ -92,13 +94,13 @@ func (c config) relay(client net.Conn, to endpoint) {
 	}
 	defer server.Close()
 	var other sync.WaitGroup
-	other.Go(func() { pass(server, client) })
-	pass(client, server)
+	other.Go(func() { forward(server, client) })
+	forward(client, server)
 	other.Wait()
 }
 
-// pass copies one direction. After its orderly end, the other direction goes on.
-func pass(to, from net.Conn) {
+// forward copies one direction. At EOF it half-closes, so that the other direction goes on. On an error, it closes both sockets.
+func forward(to, from net.Conn) {
 	_, err := io.Copy(to, from)
 	if err == nil {
 		err = to.(interface{ CloseWrite() error }).CloseWrite()

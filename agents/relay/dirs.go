@@ -10,12 +10,12 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file makes the directories of sockets, and removes them again. A server that has the socket next could not
-// write to them, and its unit or agent may create only a directory that is missing.
+// This file creates the directories for a relay's Unix sockets, and removes them at its stop. Otherwise a server that later runs
+// on this node could not create its socket there: its start script may set up the directory only if that is missing.
 
-// madeMode marks the directories that a relay has made, for any relay and across boots. The sticky bit has no effect
+// createdMode marks the directories that a relay has made, for any relay and across boots. The sticky bit has no effect
 // where only the owner can write.
-const madeMode = fs.ModeDir | fs.ModeSticky | 0o755
+const createdMode = fs.ModeDir | fs.ModeSticky | 0o755
 
 func makeDir(dir string) error {
 	if _, err := nofollow.Stat(dir + "/"); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
@@ -24,7 +24,7 @@ func makeDir(dir string) error {
 	if err := makeDir(filepath.Dir(dir)); err != nil {
 		return err
 	}
-	if err := nofollow.MkdirAll(dir, madeMode.Perm()); err != nil {
+	if err := nofollow.MkdirAll(dir, createdMode.Perm()); err != nil {
 		return err
 	}
 	f, err := nofollow.Open(dir)
@@ -32,17 +32,17 @@ func makeDir(dir string) error {
 		return err
 	}
 	defer f.Close()
-	return f.Chmod(madeMode)
+	return f.Chmod(createdMode)
 }
 
-// removeMadeDirs removes a directory and those above it, as far as they are empty and still a relay's.
-func removeMadeDirs(dir string) {
-	for isMade(dir) && nofollow.Remove(dir) == nil {
+// removeCreatedDirs removes a directory and its parents, as long as they are empty and were created by a relay.
+func removeCreatedDirs(dir string) {
+	for createdByRelay(dir) && nofollow.Remove(dir) == nil {
 		dir = filepath.Dir(dir)
 	}
 }
 
-func isMade(dir string) bool {
+func createdByRelay(dir string) bool {
 	info, err := os.Lstat(dir)
-	return err == nil && info.Mode() == madeMode && int(info.Sys().(*syscall.Stat_t).Uid) == os.Geteuid()
+	return err == nil && info.Mode() == createdMode && int(info.Sys().(*syscall.Stat_t).Uid) == os.Geteuid()
 }

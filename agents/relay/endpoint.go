@@ -19,12 +19,13 @@ import (
 type endpoint string
 
 const (
-	// A new attempt finds a moved address sooner than the kernel's own retries, whose pauses double.
+	// Connection attempts are short, because a new one finds a moved address sooner than the kernel's SYN retries do.
 	attemptTimeout = time.Second
 	attemptPause   = 100 * time.Millisecond
 )
 
-// keepAlive detects a dead server, but outlasts a pause that the cluster rides out. A new owner answers with a reset.
+// keepAlive detects a dead server after about 10 s, which is longer than the short pauses that the cluster tolerates without a
+// failover. If the address has moved, its new owner answers the next probe with a reset.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 10}
 
 func (e endpoint) isFile() bool { return filepath.IsAbs(string(e)) }
@@ -50,7 +51,7 @@ func (e endpoint) removeIfStale() {
 	case err == nil:
 		conn.Close()
 	case errors.Is(err, unix.ECONNREFUSED):
-		_ = nofollow.Remove(string(e)) // the next listener reports it
+		_ = nofollow.Remove(string(e)) // if this fails, the next listen fails too
 	}
 }
 
@@ -68,8 +69,8 @@ func (e endpoint) listen() (net.Listener, error) {
 }
 
 func freeBind(_, _ string, socket syscall.RawConn) (err error) {
-	refused := socket.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_IP, unix.IP_FREEBIND, 1) })
-	return errors.Join(refused, err)
+	controlErr := socket.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_IP, unix.IP_FREEBIND, 1) })
+	return errors.Join(controlErr, err)
 }
 
 // dial connects, and retries until the timeout.

@@ -1,6 +1,6 @@
 // Package relay is the agent ocf:systole:relay: it passes connections on, so that a program finds a remote server at a local socket.
 //
-// The relay is a process of its own (see [Child]), which outlives the daemon and never runs as root. It is known by its environment.
+// The relay is a separate process (see [Child]), which outlives the daemon and drops root before it serves.
 package relay
 
 import (
@@ -33,7 +33,8 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if err != nil {
 		return ocferr.Configured(err)
 	}
-	switch p := kind.Of(a.Dir, op); op.Action {
+	p := kind.Of(a.Dir, op)
+	switch op.Action {
 	case resources.ActionStart:
 		err = childproc.Start(ctx, p, c)
 	case resources.ActionStop:
@@ -66,7 +67,7 @@ func (c config) stop(ctx context.Context, p childproc.Process) error {
 	for _, e := range c.Listen {
 		e.removeIfStale()
 		if e.isFile() {
-			removeMadeDirs(filepath.Dir(string(e)))
+			removeCreatedDirs(filepath.Dir(string(e)))
 		}
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 
 // This file has the helpers for parsing and comparing the parameters of Route and IPsrcaddr.
 
-// tables and protocols have numbers in the kernel (rt_tables, rt_protos of iproute2).
+// tables and protocols map iproute2's standard names (rt_tables, rt_protos) to the kernel's numbers.
 var (
 	tables    = map[string]int{"": unix.RT_TABLE_MAIN, "main": unix.RT_TABLE_MAIN, "local": unix.RT_TABLE_LOCAL, "default": unix.RT_TABLE_DEFAULT}
 	protocols = map[string]int{"kernel": unix.RTPROT_KERNEL, "boot": unix.RTPROT_BOOT, "static": unix.RTPROT_STATIC, "dhcp": unix.RTPROT_DHCP, "ra": unix.RTPROT_RA}
@@ -101,7 +101,7 @@ func ipNet(p netip.Prefix) *net.IPNet {
 
 // sameIP compares an address of a route with a configured one.
 func sameIP(have, want netip.Addr) bool {
-	if want.IsUnspecified() { // the kernel leaves it out
+	if want.IsUnspecified() { // the kernel omits an address of 0.0.0.0 or ::
 		return !have.IsValid()
 	}
 	return have == want

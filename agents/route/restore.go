@@ -39,7 +39,8 @@ func (Source) Restorer(op resources.Op) func(context.Context) error {
 	return whileUp(f.routes[0].Device, s.start)
 }
 
-// whileUp tries a start, which may have to wait for an address. A device that is down must not delay the failover.
+// whileUp returns a function that runs start, and may be retried, for example until an address is back. If the device is down,
+// its error is final, so that retries do not delay the failover.
 func whileUp(device int, start func() error) func(context.Context) error {
 	return func(context.Context) error {
 		link, err := netlink.LinkByIndex(device)

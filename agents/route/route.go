@@ -1,5 +1,5 @@
-// Package route is the agents ocf:systole:Route, a route in a table, and
-// ocf:systole:IPsrcaddr, the source address a node prefers; both by netlink.
+// Package route implements two agents through netlink: ocf:systole:Route manages a route, and ocf:systole:IPsrcaddr manages the
+// preferred source address of a route.
 //
 // The kernel's tables are the only state, so everything is idempotent and adopts
 // what is there. A route of somebody else is neither replaced nor removed.
@@ -166,7 +166,7 @@ func readRoute(params map[string]string) (route, error) {
 	return r, errors.Join(errs...)
 }
 
-// String names it in messages.
+// String describes the route for messages.
 func (r route) String() string {
 	gateway, source := "", ""
 	if r.gateway.IsValid() {
@@ -203,8 +203,8 @@ func (r route) toNetlink() (netlink.Route, error) {
 	return n, nil
 }
 
-// candidates selects the routes that may be this one. There are none if its device is missing.
-func (r route) candidates() (q netquery.Routes, some bool, err error) {
+// candidates returns the query for the kernel's routes that may be this one. deviceExists is true also if no device is set.
+func (r route) candidates() (q netquery.Routes, deviceExists bool, err error) {
 	q = netquery.Routes{Family: netquery.FamilyOf(r.to.Addr()), Table: r.table}
 	if r.device == "" {
 		return q, true, nil
@@ -222,8 +222,8 @@ func (r route) candidates() (q netquery.Routes, some bool, err error) {
 
 // find returns the route in the kernel, or nil.
 func (r route) find() (*netquery.Route, error) {
-	q, some, err := r.candidates()
-	if !some {
+	q, deviceExists, err := r.candidates()
+	if !deviceExists {
 		return nil, err
 	}
 	isMine := func(have netquery.Route) bool {
@@ -252,7 +252,7 @@ func (r route) start() error {
 		return err
 	}
 	table := netquery.Routes{Family: netquery.FamilyOf(r.to.Addr()), Table: r.table}
-	if table.Unused(r.to) && netlink.RouteAdd(&n) == nil { // a takeover does not wait for a large table to be read
+	if table.Unused(r.to) && netlink.RouteAdd(&n) == nil { // fast path: a failover should not wait for a large table to be read
 		return nil
 	}
 	if mine, err := r.find(); err != nil || mine != nil {
@@ -283,7 +283,7 @@ func describe(have netquery.Route) route {
 	return r
 }
 
-// stop removes all that a monitor would take for the route: without a metric, there may be several.
+// stop removes every route that matches the parameters. If no metric is configured, there may be several.
 func (r route) stop() error {
 	const mostCopies = 16
 	for range mostCopies {

@@ -17,8 +17,7 @@ import (
 
 // This file is the agent IPsrcaddr. It sets the preferred source address of a route, usually to a virtual IP.
 
-// Source is the agent of the preferred source address. It has no state and is safe for
-// concurrent use.
+// Source is the IPsrcaddr agent. It has no state and is safe for concurrent use.
 type Source struct{}
 
 // MetaData returns the agent's OCF metadata as XML.
@@ -99,8 +98,8 @@ func readSource(params map[string]string) (source, error) {
 
 // sourceState is what the kernel has for the resource.
 type sourceState struct {
-	here   bool             // the address is on this node
-	routes []netquery.Route // to the destination; one, where metric or proto choose
+	onNode bool             // the address is on this node
+	routes []netquery.Route // the routes to the destination that match metric and proto
 	subnet *netquery.Route  // the route to the address's own subnet, or nil
 }
 
@@ -117,7 +116,7 @@ func (s source) find() (sourceState, error) {
 	return s.stateFrom(all)
 }
 
-// findQuickly is like find, but settles for the route in use if that has the address.
+// findQuickly is like find, but avoids reading the whole table if the route in use already has our source address.
 func (s source) findQuickly() (sourceState, error) {
 	if used, ok := s.routes().Used(s.to); ok && s.selects(used) && used.Source == s.ip {
 		return s.stateFrom([]netquery.Route{used})
@@ -130,15 +129,16 @@ func (s source) selects(r netquery.Route) bool {
 	return single && (s.proto < 0 || int(r.Protocol) == s.proto) && (s.metric < 0 || r.Metric == s.metric)
 }
 
-// stateFrom chooses from routes to the destination, and adds the address and its subnet.
-func (s source) stateFrom(all []netquery.Route) (f sourceState, err error) {
-	f.routes = slices.DeleteFunc(all, func(r netquery.Route) bool { return !s.selects(r) })
-	held, here, err := netquery.Locate(s.ip, func(link netlink.Link) bool { return link.Attrs().Name != "lo" })
-	if err == nil && !here {
-		held, here, err = netquery.Locate(s.ip, func(netlink.Link) bool { return true })
+// stateFrom keeps the matching ones of the routes, and looks up the address (preferably not on lo) and its subnet's route.
+func (s source) stateFrom(all []netquery.Route) (state sourceState, err error) {
+	state.routes = slices.DeleteFunc(all, func(r netquery.Route) bool { return !s.selects(r) })
+	held, onNode, err := netquery.Locate(s.ip, func(link netlink.Link) bool { return link.Attrs().Name != "lo" })
+	if err == nil && !onNode {
+		held, onNode, err = netquery.Locate(s.ip, func(netlink.Link) bool { return true })
 	}
-	if f.here = here; !here {
-		return f, err
+	state.onNode = onNode
+	if !onNode {
+		return state, err
 	}
 	onDevice := s.routes()
 	onDevice.Device = held.Device
@@ -146,13 +146,13 @@ func (s source) stateFrom(all []netquery.Route) (f sourceState, err error) {
 		return !r.To.IsSingleIP() && (s.bits < 0 || r.To.Bits() == s.bits)
 	})
 	if exists {
-		f.subnet = &subnet
+		state.subnet = &subnet
 	}
-	return f, err
+	return state, err
 }
 
-// usual returns the address the kernel prefers on a device without this agent. It is zero if there is none but ours.
-func (s source) usual(device int) (netip.Addr, error) {
+// defaultSource returns the address the kernel prefers on a device without this agent. It is zero if there is none but ours.
+func (s source) defaultSource(device int) (netip.Addr, error) {
 	all, err := netquery.Addresses(device, netquery.FamilyOf(s.ip))
 	for _, a := range all {
 		if a.Flags&unix.IFA_F_SECONDARY == 0 && a.Scope == unix.RT_SCOPE_UNIVERSE && a.IP != s.ip {
@@ -164,23 +164,23 @@ func (s source) usual(device int) (netip.Addr, error) {
 
 // start sets the source address on the one matching route, and on the route to the address's subnet.
 func (s source) start() error {
-	f, err := s.find()
+	state, err := s.find()
 	switch {
 	case err != nil:
 		return err
-	case !f.here:
+	case !state.onNode:
 		return ocferr.Errorf(resources.ErrInstalled, "%v is not on this node; colocate IPsrcaddr with the IPaddr2 resource for that address, and order IPsrcaddr after that resource", s.ip)
-	case len(f.routes) == 0:
+	case len(state.routes) == 0:
 		return fmt.Errorf("there is no route to %v", s.to)
-	case len(f.routes) > 1:
+	case len(state.routes) > 1:
 		return fmt.Errorf("there are several routes to %v: choose one with the metric or proto parameter", s.to)
 	}
-	if f.subnet != nil {
-		if err := prefer(*f.subnet, s.ip); err != nil {
+	if state.subnet != nil {
+		if err := prefer(*state.subnet, s.ip); err != nil {
 			return err
 		}
 	}
-	return prefer(f.routes[0], s.ip)
+	return prefer(state.routes[0], s.ip)
 }
 
 // prefer sets a route's source address; the zero value leaves it to the kernel.
@@ -195,40 +195,40 @@ func prefer(r netquery.Route, src netip.Addr) error {
 }
 
 func (s source) monitor() error {
-	f, err := s.findQuickly()
+	state, err := s.findQuickly()
 	if err != nil {
 		return err
 	}
-	prefers := slices.ContainsFunc(f.routes, func(r netquery.Route) bool { return r.Source == s.ip })
+	prefers := slices.ContainsFunc(state.routes, func(r netquery.Route) bool { return r.Source == s.ip })
 	switch {
 	case !prefers:
 		return ocferr.Errorf(resources.NotRunning, "none of the routes to %v has the source address %v", s.to, s.ip)
-	case !f.here:
+	case !state.onNode:
 		return fmt.Errorf("the route to %v has the source address %v, which is not on this node", s.to, s.ip)
-	case f.subnet != nil && f.subnet.Source != s.ip:
-		return fmt.Errorf("the route to the subnet %v does not use the source address %v; only the route to %v does", f.subnet.To, s.ip, s.to)
+	case state.subnet != nil && state.subnet.Source != s.ip:
+		return fmt.Errorf("the route to the subnet %v does not use the source address %v; only the route to %v does", state.subnet.To, s.ip, s.to)
 	}
 	return nil
 }
 
-// stop gives the routes back to the addresses the kernel would choose.
+// stop resets the source address of the routes to the one that the kernel would choose.
 func (s source) stop() error {
-	f, err := s.find()
+	state, err := s.find()
 	if err != nil {
 		return err
 	}
-	if f.subnet != nil {
-		f.routes = append(f.routes, *f.subnet)
+	if state.subnet != nil {
+		state.routes = append(state.routes, *state.subnet)
 	}
-	for _, r := range f.routes {
+	for _, r := range state.routes {
 		if r.Source != s.ip {
 			continue
 		}
-		usual, err := s.usual(r.Device)
+		defaultSource, err := s.defaultSource(r.Device)
 		if err != nil {
 			return err
 		}
-		if err := prefer(r, usual); err != nil {
+		if err := prefer(r, defaultSource); err != nil {
 			return err
 		}
 	}

@@ -20,7 +20,7 @@ type announcers struct {
 
 type announcer struct{ cancel context.CancelFunc }
 
-// start begins announcing in the background; an earlier one of the address ends.
+// start calls run in a new goroutine. It first cancels the goroutine that is announcing the same address, if there is one.
 func (as *announcers) start(ip netip.Addr, run func(context.Context)) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
@@ -62,7 +62,7 @@ func (as *announcers) endLocked(ip netip.Addr) {
 	}
 }
 
-// close ends all and waits for them.
+// close cancels all announcers, and waits for their goroutines.
 func (as *announcers) close() {
 	as.mu.Lock()
 	as.closed = true
@@ -73,8 +73,8 @@ func (as *announcers) close() {
 	as.tasks.Wait()
 }
 
-// repeat announces count times, an interval apart, and then once per refresh. It ends as soon as mine returns false.
-func (c config) repeat(ctx context.Context, log *slog.Logger, p attachPoint, count int, mine func() bool) {
+// repeat announces count times, an interval apart, and then once per refresh. It ends as soon as stillOwned returns false.
+func (c config) repeat(ctx context.Context, log *slog.Logger, p attachPoint, count int, stillOwned func() bool) {
 	s, err := openSocket(p, 0)
 	if err != nil {
 		log.Warn("address is not announced", "vip", c.ip, "dev", p.device(), "err", err)
@@ -84,11 +84,12 @@ func (c config) repeat(ctx context.Context, log *slog.Logger, p attachPoint, cou
 	for sent := 0; ; sent++ {
 		wait := c.interval
 		if sent >= count {
-			if wait = c.refresh; wait <= 0 {
+			wait = c.refresh
+			if wait <= 0 {
 				return
 			}
 		}
-		if !retry.Sleep(ctx, wait) || !mine() {
+		if !retry.Sleep(ctx, wait) || !stillOwned() {
 			return
 		}
 		if err := c.announce(s, p); err != nil {

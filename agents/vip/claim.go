@@ -18,12 +18,13 @@ type Claim func(context.Context, netip.Addr) (release func(), err error)
 // yieldTimeout is how long a router may take to give an address up; keepalived needs some milliseconds.
 const yieldTimeout = 3 * time.Second
 
-// claim returns when nobody else has the address. Without an error, release must be called after it was added.
+// claim asks the VRRP routers to give the address up, and waits until no other host answers for it. If it succeeds, the caller
+// must call release after adding the address.
 func (a *Agent) claim(ctx context.Context, c config, p attachPoint) (release func(), err error) {
 	if a.cfg.Claim != nil {
 		release, err = a.cfg.Claim(ctx, c.ip)
 	}
-	if release == nil {
+	if release == nil { // the address is not shared, or the request failed
 		return func() {}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, yieldTimeout)

@@ -9,7 +9,8 @@ import (
 	"systole/resources"
 )
 
-// This file decides what a stop does for the clients of the address. agents/internal/drain/DESIGN.md has the rule.
+// This file decides what a stop does with the TCP connections of the address. A planned stop waits for them to finish. A stop for
+// a recovery resets them, so that clients reconnect at once. An urgent stop, as after the loss of the node's lease, does neither.
 
 // drainLimit returns for how long a stop that begins now may wait for clients.
 func (c config) drainLimit(ctx context.Context) time.Duration {
@@ -19,7 +20,7 @@ func (c config) drainLimit(ctx context.Context) time.Duration {
 	return c.drainTimeout
 }
 
-// contested reports whether another router may have the address already.
+// contested reports whether the address is shared with a VRRP router outside the cluster, which may have taken it already.
 func (a *Agent) contested(c config) bool { return a.cfg.Shared != nil && a.cfg.Shared(c.ip) }
 
 // urgentAfter returns a context in which the stop turns urgent at end, or without the lease, or if the address is contested.
@@ -32,11 +33,11 @@ func (a *Agent) urgentAfter(ctx context.Context, c config, end time.Time) contex
 	})
 }
 
-// drain ends the connections of an address that is about to be removed. Call release when it is gone.
+// drain ends the connections of an address that is about to be removed. The caller calls release after the removal.
 func (a *Agent) drain(ctx context.Context, c config, turn drain.Turn) (release func()) {
 	d := drain.Drain{Addr: c.ip, Log: a.cfg.Log, Urgent: func() bool { return resources.OccasionOf(ctx) == resources.Urgent || !a.leased() }}
 	switch {
-	case c.drainTimeout <= 0, d.Urgent(), c.staysOnLoopback():
+	case c.drainTimeout <= 0, d.Urgent(), c.staysOnLoopback(): // leave the connections alone
 	case resources.OccasionOf(ctx) == resources.Recovery, a.contested(c):
 		d.Abort(ctx)
 	default:
@@ -48,11 +49,11 @@ func (a *Agent) drain(ctx context.Context, c config, turn drain.Turn) (release f
 // handoverTimeout bounds the wait for the next director's announcement, which usually comes within 0.1 s.
 const handoverTimeout = 3 * time.Second
 
-// awaitSuccessor covers the handover on a director that is also a real server, and so keeps the address on lo. Clients
-// send to this machine until the next director announces the address. Until then, it drops new connections, which that
-// director would not know, and its own resets for other servers' connections. It does not block; a start ends it.
+// awaitSuccessor covers the handover on a load balancer (director) that is also a backend, and so keeps the address on lo.
+// Clients send to this machine until the next director announces the address. Until then, this machine drops new connections,
+// which that director would not know, and sends no resets for other backends' connections. The wait runs in the background.
 func (a *Agent) awaitSuccessor(c config, p attachPoint) error {
-	if kept, err := netquery.Assigned(c.ip); !kept || a.cfg.Alone || !p.ethernet() || c.count <= 0 {
+	if stillAssigned, err := netquery.Assigned(c.ip); !stillAssigned || a.cfg.Alone || !p.ethernet() || c.count <= 0 {
 		return err
 	}
 	s, err := openSocket(p, c.protocol())

@@ -62,7 +62,7 @@ func read(params map[string]string) (config, error) {
 		problem("ip", "%q is not an IP address", v.String("ip"))
 	}
 	c.ip = c.ip.Unmap()
-	if device, label, ok := strings.Cut(c.nic, ":"); ok && device != "" {
+	if device, label, ok := strings.Cut(c.nic, ":"); ok && device != "" { // "eth0:web" also gives the label
 		c.nic = device
 		c.label = cmp.Or(c.label, label)
 	}
@@ -74,7 +74,8 @@ func read(params map[string]string) (config, error) {
 			problem("cidr_netmask", "%v", err)
 		}
 	}
-	if b, err := netip.ParseAddr(c.broadcast); c.broadcast != "" && c.broadcast != "+" && c.broadcast != "-" && (err != nil || !b.Is4()) {
+	isKeyword := c.broadcast == "" || c.broadcast == "+" || c.broadcast == "-"
+	if b, err := netip.ParseAddr(c.broadcast); !isKeyword && (err != nil || !b.Is4()) {
 		problem("broadcast", "%q is not an IPv4 address, \"+\" or \"-\"", c.broadcast)
 	}
 	if c.label != "" && (len(c.nic)+1+len(c.label) >= unix.IFNAMSIZ || strings.ContainsAny(c.label, " \t\n")) {
@@ -94,7 +95,7 @@ func read(params map[string]string) (config, error) {
 		c.preferred = 0
 	}
 	for _, name := range unsupportedParams {
-		if b, err := resources.ParseBool(params[name]); params[name] != "" && (err != nil || b) {
+		if enabled, err := resources.ParseBool(params[name]); params[name] != "" && (err != nil || enabled) { // "false" is accepted
 			problem(name, "not supported by this agent; use ocf:heartbeat:IPaddr2 from the resource-agents package")
 		}
 	}

@@ -30,8 +30,7 @@ func (p attachPoint) hw() net.HardwareAddr { return p.link.Attrs().HardwareAddr 
 func (p attachPoint) index() int           { return p.link.Attrs().Index }
 func (p attachPoint) ethernet() bool       { return len(p.hw()) == 6 && p.device() != loopback }
 
-// locate finds the address on the machine: on the nic if one is configured,
-// else on any device but lo.
+// locate returns where the address is, and whether it was found. It searches the configured nic, or else all devices but lo.
 func (c config) locate() (attachPoint, bool, error) {
 	if c.nic == "" {
 		held, there, err := netquery.Locate(c.ip, notLoopback)
@@ -56,8 +55,8 @@ func notLoopback(link netlink.Link) bool { return link.Attrs().Name != loopback 
 // loopbackIndex is the same in every network namespace.
 const loopbackIndex = 1
 
-// chooseDevice says where the address is to be added: the configured device, or the
-// one with the longest direct route to it.
+// chooseDevice returns where to add the address: on the configured device, or else on the one with the most specific direct
+// route.
 func (c config) chooseDevice() (attachPoint, error) {
 	var p attachPoint
 	routes := mainTable(netquery.FamilyOf(c.ip))
@@ -105,11 +104,11 @@ func (c config) add(p attachPoint) error {
 			if last := broadcastOf(prefix); last.IsValid() {
 				addr.Broadcast = last.AsSlice()
 			}
-		case "-":
+		case "-": // no broadcast address
 		default:
 			addr.Broadcast = net.ParseIP(c.broadcast).To4()
 		}
-		// Without one the library would work one out by itself.
+		// 0.0.0.0 means no broadcast address. If the field were nil, the netlink library would calculate one.
 		if addr.Broadcast == nil {
 			addr.Broadcast = net.IPv4zero.To4()
 		}

@@ -19,10 +19,10 @@ import (
 	"systole/resources"
 )
 
-// This file notices that an address has gone, or that its device can no longer carry it.
-// A stop never depends on it.
+// This file checks the link of a virtual IP's device, and watches for the loss of the address or the link. A stop uses none of
+// it.
 
-// validate finds the device. For a standby, the device must also be able to carry the address.
+// validate checks that a device can be chosen. At resources.HostLevel, it also checks the claim command and the device's link.
 func (c config) validate(op resources.Op) error {
 	p, err := c.chooseDevice()
 	if err != nil || op.CheckLevel < resources.HostLevel {
@@ -48,7 +48,8 @@ func (c config) checkLinkState(p attachPoint) error {
 // carrierTimeout is how long a NIC may negotiate its link.
 const carrierTimeout = 8 * time.Second
 
-// setLinkUp brings the device up, if link_up is set. One that was in use has been taken down on purpose, and stays down.
+// setLinkUp brings the device up if link_up is set, and waits for its carrier. A device on which this process has seen an address
+// before was taken down on purpose, so it stays down.
 func (a *Agent) setLinkUp(ctx context.Context, c config) error {
 	if !c.linkUp || c.nic == "" {
 		return nil
@@ -82,13 +83,13 @@ func (a *Agent) linkFailure(c config, p attachPoint, resource string) error {
 	return down
 }
 
-// outages knows since when the links of addresses have been down.
+// outages records, for each address, since when its link has been down.
 type outages struct {
 	mu    sync.Mutex
 	since map[netip.Addr]time.Time
 }
 
-// note takes the state of an address's link, and returns for how long it has been down.
+// note records the result of a link check (nil if the link is up), and returns for how long the link has been down.
 func (o *outages) note(ip netip.Addr, down error) time.Duration {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -123,7 +124,8 @@ func (*Agent) Ready(params map[string]string) error {
 
 // usableDevice returns the device that has the address or would get it, and an error if its link fails the check.
 func (c config) usableDevice() (p attachPoint, there bool, err error) {
-	if p, there, err = c.locate(); err == nil && !there {
+	p, there, err = c.locate()
+	if err == nil && !there {
 		p, err = c.chooseDevice()
 	}
 	if err == nil {
@@ -139,14 +141,14 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 		<-ctx.Done()
 		return false
 	}
-	index := 0 // of the device, once it is known
+	index := 0 // the device's index, which lost sets once it has found the address
 	lost := func() bool {
 		p, there, err := c.locate()
 		if there {
 			index = p.index()
 		}
 		if err != nil || !there {
-			return err == nil
+			return err == nil // a failed lookup does not count as a loss
 		}
 		down := c.checkLinkState(p)
 		a.outages.note(c.scoped(), down)
@@ -154,7 +156,8 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	}
 	// A machine may have thousands of addresses, so each watcher reacts only to messages that may concern it.
 	concerns := func(m syscall.NetlinkMessage) bool {
-		return m.Header.Type == unix.RTM_DELADDR && bytes.Contains(m.Data, c.ip.AsSlice()) || links.Fails(m) && (index == 0 || links.Of(m) == index)
+		removed := m.Header.Type == unix.RTM_DELADDR && bytes.Contains(m.Data, c.ip.AsSlice())
+		return removed || links.Fails(m) && (index == 0 || links.Of(m) == index)
 	}
 	return links.Await(ctx, lost, concerns, links.Devices, links.Addresses4, links.Addresses6)
 }

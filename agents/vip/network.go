@@ -22,15 +22,15 @@ import (
 // Networks finds the devices of addresses. It remembers them, because a device that is switched off loses its routes.
 // The zero value is ready, and safe for concurrent use.
 type Networks struct {
-	devices sync.Map
-	proxies atomic.Pointer[map[netip.Addr][]string]
+	devices sync.Map                                // the name of the last known device, by netip.Addr
+	proxies atomic.Pointer[map[netip.Addr][]string] // the MAC addresses of known ARP proxies, by address
 }
 
 // Attachment is how this machine is connected to a network.
 type Attachment struct {
-	// Device is "" if none leads there.
+	// Device is the name of the device that leads to the network, or "" if there is none.
 	Device string
-	// Down is true if the device fails the agent's link check.
+	// Down is true if the device fails the agent's link check, and Loopback if the device is lo.
 	Down, Loopback bool
 	// Neighbours are the hosts and default routers that the device reaches directly.
 	Neighbours []string
@@ -38,7 +38,8 @@ type Attachment struct {
 	Received uint64
 }
 
-// Of returns the attachment for an IPaddr2 resource, or that of the default route if params is nil. hosts are possible neighbours.
+// Of returns the attachment for an IPaddr2 resource, or that of the default route if params is nil. Those of hosts that are in
+// one of the device's subnets are listed as neighbours.
 func (n *Networks) Of(params map[string]string, hosts []string) Attachment {
 	c, p := config{checkLink: true}, attachPoint{}
 	if params == nil {
@@ -70,7 +71,7 @@ func (n *Networks) lostDevice(ip netip.Addr) (link netlink.Link) {
 		return nil
 	}
 	if own, _ := netquery.Around(ip); len(own) > 0 {
-		link, _ = netlink.LinkByIndex(own[0].Device) // likewise
+		link, _ = netlink.LinkByIndex(own[0].Device) // nil if it has just been deleted
 	}
 	return link
 }
@@ -174,7 +175,8 @@ func (c config) protocol() uint16 {
 	return frame.TypeARP
 }
 
-// request asks for a neighbour from the device's own address if possible, because a router may take a probe for a conflict.
+// request builds an ARP request or neighbour solicitation for ip. The sender is the device's own address if it has one, because a
+// router may mistake a probe without a sender for an address conflict.
 func (p attachPoint) request(ip netip.Addr) []byte {
 	own, _ := p.addressNear(ip)
 	from := own.IP

@@ -36,7 +36,7 @@ var claimParameters = []resources.Parameter{
 		Long: "After this time, the command is killed and counts as failed."},
 }
 
-// provider is the claim command. It has no words if none is configured.
+// provider is the claim command. words has the program and its arguments, and is empty if no command is configured.
 type provider struct {
 	words   []string
 	secret  string

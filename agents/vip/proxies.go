@@ -28,7 +28,7 @@ var decoy = net.HardwareAddr{0x02, 's', 'y', 's', 't', 0}
 const (
 	verifyProbes = 2 // one may get lost
 	verifyWait   = 2 * probeTimeout
-	maxVerified  = 8 // the answers of further hosts count as their own
+	maxVerified  = 8 // further responders are not tested, and count as real hosts
 )
 
 // probeLocks has a lock for each address that this process has probed. An answer does not say which probe it is for,
@@ -71,11 +71,12 @@ func (c config) askAll(p attachPoint) ([]string, error) {
 	return slices.Sorted(maps.Keys(heard)), err
 }
 
-// relayed reports whether the network answers for a MAC address. It compares probes to that address and to the decoy.
+// relayed reports whether a switch answers in the name of a MAC address. That is so if probes sent to that MAC address get no
+// answer, or if probes sent to the decoy get as many answers.
 func (c config) relayed(p attachPoint, mac string) (bool, error) {
 	c.probeLock().Lock()
 	defer c.probeLock().Unlock()
-	s, err := openSocket(p, c.protocol()) // only now, or it would have queued the answers to others
+	s, err := openSocket(p, c.protocol()) // under the lock, or it would queue the answers to other probes
 	if err != nil {
 		return false, err
 	}
@@ -131,7 +132,7 @@ func (c config) countAnswers(s *socket, wait time.Duration, probes ...[]byte) (m
 	return heard, nil
 }
 
-// lateFrames is how many are read after the deadline: all that were queued, but a busy link must not keep the reader for ever.
+// lateFrames limits the frames that are read after the deadline: enough to empty the queue, but finite on a busy link.
 const lateFrames = 1024
 
 // macInAnswer returns the MAC address in an answer for the address; nil for any other frame.
@@ -167,8 +168,8 @@ func (n *Networks) IsProxy(ip netip.Addr, mac string) bool {
 }
 
 // conflictingHost is like holder, but ignores the answers of proxies. An answer that cannot be verified counts.
-func (a *Agent) conflictingHost(ctx context.Context, c config, p attachPoint, count conflictScope) (string, error) {
-	who, err := c.holder(ctx, p, count)
+func (a *Agent) conflictingHost(ctx context.Context, c config, p attachPoint, scope conflictScope) (string, error) {
+	who, err := c.holder(ctx, p, scope)
 	if who == "" {
 		return "", err
 	}

@@ -32,8 +32,8 @@ func Claimed(ctx context.Context, params map[string]string) (bool, error) {
 	return who != "", err
 }
 
-// Stations returns the MAC addresses that answer for the address. verify also tests whether each answer is relayed. An
-// error means that no probe was possible.
+// Stations returns the MAC addresses that answer for the address. With verify, it also tests whether each answer comes from a
+// switch that acts as an ARP proxy. An error means that no probe was possible.
 func Stations(ctx context.Context, params map[string]string, verify bool) ([]Station, error) {
 	c, p, _, err := locateFromParams(params)
 	if err != nil {

@@ -16,13 +16,13 @@ type binding struct {
 	nic string
 }
 
-// remember notes that the address is on a device.
+// remember records the index of the device that has the address. Unlike the name, the index survives a rename.
 func (a *Agent) remember(c config, p attachPoint) {
 	a.used.Store(p.index(), true)
 	a.placed.Store(binding{c.ip, c.nic}, p.index())
 }
 
-// followRename returns the configuration with the present name of the device on which the address was seen, if it is still there.
+// followRename returns c with the current name of the device on which the address was last seen. Otherwise c is unchanged.
 func (a *Agent) followRename(c config) (config, error) {
 	index, seen := a.placed.Load(binding{c.ip, c.nic})
 	if !seen || c.nic == "" {
@@ -30,7 +30,7 @@ func (a *Agent) followRename(c config) (config, error) {
 	}
 	link, err := netlink.LinkByIndex(index.(int))
 	if _, gone := errors.AsType[netlink.LinkNotFoundError](err); gone {
-		return c, nil // and the address with it
+		return c, nil // the device was deleted, and the address with it // the device was deleted, and the address with it
 	}
 	if err != nil {
 		return c, fmt.Errorf("cannot look up the device of %v: %w", c.ip, err)

@@ -26,7 +26,7 @@ func openSocket(p attachPoint, protocol uint16) (*socket, error) {
 		return nil, fmt.Errorf("cannot open a raw socket: %w", err)
 	}
 	if protocol != 0 {
-		if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: protocol<<8 | protocol>>8, Ifindex: p.index()}); err != nil {
+		if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: protocol<<8 | protocol>>8, Ifindex: p.index()}); err != nil { // htons
 			unix.Close(fd)
 			return nil, fmt.Errorf("cannot open a raw socket on %s: %w", p.device(), err)
 		}
@@ -62,7 +62,8 @@ func (s *socket) receive(deadline time.Time, buf []byte) ([]byte, error) {
 	}
 }
 
-// These bound the duplicate check. Hosts on a LAN answer within 1 ms. One that answers is asked again: it may be leaving.
+// These limit the duplicate check. Hosts on a LAN answer within 1 ms. A host that answers is probed again, in case it is just
+// giving the address up.
 const (
 	probeTimeout = 20 * time.Millisecond
 	maxProbes    = 3
@@ -72,12 +73,12 @@ const (
 type conflictScope int
 
 const (
-	holders    conflictScope = iota // those that have it
-	candidates                      // also those that ask for it at the same time, and may be about to take it
+	holders    conflictScope = iota // hosts that have the address
+	candidates                      // also hosts that are probing for the address, and may be about to take it
 )
 
 // holder probes the link, and returns the MAC address of another host that has the address, or "" if none answers.
-func (c config) holder(ctx context.Context, p attachPoint, count conflictScope) (string, error) {
+func (c config) holder(ctx context.Context, p attachPoint, scope conflictScope) (string, error) {
 	if !p.ethernet() {
 		return "", nil
 	}
@@ -102,21 +103,21 @@ func (c config) holder(ctx context.Context, p attachPoint, count conflictScope) 
 			if b == nil {
 				return "", nil
 			}
-			who = c.claimant(b, p, count)
+			who = c.claimant(b, p, scope)
 		}
 	}
 	return who, nil
 }
 
 // claimant returns the MAC address of the host that claims the address in this frame, or "".
-func (c config) claimant(b []byte, p attachPoint, count conflictScope) string {
+func (c config) claimant(b []byte, p attachPoint, scope conflictScope) string {
 	if c.ip.Is4() {
-		if a, err := frame.ParseARP(b); err == nil && a.Claims(c.ip, p.hw()) && (count == candidates || !a.IsProbe()) {
+		if a, err := frame.ParseARP(b); err == nil && a.Claims(c.ip, p.hw()) && (scope == candidates || !a.IsProbe()) {
 			return a.SenderHW.String()
 		}
 		return ""
 	}
-	if n, err := frame.ParseNeighbour(b); err == nil && n.Claims(c.ip, p.hw()) && (count == candidates || !n.IsProbe()) {
+	if n, err := frame.ParseNeighbour(b); err == nil && n.Claims(c.ip, p.hw()) && (scope == candidates || !n.IsProbe()) {
 		return n.Source.String()
 	}
 	return ""

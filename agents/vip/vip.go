@@ -26,10 +26,10 @@ import (
 	"systole/resources"
 )
 
-// Config is what the agent needs of the node.
+// Config connects the agent to the rest of the node.
 type Config struct {
-	Lease resources.Lease        // nil means always
-	Guard resources.AddressGuard // nil means there is none
+	Lease resources.Lease        // the node's permission to run resources; nil never expires
+	Guard resources.AddressGuard // silences the addresses when the lease expires; may be nil
 	Log   *slog.Logger           // nil discards the log
 	// Leaving, if set, is called before an address is removed, so that a load balancer can stop taking new connections.
 	// It must be quick unless the stop is [resources.Planned].
@@ -105,8 +105,8 @@ func (c config) scoped() netip.Addr {
 	return c.ip
 }
 
-// MetaOwnerGone is the operation meta attribute by which a start says that
-// the former owner is proved to be gone, so that nobody needs to be asked.
+// MetaOwnerGone names an operation meta attribute. If it is "true", the address's former owner is known to be gone, and the start
+// skips the check for duplicates.
 const MetaOwnerGone = "owner_gone"
 
 func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
@@ -120,7 +120,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 	return a.activate(ctx, c, op, p, there)
 }
 
-// activate guards and announces the address, and adds it unless it is there.
+// activate guards, adds and announces the address. there is true if the device has the address already.
 func (a *Agent) activate(ctx context.Context, c config, op resources.Op, p attachPoint, there bool) error {
 	if !there {
 		release, err := a.claim(ctx, c, p)
@@ -185,19 +185,20 @@ func (a *Agent) protect(ctx context.Context, c config, p attachPoint) error {
 
 func (a *Agent) leased() bool { return a.cfg.Lease == nil || a.cfg.Lease.Remaining() > 0 }
 
-// startAnnouncing sends the first announcement now, and the others here or in the background.
+// startAnnouncing sends the first announcement at once. The rest of arp_count are sent before it returns if the agent is a
+// stand-alone script or arp_bg is off, and otherwise in the background. The periodic refresh always runs in the background.
 func (a *Agent) startAnnouncing(ctx context.Context, c config, p attachPoint) {
 	if !p.ethernet() || c.count <= 0 {
 		return
 	}
 	a.announceNow(c, p)
 	if a.cfg.Alone {
-		c.interval, c.refresh = min(c.interval, aloneInterval), 0
+		c.interval, c.refresh = min(c.interval, standaloneInterval), 0
 	}
 	if a.cfg.Alone || !c.background {
-		once := c
-		once.refresh = 0
-		once.repeat(ctx, a.cfg.Log, p, c.count-1, a.stillOwned(c, p))
+		burst := c
+		burst.refresh = 0
+		burst.repeat(ctx, a.cfg.Log, p, c.count-1, a.stillOwned(c, p))
 	}
 	if !a.cfg.Alone {
 		count := c.count - 1
@@ -208,8 +209,8 @@ func (a *Agent) startAnnouncing(ctx context.Context, c config, p attachPoint) {
 	}
 }
 
-// aloneInterval keeps a stand-alone start short.
-const aloneInterval = 20 * time.Millisecond
+// standaloneInterval keeps a stand-alone start short.
+const standaloneInterval = 20 * time.Millisecond
 
 func (a *Agent) announceNow(c config, p attachPoint) {
 	s, err := openSocket(p, 0)
@@ -250,7 +251,7 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 		}
 	}
 	if there {
-		turn, done := a.moves.Join(c.ip, resources.TransitionOf(ctx), c.drainLimit(ctx))
+		turn, done := a.moves.Join(c.ip, resources.TransitionOf(ctx), c.drainLimit(ctx)) // addresses that move together share one wait for clients
 		defer done()
 		release := a.drain(ctx, c, turn)
 		defer release()
@@ -308,7 +309,7 @@ func (a *Agent) release(ctx context.Context, c config, p attachPoint) error {
 	return a.cfg.Guard.Release(ctx, p.device(), c.ip.String())
 }
 
-// monitor checks the address and its link. It also guards and announces an address that it has only found.
+// monitor checks the address and its link. It also guards and announces an address that this process did not start.
 func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resources.Result {
 	p, there, err := c.locate()
 	if err != nil {
@@ -326,8 +327,8 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resource
 		return res
 	}
 	a.remember(c, p)
-	// The cluster relies on the guard also for an address that it has only found, or whose guard was flushed while no daemon ran.
-	if on, _ := a.guarded.Load(c.scoped()); on != p.index() {
+	// Guard the address if this process has not done so yet: an administrator or an earlier daemon may have added it.
+	if guardedOn, _ := a.guarded.Load(c.scoped()); guardedOn != p.index() {
 		if err := a.protect(ctx, c, p); err != nil {
 			return resources.Result{Status: resources.StatusError, Code: resources.ErrGeneric, Reason: err.Error()}
 		}
@@ -346,7 +347,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resource
 	return resources.Result{}
 }
 
-// onLoopback returns where a stopped address of a real server is.
+// onLoopback returns the attach point on lo, where lvs_support keeps the address while the resource is stopped.
 func (c config) onLoopback() (attachPoint, error) {
 	link, err := netlink.LinkByName(loopback)
 	return attachPoint{link, c.ip.BitLen()}, err

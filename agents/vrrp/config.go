@@ -56,7 +56,7 @@ var Metadata = resources.Metadata{
 
 // config holds the parameters of one virtual router.
 type config struct {
-	advert                 // what it sends
+	advert                 // the advertisement that this router sends
 	all       []netip.Addr // advertised and excluded
 	nic       string
 	peers     []netip.Addr // never empty
@@ -108,18 +108,22 @@ func read(params map[string]string) (config, error) {
 	}
 
 	v6 := c.addresses[0].Is6()
-	alike := func(ips []netip.Addr) bool {
+	sameFamily := func(ips []netip.Addr) bool {
 		return !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return ip.Is6() != v6 })
 	}
 	source := list("source")
-	require(alike(c.addresses), "addresses", "IPv4 and IPv6 cannot be mixed; move the addresses of one family to the \"excluded\" parameter")
-	require(alike(c.peers), "peers", "must be in the same family (IPv4 or IPv6) as the advertised addresses")
-	require(alike(source) && len(source) <= 1, "source", "must be a single address in the same family (IPv4 or IPv6) as the advertised addresses")
+	require(sameFamily(c.addresses), "addresses", "IPv4 and IPv6 cannot be mixed; move the addresses of one family to the \"excluded\" parameter")
+	require(sameFamily(c.peers), "peers", "must be in the same family (IPv4 or IPv6) as the advertised addresses")
+	require(sameFamily(source) && len(source) <= 1, "source", "must be a single address in the same family (IPv4 or IPv6) as the advertised addresses")
 	if len(source) > 0 {
 		c.source = source[0]
 	}
 	if len(c.peers) == 0 {
-		c.peers = []netip.Addr{netip.MustParseAddr(map[bool]string{false: "224.0.0.18", true: "ff02::12"}[v6])}
+		group := "224.0.0.18"
+		if v6 {
+			group = "ff02::12"
+		}
+		c.peers = []netip.Addr{netip.MustParseAddr(group)}
 	}
 
 	step, most := centisecond, 0xfff*centisecond

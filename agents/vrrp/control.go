@@ -37,11 +37,11 @@ func socketOf(dir string, ip netip.Addr) string {
 // caller is the speaker's end of a connection.
 type caller struct {
 	conn     net.Conn
-	claims   bool
+	claims   bool // the caller is about to add an address, so the speaker must become master
 	lastSent status
 }
 
-// accept reports each caller twice: when its request has come, and when it has gone.
+// accept sends each caller on the channel twice: once when its request arrives, and again when its connection ends.
 func accept(l net.Listener) <-chan *caller {
 	calls := make(chan *caller)
 	go func() {
@@ -116,7 +116,8 @@ func call(ctx context.Context, path string, r request) (*clientConn, status, err
 }
 
 func (l *clientConn) next(ctx context.Context) (s status, err error) {
-	defer context.AfterFunc(ctx, func() { l.SetReadDeadline(time.Now()) })()
+	stopWatching := context.AfterFunc(ctx, func() { l.SetReadDeadline(time.Now()) })
+	defer stopWatching()
 	if l.answers.Decode(&s) != nil {
 		return s, errors.New("the VRRP process is not responding")
 	}
@@ -130,15 +131,15 @@ func (l *clientConn) pid() (int, error) {
 		return 0, err
 	}
 	var peer *unix.Ucred
-	closed := raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-	if err = errors.Join(closed, err); err != nil {
+	controlErr := raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	if err = errors.Join(controlErr, err); err != nil {
 		return 0, err
 	}
 	return int(peer.Pid), nil
 }
 
-// Claim makes this node master for an address that is about to be added, until release is called. From then on it is master
-// as long as it has the address. release is nil if no VRRP runs here for the address. dir is [Config.Dir].
+// Claim makes this node the VRRP master for an address that is about to be added. After release is called, the node stays master
+// only as long as it has the address. release is nil if no VRRP runs here for the address. dir is [Config.Dir].
 func Claim(ctx context.Context, dir string, ip netip.Addr) (release func(), err error) {
 	path := socketOf(dir, ip)
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {

@@ -17,7 +17,7 @@ import (
 	"systole/agents/netquery"
 )
 
-// This file asks the kernel for the device and the addresses. It removes and announces addresses, and never adds one.
+// This file reads the state of the VRRP device and the virtual IPs. It removes and announces addresses, and never adds one.
 
 // snapshot is the state of the device and the addresses at one moment.
 type snapshot struct {
@@ -67,7 +67,7 @@ func (c config) takeSnapshot(guards *guard.View) (s snapshot, err error) {
 	return s, nil
 }
 
-// answersARP is false for the devices on which a real server of a director has an address.
+// answersARP is false for lo and NOARP devices. A load balancer's backend holds the virtual IP there without owning it.
 func answersARP(link netlink.Link) bool {
 	return link.Attrs().RawFlags&(unix.IFF_LOOPBACK|unix.IFF_NOARP) == 0
 }
@@ -90,7 +90,8 @@ func (c config) sourceAmong(own []netquery.Address) (source netip.Addr, err erro
 	return source, nil
 }
 
-// sendsFrom reports whether an address of the device can be the source.
+// sendsFrom reports whether ip can be the source of advertisements. It must have the peers' family. An IPv6 source must be
+// link-local exactly if the destination is multicast or link-local.
 func (c config) sendsFrom(ip netip.Addr) bool {
 	if c.source.IsValid() {
 		return ip == c.source
@@ -112,7 +113,7 @@ func (s snapshot) announce() {
 	if err != nil {
 		return
 	}
-	defer func() { go unix.Close(fd) }() // that takes the kernel 10 ms and more
+	defer func() { go unix.Close(fd) }() // closing a packet socket blocks for 10 ms or more
 	for _, h := range s.held {
 		hw := h.Link.Attrs().HardwareAddr
 		if len(hw) != ethernetSize {
@@ -131,7 +132,7 @@ func announcement(hw net.HardwareAddr, ip netip.Addr) []byte {
 	return frame.Gratuitous(frame.Request, hw, ip).Marshal()
 }
 
-// changes reports that a device or an address has changed, as long as this process lives.
+// changes returns a channel that signals each change of a device or an address, for as long as this process lives.
 func changes() (<-chan struct{}, error) {
 	conn, err := rtnetlink.Dial(unix.NETLINK_ROUTE, &rtnetlink.Config{Groups: unix.RTMGRP_LINK | unix.RTMGRP_IPV4_IFADDR | unix.RTMGRP_IPV6_IFADDR})
 	if err != nil {

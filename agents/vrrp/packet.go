@@ -29,8 +29,8 @@ type advert struct {
 	// auth and password are in version 2 only.
 	auth     uint8
 	password [passwordSize]byte
-	// pseudo is true if the checksum covers the pseudo-header: never in version 2, always for IPv6. For IPv4 in version 3
-	// RFC 5798 was read both ways, and RFC 9568 says no.
+	// pseudo is true if the checksum includes the IP pseudo-header. It never does in version 2, and always does for IPv6. For
+	// IPv4 in version 3, implementations differ: RFC 5798 was ambiguous, and RFC 9568 omits the pseudo-header.
 	pseudo bool
 }
 
@@ -83,15 +83,16 @@ func parse(b []byte, from, to netip.Addr) (advert, error) {
 func checksum(message []byte, pseudo bool, from, to netip.Addr) uint16 {
 	var sum int
 	if pseudo {
-		sum = words(from.AsSlice()) + words(to.AsSlice()) + protocol + len(message)
+		sum = sumWords(from.AsSlice()) + sumWords(to.AsSlice()) + protocol + len(message)
 	}
-	for sum += words(message); sum > 0xffff; {
+	sum += sumWords(message)
+	for sum > 0xffff {
 		sum = sum&0xffff + sum>>16
 	}
 	return ^uint16(sum)
 }
 
-func words(b []byte) (sum int) {
+func sumWords(b []byte) (sum int) {
 	for i, v := range b {
 		sum += int(v) << (8 * (1 - i%2))
 	}

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// This file is the VRRP state machine, as DESIGN.md describes it. It never touches the network or reads a clock.
+// This file is the VRRP state machine; it never touches the network or reads a clock. Unlike a plain VRRP router, it does not add
+// addresses. It reports "ready", the cluster then starts the virtual IP on one node, and that node's router becomes master.
 
 // state is the router's state. A daemon of a later release reads these words, so they must not change.
 type state string
@@ -19,9 +20,10 @@ const (
 	mismatch  state = "mismatch"  // another master has different settings
 	ready     state = "ready"     // it may become master, but has no address yet
 	master    state = "master"    // it has or claims an address, and advertises
-	silent    state = "silent"    // it has an address that the guard has silenced
+	silent    state = "silent"    // it has an address, but the node's lease has expired, so the address is blocked
 )
 
+// holds reports whether the router has the master's role.
 func (s state) holds() bool { return s == master || s == silent }
 
 // attribute returns the value of the node attribute, which location rules test.
@@ -72,24 +74,24 @@ type router struct {
 	due time.Time // the end of waiting, or the next advertisement
 
 	otherMaster netip.Addr // the master to which it gives way
-	yielded     bool       // it gives way only because that master did not
+	yielded     bool       // it gave way to end a period with two masters, not because of a higher priority
 	// first and last are the times of the other master's advertisements, during a period with two masters.
 	first, last time.Time
 }
 
 func newRouter(c config) *router { return &router{c: c, status: status{State: fault}} }
 
-// step advances the state machine, and returns what to do. h is a relevant advertisement that has arrived, or nil.
-func (r *router) step(now time.Time, f facts, h *received) action {
+// step advances the state machine, and returns what to do. adv is a relevant advertisement that has arrived, or nil.
+func (r *router) step(now time.Time, f facts, adv *received) action {
 	switch {
 	case f.problem != "":
 		r.status = status{fault, f.problem}
 	case r.State == fault:
-		r.status, r.due = status{listening, "listening for a master"}, now.Add(r.down(r.c.interval))
+		r.status, r.due = status{listening, "listening for a master"}, now.Add(r.masterDown(r.c.interval))
 	}
 	answer := nothing
-	if h != nil && r.State != fault {
-		answer = r.receive(now, f, *h)
+	if adv != nil && r.State != fault {
+		answer = r.receive(now, f, *adv)
 	}
 	waits := r.State == listening || r.State == backup || r.State == mismatch
 	if waits && !now.Before(r.due) {
@@ -121,12 +123,12 @@ func (r *router) hold(now time.Time, f facts, answer action) action {
 	case !f.present && !f.claimed:
 		r.status = unopposed
 		return resign
-	case !f.silenced || f.claimed:
+	case !f.silenced || f.claimed: // the normal case
 		if due || answer != nothing {
 			r.status, r.due = advertising, now.Add(r.c.interval)
-			return max(advertise, answer)
+			return max(advertise, answer) // reassert includes advertise
 		}
-	case due && r.State == silent:
+	case due && r.State == silent: // blocked for a whole interval: remove the addresses before a backup takes over
 		r.due = now.Add(r.c.interval)
 		return remove
 	case due:
@@ -135,55 +137,59 @@ func (r *router) hold(now time.Time, f facts, answer action) action {
 	return nothing
 }
 
-// receive changes the state by an advertisement, and returns what a master answers to it.
-func (r *router) receive(now time.Time, f facts, h received) action {
+// receive updates the state for an incoming advertisement, and returns how to answer it if this router is master.
+func (r *router) receive(now time.Time, f facts, adv received) action {
 	giveWay := func(s state, format string, args ...any) action {
-		r.yielded = r.yielded && r.otherMaster == h.from
-		r.status, r.otherMaster = status{s, fmt.Sprintf("%v is master ", h.from) + fmt.Sprintf(format, args...)}, h.from
-		r.due = now.Add(r.down(h.interval))
+		r.yielded = r.yielded && r.otherMaster == adv.from
+		r.status, r.otherMaster = status{s, fmt.Sprintf("%v is master ", adv.from) + fmt.Sprintf(format, args...)}, adv.from
+		r.due = now.Add(r.masterDown(adv.interval))
 		return nothing
 	}
-	differs, own, holds := r.c.differs(h.advert), h.priority == r.c.priority, r.State.holds()
+	differs, holds := r.c.differs(adv.advert), r.State.holds()
+	samePriority := adv.priority == r.c.priority // normally another node of this cluster
 	switch {
-	case h.priority == resigning && holds:
+	case adv.priority == resigning && holds:
 		return advertise
-	case h.priority == resigning:
-		if h.from == r.otherMaster || r.State == listening {
-			r.due = now.Add(r.skew(h.interval))
+	case adv.priority == resigning:
+		if adv.from == r.otherMaster || r.State == listening {
+			r.due = now.Add(r.skew(adv.interval))
 		}
 		return nothing
 	case differs != "":
 		return giveWay(mismatch, "with %s, so it ignores this cluster's advertisements; use the same VRRP settings on that router and in the cluster", differs)
-	case h.priority > r.c.priority, !r.c.preempt && !own && !holds:
-		return giveWay(backup, "with priority %d; the cluster's priority is %d", h.priority, r.c.priority)
-	case r.yielded && h.from == r.otherMaster:
-		r.due = now.Add(r.down(h.interval))
+	case adv.priority > r.c.priority, !r.c.preempt && !samePriority && !holds:
+		return giveWay(backup, "with priority %d; the cluster's priority is %d", adv.priority, r.c.priority)
+	case r.yielded && adv.from == r.otherMaster:
+		r.due = now.Add(r.masterDown(adv.interval))
 		return nothing
-	case r.State == listening:
+	case r.State == listening: // the master does not take precedence, so stop waiting
 		r.due = now
 		return nothing
 	case !holds:
 		return nothing
 	}
 
-	// There are two masters, and the other one should give way, or has our priority.
-	if now.Sub(r.last) > r.down(h.interval) {
+	// There are two masters, and the other one has a lower or the same priority. On a tie, the higher IP address wins. If the
+	// other master keeps advertising, it evidently does not hear us, so give way to end the conflict.
+	if now.Sub(r.last) > r.masterDown(adv.interval) {
 		r.first = now
 	}
 	r.last = now
 	switch {
-	case own && f.source.Less(h.from):
-		r.otherMaster, r.yielded = h.from, true
-		return giveWay(backup, "because it has the same priority as the cluster (%d) and a higher IP address; if that router is not a cluster node, change its priority", h.priority)
-	case now.Sub(r.first) >= r.down(h.interval):
-		r.otherMaster, r.yielded = h.from, true
-		return giveWay(backup, "with priority %d and is not receiving this node's advertisements; allow IP protocol %d through its firewall", h.priority, protocol)
+	case samePriority && f.source.Less(adv.from):
+		r.otherMaster, r.yielded = adv.from, true
+		return giveWay(backup, "because it has the same priority as the cluster (%d) and a higher IP address; if that router is not a cluster node, change its priority", adv.priority)
+	case now.Sub(r.first) >= r.masterDown(adv.interval):
+		r.otherMaster, r.yielded = adv.from, true
+		return giveWay(backup, "with priority %d and is not receiving this node's advertisements; allow IP protocol %d through its firewall", adv.priority, protocol)
 	}
 	return reassert
 }
 
-// down returns the master-down interval for a master that advertises this often.
-func (r *router) down(interval time.Duration) time.Duration { return 3*interval + r.skew(interval) }
+// masterDown returns how long a master that advertises at this interval may be silent before it counts as dead.
+func (r *router) masterDown(interval time.Duration) time.Duration {
+	return 3*interval + r.skew(interval)
+}
 
 // skew lets the backup with the highest priority go first.
 func (r *router) skew(interval time.Duration) time.Duration {
@@ -193,14 +199,16 @@ func (r *router) skew(interval time.Duration) time.Duration {
 	return interval * time.Duration(256-int(r.c.priority)) / 256
 }
 
-// concerns reports whether an advertisement counts: it names one of the addresses, and is from the link or from a peer that knows the settings.
-func (c config) concerns(h received) bool {
-	return slices.ContainsFunc(h.addresses, c.advertises) && (h.ttl == onLink || slices.Contains(c.peers, h.from) && c.differs(h.advert) == "")
+// concerns reports whether an advertisement must be heeded. It must name one of our addresses, and come either from the local
+// link or from a configured peer whose settings match ours.
+func (c config) concerns(adv received) bool {
+	fromMatchingPeer := slices.Contains(c.peers, adv.from) && c.differs(adv.advert) == ""
+	return slices.ContainsFunc(adv.addresses, c.advertises) && (adv.ttl == onLink || fromMatchingPeer)
 }
 
 func (a advert) advertises(ip netip.Addr) bool { return slices.Contains(a.addresses, ip) }
 
-// differs names a setting for which the sender of other drops this advertisement; "" if there is none.
+// differs describes a setting in which other differs from a, so that its sender ignores a. It returns "" if they match.
 func (a advert) differs(other advert) string {
 	foreign := func(ip netip.Addr) bool { return !a.advertises(ip) }
 	switch {

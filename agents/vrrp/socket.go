@@ -33,8 +33,8 @@ func (c config) open(index int) (*socket, error) {
 		network = fmt.Sprintf("ip6:%d", protocol)
 	}
 	bound := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) (err error) {
-		closed := raw.Control(func(fd uintptr) { err = unix.BindToDevice(int(fd), c.nic) })
-		return errors.Join(closed, err)
+		controlErr := raw.Control(func(fd uintptr) { err = unix.BindToDevice(int(fd), c.nic) })
+		return errors.Join(controlErr, err)
 	}}
 	conn, err := bound.ListenPacket(context.Background(), network, "")
 	if err != nil {
@@ -76,15 +76,17 @@ func (s *socket) send(a advert, from netip.Addr, peers []netip.Addr) {
 		var where unix.Sockaddr
 		var source []byte
 		if to.Is6() {
-			where, source = &unix.SockaddrInet6{Addr: to.As16()}, unix.PktInfo6(&unix.Inet6Pktinfo{Addr: from.As16(), Ifindex: uint32(s.index)})
+			where = &unix.SockaddrInet6{Addr: to.As16()}
+			source = unix.PktInfo6(&unix.Inet6Pktinfo{Addr: from.As16(), Ifindex: uint32(s.index)})
 		} else {
-			where, source = &unix.SockaddrInet4{Addr: to.As4()}, unix.PktInfo4(&unix.Inet4Pktinfo{Spec_dst: from.As4(), Ifindex: int32(s.index)})
+			where = &unix.SockaddrInet4{Addr: to.As4()}
+			source = unix.PktInfo4(&unix.Inet4Pktinfo{Spec_dst: from.As4(), Ifindex: int32(s.index)})
 		}
 		_ = raw.Control(func(fd uintptr) { _ = unix.Sendmsg(int(fd), a.marshal(from, to), source, where, unix.MSG_DONTWAIT) })
 	}
 }
 
-// receive hands on the advertisements that concern this router, until the socket is closed.
+// receive sends the advertisements that concern this router to the channel, until the socket is closed.
 func (s *socket) receive(c config, to chan<- received) {
 	buf := make([]byte, 1<<16)
 	for {

@@ -67,15 +67,16 @@ func runSpeaker(from io.Reader) error {
 	if err != nil {
 		return err
 	}
-	mine, err := os.Stat(o.Socket)
+	created, err := os.Stat(o.Socket)
 	if err != nil {
 		return err
 	}
 	s := &speaker{router: newRouter(c), adverts: make(chan received), callers: map[*caller]bool{}}
-	s.run(term, changed, accept(l), func() bool { // without the file nobody could stop this process
+	reachable := func() bool { // without the socket file, the agent could not stop this process
 		now, err := os.Stat(o.Socket)
-		return err == nil && os.SameFile(now, mine)
-	})
+		return err == nil && os.SameFile(now, created)
+	}
+	s.run(term, changed, accept(l), reachable)
 	return nil
 }
 
@@ -87,9 +88,9 @@ func (s *speaker) run(term <-chan os.Signal, changed <-chan struct{}, calls <-ch
 		case <-term:
 			s.step(nil) // if the last address has just gone, this resigns
 			return
-		case h := <-s.adverts:
-			advert = &h
-		case c := <-calls:
+		case incoming := <-s.adverts:
+			advert = &incoming
+		case c := <-calls: // a caller is sent once when it connects, and once when it disconnects
 			if s.callers[c] {
 				delete(s.callers, c)
 			} else {
@@ -106,7 +107,7 @@ func (s *speaker) run(term <-chan os.Signal, changed <-chan struct{}, calls <-ch
 const retryDelay = 10 * time.Millisecond
 
 // step reads the kernel's state, lets the router decide, acts, and returns the time until the next step.
-func (s *speaker) step(h *received) time.Duration {
+func (s *speaker) step(incoming *received) time.Duration {
 	c := s.router.c
 	seen, err := c.takeSnapshot(&s.guards)
 	if err != nil {
@@ -120,10 +121,10 @@ func (s *speaker) step(h *received) time.Duration {
 	for caller := range s.callers {
 		seen.claimed = seen.claimed || caller.claims
 	}
-	if h != nil && h.from == seen.source {
-		h = nil
+	if incoming != nil && incoming.from == seen.source { // our own advertisement
+		incoming = nil
 	}
-	switch s.router.step(time.Now(), seen.facts, h) {
+	switch s.router.step(time.Now(), seen.facts, incoming) {
 	case nothing:
 	case advertise:
 		s.socket.send(c.advert, seen.source, c.peers)

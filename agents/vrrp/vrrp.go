@@ -1,8 +1,8 @@
 // Package vrrp is the agent ocf:systole:vrrp: it makes the cluster one VRRP router, so that it can share addresses with
 // keepalived or a hardware router. DESIGN.md explains how each address has only one owner at a time.
 //
-// The protocol runs in a process of its own (this program run again, see [Child]), because addresses outlive the daemon.
-// The agent starts and stops that process, and passes its state on to a node attribute. It never adds an address.
+// The protocol runs in a separate process, the "speaker" (see [Child]), because the addresses outlive the daemon. The agent
+// starts and stops the speaker, and copies its state to a node attribute. It never adds an address.
 package vrrp
 
 import (
@@ -27,7 +27,7 @@ import (
 	"systole/resources"
 )
 
-// Config is what the agent needs of the node.
+// Config connects the agent to the rest of the node.
 type Config struct {
 	Dir string // for sockets
 	// Attribute sets a transient attribute of this node, or removes it when value is "".
@@ -38,7 +38,7 @@ type Config struct {
 // Agent is safe for concurrent use.
 type Agent struct {
 	cfg       Config
-	published sync.Map // by socket, the status that the attribute and the log have
+	published sync.Map // the status last written to the attribute and the log, by socket path
 }
 
 // New returns an agent with this configuration.
@@ -94,26 +94,26 @@ func (a *Agent) start(ctx context.Context, op resources.Op, c config) error {
 		return err
 	}
 	defer output.Close()
-	theirs, ours, err := os.Pipe()
+	childEnd, argsPipe, err := os.Pipe()
 	if err != nil {
 		return err
 	}
-	defer ours.Close()
+	defer argsPipe.Close()
 	pid, err := process.Spawn(ctx, process.Command{
-		Path: "/proc/self/exe", Env: []string{"SYSTOLE_CHILD=" + ChildName}, Files: []*os.File{theirs}, Said: output, Service: true, Urgent: true,
+		Path: "/proc/self/exe", Env: []string{"SYSTOLE_CHILD=" + ChildName}, Files: []*os.File{childEnd}, Said: output, Service: true, Urgent: true,
 	})
-	theirs.Close()
+	childEnd.Close()
 	if err != nil {
 		return err
 	}
-	_ = json.NewEncoder(ours).Encode(startupArgs{a.socket(c), op.Params}) // if that fails, the speaker has ended
+	_ = json.NewEncoder(argsPipe).Encode(startupArgs{a.socket(c), op.Params}) // if that fails, the speaker has ended
 	err = retry.Until(ctx, 20*time.Millisecond, func(ctx context.Context) error {
 		if _, alive := procfs.Find(pid); !alive {
 			return retry.Final(fmt.Errorf("the VRRP process exited: %s", cmp.Or(output.Text(), "no output")))
 		}
 		return a.monitor(ctx, op, c)
 	})
-	if _, alive := procfs.Find(pid); err != nil && alive { // it may have no socket yet, and the stop would miss it
+	if _, alive := procfs.Find(pid); err != nil && alive { // a stop could not find a speaker that has no socket yet
 		_ = unix.Kill(pid, unix.SIGKILL)
 	}
 	return err
@@ -131,14 +131,14 @@ func (a *Agent) stop(ctx context.Context, op resources.Op, c config) error {
 	return errors.Join(process.ScopeOf(ctx).End(ctx), a.unlink(c))
 }
 
-// end ends the speaker at a socket.
+// end terminates the speaker that listens on a socket: with SIGTERM, and then with SIGKILL.
 func end(ctx context.Context, socket string) error {
-	l, err := dial(socket)
+	conn, err := dial(socket)
 	if err != nil {
 		return err
 	}
-	defer l.Close()
-	pid, err := l.pid()
+	defer conn.Close()
+	pid, err := conn.pid()
 	if err != nil {
 		return err
 	}
@@ -164,11 +164,11 @@ func (a *Agent) unlink(c config) error {
 
 // monitor gets the speaker's status, and publishes it in the node attribute and the log.
 func (a *Agent) monitor(ctx context.Context, op resources.Op, c config) error {
-	l, s, err := call(ctx, a.socket(c), request{})
+	conn, s, err := call(ctx, a.socket(c), request{})
 	if err != nil {
 		return err
 	}
-	l.Close()
+	conn.Close()
 	if !a.set(ctx, op, c, s.State.attribute()) {
 		return nil
 	}
@@ -182,10 +182,10 @@ func (a *Agent) monitor(ctx context.Context, op resources.Op, c config) error {
 	return nil
 }
 
-// attributeTimeout bounds the change of the attribute, which needs a DC.
+// attributeTimeout limits the change of the attribute, which blocks while the cluster has no coordinating node (DC).
 const attributeTimeout = time.Second
 
-// set writes the attribute, and reports whether that worked. A failure is harmless: claims use the speaker's own state.
+// set writes the attribute, and reports whether that worked. A failure is safe, because [Claim] asks the speaker itself.
 func (a *Agent) set(ctx context.Context, op resources.Op, c config, value string) bool {
 	ctx, cancel := context.WithTimeout(ctx, attributeTimeout)
 	defer cancel()
@@ -203,11 +203,11 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 		<-ctx.Done()
 		return false
 	}
-	l, s, err := call(ctx, a.socket(c), request{})
+	conn, s, err := call(ctx, a.socket(c), request{})
 	if err == nil {
-		defer l.Close()
+		defer conn.Close()
 	}
-	for ; err == nil; s, err = l.next(ctx) {
+	for ; err == nil; s, err = conn.next(ctx) {
 		if published, _ := a.published.Load(a.socket(c)); published != s {
 			break
 		}

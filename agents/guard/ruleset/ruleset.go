@@ -13,7 +13,8 @@ import (
 
 var unreadable = regexp.MustCompile(`[^A-Za-z0-9_.-]`)
 
-// Escape encodes a name for use in a table's name. nft prints any name, but reads back only a few characters.
+// Escape encodes a name for use in a table's name, as "/2b" for "+". The nft program cannot parse such characters in a saved
+// file.
 func Escape(name string) string {
 	return unreadable.ReplaceAllStringFunc(name, func(character string) (escaped string) {
 		for _, b := range []byte(character) {

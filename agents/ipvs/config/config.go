@@ -77,7 +77,7 @@ func (v Virtual) Translates() bool {
 	return slices.ContainsFunc(v.Servers(), func(s table.Server) bool { return s.Forward == table.FullNAT })
 }
 
-// PanicLast is the value of Panic that never takes the last server away.
+// PanicLast is the value of Virtual.Panic that ignores the health checks only when all servers fail them.
 const PanicLast = -1
 
 // Real is a real server of a virtual service.
@@ -89,7 +89,7 @@ type Real struct {
 	Checks []check.Spec
 	// Inhibit leaves a dead server in the table with weight 0 instead of taking it out.
 	Inhibit bool
-	// Evict takes out a server that is only slow too, with its connections. It excludes Inhibit.
+	// Evict removes a failed server and its connections from the table, even if it is merely slow. It excludes Inhibit.
 	Evict bool
 	// NotifyUp and NotifyDown are programs run at the change, as argv.
 	NotifyUp, NotifyDown []string
@@ -97,10 +97,9 @@ type Real struct {
 	Quiet bool
 }
 
-// Defaults are what the configuration need not say itself.
+// Defaults are values from the resource's parameters that apply where the text sets none.
 type Defaults struct {
 	Check check.Defaults
-	// Sorry is the address of the sorry server of every virtual service that has
-	// none; its port may be 0: the service's. The zero value: none.
+	// Sorry is the fallback server of every service that has none, or the zero value. Port 0 means the service's port.
 	Sorry netip.AddrPort
 }

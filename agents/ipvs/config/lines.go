@@ -30,7 +30,7 @@ func lines(text string) ([]line, error) {
 	if len(text) > maxText {
 		return nil, fmt.Errorf("the configuration is %d bytes long; the limit is %d", len(text), maxText)
 	}
-	var typed strings.Builder // without a word processor's quotation marks
+	var typed strings.Builder // the text with typographic quotation marks replaced by plain ones
 	for l := range strings.Lines(text) {
 		typed.WriteString(plaintext.Typed(l))
 	}
@@ -38,7 +38,7 @@ func lines(text string) ([]line, error) {
 	number := 1
 	for rest := typed.String(); rest != ""; {
 		l := line{number: number}
-		began := rest
+		afterKeyword := rest
 		for {
 			rest = strings.TrimLeft(rest, " \t\r")
 			if rest == "" || rest[0] == '\n' || rest[0] == ';' || rest[0] == '#' {
@@ -51,11 +51,11 @@ func lines(text string) ([]line, error) {
 			rest = tail
 			l.words = append(l.words, w)
 			if len(l.words) == 1 {
-				began = rest
+				afterKeyword = rest
 			}
 		}
 		if len(l.words) > 0 {
-			l.rest = strings.Trim(began[:len(began)-len(rest)], " \t\r")
+			l.rest = strings.Trim(afterKeyword[:len(afterKeyword)-len(rest)], " \t\r")
 			all = append(all, l)
 		}
 		if strings.HasPrefix(rest, "#") {
@@ -69,7 +69,7 @@ func lines(text string) ([]line, error) {
 			number++
 		}
 		if rest != "" {
-			rest = rest[1:]
+			rest = rest[1:] // skip the newline or semicolon
 		}
 	}
 	return all, nil
@@ -78,24 +78,24 @@ func lines(text string) ([]line, error) {
 // readWord reads up to a blank, `;` or newline outside of quotes.
 func readWord(text string) (w word, rest string, err error) {
 	var b strings.Builder
-	var open byte // the quote we are in
+	var openQuote byte // the quote we are in
 	named := false
 	for i := 0; i < len(text); i++ {
 		c := text[i]
 		switch {
-		case c == '\n' && open != 0:
-			return w, "", fmt.Errorf("the closing quote (%c) is missing on this line", open)
-		case open != 0 && c == open:
-			open = 0
-		case open == '"' && c == '\\' && i+1 < len(text) && (text[i+1] == '"' || text[i+1] == '\\'):
+		case c == '\n' && openQuote != 0:
+			return w, "", fmt.Errorf("the closing quote (%c) is missing on this line", openQuote)
+		case openQuote != 0 && c == openQuote:
+			openQuote = 0
+		case openQuote == '"' && c == '\\' && i+1 < len(text) && (text[i+1] == '"' || text[i+1] == '\\'):
 			i++
 			b.WriteByte(text[i])
-		case open == 0 && (c == '"' || c == '\''):
-			open = c
-		case open == 0 && strings.IndexByte(" \t\r\n;", c) >= 0:
+		case openQuote == 0 && (c == '"' || c == '\''):
+			openQuote = c
+		case openQuote == 0 && strings.IndexByte(" \t\r\n;", c) >= 0:
 			w.value = b.String()
 			return w, text[i:], nil
-		case open == 0 && c == '=' && !named:
+		case openQuote == 0 && c == '=' && !named:
 			named = true
 			w.name = b.String()
 			b.Reset()
@@ -105,14 +105,14 @@ func readWord(text string) (w word, rest string, err error) {
 			b.WriteByte(c)
 		}
 	}
-	if open != 0 {
-		return w, "", fmt.Errorf("the quote %c is not closed", open)
+	if openQuote != 0 {
+		return w, "", fmt.Errorf("the quote %c is not closed", openQuote)
 	}
 	w.value = b.String()
 	return w, "", nil
 }
 
-// quote returns the reverse of readWord for a value.
+// quote quotes a value if necessary, so that readWord reads it back unchanged.
 func quote(s string) string {
 	if s != "" && !strings.ContainsAny(s, " \t\r;#\"'") {
 		return s

@@ -12,16 +12,15 @@ import (
 	"systole/resources"
 )
 
-// option is one `name=value` of a line. The tables below are also the manual's
-// source (see Options).
+// option defines one `name=value` option of a configuration line. The tables below serve both the parser and the manual.
 type option struct {
 	name  string
-	flag  bool // may stand without a value, meaning yes
-	short string
+	flag  bool   // may stand without a value, meaning yes
+	short string // the description in the manual
 	set   func(of any, value string) error
 }
 
-// on makes a setter for options of one type.
+// on adapts a typed setter to option.set, whose first argument is the service, server or timeouts being parsed.
 func on[T any](set func(of *T, value string) error) func(any, string) error {
 	return func(of any, value string) error { return set(of.(*T), value) }
 }
@@ -230,7 +229,7 @@ func setOnFailure(inhibit, evict *bool, v string) error {
 	return nil
 }
 
-// maxLocal bounds a pool: each of its addresses is a firewall rule for each server, and has some 64 000 ports for it.
+// maxLocal limits the source addresses of the local= option, because each one needs a firewall rule for every server.
 const maxLocal = 64
 
 // pool reads addresses and ranges of them, separated by commas.
@@ -251,7 +250,8 @@ func pool(s string, family table.Family) (all []netip.Addr, err error) {
 			if slices.Contains(all, a) {
 				return nil, fmt.Errorf("%s is given twice: remove one", a)
 			}
-			if all = append(all, a); len(all) > maxLocal {
+			all = append(all, a)
+			if len(all) > maxLocal {
 				return nil, fmt.Errorf("too many addresses; the limit is %d", maxLocal)
 			}
 		}

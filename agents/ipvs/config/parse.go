@@ -223,8 +223,7 @@ func (p *parser) takeSorry(l line) {
 	v.Sorry = &s
 }
 
-// takeCheck reads a check: of the server above it, or of every server of the
-// service when it stands before the first one.
+// takeCheck reads a check line. It applies to the server above it or, before the first server, to all servers of the service.
 func (p *parser) takeCheck(l line) {
 	if p.virtual == nil {
 		p.problem(l.number, "a check appears before any virtual service; put a \"virtual\" line above it, or use the parameter check_defaults to set options for all checks")
@@ -242,7 +241,7 @@ func (p *parser) takeCheck(l line) {
 	}
 }
 
-// finishVirtual gives the servers what they inherit, and checks the whole.
+// finishVirtual completes the current service: it applies the defaults and the inherited checks, and validates the result.
 func (p *parser) finishVirtual() {
 	v := p.virtual
 	if v == nil {
@@ -333,8 +332,8 @@ func (p *parser) duplicates() {
 	}
 }
 
-// options sets the fields that words name.
-func (p *parser) options(l line, words []word, known []option, of any) {
+// options applies the name=value words of a line to target, using the setters in known.
+func (p *parser) options(l line, words []word, known []option, target any) {
 	seen := map[string]bool{}
 	for _, w := range words {
 		name, bare := w.name, w.name == ""
@@ -362,7 +361,7 @@ func (p *parser) options(l line, words []word, known []option, of any) {
 		if bare {
 			value = "yes"
 		}
-		if err := known[i].set(of, value); err != nil {
+		if err := known[i].set(target, value); err != nil {
 			p.problem(l.number, "option %s: %w", name, err)
 		}
 	}

@@ -13,20 +13,11 @@ import (
 func (c Config) String() string {
 	var b strings.Builder
 	if c.Timeouts != (table.Timeouts{}) {
-		b.WriteString("timeouts")
-		for _, o := range []struct {
-			name  string
-			value string
-			set   bool
-		}{
-			{"tcp", seconds(c.Timeouts.TCP), c.Timeouts.TCP > 0},
-			{"tcpfin", seconds(c.Timeouts.TCPFin), c.Timeouts.TCPFin > 0},
-			{"udp", seconds(c.Timeouts.UDP), c.Timeouts.UDP > 0},
-		} {
-			if o.set {
-				b.WriteString(" " + o.name + "=" + o.value)
-			}
-		}
+		w := &writer{b: &b}
+		w.line("timeouts")
+		w.option("tcp", seconds(c.Timeouts.TCP), c.Timeouts.TCP > 0)
+		w.option("tcpfin", seconds(c.Timeouts.TCPFin), c.Timeouts.TCPFin > 0)
+		w.option("udp", seconds(c.Timeouts.UDP), c.Timeouts.UDP > 0)
 		b.WriteString("\n")
 	}
 	for _, s := range c.Sysctls {
@@ -40,9 +31,8 @@ func (c Config) String() string {
 
 func (v Virtual) write(b *strings.Builder) {
 	key := v.Key
-	key.Family = table.IPv4 // the mark's family is an option here
-	if !v.IsMark() {
-		key = v.Key
+	if v.IsMark() {
+		key.Family = table.IPv4 // keeps the family out of the key's text; it is printed as an option below
 	}
 	w := &writer{b: b}
 	w.line("virtual " + key.String())
@@ -108,7 +98,7 @@ func (r Real) write(b *strings.Builder, quiet bool) {
 	}
 }
 
-// writer writes one line, option by option.
+// writer writes one line. Its option method appends " name=value" only if set is true, that is, if the value is not the default.
 type writer struct{ b *strings.Builder }
 
 func (w *writer) line(s string) { w.b.WriteString(s) }

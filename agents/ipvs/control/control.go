@@ -65,10 +65,10 @@ const (
 	SetRole   Verb = "role"      // Role, Wait
 	Reload    Verb = "reload"    // reads the configuration's file again
 	Drain     Verb = "drain"     // Server, Service
-	Undrain   Verb = "undrain"   // back to the configured weight, too
+	Undrain   Verb = "undrain"   // Server, Service; also restores the configured weight
 	SetWeight Verb = "weight"    // Server, Service, Weight
-	Quiesce   Verb = "quiesce"   // Address is about to leave: no new connections
-	Hold      Verb = "hold"      // what is behind Address moves: no new connections until Admit
+	Quiesce   Verb = "quiesce"   // Address: refuse new connections briefly, because it is about to move
+	Hold      Verb = "hold"      // Address: refuse new connections until Admit, while its backend moves
 	Admit     Verb = "admit"     // Address
 	Stop      Verb = "stop"      // undoes everything and ends
 )
@@ -94,7 +94,7 @@ type Answer struct {
 	Status *Status `json:"status,omitempty"` // of every successful request
 }
 
-// Role is what the director is.
+// Role says whether a director forwards traffic, or stands by to take over.
 type Role string
 
 // The roles.
@@ -106,10 +106,10 @@ const (
 // Setup is the resource's parameters, and how to reach the cluster.
 type Setup struct {
 	Services      string        `json:"services,omitempty"` // inline configuration
-	File          string        `json:"file,omitempty"`     // or where it is
+	File          string        `json:"file,omitempty"`     // or the path of a configuration file
 	CheckDefaults string        `json:"check_defaults,omitempty"`
 	Sorry         string        `json:"sorry,omitempty"`
-	Sync          *table.Daemon `json:"sync,omitempty"` // without its state
+	Sync          *table.Daemon `json:"sync,omitempty"` // the sync daemon; its State is unset, and follows from the role
 	Warmup        time.Duration `json:"warmup"`
 	Promotable    bool          `json:"promotable"`
 	// Feed is the program, with arguments, that prints the cluster's weights, and its environment.
@@ -187,7 +187,8 @@ func Ask(ctx context.Context, socket string, r Request) (Status, error) {
 		return Status{}, err
 	}
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })()
+	stopWatching := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) }) // a past deadline interrupts I/O
+	defer stopWatching()
 	line, err := json.Marshal(r)
 	if err != nil {
 		return Status{}, err
@@ -219,7 +220,7 @@ func Ask(ctx context.Context, socket string, r Request) (Status, error) {
 	return *a.Status, nil
 }
 
-// Serve answers what comes by a listener until that is closed.
+// Serve accepts connections and answers their requests, until the listener is closed.
 func Serve(l net.Listener, answer func(Request) Answer) {
 	for {
 		conn, err := l.Accept()

@@ -10,17 +10,17 @@ import (
 // quiesceTimeout bounds how long the stop of an address waits for its directors.
 const quiesceTimeout = time.Second
 
-// Quiesced makes this machine's directors refuse new connections, and waits briefly for the handshakes with an address
-// that is about to leave. The next director would not know a half-open connection, and would reset it. A director that
-// does not answer is skipped, because the address leaves in any case.
+// Quiesced makes this machine's directors (load balancers) refuse new connections, and waits briefly for the TCP handshakes with
+// a virtual IP that is about to move. The next director would not know a half-open connection, and would reset it. A director
+// that does not answer is skipped, because the address moves in any case.
 func Quiesced(ctx context.Context, dir string, address netip.Addr) { QuiesceAll(ctx, dir, address) }
 
-// QuiesceAll is like [Quiesced]. held is true if the caller need not wait for connections to be synchronised: the
-// entrance agent has let the requests finish, and there is no sync daemon.
+// QuiesceAll is like [Quiesced]. held is true if a director without a sync daemon was already holding connections back (see
+// [Hold]). The running requests have then finished, and the caller need not wait for connections to reach the standby.
 func QuiesceAll(ctx context.Context, dir string, address netip.Addr) (held bool) {
 	for _, resource := range Resources(dir) {
 		ctx, cancel := context.WithTimeout(ctx, quiesceTimeout)
-		st, _ := Ask(ctx, Socket(dir, resource), Request{Do: Quiesce, Address: address}) // no answer, no director
+		st, _ := Ask(ctx, Socket(dir, resource), Request{Do: Quiesce, Address: address}) // on an error, st is empty
 		held = held || st.Holding && len(st.Daemons) == 0
 		cancel()
 	}

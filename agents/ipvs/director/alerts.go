@@ -25,8 +25,8 @@ type alertState struct {
 
 // lastAlert returns the last reported state. At first, everything counts as up.
 func (s *service) lastAlert(id ServerID) alertState {
-	if t, known := s.before.alerted[id]; known {
-		return t
+	if state, known := s.before.alerted[id]; known {
+		return state
 	}
 	return alertState{up: true, since: s.in.Now}
 }
@@ -37,16 +37,16 @@ func (s *service) alertServer(v server) {
 		return
 	}
 	id := ServerID{s.cfg.Key, v.Addr}
-	t := s.lastAlert(id)
+	state := s.lastAlert(id)
 	switch {
 	case v.drain:
-		t.since = s.in.Now
+		state.since = s.in.Now // the settling time starts when the drain ends
 	case v.up:
-		t = s.alertIfChanged(t, Change{Server: v.Addr.String(), Up: true})
+		state = s.alertIfChanged(state, Change{Server: v.Addr.String(), Up: true})
 	case v.known:
-		t = s.alertIfChanged(t, Change{Server: v.Addr.String(), Reason: v.report.Reason})
+		state = s.alertIfChanged(state, Change{Server: v.Addr.String(), Reason: v.report.Reason})
 	}
-	s.next.alerted[id] = t
+	s.next.alerted[id] = state
 }
 
 // alertQuorum reports that the quorum, once it is known, is lost or regained.
@@ -55,28 +55,29 @@ func (s *service) alertQuorum(up, known bool, weight int) {
 		return
 	}
 	id := ServerID{Virtual: s.cfg.Key}
-	t := s.lastAlert(id)
+	state := s.lastAlert(id)
 	switch {
 	case up:
-		t = s.alertIfChanged(t, Change{Up: true})
+		state = s.alertIfChanged(state, Change{Up: true})
 	case known:
-		t = s.alertIfChanged(t, Change{Reason: fmt.Sprintf("the service's healthy servers have a total weight of %d, but its quorum requires %d", weight, s.cfg.Quorum)})
+		state = s.alertIfChanged(state, Change{Reason: fmt.Sprintf("the service's healthy servers have a total weight of %d, but its quorum requires %d", weight, s.cfg.Quorum)})
 	}
-	s.next.alerted[id] = t
+	s.next.alerted[id] = state
 }
 
 // alertIfChanged adds a change to the decision, unless it is already reported, or a failure within the settling time.
-func (s *service) alertIfChanged(t alertState, c Change) alertState {
-	if c.Up == t.up || !c.Up && s.in.Now.Sub(t.since) < settling {
-		return t
+func (s *service) alertIfChanged(state alertState, c Change) alertState {
+	probablyStarting := !c.Up && s.in.Now.Sub(state.since) < settling
+	if c.Up == state.up || probablyStarting {
+		return state
 	}
 	c.Time, c.Service = s.in.Now, s.cfg.Key.String()
 	s.dec.Changes = append(s.dec.Changes, c)
-	t.up = c.Up
-	return t
+	state.up = c.Up
+	return state
 }
 
-// settles reports whether the settling time of a server or service is still running. restart begins it again.
+// settles reports whether a server or service is still within its settling time. If restart is true, that time begins again now.
 func (s *service) settles(id ServerID, restart bool) bool {
 	since, known := s.before.settles[id]
 	if !known || restart {

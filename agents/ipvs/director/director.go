@@ -1,5 +1,5 @@
 // Package director decides what the kernel's IPVS table should be. From the configuration, the check results, the
-// requested weights and the present table, it computes the wanted services, a status report, and the hooks to run.
+// requested weights and the current table, it computes the wanted services, a status report, and the hooks to run.
 //
 // It is pure: it reads no clock and does no I/O. [Director] keeps only the history that a decision depends on.
 package director
@@ -43,7 +43,7 @@ type Inputs struct {
 	Active bool
 }
 
-// Checks returns the checks of a real server, as the runner knows them.
+// Checks returns the health checks of a real server, each with the server's address as its target.
 func Checks(r config.Real) []check.Check {
 	cs := make([]check.Check, len(r.Checks))
 	for i, s := range r.Checks {
@@ -59,7 +59,7 @@ type Decision struct {
 	Hooks  []Hook
 	// Changes are for the cluster's alerts.
 	Changes []Change
-	// Ready is true if each service has a server that takes connections, or waits for no first check result.
+	// Ready is false while some service has no usable server and is still waiting for its first check results.
 	Ready bool
 }
 
@@ -71,7 +71,7 @@ type Hook struct {
 	Up      bool
 }
 
-// Director makes one decision after the other. It belongs to one goroutine, and its zero value is ready.
+// Director holds the history that successive decisions need. It belongs to one goroutine, and its zero value is ready.
 type Director struct {
 	quorum  map[table.Key]bool      // whether each service had quorum at the last decision
 	up      map[ServerID]bool       // whether each server was up
@@ -114,7 +114,8 @@ func (d *Director) Decide(in Inputs) Decision {
 	return dec
 }
 
-// End returns the "down" hooks of all that is up, for services with the option omega, when an active director stops by plan.
+// End returns the hooks for a planned stop or demotion of the active director: in each service with the option omega, the "down"
+// hooks of the servers and of the quorum that are currently up.
 func (d *Director) End(c config.Config) (hooks []Hook) {
 	if !d.active {
 		return nil
@@ -141,8 +142,8 @@ type service struct {
 	cfg    config.Virtual
 	in     Inputs
 	kernel table.Entry
-	before *Director
-	next   *Director
+	before *Director // the history from the previous decision
+	next   *Director // the history that this decision leaves
 	dec    *Decision
 
 	servers []server
@@ -161,7 +162,8 @@ type server struct {
 	failed bool // a check has found it down, whatever the others will say
 }
 
-// decide evaluates the servers, applies panic mode and the quorum, and adds the service to the decision.
+// decide evaluates the servers, applies panic mode and the quorum, and adds the service to the decision. A service has quorum if
+// its healthy servers have enough weight. Without quorum, clients go to the "sorry" (fallback) server, if there is one.
 func (s *service) decide() {
 	s.report = Virtual{Service: s.cfg.Key.String(), Scheduler: string(s.cfg.Scheduler), Servers: make([]Server, len(s.cfg.Reals))}
 	for i, r := range s.cfg.Reals {
@@ -183,8 +185,8 @@ func (s *service) decide() {
 	for i, v := range wanted.Servers {
 		wanted.Servers[i].Forward = v.Forward.InKernel()
 	}
-	isWhole := quorum && s.report.HasLiveServer()
-	s.report.Settling = s.settles(ServerID{Virtual: s.cfg.Key}, isWhole) && !isWhole
+	healthy := quorum && s.report.HasLiveServer()
+	s.report.Settling = s.settles(ServerID{Virtual: s.cfg.Key}, healthy) && !healthy
 	s.dec.Wanted = append(s.dec.Wanted, wanted)
 	s.dec.Report = append(s.dec.Report, s.report)
 	serves := slices.ContainsFunc(wanted.Servers, func(v table.Server) bool { return v.Weight > 0 })
@@ -201,8 +203,8 @@ func (s *service) evaluate(r config.Real, report *Server) server {
 	if r.Node == "" {
 		cluster = Weight{}
 	}
-	own := s.in.Own[ServerID{s.cfg.Key, r.Addr}]
-	for _, w := range []Weight{cluster, own} {
+	operator := s.in.Own[ServerID{s.cfg.Key, r.Addr}]
+	for _, w := range []Weight{cluster, operator} {
 		if w.Set {
 			base = w.N
 		}
@@ -227,7 +229,7 @@ func (s *service) evaluate(r config.Real, report *Server) server {
 		}
 		v.weight = st.Effective(v.weight, s.in.Now)
 	}
-	report.Drained = drainedBy(cluster, own)
+	report.Drained = drainedBy(cluster, operator)
 	isNew := s.settles(ServerID{s.cfg.Key, r.Addr}, v.drain)
 	report.Excused = !v.up && (isNew || r.Quiet || base == 0)
 	report.State = StateDown
@@ -247,9 +249,9 @@ func (s *service) evaluate(r config.Real, report *Server) server {
 	return v
 }
 
-func drainedBy(cluster, own Weight) string {
+func drainedBy(cluster, operator Weight) string {
 	switch {
-	case own.Drain:
+	case operator.Drain:
 		return "operator"
 	case cluster.Drain:
 		return "cluster"
@@ -297,7 +299,7 @@ func (s *service) applyPanic() {
 	switch {
 	case none && s.cfg.Sorry != nil, s.cfg.Panic == 0: // the sorry server takes over, or panic=off
 		return
-	case s.cfg.Panic == config.PanicLast && !none, s.cfg.Panic > 0 && !few && !none:
+	case s.cfg.Panic == config.PanicLast && !none, s.cfg.Panic > 0 && !few && !none: // enough servers are healthy
 		return
 	}
 	s.report.Panic = true
@@ -317,8 +319,8 @@ func (s *service) notePanic() {
 	s.next.panics[s.cfg.Key] = mode
 }
 
-// decideQuorum follows keepalived: up from quorum+hysteresis on, down below
-// quorum-hysteresis or at 0.
+// decideQuorum reports whether the service has quorum, and adds the hook and alert for a change. As in keepalived, quorum is
+// gained when the healthy servers' total weight reaches quorum+hysteresis, and lost below quorum-hysteresis or at 0.
 func (s *service) decideQuorum() bool {
 	total := 0
 	for _, v := range s.servers {
@@ -379,8 +381,8 @@ func (s *service) keepsConnections(v server) bool {
 	if v.Evict || !inKernel || s.dead(v) {
 		return false
 	}
-	_, hasTime := s.draining(v.Addr)
-	return hasTime
+	_, withinTimeout := s.draining(v.Addr)
+	return withinTimeout
 }
 
 // dead reports whether a server's newest check has failed for another reason than slowness. A failure during panic mode does
@@ -395,8 +397,8 @@ func (s *service) dead(v server) bool {
 	})
 }
 
-// draining returns since when a server gets no new connections, and whether drain-timeout has not yet expired.
-func (s *service) draining(addr netip.AddrPort) (since time.Time, hasTime bool) {
+// draining records that a server gets no new connections. It returns since when, and whether drain-timeout is still running.
+func (s *service) draining(addr netip.AddrPort) (since time.Time, withinTimeout bool) {
 	id := ServerID{s.cfg.Key, addr}
 	since, known := s.before.leaving[id]
 	if !known {
@@ -411,12 +413,12 @@ func (s *service) draining(addr netip.AddrPort) (since time.Time, hasTime bool) 
 func (s *service) leavingServers(wanted []table.Server) []table.Server {
 	var stay []table.Server
 	for _, e := range s.kernel.Servers {
-		is := func(t table.Server) bool { return t.Addr == e.Addr }
-		if slices.ContainsFunc(wanted, is) || slices.ContainsFunc(s.cfg.Reals, func(r config.Real) bool { return r.Addr == e.Addr }) {
+		isWanted := slices.ContainsFunc(wanted, func(t table.Server) bool { return t.Addr == e.Addr })
+		if isWanted || slices.ContainsFunc(s.cfg.Reals, func(r config.Real) bool { return r.Addr == e.Addr }) {
 			continue
 		}
-		since, hasTime := s.draining(e.Addr)
-		if e.Active+e.Inactive+e.Persistent == 0 || !hasTime {
+		since, withinTimeout := s.draining(e.Addr)
+		if e.Active+e.Inactive+e.Persistent == 0 || !withinTimeout {
 			continue
 		}
 		e.Server.Weight = 0

@@ -27,7 +27,7 @@ type Rule struct {
 	Local []netip.Addr
 }
 
-// Name begins the comment of the rule for a service and a server, by which [Firewall.Read] knows it.
+// Name returns the start of the firewall comment that identifies the rules for a service and a server.
 func Name(service string, server netip.AddrPort) string { return service + " to " + server.String() }
 
 // Backend is the kernel interface that holds the rules.
@@ -48,15 +48,15 @@ type Firewall struct {
 
 // Choose finds the backend that can translate sources on this machine. It leaves no rule behind.
 func Choose(resource string, family table.Family) (Backend, error) {
-	nft := tryNftables(Firewall{resource, family, Nftables})
-	if nft == nil {
+	nftErr := tryNftables(Firewall{resource, family, Nftables})
+	if nftErr == nil {
 		return Nftables, nil
 	}
-	_, ipt := readIptables(Firewall{resource, family, Iptables})
-	if ipt == nil {
+	_, iptErr := readIptables(Firewall{resource, family, Iptables})
+	if iptErr == nil {
 		return Iptables, nil
 	}
-	return "", fmt.Errorf("forward=fullnat needs %s NAT support, but neither nftables (%w) nor iptables (%w) provides it: install the iptables package, or boot a kernel with nftables", family, nft, ipt)
+	return "", fmt.Errorf("forward=fullnat needs %s NAT support, but neither nftables (%w) nor iptables (%w) provides it: install the iptables package, or boot a kernel with nftables", family, nftErr, iptErr)
 }
 
 // Write replaces the rules in one step: a packet meets the old ones or the new
@@ -102,11 +102,11 @@ func Names(rules []Rule) (names []string) {
 	return names
 }
 
-// step is one firewall rule. It translates every nth connection that reaches it, where n is every.
+// step is one firewall rule. With every=3, it translates every third connection that reaches it.
 type step struct {
 	service table.Key
 	server  netip.AddrPort
-	source  netip.Addr // invalid: that of the device
+	source  netip.Addr // the zero value means the address of the outgoing device
 	every   int
 }
 

@@ -44,7 +44,7 @@ func script(chain string, steps []step, saved string) string {
 	if len(steps) == 0 {
 		lines = append(lines, "-X "+chain)
 	} else {
-		lines = append(lines, "-I "+jump(chain)) // before a general masquerade of the machine
+		lines = append(lines, "-I "+jump(chain)) // insert first, ahead of any general MASQUERADE rule
 	}
 	return strings.Join(append(lines, "COMMIT\n"), "\n")
 }
@@ -93,8 +93,7 @@ func readIptables(f Firewall) (names []string, err error) {
 	return names, nil
 }
 
-// iptables runs iptables-save or iptables-restore. Where there are two variants, the one without -legacy in its name
-// may work through nftables, which this kernel lacks.
+// iptables runs iptables-save or iptables-restore. It prefers the -legacy variant, because the other one may depend on nftables.
 func iptables(f Firewall, verb, input string, args ...string) (string, error) {
 	base := "iptables"
 	if f.Family == table.IPv6 {

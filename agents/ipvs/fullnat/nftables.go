@@ -14,9 +14,8 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// This file keeps the rules in an nftables table of their own, and must never change another table. It takes the
-// expressions from google/nftables, but not its connection: v0.3.0 sends the direction of a ct expression
-// in four bytes, of which the kernel complains in its log, and cannot read the one byte that comes back.
+// This file keeps the SNAT rules in an nftables table of their own, and must never change another table. It builds the netlink
+// messages itself, because google/nftables v0.3.0 encodes and decodes the direction of a ct expression with the wrong size.
 
 const (
 	tablePrefix = "systole-fullnat-"
@@ -36,7 +35,7 @@ func tryNftables(f Firewall) error {
 }
 
 func writeNftables(f Firewall, steps []step) error {
-	// Deleting a table that is not there would be an error.
+	// Each table is created before it is deleted, because deleting a missing table is an error.
 	batch := []request{f.table(unix.NFT_MSG_NEWTABLE), f.table(unix.NFT_MSG_DELTABLE)}
 	unescaped := tablePrefix + f.Resource // as release 1.0.0 named it
 	batch = append(batch, f.tableNamed(unescaped, unix.NFT_MSG_NEWTABLE), f.tableNamed(unescaped, unix.NFT_MSG_DELTABLE))
@@ -51,13 +50,13 @@ func writeNftables(f Firewall, steps []step) error {
 
 // readNftables returns the comments of the rules in the resource's table.
 func readNftables(f Firewall) (names []string, err error) {
-	ask, err := request{f.Family, unix.NFT_MSG_GETRULE, netlink.Dump, func(ae *netlink.AttributeEncoder) {
+	query, err := request{f.Family, unix.NFT_MSG_GETRULE, netlink.Dump, func(ae *netlink.AttributeEncoder) {
 		ae.String(unix.NFTA_RULE_TABLE, f.tableName())
 	}}.message()
 	if err != nil {
 		return nil, err
 	}
-	rules, err := exchange(ask)
+	rules, err := exchange(query)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +76,7 @@ func readNftables(f Firewall) (names []string, err error) {
 	return names, nil
 }
 
-// request is a message to nf_tables. The numbers of the families are the same there.
+// request is a message to nf_tables, which numbers the address families as table.Family does.
 type request struct {
 	family     table.Family
 	verb       int
@@ -152,24 +151,24 @@ func original(ct *expr.Ct) func(*netlink.AttributeEncoder) error {
 
 // expressions returns a step's rule: it matches the server and the original service, and then does SNAT or masquerades.
 func expressions(s step) (all []expr.Any) {
-	is := func(load expr.Any, value []byte) { all = append(all, load, &expr.Cmp{Register: 1, Data: value}) }
+	match := func(load expr.Any, value []byte) { all = append(all, load, &expr.Cmp{Register: 1, Data: value}) }
 	port := func(p uint16) []byte { return binary.BigEndian.AppendUint16(nil, p) }
 	server := s.server.Addr().AsSlice()
 	destination := map[table.Family]uint32{table.IPv4: 16, table.IPv6: 24}[s.service.Family] // its offset in the IP header
-	is(&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: destination, Len: uint32(len(server))}, server)
+	match(&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: destination, Len: uint32(len(server))}, server)
 	if s.service.IsMark() {
-		is(&expr.Meta{Register: 1, Key: expr.MetaKeyMARK}, binary.NativeEndian.AppendUint32(nil, s.service.Mark))
+		match(&expr.Meta{Register: 1, Key: expr.MetaKeyMARK}, binary.NativeEndian.AppendUint32(nil, s.service.Mark))
 	} else {
-		is(&expr.Meta{Register: 1, Key: expr.MetaKeyL4PROTO}, []byte{byte(s.service.Protocol)})
-		is(&expr.Ct{Register: 1, Key: expr.CtKeyDST}, s.service.Addr.Addr().AsSlice())
+		match(&expr.Meta{Register: 1, Key: expr.MetaKeyL4PROTO}, []byte{byte(s.service.Protocol)})
+		match(&expr.Ct{Register: 1, Key: expr.CtKeyDST}, s.service.Addr.Addr().AsSlice())
 	}
 	if s.service.Addr.Port() != 0 {
-		is(&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2}, port(s.server.Port()))
-		// Only after "tcp dport" does nft know the type of this port when it reads a saved rule.
-		is(&expr.Ct{Register: 1, Key: expr.CtKeyPROTODST}, port(s.service.Addr.Port()))
+		match(&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2}, port(s.server.Port()))
+		// This match must come second: the nft program can parse it in a saved firewall only after a "tcp dport" match.
+		match(&expr.Ct{Register: 1, Key: expr.CtKeyPROTODST}, port(s.service.Addr.Port()))
 	}
 	if s.every > 1 {
-		is(&expr.Numgen{Register: 1, Modulus: uint32(s.every), Type: unix.NFT_NG_INCREMENTAL}, make([]byte, 4))
+		match(&expr.Numgen{Register: 1, Modulus: uint32(s.every), Type: unix.NFT_NG_INCREMENTAL}, make([]byte, 4))
 	}
 	if !s.source.IsValid() {
 		return append(all, &expr.Masq{})
@@ -196,7 +195,7 @@ func transact(requests ...request) error {
 	return err
 }
 
-// exchange sends messages in one piece and returns the first answer. The socket ends with it, and so do further errors.
+// exchange sends messages in one write on a new socket, and returns the first answer. Further answers are discarded.
 func exchange(messages ...netlink.Message) ([]netlink.Message, error) {
 	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
 	if err != nil {

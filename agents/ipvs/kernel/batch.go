@@ -16,9 +16,8 @@ import (
 // batchSize is how many operations are sent at once. Each has at most 200 bytes, far below a socket's 208 kB.
 const batchSize = 128
 
-// ApplyAll does many operations, many times faster than one after the other.
-// Its error says that some of a batch were refused; read the table again and Apply what is left to
-// learn which, and why.
+// ApplyAll applies operations in batches, which is much faster than Apply. Its error does not say which operation failed; to find
+// out, read the table again and Apply the remaining ones singly.
 func (h *Handle) ApplyAll(ops []table.Op) error {
 	for batch := range slices.Chunk(ops, batchSize) {
 		msgs := make([]genetlink.Message, len(batch))
@@ -61,10 +60,10 @@ func (h *Handle) command(commands ...genetlink.Message) error {
 	return h.reconnectOnTimeout(h.await(sent[len(sent)-1].Header.Sequence, len(sent)))
 }
 
-// await reads at most most replies, up to that with the sequence number last, and returns the errors among them.
-func (h *Handle) await(last uint32, most int) error {
+// await reads up to limit replies, until the one with the sequence number last, and returns the errors among them.
+func (h *Handle) await(last uint32, limit int) error {
 	var refused []error
-	for range most {
+	for range limit {
 		msgs, err := h.raw.Receive()
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):

@@ -32,7 +32,7 @@ const (
 func Connections() ([]table.Connection, error) {
 	synced := map[string]bool{}
 	if err := eachLine(syncPath, func(f []string) error {
-		if len(f) >= 9 && f[8] == "SYNC" {
+		if len(f) >= 9 && f[8] == "SYNC" { // the ninth column is the origin; the first seven identify the connection
 			synced[strings.Join(f[:7], " ")] = true
 		}
 		return nil
@@ -85,7 +85,7 @@ func eachLine(path string, do func(fields []string) error) error {
 	return eachRow(f, do)
 }
 
-// eachRow gives the fields of every line but the heading.
+// eachRow calls do with the fields of every line except the heading.
 func eachRow(r io.Reader, do func(fields []string) error) error {
 	lines := bufio.NewScanner(r)
 	lines.Scan()
@@ -106,7 +106,7 @@ func parseConnection(f []string) (c table.Connection, err error) {
 	}
 	c.Protocol, c.State = f[0], f[7]
 	for i, end := range []*netip.AddrPort{&c.Client, &c.Virtual, &c.Server} {
-		if *end, err = parseEnd(f[1+2*i], f[2+2*i]); err != nil {
+		if *end, err = parseEndpoint(f[1+2*i], f[2+2*i]); err != nil {
 			return c, err
 		}
 	}
@@ -121,7 +121,7 @@ func parseConnection(f []string) (c table.Connection, err error) {
 	return c, nil
 }
 
-func parseEnd(addr, port string) (netip.AddrPort, error) {
+func parseEndpoint(addr, port string) (netip.AddrPort, error) {
 	p, err := strconv.ParseUint(port, 16, 16)
 	if err != nil {
 		return netip.AddrPort{}, err

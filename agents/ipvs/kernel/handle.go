@@ -26,7 +26,7 @@ import (
 // Handle is a connection to IPVS in one network namespace.
 type Handle struct {
 	moby   *ipvs.Handle    // writes services and timeouts
-	raw    *netlink.Conn   // the rest
+	raw    *netlink.Conn   // does everything else
 	conn   *genetlink.Conn // raw, with the framing of generic netlink
 	family uint16
 }
@@ -95,7 +95,8 @@ func (h *Handle) Close() {
 
 // Apply carries out one operation. Its error may wrap ErrExists or ErrNotFound.
 func (h *Handle) Apply(op table.Op) error {
-	s, err := mobyService(op.Service), error(nil)
+	var err error
+	s := mobyService(op.Service)
 	switch op.Verb {
 	case table.AddService:
 		err = h.moby.NewService(s)
@@ -104,7 +105,7 @@ func (h *Handle) Apply(op table.Op) error {
 	case table.DeleteService:
 		err = h.moby.DelService(s)
 	case table.AddServer, table.SetServer, table.DeleteServer:
-		err = h.do(encodeOp(op)) // with its family, which may be another than the service's
+		err = h.do(encodeOp(op)) // moby/ipvs cannot give a server another address family than its service
 	default:
 		panic(fmt.Sprintf("no such verb: %d", op.Verb))
 	}
@@ -125,7 +126,7 @@ func mobyService(s table.Service) *ipvs.Service {
 	return m
 }
 
-// wireFlags returns the flags in the kernel's sense, which has persistence among them.
+// wireFlags returns a service's flags as the kernel expects them, including the flag for persistence.
 func wireFlags(s table.Service) uint32 {
 	f := s.Flags & (table.OnePacket | table.SchedMask)
 	if s.Persistent > 0 {
@@ -143,8 +144,7 @@ func wireMask(s table.Service) uint32 {
 	return swap32(m)
 }
 
-// swap32 turns a number in this machine's order into one whose bytes are in
-// network order, and back.
+// swap32 converts between host and network byte order.
 func swap32(v uint32) uint32 {
 	var b [4]byte
 	binary.BigEndian.PutUint32(b[:], v)
@@ -188,9 +188,8 @@ func (h *Handle) Timeouts() (table.Timeouts, error) {
 	return table.Timeouts{TCP: c.TimeoutTCP, TCPFin: c.TimeoutTCPFin, UDP: c.TimeoutUDP}, nil
 }
 
-// SetTimeouts sets the timeouts that are not 0.
+// SetTimeouts sets the timeouts of connections. The kernel leaves a timeout unchanged if its value is 0.
 func (h *Handle) SetTimeouts(t table.Timeouts) error {
-	// All three must be there; a 0 leaves its value as it is.
 	err := h.moby.SetConfig(&ipvs.Config{TimeoutTCP: t.TCP, TimeoutTCPFin: t.TCPFin, TimeoutUDP: t.UDP})
 	if err != nil {
 		return fmt.Errorf("cannot set IPVS timeouts: %w", err)

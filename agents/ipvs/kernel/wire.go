@@ -193,8 +193,8 @@ func encodeDaemon(ae *netlink.AttributeEncoder, d table.Daemon) {
 
 func port(p uint16) []byte { return binary.BigEndian.AppendUint16(nil, p) }
 
-// inside decodes the attributes nested in the one attribute of a message.
-func inside(data []byte, attr uint16, each func(ad *netlink.AttributeDecoder)) error {
+// decodeNested calls each for every attribute that is nested in the message's attribute attr.
+func decodeNested(data []byte, attr uint16, each func(ad *netlink.AttributeDecoder)) error {
 	ad, err := netlink.NewAttributeDecoder(data)
 	if err != nil {
 		return err
@@ -220,7 +220,7 @@ func decodeService(data []byte) (table.Entry, error) {
 	var portBytes []byte
 	var mask, flags uint32
 	var counters64 bool
-	err := inside(data, attrService, func(ad *netlink.AttributeDecoder) {
+	err := decodeNested(data, attrService, func(ad *netlink.AttributeDecoder) {
 		switch ad.Type() {
 		case svcFamily:
 			e.Family = table.Family(ad.Uint16())
@@ -269,8 +269,10 @@ func decodeService(data []byte) (table.Entry, error) {
 	e.Flags = table.Flags(flags) & (table.OnePacket | table.SchedMask)
 	if flags&uint32(table.FlagPersistent) == 0 {
 		e.Persistent = 0
-	} else if e.Mask = mask; e.Family == table.IPv4 {
+	} else if e.Family == table.IPv4 {
 		e.Mask = swap32(mask)
+	} else {
+		e.Mask = mask
 	}
 	return e, nil
 }
@@ -279,7 +281,7 @@ func decodeServer(data []byte, family table.Family) (table.ServerEntry, error) {
 	var s table.ServerEntry
 	var addr, portBytes []byte
 	var counters64 bool
-	err := inside(data, attrDest, func(ad *netlink.AttributeDecoder) {
+	err := decodeNested(data, attrDest, func(ad *netlink.AttributeDecoder) {
 		switch ad.Type() {
 		case destFamily:
 			family = table.Family(ad.Uint16())
@@ -335,7 +337,7 @@ func decodeServer(data []byte, family table.Family) (table.ServerEntry, error) {
 	return s, nil
 }
 
-// counters decodes statistics; in the older set only bytes have 64 bits. It runs thousands of times per poll.
+// counters returns a decoder for statistics. number reads one value, of 32 or 64 bits; the byte totals always have 64.
 func counters[N uint32 | uint64](c *table.Counters, number func(*netlink.AttributeDecoder) N) func(*netlink.AttributeDecoder) error {
 	return func(ad *netlink.AttributeDecoder) error {
 		for ad.Next() {
@@ -368,7 +370,7 @@ func counters[N uint32 | uint64](c *table.Counters, number func(*netlink.Attribu
 
 func decodeDaemon(data []byte) (table.Daemon, error) {
 	var d table.Daemon
-	err := inside(data, attrDaemon, func(ad *netlink.AttributeDecoder) {
+	err := decodeNested(data, attrDaemon, func(ad *netlink.AttributeDecoder) {
 		switch ad.Type() {
 		case daemonState:
 			d.State = table.DaemonState(ad.Uint32())

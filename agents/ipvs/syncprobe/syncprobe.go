@@ -26,7 +26,7 @@ const (
 	sendEvery = 100 * time.Millisecond
 )
 
-// The header of version 1 of the protocol, from ip_vs_sync.c.
+// These are the field offsets and the size of a sync message's header, version 1 (ip_vs_sync.c).
 const (
 	idAt, sizeAt, countAt, versionAt = 1, 2, 4, 5
 	headerSize                       = 8
@@ -87,7 +87,7 @@ func (s *Socket) Send(sender string) {
 	probe[idAt], probe[versionAt] = s.id, 1
 	binary.BigEndian.PutUint16(probe[sizeAt:], uint16(len(probe)))
 	for ; ; time.Sleep(sendEvery) {
-		// Any other error stops the daemon's messages too, and shows at the receiver.
+		// Other errors are ignored: they affect the sync daemon's messages too, and the receiver reports the missing probes.
 		if _, err := s.WriteTo(probe, net.UDPAddrFromAddrPort(s.Group)); errors.Is(err, net.ErrClosed) {
 			return
 		}

@@ -49,7 +49,7 @@ func Diff(desired []Virtual, owned []Key, kernel []Entry) []Op {
 	}
 	for _, k := range slices.SortedFunc(slices.Values(owned), Key.Compare) {
 		if e, there := have[k]; there && !wanted[k] {
-			wanted[k] = true // owned may name it twice
+			wanted[k] = true // so that a duplicate in owned is not deleted twice
 			ops = append(ops, Op{Verb: DeleteService, Service: e.Service})
 		}
 	}
@@ -57,23 +57,23 @@ func Diff(desired []Virtual, owned []Key, kernel []Entry) []Op {
 }
 
 func diffServers(v Virtual, kernel []ServerEntry) []Op {
-	left := make(map[string]Server, len(kernel))
+	unmatched := make(map[string]Server, len(kernel))
 	for _, s := range kernel {
-		left[s.Addr.String()] = s.Server
+		unmatched[s.Addr.String()] = s.Server
 	}
 	var ops []Op
 	for _, want := range v.Servers {
 		id := want.Addr.String()
-		have, there := left[id]
-		delete(left, id)
+		have, there := unmatched[id]
+		delete(unmatched, id)
 		if !there {
 			ops = append(ops, Op{AddServer, v.Service, want})
-		} else if !have.is(want) {
+		} else if !have.matches(want) {
 			ops = append(ops, Op{SetServer, v.Service, want})
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(left)) {
-		ops = append(ops, Op{DeleteServer, v.Service, left[id]})
+	for _, id := range slices.Sorted(maps.Keys(unmatched)) {
+		ops = append(ops, Op{DeleteServer, v.Service, unmatched[id]})
 	}
 	return ops
 }
@@ -87,8 +87,8 @@ func (s Service) normal() Service {
 	return s
 }
 
-// is reports whether the kernel's server equals the wanted one. The kernel's method LocalNode matches any.
-func (s Server) is(want Server) bool {
+// matches reports whether the kernel's server equals the wanted one. The kernel's method LocalNode matches any.
+func (s Server) matches(want Server) bool {
 	if s.Forward == LocalNode {
 		s.Forward = want.Forward
 	}
@@ -98,7 +98,7 @@ func (s Server) is(want Server) bool {
 	return s == want
 }
 
-// FullMask returns the mask of one client.
+// FullMask returns the persistence mask that matches a single client address.
 func FullMask(f Family) uint32 {
 	if f == IPv6 {
 		return 128

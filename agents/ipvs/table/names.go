@@ -139,7 +139,7 @@ const (
 	DirectRouting                // sent to the server's MAC address, unchanged
 	Bypass                       // for transparent caches; only the kernel sets this
 
-	// FullNAT is Masquerade with the source translated too. It is beyond the kernel's mask: see [Forward.InKernel].
+	// FullNAT is Masquerade with the source address translated too. The kernel has no such method: see [Forward.InKernel].
 	FullNAT Forward = 8
 )
 

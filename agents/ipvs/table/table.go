@@ -47,7 +47,7 @@ func (k Key) String() string {
 	return s
 }
 
-// Compare orders keys: addresses before marks, then by what a reader sees.
+// Compare orders keys: services with an address before those with a mark, then by family, address, port and protocol.
 func (k Key) Compare(o Key) int {
 	return cmp.Or(
 		cmp.Compare(k.Mark, o.Mark), cmp.Compare(k.Family, o.Family),
@@ -105,7 +105,7 @@ type Entry struct {
 // ServerEntry is a server as the kernel has it.
 type ServerEntry struct {
 	Server
-	// Active, Inactive and Persistent are connections (Persistent: templates).
+	// Active and Inactive count connections, and Persistent counts the clients that are pinned to the server.
 	Active, Inactive, Persistent uint32
 	Counters                     Counters
 }
@@ -125,7 +125,7 @@ type Counters struct {
 	ConnRate, InPacketRate, OutPacketRate, InByteRate, OutByteRate uint64
 }
 
-// Timeouts are the timeouts of connections, in whole seconds. When they are written, 0 keeps the present value.
+// Timeouts are the timeouts of connections, in whole seconds. When they are written, 0 keeps the current value.
 type Timeouts struct {
 	TCP, TCPFin, UDP time.Duration
 }
@@ -135,8 +135,8 @@ type Daemon struct {
 	State     DaemonState
 	Interface string
 	ID        int // 0…255; a backup takes every id when it is 0
-	// MaxLen is the largest payload of a datagram, Group and Port where they go,
-	// TTL how far. Zero values mean the kernel's: the interface's MTU, 224.0.0.81, 8848, 1.
+	// MaxLen is the largest payload of a sync datagram, Group and Port are its multicast destination, and TTL is its hop limit.
+	// Zero values select the kernel's defaults: the interface's MTU, 224.0.0.81, 8848 and 1.
 	MaxLen int
 	Group  netip.Addr
 	Port   uint16

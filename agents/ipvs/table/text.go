@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math/bits"
@@ -86,12 +87,11 @@ func (s Service) Args() []string {
 	return args
 }
 
-// Args returns the server's options in ipvsadm's save format, with the thresholds that format forgets.
+// Args returns the server's options in ipvsadm's save format, plus the connection thresholds.
 func (s Server) Args() []string {
-	args := []string{"-r", s.Addr.String(), map[Forward]string{Masquerade: "-m", Tunneling: "-i"}[s.Forward], "-w", strconv.Itoa(s.Weight)}
-	if args[2] == "" {
-		args[2] = "-g"
-	}
+	methodFlags := map[Forward]string{Masquerade: "-m", Tunneling: "-i"}
+	method := cmp.Or(methodFlags[s.Forward], "-g") // -g is direct routing
+	args := []string{"-r", s.Addr.String(), method, "-w", strconv.Itoa(s.Weight)}
 	if s.Forward == Tunneling {
 		args = append(args, "--tun-type", s.Tunnel.Type.String())
 		if s.Tunnel.Type == GUE {

@@ -20,7 +20,7 @@ import (
 // claimWait is how long to collect answers, so that slower hosts are heard too.
 const claimWait = 300 * time.Millisecond
 
-// claims sends ARP and neighbour probes on every Ethernet link that is up, and returns who answers for the addresses.
+// claims sends ARP and neighbour probes on every Ethernet link that is up, and returns the hosts that answer for the addresses.
 func claims(ctx context.Context, links []netlink.Link, vips []netip.Addr) ([]Claim, error) {
 	if len(vips) == 0 {
 		return nil, nil
@@ -63,11 +63,11 @@ func ask(ctx context.Context, link *netlink.LinkAttrs, vips []netip.Addr) (heard
 		return nil, err
 	}
 	for _, vip := range vips {
-		question := frame.Probe(link.HardwareAddr, vip).Marshal
+		marshalProbe := frame.Probe(link.HardwareAddr, vip).Marshal
 		if vip.Is6() {
-			question = frame.Detect(link.HardwareAddr, vip).Marshal
+			marshalProbe = frame.Detect(link.HardwareAddr, vip).Marshal
 		}
-		if err := unix.Send(fd, question(), 0); err != nil {
+		if err := unix.Send(fd, marshalProbe(), 0); err != nil {
 			return nil, err
 		}
 	}

@@ -1,7 +1,5 @@
-// Package survey inspects a node's network setup, as far as load balancing
-// depends on it: addresses, NICs, kernel settings, routes, modules, and who on
-// the link says that it has a virtual address. It changes nothing; the only
-// packets it sends are ARP probes and neighbour solicitations, which claim nothing.
+// Package survey inspects the parts of a node's network setup on which load balancing depends: addresses, NICs, sysctls, routes,
+// kernel modules, and which hosts answer for a virtual IP. It changes nothing, and sends only ARP and neighbour probes.
 package survey
 
 import (
@@ -25,7 +23,7 @@ import (
 
 // Questions name the addresses that a survey should investigate.
 type Questions struct {
-	// VIPs are asked for on every link of the node.
+	// VIPs are the virtual IPs to probe for on every link of the node.
 	VIPs []netip.Addr `json:"vips,omitempty"`
 	// Toward are destinations whose routes are wanted.
 	Toward []netip.Addr `json:"toward,omitempty"`
@@ -37,9 +35,9 @@ type Facts struct {
 	Links     []Link    `json:"links"`
 	// Settings are kernel settings by their dotted name.
 	Settings map[string]string `json:"settings"`
-	// Modules say for ip_vs, ipip and others: "loaded", "there" or "missing".
+	// Modules has the state of ip_vs, ipip and other kernel modules: "loaded", "there" (installed) or "missing".
 	Modules map[string]string `json:"modules"`
-	// Replies are the gateways to which rules send replies from a port.
+	// Replies are the policy routing rules that send a service's replies to a gateway.
 	Replies []Reply `json:"replies,omitempty"`
 	Routes  []Route `json:"routes,omitempty"`
 	Claims  []Claim `json:"claims,omitempty"`
@@ -68,7 +66,7 @@ type Route struct {
 	MSS     int        `json:"mss,omitempty"` // advertised by TCP, if the route says
 }
 
-// Reply is a rule for replies of a service.
+// Reply is a policy routing rule that sends the packets from a local port through a gateway.
 type Reply struct {
 	Port    uint16     `json:"port"`
 	Gateway netip.Addr `json:"gateway"`
@@ -119,7 +117,7 @@ func Look(ctx context.Context, q Questions) (Facts, error) {
 	return f, err
 }
 
-// settings reads what LVS depends on, of each device.
+// settings reads the sysctls on which load balancing depends into f.Settings.
 func (f *Facts) settings() {
 	keys := []string{"net/ipv4/ip_forward", "net/ipv6/conf/all/forwarding"}
 	for _, l := range append([]Link{{Name: "all"}}, f.Links...) {
@@ -128,7 +126,7 @@ func (f *Facts) settings() {
 		}
 	}
 	for _, key := range keys {
-		if value, err := os.ReadFile(filepath.Join("/proc/sys", key)); err == nil { // a kernel without IPv6, a device just gone
+		if value, err := os.ReadFile(filepath.Join("/proc/sys", key)); err == nil { // skip settings that do not exist
 			f.Settings[strings.ReplaceAll(key, "/", ".")] = strings.TrimSpace(string(value))
 		}
 	}
@@ -137,8 +135,7 @@ func (f *Facts) settings() {
 // modules are those a director or a real server behind a tunnel needs.
 var modules = []string{"ip_vs", "ipip", "ip6_tunnel", "ip_gre", "fou"}
 
-// Module reports whether a module is loaded, could be, or is missing. A kernel
-// that has it built in counts as loaded.
+// Module returns "loaded" for a kernel module that is loaded or built in, "there" if it is only installed, or "missing".
 func Module(name string) string {
 	if _, err := os.Stat("/sys/module/" + name); err == nil {
 		return "loaded"
