@@ -2,8 +2,8 @@
 // in which every value is optional. The table in options.go is the only list of
 // keys; parser, sample file and manual page are made from it.
 //
-// It is read once, at start. What must be the same on all nodes is not in it but
-// in the CIB; what init or join decided is in the cluster directory.
+// The file is read once, at start. Cluster-wide settings are in the CIB (the replicated cluster configuration) instead, and
+// the identity that a node gets when it creates or joins a cluster is in the cluster directory.
 package conf
 
 import (

@@ -139,8 +139,7 @@ var options = []Option{
 		}},
 }
 
-// Bounds: a commit waits for a majority, so many voters only cost time; an input
-// of a large cluster has some 100 KiB.
+// More voters than maxVoters would only slow down commits. One scheduler input of a large cluster has some 100 KiB.
 const (
 	maxVoters = 9
 	maxInputs = 100_000

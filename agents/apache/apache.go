@@ -1,8 +1,8 @@
 // Package apache is the agent ocf:systole:apache.
 //
-// The master process with the configuration file is the service. A start succeeds when it answers at a socket of its own; a
-// stop asks it to finish its requests, then to end, and then ends what is left of it. Whether it runs
-// is read from the configuration, the pid file and the process table.
+// The service is the master process that uses the resource's configuration file. A start succeeds when that server answers on
+// one of its own sockets. A stop lets it finish its requests, then terminates it, and finally kills leftover workers.
+// The agent finds the server through the configuration, the pid file and the process table.
 package apache
 
 import (
@@ -35,10 +35,9 @@ import (
 
 // Agent starts, monitors and stops Apache. It has no state, and is safe for concurrent use.
 type Agent struct {
-	// Lease is this node's right to serve; nil means always. A stop after its
-	// end does not wait for requests.
+	// Lease is this node's right to serve; nil never expires. Once it has expired, a stop does not wait for requests.
 	Lease resources.Lease
-	// Dir is where monitors remember their costly checks until the next boot; with "" they repeat them.
+	// Dir is where monitors cache the results of costly checks until the next boot; "" turns the cache off.
 	Dir string
 }
 
@@ -57,7 +56,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	d := s.daemon()
 	switch {
 	case err == nil:
-	case !ocferr.Is(err, resources.ErrInstalled) || !d.Present(ctx):
+	case !ocferr.Is(err, resources.ErrInstalled) || !d.Present(ctx): // invalid parameters, or neither files nor processes
 		return ocferr.Absent(op, err)
 	case op.Action == resources.ActionMonitor || op.Action == "status": // the server runs, but its files are gone, so no request is possible
 		_, failure := d.Monitor(ctx)
@@ -65,7 +64,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case op.Action != resources.ActionStop:
 		return ocferr.Result(ctx, err)
 	}
-	maintenance := routinecheck.Server{
+	routine := routinecheck.Server{
 		Dir: a.Dir, Op: op, Test: s.test, Reopen: s.reload, ReopenReloads: true, Certificates: s.needs.certificates, Reload: s.reload,
 		PID:   func() int { return d.PID(ctx) },
 		Files: func() []string { return s.needs.files },
@@ -73,20 +72,20 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if s.proxyProtocol {
 		ctx = web.ExpectProxy(ctx)
 	}
-	diagnosis := hangcheck.Server{Dir: a.Dir, Op: op, Kind: hangcheck.Pool, Processes: d.Processes(ctx)}
+	hangCheck := hangcheck.Server{Dir: a.Dir, Op: op, Kind: hangcheck.Pool, Processes: d.Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
-		err = maintenance.Start(func() error { return d.Start(ctx, s.launch, s.checkReady) })
+		err = routine.Start(func() error { return d.Start(ctx, s.launch, s.checkReady) })
 	case resources.ActionStop:
 		if a.Lease != nil && a.Lease.Remaining() <= 0 {
 			s.graceful = 0
 		}
-		d.EndIfHung(ctx, diagnosis)
+		d.EndIfHung(ctx, hangCheck)
 		err = s.stop(ctx)
 	case resources.ActionMonitor, "status":
-		err = s.monitor(ctx, diagnosis)
+		err = s.monitor(ctx, hangCheck)
 	case resources.ActionReload:
-		err = maintenance.Load(func() error { return s.reload(ctx) })
+		err = routine.Load(func() error { return s.reload(ctx) })
 	case resources.ActionValidateAll:
 		if err = s.test(ctx); err == nil && s.tests.Path != "" {
 			err = s.tests.Validate()
@@ -94,7 +93,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	default:
 		err = ocferr.Unsupported("apache", op.Action)
 	}
-	return maintenance.Review(ctx, ocferr.Result(ctx, err))
+	return routine.Review(ctx, ocferr.Result(ctx, err))
 }
 
 // stop lets the workers finish their requests. The master then checks only once a second whether they have exited,
@@ -109,7 +108,7 @@ func (s server) stop(ctx context.Context) error {
 			defer master.Close()
 			for retry.Sleep(polling, workerPoll) {
 				if left := procfs.Living(procfs.Family(pid)); len(left) == 1 && left[0].PID == pid {
-					_ = master.Signal(unix.SIGTERM) // repeated, because it ignores one that comes before its wait
+					_ = master.Signal(unix.SIGTERM) // repeat it: the master ignores a TERM until it begins to wait for workers
 				}
 			}
 		}()
@@ -154,7 +153,7 @@ func (s server) match(command string) daemon.Match {
 
 func (s server) args() []string { return append(slices.Clone(s.options), "-f", s.configfile) }
 
-// test checks the configuration. Ports count only while the server runs: until then, its addresses may be on another node.
+// test checks the configuration. It checks ports only while the server runs, as its addresses may be on another node before.
 func (s server) test(ctx context.Context) error {
 	if err := s.run(ctx, process.Command{Args: append(s.args(), "-t")}); err != nil {
 		return err
@@ -215,7 +214,7 @@ func (s server) variable(name string) string {
 // url returns the base URL for checks, or "" if the server listens only at addresses that this node lacks.
 func (s server) url(master procfs.Process) string {
 	held := daemon.Held(master.PID)
-	if len(held) == 0 { // its descriptors cannot be seen
+	if len(held) == 0 { // the master's sockets cannot be read, so rely on the configuration
 		return s.base(s.port, s.ipv6)
 	}
 	held = slices.DeleteFunc(held, func(a netip.AddrPort) bool { return !web.Reachable(a.Addr()) })
@@ -235,7 +234,7 @@ func (s server) checkReady(ctx context.Context, master procfs.Process) error {
 }
 
 // monitor checks the master and then a worker. It requests pages if a status page is set, or at check level 10.
-func (s server) monitor(ctx context.Context, diagnosis hangcheck.Server) error {
+func (s server) monitor(ctx context.Context, hangCheck hangcheck.Server) error {
 	master, err := s.daemon().Monitor(ctx)
 	if err != nil {
 		return err
@@ -245,14 +244,14 @@ func (s server) monitor(ctx context.Context, diagnosis hangcheck.Server) error {
 		return nil
 	}
 	status := func(ctx context.Context) error { return s.checkStatus(ctx, master, base) }
-	thorough := diagnosis.Op.CheckLevel >= 10
+	thorough := hangCheck.Op.CheckLevel >= 10
 	if s.status == "" && !thorough {
-		if !diagnosis.Op.IsProbe() {
+		if !hangCheck.Op.IsProbe() {
 			status = func(ctx context.Context) error { return probeWorker(ctx, master, web.Address(base)) }
 		}
-		return diagnosis.Ping(ctx, hangcheck.Most(ctx), status)
+		return hangCheck.Ping(ctx, hangcheck.Most(ctx), status)
 	}
-	return diagnosis.ProbeAndAsk(ctx, "tcp", web.Address(base), func(ctx context.Context) error {
+	return hangCheck.ProbeAndAsk(ctx, "tcp", web.Address(base), func(ctx context.Context) error {
 		if !thorough {
 			return status(ctx)
 		}

@@ -55,7 +55,7 @@ type section struct {
 	skipped        bool
 }
 
-// Bounds of a configuration, against a file that includes itself. Hosting companies have a file for each site.
+// These limits catch a file that includes itself. They are high because hosting companies have a file for each site.
 const (
 	maxIncluded = 50_000
 	maxDepth    = 32
@@ -109,7 +109,7 @@ func (p *parser) read(text string, depth int) error {
 		if line[0] == '<' {
 			line = strings.TrimSuffix(line, ">")
 		}
-		w := append(p.words(line), "", "", "")
+		w := append(p.words(line), "", "", "") // padded, so that a missing argument is ""
 		switch name := strings.ToLower(w[0]); {
 		case strings.HasPrefix(name, "</"):
 			p.sections = p.sections[:max(0, len(p.sections)-1)]
@@ -121,7 +121,8 @@ func (p *parser) read(text string, depth int) error {
 		case p.skipping():
 		case name == "include" || name == "includeoptional":
 			for _, text := range p.open(p.path(w[1])) {
-				if p.included++; p.included > maxIncluded || depth >= maxDepth {
+				p.included++
+				if p.included > maxIncluded || depth >= maxDepth {
 					return fmt.Errorf("the Include directive for %s is nested too deeply; check whether a file includes itself", w[1])
 				}
 				if err := p.read(text, depth+1); err != nil {
@@ -186,7 +187,8 @@ func (p *parser) within(name string) (argument string, ok bool) {
 func (p *parser) set(directive, first, second string) {
 	switch directive {
 	case "define":
-		if p.defined[first] = true; second != "" {
+		p.defined[first] = true
+		if second != "" {
 			p.variables[first] = second
 		}
 	case "undefine":
@@ -208,7 +210,8 @@ func (p *parser) set(directive, first, second string) {
 		if err != nil {
 			host, port = "", first
 		}
-		p.listens = append(p.listens, listen{strings.TrimPrefix(host, "*"), port, strings.EqualFold(second, "https") || second == "" && port == "443"})
+		usesTLS := strings.EqualFold(second, "https") || second == "" && port == "443"
+		p.listens = append(p.listens, listen{strings.TrimPrefix(host, "*"), port, usesTLS})
 	case "remoteipproxyprotocol":
 		p.proxyProtocol = p.proxyProtocol || strings.EqualFold(first, "on")
 	case "sethandler":

@@ -42,10 +42,11 @@ type conditional struct {
 	when  condition
 }
 
-// condition holds the enclosing sections that are evaluated only during a test, because a file's storage may hang.
+// condition describes the enclosing <IfFile> and similar sections of a directive. They are evaluated only in a configuration
+// test, not while parsing, because looking at a file on hung storage would block every monitor.
 type condition struct {
 	present, absent []string // the files that IfFile requires to exist, or not to exist
-	unknown         bool     // only Apache can judge it
+	unknown         bool     // a section such as <IfVersion>, which only Apache can evaluate
 }
 
 func (c condition) holds() bool {
@@ -187,7 +188,7 @@ func checkPair(certificateFile, keyFile string) error {
 	}
 	block = findPEM(text, "PRIVATE KEY")
 	if block == nil {
-		if keyFile != certificateFile && utf8.Valid(text) { // so it is not in DER either
+		if keyFile != certificateFile && utf8.Valid(text) { // a text file cannot be a binary (DER) key either
 			return fmt.Errorf("%s does not contain a private key", keyFile)
 		}
 		return nil

@@ -64,7 +64,7 @@ const debianEnvironment = "/etc/apache2/envvars"
 
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C"}
 
-// read builds the server from parameters and files. After ErrInstalled, the result can still find the processes.
+// read builds the server from parameters and files. Even with ErrInstalled, the result suffices to find the server's processes.
 func read(ctx context.Context, params map[string]string) (server, error) {
 	v, err := Metadata.Resolve(params)
 	if err != nil {
@@ -75,7 +75,9 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 		return server{}, ocferr.With(resources.ErrConfigured, err)
 	}
 	envfiles := strings.Fields(v.String("envfiles"))
-	if given, ok := params["envfiles"]; ok && given == "" || v.String("envfiles") == debianEnvironment && !exists(debianEnvironment) {
+	given, isSet := params["envfiles"]
+	turnedOff := isSet && given == ""
+	if turnedOff || v.String("envfiles") == debianEnvironment && !exists(debianEnvironment) {
 		envfiles = nil
 	}
 	if err := s.readFiles(ctx, envfiles); err != nil {
@@ -84,7 +86,8 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 	s.port = v.String("port")
 	s.ipv6 = v.Bool("use_ipv6")
 	if s.status == "" && v.String("testregex") != "" {
-		if s.status = s.statusPath; s.status == "" {
+		s.status = s.statusPath
+		if s.status == "" {
 			return s, ocferr.Errorf(resources.ErrInstalled, "testregex needs a status page to check, but %s has no \"SetHandler server-status\" page; set the statusurl parameter", s.configfile)
 		}
 	}
@@ -103,36 +106,36 @@ func fromValues(v resources.Values) (server, error) {
 		Env: environment, Agent: "apache", PathParam: "testconffile", NameParam: "testname"}
 
 	var errs []error
-	refuse := func(wrong bool, name, format string, args ...any) {
+	rejectIf := func(wrong bool, name, format string, args ...any) {
 		if wrong {
 			errs = append(errs, Metadata.Wrong(name, format, args...))
 		}
 	}
 	var err error
 	s.regex, err = regexp.Compile("(?im)" + v.String("testregex"))
-	refuse(err != nil, "testregex", "%v", err)
+	rejectIf(err != nil, "testregex", "%v", err)
 	s.regex10, err = regexp.Compile("(?im)" + v.String("testregex10"))
-	refuse(err != nil, "testregex10", "%v", err)
+	rejectIf(err != nil, "testregex10", "%v", err)
 	s.options, err = process.Words(v.String("options"))
-	refuse(err != nil, "options", "%v", err)
-	// A relative name and -f must be accepted: a stop ignores invalid parameters, and would then stop the
-	// distribution's server.
-	named := optionValues(s.options, "-f")
-	refuse(len(named) > 0 && v.String("configfile") != "", "options", "the -f option cannot be used together with the configfile parameter; remove -f")
+	rejectIf(err != nil, "options", "%v", err)
+	// Accept a relative configfile and the option -f. A stop ignores invalid parameters, so if these were invalid, it would fall
+	// back to the default file and stop the distribution's own server.
+	configFlags := optionValues(s.options, "-f")
+	rejectIf(len(configFlags) > 0 && v.String("configfile") != "", "options", "the -f option cannot be used together with the configfile parameter; remove -f")
 	root := append([]string{l.root}, optionValues(s.options, "-d")...)
-	s.configfile = settings{root: root[len(root)-1]}.path(cmp.Or(v.String("configfile"), cmp.Or(named...), l.configfile))
-	refuse(slices.Contains(s.options, "-X") || slices.Contains(s.options, "-k") || slices.ContainsFunc(optionValues(s.options, "-D"), staysInForeground),
+	s.configfile = settings{root: root[len(root)-1]}.path(cmp.Or(v.String("configfile"), cmp.Or(configFlags...), l.configfile))
+	rejectIf(slices.Contains(s.options, "-X") || slices.Contains(s.options, "-k") || slices.ContainsFunc(optionValues(s.options, "-D"), staysInForeground),
 		"options", "remove -k, -X, FOREGROUND, NO_DETACH and ONE_PROCESS from the options: they conflict with the agent, which starts the server in the background")
 	s.options = append([]string{"-DSTATUS"}, s.options...) // configurations for ocf:heartbeat:apache may depend on it
 	for _, name := range []string{"statusurl", "testurl"} {
 		page, err := web.OnServer(v.String(name), "", "")
-		refuse(err != nil || page != "" && web.Address(page) == "", name, "expected a path or a URL, such as http://127.0.0.1/server-status")
+		rejectIf(err != nil || page != "" && web.Address(page) == "", name, "expected a path or a URL, such as http://127.0.0.1/server-status")
 	}
-	refuse(!filepath.IsAbs(s.program) || strings.HasSuffix(s.program, "ctl"), "httpd", "expected the full path of the server binary itself, such as %s", l.program)
-	refuse(v.String("port") != "" && (v.Int("port") < 1 || v.Int("port") > 65535), "port", "%d is not a port", v.Int("port"))
-	refuse(!slices.Contains([]string{".", "curl", "wget"}, filepath.Base(s.tests.Client)), "client", "use curl or wget")
-	refuse(s.tests.Name != "" && s.tests.Path == "", "testname", "requires testconffile")
-	refuse(v.String("testregex10") != "" && s.page == "", "testregex10", "requires testurl")
+	rejectIf(!filepath.IsAbs(s.program) || strings.HasSuffix(s.program, "ctl"), "httpd", "expected the full path of the server binary itself, such as %s", l.program)
+	rejectIf(v.String("port") != "" && (v.Int("port") < 1 || v.Int("port") > 65535), "port", "%d is not a port", v.Int("port"))
+	rejectIf(!slices.Contains([]string{".", "curl", "wget"}, filepath.Base(s.tests.Client)), "client", "use curl or wget")
+	rejectIf(s.tests.Name != "" && s.tests.Path == "", "testname", "requires testconffile")
+	rejectIf(v.String("testregex10") != "" && s.page == "", "testregex10", "requires testurl")
 	return s, errors.Join(errs...)
 }
 
@@ -192,7 +195,7 @@ func include(pattern string) (paths, texts []string) {
 		}
 		_ = filepath.WalkDir(name, func(path string, _ fs.DirEntry, _ error) error {
 			if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
-				text, _ := os.ReadFile(path) // Apache says what it cannot read
+				text, _ := os.ReadFile(path) // Apache itself reports an unreadable file
 				paths = append(paths, path)
 				texts = append(texts, string(text))
 			}

@@ -1,7 +1,7 @@
 package check
 
-// ForAddress returns the defaults of a check that decides where a virtual IP may be. primary means that only one node
-// passes, like a database's primary. Such a check reacts faster, because writes wait until the address has followed.
+// ForAddress returns the defaults for a check that decides which nodes may hold a virtual IP. primary means that only one node
+// passes, like a database's primary. That check runs faster, because clients cannot write until the address has moved.
 func ForAddress(primary bool) Defaults {
 	if primary {
 		return Defaults{[]word{

@@ -130,8 +130,8 @@ type optionDefault struct {
 	texts []string
 }
 
-// optionDefaults returns the options of each kind. It is cached, because a director prints a thousand checks again and
-// again, and lazy, because most tools never do.
+// optionDefaults returns the options of each kind. It is computed on first use and cached: an IPVS director prints thousands of
+// checks, whereas most tools print none.
 var optionDefaults = sync.OnceValue(func() map[Kind][]optionDefault {
 	all := map[Kind][]optionDefault{}
 	for _, k := range kinds {
@@ -159,6 +159,7 @@ func names(of func(option) bool) string {
 }
 
 var (
+	// Groups of kinds that share options, for the table below.
 	web     = []Kind{HTTP, HTTPS}
 	socket  = []Kind{TCP, HTTP, HTTPS, DNS, SMTP, FTP, IMAP, POP3, LDAP, MySQL, PgSQL, Ping, UDP}
 	ported  = []Kind{TCP, Alive, Page, HTTP, HTTPS, DNS, SMTP, FTP, IMAP, POP3, LDAP, MySQL, PgSQL, UDP, Script}
@@ -167,8 +168,7 @@ var (
 	logins  = []Kind{HTTP, HTTPS, FTP, IMAP, POP3, LDAP, MySQL, PgSQL}
 )
 
-// Bounds of values. The shortest interval and timeout keep a thousand checks
-// within one core; the longest of each is beyond any use.
+// The limits of option values. The minimums keep a thousand checks within one core; the maximums are far above any real use.
 const (
 	minInterval = 100 * time.Millisecond
 	maxInterval = 24 * time.Hour

@@ -46,7 +46,7 @@ type Check struct {
 	Spec   Spec
 }
 
-// Key identifies the check: same key, same probe.
+// Key returns a string that is equal for checks that can share one probe.
 func (c Check) Key() string {
 	asked := netip.AddrPortFrom(c.Target.Addr(), cmp.Or(c.Spec.Port, c.Target.Port()))
 	return asked.String() + " " + c.Spec.String()
@@ -129,8 +129,7 @@ func defaultTiming() Timing {
 	}
 }
 
-// Defaults are the common options of checks that do not say otherwise.
-// The zero value is the built-in ones.
+// Defaults are values for the common options that a check does not set itself. The zero value means the built-in defaults.
 type Defaults struct{ words []word }
 
 // ParseDefaults reads common options alone: `interval=1s fall=3`.
@@ -167,12 +166,13 @@ func (d Defaults) Parse(text string) (Spec, error) {
 		return Spec{}, err
 	}
 	s := defaults(kind)
-	place, has := "check "+string(kind), func(o option) bool { return o.appliesTo(kind) }
+	place := "check " + string(kind)
+	allowed := func(o option) bool { return o.appliesTo(kind) }
 	common := slices.DeleteFunc(slices.Clone(d.words), func(w word) bool { return !kind.has(w.name) })
-	if err = errors.Join(s.set(place, common, has), s.set(place, words[1:], has)); err == nil {
-		err = s.validate()
+	if err := errors.Join(s.set(place, common, allowed), s.set(place, words[1:], allowed)); err != nil {
+		return Spec{}, err
 	}
-	if err != nil {
+	if err := s.validate(); err != nil {
 		return Spec{}, err
 	}
 	return s, nil

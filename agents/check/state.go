@@ -12,14 +12,14 @@ type Result struct {
 	// Reason is one phrase for people. It may quote the server's response.
 	Reason string
 	Took   time.Duration
-	// Slow is true if the probe has timed out although the server's machine is alive, or that the server is overloaded.
+	// Slow is true if the probe timed out although the server's machine is alive, or if the server reported overload.
 	Slow bool
 	// Silent is true if the probe has timed out without any sign of life.
 	Silent bool
 }
 
-// deadAfter is for how long a silent server counts as slow. An overloaded machine may miss a few short probes
-// altogether, and its clients would then lose their connections.
+// deadAfter is how long after its last sign of life a silent server still counts as slow rather than dead. An overloaded machine
+// may miss a few probes completely, and treating it as dead would cost its clients their connections.
 const deadAfter = 5 * time.Second
 
 // Weight is a check's change to the server's weight. The zero value leaves it as configured.
@@ -81,16 +81,15 @@ func (s Status) starting(now time.Time) bool {
 type State struct {
 	spec      Spec
 	seed      uint64
-	origin    time.Time // slot n is at origin + n × interval
+	origin    time.Time // regular probes run in "slots", at origin + n × interval
 	due       time.Time
 	lastAlive time.Time // the last sign of life
 	retries   int       // retries left before a failure counts
 	status    Status
 }
 
-// NewState begins a check. With a verdict known from before (an earlier
-// configuration, the kernel's table), rise and fall apply from the first
-// result; with Unknown the first result decides.
+// NewState returns the state of a new check. from is the verdict known from an earlier configuration or the kernel's IPVS table;
+// changing it takes Rise or Fall results in a row. If from is Unknown, the first result decides.
 func NewState(c Check, from Verdict, now time.Time) *State {
 	s := &State{spec: c.Spec, seed: seed(c.Key()), status: Status{Verdict: from, Since: now}, retries: c.Spec.Retry}
 	s.origin = now.Add(spread(s.seed, 0, c.Spec.Interval))
@@ -125,11 +124,11 @@ func (s *State) Observe(r Result, now time.Time) (changed bool) {
 	}
 	s.retries = s.spec.Retry
 	s.due = s.slotAfter(now)
-	if before.starting(before.Checked) && s.status.Verdict == Up {
+	if before.starting(before.Checked) && s.status.Verdict == Up { // during slow start the weight grows with every result
 		return true
 	}
-	diagnosed := s.status.Verdict == Down && before.Slow != s.status.Slow
-	return diagnosed || before.Verdict != s.status.Verdict || before.Weight != s.status.Weight
+	slownessChanged := s.status.Verdict == Down && before.Slow != s.status.Slow
+	return slownessChanged || before.Verdict != s.status.Verdict || before.Weight != s.status.Weight
 }
 
 func (s *State) succeed(w Weight, now time.Time) {
@@ -138,7 +137,8 @@ func (s *State) succeed(w Weight, now time.Time) {
 		s.status.Streak = 0
 		return
 	}
-	if s.status.Streak++; s.status.Verdict == Unknown || s.status.Streak >= s.spec.Rise {
+	s.status.Streak++
+	if s.status.Verdict == Unknown || s.status.Streak >= s.spec.Rise {
 		slow := time.Duration(0)
 		if s.status.Verdict == Down {
 			slow = s.spec.SlowStart
@@ -152,7 +152,8 @@ func (s *State) fail(now time.Time) {
 		s.status.Streak = 0
 		return
 	}
-	if s.status.Streak++; s.status.Verdict == Unknown || s.status.Streak >= s.spec.Fall {
+	s.status.Streak++
+	if s.status.Verdict == Unknown || s.status.Streak >= s.spec.Fall {
 		s.setVerdict(Down, 0, now)
 	}
 }

@@ -115,8 +115,9 @@ type durationValue struct {
 
 func (v *durationValue) set(s string) error {
 	d, err := time.ParseDuration(s)
-	if seconds, bare := strconv.ParseFloat(s, 64); bare == nil {
-		d, err = time.Duration(math.Round(min(max(seconds, 0), 1e9)*1e6))*time.Microsecond, nil
+	if seconds, floatErr := strconv.ParseFloat(s, 64); floatErr == nil {
+		seconds = min(max(seconds, 0), 1e9) // avoid an overflow
+		d, err = time.Duration(math.Round(seconds*1e6))*time.Microsecond, nil
 	}
 	if err != nil || d < v.min || d > v.max {
 		return fmt.Errorf("%q is not a valid duration; use a value between %s and %s, such as 500ms, 2s or 1m30s", s, v.min, v.max)
@@ -348,8 +349,8 @@ func (v *bytesValue) texts() []string {
 	}
 	text := string(*v)
 	plain := func(r rune) bool { return r >= ' ' && r != 0x7f || r == '\t' }
-	readsBack := !strings.HasPrefix(text, hexPrefix) && unescape(text) == text
-	if readsBack && utf8.ValidString(text) && strings.IndexFunc(text, func(r rune) bool { return !plain(r) }) < 0 {
+	roundTrips := !strings.HasPrefix(text, hexPrefix) && unescape(text) == text
+	if roundTrips && utf8.ValidString(text) && strings.IndexFunc(text, func(r rune) bool { return !plain(r) }) < 0 {
 		return []string{text}
 	}
 	return []string{hexPrefix + hex.EncodeToString(*v)}

@@ -49,18 +49,18 @@ const blanks = " \t\r\n"
 // unquote reads a value up to a blank outside of quotes.
 func unquote(text string) (v, rest string, err error) {
 	var b strings.Builder
-	var open byte // the quote we are in
+	var openQuote byte // 0 outside of quotes
 	for i := 0; i < len(text); i++ {
 		c := text[i]
 		switch {
-		case open != 0 && c == open:
-			open = 0
-		case open == '"' && c == '\\' && i+1 < len(text) && (text[i+1] == '"' || text[i+1] == '\\'):
+		case openQuote != 0 && c == openQuote:
+			openQuote = 0
+		case openQuote == '"' && c == '\\' && i+1 < len(text) && (text[i+1] == '"' || text[i+1] == '\\'):
 			i++
 			b.WriteByte(text[i])
-		case open == 0 && (c == '"' || c == '\''):
-			open = c
-		case open == 0 && strings.IndexByte(blanks, c) >= 0:
+		case openQuote == 0 && (c == '"' || c == '\''):
+			openQuote = c
+		case openQuote == 0 && strings.IndexByte(blanks, c) >= 0:
 			return b.String(), text[i:], nil
 		case c < ' ' && c != '\t' || c == 0x7f:
 			return "", "", fmt.Errorf("unexpected control character (0x%02x); specify binary data as hex:…", c)
@@ -68,13 +68,13 @@ func unquote(text string) (v, rest string, err error) {
 			b.WriteByte(c)
 		}
 	}
-	if open != 0 {
-		return "", "", fmt.Errorf("the quote %c is not closed", open)
+	if openQuote != 0 {
+		return "", "", fmt.Errorf("the quote %c is not closed", openQuote)
 	}
 	return b.String(), "", nil
 }
 
-// quote returns the reverse of unquote: plain where it can be.
+// quote is the inverse of unquote. It adds quotes only if the value needs them.
 func quote(s string) string {
 	if s != "" && !strings.ContainsAny(s, blanks+`"';#`) { // ; and # end a line where checks appear in a director's configuration
 		return s

@@ -32,12 +32,12 @@ type Question struct {
 // Answer is what a client sees.
 type Answer struct {
 	Port uint16
-	// Refusal says why there was no connection; "" if there was one.
+	// Refusal is the reason why the connection failed, or "" if it succeeded.
 	Refusal string
 	// Status is that of "GET /"; 0 without HTTP.
 	Status      int
 	Certificate *Certificate
-	// IsKnock is true if only the connection was tested; see [Knock].
+	// IsKnock is true if the answer comes from [Knock], which tests only whether a SYN reaches a server.
 	IsKnock bool `json:",omitempty"`
 }
 
@@ -47,7 +47,7 @@ type Certificate struct {
 	// Key is a checksum of the public key.
 	Key                          string
 	SelfSigned, Trusted, Expired bool
-	// NotBefore and NotAfter are those of the certificate in the chain with which the trust ends.
+	// NotBefore and NotAfter belong to the first certificate of the trusted chain to expire, or else to the leaf.
 	NotBefore, NotAfter time.Time
 }
 
@@ -95,6 +95,7 @@ func Ask(ctx context.Context, address netip.Addr, q Question) Answer {
 	return a
 }
 
+// greets reports whether the server sends data or closes the connection before the client has sent anything.
 func greets(conn net.Conn) bool {
 	_ = conn.SetReadDeadline(time.Now().Add(greetingTimeout)) // if this fails, the read fails too
 	_, err := conn.Read(make([]byte, 1))

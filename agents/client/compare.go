@@ -14,7 +14,7 @@ func (a Answer) Again() Question {
 	return Question{Port: a.Port, HTTP: a.Status != 0 || a.Certificate != nil}
 }
 
-// String is "port 443 with TLS, HTTP 200".
+// String describes the answer, as in "port 443 with TLS, HTTP 200".
 func (a Answer) String() string {
 	text := fmt.Sprint("port ", a.Port)
 	if a.Certificate != nil {
@@ -26,8 +26,7 @@ func (a Answer) String() string {
 	return text
 }
 
-// Regression describes how an answer is worse than the one that node gave before, as in "no longer offers TLS", or
-// returns "".
+// Regression describes how a is worse than before, the answer that node gave, as in "no longer offers TLS". It may return "".
 func (a Answer) Regression(before Answer, node string) string {
 	repaired := before.Status >= http.StatusInternalServerError || before.Status >= http.StatusBadRequest && a.Status < http.StatusBadRequest
 	switch {
@@ -51,6 +50,7 @@ func (a Answer) Regression(before Answer, node string) string {
 
 // regression is like [Answer.Regression] for certificates. Nodes may have different ones, if clients accept each.
 func (c *Certificate) regression(before *Certificate, node string) string {
+	// Ignore the names of the old node itself, which the new node's certificate need not have.
 	names := slices.DeleteFunc(slices.Clone(before.Names), func(name string) bool { return name == "localhost" || strings.HasPrefix(name+".", node+".") })
 	lost := slices.DeleteFunc(slices.Clone(names), c.covers)
 	switch {

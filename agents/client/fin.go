@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OpenAndClose sends only the SYN and the FIN of a TCP connection, and returns the client address that it has used. The
-// director's connection table then shows which of the two has arrived. The server accepts nothing, because the
-// handshake is not completed. It works from a real server too, and needs CAP_NET_RAW.
+// OpenAndClose sends only the SYN and the FIN of a TCP connection, and returns the client address that it has used. The caller
+// can then see in the IPVS director's connection table which of the two arrived. The server accepts no connection, because the
+// handshake is never completed. It also works on a real server, which has the address on lo. It needs CAP_NET_RAW.
 func OpenAndClose(server netip.AddrPort) (netip.AddrPort, error) {
 	var dialer net.Dialer
 	if IsLocal(server.Addr()) {
@@ -35,9 +35,10 @@ func OpenAndClose(server netip.AddrPort) (netip.AddrPort, error) {
 	defer conn.Close()
 	const aboveEphemeral, ports = 61000, 4000
 	own, _ := netip.AddrFromSlice(conn.LocalAddr().(*net.IPAddr).IP)
-	client, first := netip.AddrPortFrom(own.Unmap(), aboveEphemeral+rand.N[uint16](ports)), rand.Uint32()
+	client := netip.AddrPortFrom(own.Unmap(), aboveEphemeral+rand.N[uint16](ports))
+	sequence := rand.Uint32()
 	for i, flags := range []byte{flagSYN, flagFIN | flagACK} {
-		if _, err := conn.Write(segment{client, server, flags}.header(first + uint32(i))); err != nil {
+		if _, err := conn.Write(segment{client, server, flags}.header(sequence + uint32(i))); err != nil {
 			return netip.AddrPort{}, err
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// IsRejected reports whether a port that has refused a connection does so with an ICMP error, as a firewall does. A port on
-// which nothing listens sends a reset. connect(2) reports both alike, but only the error is queued (ip(7), IP_RECVERR).
+// IsRejected reports whether a connection is refused by an ICMP error, as a firewall sends, rather than by the TCP reset of a
+// closed port. connect(2) reports both alike, but only the ICMP error appears in the socket's error queue (ip(7), IP_RECVERR).
 func IsRejected(at netip.AddrPort) bool {
 	family, level, option := unix.AF_INET6, unix.IPPROTO_IPV6, unix.IPV6_RECVERR
 	var to unix.Sockaddr = &unix.SockaddrInet6{Addr: at.Addr().As16(), Port: int(at.Port())}

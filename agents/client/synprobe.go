@@ -16,8 +16,8 @@ import (
 	"systole/agents/netquery"
 )
 
-// This file probes a virtual IP through its director from a real server, which has that address on lo. The kernel sends
-// the SYN, but discards the reply, whose source is a local address. So the reply is read from the NIC.
+// This file probes a virtual IP through its IPVS director from a real server, which has the same address on lo. The kernel sends
+// the SYN, but discards the reply because its source is a local address. So the reply is read with a packet socket.
 
 // Knock sends a TCP probe to test whether a new connection reaches a server. An error means that no probe was possible.
 func Knock(ctx context.Context, address netip.Addr, port uint16) (Answer, error) {
@@ -48,7 +48,7 @@ func Knock(ctx context.Context, address netip.Addr, port uint16) (Answer, error)
 	return probe.await(nic), nil
 }
 
-// IsOnNIC reports whether this machine has an address on a device that announces it, as a real server's devices do not.
+// IsOnNIC reports whether this machine has the address on a device that answers ARP, unlike a real server's lo or dummy device.
 func IsOnNIC(address netip.Addr) bool {
 	announces := func(l netlink.Link) bool { return l.Attrs().RawFlags&(unix.IFF_LOOPBACK|unix.IFF_NOARP) == 0 }
 	_, found, _ := netquery.Locate(address, announces) // on an error, found is false
@@ -123,7 +123,7 @@ func bindToDevice(socket, index int) error {
 // synProbe has the two ends of the connection.
 type synProbe struct{ client, server netip.AddrPort }
 
-// await reads the reply from the NIC. The probe's own SYN counts too: the director may have chosen this machine.
+// await reads the reply from the NIC. If the probe's own SYN comes back, the director has chosen this machine as the server.
 func (k synProbe) await(nic *os.File) Answer {
 	a := Answer{Port: k.server.Port(), IsKnock: true}
 	packet := make([]byte, 128)

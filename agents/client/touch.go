@@ -36,7 +36,7 @@ func withoutAddresses(err error) error {
 	return errNoAnswer
 }
 
-// queries is how many are sent, because a datagram may be lost.
+// queries is how many times a datagram is sent, because one may be lost.
 const queries = 3
 
 // Query asks a DNS server over UDP, and returns the address from which the answer has come. A refusal is an answer too.

@@ -30,7 +30,7 @@ type Activity struct {
 	Writing []string
 }
 
-// ActivityOf describes at most sample processes: the first and the last, which are a server's master and newest workers.
+// ActivityOf inspects at most sample processes, from both ends of pids: those are a server's master and its newest workers.
 func ActivityOf(pids []int, sample int) (a Activity) {
 	if len(pids) > sample {
 		pids = slices.Concat(pids[:sample-sample/2], pids[len(pids)-sample/2:])
@@ -74,7 +74,7 @@ type Mount struct {
 	Point, Type string
 	// Device is the same for all mounts of one file system.
 	Device string
-	// Whole is false for a bind mount of one of its directories.
+	// Whole is true if the file system's root is mounted here, and false for a bind mount of a subdirectory.
 	Whole bool
 }
 

@@ -20,7 +20,7 @@ type Code struct {
 	Programs, Modules []string
 	// Users are the UIDs of the main processes.
 	Users []uint32
-	// Newest is when the last of them was started.
+	// Newest is the start time of the resource's youngest process.
 	Newest time.Time
 }
 
@@ -31,7 +31,8 @@ func CodeOf(resource string, agent resources.AgentID) (c Code) {
 		if program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", p.PID)); err == nil {
 			c.Programs = append(c.Programs, strings.TrimSuffix(program, " (deleted)"))
 		}
-		if !slices.ContainsFunc(all, func(parent procfs.Process) bool { return parent.PID == p.Parent }) {
+		isMain := !slices.ContainsFunc(all, func(parent procfs.Process) bool { return parent.PID == p.Parent })
+		if isMain {
 			c.Modules = append(c.Modules, modulesOf(p.PID)...)
 			var st unix.Stat_t
 			if unix.Stat(fmt.Sprint("/proc/", p.PID), &st) == nil {

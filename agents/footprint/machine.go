@@ -83,12 +83,13 @@ func Groups(ctx context.Context, dir string) map[string]string {
 	return owners(ctx, dir, "-gid", `%g %G %u\n`)
 }
 
-// owners runs find, and maps names to IDs. It skips a line whose name is repeated after the ID, or equals the ID.
+// owners maps names to IDs, from lines "NAME ID …" that find prints. It skips a line in which NAME occurs again: an ID without a
+// name, or a group named after the file's owner. It also skips a last line that the timeout has cut off.
 func owners(ctx context.Context, dir, test, format string) map[string]string {
 	all := map[string]string{}
 	for line := range strings.Lines(find(ctx, dir, "-maxdepth", "2", "!", test, "0", "-printf", format)) {
 		words := strings.Fields(line)
-		if counts := len(words) >= 2 && !slices.Contains(words[1:], words[0]); counts && strings.HasSuffix(line, "\n") {
+		if wanted := len(words) >= 2 && !slices.Contains(words[1:], words[0]); wanted && strings.HasSuffix(line, "\n") {
 			all[words[0]] = words[1]
 		}
 	}

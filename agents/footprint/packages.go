@@ -36,12 +36,13 @@ func (p *Packages) Of(ctx context.Context, paths ...string) (map[string]Package,
 	if p.known == nil || !changed.Equal(p.changed) {
 		p.known, p.changed = map[string]Package{}, changed
 	}
-	if open := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { _, ok := p.known[path]; return ok }); len(open) > 0 {
-		found := queryPackages(ctx, open)
+	uncached := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { _, ok := p.known[path]; return ok })
+	if len(uncached) > 0 {
+		found := queryPackages(ctx, uncached)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		for _, path := range open {
+		for _, path := range uncached {
 			p.known[path] = found[unmerged(path)]
 		}
 	}

@@ -45,7 +45,7 @@ func (h *holderCache) listeners(sockets map[string]netip.AddrPort) (all []Listen
 			}
 		}
 	}
-	// A worker that is just exiting shows no origin. It must not pass for another program on its server's port.
+	// An exiting worker has no origin any more. Drop it, so that it is not taken for another program on its server's port.
 	all = slices.DeleteFunc(all, func(l Listener) bool { return l.origin == Origin{} && hasOrigin[l.Addr] })
 	slices.SortFunc(all, func(a, b Listener) int { return cmp.Or(a.Addr.Compare(b.Addr), strings.Compare(a.Program, b.Program)) })
 	return slices.Compact(all)
@@ -109,7 +109,7 @@ func (l Listener) Of(resource string, agent resources.AgentID) bool {
 	return l.origin.Is(resource, agent)
 }
 
-// Blocks reports whether the socket keeps another program from listening on an address.
+// Blocks reports whether this socket keeps another program from listening on the address wanted.
 func (l Listener) Blocks(wanted netip.AddrPort) bool {
 	return l.Addr.Port() == wanted.Port() && (covers(l.Addr.Addr(), wanted.Addr()) || covers(wanted.Addr(), l.Addr.Addr()))
 }

@@ -36,39 +36,39 @@ func SocketsOfUnit(unit string, main int) (s UnitSockets) {
 		if held[pid] != nil {
 			continue
 		}
-		follows := false
+		getsAddressEvents := false
 		for _, file := range procfs.Files(pid) {
-			follows = follows || subscribed[file]
+			getsAddressEvents = getsAddressEvents || subscribed[file]
 			if at, listens := listening[file]; listens && (pid == main || at.Port() < daemon.FirstEphemeral) {
 				held[pid] = append(held[pid], at)
 			}
 		}
-		s.FollowsAddresses = s.FollowsAddresses || follows && held[pid] != nil
+		s.FollowsAddresses = s.FollowsAddresses || getsAddressEvents && held[pid] != nil
 	}
 	s.Listens = mainFirst(held, main, procfs.ParentOf)
 	return s
 }
 
-// mainFirst orders the addresses of some processes. Without a main process, the one with the most sockets stands in.
+// mainFirst lists the addresses in the order of [UnitSockets.Listens]. If main is 0, the process with most sockets is used.
 func mainFirst(held map[int][]netip.AddrPort, main int, parentOf func(pid int) int) (all []netip.AddrPort) {
 	pids := slices.Sorted(maps.Keys(held))
 	if main == 0 && len(pids) > 0 {
 		main = slices.MaxFunc(pids, func(a, b int) int { return cmp.Compare(len(held[a]), len(held[b])) })
 	}
-	var ofFamily, ofRest []netip.AddrPort
+	var ofDescendants, ofRest []netip.AddrPort
 	for _, pid := range pids {
 		ancestor := pid
 		for ancestor > 1 && ancestor != main {
 			ancestor = parentOf(ancestor)
 		}
 		if ancestor == main {
-			ofFamily = append(ofFamily, held[pid]...)
+			ofDescendants = append(ofDescendants, held[pid]...)
 		} else {
 			ofRest = append(ofRest, held[pid]...)
 		}
 	}
 	byPort := func(a, b netip.AddrPort) int { return cmp.Or(cmp.Compare(a.Port(), b.Port()), a.Compare(b)) }
-	for _, rank := range [][]netip.AddrPort{held[main], ofFamily, ofRest} {
+	for _, rank := range [][]netip.AddrPort{held[main], ofDescendants, ofRest} {
 		for _, at := range slices.SortedFunc(slices.Values(rank), byPort) {
 			if !slices.Contains(all, at) {
 				all = append(all, at)

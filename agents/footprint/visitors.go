@@ -98,7 +98,7 @@ func answersFrom(address netip.Addr, ports Ports) []bpf.Instruction {
 		acceptFrom(ports.TCP))
 }
 
-// require drops a packet unless what is loaded compares to a value.
+// require returns instructions that run load, compare the result with value, and drop the packet unless condition holds.
 func require(condition bpf.JumpTest, value uint32, load ...bpf.Instruction) []bpf.Instruction {
 	return append(load, bpf.JumpIf{Cond: condition, Val: value, SkipTrue: 1}, drop)
 }

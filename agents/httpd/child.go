@@ -32,7 +32,7 @@ const (
 	envNode    = "SYSTOLE_HTTPD_NODE"
 	envPIDFile = "SYSTOLE_HTTPD_PIDFILE" // also identifies the server: see healthPath
 
-	// healthPath is a page with the name of the pid file. By it, the agent's monitor recognizes its own server.
+	// healthPath is a page that returns the path of the pid file, so that the monitor can recognize its own server.
 	healthPath = "/.systole/health"
 	// drainTime is how long requests that have begun may go on after the signal TERM.
 	drainTime = 500 * time.Millisecond
@@ -71,12 +71,11 @@ func Child() int {
 	return 0
 }
 
-// runningServer is a running server.
 type runningServer struct{ srv *http.Server }
 
 func serve(l net.Listener, h http.Handler) runningServer {
 	s := runningServer{&http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: log.New(io.Discard, "", 0)}}
-	go s.srv.Serve(l) // returns after end; it has no other error to handle
+	go s.srv.Serve(l) // returns after shutdown
 	return s
 }
 
@@ -107,7 +106,7 @@ func handler(page, root, node, identity string) http.Handler {
 	})
 }
 
-// docroot is like [http.Dir] for a server that runs as root.
+// docroot is like [http.Dir], but refuses symbolic links that are unsafe to follow, because the server runs as root.
 type docroot string
 
 func (d docroot) Open(name string) (http.File, error) {

@@ -143,8 +143,8 @@ func (s server) running() (pid int, ok bool) {
 	return found[0].PID, true
 }
 
-// start starts the server and waits for it. For speed it trusts the pid file; without that, a running server fails the
-// start.
+// start starts the server and waits until it answers. To be fast, it looks for a running server only in the pid file; if the
+// server is running but that file is lost, the start fails because the port is taken.
 func (s server) start(ctx context.Context) error {
 	output, err := process.NewTranscript()
 	if err != nil {
@@ -174,9 +174,9 @@ func (s server) spawn(ctx context.Context, output *process.Transcript) error {
 	if err != nil {
 		return fmt.Errorf("httpd cannot serve on %s (check that the port is free and that this node has the address): %w", s.addr, err)
 	}
-	meanwhile := serve(l, handler(s.page, s.root, s.node, s.pidfile))
-	defer meanwhile.shutdown()
-	socket, err := inherited(l.(*net.TCPListener))
+	interim := serve(l, handler(s.page, s.root, s.node, s.pidfile))
+	defer interim.shutdown()
+	socket, err := dupForChild(l.(*net.TCPListener))
 	if err != nil {
 		return err
 	}
@@ -214,18 +214,18 @@ func (s server) listen(ctx context.Context) (net.Listener, error) {
 	}
 }
 
-// inherited duplicates a listener's socket for a child. File would make it blocking, and Accept could not be interrupted.
-func inherited(l *net.TCPListener) (*os.File, error) {
+// dupForChild duplicates a listener's socket. Its File method would make it blocking, so Accept could not be interrupted.
+func dupForChild(l *net.TCPListener) (*os.File, error) {
 	raw, err := l.SyscallConn()
 	if err != nil {
 		return nil, err
 	}
 	var socket int
-	var dup error
-	if err := raw.Control(func(fd uintptr) { socket, dup = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) }); err != nil {
+	var dupErr error
+	if err := raw.Control(func(fd uintptr) { socket, dupErr = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) }); err != nil {
 		return nil, err
 	}
-	return os.NewFile(uintptr(socket), "socket"), dup
+	return os.NewFile(uintptr(socket), "socket"), dupErr
 }
 
 // checkHealth requests the health page, which proves that this server, and not another, has the port.

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// directive returns the first argument of a directive in the main context of a configuration,
-// "" without one. Included files are not followed: the master is found without its pid file, too.
+// directive returns the first argument of a directive in the main context of a configuration, or "" if there is none. It does
+// not follow includes: if that misses the pid directive, the master is still found in the process table.
 func directive(conf, name string) string {
 	for block, words := range statements(conf) {
 		if block == "" && words[0] == name {
@@ -104,7 +104,7 @@ func options(s string) (args []string) {
 	}
 }
 
-// built is a path nginx was configured with, out of the output of nginx -V.
+// built returns the value of the build option --name in the output of "nginx -V".
 func built(output, name string) string {
 	for _, word := range options(output) {
 		if path, ok := strings.CutPrefix(word, "--"+name+"="); ok {

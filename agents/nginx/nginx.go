@@ -1,10 +1,8 @@
 // Package nginx is the agent ocf:systole:nginx.
 //
-// The master process with the configuration file is the service. A start succeeds
-// when it answers; a stop asks it to finish its requests, then to end, then
-// kills its scope or session, so that workers of a killed master go too. Watch
-// holds a pidfd of the master and notices its death at once. Whether it runs
-// is read from the pid file and the process table.
+// The service is the master process that uses the resource's configuration file; the agent finds it through the pid file and
+// the process table. A start succeeds when the server answers. A stop lets it finish its requests, then terminates it, and
+// finally kills leftover workers. Watch holds a pidfd of the master, and so notices its death at once.
 package nginx
 
 import (
@@ -33,11 +31,10 @@ import (
 
 // Agent starts, monitors and stops nginx. It has no state, and is safe for concurrent use.
 type Agent struct {
-	// Lease is this node's right to serve; nil means always. A stop after its
-	// end does not wait for requests: nobody would get the answers, and the node
-	// may only come back when everything is stopped.
+	// Lease is this node's right to serve; nil never expires. Once it has expired, a stop does not wait for requests, because no
+	// client would get the answers, and the node cannot rejoin until everything has stopped.
 	Lease resources.Lease
-	// Dir is where monitors remember their costly checks until the next boot; with "" they repeat them.
+	// Dir is where monitors cache the results of costly checks until the next boot; "" turns the cache off.
 	Dir string
 }
 
@@ -47,7 +44,7 @@ func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), 
 // server is one nginx instance, as the parameters and the configuration file describe it.
 type server struct {
 	program    string
-	configfile string // "" if it is the program's own, and the program is gone
+	configfile string // "" if the parameter is unset and the binary, which knows the default, is missing
 	pidfile    string
 	log        string
 	options    []string // for every call of the program
@@ -118,14 +115,15 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 		if err != nil {
 			return s, err
 		}
-		if s.pidfile = cmp.Or(s.pidfile, built.pidfile); !filepath.IsAbs(s.pidfile) {
+		s.pidfile = cmp.Or(s.pidfile, built.pidfile)
+		if !filepath.IsAbs(s.pidfile) {
 			s.pidfile = filepath.Join(built.prefix, s.pidfile)
 		}
 	}
 	return s, nil
 }
 
-// globalPID is a pid directive in an option -g.
+// globalPID returns the path from a pid directive in a -g option, or "".
 func globalPID(args []string) string {
 	for i, a := range args {
 		if a == "-g" && i+1 < len(args) {
@@ -157,25 +155,26 @@ func (s server) builtIn(ctx context.Context) (builtPaths, error) {
 // Execute runs one resource operation, such as start, stop or monitor.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := read(ctx, op.Params)
+	// A server whose files were uninstalled while it runs must still be monitored and stopped.
 	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.daemon(ctx).Present(ctx)) {
 		return ocferr.Absent(op, err)
 	}
-	maintenance := s.upkeep(ctx, a.Dir, op)
-	maintenance.Unreadable = err
-	diagnosis := hangcheck.Server{Dir: a.Dir, Op: op, Processes: s.daemon(ctx).Processes(ctx)}
+	routine := s.upkeep(ctx, a.Dir, op)
+	routine.Unreadable = err
+	hangCheck := hangcheck.Server{Dir: a.Dir, Op: op, Processes: s.daemon(ctx).Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
-		err = maintenance.Start(func() error { return s.daemon(ctx).Start(ctx, s.launch, s.checkReady) })
+		err = routine.Start(func() error { return s.daemon(ctx).Start(ctx, s.launch, s.checkReady) })
 	case resources.ActionStop:
 		if a.Lease != nil && a.Lease.Remaining() <= 0 {
 			s.graceful = 0
 		}
-		s.daemon(ctx).EndIfHung(ctx, diagnosis)
+		s.daemon(ctx).EndIfHung(ctx, hangCheck)
 		err = s.daemon(ctx).Stop(ctx, unix.SIGQUIT, s.graceful)
 	case resources.ActionMonitor, "status":
-		err = s.monitor(ctx, diagnosis)
+		err = s.monitor(ctx, hangCheck)
 	case resources.ActionReload:
-		err = maintenance.Load(func() error { return s.reload(ctx) })
+		err = routine.Load(func() error { return s.reload(ctx) })
 	case resources.ActionValidateAll:
 		if err = s.test(ctx); err == nil && s.tests.Path != "" {
 			err = s.tests.Validate()
@@ -183,13 +182,13 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	default:
 		err = ocferr.Unsupported("nginx", op.Action)
 	}
-	return maintenance.Review(ctx, ocferr.Result(ctx, err))
+	return routine.Review(ctx, ocferr.Result(ctx, err))
 }
 
 func (s server) upkeep(ctx context.Context, dir string, op resources.Op) routinecheck.Server {
 	d := s.daemon(ctx)
 	if op.CheckLevel >= 10 {
-		s.url = "" // the monitor itself asks for it
+		s.url = "" // the monitor requests the status URL itself, so stillResponds need not
 	}
 	return routinecheck.Server{
 		Dir: dir, Op: op, Test: s.test, Reload: s.reload,
@@ -254,7 +253,7 @@ func (s server) daemon(ctx context.Context) daemon.Daemon {
 	}
 }
 
-// masterTitle is followed by the command with which the master was started. Workers show nothing.
+// masterTitle is followed, in the process title, by the master's command line. The titles of workers name no configuration.
 const masterTitle = "master process "
 
 // match compares a title with this server; builtIn is the configuration file of the program without -c.
@@ -274,7 +273,8 @@ func (s server) match(title string, builtIn func() string) daemon.Match {
 	return daemon.MatchFile(shown, s.configfile)
 }
 
-// listens returns an error if another server would answer in this one's place. The status URL may lead through a proxy of another kind.
+// listens returns an error if another server listens at this one's addresses. At the status URL only another nginx counts,
+// because that URL may lead through a proxy such as HAProxy.
 func (s server) listens(ctx context.Context, master procfs.Process) error {
 	if err := daemon.Listens(ctx, master, "tcp", s.addr); err != nil {
 		return err
@@ -306,7 +306,7 @@ func (s server) responds(ctx context.Context) error {
 	return nil
 }
 
-func (s server) monitor(ctx context.Context, diagnosis hangcheck.Server) error {
+func (s server) monitor(ctx context.Context, hangCheck hangcheck.Server) error {
 	master, err := s.daemon(ctx).Monitor(ctx)
 	if err != nil {
 		return err
@@ -314,9 +314,9 @@ func (s server) monitor(ctx context.Context, diagnosis hangcheck.Server) error {
 	if err := s.listens(ctx, master); err != nil {
 		return err
 	}
-	level := diagnosis.Op.CheckLevel
+	level := hangCheck.Op.CheckLevel
 	pages := func(ctx context.Context) error { return s.askPages(ctx, level) }
-	checks := []func() error{func() error { return diagnosis.ProbeAndAsk(ctx, "tcp", s.httpAddress(ctx, master.PID), pages) }}
+	checks := []func() error{func() error { return hangCheck.ProbeAndAsk(ctx, "tcp", s.httpAddress(ctx, master.PID), pages) }}
 	if level >= 30 && len(s.external) > 0 {
 		checks = append(checks, func() error { return s.runExternal(ctx) })
 	}

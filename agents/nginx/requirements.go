@@ -35,7 +35,8 @@ func (s server) needs() requirements {
 	return n
 }
 
-// read adds a configuration file, once; outer is the outermost block around its include. What cannot be read is for nginx to report.
+// read adds a configuration file unless it was read before. outer is the outermost block around the include directive. An
+// unreadable file is skipped, because nginx itself reports it.
 func (n *requirements) read(file, dir, outer string) {
 	if slices.Contains(n.files, file) {
 		return
@@ -71,7 +72,7 @@ func (n *requirements) read(file, dir, outer string) {
 	}
 }
 
-// statusAddress returns where a status page is requested of which only the path is given: at the port parameter, or at the first listen.
+// statusAddress returns the address for a status URL that is only a path: the port parameter, or the first plain listen.
 func (s server) statusAddress(port string) string {
 	s.configfile = cmp.Or(s.configfile, usualFiles[0])
 	listen := cmp.Or(port, cmp.Or(s.needs().plain...), "80")
@@ -86,7 +87,7 @@ func (s server) statusAddress(port string) string {
 	return listen
 }
 
-// reading has the configurations that are being read. One on hung storage must tie up only one thread.
+// reading is the set of configuration files being read. It keeps monitors from piling up threads on storage that hangs.
 var reading sync.Map
 
 // httpAddress returns an address at which the running server takes HTTP, or "". It avoids stream and mail ports, whose
@@ -114,7 +115,7 @@ func (s server) httpAddress(ctx context.Context, master int) string {
 func (n requirements) httpAddress(held []netip.AddrPort) string {
 	for _, addr := range held {
 		if web.Reachable(addr.Addr()) && !n.relays(int(addr.Port())) {
-			return addr.String() // a wildcard leads to this machine
+			return addr.String() // dialing a wildcard address reaches this machine
 		}
 	}
 	return ""

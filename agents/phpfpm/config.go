@@ -13,7 +13,7 @@ type settings struct {
 	pools        []pool
 }
 
-// pool is one [section] but the global one.
+// pool is a [section] of the configuration other than [global].
 type pool struct {
 	name, listen         string
 	pingPath, statusPath string
@@ -51,7 +51,8 @@ func parseConfig(text string, open func(pattern string) ([]string, error)) (sett
 				return fmt.Errorf("cannot include %s: %w", value, err)
 			}
 			for _, f := range files {
-				if included++; included > maxIncluded {
+				included++
+				if included > maxIncluded {
 					return fmt.Errorf("the configuration includes more than %d files", maxIncluded)
 				}
 				if err := read(f, section); err != nil {

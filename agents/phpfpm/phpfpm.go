@@ -1,9 +1,8 @@
 // Package phpfpm is the agent ocf:systole:php-fpm.
 //
-// The master process with the configuration file is the service. A start succeeds
-// when every pool accepts connections, and those that every monitor asks answer over
-// FastCGI. Whether it runs is read from the
-// configuration, the pid file and the process table.
+// The service is the master process that uses the resource's configuration file. A start succeeds when the pools in the
+// parameter "pools" answer over FastCGI or, without that parameter, when every pool accepts connections.
+// The agent finds the server through the configuration, the pid file and the process table.
 package phpfpm
 
 import (
@@ -35,10 +34,9 @@ import (
 
 // Agent starts, monitors and stops php-fpm. It has no state, and is safe for concurrent use.
 type Agent struct {
-	// Lease is this node's right to serve; nil means always. A stop after its
-	// end does not wait for requests.
+	// Lease is this node's right to serve; nil never expires. Once it has expired, a stop does not wait for requests.
 	Lease resources.Lease
-	// Dir is where monitors remember their costly checks until the next boot; with "" they repeat them.
+	// Dir is where monitors cache the results of costly checks until the next boot; "" turns the cache off.
 	Dir string
 }
 
@@ -49,7 +47,7 @@ func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), 
 type server struct {
 	settings
 	program, config string
-	otherPIDFile    string // the configuration's, where the parameter names another
+	otherPIDFile    string // the configuration's pid file, if the parameter "pid" overrides it
 	options         []string
 	included        []string // the files that the configuration includes
 	monitored       []pool   // the pools that every monitor pings
@@ -134,7 +132,7 @@ func config(configured, program string) (string, error) {
 // prefix is what distributions build php-fpm with; relative names begin there.
 const prefix = "/usr"
 
-// include gives the texts of the files a pattern names, and notes the files.
+// include returns the texts of the files that match pattern, and adds their names to s.included.
 func (s *server) include(pattern string) (texts []string, err error) {
 	if !filepath.IsAbs(pattern) {
 		pattern = filepath.Join(prefix, pattern)
@@ -154,36 +152,37 @@ func (s *server) include(pattern string) (texts []string, err error) {
 // Execute runs one resource operation, such as start, stop or monitor.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := read(op.Params)
+	// A server whose files were uninstalled while it runs must still be monitored and stopped.
 	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.daemon().Present(ctx)) {
 		return ocferr.Absent(op, err)
 	}
 	d := s.daemon()
-	maintenance := routinecheck.Server{
+	routine := routinecheck.Server{
 		Dir: a.Dir, Op: op, Test: s.test, Unreadable: err,
 		PID:    func() int { return d.PID(ctx) },
 		Files:  func() []string { return append([]string{s.program, s.config}, s.included...) },
 		Reopen: func(ctx context.Context) error { return d.Signal(ctx, unix.SIGUSR1, nil) },
 	}
-	diagnosis := hangcheck.Server{Dir: a.Dir, Op: op, Kind: hangcheck.Pool, Processes: d.Processes(ctx)}
+	hangCheck := hangcheck.Server{Dir: a.Dir, Op: op, Kind: hangcheck.Pool, Processes: d.Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
-		err = maintenance.Start(func() error { return d.Start(ctx, s.launch, s.checkReady) })
+		err = routine.Start(func() error { return d.Start(ctx, s.launch, s.checkReady) })
 	case resources.ActionStop:
 		if a.Lease != nil && a.Lease.Remaining() <= 0 {
 			s.graceful = 0
 		}
-		d.EndIfHung(ctx, diagnosis)
+		d.EndIfHung(ctx, hangCheck)
 		err = d.Stop(ctx, unix.SIGQUIT, s.graceful)
 	case resources.ActionMonitor, "status":
-		err = s.monitor(ctx, diagnosis)
+		err = s.monitor(ctx, hangCheck)
 	case resources.ActionReload:
-		err = maintenance.Load(func() error { return s.reload(ctx) })
+		err = routine.Load(func() error { return s.reload(ctx) })
 	case resources.ActionValidateAll:
 		err = s.test(ctx)
 	default:
 		err = ocferr.Unsupported("php-fpm", op.Action)
 	}
-	return maintenance.Review(ctx, ocferr.Result(ctx, err))
+	return routine.Review(ctx, ocferr.Result(ctx, err))
 }
 
 // daemon describes how to recognise the server's processes.
@@ -214,7 +213,8 @@ func (s server) match(p procfs.Process) daemon.Match {
 		file = cmp.Or(usualFiles.FindString(shown), "/etc/php-fpm.conf")
 	}
 	m := daemon.MatchFile(shown, file)
-	if m == daemon.SameFile && procfs.ReadPIDFile(s.otherPIDFile) != p.PID { // the title has no options
+	// The title shows no options, so the file is proof enough, unless the process wrote a pid file that the agent overrides.
+	if m == daemon.SameFile && procfs.ReadPIDFile(s.otherPIDFile) != p.PID {
 		return daemon.Exact
 	}
 	return m
@@ -255,7 +255,7 @@ func (s server) reload(ctx context.Context) error {
 
 func (s server) makeDirectories() error {
 	for _, dir := range append([]string{filepath.Dir(s.pidfile)}, s.socketDirs()...) {
-		if err := nofollow.MkdirAll(dir, 0o755); err != nil { // gone after a boot, as all of /run
+		if err := nofollow.MkdirAll(dir, 0o755); err != nil { // a reboot empties /run
 			return fmt.Errorf("cannot create a directory for php-fpm: %w", err)
 		}
 	}
@@ -277,7 +277,7 @@ func (s server) listens(ctx context.Context, master procfs.Process) error {
 	for _, p := range s.all() {
 		network, addr := fastcgi.Address(p.listen)
 		if network == "tcp" && len(s.monitored) == 0 {
-			continue // nobody can take a port that the server has: the configuration was edited, and test reports that
+			continue // a conflict here only means that the configuration was edited since the start, which test reports
 		}
 		if err := daemon.Listens(ctx, master, network, addr); err != nil {
 			return fmt.Errorf("pool %q: %w", p.name, err)
@@ -329,7 +329,7 @@ func (s server) all() []pool {
 	return s.pools
 }
 
-func (s server) monitor(ctx context.Context, diagnosis hangcheck.Server) error {
+func (s server) monitor(ctx context.Context, hangCheck hangcheck.Server) error {
 	master, err := s.daemon().Monitor(ctx)
 	if err != nil {
 		return err
@@ -338,13 +338,13 @@ func (s server) monitor(ctx context.Context, diagnosis hangcheck.Server) error {
 		return err
 	}
 	network, addr := s.probeAddress()
-	if diagnosis.Op.CheckLevel < 10 {
-		return diagnosis.ProbeAndAsk(ctx, network, addr, func(ctx context.Context) error { return ping(ctx, s.monitored) })
+	if hangCheck.Op.CheckLevel < 10 {
+		return hangCheck.ProbeAndAsk(ctx, network, addr, func(ctx context.Context) error { return ping(ctx, s.monitored) })
 	}
 	if s.maxQueue > 0 {
 		addr = "" // the administrator wants a long queue to fail, so the monitor must wait to learn its length
 	}
-	return diagnosis.ProbeAndAsk(ctx, network, addr, s.checkLevel10)
+	return hangCheck.ProbeAndAsk(ctx, network, addr, s.checkLevel10)
 }
 
 // probeAddress returns the address of the first pool that is open to this node, or "". Probing all pools would keep a

@@ -10,11 +10,11 @@ import (
 	"systole/agents/internal/pagecheck"
 )
 
-// This file notices a site that offers visitors more than it should.
+// This file detects a site that exposes private files or its installer to visitors.
 
 // PublicDir returns the subdirectory from which a PHP application is meant to be served, or "" if it has none.
 func PublicDir(tree string) string {
-	if has(tree, "index.php") && has(tree, "wp-config.php") { // WordPress's subdirectories are its owner's pages
+	if has(tree, "index.php") && has(tree, "wp-config.php") { // WordPress is always served from its top directory
 		return ""
 	}
 	for _, dir := range []string{"public", "web", "webroot", "public_html", "htdocs", "httpdocs", "docroot", "html", "www", "pub"} {

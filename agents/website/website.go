@@ -1,6 +1,6 @@
-// Package website is the agent ocf:systole:website: it watches a web application that brings its own configuration.
+// Package website is the agent ocf:systole:website: it monitors a web application, but does not configure it.
 //
-// An instance is active while its marker below /run exists. It never fails for what it sees, because a restart would cure none of it.
+// An instance is active while its marker file below /run exists. Faults of the site are only warnings: no restart would fix them.
 package website
 
 import (
@@ -50,7 +50,7 @@ var Metadata = resources.Metadata{
 type Agent struct {
 	// RunDir has the markers; the default is /run/systole-website.
 	RunDir string
-	// Dir is where monitors remember for how long the site has been silent; with "" they do not.
+	// Dir is where monitors record how long the site has not answered; "" turns that off.
 	Dir string
 }
 

@@ -83,14 +83,14 @@ func (s site) checkConfig() error {
 	return ocferr.Errorf(resources.Degraded, "%s %s; put your own settings in %s", s.config, fault, cmp.Or(s.settings, "a file that the settings parameter names"))
 }
 
-// fixedSettings are what releases up to 1.0.0 write. A site that one of them has started keeps them until its next start.
+// fixedSettings are the lines that releases up to 1.0.0 wrote. A running site keeps them in its file until its next start.
 const fixedSettings = "define('WP_AUTO_UPDATE_CORE', false);\ndefine('AUTOMATIC_UPDATER_DISABLED', true); // all nodes have one version\n"
 
 // closedInstaller keeps visitors from installing the site before the agent has.
 const closedInstaller = "if (basename($_SERVER['SCRIPT_FILENAME']) === 'install.php' && defined('WP_INSTALLING')) " +
 	"{ http_response_code(503); exit('The cluster installs this site.'); }\n"
 
-// configText returns wp-config.php. It has no secrets, because all may read it. The owner's settings override the defaults.
+// configText returns wp-config.php, which is world-readable and so has no secrets. The settings file overrides the defaults.
 func (s site) configText() string {
 	var b strings.Builder
 	if s.install {
@@ -142,7 +142,7 @@ func (s site) configWith(settings string) string {
 // authKeys are the names WordPress signs sessions with.
 var authKeys = []string{"AUTH_KEY", "SECURE_AUTH_KEY", "LOGGED_IN_KEY", "NONCE_KEY", "AUTH_SALT", "SECURE_AUTH_SALT", "LOGGED_IN_SALT", "NONCE_SALT"}
 
-// secretText is the same on all nodes, so that a session outlives its node.
+// secretText returns the secret file. It is the same on all nodes, so that a login session survives a failover.
 func (s site) secretText() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "<?php\n%s\ndefine('DB_PASSWORD', %s);\n", marker, phpString(s.db.password))
@@ -154,7 +154,7 @@ func (s site) secretText() string {
 	return b.String()
 }
 
-// phpString is a literal in single quotes.
+// phpString returns s as a single-quoted PHP literal.
 func phpString(s string) string {
 	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(s) + "'"
 }

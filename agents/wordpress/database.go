@@ -26,7 +26,7 @@ type database struct{ host, name, user, password, prefix string }
 // queryTimeout bounds one query.
 const queryTimeout = 5 * time.Second
 
-// localSockets are where "localhost" is, as in PHP.
+// localSockets are the Unix sockets that the host "localhost" stands for, as in PHP.
 var localSockets = []string{"/run/mysqld/mysqld.sock", "/var/lib/mysql/mysql.sock"}
 
 // address converts DB_HOST for net.Dial, as WordPress interprets it.
@@ -61,7 +61,7 @@ func (d database) open() (*sql.DB, error) {
 		return nil, err
 	}
 	db := sql.OpenDB(connector)
-	db.SetMaxOpenConns(1) // the lock belongs to a connection
+	db.SetMaxOpenConns(1) // the installation lock (GET_LOCK) belongs to one connection
 	return db, nil
 }
 
@@ -89,7 +89,7 @@ func busyReason(err error) error {
 		return nil
 	}
 	switch e.Number {
-	case 1205:
+	case 1205: // ER_LOCK_WAIT_TIMEOUT
 		return errors.New("another client of the database, such as a backup, has locked the site's tables")
 	case 1040:
 		return errors.New("the database has reached max_connections")

@@ -15,7 +15,8 @@ import (
 	"systole/agents/internal/pagecheck"
 )
 
-// This file checks the pages for the monitor. A start requests none, so no page can keep the site from getting its address.
+// This file checks the pages for the monitor. A start checks none, so that a broken page cannot keep the virtual IP from
+// starting.
 
 // checkPages returns an error if visitors do not get the site, and one with the code Degraded if they do but it has a fault.
 func (s site) checkPages(ctx context.Context) error {
@@ -50,7 +51,8 @@ func (s site) checkPost(ctx context.Context) error {
 	return nil
 }
 
-// checkLogin accepts a login page that has been moved or protected, as long as the front page is WordPress's.
+// checkLogin checks that the login page renders and belongs to this site. A missing login page is accepted if the front page is
+// WordPress's, because owners often move or protect it.
 func (s site) checkLogin(ctx context.Context, front pagecheck.Page) error {
 	login, err := s.pages.Get(ctx, "/wp-login.php")
 	host := formHost(login)

@@ -51,7 +51,7 @@ type Roster interface {
 type Config struct {
 	// RunDir is for secret files; default /run/systole-wordpress.
 	RunDir string
-	// Dir is where monitors remember for how long the site has been silent; with "" they do not.
+	// Dir is where monitors record how long the site has not answered; "" turns that off.
 	Dir string
 	// Cluster may be nil: then versions are not compared.
 	Cluster Cluster
@@ -139,7 +139,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := a.read(op)
 	switch {
 	case err == nil:
-	case op.Action == resources.ActionStop: // needs the name alone
+	case op.Action == resources.ActionStop: // a stop needs only the instance's name, so it works with invalid parameters
 		return ocferr.Result(ctx, s.stop())
 	case op.IsProbe() && s.active():
 		return resources.Result{Code: resources.ErrGeneric, Reason: "the site's parameters have changed since it was started, and the new values cannot be used: " + err.Error()}
@@ -194,8 +194,8 @@ func (s site) start(ctx context.Context) error {
 
 const pollInterval = 250 * time.Millisecond
 
-// needsInstalling reports whether the database answers within half of the operation's time, and has no site. The other half is for
-// the installation. A busy database is in use, so the address does not wait for it.
+// needsInstalling reports whether the database answers and contains no site. It uses at most half of the operation's time,
+// leaving the rest for the installation. A busy database is assumed to have a site, so that the start does not wait for it.
 func (s site) needsInstalling(ctx context.Context) bool {
 	limit := resources.DefaultTimeout
 	if end, bounded := ctx.Deadline(); bounded {
@@ -232,21 +232,21 @@ func (a Agent) monitor(ctx context.Context, op resources.Op, s site) resources.R
 	if err := s.validate(); err != nil {
 		return ocferr.Result(ctx, ocferr.With(resources.ErrGeneric, err))
 	}
-	config := s.checkConfig()
-	if isFailure(config) {
-		return ocferr.Result(ctx, config)
+	configErr := s.checkConfig()
+	if isFailure(configErr) {
+		return ocferr.Result(ctx, configErr)
 	}
 	if op.IsProbe() {
 		return resources.Result{}
 	}
-	uploads := s.checkUploads(ctx)
+	uploadsErr := s.checkUploads(ctx)
 	server := s.pages.Server(a.cfg.Dir, op)
 	s.pages = s.pages.WithHistory(server)
-	serving := s.pages.ConfirmOutage(server, s.checkServing(ctx, server))
-	if isFailure(serving) && op.CheckLevel >= strictLevel {
-		return ocferr.Result(ctx, serving)
+	servingErr := s.pages.ConfirmOutage(server, s.checkServing(ctx, server))
+	if isFailure(servingErr) && op.CheckLevel >= strictLevel {
+		return ocferr.Result(ctx, servingErr)
 	}
-	return ocferr.Result(ctx, ocferr.Warnings(serving, uploads, config, a.announce(ctx, op, s)))
+	return ocferr.Result(ctx, ocferr.Warnings(servingErr, uploadsErr, configErr, a.announce(ctx, op, s)))
 }
 
 func isFailure(err error) bool { return err != nil && !ocferr.Is(err, resources.Degraded) }
@@ -266,11 +266,11 @@ func (s site) checkServing(ctx context.Context, server hangcheck.Server) error {
 	}
 	pages := server
 	if server.Op.CheckLevel >= strictLevel {
-		pages.Kind = hangcheck.Pool
+		pages.Kind = hangcheck.Pool // at this level, a hung web server fails this monitor too
 	}
 	err := pagecheck.Check(ctx, pages, s.checkPages)
 	if err != nil && ocferr.Busy(err) == "" {
-		return cmp.Or(database(), err)
+		return cmp.Or(database(), err) // the database may have failed in the meantime
 	}
 	return err
 }
@@ -293,8 +293,7 @@ func (s site) checkDatabase(ctx context.Context) error {
 // versionAttr returns the node attribute with the version of the site's files.
 func (s site) versionAttr() string { return s.name + "-version" }
 
-// announce publishes this node's WordPress version, and warns if a running instance has another release. The standby
-// check compares the nodes that run none.
+// announce publishes this node's WordPress version, and warns if a node with a running instance has another release.
 func (a Agent) announce(ctx context.Context, op resources.Op, s site) error {
 	if a.cfg.Cluster == nil || op.Node == "" {
 		return nil

@@ -22,15 +22,16 @@ func (d *daemon) enter(ctx context.Context) error {
 	return d.admin.Enter(ctx, d.entrant())
 }
 
-// enterAgain asks for admission again if this node may have been removed without its log showing that. A pair removes a
-// third node that fails to get its vote. An auxiliary (non-voting) node asks whenever it has no contact with a leader.
+// enterAgain asks for admission again if the cluster may have removed this node without this node's Raft log showing it. That
+// happens to a third node that joins a two-node cluster and fails to become a voter, and to an auxiliary (non-voting) node that
+// has lost contact with the leader.
 func (d *daemon) enterAgain(ctx context.Context) {
 	s := d.node.Store()
 	servers := s.Servers()
 	i := slices.IndexFunc(servers, func(v store.Server) bool { return v.ID == s.ID() })
 	established := i >= 0 && (servers[i].Voter || servers[i].Auxiliary || len(s.Voters()) != 2)
-	mayBeTakenOut := !established && d.node.Remaining() <= 0
-	if !mayBeTakenOut && !s.MayBeForgotten() {
+	mayBeRemoved := !established && d.node.Remaining() <= 0
+	if !mayBeRemoved && !s.MayBeForgotten() {
 		return
 	}
 	if err := d.admin.Enter(ctx, d.entrant()); err != nil {

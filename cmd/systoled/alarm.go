@@ -43,17 +43,17 @@ func (a *kernelAlarm) Set(d time.Duration) {
 // Run implements leaseholder.Alarm.
 func (a *kernelAlarm) Run(ring func()) {
 	for {
-		var times [8]byte // how often it has rung, which is once
-		rung := false
+		var expirations [8]byte // timerfd's counter, whose value is not needed
+		expired := false
 		err := a.conn.Read(func(fd uintptr) bool {
-			n, _, errno := unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&times)), uintptr(len(times)))
-			rung = n == uintptr(len(times))
+			n, _, errno := unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&expirations)), uintptr(len(expirations)))
+			expired = n == uintptr(len(expirations))
 			return errno != unix.EAGAIN
 		})
 		if err != nil {
 			return
 		}
-		if rung {
+		if expired {
 			ring()
 		}
 	}

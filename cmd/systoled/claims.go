@@ -17,7 +17,7 @@ import (
 	"systole/resources/executor"
 )
 
-// This file connects crm/service/vipclaim to the node, its links and its secrets.
+// This file wires up package vipclaim, which runs the command that makes a hosting provider route a virtual IP to this node.
 
 func (d *daemon) newClaimer() *vipclaim.Claimer {
 	return vipclaim.New(vipclaim.Config{
@@ -25,8 +25,8 @@ func (d *daemon) newClaimer() *vipclaim.Claimer {
 	})
 }
 
-// runClaimCommand runs a virtual IP's claim command. It passes a stored secret even if no parameter refers to it, as with
-// templates.
+// runClaimCommand runs a virtual IP's claim command. If the vault has a claim secret for the resource, the command gets it even
+// though no parameter refers to it, which is the case for resources created from a template.
 func (d *daemon) runClaimCommand(ctx context.Context, op resources.Op) resources.Result {
 	_, stored := d.vault.Get(secret.Key{Resource: op.Instance, Parameter: vip.ClaimSecretParam})
 	if stored && op.Params[vip.ClaimSecretParam] == "" {
@@ -69,8 +69,8 @@ func (n claimingNode) View() vipclaim.View {
 	works := func(l transport.Link) bool { return l.State != transport.LinkDown }
 	for r := range command.Records(d.node.CIB()) {
 		if r.Name != d.id.Node {
-			heard := slices.ContainsFunc(d.fabric.Peer(r.Name).Links, works)
-			s.Others[r.Name] = vipclaim.Presence{Reachable: heard, Online: r.Online, Incarnation: r.Incarnation}
+			reachable := slices.ContainsFunc(d.fabric.Peer(r.Name).Links, works)
+			s.Others[r.Name] = vipclaim.Presence{Reachable: reachable, Online: r.Online, Incarnation: r.Incarnation}
 		}
 	}
 	return s

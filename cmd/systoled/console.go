@@ -42,12 +42,12 @@ func (d *daemon) serveConsole(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	lifeline, ours, err := os.Pipe() // the process ends when this one does, however that happens
+	lifeline, lifelineWriter, err := os.Pipe() // the child exits at EOF on this pipe, so it cannot outlive the daemon
 	if err != nil {
 		return err
 	}
 	defer lifeline.Close()
-	defer ours.Close()
+	defer lifelineWriter.Close()
 	childLog, log, err := os.Pipe()
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (d *daemon) serveConsole(ctx context.Context) error {
 	return cmp.Or(err, errors.New(exit.Text()))
 }
 
-// relay writes the lines of a child's log, which are JSON, to the daemon's log. So they have its format, level and priorities.
+// relay copies a child's JSON log lines to the daemon's logger, which applies its own format, level and journal priorities.
 func relay(from io.Reader, to *slog.Logger) {
 	for lines := bufio.NewReader(from); ; {
 		line, err := lines.ReadBytes('\n')
@@ -78,13 +78,13 @@ func relay(from io.Reader, to *slog.Logger) {
 			Level slog.Level
 			Msg   string
 		}
-		var facts map[string]any
-		if json.Unmarshal(line, &head) != nil || json.Unmarshal(line, &facts) != nil {
+		var fields map[string]any
+		if json.Unmarshal(line, &head) != nil || json.Unmarshal(line, &fields) != nil {
 			continue
 		}
 		var attrs []slog.Attr
-		for _, key := range slices.Sorted(maps.Keys(facts)) {
-			attrs = append(attrs, withoutHead(nil, slog.Any(key, facts[key])))
+		for _, key := range slices.Sorted(maps.Keys(fields)) {
+			attrs = append(attrs, withoutHead(nil, slog.Any(key, fields[key])))
 		}
 		to.LogAttrs(context.Background(), head.Level, head.Msg, attrs...)
 	}

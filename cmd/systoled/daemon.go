@@ -117,7 +117,7 @@ func (d *daemon) run(ctx context.Context) error {
 	}
 	defer local.Close()
 
-	_, noteErr := os.Stat(d.watchdogMarker())
+	_, markerErr := os.Stat(d.watchdogMarker())
 	if err := d.openWatchdog(); err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (d *daemon) run(ctx context.Context) error {
 		}
 		return d.deputy.takeOver()
 	})
-	if needsRepair(err) && errors.Is(noteErr, os.ErrNotExist) {
+	if needsRepair(err) && errors.Is(markerErr, os.ErrNotExist) { // no earlier daemon had left the watchdog armed
 		return errors.Join(err, d.disarmWatchdog())
 	}
 	if err != nil {
@@ -165,7 +165,8 @@ func (d *daemon) openNetwork() error {
 	if err := d.openWire(); err != nil {
 		return err
 	}
-	known, first := d.dir.Addresses(), d.advertised()
+	known := d.dir.Addresses()
+	first := d.advertised()
 	more := slices.DeleteFunc(known[d.id.Node][1:], func(addr string) bool { return addr == first })
 	if err := d.wire.ListenAlso(more); err != nil {
 		d.log.Warn("cannot listen on an additional cluster link's address yet", "err", err)
@@ -249,7 +250,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	if err != nil {
 		return err
 	}
-	ending, err := newKernelAlarm()
+	leaseEndAlarm, err := newKernelAlarm()
 	if err != nil {
 		return err
 	}
@@ -260,7 +261,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	gate := &standby.Gate{}
 	c := node.Config{
 		Name: d.id.Node, Cluster: d.id.Cluster, Version: release.Version(), Witness: d.conf.Witness || d.id.Witness,
-		Fabric: d.fabric, Clock: store.Boottime, Alarm: alarm, Ending: ending, Timing: d.timing, Planner: plancache.Planner(controller.Scheduler()), Log: d.log,
+		Fabric: d.fabric, Clock: store.Boottime, Alarm: alarm, Ending: leaseEndAlarm, Timing: d.timing, Planner: plancache.Planner(controller.Scheduler()), Log: d.log,
 		Load:   new(cpuSampler).load,
 		Store:  store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
 		Voters: d.conf.Voters, Gossip: d.gossipStates, Warnings: d.warnings, Problems: d.problems,
@@ -306,6 +307,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Dir: d.dir, Host: d.node.Host(), Network: network{d.fabric, d}, Reload: d.reload, Log: d.log.With("part", "cluster"), Peers: d.peerClient(), Secrets: d.vault.Export,
 		SyncSecrets: d.secrets.Sync, Events: d.node.Backend().Events,
 	})
+	// Create the services behind the crm commands, and mount their handlers for other nodes and for the local socket.
 	lvs := doctor.NewServer(doctor.ServerOptions{Node: d.id.Node, Members: d.members, Peers: d.peerClient()})
 	validator := validate.NewServer(validate.ServerOptions{Local: validate.Local{Node: d.id.Node, Lookup: c.Lookup, Native: d.native},
 		Members: d.members, Peers: d.peerClient()})
@@ -365,7 +367,7 @@ func (d *daemon) openAgents(late *lateNode, addresses resources.AddressGuard, me
 	})
 }
 
-// visitors returns the server that relays entrance orders between nodes. It may be created before the agents.
+// visitors returns the server that forwards orders to drain a web entrance between nodes. It may be created before the agents.
 func (d *daemon) visitors(late *lateNode) drainorders.Server {
 	obey := func(ctx context.Context, o entrance.Order) error { return d.agents.Obey(ctx, o) }
 	return drainorders.Server{Node: d.id.Node, Status: late.status, Obey: obey, Peers: d.peerClient()}
@@ -381,7 +383,7 @@ func (d *daemon) native(id resources.AgentID) bool {
 	return d.agents.Runs(id).Provider == agents.NativeProvider
 }
 
-// peerClient asks other nodes by name.
+// peerClient returns an HTTP client for requests to other nodes. The host in a URL is the node's name.
 func (d *daemon) peerClient() *http.Client {
 	return &http.Client{Transport: transport.RoundTripper(d.fabric, transport.ProtoRPC)}
 }
@@ -456,7 +458,7 @@ func (d *daemon) firstCIB() (*cib.CIB, error) {
 	return cib.ParseCIB(doc)
 }
 
-// restoreEvents begins the history of a restored cluster with that of its backup.
+// restoreEvents fills the event log with the events from the backup, if the cluster has just been restored from one.
 func (d *daemon) restoreEvents() error {
 	earlier, err := d.dir.FirstEvents()
 	if len(earlier) == 0 {
@@ -474,7 +476,7 @@ func (d *daemon) warnings(ctx context.Context) []string {
 	if d.admin == nil {
 		return out
 	}
-	if d.node.Store().Snapshot().Index == 0 { // the others would wait for the list of members
+	if d.node.Store().Snapshot().Index == 0 { // no Raft entry is applied yet; the other checks would block on the member list
 		return append(out, d.admin.JoinWarnings()...)
 	}
 	return slices.Concat(out, d.admin.Warnings(ctx), d.dlm.Warnings())
@@ -483,32 +485,32 @@ func (d *daemon) warnings(ctx context.Context) []string {
 // serve runs everything until a signal, the cluster or a failure ends it.
 func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error {
 	var wait sync.WaitGroup
-	part := func(f func(context.Context) error) {
+	runEssential := func(f func(context.Context) error) { // an error from f stops the whole daemon
 		wait.Go(func() {
 			if err := f(ctx); err != nil && ctx.Err() == nil {
 				stop(err)
 			}
 		})
 	}
-	part(d.node.Run)
-	part(d.admin.Run)
-	part(d.secrets.Run)
-	part(d.maintainLinks)
-	part(d.reportLinks)
+	runEssential(d.node.Run)
+	runEssential(d.admin.Run)
+	runEssential(d.secrets.Run)
+	runEssential(d.maintainLinks)
+	runEssential(d.reportLinks)
 	if d.conf.Metrics.IsValid() {
-		part(d.keepServing("cannot serve metrics", d.serveMetrics))
+		runEssential(d.keepServing("cannot serve metrics", d.serveMetrics))
 	}
 	if d.conf.Console.IsValid() {
-		part(d.keepServing("cannot serve the web console", d.serveConsole))
+		runEssential(d.keepServing("cannot serve the web console", d.serveConsole))
 	}
 	if d.guard != nil {
-		part(d.guard.Run)
+		runEssential(d.guard.Run)
 	}
 	if d.deputy != nil {
-		part(d.deputy.supervise)
+		runEssential(d.deputy.supervise)
 	}
 	if d.watchdog != nil {
-		part(d.feedWatchdog)
+		runEssential(d.feedWatchdog)
 	}
 	wait.Go(func() { d.agents.Readmit(ctx) })
 	wait.Go(func() { d.dlm.Run(ctx, d.node) })
@@ -528,10 +530,10 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	if !d.reexec.Load() {
 		_, _ = sd.SdNotify(false, sd.SdNotifyStopping)
 	}
-	heard := d.node.Remaining() > 0
+	hadLease := d.node.Remaining() > 0
 	wait.Wait()
 	d.agents.Close()
-	d.endGossip(heard)
+	d.endGossip(hadLease)
 	cause := context.Cause(ctx)
 	if _, wanted := errors.AsType[cleanStop](cause); wanted {
 		d.log.Info("node stopped", "cause", cause.Error())
@@ -563,10 +565,10 @@ func (d *daemon) keepServing(failure string, serve func(context.Context) error) 
 // meanwhile.
 const gossipLeaveTimeout = time.Second
 
-// endGossip stops gossip. If heard is true, this node was in contact until now, and first announces that it leaves.
-func (d *daemon) endGossip(heard bool) {
+// endGossip stops gossip. If this node held a lease until now, and so can reach the others, it first announces that it leaves.
+func (d *daemon) endGossip(hadLease bool) {
 	end := d.gossip.Close
-	if heard {
+	if hadLease {
 		end = d.gossip.Leave
 	}
 	ended := make(chan error, 1)

@@ -31,7 +31,7 @@ import (
 // the lease ends, as the daemon would, unless a new daemon starts first (crm/node/leaseholder/DESIGN.md, "A dead daemon").
 
 const (
-	childEnv   = "SYSTOLE_CHILD" // as agents.RunChild has it
+	childEnv   = "SYSTOLE_CHILD" // the same variable that agents.RunChild reads
 	deputyName = "deputy"
 )
 
@@ -73,22 +73,22 @@ func (d *daemon) openDeputy() (*deputy, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := deputyConfig{Node: d.id.Node, RunDir: runDir, LogFormat: d.conf.LogFormat, LogLevel: d.conf.LogLevel, Timing: d.timing, Guarded: d.guard != nil}
-	if err := json.NewEncoder(memfd).Encode(b); err != nil {
+	config := deputyConfig{Node: d.id.Node, RunDir: runDir, LogFormat: d.conf.LogFormat, LogLevel: d.conf.LogLevel, Timing: d.timing, Guarded: d.guard != nil}
+	if err := json.NewEncoder(memfd).Encode(config); err != nil {
 		return nil, err
 	}
 	return &deputy{file: file, memfd: memfd, log: d.log}, d.vault.Mirror(memfd)
 }
 
-// Save implements leaseholder.Note. The file is on a tmpfs, and the text has a fixed length.
-func (d *deputy) Save(less time.Duration) {
-	_, _ = d.file.WriteAt(fmt.Appendf(nil, "%20d\n", less), 0)
+// Save implements leaseholder.Note: it stores the time allowed for stops. The file is on a tmpfs, so the write cannot hang.
+func (d *deputy) Save(stopAllowance time.Duration) {
+	_, _ = d.file.WriteAt(fmt.Appendf(nil, "%20d\n", stopAllowance), 0)
 }
 
 // Load implements leaseholder.Note.
-func (d *deputy) Load() (less time.Duration) {
-	_, _ = fmt.Fscan(io.NewSectionReader(d.file, 0, 64), &less) // the file is empty if the daemon has died before its first Save
-	return less
+func (d *deputy) Load() (stopAllowance time.Duration) {
+	_, _ = fmt.Fscan(io.NewSectionReader(d.file, 0, 64), &stopAllowance) // empty if the daemon died before its first Save
+	return stopAllowance
 }
 
 // The length of the locked byte range identifies the holder of the lock.
@@ -128,7 +128,7 @@ func (d *deputy) acquireLock() error {
 		if lock.Len != deputyLock {
 			return fmt.Errorf("another daemon is already running (process %d); stop it first", lock.Pid)
 		}
-		if lock.Pid > 0 { // 0 is a process that cannot be seen from here
+		if lock.Pid > 0 { // 0 means that the holder is in another PID namespace
 			_ = syscall.Kill(int(lock.Pid), syscall.SIGKILL) // an error says that it has just ended
 		}
 	}
@@ -143,7 +143,7 @@ func (d *deputy) spawn() error {
 	theirs := os.NewFile(uintptr(ends[1]), deputyName)
 	defer theirs.Close()
 	d.conn.Close()
-	_ = unix.SetNonblock(ends[0], true) // so that nobody waits in the kernel
+	_ = unix.SetNonblock(ends[0], true) // lets supervise interrupt its read with a deadline
 	d.conn = os.NewFile(uintptr(ends[0]), deputyName)
 	_, err = process.Spawn(context.Background(), process.Command{
 		Path: runningProgram, Args: os.Args[1:], Env: append(os.Environ(), childEnv+"="+deputyName),
@@ -159,7 +159,7 @@ const respawnDelay = time.Second
 func (d *deputy) supervise(ctx context.Context) error {
 	for {
 		stop := context.AfterFunc(ctx, func() { _ = d.conn.SetReadDeadline(time.Now()) })
-		_, _ = d.conn.Read(make([]byte, 1)) // it never sends anything
+		_, _ = d.conn.Read(make([]byte, 1)) // returns when the deputy exits; it never sends anything
 		stop()
 		if !wake.Sleep(ctx, respawnDelay) {
 			return nil
@@ -174,21 +174,22 @@ func (d *deputy) supervise(ctx context.Context) error {
 func deputyMain() int {
 	_ = os.WriteFile("/proc/self/comm", []byte("systole-deputy"), 0) // so that "killall systoled" spares the deputy
 	prioritize(false)
-	pinned := pinProgram()
+	pinErr := pinProgram()
 	_, _ = io.Copy(io.Discard, os.NewFile(3, "daemon")) // blocks until the daemon has exited
-	var b deputyConfig
+	var config deputyConfig
 	memfd := os.NewFile(5, "papers")
 	all := io.NewSectionReader(memfd, 0, math.MaxInt64) // other deputies share the file's position
-	first := json.NewDecoder(all)
-	err := first.Decode(&b)
-	d := &daemon{conf: conf.Config{RunDir: b.RunDir}, id: cluster.Identity{Node: b.Node}, timing: b.Timing, vault: secret.Mirrored(io.MultiReader(first.Buffered(), all))}
+	decoder := json.NewDecoder(all)
+	err := decoder.Decode(&config)
+	vault := secret.Mirrored(io.MultiReader(decoder.Buffered(), all)) // the secrets follow the JSON line
+	d := &daemon{conf: conf.Config{RunDir: config.RunDir}, id: cluster.Identity{Node: config.Node}, timing: config.Timing, vault: vault}
 	memfd.Close() // no agent shall inherit it
-	d.log = newLog(os.NewFile(4, "log"), b.LogFormat, b.LogLevel).With("part", deputyName)
-	if pinned != nil {
-		d.log.Debug("the program is not locked in memory", "err", pinned)
+	d.log = newLog(os.NewFile(4, "log"), config.LogFormat, config.LogLevel).With("part", deputyName)
+	if pinErr != nil {
+		d.log.Debug("the program is not locked in memory", "err", pinErr)
 	}
 	if err == nil {
-		err = d.runDeputy(b.Guarded)
+		err = d.runDeputy(config.Guarded)
 	}
 	if err != nil {
 		d.log.Error("the resources on this node were not stopped; another node may start them too", "err", err)
@@ -220,17 +221,17 @@ func (d *daemon) runDeputy(guarded bool) error {
 	if err != nil {
 		return err
 	}
-	post := &deputy{file: file}
+	lockHolder := &deputy{file: file}
 	lock := unix.Flock_t{Type: unix.F_WRLCK, Len: deputyLock}
 	for err = unix.EINTR; errors.Is(err, unix.EINTR); { // another deputy, or a new daemon, may have it
-		err = unix.FcntlFlock(post.file.Fd(), unix.F_SETLKW, &lock)
+		err = unix.FcntlFlock(lockHolder.file.Fd(), unix.F_SETLKW, &lock)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot lock %s: %w", post.file.Name(), err)
+		return fmt.Errorf("cannot lock %s: %w", lockHolder.file.Name(), err)
 	}
 	d.openAgents(&lateNode{}, guard.Leftover{}, func() []cluster.Member { return nil }, nil)
 	return node.RunDeputy(context.Background(), node.Config{
-		Name: d.id.Node, Timing: d.timing, Clock: store.Boottime, Log: d.log, Right: d.leaseFile(), State: d.state(), Deputy: post,
+		Name: d.id.Node, Timing: d.timing, Clock: store.Boottime, Log: d.log, Right: d.leaseFile(), State: d.state(), Deputy: lockHolder,
 		Lookup: d.secrets.Agents(d.agents.Lookup), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Harmless: harmless(guarded, d.agents.Runs),
 	})

@@ -39,7 +39,8 @@ func needsRepair(err error) bool {
 	return (isUnusable || isUnknownEntry || isDamaged) && !isTransient(err)
 }
 
-// checkRecord refuses a damaged list of what runs here. Those resources would be neither monitored nor stopped.
+// checkRecord returns an error if the file that lists this node's running resources is damaged. Starting with it would leave
+// those resources neither monitored nor stopped.
 func checkRecord(record executor.FileStore) error {
 	text, err := record.Load()
 	if err != nil || text == nil || json.Valid(text) {

@@ -83,7 +83,8 @@ func (l *lateNode) rideOut() time.Duration {
 	return 0
 }
 
-// dataLease is the node's lease extended by the ride-out, during which resources with data may keep running.
+// dataLease is the node's lease plus the ride-out: the grace period after a lost lease in which resources with data keep
+// running.
 type dataLease struct{ late *lateNode }
 
 // Remaining implements resources.Lease.
@@ -130,8 +131,8 @@ type leaseFile struct {
 	// is the low byte of its word. The rest of that word is the usual length of a lease, which older releases ignore.
 	mapped *leaseWords
 
-	mu     sync.Mutex   // guards spared
-	spared sparedRecord // as it was last saved
+	mu     sync.Mutex   // guards the field spared
+	spared sparedRecord // what was last written to the companion file; see spared.go
 }
 
 type leaseWords [4]uint64
@@ -148,26 +149,26 @@ func (f *leaseFile) Load() (leaseholder.Saved, bool) {
 		return leaseholder.Saved{}, false
 	}
 	word := func(i int) uint64 { return binary.NativeEndian.Uint64(b[8*i:]) }
-	k := leaseholder.Saved{Incarnation: word(0), End: time.Duration(word(1)), Usual: time.Duration(word(2) >> 8), Policy: lease.Policy(word(2)), Index: word(3)}
-	if k.End < 0 || k.End > store.Boottime()+longestLease {
+	saved := leaseholder.Saved{Incarnation: word(0), End: time.Duration(word(1)), Usual: time.Duration(word(2) >> 8), Policy: lease.Policy(word(2)), Index: word(3)}
+	if saved.End < 0 || saved.End > store.Boottime()+longestLease {
 		return leaseholder.Saved{}, false
 	}
-	beside := f.loadSpared(k.Incarnation)
-	k.Spared = beside.Spared
-	k.RideOut = beside.RideOut
-	k.Deferrable = beside.Deferrable
-	return k, k.Incarnation > 0 // 0 means that a daemon was killed before its first write
+	extra := f.loadSpared(saved.Incarnation)
+	saved.Spared = extra.Spared
+	saved.RideOut = extra.RideOut
+	saved.Deferrable = extra.Deferrable
+	return saved, saved.Incarnation > 0 // 0 means that a daemon was killed before its first write
 }
 
 // Save implements leaseholder.Store.
-func (f *leaseFile) Save(k leaseholder.Saved) error {
+func (f *leaseFile) Save(saved leaseholder.Saved) error {
 	if f.mapped == nil {
 		if err := f.open(); err != nil {
 			return fmt.Errorf("cannot store the lease in %s: %w", f.path, err)
 		}
 	}
-	err := f.saveSpared(sparedRecord{k.Incarnation, k.Spared, k.RideOut, k.Deferrable})
-	for i, word := range (leaseWords{k.Incarnation, uint64(k.End), uint64(k.Usual)<<8 | uint64(k.Policy), k.Index}) {
+	err := f.saveSpared(sparedRecord{saved.Incarnation, saved.Spared, saved.RideOut, saved.Deferrable})
+	for i, word := range (leaseWords{saved.Incarnation, uint64(saved.End), uint64(saved.Usual)<<8 | uint64(saved.Policy), saved.Index}) {
 		atomic.StoreUint64(&f.mapped[i], word)
 	}
 	return err
@@ -217,7 +218,7 @@ func (d *inputDir) Save(name string, input *cib.Element) error {
 	if err := w.Close(); err != nil {
 		return err
 	}
-	// A torn file after a crash is a lost record, so no fsync.
+	// No fsync: a crash can only lose a diagnostic record.
 	if err := os.WriteFile(filepath.Join(d.path, name+inputSuffix), b.Bytes(), 0o600); err != nil {
 		return err
 	}

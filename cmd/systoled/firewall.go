@@ -8,7 +8,7 @@ import (
 	"systole/crm/problem"
 )
 
-// This file warns of a saved firewall that contains Systole's own rules.
+// This file warns if a firewall ruleset saved below /etc contains Systole's own rules, which a boot would then restore.
 
 const checkFirewallEvery = 10 * time.Second
 

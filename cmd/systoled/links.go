@@ -25,7 +25,7 @@ type network struct {
 	d *daemon
 }
 
-// Use implements cluster.Network. The first address is subject to bind and advertise in systole.conf.
+// Use implements cluster.Network: it switches this node to new link addresses. The first must agree with systole.conf.
 func (n network) Use(addrs []string) error {
 	c, before := n.d.conf, n.Own()
 	for i, text := range addrs {
@@ -40,7 +40,7 @@ func (n network) Use(addrs []string) error {
 		}
 	}
 	if err := n.d.wire.ListenAlso(addrs[1:]); err != nil {
-		_ = n.d.wire.ListenAlso(before[1:]) // as it was
+		_ = n.d.wire.ListenAlso(before[1:]) // restore the previous listeners
 		return err
 	}
 	n.d.wire.SendFrom(addrs)
@@ -53,7 +53,8 @@ const listenRetryInterval = 15 * time.Second
 
 // maintainLinks retries listening on links whose NIC is missing, and keeps this node's first address in Raft's configuration.
 func (d *daemon) maintainLinks(ctx context.Context) error {
-	for entered := ""; ; {
+	entered := "" // the address with which this node was last admitted
+	for {
 		if addr := d.fabric.Addr(); addr != entered {
 			if err := d.enter(ctx); err != nil {
 				return err

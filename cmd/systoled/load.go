@@ -61,7 +61,8 @@ func parseCPUTimes(text []byte) (busy, total uint64, processors int) {
 		for i, field := range f[1:min(len(f), 9)] { // user nice system idle iowait irq softirq steal
 			n, _ := strconv.ParseUint(field, 10, 63)
 			total += n
-			if i != 1 && i != 3 && i != 4 {
+			const nice, idle, iowait = 1, 3, 4
+			if i != nice && i != idle && i != iowait {
 				busy += n
 			}
 		}

@@ -44,7 +44,7 @@ func newLog(w io.Writer, format string, level slog.Level) *slog.Logger {
 		return slog.New(handler{slog.NewTextHandler(&out.line, &slog.HandlerOptions{Level: level, ReplaceAttr: withoutHead}), out})
 	}
 	if level == slog.LevelInfo {
-		level = events.LevelFact
+		level = events.LevelFact // JSON logs also get the machine-readable records just below info
 	}
 	return slog.New(handler{slog.NewJSONHandler(&out.line, &slog.HandlerOptions{Level: level, ReplaceAttr: usualLevels}), out})
 }
@@ -151,18 +151,18 @@ func (h handler) queue(ctx context.Context, r slog.Record) error {
 	if err := h.Handler.Handle(ctx, r); err != nil {
 		return err
 	}
-	var whole bytes.Buffer
+	var line bytes.Buffer
 	if h.out.journal {
-		fmt.Fprintf(&whole, "<%d>", priority(r.Level))
+		fmt.Fprintf(&line, "<%d>", priority(r.Level))
 	}
 	if h.out.head != nil {
-		whole.WriteString(display.Lines(h.out.head(r)))
+		line.WriteString(display.Lines(h.out.head(r)))
 		if h.out.line.Len() > 1 {
-			whole.WriteByte(' ')
+			line.WriteByte(' ')
 		}
 	}
-	whole.Write(h.out.line.Bytes())
-	h.out.queue(whole.Bytes())
+	line.Write(h.out.line.Bytes())
+	h.out.queue(line.Bytes())
 	return nil
 }
 
@@ -204,7 +204,7 @@ func withoutPasswords(a slog.Attr) slog.Attr {
 	return a
 }
 
-// withoutSecretsOf takes the secret values among an operation's parameters out of a text.
+// withoutSecretsOf redacts from text the values of the operation's secret parameters.
 func withoutSecretsOf(op resources.Op, text string) string {
 	return redact.Blotter(redact.Among(op.Params, nil)...).Replace(text)
 }

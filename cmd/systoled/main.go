@@ -82,20 +82,21 @@ func run(args []string, stdout, stderr io.Writer) int {
 	inheritSignal(signals)
 	d := daemon{conf: cfg, log: log, signals: signals}
 	err = d.run(context.Background())
-	if restartGranted := err == nil && d.reexec.Load(); restartGranted || errors.Is(err, store.ErrDiscarded) {
+	restartGranted := err == nil && d.reexec.Load()
+	if restartGranted || errors.Is(err, store.ErrDiscarded) {
 		passOnSignal(signals)
 		err = execInstalled(log)
 	}
 	switch {
 	case err == nil:
 		return int(exit.OK)
-	case needsRepair(err) && !d.mustFeedWatchdog():
+	case needsRepair(err) && !d.mustFeedWatchdog(): // systemd does not restart the daemon after this exit status
 		printError(stderr, err.Error())
 		return int(exit.Config)
 	}
 	log.Error("the daemon is exiting with an error", "err", err)
 	if d.node == nil && isTransient(err) || needsRepair(err) {
-		time.Sleep(retryDelay)
+		time.Sleep(retryDelay) // systemd restarts the daemon, which will probably fail again
 	}
 	return int(exit.Of(err))
 }

@@ -33,9 +33,9 @@ func (d *daemon) metricsSource() metrics.Source {
 		BeatAge:          d.node.BeatAges(),
 		Directors:        ownDirectors(),
 	}
-	s.Problems, _ = d.node.Backend().Problems(context.Background()) // a node always knows its own
+	s.Problems, _ = d.node.Backend().Problems(context.Background()) // the local backend never fails here
 	if forecaster, ok := d.node.Backend().(api.Forecaster); ok {
-		f, _ := forecaster.Failover(context.Background(), false) // it does not fail either
+		f, _ := forecaster.Failover(context.Background(), false) // never fails either
 		s.Conditions = f.Conditions
 	}
 	if r, paired := d.node.Pair(); paired {

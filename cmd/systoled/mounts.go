@@ -8,7 +8,7 @@ import (
 	"systole/resources/executor"
 )
 
-// guardedNode is the mount guard's view of the daemon. The guard is made before the node, which needs its agents.
+// guardedNode gives package mountguard access to the node. It goes through the daemon, because the guard is created first.
 type guardedNode struct{ d *daemon }
 
 func (n guardedNode) Remaining() time.Duration     { return n.d.node.Remaining() }

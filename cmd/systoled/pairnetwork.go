@@ -43,8 +43,8 @@ func (pairNetwork) Responders(ctx context.Context, params map[string]string, ver
 	return all, err
 }
 
-// conflictingMACs returns the other machines that answer for a virtual IP, with the known proxies apart. A failed query
-// finds none.
+// conflictingMACs returns the MAC addresses of other machines that answer for a virtual IP. Known ARP proxies are returned
+// separately. If the query fails, both lists are empty.
 func (w pairNetwork) conflictingMACs(ctx context.Context, params map[string]string) (macs, proxies []string) {
 	ip, _ := netip.ParseAddr(params["ip"])
 	responders, _ := vip.Stations(ctx, params, true)
@@ -70,7 +70,7 @@ func (w pairNetwork) Announce(params map[string]string) {
 	}
 }
 
-// Ping reports whether host answers. The source is never a virtual IP, whose replies the peer or the kernel guard might get.
+// Ping reports whether host answers. It never sends from a virtual IP, since the reply could go to the peer or be dropped.
 func (w pairNetwork) Ping(ctx context.Context, host string) bool {
 	addr, _ := netip.ParseAddr(host) // New refuses one that is not valid
 	spec := check.Spec{Kind: check.Ping}

@@ -18,7 +18,7 @@ const wantedNice = -15
 func prioritize(realtime bool) string {
 	var got []string
 	err := eachThread(func(tid int) error { return setPriority(tid, realtime) })
-	if err != nil && realtime { // a lower nice value takes the same capability, but may be in the unit
+	if err != nil && realtime { // fall back to the nice value, which the systemd unit may already have set
 		realtime = false
 		err = eachThread(func(tid int) error { return setPriority(tid, false) })
 	}
@@ -30,7 +30,7 @@ func prioritize(realtime bool) string {
 	default:
 		got = append(got, fmt.Sprintf("running at normal priority (%v; CAP_SYS_NICE is needed)", err))
 	}
-	// On fault: locking what is mapped but never used would multiply the memory in use.
+	// MCL_ONFAULT locks only pages that are used. Locking all mapped pages would multiply the memory in use.
 	if err := unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | unix.MCL_ONFAULT); err == nil {
 		got = append(got, "memory locked")
 	} else {
@@ -63,7 +63,8 @@ func eachThread(f func(tid int) error) error {
 			if err != nil || seen[t.Name()] {
 				continue
 			}
-			seen[t.Name()], again = true, true
+			seen[t.Name()] = true
+			again = true
 			if err := f(tid); err != nil && !errors.Is(err, unix.ESRCH) { // that one has ended
 				return err
 			}

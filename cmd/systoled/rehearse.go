@@ -25,7 +25,7 @@ import (
 // This file is the dry run before a reload. The installed binary opens and closes the directories, certificates, ports and
 // watchdog as a real start would. Whatever the running daemon holds counts as available.
 
-// rehearseFlag makes the program rehearse. It reads the [predecessor] from its standard input.
+// rehearseFlag selects the dry run ("rehearsal"), which reads a [predecessor] as JSON from standard input.
 const rehearseFlag = "rehearse"
 
 // rehearseTimeout bounds a rehearsal, which takes some milliseconds.
@@ -46,26 +46,26 @@ func (p predecessor) known() bool { return p != predecessor{} }
 
 // checkInstalledBinary runs the installed binary with --rehearse, and returns an error if it could not replace this daemon.
 func (d *daemon) checkInstalledBinary(ctx context.Context) error {
-	installed, err := os.Executable() // its path, also when another file is there now
+	installed, err := os.Executable() // the path, where an upgrade may have put a new binary
 	if err != nil {
 		return err
 	}
-	facts, err := json.Marshal(d.describe())
+	description, err := json.Marshal(d.describe())
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, rehearseTimeout)
 	defer cancel()
-	ask := func(program, flag string) (output string, code exit.Code, err error) {
+	runWithFlag := func(program, flag string) (output string, code exit.Code, err error) {
 		cmd := exec.CommandContext(ctx, program, append([]string{"--" + flag}, os.Args[1:]...)...)
-		cmd.Stdin, cmd.WaitDelay = bytes.NewReader(facts), time.Second
+		cmd.Stdin, cmd.WaitDelay = bytes.NewReader(description), time.Second
 		out, err := cmd.CombinedOutput()
 		return strings.TrimSpace(string(out)), exit.Code(cmd.ProcessState.ExitCode()), err
 	}
-	output, code, err := ask(installed, rehearseFlag)
+	output, code, err := runWithFlag(installed, rehearseFlag)
 	if code == exit.Usage { // an older release lacks --rehearse: check that it runs, and rehearse with this binary
-		if output, code, err = ask(installed, "version"); err == nil {
-			output, code, err = ask(runningProgram, rehearseFlag)
+		if output, code, err = runWithFlag(installed, "version"); err == nil {
+			output, code, err = runWithFlag(runningProgram, rehearseFlag)
 		}
 	}
 	switch {
@@ -112,7 +112,7 @@ func (p predecessor) checkSuccessor(cfg conf.Config) error {
 	if err := cmp.Or(p.tryNetwork(d), p.tryServers(d)); err != nil {
 		return err
 	}
-	if err := d.tryWatchdog(); p.known() || !errors.Is(err, syscall.EBUSY) {
+	if err := d.tryWatchdog(); p.known() || !errors.Is(err, syscall.EBUSY) { // an unknown predecessor may hold the device
 		return err
 	}
 	return nil

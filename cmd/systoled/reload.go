@@ -78,18 +78,18 @@ func (d *daemon) restart(ctx context.Context, stop context.CancelCauseFunc) os.S
 			}
 		case sig := <-d.signals:
 			if sig == syscall.SIGHUP {
-				continue // it is being done
+				continue // a restart is already in progress
 			}
 			cancel(errors.New("the node is shutting down"))
 			<-prepared
-			d.node.Stay()
+			d.node.Stay() // withdraw the request for a restart
 			return sig
 		}
 	}
 }
 
-// prepareRestart returns nil when it is this node's turn and the installed program can start. The wait for the turn may be long, so
-// the program rehearses before and after it.
+// prepareRestart waits until the DC allows this node to restart, and returns an error if the installed binary could not start.
+// The wait may be long, so the binary is checked both before and after it.
 func (d *daemon) prepareRestart(ctx context.Context) error {
 	if err := d.checkInstalledBinary(ctx); err != nil {
 		return err
@@ -164,7 +164,7 @@ func inheritSignal(signals chan<- os.Signal) {
 		os.Unsetenv(leaveEnv)
 		select {
 		case signals <- syscall.SIGTERM:
-		default: // newer ones have come
+		default: // the channel is full of newer signals
 		}
 	}
 }
@@ -174,7 +174,7 @@ const runningProgram = "/proc/self/exe"
 
 // execInstalled re-executes the installed binary or, if that fails, the running one. It returns only if both fail.
 func execInstalled(log *slog.Logger) error {
-	installed, err := os.Executable() // its path, also when another file is there now
+	installed, err := os.Executable() // the path, where an upgrade may have put a new binary
 	if err == nil {
 		err = syscall.Exec(installed, os.Args, os.Environ())
 	}

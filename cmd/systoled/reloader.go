@@ -40,20 +40,20 @@ func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 	if err != nil && !known {
 		return report(exit.Config, refused, "no daemon uses the run-dir "+cfg.RunDir+`; if you have changed run-dir, run "systemctl restart systoled" instead of reloading`)
 	}
-	if err := (predecessor{}).checkSuccessor(cfg); err != nil { // an earlier release does not ask for a rehearsal
+	if err := (predecessor{}).checkSuccessor(cfg); err != nil { // a daemon of an earlier release does no dry run itself
 		return report(exit.Config, refused, err)
 	}
 	refusal := filepath.Join(cfg.RunDir, refusalName)
 	_ = os.Remove(refusal)                   // left by an earlier reload
-	oldRelease := known && before.Usual == 0 // it exits for a restart, and its DC lets all nodes restart at once
+	oldRelease := known && before.Usual == 0 // such a daemon exits on SIGHUP, and its DC does not serialize restarts
 	if oldRelease {
 		awaitTurn(api.NewClient(d.socket()))
 	}
-	leased := before.End > store.Boottime() || oldRelease
+	hadLease := before.End > store.Boottime() || oldRelease
 	if err := syscall.Kill(pid, syscall.SIGHUP); err != nil {
 		return report(exit.Error, "cannot send SIGHUP to process %d: %v", pid, err)
 	}
-	var back renewalDetector
+	var renewal renewalDetector
 	for blocker := ""; ; time.Sleep(50 * time.Millisecond) {
 		if why := readLine(refusal); why != "" {
 			return report(exit.TempFail, refused, why)
@@ -62,7 +62,7 @@ func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 			blocker = why
 			report(exit.OK, "the reload is waiting: %s", why)
 		}
-		if now, ok := saved.Load(); ok && back.renewed(before, now) {
+		if now, ok := saved.Load(); ok && renewal.renewed(before, now) {
 			return int(exit.OK)
 		}
 		if errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
@@ -73,7 +73,7 @@ func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 		}
 		switch now, err := os.Stat(d.socket()); {
 		case err != nil || socket != nil && now.ModTime().Equal(socket.ModTime()): // the new program does not listen yet
-		case !leased && answers(d.socket()):
+		case !hadLease && answers(d.socket()):
 			return report(exit.OK, `reloaded, but this node still has no contact with a DC (as before the reload); see "crm cluster status"`)
 		case time.Since(now.ModTime()) > restartPause+2*cfg.DetectWithin:
 			return report(exit.TempFail, `reloaded, but this node has no contact with a DC; see "crm cluster status"`)
@@ -121,7 +121,8 @@ func untilTurn(s api.Status) (wait time.Duration) {
 	return wait
 }
 
-// renewalDetector detects that a new run of the daemon has renewed the lease. The end of an inherited lease never moves forward.
+// renewalDetector detects that the restarted daemon (a new incarnation) has renewed the lease. The new daemon first inherits the
+// old lease, so only a lease whose end moves forward proves contact with the DC.
 type renewalDetector struct{ last leaseholder.Saved }
 
 func (w *renewalDetector) renewed(before, now leaseholder.Saved) bool {

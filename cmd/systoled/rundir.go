@@ -7,8 +7,6 @@ import (
 	"systole/crm/problem"
 )
 
-// This file warns of a full /run.
-
 // leastRunBytes is the free space below which a start is likely to fail.
 const leastRunBytes = 256 << 10
 

@@ -12,7 +12,7 @@ import (
 	"systole/crm/problem"
 )
 
-// This file keeps sbd running on a node that a fence_sbd resource may fence, and reports a failure as a problem.
+// This file keeps sbd, the daemon for fencing through shared disks, running on this node if a fence_sbd resource needs it.
 
 const (
 	// sbdCheckInterval is the pause between two checks of the disks, and sbdRetryInterval the pause after a failed check.
@@ -47,12 +47,15 @@ func (d *daemon) superviseSBD(ctx context.Context) {
 func (d *daemon) awaitOtherDisks(ctx context.Context, devices []string, atMost time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, atMost)
 	defer cancel()
-	for s := d.node.Store().Snapshot(); slices.Equal(d.node.SBDDisks(), devices); {
-		for seen := s.CIB.Configuration(); s.CIB.Configuration() == seen; s = d.node.Store().Snapshot() {
+	s := d.node.Store().Snapshot()
+	for slices.Equal(d.node.SBDDisks(), devices) {
+		seen := s.CIB.Configuration()
+		for s.CIB.Configuration() == seen { // skip changes that affect only the status
 			select {
 			case <-ctx.Done():
 				return
 			case <-s.Next:
+				s = d.node.Store().Snapshot()
 			}
 		}
 	}

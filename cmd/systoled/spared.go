@@ -8,8 +8,8 @@ import (
 	"systole/crm/lease"
 )
 
-// This file stores which resources may keep running after the lease has expired, and for how long. It is a separate file,
-// because release 1.0.0 rejects a lease file of another size.
+// This file stores which resources are "spared": allowed to keep running after the lease has expired, and for how long. The
+// record has its own file beside the lease file, because release 1.0.0 rejects a lease file of another size.
 
 // sparedRecord is the content of that file. It is valid only for the lease of its Incarnation: an older release leaves a
 // stale file behind.

@@ -27,11 +27,11 @@ func (d *daemon) watchdogMarker() string { return filepath.Join(d.conf.RunDir, "
 // which must be fed until the cluster no longer relies on it.
 func (d *daemon) openWatchdog() (err error) {
 	if d.conf.Watchdog == "" || d.conf.Witness {
-		note, err := os.ReadFile(d.watchdogMarker())
+		marker, err := os.ReadFile(d.watchdogMarker())
 		if err != nil {
 			return nil // none was left
 		}
-		if d.watchdog, err = watchdog.Open(strings.TrimSpace(string(note)), watchdogTimeout); err != nil {
+		if d.watchdog, err = watchdog.Open(strings.TrimSpace(string(marker)), watchdogTimeout); err != nil {
 			d.log.Warn("cannot reopen the watchdog that was armed before the daemon restarted; the watchdog is no longer being fed and may reset this machine", "err", err)
 		}
 		return nil
@@ -61,11 +61,11 @@ func (d *daemon) tryWatchdog() error {
 	if d.conf.Watchdog == "" || d.conf.Witness {
 		return nil
 	}
-	note, err := os.ReadFile(d.watchdogMarker())
+	marker, err := os.ReadFile(d.watchdogMarker())
 	if err != nil {
 		return watchdog.Try(d.conf.Watchdog, watchdogTimeout)
 	}
-	if armed := strings.TrimSpace(string(note)); !watchdog.Same(armed, d.conf.Watchdog) {
+	if armed := strings.TrimSpace(string(marker)); !watchdog.Same(armed, d.conf.Watchdog) {
 		return fmt.Errorf("cannot switch the watchdog from %s to %s in one step, because the old device would no longer be fed; clear the watchdog setting and reload, then set it to the new device and reload again", armed, d.conf.Watchdog)
 	}
 	return nil
@@ -79,38 +79,39 @@ func (d *daemon) watchdogTime() time.Duration {
 	return d.watchdog.Timeout()
 }
 
-// whileStarting calls start and feeds the watchdog meanwhile, until the previous daemon's lease or restart grant and its
-// ride-out are over. There is no limit if no daemon has run since the boot, or if a reset would protect no data.
+// whileStarting calls start, and feeds the watchdog meanwhile. Feeding ends when the previous daemon's lease and ride-out (the
+// grace period after it) are over, because its resources may still be running and the cluster then expects a reset. There is no
+// such limit if no daemon has run since the boot, or if the resources with data may run without a lease.
 func (d *daemon) whileStarting(start func() error) error {
 	if d.watchdog == nil {
 		return start()
 	}
 	last, ran := d.leaseFile().Load()
-	may := func() bool { return !ran || last.Spared.Data || store.Boottime() < last.End+last.RideOut.Span }
-	return watchdog.Watchdog{Device: d.watchdog, May: may, Log: slog.New(slog.DiscardHandler)}.During(start)
+	mayFeed := func() bool { return !ran || last.Spared.Data || store.Boottime() < last.End+last.RideOut.Span }
+	return watchdog.Watchdog{Device: d.watchdog, May: mayFeed, Log: slog.New(slog.DiscardHandler)}.During(start)
 }
 
 // feedWatchdog feeds the watchdog until ctx is done. A device that is no longer configured is disarmed once the cluster has
 // stopped relying on it, or fed until the next boot if its driver cannot be stopped.
 func (d *daemon) feedWatchdog(ctx context.Context) error {
-	note, _ := os.ReadFile(d.watchdogMarker()) // openWatchdog has read or written it
-	staysArmed := watchdog.MayStayArmed(strings.TrimSpace(string(note)))
-	retired := d.watchdogTime() == 0
-	may := d.mayFeedWatchdog
-	if retired && staysArmed {
+	marker, _ := os.ReadFile(d.watchdogMarker()) // openWatchdog has read or written it
+	staysArmed := watchdog.MayStayArmed(strings.TrimSpace(string(marker)))
+	unconfigured := d.watchdogTime() == 0
+	mayFeed := d.mayFeedWatchdog
+	if unconfigured && staysArmed {
 		d.log.Warn("the watchdog is no longer configured, but its driver may refuse to stop (nowayout); it is fed until the next boot")
-		may = func() bool { return d.mayFeedWatchdog() || !d.countsOnWatchdog() }
+		mayFeed = func() bool { return d.mayFeedWatchdog() || !d.countsOnWatchdog() }
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if retired && !staysArmed {
+	if unconfigured && !staysArmed {
 		go func() {
 			wake.Until(ctx, time.Second, func() bool { return !d.countsOnWatchdog() })
 			cancel()
 		}()
 	}
-	handsOver := func() bool { return d.node.WatchdogCounts() || staysArmed && d.reexec.Load() } // a reload may take longer than one timeout
-	err := watchdog.Watchdog{Device: d.extender, May: may, Counts: handsOver, Remaining: d.node.UntilDue,
+	mustStayArmed := func() bool { return d.node.WatchdogCounts() || staysArmed && d.reexec.Load() } // a reload may take longer than one timeout
+	err := watchdog.Watchdog{Device: d.extender, May: mayFeed, Counts: mustStayArmed, Remaining: d.node.UntilDue,
 		Log: d.log.With("part", "watchdog")}.Run(ctx)
 	if err == nil && !staysArmed && !d.node.WatchdogCounts() {
 		err = os.Remove(d.watchdogMarker())
@@ -118,7 +119,7 @@ func (d *daemon) feedWatchdog(ctx context.Context) error {
 	return err
 }
 
-// countsOnWatchdog reports whether the cluster may rely on the watchdog, as it may while this daemon has not read its log.
+// countsOnWatchdog reports whether the cluster may rely on the watchdog. It assumes so until the Raft log has been read.
 func (d *daemon) countsOnWatchdog() bool {
 	return d.node.WatchdogCounts() || d.node.Store().Snapshot().Index == 0
 }

@@ -4,7 +4,7 @@ package examples
 
 import "embed"
 
-// Files are the sites that are templates, by their paths here.
+// Files has the example sites that serve as templates, under their paths in this directory.
 //
 //go:embed ha-lamp/*.crm ha-lamp/README.md ha-lamp/files lvs-*/*.crm
 var Files embed.FS

@@ -26,17 +26,17 @@ func Version() string { return cmp.Or(version, strings.TrimSpace(file)) }
 
 // Full is the version followed by the commit, if that is known: "1.0.0 (commit 0123456789)".
 func Full() string {
-	var stamp []debug.BuildSetting
+	var buildSettings []debug.BuildSetting
 	if info, ok := debug.ReadBuildInfo(); ok {
-		stamp = info.Settings
+		buildSettings = info.Settings
 	}
-	return full(Version(), archived, stamp)
+	return full(Version(), archived, buildSettings)
 }
 
-// full prefers the commit of an archive to Go's stamp, because an archive may be unpacked inside another repository.
-func full(version, archived string, stamp []debug.BuildSetting) string {
+// full prefers the commit in archived to the one that Go recorded, because an archive may be unpacked inside another repository.
+func full(version, archived string, buildSettings []debug.BuildSetting) string {
 	var commit, modified string
-	for _, s := range stamp {
+	for _, s := range buildSettings {
 		switch {
 		case s.Key == "vcs.revision":
 			commit = s.Value
@@ -44,7 +44,7 @@ func full(version, archived string, stamp []debug.BuildSetting) string {
 			modified = ", modified"
 		}
 	}
-	if !strings.HasPrefix(archived, "$") {
+	if !strings.HasPrefix(archived, "$") { // git archive has replaced the placeholder
 		commit, modified = archived, ""
 	}
 	const digits = 10

@@ -60,7 +60,7 @@ const closeTimeout = 200 * time.Millisecond
 // awaitClose reads what the server still sends. Closing with unread data is a reset, which servers log.
 func awaitClose(conn net.Conn) {
 	defer time.AfterFunc(closeTimeout, func() { conn.Close() }).Stop()
-	_, _ = io.CopyN(io.Discard, conn, maxAnswer) // the result is known
+	_, _ = io.CopyN(io.Discard, conn, maxAnswer) // the probe's result is already decided
 }
 
 // control applies the check's socket options before connecting.
@@ -118,7 +118,7 @@ func (q *request) setUpTLS() error {
 	}
 	q.tls = web.TLSConfig(q.SNI, q.Verify)
 	if q.tls.ServerName == "" {
-		q.tls.ServerName = q.server.Addr().String() // never sent, as it is not a name; verified as an address
+		q.tls.ServerName = q.server.Addr().String() // an IP address is not sent as SNI, only verified
 		if name, _, err := net.SplitHostPort(q.Host); err == nil {
 			q.tls.ServerName = name
 		} else if q.Host != "" {

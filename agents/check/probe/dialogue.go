@@ -24,8 +24,8 @@ func (d dialogue) send(line string) error {
 	return err
 }
 
-// readLine reads a line, which must begin with one of the words, if any are given. An incomplete line returns the read
-// error, unless its beginning is already wrong.
+// readLine reads a line, which must begin with one of words, if any are given. If the line is cut off, it returns the read
+// error, unless the part that has arrived already matches none of words.
 func (d dialogue) readLine(words ...string) (string, error) {
 	text, err := d.in.ReadString('\n')
 	text = strings.TrimRight(text, "\r\n")
@@ -43,10 +43,10 @@ func (d dialogue) readLine(words ...string) (string, error) {
 func (d dialogue) readReply(wanted ...string) (code, text string, err error) {
 	text, err = d.readLine(wanted...)
 	code = text[:min(3, len(text))]
-	for more := strings.HasPrefix(text, code+"-"); more; { // also after a wrong code, since the dialogue may go on
-		line, unread := d.readLine()
-		if unread != nil {
-			return "", "", cmp.Or(err, unread)
+	for more := strings.HasPrefix(text, code+"-"); more; { // even after a wrong code: smtp goes on with HELO
+		line, readErr := d.readLine()
+		if readErr != nil {
+			return "", "", cmp.Or(err, readErr)
 		}
 		more = line != code && !strings.HasPrefix(line, code+" ")
 	}
@@ -147,8 +147,8 @@ func (q *request) pop3(ctx context.Context) (success, error) {
 	})
 }
 
-// runDialogue connects, runs talk, and then sends the command leave.
-func (q *request) runDialogue(ctx context.Context, leave string, talk func(dialogue) (string, error)) (success, error) {
+// runDialogue connects, runs talk, and then sends quitCommand.
+func (q *request) runDialogue(ctx context.Context, quitCommand string, talk func(dialogue) (string, error)) (success, error) {
 	conn, err := q.dialStream(ctx)
 	if err != nil {
 		return success{}, err
@@ -159,7 +159,7 @@ func (q *request) runDialogue(ctx context.Context, leave string, talk func(dialo
 	if err != nil {
 		return success{}, err
 	}
-	d.send(leave) // an error here does not change the result
+	d.send(quitCommand) // an error here does not change the result
 	awaitClose(conn)
 	return success{text: clip(text)}, nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// dns tries the record types until one passes. A failure is reported for the first.
+// dns tries the record types until one passes. If all fail, it returns the error of the first.
 func (q *request) dns(ctx context.Context) (_ success, failure error) {
 	for _, recordType := range q.recordTypes() {
 		a, err := q.dnsQuery(ctx, recordType)
@@ -38,8 +38,8 @@ func (q *request) dnsQuery(ctx context.Context, recordType string) (success, err
 		return success{}, err
 	}
 	defer conn.Close()
-	ask := new(dns.Msg).SetQuestion(dns.Fqdn(q.Name), dns.StringToType[recordType])
-	packet, err := ask.Pack()
+	query := new(dns.Msg).SetQuestion(dns.Fqdn(q.Name), dns.StringToType[recordType])
+	packet, err := query.Pack()
 	if err != nil {
 		return success{}, fmt.Errorf("option \"name\": %w", err)
 	}
@@ -56,7 +56,7 @@ func (q *request) dnsQuery(ctx context.Context, recordType string) (success, err
 		if err := reply.Unpack(buf[:n]); err != nil {
 			return success{}, fmt.Errorf("invalid DNS response: %w", err)
 		}
-		if reply.Id == ask.Id {
+		if reply.Id == query.Id {
 			return q.dnsReply(reply, recordType)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 // Foreign is like [Here] for a server that the cluster does not run. Nothing else shows whether that server is up, so
 // [ErrOutOfReach] counts as a closed port.
 //
-// With primary, this machine's own addresses in the network of at are tried too. Such a check often queries a database
-// manager, which listens only there.
+// primary marks a check that finds a database's primary. If the connection is refused, it also tries this machine's own
+// addresses in the subnet of at, because such a check often queries a database manager that listens only on those.
 func Foreign(ctx context.Context, spec check.Spec, at netip.AddrPort, primary bool) error {
 	err := Here(ctx, spec, at)
 	if errors.Is(err, ErrOutOfReach) {

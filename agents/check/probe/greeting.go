@@ -44,7 +44,8 @@ func (q *request) mysqlGreeting(ctx context.Context) (success, error) {
 		return success{}, err
 	}
 	a, err := mysqlHandshake(packet)
-	if _, rest, _ := bytes.Cut(packet, []byte{0}); err == nil && len(rest) >= mysqlChallengeSize {
+	_, afterVersion, _ := bytes.Cut(packet, []byte{0})
+	if err == nil && len(afterVersion) >= mysqlChallengeSize {
 		mysqlLogin(ctx, replay(conn, append(header, packet...)))
 	}
 	return a, err
@@ -126,7 +127,7 @@ func (q *request) pgsqlStartup(ctx context.Context) (success, error) {
 	if _, err := io.ReadFull(conn, message); err != nil {
 		return success{}, err
 	}
-	// A server that asks for a password logs anything but a password or the end of the connection as an error.
+	// Send Terminate only after AuthenticationOk. A server that is waiting for a password would log it as an error.
 	if loggedIn := header[0] == 'R' && string(message) == "\x00\x00\x00\x00"; loggedIn {
 		conn.Write([]byte{'X', 0, 0, 0, 4}) // Terminate
 		awaitClose(conn)
@@ -148,15 +149,15 @@ func (q *request) pgsqlConnect(ctx context.Context) (net.Conn, error) {
 		return nil, err
 	}
 	switch reply[0] {
-	case 'N':
+	case 'N': // the server has no TLS
 		return conn, nil
-	case 'S':
+	case 'S': // the server offers TLS; if the handshake fails, reconnect without it
 		if secured := tls.Client(conn, web.TLSConfig("", false)); secured.HandshakeContext(ctx) == nil {
 			return secured, nil
 		}
 		conn.Close()
 		return q.dial(ctx, "tcp")
-	case 'E', 'R', 'v':
+	case 'E', 'R', 'v': // the first byte of an ordinary message, which the caller must read
 		return replay(conn, reply), nil
 	}
 	conn.Close()

@@ -54,12 +54,13 @@ func (q *request) http(ctx context.Context) (success, error) {
 	return passed("HTTP status %d", resp.StatusCode)
 }
 
-// needsRest reports whether the result depends on the rest of an incomplete body. open means that more may still come.
-func (q *request) needsRest(body []byte, open bool) bool {
+// needsRest reports whether the missing part of an incomplete body could change the result. mayContinue is true if the read
+// timed out, and false if the connection broke.
+func (q *request) needsRest(body []byte, mayContinue bool) bool {
 	if q.NoRegex != nil {
 		return !q.NoRegex.Match(body)
 	}
-	return q.Digest.Algorithm != "" || q.Regex != nil && !(open && q.Regex.Match(body))
+	return q.Digest.Algorithm != "" || q.Regex != nil && !(mayContinue && q.Regex.Match(body))
 }
 
 func (q *request) dialPlain(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -67,7 +68,7 @@ func (q *request) dialPlain(ctx context.Context, _, _ string) (net.Conn, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &prefixed{conn, "HTTP", "HTTP/"}, nil
+	return &prefixed{conn, "HTTP", "HTTP/"}, nil // fails at once if the response does not begin with "HTTP/"
 }
 
 // dialRedirected follows a redirect from HTTP to HTTPS, at the same server.

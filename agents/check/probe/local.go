@@ -14,9 +14,8 @@ import (
 	"systole/agents/process"
 )
 
-// This file has the health checks that run on this node and ask no server by themselves: an external script, and a number in
-// a file. The table of check types in probe.go calls them. They must never decide that a server is down: they
-// return one result, and the runner (agents/check/runner) counts failures.
+// This file has the health checks that do not contact a server themselves: an external script, and a number in a file. Like all
+// probes they return a single result; package runner counts the failures.
 
 // script runs an external program. Its exit status has the same meaning as with keepalived: 0 is up, 1 is down. With
 // dynamic=yes, 2 to 255 are up with the weight 0 to 253.

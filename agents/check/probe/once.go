@@ -49,8 +49,8 @@ type failure struct {
 func (f failure) Error() string { return f.text }
 func (f failure) Unwrap() error { return f.cause }
 
-// Here is [Once] for the server on this machine that clients reach at an address, which the machine need not have. It
-// tries the loopback address first, and may return [ErrOutOfReach].
+// Here is like [Once] for the local server that clients reach at the address at, typically a virtual IP that is still on another
+// node. It tries loopback first. It returns [ErrOutOfReach] if the server may be listening only on the absent address.
 func Here(ctx context.Context, spec check.Spec, at netip.AddrPort) error {
 	if spec.ConnectTo.IsValid() {
 		return Once(ctx, spec, at)

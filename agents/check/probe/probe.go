@@ -35,7 +35,8 @@ func New(c check.Check) (Prober, error) {
 		a, err := q.run(ctx)
 		if err != nil {
 			_, overloaded := errors.AsType[overloadError](err)
-			late, alive := timedOut(ctx, err), hostAlive.Load()
+			late := timedOut(ctx, err)
+			alive := hostAlive.Load() // the machine accepted the connection or answered a ping
 			return check.Result{Reason: q.describe(ctx, err), Slow: late && alive || overloaded, Silent: late && !alive}
 		}
 		return check.Result{OK: true, Weight: a.weight, Reason: a.text}

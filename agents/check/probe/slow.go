@@ -31,7 +31,8 @@ func withAliveFlag(ctx context.Context) (context.Context, *atomic.Bool) {
 	return context.WithValue(ctx, aliveKey{}, alive), alive
 }
 
-// connect dials, and records a sign of life: the connection, or else the reply to a ping after half of the timeout.
+// connect dials the server, and sets the context's alive flag if the connection succeeds. If the dial is still pending after
+// half of the timeout, it also pings the machine, and a reply sets the flag too.
 func (q *request) connect(ctx context.Context, d net.Dialer, network string) (net.Conn, error) {
 	alive, watched := ctx.Value(aliveKey{}).(*atomic.Bool)
 	if !watched || network != "tcp" {

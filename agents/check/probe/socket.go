@@ -38,7 +38,8 @@ func (q *request) tcp(ctx context.Context) (success, error) {
 	chunk := make([]byte, 4<<10)
 	for len(got) < maxAnswer {
 		n, err := conn.Read(chunk)
-		if got = append(got, chunk[:n]...); q.Expect.Match(got) {
+		got = append(got, chunk[:n]...)
+		if q.Expect.Match(got) {
 			return passed("the answer matches")
 		}
 		if err != nil && len(got) == 0 {
@@ -66,14 +67,14 @@ func (q *request) udp(ctx context.Context) (success, error) {
 
 // datagrams reads replies until one matches, or the timeout expires.
 func (q *request) datagrams(conn net.Conn) (success, error) {
-	other, buf := "", make([]byte, maxAnswer)
+	lastMismatch, buf := "", make([]byte, maxAnswer)
 	for {
 		n, err := conn.Read(buf)
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded) && q.Expect.Empty():
 			return passed("no ICMP error within %s", q.Timeout)
-		case errors.Is(err, os.ErrDeadlineExceeded) && other != "":
-			return success{}, mismatch(other)
+		case errors.Is(err, os.ErrDeadlineExceeded) && lastMismatch != "":
+			return success{}, mismatch(lastMismatch)
 		case err != nil:
 			return success{}, err
 		case q.Expect.Empty():
@@ -81,11 +82,12 @@ func (q *request) datagrams(conn net.Conn) (success, error) {
 		case q.Expect.Match(buf[:n]):
 			return passed("the answer matches")
 		}
-		other = clip(string(buf[:n]))
+		lastMismatch = clip(string(buf[:n]))
 	}
 }
 
-// prefixed is a connection whose server must begin with certain bytes. A library would wait for the rest of a wrong answer.
+// prefixed is a connection whose reads fail as soon as the server's first bytes differ from the protocol's prefix. Without it,
+// the protocol's library would wait for the rest of a wrong answer until the timeout.
 type prefixed struct {
 	net.Conn
 	protocol string

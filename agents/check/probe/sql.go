@@ -33,7 +33,7 @@ func (q *request) mysql(ctx context.Context) (_ success, err error) {
 	if err != nil {
 		return success{}, err
 	}
-	ask := func(secure *tls.Config) (success, error) {
+	query := func(secure *tls.Config) (success, error) {
 		c := mysqlConfig(secure, func() (net.Conn, error) { return q.dial(ctx, "tcp") })
 		c.User, c.Passwd, c.DBName = q.User, secret, q.Database
 		connector, err := mysql.NewConnector(c)
@@ -42,12 +42,12 @@ func (q *request) mysql(ctx context.Context) (_ success, err error) {
 		}
 		return q.queryRow(ctx, connector)
 	}
-	a, err := ask(web.TLSConfig("", false))
+	a, err := query(web.TLSConfig("", false))
 	_, refused := errors.AsType[*mysql.MySQLError](err)
 	if err == nil || refused || errors.Is(err, errNoRows) || timedOut(ctx, err) {
 		return a, err
 	}
-	return ask(nil) // the server's TLS may be of a kind that Go does not have
+	return query(nil) // retry without TLS: Go may not support the server's version or ciphers
 }
 
 // mysqlConfig uses TLS if the server offers it, unless secure is nil.

@@ -31,7 +31,7 @@ const (
 	shutdownTimeout = process.TermGrace + grace
 )
 
-// Options are what a Runner needs. The zero value is what a daemon wants.
+// Options customize a Runner. The daemon uses the zero value.
 type Options struct {
 	// New makes the prober of a check; nil is probe.New.
 	New func(check.Check) (probe.Prober, error)
@@ -52,7 +52,7 @@ type Runner struct {
 	ctx     context.Context // of the probes
 	jobs    map[string]*job // by check.Key
 	queue   jobQueue
-	pools   [2]pool // of network probes and of scripts
+	pools   [2]pool // [0] for network probes, [1] for scripts
 	probing sync.WaitGroup
 }
 
@@ -113,25 +113,24 @@ func (r *Runner) await() {
 	}
 }
 
-// Subscribe adds a check. An equal one that runs already is shared, and its
-// state kept: to replace subscriptions, subscribe to the new ones before
-// cancelling the old. A new one starts from the verdict known from before, if any.
+// Subscribe adds a check, which starts with the verdict from. If an equal check is already running, it is shared and keeps its
+// state. So to replace subscriptions without losing state, subscribe to the new ones before cancelling the old ones.
 //
 // notify, if not nil, is called from Run's goroutine after each change that the
 // server's weight depends on, and once at the start if something is known
 // already; it must not block.
 func (r *Runner) Subscribe(c check.Check, from check.Verdict, notify func(check.Status)) (*Subscription, error) {
-	ask, err := r.options.New(c)
+	prober, err := r.options.New(c)
 	if err != nil {
 		return nil, err
 	}
 	s := &Subscription{runner: r, key: c.Key(), notify: notify}
 	first := check.NewState(c, from, time.Now()).Status()
-	s.status.Store(&first) // until the job is there
+	s.status.Store(&first) // what Status returns until Run has created the job
 	r.post(func() {
 		j := r.jobs[s.key]
 		if j == nil {
-			j = &job{check: c, probe: ask, state: check.NewState(c, from, time.Now())}
+			j = &job{check: c, probe: prober, state: check.NewState(c, from, time.Now())}
 			r.jobs[s.key] = j
 			j.at = j.state.Due()
 			heap.Push(&r.queue, j)
@@ -151,7 +150,7 @@ type Subscription struct {
 	cancelled atomic.Bool
 }
 
-// Status returns the newest result, also where notify had no reason to be called.
+// Status returns the newest result, including changes that did not trigger notify.
 func (s *Subscription) Status() check.Status {
 	if known := s.status.Load(); known != nil {
 		return *known

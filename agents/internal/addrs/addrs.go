@@ -22,8 +22,8 @@ func Family(ip netip.Addr) int {
 // maxTries bounds the retries while other programs keep changing addresses.
 const maxTries = 20
 
-// Dump repeats a netlink dump that a change has interrupted. A list that stays incomplete
-// is an error: what is missing in it may be there, and must not count as stopped.
+// Dump calls list, and repeats it if a concurrent change interrupted the netlink dump. It never returns an incomplete list,
+// because the caller would report an address that is missing from the list as stopped.
 func Dump[T any](list func() ([]T, error)) (all []T, err error) {
 	for range maxTries {
 		if all, err = list(); !errors.Is(err, netlink.ErrDumpInterrupted) {
@@ -35,16 +35,16 @@ func Dump[T any](list func() ([]T, error)) (all []T, err error) {
 
 // Remove takes an address from a device, whatever prefix lengths or peers it has there. It succeeds only if the address is gone.
 func Remove(link netlink.Link, ip netip.Addr) error {
-	var refusal error
+	var deleteErr error
 	for range maxTries {
 		held, err := netquery.On(link.Attrs().Index, ip)
 		if len(held) == 0 {
 			return err
 		}
-		refusal = held[0].Delete()
+		deleteErr = held[0].Delete()
 	}
-	if refusal == nil {
-		refusal = errors.New("another program keeps adding it")
+	if deleteErr == nil {
+		deleteErr = errors.New("another program keeps adding it")
 	}
-	return fmt.Errorf("cannot remove %v from %s: %w", ip, link.Attrs().Name, refusal)
+	return fmt.Errorf("cannot remove %v from %s: %w", ip, link.Attrs().Name, deleteErr)
 }

@@ -1,5 +1,5 @@
-// Package childproc runs the process of an agent whose service is this program itself, started again through
-// agents.RunChild. The process outlives the daemon. It is known by its name and its environment, never by a pid alone.
+// Package childproc manages the process of a built-in agent whose service is this same program, re-executed through
+// agents.RunChild. The process outlives the daemon, and is identified by its name and environment, never by a PID alone.
 package childproc
 
 import (
@@ -57,7 +57,7 @@ func Begin[Settings any](k Kind, open func(Settings) error) bool {
 // Process is the child process of one resource, whether it runs or not.
 type Process struct {
 	kind Kind
-	stem string
+	stem string // the path of the resource's files, without a suffix
 }
 
 // Of returns the process of an operation's resource, whose files are in dir.
@@ -70,17 +70,18 @@ func (p Process) File(suffix string) string { return p.stem + suffix }
 
 func (p Process) pidFile() string { return p.File(".pid") }
 
+// identity returns the environment entry that marks a process as this resource's child.
 func (p Process) identity() string { return p.kind.settingsVariable() + "_PIDFILE=" + p.pidFile() }
 
-func (p Process) is(pid int) bool {
+func (p Process) hasPID(pid int) bool {
 	return procfs.Name(pid) == p.kind.processName() && procfs.Began(pid, p.identity())
 }
 
-func (p Process) isInOurNamespace(pid int) bool { return p.is(pid) && procfs.Beside(pid) }
+func (p Process) isInOurNamespace(pid int) bool { return p.hasPID(pid) && procfs.Beside(pid) }
 
 // PID returns the process's PID, or 0 if it does not run.
 func (p Process) PID() int {
-	if pid := procfs.ReadPIDFile(p.pidFile()); p.is(pid) {
+	if pid := procfs.ReadPIDFile(p.pidFile()); p.hasPID(pid) {
 		return pid
 	}
 	if found := procfs.Select(p.isInOurNamespace); len(found) > 0 {

@@ -31,9 +31,9 @@ type Daemon struct {
 	PIDFile string
 	// Log is where the server says why it has ended; "" if that is not known.
 	Log string
-	// Kind reports whether a process runs this program, and has not just reused a PID. Master is false for workers.
+	// Kind reports whether a process runs this server's program. Master reports whether it is a master, not a worker.
 	Kind, Master func(procfs.Process) bool
-	// Match compares what a process shows of its configuration with this server's.
+	// Match compares the configuration file on a process's command line with this server's.
 	Match func(procfs.Process) Match
 }
 
@@ -63,13 +63,15 @@ func (d Daemon) ownPIDFileMaster() (procfs.Process, bool) {
 
 // masterFilter returns a test for whether a PID is this server's master. It does not read the pid file.
 func (d Daemon) masterFilter(ctx context.Context) func(pid int) bool {
-	least, scope := Exact, process.ScopeOf(ctx)
+	scope := process.ScopeOf(ctx)
+	minMatch := Exact
 	if d.PIDFile == "" {
-		least = SameFile
+		minMatch = SameFile
 	}
-	master := func(p procfs.Process) bool { return d.Kind(p) && d.Master(p) && d.Match(p) >= least }
+	master := func(p procfs.Process) bool { return d.Kind(p) && d.Master(p) && d.Match(p) >= minMatch }
 	return func(pid int) bool {
 		isMaster := procfs.SessionOf(pid) == pid && procfs.Resembles(pid, d.Kind) && procfs.Is(pid, master)
+		// Ignore servers in other namespaces (Beside), and those that another resource has started (Rival).
 		return isMaster && procfs.Beside(pid) && (d.PIDFile == "" || scope.Rival(pid) == "")
 	}
 }
@@ -111,8 +113,8 @@ func (d Daemon) orphanFilter(ctx context.Context, session int) func(pid int) boo
 // leftovers lists what is left of a server without its master.
 func (d Daemon) leftovers(ctx context.Context, session int) []procfs.Process {
 	left := process.ScopeOf(ctx).Processes()
-	if strays := d.orphanFilter(ctx, session); strays != nil {
-		left = append(left, procfs.Select(strays)...)
+	if isOrphan := d.orphanFilter(ctx, session); isOrphan != nil {
+		left = append(left, procfs.Select(isOrphan)...)
 	}
 	return left
 }
@@ -131,7 +133,7 @@ func (d Daemon) Monitor(ctx context.Context) (procfs.Process, error) {
 	return procfs.Process{}, ocferr.Errorf(resources.NotRunning, "the pid file %s does not identify a running master process", d.PIDFile)
 }
 
-// Present reports whether anything of the server lives, perhaps although its program or configuration is gone.
+// Present reports whether any process of the server is running, even if its program or configuration was deleted.
 func (d Daemon) Present(ctx context.Context) bool {
 	_, err := d.Monitor(ctx)
 	return !ocferr.Is(err, resources.NotRunning)
@@ -155,8 +157,8 @@ func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Durati
 			return err
 		}
 	}
-	_, recorded := d.ownPIDFileMaster()
-	if !recorded && (inScope || !d.remains(ctx, session)) {
+	_, stillInPIDFile := d.ownPIDFileMaster()
+	if !stillInPIDFile && (inScope || !d.remains(ctx, session)) {
 		return d.cleanUp(ctx, 0) // session 0: end only the scope
 	}
 	if err := d.cleanUp(ctx, session); err != nil {
@@ -171,7 +173,7 @@ func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Durati
 	return nil
 }
 
-// terminate signals a master until it has exited. The caller finds out whether it has.
+// terminate sends the master ever stronger signals until it exits. The caller must check whether it has really exited.
 func terminate(ctx context.Context, master int, quit unix.Signal, graceful time.Duration) error {
 	h, err := procfs.Open(master)
 	if errors.Is(err, unix.ESRCH) {
@@ -181,25 +183,25 @@ func terminate(ctx context.Context, master int, quit unix.Signal, graceful time.
 		return err
 	}
 	defer h.Close()
-	ladder := []procfs.Step{{Signal: unix.SIGTERM, Grace: termGrace}, {Signal: unix.SIGKILL, Grace: killGrace}}
+	steps := []procfs.Step{{Signal: unix.SIGTERM, Grace: termGrace}, {Signal: unix.SIGKILL, Grace: killGrace}}
 	if graceful > 0 {
-		ladder = slices.Insert(ladder, 0, procfs.Step{Signal: quit, Grace: graceful})
+		steps = slices.Insert(steps, 0, procfs.Step{Signal: quit, Grace: graceful})
 	}
-	h.End(ctx, ladder...)
+	h.End(ctx, steps...)
 	return nil
 }
 
 // remains reports whether a master, or a worker of the session, is still running. It scans all processes once.
 func (d Daemon) remains(ctx context.Context, session int) bool {
-	isMaster, isStray := d.masterFilter(ctx), d.orphanFilter(ctx, session)
-	return len(procfs.Select(func(pid int) bool { return isMaster(pid) || isStray != nil && isStray(pid) })) > 0
+	isMaster, isOrphan := d.masterFilter(ctx), d.orphanFilter(ctx, session)
+	return len(procfs.Select(func(pid int) bool { return isMaster(pid) || isOrphan != nil && isOrphan(pid) })) > 0
 }
 
 // cleanUp ends leftover processes, and removes the pid file, whose PID could be reused.
 func (d Daemon) cleanUp(ctx context.Context, session int) error {
 	err := process.ScopeOf(ctx).End(ctx)
-	if strays := d.orphanFilter(ctx, session); strays != nil {
-		err = errors.Join(err, process.EndAll(ctx, d.Name, strays))
+	if isOrphan := d.orphanFilter(ctx, session); isOrphan != nil {
+		err = errors.Join(err, process.EndAll(ctx, d.Name, isOrphan))
 	}
 	if err != nil {
 		return err

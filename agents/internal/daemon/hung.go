@@ -27,11 +27,11 @@ func (d Daemon) EndIfHung(ctx context.Context, server hangcheck.Server) {
 		return
 	}
 	if scope := process.ScopeOf(ctx); scope.Has(master) {
-		_ = scope.End(ctx) // the stop reports what is left
+		_ = scope.End(ctx) // Stop reports any process that survives
 		return
 	}
 	family := procfs.Family(master)
-	_ = process.EndAll(ctx, d.Name, func(pid int) bool { // the stop reports what is left
+	_ = process.EndAll(ctx, d.Name, func(pid int) bool { // Stop reports any process that survives
 		isChild := slices.Contains(family, pid) && procfs.ParentOf(pid) == master
 		return pid == master || procfs.SessionOf(pid) == master || isChild
 	})

@@ -24,8 +24,8 @@ import (
 
 // This file finds out from /proc which process listens where, so that no other server can answer a check.
 
-// Listens returns an error if a process outside this master's server listens at a "tcp" or "unix" address. It returns
-// nil if nobody listens there, or if the address is on another machine.
+// Listens returns an error if a process that does not belong to master's server listens at a "tcp" or "unix" address. It returns
+// nil if nothing listens there, or if the address is on another machine.
 func Listens(ctx context.Context, master procfs.Process, network, addr string) error {
 	var sockets []string
 	if network == "unix" {
@@ -59,7 +59,7 @@ func Held(pid int) (addrs []netip.AddrPort) {
 	return addrs
 }
 
-// CanListen returns an error if a running master could certainly not open a TCP port that it does not have yet. The host "" is every address.
+// CanListen returns an error if master certainly could not open a TCP port at a reload. The host "" means all addresses.
 func CanListen(master int, host, port string) error {
 	number, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
@@ -71,13 +71,14 @@ func CanListen(master int, host, port string) error {
 	}
 	files := procfs.Files(master)
 	for _, l := range tcpListeners() {
-		has := l.addr.Addr()
-		wildcard := has.Is4() == ip.Is4() && (has.IsUnspecified() || ip.IsUnspecified())
-		overlaps := l.addr.Port() == uint16(number) && (host == "" || has == ip || wildcard)
+		bound := l.addr.Addr()
+		wildcard := bound.Is4() == ip.Is4() && (bound.IsUnspecified() || ip.IsUnspecified())
+		overlaps := l.addr.Port() == uint16(number) && (host == "" || bound == ip || wildcard)
 		if overlaps && len(files) > 0 && !slices.Contains(files, l.name) {
 			return fmt.Errorf("cannot listen on port %s: it is in use by %s", port, strings.Join(Listeners(l.addr.Port()), ", "))
 		}
 	}
+	// Binding a throwaway UDP socket shows whether this node has the address.
 	trial, err := net.ListenPacket("udp", net.JoinHostPort(host, "0"))
 	if err == nil {
 		trial.Close()
@@ -134,7 +135,8 @@ func tcpListeners() (all []listener) {
 func parseTCP(table io.Reader) (all []listener) {
 	const address, state, inode, listening = 1, 3, 9, "0A"
 	lines := bufio.NewScanner(table)
-	for lines.Scan(); lines.Scan(); { // after the heading
+	lines.Scan() // skip the heading
+	for lines.Scan() {
 		f := strings.Fields(lines.Text())
 		if len(f) <= inode || f[state] != listening {
 			break
@@ -172,8 +174,8 @@ func socketsFor(all []listener, to netip.AddrPort) (names []string) {
 	return names
 }
 
-// unixListeners returns the sockets that may get a connection to a path. A socket keeps its name when its file is
-// replaced. So if there are several, it connects, and keeps those of the process that answers.
+// unixListeners returns the sockets that may get a connection to path. /proc still lists a socket under its path after the file
+// was replaced. If several are listed, it therefore connects, and returns the sockets of the process that answers.
 func unixListeners(ctx context.Context, path string) []string {
 	table, _ := os.ReadFile("/proc/self/net/unix")
 	names := parseUnix(string(table), func(bound string) bool { return samePath(bound, path) })
@@ -195,7 +197,7 @@ func parseUnix(table string, chosen func(path string) bool) (names []string) {
 	return names
 }
 
-// peer returns the process that began to listen at a path; 0 if nobody answers.
+// peer connects to a Unix socket, and returns the PID of the process that created the listener, or 0 on failure.
 func peer(ctx context.Context, path string) (pid int) {
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
 	if err != nil {

@@ -10,18 +10,18 @@ import (
 type Match int
 
 const (
-	// Foreign has another configuration file.
+	// Foreign means that the process uses another configuration file.
 	Foreign Match = iota
-	// Unknown does not show its configuration file. The pid file decides.
+	// Unknown means that its command line names no usable file. It belongs to the server only if the pid file names it.
 	Unknown
-	// SameFile has the server's configuration file, but other options, which may make another server of it. The pid file decides.
+	// SameFile means the same file but other options, so it may be another server. Here too, the pid file decides.
 	SameFile
-	// Exact was started as the agent starts the server.
+	// Exact means that the process has the command line with which the agent starts the server.
 	Exact
 )
 
-// MatchFile compares a server's possible configuration files with shown, the rest of a command line from the file name
-// on. It tries each blank as the end of the name. A relative name gives [Unknown].
+// MatchFile checks whether shown begins with one of the server's configuration files. shown is the tail of a command line, such
+// as "/etc/a b.conf -k start", so each blank is tried as the end of the name. A relative name gives [Unknown].
 func MatchFile(shown string, files ...string) Match {
 	if !filepath.IsAbs(shown) {
 		return Unknown
@@ -36,7 +36,7 @@ func MatchFile(shown string, files ...string) Match {
 			}
 		}
 		if strings.HasPrefix(file, shown) && !exists(shown) {
-			return Unknown // a title that was cut off
+			return Unknown // the process title was truncated in the middle of the file name
 		}
 	}
 	return Foreign

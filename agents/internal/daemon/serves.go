@@ -11,7 +11,7 @@ import (
 
 // This file recognises a server by its ports, those of UDP included.
 
-// FirstEphemeral is where Linux begins to choose ports.
+// FirstEphemeral is the lowest port that Linux assigns automatically by default.
 const FirstEphemeral = 32768
 
 // UDPSockets is [TCPSockets] for UDP, without the ports that the kernel has chosen.

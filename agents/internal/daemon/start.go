@@ -26,9 +26,9 @@ import (
 // Check asks a server with this master whether it works. An error with the code Degraded means that it does.
 type Check func(ctx context.Context, master procfs.Process) error
 
-// Start has launch run the server's program, unless the server runs, and waits until it works.
+// Start calls launch unless the server is already running, and then waits until the check works succeeds.
 func (d Daemon) Start(ctx context.Context, launch func(context.Context) error, works Check) error {
-	from := d.logSize()
+	logOffset := d.logSize()
 	if _, running := d.Running(ctx); !running {
 		if err := d.checkPIDFile(); err != nil {
 			return err
@@ -37,15 +37,15 @@ func (d Daemon) Start(ctx context.Context, launch func(context.Context) error, w
 			return err
 		}
 		if err := launch(ctx); err != nil {
-			return d.explain(err, from)
+			return d.explain(err, logOffset)
 		}
 	}
-	return d.explain(d.await(ctx, works), from)
+	return d.explain(d.await(ctx, works), logOffset)
 }
 
-// Reload signals the master, and waits until it has rewritten its pid file and works. Until then, old workers may answer.
+// Reload signals the master, and waits until it has rewritten its pid file, which shows the reload, and passes the check.
 func (d Daemon) Reload(ctx context.Context, sig unix.Signal, test func(context.Context) error, works Check) error {
-	from := d.logSize()
+	logOffset := d.logSize()
 	before, _ := os.Stat(d.PIDFile)
 	if err := d.Signal(ctx, sig, test); err != nil {
 		return err
@@ -55,7 +55,7 @@ func (d Daemon) Reload(ctx context.Context, sig unix.Signal, test func(context.C
 			return errNotReloaded
 		}
 		return works(ctx, master)
-	}), from)
+	}), logOffset)
 }
 
 // Renew is like Reload for a master that shows a reload only by replacing its workers, and keeps the old ones if it
@@ -66,7 +66,7 @@ func (d Daemon) Renew(ctx context.Context, sig unix.Signal, test func(context.Co
 		isOther := func(p procfs.Process) bool { return p.Parent != master || !accepting(p) }
 		return slices.DeleteFunc(procfs.Living(procfs.Family(master)), isOther)
 	}
-	from := d.logSize()
+	logOffset := d.logSize()
 	before := workers()
 	if err := d.Signal(ctx, sig, test); err != nil {
 		return err
@@ -76,11 +76,11 @@ func (d Daemon) Renew(ctx context.Context, sig unix.Signal, test func(context.Co
 		if len(now) > 0 && !slices.ContainsFunc(now, func(p procfs.Process) bool { return slices.Contains(before, p) }) {
 			return nil
 		}
-		if strings.Contains(d.loggedSince(from), "[emerg]") {
+		if strings.Contains(d.loggedSince(logOffset), "[emerg]") {
 			return retry.Final(errNotReloaded)
 		}
 		return errNotReloaded
-	}), from)
+	}), logOffset)
 }
 
 var errNotReloaded = errors.New("the server has not reloaded its configuration")
@@ -117,7 +117,7 @@ const (
 
 // await waits until the server works, has ended, or ctx is done.
 func (d Daemon) await(ctx context.Context, works Check) error {
-	missed := 0
+	missed := 0 // polls that have not found the master
 	return retry.Until(ctx, pollInterval, func(ctx context.Context) error {
 		master, running := d.ownPIDFileMaster()
 		if !running && (missed >= searchAfter || d.PIDFile == "") {
@@ -130,8 +130,9 @@ func (d Daemon) await(ctx context.Context, works Check) error {
 			}
 			return nil
 		}
-		if missed++; missed > searchAfter && d.anyProcess(ctx) {
-			missed = searchAfter // it is on its way into the background
+		missed++
+		if missed > searchAfter && d.anyProcess(ctx) {
+			missed = searchAfter // the server is still daemonizing, so restart the count towards goneAfter
 		} else if missed >= searchAfter+goneAfter {
 			return retry.Final(fmt.Errorf("%s was started but has exited", d.Name))
 		}
@@ -148,7 +149,6 @@ func (d Daemon) anyProcess(ctx context.Context) bool {
 	return slices.ContainsFunc(procfs.Select(func(pid int) bool { return procfs.Resembles(pid, d.Kind) }), ours)
 }
 
-// logSize returns the size of the log.
 func (d Daemon) logSize() int64 {
 	if info, err := os.Stat(d.Log); err == nil {
 		return info.Size()
@@ -159,9 +159,9 @@ func (d Daemon) logSize() int64 {
 // maxLogged bounds how much of a log is searched for a reason.
 const maxLogged = 64 << 10
 
-// loggedSince returns what the server has logged after the offset from.
-func (d Daemon) loggedSince(from int64) string {
-	if d.logSize() <= from { // a device or a pipe has no size
+// loggedSince returns what the server has logged after logOffset.
+func (d Daemon) loggedSince(logOffset int64) string {
+	if d.logSize() <= logOffset { // a device or a pipe has no size
 		return ""
 	}
 	f, err := nofollow.Open(d.Log)
@@ -169,16 +169,16 @@ func (d Daemon) loggedSince(from int64) string {
 		return ""
 	}
 	defer f.Close()
-	text, _ := io.ReadAll(io.NewSectionReader(f, from, maxLogged))
+	text, _ := io.ReadAll(io.NewSectionReader(f, logOffset, maxLogged))
 	return string(text)
 }
 
-// explain adds to an error the gravest line that the server has logged after the offset from.
-func (d Daemon) explain(err error, from int64) error {
+// explain adds to an error the most severe line that the server has logged after logOffset.
+func (d Daemon) explain(err error, logOffset int64) error {
 	if err == nil {
 		return nil
 	}
-	line, found := process.Gravest(d.loggedSince(from))
+	line, found := process.Gravest(d.loggedSince(logOffset))
 	if _, message, _ := strings.Cut(line, ": "); !found || message != "" && strings.Contains(err.Error(), message) {
 		return err
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// This file guesses from TCP's counters whether a connection has a request in progress. DESIGN.md explains the times.
+// This file guesses from TCP's counters whether a connection has a request in progress, since the kernel knows no requests.
 
 // phase is what a drain needs to know of a TCP state.
 type phase int
@@ -37,12 +37,13 @@ const (
 	firstAnswer   = 3 * time.Second         // the wait for a response after a TLS handshake
 	shortestPause = 250 * time.Millisecond  // the least time allowed between parts of a response
 	longestPause  = 1200 * time.Millisecond // the most; rate limits send once a second
-	// lateRequest lets a drain of quick requests end before the first dropped SYN is repeated.
+	// lateRequest is how far into a drain a request counts as late. Waiting less for those ends the drain before SYNs are
+	// resent.
 	lateRequest = 600 * time.Millisecond
 	// unreachable is the number of retransmissions after which a client counts as gone.
 	unreachable = 2
 
-	// These are the most that TLS and HTTP/2 exchange before the first answer, and how soon they reply.
+	// Upper limits for a TLS and HTTP/2 handshake: its segments, its bytes, and the server's delay in replying.
 	handshakeSegments = 10
 	handshakeBytes    = 8 << 10
 	handshakeReply    = 100 * time.Millisecond
@@ -56,20 +57,20 @@ func (c connection) exempt() bool { return c.local.Port() == portSSH || c.local.
 // classifier sorts the connections during one drain. The zero value is ready.
 type classifier struct {
 	paused map[socketID]connection // those whose response had paused at the last poll
-	// streams is true once a response has resumed after a pause, so that others may too.
-	streams bool
+	// streaming is true once any response has resumed after a pause, which shows that this site sends its pages in parts.
+	streaming bool
 }
 
-// classify sorts the connections of a drain that began lasted ago, and reuses the slice. The drain waits for busy ones,
-// and resets idle ones. It neither waits for an undecided one nor resets it early.
-func (j *classifier) classify(all []connection, lasted time.Duration) (busy, undecided, idle []connection) {
+// classify sorts the connections, reusing the slice; elapsed is the age of the drain. The drain waits for busy connections and
+// resets idle ones. Undecided ones have paused in a response that may continue: they are neither awaited nor reset early.
+func (j *classifier) classify(all []connection, elapsed time.Duration) (busy, undecided, idle []connection) {
 	j.detectStreaming(all)
 	idle = all[:0]
 	for _, c := range all {
 		switch {
-		case c.inUse(lasted), c.mayContinue() && j.streams && !c.requestedLate(lasted):
+		case c.inUse(elapsed), c.mayContinue() && j.streaming && !c.requestedLate(elapsed):
 			busy = append(busy, c)
-		case c.mayContinue() && lasted < shortestPause:
+		case c.mayContinue() && elapsed < shortestPause:
 			undecided = append(undecided, c)
 		default:
 			idle = append(idle, c)
@@ -79,18 +80,22 @@ func (j *classifier) classify(all []connection, lasted time.Duration) (busy, und
 	return busy, undecided, idle
 }
 
-// detectStreaming sets streams if a paused connection has sent more without a new request, or has gone.
+// detectStreaming sets j.streaming if a connection that was paused at the last poll has closed, or has sent more data without a
+// new request. It removes all other connections from j.paused, so that any remaining entry is such a connection.
 func (j *classifier) detectStreaming(all []connection) {
 	paused := map[socketID]connection{}
 	for _, c := range all {
-		if was, known := j.paused[c.id]; known && (c.segmentsIn != was.segmentsIn || c.segmentsOut == was.segmentsOut) {
+		was, known := j.paused[c.id]
+		resumed := c.segmentsIn == was.segmentsIn && c.segmentsOut != was.segmentsOut
+		if known && !resumed {
 			delete(j.paused, c.id)
 		}
 		if c.mayContinue() && c.sinceSent >= shortestPause {
 			paused[c.id] = c
 		}
 	}
-	j.streams, j.paused = j.streams || len(j.paused) > 0, paused
+	j.streaming = j.streaming || len(j.paused) > 0
+	j.paused = paused
 }
 
 // mayContinue reports whether the server sent last, and so recently that more may follow.
@@ -99,7 +104,7 @@ func (c connection) mayContinue() bool {
 }
 
 // inUse reports whether a request seems to be in progress. The time that a connection may be silent depends on its state.
-func (c connection) inUse(lasted time.Duration) bool {
+func (c connection) inUse(elapsed time.Duration) bool {
 	silence := min(c.sinceReceived, c.sinceSent)
 	pause := min(c.answeringFor()/2, longestPause)
 	switch {
@@ -111,14 +116,14 @@ func (c connection) inUse(lasted time.Duration) bool {
 		return silence < longPoll
 	case c.mayOweAnswer():
 		return silence < firstAnswer
-	case c.requestedLate(lasted):
+	case c.requestedLate(elapsed): // this client would keep sending requests until the deadline
 		return silence < pause/5
 	}
 	return silence < max(pause, shortestPause)+2*c.roundTrip
 }
 
-func (c connection) requestedLate(lasted time.Duration) bool {
-	return lasted-c.sinceReceived > lateRequest
+func (c connection) requestedLate(elapsed time.Duration) bool {
+	return elapsed-c.sinceReceived > lateRequest
 }
 
 // answeringFor returns the time from the client's last data to the server's. It is negative if the client sent last.

@@ -44,12 +44,12 @@ type kernel interface {
 	has(netip.Addr) bool
 }
 
-// Finish holds back new connections, gives the requests under way some time, and resets the rest. Call release once
-// the address is gone. That closes any connections that are left over in the background.
+// Finish drops new connections, lets requests in progress finish within t, and resets the rest. Call release once the address is
+// removed: it stops dropping connections, and resets in the background those for which there was no time.
 func (d Drain) Finish(ctx context.Context, t Turn) (release func()) { return d.finish(ctx, linux{}, t) }
 
-// Await drains an address that stays, while a director keeps new connections away. It resets idle connections, and
-// waits for the requests under way. Those that outlast the turn go on.
+// Await drains an address that stays on this machine, while an IPVS director sends new connections elsewhere. It resets idle
+// connections, and waits for requests in progress. Requests that outlast t are left running.
 func (d Drain) Await(ctx context.Context, t Turn) { d.await(ctx, linux{}, t) }
 
 func (d Drain) await(ctx context.Context, k kernel, t Turn) {
@@ -79,9 +79,10 @@ func (d Drain) finish(ctx context.Context, k kernel, t Turn) (release func()) {
 		return func() {}
 	}
 	defer r.logOutcome()
-	admit, err := k.hold(d.Addr)
-	if r.holdErr = err; err != nil {
-		admit = func() {}
+	releaseHold, err := k.hold(d.Addr)
+	r.holdErr = err
+	if err != nil {
+		releaseHold = func() {}
 	}
 	busy, undecided, idle := r.wait(ctx, t)
 	// Clients that wait for an answer are reset first, because they would hang otherwise.
@@ -91,7 +92,7 @@ func (d Drain) finish(ctx context.Context, k kernel, t Turn) (release func()) {
 	idleEnd := atLeastOneStep(r.polledAt.Add(idleResetTimeout))
 	left = append(left, r.reset(ctx, idle, deadlineWithin(end, time.Until(idleEnd)))...)
 	return func() {
-		admit()
+		releaseHold()
 		if len(left) > 0 && r.resetErr == nil {
 			go r.closeAll(left)
 		}
@@ -104,7 +105,7 @@ type run struct {
 	kernel     kernel
 	classifier classifier
 	ports      map[uint16]bool   // the ports on which a server listens
-	own        map[socketID]bool // this machine's connections to itself at the first poll; nil before that
+	loopback   map[socketID]bool // this machine's connections to itself at the first poll; nil before that
 	polledAt   time.Time         // when the latest poll began
 
 	unfinished                 int // busy connections at the deadline
@@ -145,7 +146,7 @@ func (r *run) wait(ctx context.Context, t Turn) (busy, undecided, idle []connect
 			r.unfinished = len(busy)
 			return busy, undecided, idle
 		}
-		if r.holdErr == nil { // without the hold, their clients would only reconnect
+		if r.holdErr == nil { // unless new connections are being dropped, idle clients would just reconnect
 			r.reset(ctx, idle, deadlineWithin(t.End, max(pollTime, minStepTime)))
 		}
 		time.Sleep(time.Until(now.Add(pause)))
@@ -156,19 +157,20 @@ func (r *run) wait(ctx context.Context, t Turn) (busy, undecided, idle []connect
 // poll lists the connections that the drain has to end. The list is incomplete if end is reached first.
 func (r *run) poll(ctx context.Context, end time.Time) (open []connection) {
 	const checkEvery = 1024 // connections between two checks of the deadline
-	first, seen := r.own == nil, 0
+	first := r.loopback == nil
+	seen := 0
 	if first {
-		r.own = map[socketID]bool{}
+		r.loopback = map[socketID]bool{}
 	}
 	r.listErr = r.kernel.connections(r.Addr, func(c connection) bool {
-		own := c.peer.Addr() == r.Addr
-		if own && first {
-			r.own[c.id] = true
+		loopback := c.peer.Addr() == r.Addr
+		if loopback && first {
+			r.loopback[c.id] = true
 		}
-		newOwn := own && !r.own[c.id] // such as a monitor's, which must see no outage
+		newLoopback := loopback && !r.loopback[c.id] // for example a monitor's connection, which must not be reset
 		// A flushing connection may be that of a server which has exited, and so has no listening port.
 		outgoing := !r.ports[c.local.Port()] && c.phase != flushing
-		if c.phase != finished && !c.exempt() && !outgoing && !newOwn {
+		if c.phase != finished && !c.exempt() && !outgoing && !newLoopback {
 			open = append(open, c)
 		}
 		if len(open) == cap(open) {
@@ -195,7 +197,7 @@ func (r *run) reset(ctx context.Context, all []connection, end time.Time) (left 
 // closeAll resets the remaining connections after the address has gone. It stops if the address comes back.
 func (r *run) closeAll(all []connection) {
 	for batch := range slices.Chunk(all, netquery.ResetBatch) {
-		time.Sleep(minPollInterval) // nobody waits for this, and the server has to keep up
+		time.Sleep(minPollInterval) // there is no hurry, and the server needs time to handle each batch
 		if r.kernel.has(r.Addr) || r.kernel.reset(batch) != nil {
 			return
 		}

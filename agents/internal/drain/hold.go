@@ -21,7 +21,8 @@ const (
 	tableOwner = 2 // NFT_TABLE_F_OWNER
 	// afterIPVS is a priority in the input hook at which IPVS (99) has taken the packets that it forwards.
 	afterIPVS = 150
-	// closeAfter lets the kernel free the table first. Closing the socket would wait for that, with a lock that the guard's renewals need.
+	// closeAfter delays closing the socket until the kernel has freed the table. An earlier close would wait for that while
+	// holding a kernel lock, and so block the lease renewals of the nftables guard for virtual IPs.
 	closeAfter = time.Second
 	// replyTimeout should never expire: the kernel has replied by the time the request returns.
 	replyTimeout = time.Second
@@ -128,10 +129,10 @@ func (f filter) rule(addr netip.Addr) ([]byte, error) {
 
 // commit makes changes in one transaction.
 func commit(conn *netlink.Conn, changes ...netlink.Message) error {
-	mark := func(kind netlink.HeaderType) []netlink.Message {
+	batchMarker := func(kind netlink.HeaderType) []netlink.Message {
 		return []netlink.Message{{Header: netlink.Header{Type: kind, Flags: netlink.Request}, Data: []byte{0, 0, 0, unix.NFNL_SUBSYS_NFTABLES}}}
 	}
-	if _, err := conn.SendMessages(slices.Concat(mark(unix.NFNL_MSG_BATCH_BEGIN), changes, mark(unix.NFNL_MSG_BATCH_END))); err != nil {
+	if _, err := conn.SendMessages(slices.Concat(batchMarker(unix.NFNL_MSG_BATCH_BEGIN), changes, batchMarker(unix.NFNL_MSG_BATCH_END))); err != nil {
 		return err
 	}
 	if err := conn.SetReadDeadline(time.Now().Add(replyTimeout)); err != nil {

@@ -11,7 +11,7 @@ import (
 // 5 s, if the first address drains for 4 s, the second gets 1 s for requests that are older than the move.
 
 const (
-	// overtime is what a move may add to its limit, for the new requests to addresses whose turn comes late.
+	// overtime extends a move's limit for requests that arrived during the move, at addresses that drain late.
 	overtime = 1500 * time.Millisecond
 	// replanDelay is the longest gap between two stops of one move, when the DC has had to compute a new transition.
 	replanDelay = 200 * time.Millisecond
@@ -28,7 +28,7 @@ type Turn struct {
 // Until returns the turn of an address that shares its time with no other.
 func Until(end time.Time) Turn { return Turn{End: end, oldEnd: end} }
 
-// endFor returns until when a connection is waited for, if it is in use now.
+// endFor returns the deadline for a busy connection, which depends on whether its request arrived after the move began.
 func (t Turn) endFor(c connection, now time.Time) time.Time {
 	if c.sinceReceived < now.Sub(t.moveBegan) {
 		return t.End
@@ -36,7 +36,7 @@ func (t Turn) endFor(c connection, now time.Time) time.Time {
 	return t.oldEnd
 }
 
-// Moves keeps the time of a node's latest move. The zero value is ready, and safe for concurrent use.
+// Moves tracks the drain time that a node's latest move has used. The zero value is ready, and safe for concurrent use.
 type Moves struct {
 	mu     sync.Mutex
 	latest *move
@@ -73,6 +73,7 @@ func (m *Moves) Join(addr netip.Addr, transition string, limit time.Duration) (t
 	}
 }
 
+// includes reports whether the stop of addr belongs to this move, rather than beginning a new one.
 func (m *move) includes(addr netip.Addr, transition string, now time.Time) bool {
 	cameBack := slices.Contains(m.addresses, addr)
 	samePlan := transition != "" && transition == m.transition

@@ -17,7 +17,7 @@ type linux struct{}
 
 func (linux) connections(addr netip.Addr, take func(connection) bool) error {
 	sockets := netquery.Sockets{States: netquery.Connected, Addr: addr}
-	return listing(sockets.Each(func(s netquery.Socket) bool { return take(connectionOf(s)) }))
+	return wrapListError(sockets.Each(func(s netquery.Socket) bool { return take(connectionOf(s)) }))
 }
 
 func (linux) listening(addr netip.Addr) (map[uint16]bool, error) {
@@ -29,10 +29,10 @@ func (linux) listening(addr netip.Addr) (map[uint16]bool, error) {
 		}
 		return true
 	})
-	return ports, listing(err)
+	return ports, wrapListError(err)
 }
 
-func listing(err error) error {
+func wrapListError(err error) error {
 	if err != nil {
 		return fmt.Errorf("list connections (needs the module tcp_diag): %w", err)
 	}
@@ -73,7 +73,7 @@ func connectionOf(s netquery.Socket) connection {
 	case unix.BPF_TCP_CLOSE_WAIT:
 		c.phase, c.unread = open, max(c.unread, 1)-1 // a FIN counts as a byte
 	case unix.BPF_TCP_FIN_WAIT1, unix.BPF_TCP_LAST_ACK, unix.BPF_TCP_CLOSING:
-		if c.unacknowledged > 1 {
+		if c.unacknowledged > 1 { // more than just the FIN
 			c.phase = flushing
 		}
 	}

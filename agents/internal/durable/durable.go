@@ -1,4 +1,4 @@
-// Package durable sees to it that what PHP writes is on the disk before a request is acknowledged, since PHP never syncs a file. The
+// Package durable ensures that files written by PHP are on disk before the request ends, since PHP never calls fsync. The
 // agents wordpress and website call it in each monitor.
 //
 // The mount option sync does that for all files. Without it, each directory needs the attribute S of chattr(1), which new files
@@ -54,8 +54,8 @@ func delaysWrites(mount unix.Statfs_t) bool {
 	return false
 }
 
-// restore sets the attribute on directories down to a depth, and to any depth below one that lacks it. A parent gets
-// the attribute last, so the next call finishes an interrupted one.
+// restore sets the attribute on the directories down to depth, and at any depth below a directory that lacks it. It marks a
+// parent after its children, so that the next call resumes the work if this one times out.
 func restore(ctx context.Context, path string, depth int) error {
 	dir, err := nofollow.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
 	if err != nil {

@@ -129,24 +129,25 @@ func (q Request) encode() ([]byte, error) {
 	maps.Copy(vars, q.Params)
 	var pairs []byte
 	for _, name := range slices.Sorted(maps.Keys(vars)) {
-		pairs = append(length(length(pairs, len(name)), len(vars[name])), name...)
-		pairs = append(pairs, vars[name]...)
+		pairs = appendLength(pairs, len(name))
+		pairs = appendLength(pairs, len(vars[name]))
+		pairs = append(pairs, name+vars[name]...)
 	}
-	out := record(nil, beginRequest, []byte{0, responder, 0, 0, 0, 0, 0, 0})
+	out := appendRecord(nil, beginRequest, []byte{0, responder, 0, 0, 0, 0, 0, 0})
 	for chunk := range slices.Chunk(pairs, 65535) {
-		out = record(out, params, chunk)
+		out = appendRecord(out, params, chunk)
 	}
-	return record(record(out, params, nil), stdin, nil), nil
+	return appendRecord(appendRecord(out, params, nil), stdin, nil), nil
 }
 
-func length(b []byte, n int) []byte {
+func appendLength(b []byte, n int) []byte {
 	if n < 128 {
 		return append(b, byte(n))
 	}
 	return binary.BigEndian.AppendUint32(b, uint32(n)|1<<31)
 }
 
-func record(b []byte, typ byte, content []byte) []byte {
+func appendRecord(b []byte, typ byte, content []byte) []byte {
 	b = append(b, version, typ, 0, requestID)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(content)))
 	return append(append(b, 0, 0), content...)
@@ -168,13 +169,13 @@ func Read(r io.Reader) (Response, error) {
 		if _, err := io.ReadFull(in, content); err != nil {
 			return Response{}, fmt.Errorf("the response is truncated: %w", err)
 		}
-		if _, err := in.Discard(int(head[6])); err != nil {
+		if _, err := in.Discard(int(head[6])); err != nil { // padding
 			return Response{}, fmt.Errorf("the response is truncated: %w", err)
 		}
 		if out.Len()+errs.Len()+len(content) > maxAnswer {
 			return Response{}, fmt.Errorf("the response is longer than %d bytes", maxAnswer)
 		}
-		switch head[1] {
+		switch recordType := head[1]; recordType {
 		case stdout:
 			out.Write(content)
 		case stderr:

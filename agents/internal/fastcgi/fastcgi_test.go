@@ -74,16 +74,16 @@ func TestAddress(t *testing.T) {
 }
 
 func TestReadRefuses(t *testing.T) {
-	end := record(nil, endRequest, make([]byte, 8))
+	end := appendRecord(nil, endRequest, make([]byte, 8))
 	for name, c := range map[string]struct {
 		answer []byte
 		want   string
 	}{
 		"http":     {[]byte("HTTP/1.1 200 OK\r\n\r\n"), "not FastCGI"},
-		"cut":      {record(nil, stdout, []byte("Status: 200\r\n\r\n")), "is truncated"},
-		"overload": {record(nil, endRequest, []byte{0, 0, 0, 0, 2, 0, 0, 0}), "protocol status 2"},
-		"status":   {append(record(nil, stdout, []byte("Status: ok\r\n\r\n")), end...), "not a number"},
-		"huge":     {bytes.Repeat(record(nil, stdout, make([]byte, 65535)), 70), "longer than"},
+		"cut":      {appendRecord(nil, stdout, []byte("Status: 200\r\n\r\n")), "is truncated"},
+		"overload": {appendRecord(nil, endRequest, []byte{0, 0, 0, 0, 2, 0, 0, 0}), "protocol status 2"},
+		"status":   {append(appendRecord(nil, stdout, []byte("Status: ok\r\n\r\n")), end...), "not a number"},
+		"huge":     {bytes.Repeat(appendRecord(nil, stdout, make([]byte, 65535)), 70), "longer than"},
 	} {
 		if _, err := Read(bytes.NewReader(c.answer)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q in it", name, err, c.want)
@@ -92,7 +92,7 @@ func TestReadRefuses(t *testing.T) {
 }
 
 func FuzzRead(f *testing.F) {
-	f.Add(append(record(record(nil, stdout, []byte("Status: 404 Not Found\r\nContent-type: text/html\r\n\r\nFile not found.")), stderr, []byte("Primary script unknown")), record(nil, endRequest, make([]byte, 8))...))
+	f.Add(append(appendRecord(appendRecord(nil, stdout, []byte("Status: 404 Not Found\r\nContent-type: text/html\r\n\r\nFile not found.")), stderr, []byte("Primary script unknown")), appendRecord(nil, endRequest, make([]byte, 8))...))
 	f.Add([]byte{1, 6, 0, 1, 0, 1, 255, 0, 'x'})
 	f.Fuzz(func(t *testing.T, answer []byte) {
 		r, err := Read(bytes.NewReader(answer))

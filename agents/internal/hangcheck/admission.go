@@ -2,7 +2,7 @@ package hangcheck
 
 // This file finds out whether a server that does not answer the monitor still lets new clients in.
 
-// roster maps each open connection's cookie to whether it has had an answer. It is nil before the first sample.
+// roster maps each open connection's cookie (its kernel ID) to whether the server has answered on it. It is nil at first.
 type roster map[uint64]bool
 
 // admissions records how the set of open connections has changed during one round.
@@ -13,8 +13,8 @@ type admissions struct {
 	arrived  bool // a new connection has been accepted
 }
 
-// add compares a sample with the roster. advanced has the connections with progress, and closed those that the server
-// closed.
+// add compares the open client connections with those of the previous sample. advanced is the set of connections on which the
+// server has made progress, and closed is the set of those that the server itself has closed.
 func (a *admissions) add(clients map[uint64]socket, advanced, closed map[uint64]bool) {
 	before := a.roster
 	a.roster = roster{}
@@ -39,6 +39,6 @@ func (a *admissions) add(clients map[uint64]socket, advanced, closed map[uint64]
 	}
 }
 
-// admitted reports whether a new client got an answer or, in a full server, took another's place. Accepting alone
-// proves nothing, because a deadlocked server may do that too.
+// admitted reports whether a new client got an answer or, if the server is full, replaced a client that left. Merely accepting
+// connections proves nothing, because a deadlocked server may do that too.
 func (a admissions) admitted(full bool) bool { return a.answered || full && a.left && a.arrived }

@@ -102,7 +102,8 @@ func (e *evidence) addCPUUse(threads []thread) {
 	}
 }
 
-// finished reports whether the server has finished with a client since the last sample. It also notes turnover.
+// finished reports whether the server has finished with a client since the last sample: it closed the connection itself, or the
+// connection ended while others were queuing. It also sets e.turnover if any connection has ended.
 func (e *evidence) finished(now sample, clients map[uint64]socket) bool {
 	for id := range e.clients {
 		if _, open := clients[id]; open {
@@ -132,7 +133,7 @@ func (e evidence) advanced(clients map[uint64]socket, kind Kind) map[uint64]bool
 	return found
 }
 
-// finding returns the first finding that most samples show. For serving, one sample is enough.
+// finding returns the first finding, in declaration order, that most samples show. For serving, one sample is enough.
 func (e evidence) finding() finding {
 	mostly := func(samples int) bool { return 2*samples > e.samples }
 	spins, starves := false, false
@@ -168,8 +169,8 @@ func (p process) count(activities ...activity) (n int) {
 	return n
 }
 
-// occupied counts the threads that may be handling a request. If others wait for a lock, a looping thread and a
-// sleeping timer do not count as two workers.
+// occupied counts the threads that may be handling a request. If some threads wait for a lock, runnable and sleeping threads are
+// not added up: a deadlocked server with one looping thread and one timer thread must not seem to have two workers.
 func (p process) occupied() int {
 	if p.count(inLock) > 0 {
 		return max(p.count(runnable), p.count(asleep))
@@ -181,14 +182,14 @@ func (s sample) has(a activity) bool {
 	return slices.ContainsFunc(s.processes, func(p process) bool { return p.count(a) > 0 })
 }
 
-// awaitedBackend returns a backend that owes this server an answer. Among several, it always picks the same.
+// awaitedBackend returns the address of a backend whose reply the server awaits. Of several, it picks the greatest address.
 func (s sample) awaitedBackend() (backend string, found bool) {
 	for _, p := range s.processes {
 		if len(p.clients) == 0 || p.count(inSocket) == 0 {
 			continue
 		}
 		for _, b := range p.backends {
-			pooled := !s.queue && b.idle > stalledAfter
+			pooled := !s.queue && b.idle > stalledAfter // an unused connection in a pool
 			if b.turn == otherEnd || b.turn == eitherEnd && !pooled {
 				backend = max(backend, b.remote)
 				found = true
@@ -203,9 +204,9 @@ func (s sample) fullOfIdleClients() bool {
 	all, idle := 0, 0
 	for _, p := range s.processes {
 		all += len(p.clients)
-		attentive := p.count(inSocket) > 0
+		pollsSockets := p.count(inSocket) > 0
 		for _, c := range p.clients {
-			if attentive && c.turn != thisEnd {
+			if pollsSockets && c.turn != thisEnd {
 				idle++
 			}
 		}
@@ -213,7 +214,8 @@ func (s sample) fullOfIdleClients() bool {
 	return s.queue && 2*idle > all
 }
 
-// atWork reports whether requests may merely be slow. One busy thread in a General server's only worker does not count.
+// atWork reports whether the server's workers may just be handling slow requests. A General server with only one worker process
+// and one busy thread does not count, because that cannot be distinguished from a hang.
 func (s sample) atWork(kind Kind) bool {
 	if s.noSockets {
 		return !s.has(suspended)
@@ -226,7 +228,7 @@ func (s sample) atWork(kind Kind) bool {
 		workers++
 		occupied += min(len(p.clients), p.occupied())
 		if s.queue && p.count(inSocket) > 0 {
-			return true // it attends to its connections, and takes no more
+			return true // the process is polling its connections, but is too full to accept more
 		}
 	}
 	return occupied > 1 || occupied == 1 && (workers > 1 || kind != General)

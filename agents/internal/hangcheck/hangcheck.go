@@ -27,7 +27,7 @@ type Server struct {
 	Processes func() []int
 	// Address is a local HOST:PORT or the path of a socket; it may be "".
 	Address string
-	// Firm is true if the administrator has limited the silence to one round, unless the server is clearly busy.
+	// Firm is true if the administrator has set the round's length, so that even an uncertain case fails after one round.
 	Firm bool
 	// Spare reports whether another instance of the clone could take over. Nil means that there is none.
 	Spare func(context.Context) bool
@@ -41,11 +41,11 @@ type Kind int
 const (
 	// General is a server of which nothing more is known.
 	General Kind = iota
-	// Pool gives each request a worker, which may run an application for a long time.
+	// Pool is a server such as php-fpm, which gives each request a worker that may run an application for a long time.
 	Pool
-	// Database answers a login whatever its other clients do.
+	// Database is a server that should answer a login promptly, however busy its other clients keep it.
 	Database
-	// Watched belongs to another resource, which is the one to fail.
+	// Watched is a server that belongs to another resource. Its silence fails only that resource's monitor, never this one.
 	Watched
 )
 
@@ -77,14 +77,14 @@ const (
 	clusterTimeout = 2 * time.Second
 )
 
-// Ping asks something that costs the server nothing. The monitor's check_timeout overrides the length of the round. It returns
-// the question's own error, a warning that the server is busy, or [ErrHung].
+// Ping sends a request that is cheap for the server, and waits for round, or for the monitor's check_timeout if that is set. It
+// returns the request's own result if there is an answer, and otherwise a warning that the server is busy, or [ErrHung].
 func (s Server) Ping(ctx context.Context, round time.Duration, ask Question) error {
 	round, _ = Round(s.Op.Params, round) // the agent warns of an invalid one
 	return s.check(ctx, ping, round, ask)
 }
 
-// Page is like Ping for a question that may rightly take long, and so always gets its whole round.
+// Page is like Ping for a request that may legitimately be slow. Its round does not end early just because the server is busy.
 func (s Server) Page(ctx context.Context, round time.Duration, ask Question) error {
 	return s.check(ctx, page, round, ask)
 }
@@ -141,8 +141,8 @@ type round struct {
 	Server
 	about   topic
 	length  time.Duration
-	episode episode
-	seen    evidence
+	episode episode  // the preceding rounds without an answer
+	seen    evidence // what the samples of this round show
 	sampler sampler
 }
 
@@ -150,7 +150,7 @@ var errSilent = errors.New("the server does not answer")
 
 // await returns the answer or errSilent, and gathers evidence meanwhile.
 func (r *round) await(ctx context.Context, ask Question) error {
-	// Questions take their own limits from the deadline, and must not give up before the round does.
+	// A Question derives its timeouts from the context's deadline. Give it a distant one, so that the round ends first.
 	asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*r.length+time.Minute)
 	answer := make(chan error, 1)
 	go func() {
@@ -173,11 +173,11 @@ func (r *round) await(ctx context.Context, ask Question) error {
 		if waited+time.Since(began) >= r.length {
 			r.sampler.refreshNext()
 		}
-		working := processorTime()
+		samplingTime := processorTime()
 		r.seen.add(r.sampler.sample(), r.Kind)
-		working = processorTime() - working
-		// More than this is a pause of the machine, in which the server could not answer.
-		waited += min(time.Since(began), 2*sampleEvery+working)
+		samplingTime = processorTime() - samplingTime
+		// Cap the step: if more time has passed, the whole machine was paused, and the server had no chance to answer.
+		waited += min(time.Since(began), 2*sampleEvery+samplingTime)
 		if waited >= r.length/2 {
 			r.announce(ctx, true)
 		}
@@ -196,7 +196,7 @@ func (r *round) isOver(waited time.Duration) bool {
 	switch {
 	case waited >= r.length:
 		return true
-	case r.Kind == Watched:
+	case r.Kind == Watched: // do not delay the restart of a server that its own monitor has found hung
 		return waited > 0 && r.recoveryWaits()
 	}
 	return r.about == ping && waited >= Brief && r.seen.clearlyBusy()
@@ -221,7 +221,7 @@ type wrongAnswer struct{ error }
 
 func (w wrongAnswer) Unwrap() error { return w.error }
 
-// Wrong marks a wrong answer. It does not count as silence, even if the question has waited for more until its end.
+// Wrong marks err as a wrong answer, so that it is not taken for silence even if the Question returns it only when cancelled.
 func Wrong(err error) error { return wrongAnswer{err} }
 
 // IsWrong reports whether an error is from [Wrong].

@@ -32,7 +32,8 @@ func (s Server) ProbeAndAsk(ctx context.Context, network, address string, pages 
 	)
 }
 
-// probeAddress runs a [Probe], except in the first monitor. Nobody has configured this check, so a closed port passes.
+// probeAddress runs a [Probe], except in a resource's initial one-off monitor. The user did not ask for this check, so only
+// silence fails it, and a closed port does not.
 func (s Server) probeAddress(ctx context.Context, network, address string) error {
 	if address == "" || s.Op.IsProbe() {
 		return nil

@@ -11,7 +11,7 @@ import (
 // Parameter is the monitor parameter that sets the length of a round: how long a monitor waits for an answer.
 const Parameter = "check_timeout"
 
-// Round returns the monitor's check_timeout. If that is missing or invalid, it returns usual.
+// Round returns the monitor's check_timeout, or usual if it is not set. For an invalid value it returns usual and an error.
 func Round(params map[string]string, usual time.Duration) (time.Duration, error) {
 	text := params[Parameter]
 	if text == "" {

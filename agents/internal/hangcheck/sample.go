@@ -43,12 +43,12 @@ type thread struct {
 type activity int
 
 const (
-	asleep activity = iota // for a time, on a pipe, or for an unknown reason
-	runnable
-	suspended
-	inStorage
-	inSocket
-	inLock
+	asleep    activity = iota // sleeping on a timer, on a pipe, or for an unknown reason
+	runnable                  // running, or waiting for a processor
+	suspended                 // stopped by a signal, a debugger or the cgroup freezer
+	inStorage                 // in uninterruptible sleep, or waiting for FUSE
+	inSocket                  // waiting for network I/O
+	inLock                    // waiting for a futex, a semaphore or a file lock
 )
 
 // sampler takes the samples of one round. It reads the threads every time. There may be tens of thousands of sockets,
@@ -72,7 +72,7 @@ type socketSnapshot struct {
 const (
 	// cheapSnapshot is the processor time up to which a snapshot is taken for every sample.
 	cheapSnapshot = 30 * time.Millisecond
-	// restFactor keeps costlier snapshots to a fifth of the time.
+	// restFactor times its cost is the pause after a costlier snapshot, so that snapshots take at most a fifth of the time.
 	restFactor = 4
 )
 
@@ -111,9 +111,9 @@ func (s *sampler) processes() (pids []int) {
 		return pids
 	}
 	listeners := readListeners()
-	listens := func(pid int) bool { return len(listeners.listeners(inodes(procfs.EarlySockets(pid)))) > 0 }
-	listensLate := func(pid int) bool { return len(listeners.listeners(inodes(procfs.Files(pid)))) > 0 }
-	if slices.ContainsFunc(pids, listens) || slices.ContainsFunc(pids, listensLate) {
+	listensOnLowFD := func(pid int) bool { return len(listeners.listeners(inodes(procfs.EarlySockets(pid)))) > 0 }
+	listensOnAnyFD := func(pid int) bool { return len(listeners.listeners(inodes(procfs.Files(pid)))) > 0 }
+	if slices.ContainsFunc(pids, listensOnLowFD) || slices.ContainsFunc(pids, listensOnAnyFD) {
 		return pids
 	}
 	for _, p := range s.holders(listeners.at(s.Address)) {
@@ -155,7 +155,7 @@ func (r socketSnapshot) isOutdated(awake []int) bool {
 	return time.Now().After(r.due) && slices.ContainsFunc(awake, hasRun)
 }
 
-// takeSnapshot reads the processes' sockets. Of a suspended process it reads only the first, which show that it has clients.
+// takeSnapshot reads the processes' sockets. For a suspended process, the first few descriptors suffice to show its clients.
 func takeSnapshot(awake, all []int) socketSnapshot {
 	began := processorTime()
 	r := socketSnapshot{held: socketsByPID{}, ran: map[int]time.Duration{}}

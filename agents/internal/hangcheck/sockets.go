@@ -45,7 +45,7 @@ type socketTable struct {
 	noSockets bool            // the kernel cannot list sockets
 }
 
-// readListeners returns the listening sockets of the whole machine. The kernel need not scan connections for TCP's.
+// readListeners returns all listening sockets of the machine. For TCP this is cheap: the kernel need not scan connections.
 func readListeners() socketTable {
 	t := socketTable{byInode: map[uint32]socket{}, closed: map[uint64]bool{}}
 	tcpErr := sockdiag.TCP(sockdiag.Query{States: sockdiag.Listening}, t.addTCP)
@@ -122,7 +122,7 @@ func (t socketTable) addUnix(all []sockdiag.UnixSocket) {
 	}
 }
 
-// isBackend reports whether a socket's path may be a backend's. Idle processes stay connected to system services.
+// isBackend reports whether path may be a backend's socket. System services do not count: idle processes stay connected to them.
 func isBackend(path string) bool {
 	return path != "" && !slices.ContainsFunc([]string{"/systemd/", "/dbus/", "/sss/"}, func(dir string) bool { return strings.Contains(path, dir) })
 }

@@ -22,7 +22,7 @@ func (s Server) episodeFile(about topic) string {
 	return s.file(fmt.Sprintf("silent-%s%d-", about, s.Op.CheckLevel))
 }
 
-// maxMonitorDelay is how late a monitor may be, and still continue the episode that the one before it has seen.
+// maxMonitorDelay is how late a monitor may run and still continue the previous monitor's episode (series of silent rounds).
 const maxMonitorDelay = time.Minute
 
 func (s Server) loadEpisode(about topic, now time.Time) (past episode) {
@@ -62,15 +62,15 @@ func (s Server) markHung() { s.write(s.file(hungPrefix), []byte("\n")) }
 // Hung reports whether the last monitor has found the server hung. Its stop then gets only [Grace].
 func (s Server) Hung() bool { return s.Dir != "" && newer(s.file(hungPrefix), hungMarkTTL) }
 
-// ClearHung withdraws that verdict. A stop calls it, so that the next server does not inherit the verdict.
+// ClearHung removes the mark that [Server.Hung] reads. A stop calls it, so that the next server does not count as hung.
 func (s Server) ClearHung() {
 	if s.Dir != "" {
 		_ = os.Remove(s.file(hungPrefix))
 	}
 }
 
-// recoveryWaits reports whether a server on this node has just been found hung. Its restart has to wait for the monitors of the
-// resources that depend on it.
+// recoveryWaits reports whether any server on this node has just been found hung. The cluster cannot restart that server until
+// the running monitors of its dependent resources have returned, so those monitors should end early.
 func (s Server) recoveryWaits() bool {
 	verdicts, _ := filepath.Glob(filepath.Join(s.Dir, hungPrefix+"*"))
 	return s.Dir != "" && slices.ContainsFunc(verdicts, func(file string) bool { return newer(file, Brief) })

@@ -15,7 +15,7 @@ import (
 
 // These are the limits on how long a server may serve no client.
 const (
-	// stalledAfter is when that becomes critical: most visitors have given up by then.
+	// stalledAfter is when a busy server is reported as stalled, which is critical: most visitors have given up by then.
 	stalledAfter = 30 * time.Second
 	// uncertainTimeout applies to uncertain findings. It is the usual timeout of proxies, and twice PHP's time limit.
 	uncertainTimeout = time.Minute
@@ -28,7 +28,7 @@ type episode struct {
 	Began, Seen time.Time // when the first round began, and the last one ended
 	Served      time.Time // when any client last made progress
 	Admitted    time.Time // when a new client last got in
-	Roster      roster    // at the end of the last round
+	Roster      roster    // the open connections at the end of the last round
 	Peak        int       // the most clients at once
 
 	// These outlast the episode.
@@ -115,8 +115,8 @@ func (s episode) extended(e evidence, c circumstances) episode {
 	if e.finding() == serving || full && e.admissions.left {
 		s.Served = c.now
 	}
-	questionGotIn := c.refusal != nil && !c.noRoom
-	if questionGotIn || e.admissions.admitted(full) {
+	monitorAdmitted := c.refusal != nil && !c.noRoom
+	if monitorAdmitted || e.admissions.admitted(full) {
 		s.Admitted = c.now
 	}
 	s.Seen = c.now
@@ -127,18 +127,18 @@ func (s episode) extended(e evidence, c circumstances) episode {
 
 func (f finding) uncertain() bool { return f == starved || f == onFileLock || f == working }
 
-// fails reports whether the server counts as hung. DESIGN.md has a table of these cases.
+// fails reports whether the server counts as hung. c.spare means that another instance of the clone could take over.
 func fails(f finding, e evidence, s episode, c circumstances) bool {
 	unserved := c.now.Sub(s.Served)
 	switch {
-	case f == serving:
+	case f == serving: // others are served, so fail only if the monitored page stays silent although the server has room
 		return c.about == page && !e.queue && c.now.Sub(s.Began) > waitingTimeout
-	case f == onStorage:
+	case f == onStorage: // a stop would hang on the storage too, so failing helps only if there is a spare
 		return c.spare
-	case f == onServer && !e.queue && (c.spare || c.firm):
+	case f == onServer && !e.queue && (c.spare || c.firm): // not overloaded, so a backend on this machine may be at fault
 		quiet := !e.turnover && s.Served.Equal(s.Began)
 		return quiet || unserved > stalledAfter
-	case f == onServer, f == onClients:
+	case f == onServer, f == onClients: // a restart would not speed up the backend or the clients
 		return unserved > waitingTimeout
 	case f.uncertain():
 		failedRecently := c.now.Sub(s.LastUncertain) <= waitingTimeout // repeated failures would add up to a move

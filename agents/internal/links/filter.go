@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// onlyRoutesTo is a socket filter that drops the announcements about routes to other prefixes, and passes all others.
+// onlyRoutesTo returns a BPF filter for netlink that drops route messages about other prefixes than to, and passes the rest.
 func onlyRoutesTo(to netip.Prefix) []unix.SockFilter {
 	const (
 		typeAt, lengthAt = 4, unix.NLMSG_HDRLEN + 1 // nlmsg_type and rtm_dst_len

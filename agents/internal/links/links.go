@@ -83,25 +83,24 @@ const (
 	Addresses6 = unix.RTNLGRP_IPV6_IFADDR
 )
 
-// Await returns true as soon as changed does, and false when ctx is done. It calls changed at once, and again after
-// each netlink message of the groups for which concerns is true or nil. If it cannot subscribe, it only waits for ctx,
-// and the caller's monitor has to find the change.
-func Await(ctx context.Context, changed func() bool, concerns func(syscall.NetlinkMessage) bool, groups ...uint) bool {
-	return await(ctx, changed, concerns, nil, groups)
+// Await blocks until changed returns true, and returns false if ctx ends first. It calls changed at once, and again after each
+// message in the netlink groups that isRelevant accepts (nil accepts all). If it cannot subscribe, it only waits for ctx.
+func Await(ctx context.Context, changed func() bool, isRelevant func(syscall.NetlinkMessage) bool, groups ...uint) bool {
+	return await(ctx, changed, isRelevant, nil, groups)
 }
 
-// AwaitRoute is [Await] with the announcements about the routes to one prefix too. The kernel withholds those about
+// AwaitRoute is like [Await], but also listens for changes of the routes to one prefix. A socket filter drops the messages about
 // other routes, because a router's tables change all the time.
 func AwaitRoute(ctx context.Context, to netip.Prefix, changed func() bool,
-	concerns func(syscall.NetlinkMessage) bool, groups ...uint) bool {
+	isRelevant func(syscall.NetlinkMessage) bool, groups ...uint) bool {
 	routes := uint(unix.RTNLGRP_IPV6_ROUTE)
 	if to.Addr().Is4() {
 		routes = unix.RTNLGRP_IPV4_ROUTE
 	}
-	return await(ctx, changed, concerns, onlyRoutesTo(to), append(groups, routes))
+	return await(ctx, changed, isRelevant, onlyRoutesTo(to), append(groups, routes))
 }
 
-func await(ctx context.Context, changed func() bool, concerns func(syscall.NetlinkMessage) bool,
+func await(ctx context.Context, changed func() bool, isRelevant func(syscall.NetlinkMessage) bool,
 	filter []unix.SockFilter, groups []uint) bool {
 	s, err := nl.Subscribe(unix.NETLINK_ROUTE, groups...)
 	if err != nil {
@@ -127,7 +126,7 @@ func await(ctx context.Context, changed func() bool, concerns func(syscall.Netli
 		}
 		recheck = err != nil // announcements were lost
 		for _, m := range messages {
-			recheck = recheck || concerns == nil || concerns(m)
+			recheck = recheck || isRelevant == nil || isRelevant(m)
 		}
 	}
 	return false

@@ -58,7 +58,7 @@ func (r Request) Each(take func(reply []byte) bool) error {
 			switch {
 			case m.Err() != nil:
 				return m.Err()
-			case m.isLast(), !take(m.Body), m.Flags&unix.NLM_F_MULTI == 0:
+			case m.isLast(), !take(m.Body), m.Flags&unix.NLM_F_MULTI == 0: // end of the dump, caller is done, or a single reply
 				return incomplete
 			}
 		}
@@ -110,7 +110,7 @@ func (s Socket) Receive(flags int) ([]byte, error) {
 			return nil, err
 		case n > len(s.buffer):
 			return nil, unix.EMSGSIZE
-		case sender != nil && sender.Pid == 0:
+		case sender != nil && sender.Pid == 0: // ignore datagrams that are not from the kernel
 			return s.buffer[:n], nil
 		}
 	}

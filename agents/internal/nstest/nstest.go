@@ -82,7 +82,7 @@ type Wire struct {
 	far           netns.NsHandle
 }
 
-// NewWire makes the pair.
+// NewWire creates the veth pair and the far namespace.
 func NewWire(t *testing.T) *Wire {
 	t.Helper()
 	w := &Wire{Near: "near0", Far: "far0"}
@@ -101,8 +101,7 @@ func NewWire(t *testing.T) *Wire {
 	runtime.UnlockOSThread()
 	t.Cleanup(func() { home.Close(); w.far.Close() })
 
-	// No address of the kernel's own making and no duplicate detection, so that
-	// nothing is on the wire but what the test puts there.
+	// Turn off IPv6 autoconfiguration and duplicate address detection, so that the wire carries only the test's frames.
 	quiet := func() {
 		for _, name := range []string{"accept_dad", "autoconf", "accept_ra", "addr_gen_mode"} {
 			value := "0"
@@ -199,7 +198,7 @@ type Socket struct {
 	index int
 }
 
-// FarSocket opens one. Frames are received until the deadline of Receive.
+// FarSocket opens a raw socket on the far end of the wire. It is closed when the test ends.
 func (w *Wire) FarSocket(t *testing.T) *Socket {
 	t.Helper()
 	s := &Socket{fd: -1}
@@ -256,13 +255,13 @@ func (s *Socket) ReceiveAt(millis int) ([]byte, time.Time, error) {
 		if ll, ok := from.(*unix.SockaddrLinklayer); ok && ll.Pkttype == unix.PACKET_OUTGOING {
 			continue
 		}
-		at, err := stamp(control[:controls])
+		at, err := arrivalTime(control[:controls])
 		return buf[:n], at, err
 	}
 }
 
-// stamp returns the SCM_TIMESTAMPNS of a received frame.
-func stamp(control []byte) (time.Time, error) {
+// arrivalTime returns the SCM_TIMESTAMPNS of a received frame.
+func arrivalTime(control []byte) (time.Time, error) {
 	messages, err := unix.ParseSocketControlMessage(control)
 	if err != nil {
 		return time.Time{}, err

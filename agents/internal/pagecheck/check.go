@@ -29,7 +29,7 @@ const (
 	checkTimeout = 15 * time.Second
 )
 
-// Server describes the web server to package silence, as one that belongs to another resource.
+// Server describes the web server to package hangcheck. It belongs to another resource, so its silence fails no page check.
 func (s Site) Server(dir string, op resources.Op) hangcheck.Server {
 	return hangcheck.Server{Dir: dir, Op: op, Kind: hangcheck.Watched, Address: cmp.Or(s.FPM, s.Address)}
 }
@@ -37,7 +37,7 @@ func (s Site) Server(dir string, op resources.Op) hangcheck.Server {
 // Check runs a check of pages, and repeats it after settleTime if it fails. It never abandons a slow page to ask again:
 // PHP goes on rendering that page, so each attempt would be slower than the one before.
 func Check(ctx context.Context, server hangcheck.Server, check hangcheck.Question) error {
-	if wasDown(server) {
+	if wasDown(server) { // the previous monitor saw an outage too, so a retry would only cost time
 		return server.Page(ctx, min(checkTimeout, hangcheck.Most(ctx)), check)
 	}
 	return server.Page(ctx, min(checkTimeout, hangcheck.Most(ctx)), func(ctx context.Context) error { return retryAfterSettling(ctx, check) })
@@ -85,7 +85,7 @@ func (s Site) checkFront(page Page) error {
 	case page.OpenInstaller() != nil:
 		return page.OpenInstaller()
 	case installerPath().MatchString(page.Path), installerPath().MatchString(page.Location):
-		return errors.New("the front page leads to the site's installer; " + findTables)
+		return errors.New("the front page leads to the site's installer; " + missingTablesAdvice)
 	case page.Status >= http.StatusBadRequest && !private, page.endsInFatalError():
 		return page.Failure("the front page")
 	case bytes.HasPrefix(page.Body, []byte("<?php")):
@@ -117,13 +117,13 @@ var installerPath = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`/(install(er|ation)?(/index)?|setup-config)\.php\b`)
 })
 
-const findTables = "check the site's database name and table prefix, or restore its database"
+const missingTablesAdvice = "check the site's database name and table prefix, or restore its database"
 
-// OpenInstaller returns an error if the page is WordPress's installer, ready for whoever comes first.
+// OpenInstaller returns an error if the page is WordPress's installer, with which any visitor could take over the site.
 func (p Page) OpenInstaller() error {
 	hasForm := bytes.Contains(p.Body, []byte(`<form id="setup"`))
 	if p.Status == http.StatusOK && hasForm && installerPath().MatchString(p.Path) {
-		return errors.New("any visitor can take over the site, because its installer is open; " + findTables)
+		return errors.New("any visitor can take over the site, because its installer is open; " + missingTablesAdvice)
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (p Page) Failure(name string) error {
 	return fmt.Errorf("%s does not render: status %d; see %s", name, p.Status, errorLog())
 }
 
-// Warning returns the faults of a front page that does render: a redirect to another site, status 403, or its certificate.
+// Warning returns the faults of a front page that does render: a redirect to another site, a new 403, or a bad certificate.
 func (s Site) Warning(front Page, now time.Time) error {
 	host := s.URL.Hostname()
 	if away, err := url.Parse(front.Location); err == nil && front.redirects() {

@@ -19,20 +19,20 @@ import (
 const updateWithin = 5 * time.Minute
 
 // ConfirmOutage returns the result of a check, but lets it count as an outage only if two monitors in a row have seen it.
-func (s Site) ConfirmOutage(server hangcheck.Server, verdict error) error {
+func (s Site) ConfirmOutage(server hangcheck.Server, checkErr error) error {
 	switch {
-	case ocferr.Impact(verdict) != resources.ImpactOutage:
+	case ocferr.Impact(checkErr) != resources.ImpactOutage:
 		forgetOutage(server)
-		return verdict
+		return checkErr
 	case s.updating(time.Now()):
 		return nil
 	case server.Dir == "", wasDown(server):
-		return verdict
+		return checkErr
 	}
 	if errors.Join(os.MkdirAll(server.Dir, 0o755), os.WriteFile(downMark(server), nil, 0o600)) != nil {
-		return verdict // the next monitor would not know either
+		return checkErr // without the marker file no monitor could confirm the outage, so report it now
 	}
-	return ocferr.WithImpact("", verdict)
+	return ocferr.WithImpact("", checkErr) // seen for the first time: report the error, but not yet as an outage
 }
 
 // Forget drops what earlier monitors have seen.

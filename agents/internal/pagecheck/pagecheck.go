@@ -111,16 +111,16 @@ func (s Site) requestHTTP(ctx context.Context, target *url.URL) (Page, error) {
 	return Page{Status: r.Status, Location: r.Location, Body: r.Body, Certificate: r.Certificate, Issuers: r.Issuers}, nil
 }
 
-// addressFor returns where the server takes a request. After a switch to HTTPS that is not the configured port.
+// addressFor returns the address to dial for target: s.Address, or another port after a redirect between HTTP and HTTPS.
 func (s Site) addressFor(target *url.URL) string {
 	host, port, _ := net.SplitHostPort(s.Address)
-	spoken := s.URL.Scheme
+	configuredScheme := s.URL.Scheme
 	for scheme, usual := range defaultPorts {
 		if port == usual {
-			spoken = scheme
+			configuredScheme = scheme
 		}
 	}
-	if target.Scheme == spoken {
+	if target.Scheme == configuredScheme {
 		return s.Address
 	}
 	return net.JoinHostPort(host, cmp.Or(target.Port(), defaultPorts[target.Scheme]))

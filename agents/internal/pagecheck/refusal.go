@@ -39,7 +39,7 @@ func (s Site) noteServed() {
 		return
 	}
 	if os.MkdirAll(filepath.Dir(s.servedMark), 0o755) == nil {
-		_ = os.WriteFile(s.servedMark, []byte(index), 0o600) // at worst, a refusal counts as intended
+		_ = os.WriteFile(s.servedMark, []byte(index), 0o600) // without the file, a later 403 is taken as intended
 	}
 }
 
@@ -52,7 +52,7 @@ func (s Site) index() string {
 	return ""
 }
 
-// lostIndex returns an error if the front page is refused, and the file behind it is gone.
+// lostIndex returns an error if the front page has status 403 or 404, and the site's index file has disappeared.
 func (s Site) lostIndex(front Page) error {
 	if front.Status != http.StatusForbidden && front.Status != http.StatusNotFound {
 		return nil

@@ -10,24 +10,24 @@ import (
 // This file finds a page that PHP has abandoned after it had sent the status. HTML may omit the end tags of html, head and body, so
 // their absence alone proves nothing.
 
-// htmlPatterns match text in lower case.
-type htmlPatterns struct{ start, end, inert, head, headTags, refresh, opens, closes *regexp.Regexp }
+// htmlPatterns match lower-case HTML. nonMarkup matches comments, scripts and the like; opens and closes match container tags.
+type htmlPatterns struct{ start, end, nonMarkup, head, headTags, refresh, opens, closes *regexp.Regexp }
 
 var patterns = sync.OnceValue(func() htmlPatterns {
 	const containers = `(div|main|header|nav|section|article)[\s>]` // their end tags are mandatory
-	inert := `(?s)<!--.*?(-->|$)`
+	nonMarkup := `(?s)<!--.*?(-->|$)`
 	for _, name := range []string{"script", "style", "title", "noscript", "template"} {
-		inert += `|<` + name + `[\s>].*?(</` + name + `\s*>|$)`
+		nonMarkup += `|<` + name + `[\s>].*?(</` + name + `\s*>|$)`
 	}
 	return htmlPatterns{
-		start:    regexp.MustCompile(`^[\s\x{feff}]*<(!doctype html|html)`),
-		end:      regexp.MustCompile(`</(html|body)\s*>`),
-		inert:    regexp.MustCompile(inert),
-		head:     regexp.MustCompile(`<head[\s>]`),
-		headTags: regexp.MustCompile(`<(!doctype|html|head|meta|link|base)\b[^>]*>?|[\s\x{feff}]+`),
-		refresh:  regexp.MustCompile(`http-equiv=["']?refresh`),
-		opens:    regexp.MustCompile(`<` + containers),
-		closes:   regexp.MustCompile(`</` + containers),
+		start:     regexp.MustCompile(`^[\s\x{feff}]*<(!doctype html|html)`),
+		end:       regexp.MustCompile(`</(html|body)\s*>`),
+		nonMarkup: regexp.MustCompile(nonMarkup),
+		head:      regexp.MustCompile(`<head[\s>]`),
+		headTags:  regexp.MustCompile(`<(!doctype|html|head|meta|link|base)\b[^>]*>?|[\s\x{feff}]+`),
+		refresh:   regexp.MustCompile(`http-equiv=["']?refresh`),
+		opens:     regexp.MustCompile(`<` + containers),
+		closes:    regexp.MustCompile(`</` + containers),
 	}
 })
 
@@ -40,7 +40,7 @@ func (p Page) isTruncated(isWordPress bool) bool {
 	if !html.start.Match(text) || html.end.Match(text) {
 		return false
 	}
-	markup := html.inert.ReplaceAll(text, nil)
+	markup := html.nonMarkup.ReplaceAll(text, nil)
 	endsInHead := html.head.Match(markup) && len(html.headTags.ReplaceAll(markup, nil)) == 0
 	endsInContainer := len(html.opens.FindAllIndex(markup, -1)) > len(html.closes.FindAllIndex(markup, -1))
 	switch {

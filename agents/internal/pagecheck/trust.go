@@ -20,7 +20,7 @@ func Distrust(leaf *x509.Certificate, issuers []*x509.Certificate, now time.Time
 	}
 	_, err := trustedChains(leaf, issuers, now)
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
-		return fmt.Errorf("%q in its chain has expired or is not valid yet; get a current chain", invalid.Cert.Subject) // without the present time
+		return fmt.Errorf("%q in its chain has expired or is not valid yet; get a current chain", invalid.Cert.Subject) // x509's own text has the current time
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return fmt.Errorf("its chain ends at the unknown issuer %q; supply the intermediate certificates, use a public authority, "+
@@ -29,7 +29,7 @@ func Distrust(leaf *x509.Certificate, issuers []*x509.Certificate, now time.Time
 	return err
 }
 
-// FirstToExpire returns the certificate with which the trust in a leaf ends. An issuer that clients can do without does not count.
+// FirstToExpire returns the certificate whose expiry ends the trust in leaf: the first to expire in the longest-lived chain.
 func FirstToExpire(leaf *x509.Certificate, issuers []*x509.Certificate, now time.Time) *x509.Certificate {
 	byEnd := func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
 	chains, _ := trustedChains(leaf, issuers, now) // Distrust reports the error

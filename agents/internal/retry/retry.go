@@ -46,8 +46,8 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// RequestContext limits one request to a server to 3/4 of the operation's remaining time, but no less than least. A
-// busy server thus gets most of the time, and the rest is for reporting a failure.
+// RequestContext limits one request to 3/4 of the operation's remaining time, or to the duration least if that is longer. A busy
+// server thus gets most of the time, and the rest is for reporting a failure.
 func RequestContext(ctx context.Context, least time.Duration) (context.Context, context.CancelFunc) {
 	if end, bounded := ctx.Deadline(); bounded {
 		least = max(least, time.Until(end)*3/4)

@@ -27,7 +27,7 @@ func (s Server) certificates() certificates {
 	return found
 }
 
-// renewed returns a certificate file whose contents have changed, or "". A new file does not count: its author reloads.
+// renewed returns a certificate file whose contents have changed, or "". A newly configured file is not a renewal.
 func renewed(before, now certificates) string {
 	for _, file := range slices.Sorted(maps.Keys(now)) {
 		if before[file] != "" && before[file] != now[file] {
@@ -38,19 +38,19 @@ func renewed(before, now certificates) string {
 }
 
 // loadCertificates reloads the server once after each renewal, and warns if that fails.
-func (s Server) loadCertificates(ctx context.Context, m *state) string {
+func (s Server) loadCertificates(ctx context.Context, st *state) string {
 	now := s.certificates()
-	file := renewed(m.Certificates, now)
+	file := renewed(st.Certificates, now)
 	if file == "" {
-		m.Certificates = now
-		delete(m.Verdicts, renewalCheck)
+		st.Certificates = now
+		delete(st.Verdicts, renewalCheck)
 		return ""
 	}
-	return m.check(ctx, renewalCheck, Check{s.Files, func(ctx context.Context) error {
+	return st.check(ctx, renewalCheck, Check{s.Files, func(ctx context.Context) error {
 		if err := s.Reload(ctx); err != nil {
 			return fmt.Errorf("the server has not loaded the renewed certificate %s: %w", file, err)
 		}
-		m.Certificates = now
+		st.Certificates = now
 		return nil
 	}})
 }

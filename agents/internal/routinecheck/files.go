@@ -17,7 +17,7 @@ import (
 // deleted is what the kernel appends to the name of a file that no directory has any more.
 const deleted = " (deleted)"
 
-// logs are the present names of the files that a process appends to, by device and inode.
+// logs maps "device:inode" to the current name of each file that a process has open for appending.
 type logs map[string]string
 
 func openLogs(pid int, isData func(string) bool) logs {

@@ -1,5 +1,5 @@
-// Package routinecheck is what a recurring monitor does for a server that works: it finds what would fail the next start, notices programs
-// that an upgrade has replaced, and has rotated logs reopened and renewed certificates loaded.
+// Package routinecheck has the extra checks that a recurring monitor runs on a working server. They find what would fail the
+// next start, notice programs that an upgrade has replaced, and make the server reopen rotated logs and load new certificates.
 //
 // It only ever warns. It never fails a monitor, nor holds one up for long, even if the server's files are on storage that hangs.
 // Costly checks are remembered in one file for each resource; losing that file only repeats them.
@@ -30,7 +30,7 @@ type Server struct {
 	Op  resources.Op
 	// PID finds the main process; 0 if there is none.
 	PID func() int
-	// Files are those that a start reads, and Test says why a start would fail. If Unreadable is set, that is the reason.
+	// Files lists the files that a start reads. Test returns why a start would fail; Unreadable, if set, replaces its result.
 	Files      func() []string
 	Test       func(context.Context) error
 	Unreadable error
@@ -65,7 +65,7 @@ const (
 // reviewTimeout bounds what a monitor spends here: a stop or a promotion has to wait for it.
 const reviewTimeout = 10 * time.Second
 
-// Load runs a start or a reload. If that succeeds, it has proven the files, so the next monitor need not test them.
+// Load calls load, which starts or reloads the server. Success proves the configuration, so the next monitor skips Test.
 func (s Server) Load(load func() error) error {
 	files := fingerprint(s.Files())
 	loaded := s.certificates()
@@ -80,7 +80,7 @@ func (s Server) Load(load func() error) error {
 	return nil
 }
 
-// Start is [Server.Load] for a start, which proves nothing if the server is running already.
+// Start calls start through [Server.Load], unless the server is already running: such a start does not read the configuration.
 func (s Server) Start(start func() error) error {
 	if s.PID() != 0 {
 		return start()
@@ -103,7 +103,7 @@ func (s Server) Review(ctx context.Context, res resources.Result) resources.Resu
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	found := make(chan string, 1)
-	go func() { found <- s.review(ctx) }() // it is left behind if it hangs in the kernel; the lock keeps it the only one
+	go func() { found <- s.review(ctx) }() // abandoned if it hangs on storage; the file lock stops others from piling up
 	var warning string
 	select {
 	case warning = <-found:
@@ -120,55 +120,55 @@ func (s Server) Review(ctx context.Context, res resources.Result) resources.Resu
 func (s Server) review(ctx context.Context) string {
 	unlock, free := s.lock()
 	defer unlock()
-	m := s.loadState()
+	st := s.loadState()
 	pid := s.PID()
 	if !free || pid == 0 {
-		return m.Warning
+		return st.Warning
 	}
 	var warnings []string
 	if _, err := hangcheck.Round(s.Op.Params, 0); err != nil {
 		warnings = append(warnings, err.Error())
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Checks)) {
-		warnings = append(warnings, m.check(ctx, name, s.Checks[name]))
+		warnings = append(warnings, st.check(ctx, name, s.Checks[name]))
 	}
-	unstartable := s.nextStart(ctx, &m)
-	warnings = append(warnings, unstartable)
-	if file := ReplacedCode(pid); file != "" && unstartable == "" { // else a restart is bad advice
+	startWarning := s.nextStart(ctx, &st)
+	warnings = append(warnings, startWarning)
+	if file := ReplacedCode(pid); file != "" && startWarning == "" { // do not advise a restart that would fail
 		warnings = append(warnings, fmt.Sprintf("the server still runs the old %s, which has been replaced; to restart it, run %q", file, restart(s.Op)))
 	}
-	mayExit := s.ReopenReloads && (unstartable != "" || programReplaced(pid))
+	mayExit := s.ReopenReloads && (startWarning != "" || programReplaced(pid))
 	if !mayExit {
-		warnings = append(warnings, s.reopenLogs(ctx, &m, pid))
+		warnings = append(warnings, s.reopenLogs(ctx, &st, pid))
 	}
-	reloadable := !mayExit && unstartable == ""
+	reloadable := !mayExit && startWarning == ""
 	if reloadable {
-		warnings = append(warnings, s.loadCertificates(ctx, &m))
+		warnings = append(warnings, s.loadCertificates(ctx, &st))
 	}
-	m.Warning = strings.Join(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }), "; ")
-	s.save(m)
-	return m.Warning
+	st.Warning = strings.Join(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }), "; ")
+	s.save(st)
+	return st.Warning
 }
 
 // nextStart warns if the server could not be started again.
-func (s Server) nextStart(ctx context.Context, m *state) string {
+func (s Server) nextStart(ctx context.Context, st *state) string {
 	if s.Unreadable != nil {
 		return ocferr.NextStart(s.Unreadable).Error()
 	}
-	return m.check(ctx, startCheck, Check{s.Files, func(ctx context.Context) error { return ocferr.NextStart(s.Test(ctx)) }})
+	return st.check(ctx, startCheck, Check{s.Files, func(ctx context.Context) error { return ocferr.NextStart(s.Test(ctx)) }})
 }
 
 // reopenLogs has the logs reopened once after each rotation, and warns if that fails.
-func (s Server) reopenLogs(ctx context.Context, m *state, pid int) string {
+func (s Server) reopenLogs(ctx context.Context, st *state, pid int) string {
 	open := openLogs(pid, s.IsData)
-	old := rotated(m.Logs, open)
+	old := rotated(st.Logs, open)
 	if old == "" {
-		m.Logs = open
-		delete(m.Verdicts, reopenCheck)
+		st.Logs = open
+		delete(st.Verdicts, reopenCheck)
 		return ""
 	}
 	reopened := false
-	warning := m.check(ctx, reopenCheck, Check{s.Files, func(ctx context.Context) error {
+	warning := st.check(ctx, reopenCheck, Check{s.Files, func(ctx context.Context) error {
 		if err := s.Reopen(ctx); err != nil {
 			return fmt.Errorf("the server still writes to the rotated log %s: %w", old, err)
 		}
@@ -176,10 +176,11 @@ func (s Server) reopenLogs(ctx context.Context, m *state, pid int) string {
 		return nil
 	}})
 	if reopened {
-		m.Logs = openLogs(pid, s.IsData)
+		st.Logs = openLogs(pid, s.IsData)
+		// Forget a log that was rotated again during the reopen, so that the next monitor detects it by its name.
 		rotatedAgain := func(id, name string) bool { return name != open[id] && rotatedName.MatchString(name) }
-		maps.DeleteFunc(m.Logs, rotatedAgain)
-		delete(m.Verdicts, reopenCheck)
+		maps.DeleteFunc(st.Logs, rotatedAgain)
+		delete(st.Verdicts, reopenCheck)
 	}
 	return warning
 }

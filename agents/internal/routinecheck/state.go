@@ -36,7 +36,7 @@ type verdict struct {
 	Files   string // the fingerprint of the files that the check depends on
 	Warning string
 	Took    time.Duration
-	// The check is not repeated before Earliest, and at Latest even if its files are the same.
+	// The check is never repeated before Earliest. From Latest on, it is repeated even if its files have not changed.
 	Earliest, Latest time.Time
 }
 
@@ -65,8 +65,8 @@ func (v verdict) isValid(files string, now time.Time) bool {
 }
 
 // check returns the warning of a check, which it runs unless the last verdict is still valid.
-func (m *state) check(ctx context.Context, name string, c Check) string {
-	last := m.Verdicts[name]
+func (st *state) check(ctx context.Context, name string, c Check) string {
+	last := st.Verdicts[name]
 	files := ""
 	if c.Files != nil {
 		files = fingerprint(c.Files())
@@ -80,14 +80,14 @@ func (m *state) check(ctx context.Context, name string, c Check) string {
 	case err == nil:
 	case ctx.Err() != nil, errors.Is(err, ErrUnknown), errors.Is(err, context.DeadlineExceeded):
 		warning = last.Warning
-		files = ""
+		files = "" // no result: keep the old warning, but clear the fingerprint so that the check is repeated
 	default:
 		warning = withoutVolatileText(err.Error())
 	}
 	took := time.Since(began)
-	next := newVerdict(files, warning, time.Now(), min(took, last.Took))
+	next := newVerdict(files, warning, time.Now(), min(took, last.Took)) // only two slow runs in a row cause a pause
 	next.Took = took
-	m.Verdicts[name] = next
+	st.Verdicts[name] = next
 	return warning
 }
 
@@ -124,24 +124,24 @@ func (s Server) digest() string {
 
 // loadState reads the file. One that is missing or damaged remembers nothing.
 func (s Server) loadState() state {
-	var m state
+	var st state
 	if s.Dir != "" {
 		text, _ := os.ReadFile(s.file())
-		_ = json.Unmarshal(text, &m)
+		_ = json.Unmarshal(text, &st)
 	}
-	if m.Verdicts == nil || m.Params != s.digest() {
-		m.Verdicts = map[string]verdict{}
+	if st.Verdicts == nil || st.Params != s.digest() {
+		st.Verdicts = map[string]verdict{}
 	}
-	return m
+	return st
 }
 
 // save writes the file in place, because the file is also the lock. If that fails, checks are repeated.
-func (s Server) save(m state) {
+func (s Server) save(st state) {
 	if s.Dir == "" {
 		return
 	}
-	m.Params = s.digest()
-	text, _ := json.Marshal(m) // it has only text and times
+	st.Params = s.digest()
+	text, _ := json.Marshal(st) // it has only text and times
 	_ = os.MkdirAll(s.Dir, 0o755)
 	_ = os.WriteFile(s.file(), text, 0o600)
 }

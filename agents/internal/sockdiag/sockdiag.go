@@ -156,9 +156,9 @@ func (q Query) filter() (program []byte) {
 		program = append(program, source...)
 	}
 	for i, port := range notPorts {
-		op(sourcePortIs, 2*opSize, testSize)
-		op(0, 0, int(port))
-		op(jump, opSize, (len(notPorts)-i-1)*testSize+2*opSize)
+		op(sourcePortIs, 2*opSize, testSize)                    // on a match go to the jump below, otherwise to the next test
+		op(0, 0, int(port))                                     // the operand of that comparison
+		op(jump, opSize, (len(notPorts)-i-1)*testSize+2*opSize) // beyond the program's end: reject
 	}
 	return program
 }

@@ -15,7 +15,7 @@ var proxiedServers sync.Map
 
 type proxyKey struct{}
 
-// ExpectProxy makes requests try the PROXY protocol first. That only spares the server's log a complaint: both ways are tried.
+// ExpectProxy makes requests try the PROXY protocol first. Both ways are tried anyway; this only avoids an error in the log.
 func ExpectProxy(ctx context.Context) context.Context {
 	return context.WithValue(ctx, proxyKey{}, true)
 }

@@ -12,8 +12,8 @@ import (
 	"net/url"
 )
 
-// Request is the one way in which agents ask a web server: on a connection of its own, through no proxy, and without following
-// redirects. What a status means is up to the caller, and what silence means is up to package silence.
+// Request is an HTTP request of an agent. It uses a new connection and no proxy, and does not follow redirects. The caller
+// interprets the status, and package hangcheck interprets a missing answer.
 type Request struct {
 	URL *url.URL // a user and a password in it are sent to the server
 	// Method is GET, Address is the URL's, and UserAgent is "systole" by default.
@@ -33,8 +33,8 @@ type Response struct {
 	Issuers     []*x509.Certificate // the rest of the chain that the server has sent
 }
 
-// Do asks with and without the PROXY protocol, until the server has understood. It begins with the way that worked
-// last. If only the body cannot be read, the error comes with the rest of the response.
+// Do sends the request. Some servers require a load balancer's PROXY header and others reject it, so Do tries the way that
+// worked last, and then the other. If only the body cannot be read, it returns the error with the rest of the response.
 func (r Request) Do(ctx context.Context) (Response, error) {
 	server := r.URL.Scheme + "://" + cmp.Or(r.Address, r.URL.Host)
 	_, proxied := proxiedServers.Load(server)
@@ -46,7 +46,7 @@ func (r Request) Do(ctx context.Context) (Response, error) {
 		}
 	}
 	switch {
-	case response.Status == 0: // a server that is down may come back as it was
+	case response.Status == 0: // no response: keep what is known about the server
 	case proxied && response.Status < http.StatusBadRequest:
 		proxiedServers.Store(server, true)
 	default: // an error page may be the answer to the PROXY header itself

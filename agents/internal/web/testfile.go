@@ -105,7 +105,7 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 	}
 	t.page = u.String()
 	client := cmp.Or(k["client"], f.Client, "curl")
-	toDump, known := stdoutOptions[filepath.Base(client)]
+	toStdout, known := stdoutOptions[filepath.Base(client)]
 	if known && k["client_opts"] == "" {
 		return t, nil
 	}
@@ -119,7 +119,7 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 	if client, err = exec.LookPath(client); err != nil {
 		return t, ocferr.Errorf(resources.ErrInstalled, "cannot use the client program for test %q in %s: %w", k["test"], f.Agent, err)
 	}
-	t.client = slices.Concat([]string{client}, toDump, opts)
+	t.client = slices.Concat([]string{client}, toStdout, opts)
 	return t, nil
 }
 
@@ -138,7 +138,7 @@ var allKeywords = []string{"test", "url", "match", "user", "password", "client",
 // resource-agents: a keyword and its value on each line, from "test NAME" to
 // "end". No error shows a value: it may be a password.
 func parseTests(text string) (tests []keywords, err error) {
-	var open keywords
+	var current keywords
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
@@ -147,25 +147,25 @@ func parseTests(text string) (tests []keywords, err error) {
 			continue
 		}
 		word := strings.Fields(line)[0]
-		_, again := open[word]
+		_, duplicate := current[word]
 		switch {
-		case word == "test" && open == nil:
-			open = keywords{}
-		case open == nil:
+		case word == "test" && current == nil:
+			current = keywords{}
+		case current == nil:
 			return nil, fmt.Errorf("line %d: a test must begin with \"test NAME\"", number)
 		case word == "end":
-			tests, open = append(tests, open), nil
+			tests, current = append(tests, current), nil
 			continue
-		case again:
+		case duplicate:
 			return nil, fmt.Errorf("line %d: %q appears twice in one test; check whether an \"end\" line is missing above", number, word)
 		case !slices.Contains(allKeywords, word):
 			return nil, fmt.Errorf("line %d: expected \"end\" or one of %q", number, allKeywords)
 		}
-		open[word] = strings.TrimSpace(line[len(word):])
+		current[word] = strings.TrimSpace(line[len(word):])
 	}
 	switch {
-	case open != nil:
-		return nil, fmt.Errorf("test %q has no \"end\"", open["test"])
+	case current != nil:
+		return nil, fmt.Errorf("test %q has no \"end\"", current["test"])
 	case tests == nil:
 		return nil, errors.New("no tests are defined")
 	}

@@ -57,13 +57,13 @@ func Get(ctx context.Context, page string, want *regexp.Regexp) error {
 		return fetch(ctx, Request{URL: target, Verify: verify, MaxBody: maxBody}, want)
 	}
 	host := target.Hostname()
-	loopback := host == "localhost" || net.ParseIP(host).IsLoopback() // no certificate has this name, and nobody is in between
+	loopback := host == "localhost" || net.ParseIP(host).IsLoopback() // no certificate names it, and it cannot be intercepted
 	err = ask(!loopback)
 	distrust, ok := errors.AsType[*tls.CertificateVerificationError](err)
 	if !ok {
 		return err
 	}
-	if target.User == nil { // a password goes to no server that may be another
+	if target.User == nil { // never send a password to an unverified server
 		if err := ask(false); err != nil {
 			return err
 		}
@@ -170,8 +170,7 @@ func alive(ctx context.Context, addr string, proxied bool) error {
 	return err
 }
 
-// OnServer makes a URL of a page that may be a path on the server that answers
-// at base, or at a port of the local host.
+// OnServer turns page, a URL or a path, into a URL. A path is resolved against base or, if base is "", against 127.0.0.1:port.
 func OnServer(page, base, port string) (string, error) {
 	if page == "" || strings.HasPrefix(page, "http") {
 		return page, nil

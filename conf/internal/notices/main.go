@@ -31,7 +31,7 @@ func main() {
 	}
 }
 
-// module is what go list says of one.
+// module is a Go module as "go list -json" describes it.
 type module struct {
 	Path, Version, Dir string
 	Replace            *module
@@ -109,8 +109,8 @@ func licence(dir string) (string, error) {
 }
 
 var kinds = []struct {
-	name string
-	says *regexp.Regexp
+	name    string
+	pattern *regexp.Regexp
 }{
 	{"MPL-2.0", regexp.MustCompile(`Mozilla Public License,? [Vv]ersion 2\.0`)},
 	{"Apache-2.0", regexp.MustCompile(`Apache License\s+Version 2\.0`)},
@@ -123,7 +123,7 @@ var kinds = []struct {
 // kind identifies a licence by its text. A person must review one that is not recognized.
 func kind(text string) string {
 	for _, k := range kinds {
-		if k.says.MatchString(text) {
+		if k.pattern.MatchString(text) {
 			return k.name
 		}
 	}
