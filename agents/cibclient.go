@@ -61,7 +61,7 @@ func (r cibClient) Set(ctx context.Context, op resources.Op, name, value string)
 	return err
 }
 
-// Keep sets a permanent attribute of this node.
+// Keep sets a permanent attribute of this node: one that survives a reboot.
 func (r cibClient) Keep(ctx context.Context, op resources.Op, name, value string) error {
 	_, err := r.tool(ctx, op, "crm_attribute", "--lifetime", "forever", "--node", op.Node, "--name", name, "--update", value)
 	return err
@@ -85,7 +85,7 @@ func (r cibClient) Transient(ctx context.Context, op resources.Op) (map[string]m
 	return transientAttributes(doc)
 }
 
-// Active returns the nodes on which the instance is not on record as stopped.
+// Active returns the nodes on which op's resource may be running, because the CIB does not record it as stopped there.
 func (r cibClient) Active(ctx context.Context, op resources.Op) ([]string, error) {
 	doc, err := r.tool(ctx, op, "cibadmin", "--query", "--scope", "status")
 	if err != nil {
@@ -181,7 +181,7 @@ func values(sets []attributeSet) map[string]string {
 	out := map[string]string{}
 	for _, s := range sets {
 		for _, p := range s.Pairs {
-			if _, first := out[p.Name]; !first {
+			if _, seen := out[p.Name]; !seen {
 				out[p.Name] = p.Value
 			}
 		}
@@ -261,7 +261,10 @@ func activeNodes(doc []byte, resource string) (active []string, err error) {
 					continue
 				}
 				newest = call
-				stopped = op.Status == "0" && (op.Operation == "stop" && op.Code == "0" || op.Operation == "monitor" && op.Code == "7")
+				completed := op.Status == "0"
+				stopSucceeded := op.Operation == "stop" && op.Code == "0"
+				foundNotRunning := op.Operation == "monitor" && op.Code == "7"
+				stopped = completed && (stopSucceeded || foundNotRunning)
 			}
 			if !stopped {
 				active = append(active, n.Name)

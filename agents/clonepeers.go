@@ -53,7 +53,8 @@ func (c clonePeers) Spare(ctx context.Context, op resources.Op) (bool, error) {
 	return slices.ContainsFunc(nodes, func(node string) bool { return node != self && attrs[node][silentAttr(op)] == "" }), nil
 }
 
-// workingNodes reads from crm_mon's output on which nodes in service a cloned resource runs without a failure.
+// workingNodes parses crm_mon's output, and returns the nodes on which a cloned resource runs without a failure. It leaves out
+// nodes that are offline, unclean, in standby or in maintenance.
 func workingNodes(doc []byte, resource string) (working []string, err error) {
 	type node struct {
 		Name        string `xml:"name,attr"`

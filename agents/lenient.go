@@ -9,10 +9,11 @@ import (
 	"systole/resources"
 )
 
-// lenient wraps every native agent, so that invalid parameters cannot fail a stop or a probe. Otherwise a typing error
-// would cause a failed stop, which gets one node after the other fenced. A monitor or a stop is retried without the
-// invalid parameters. If the rest does not identify the resource, it cannot have been started, and counts as stopped; a
-// resource that was started earlier is stopped with its earlier parameters. All other actions report the error.
+// lenient wraps every native agent, so that invalid parameters cannot fail a stop or a probe. Otherwise a typing error would
+// cause a failed stop, which gets one node after the other fenced. If the agent rejects parameters of a monitor or a stop,
+// lenient repeats the operation without them. If the remaining parameters do not identify the resource, it cannot have been
+// started, and counts as stopped. (A resource that was started before the typing error is stopped with its earlier parameters.)
+// All other actions report the error.
 type lenient struct {
 	resources.Agent
 	log      *slog.Logger
@@ -20,7 +21,7 @@ type lenient struct {
 	restorer *restorer
 }
 
-// Execute runs one resource operation, such as start, stop or monitor.
+// Execute runs an operation. If a stop or monitor has invalid parameters, it drops them until a monitor gives an answer.
 func (f lenient) Execute(ctx context.Context, op resources.Op) resources.Result {
 	ctx = process.WithLog(ctx, f.log)
 	original := f.waits.execute(ctx, restoring{f.Agent, f.restorer}, op)
@@ -31,14 +32,15 @@ func (f lenient) Execute(ctx context.Context, op resources.Op) resources.Result 
 	monitor, found := op, original
 	monitor.Action, monitor.Params = resources.ActionMonitor, maps.Clone(op.Params)
 	for rejectedParams(found) {
-		given := len(monitor.Params)
+		countBefore := len(monitor.Params)
 		for _, name := range found.Wrong {
 			delete(monitor.Params, name)
 		}
-		if len(monitor.Params) < given {
+		if len(monitor.Params) < countBefore {
 			found = f.Agent.Execute(ctx, monitor)
 			continue
 		}
+		// Nothing was left to drop: a required parameter is missing.
 		if !monitor.IsProbe() {
 			return original // the resource was started, so "not running" would be a guess
 		}

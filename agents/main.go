@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -12,10 +13,9 @@ import (
 	"systole/resources"
 )
 
-// Main runs a native agent as a stand-alone OCF script, for other cluster
-// managers and ocf-tester: the action is the only argument, everything else is
-// in the environment (OCF RA API 1.1). It returns the exit code. There is no
-// lease and no guard then; who runs it answers for that.
+// Main runs a native agent as a stand-alone OCF script, for other cluster managers and ocf-tester. The action is the only
+// argument, and everything else is in the environment (OCF RA API 1.1). It returns the exit code. Without the daemon, nothing
+// stops a resource when the node loses its cluster; the calling cluster manager is responsible for that.
 func Main(ctx context.Context, typ string, args, env []string, stdout, stderr io.Writer) int {
 	vars := map[string]string{}
 	for _, s := range env {
@@ -64,8 +64,8 @@ func Main(ctx context.Context, typ string, args, env []string, stdout, stderr io
 	return int(res.Code)
 }
 
-// withoutPrivate is metadata as the DTD of OCF 1.0 allows it, which ocf-tester goes by:
-// it does not know that a parameter can be private.
+// withoutPrivate removes the attribute "private" from all parameters in the metadata. ocf-tester validates against the DTD of
+// OCF 1.0, which does not have that attribute.
 func withoutPrivate(doc []byte) ([]byte, error) {
 	m, err := resources.ParseMetadata(doc)
 	if err != nil {
@@ -84,9 +84,7 @@ func standAloneOp(typ, action string, vars map[string]string) resources.Op {
 		Agent:  resources.AgentID{Class: resources.ClassOCF, Provider: NativeProvider, Type: typ},
 		Params: map[string]string{}, Meta: map[string]string{},
 	}
-	if op.Resource == "" {
-		op.Resource = "default"
-	}
+	op.Resource = cmp.Or(op.Resource, "default")
 	const param, meta = "OCF_RESKEY_", "OCF_RESKEY_CRM_meta_"
 	for name, value := range vars {
 		if m, ok := strings.CutPrefix(name, meta); ok {

@@ -47,18 +47,19 @@ func natives(cfg Config, waits *deviceWaits) map[string]resources.Agent {
 	mirrors := drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Active: cluster.Active, NodeDown: cfg.NodeDown, Fencing: cluster.Fencing, Log: cfg.Log}
 	reals := realserver.Config{Dir: tmp, Attribute: drainAttribute(cfg), Lease: cfg.Lease, Runs: cfg.Runs, Log: cfg.Log}
 	gates := gate.Agent{Dir: tmp}
-	takingTurns := func(a substitute.Watcher) resources.Agent {
+	// These agents do a job that a systemd unit may also do, such as running nginx. Package substitute coordinates the two.
+	replacingUnit := func(a substitute.Watcher) resources.Agent {
 		return substitute.Agent{Watcher: a, Dir: cfg.claims(), Gates: gates}
 	}
 	all := map[string]resources.Agent{
 		"Delay":      dummy.New("Delay", dummies),
 		"Dummy":      dummy.New("Dummy", dummies),
-		"Filesystem": takingTurns(filesystem.New(filesystem.Config{Lease: cmp.Or(cfg.DataLease, cfg.Lease), Log: cfg.Log})),
+		"Filesystem": replacingUnit(filesystem.New(filesystem.Config{Lease: cmp.Or(cfg.DataLease, cfg.Lease), Log: cfg.Log})),
 		"IPaddr2":    vip.New(addresses),
 		"IPsrcaddr":  route.Source{},
 		"Route":      route.Route{},
 		"Stateful":   dummy.New("Stateful", dummies),
-		"apache":     takingTurns(apache.Agent{Lease: cfg.Lease, Dir: tmp}),
+		"apache":     replacingUnit(apache.Agent{Lease: cfg.Lease, Dir: tmp}),
 		"check":      script.NewChecker(scripts),
 		"controld":   controld.Agent{Service: cfg.Lockspaces},
 		"drbd":       drbd.New(mirrors),
@@ -68,10 +69,10 @@ func natives(cfg Config, waits *deviceWaits) map[string]resources.Agent {
 		"httpd":      httpd.New(httpd.Config{Dir: tmp}),
 		"ipvs":       ipvs.New(directorConfig(cfg)),
 		"mysql":      cfg.database(),
-		"nginx":      takingTurns(nginx.Agent{Lease: cfg.Lease, Dir: tmp}),
+		"nginx":      replacingUnit(nginx.Agent{Lease: cfg.Lease, Dir: tmp}),
 		"nfsserver":  nfs.NewServer(nfs.Config{Log: cfg.Log}),
 		"notify":     script.NewNotifier(scripts),
-		"php-fpm":    takingTurns(phpfpm.Agent{Lease: cfg.Lease, Dir: tmp}),
+		"php-fpm":    replacingUnit(phpfpm.Agent{Lease: cfg.Lease, Dir: tmp}),
 		"realserver": realserver.New(reals),
 		"relay":      relay.Agent{Dir: tmp},
 		"script":     script.New(scripts),
@@ -145,7 +146,7 @@ func directorConfig(cfg Config) ipvs.Config {
 	}
 }
 
-// quiesce returns the function that notifies this machine's directors before an address leaves.
+// quiesce returns the function that notifies this machine's IPVS load balancers before an address moves to another node.
 func quiesce(c ocf.Config) func(context.Context, netip.Addr) {
 	return func(ctx context.Context, a netip.Addr) { ipvs.HandOver(ctx, c.RscTmp, a) }
 }
@@ -155,12 +156,11 @@ func claim(dir string) vip.Claim {
 	return func(ctx context.Context, a netip.Addr) (func(), error) { return vrrp.Claim(ctx, dir, a) }
 }
 
-// childEnv names the child process this program is to be.
+// childEnv is the environment variable that tells a re-executed copy of this program which helper process to run as.
 const childEnv = "SYSTOLE_CHILD"
 
-// RunChild runs this program as one of the small processes native agents
-// start, if its environment says so. Every program that uses a Registry or a
-// guard calls it first, and exits with the code when ran is true.
+// RunChild runs this program as a helper process of a native agent, if childEnv is set to the name of one. Every program that
+// uses a Registry or an address guard must call RunChild first, and exit with code if ran is true.
 func RunChild() (ran bool, code int) {
 	switch os.Getenv(childEnv) {
 	case guard.ChildName:

@@ -37,24 +37,26 @@ func newDeviceWaits(cfg Config) *deviceWaits {
 	return &deviceWaits{cfg: cfg, dir: filepath.Join(cfg.tmp(), "awaiting-device"), added: make(chan struct{}, 1)}
 }
 
-// execute runs an operation, and notes the resource if it has failed without its device. The device may come or go during a start.
+// execute runs an operation, and records the resource if the operation failed while its device was unusable. For a start, the
+// device is checked both before and after, because it may appear or vanish meanwhile.
 func (a *deviceWaits) execute(ctx context.Context, agent restoring, op resources.Op) resources.Result {
 	d, ok := agent.Agent.(deviceUser)
 	if !ok || a.cfg.alone {
 		return agent.Execute(ctx, op)
 	}
-	lacks := func() bool { return errors.Is(d.Ready(op.Params), links.ErrUnusable) }
+	deviceUnusable := func() bool { return errors.Is(d.Ready(op.Params), links.ErrUnusable) }
 	start := op.Action == resources.ActionStart
-	lacked := start && lacks()
+	unusableBefore := start && deviceUnusable()
 	res := agent.Execute(ctx, op)
 	var err error
+	needsAdministrator := op.Action == resources.ActionStop || cmp.Or(op.Meta["on_fail"], "restart") != "restart"
 	switch failed := res.Failed(op); {
-	case failed && (op.Action == resources.ActionStop || cmp.Or(op.Meta["on_fail"], "restart") != "restart"): // only an administrator may clear these
+	case failed && needsAdministrator: // such a failure must not be cleared automatically
 		os.Remove(a.file(op))
-	case failed && (start || op.Action == resources.ActionMonitor) && (lacked || lacks()):
+	case failed && (start || op.Action == resources.ActionMonitor) && (unusableBefore || deviceUnusable()):
 		err = a.save(op)
-	case !failed && start: // it may have been given another device
-		if _, missing := os.Stat(a.file(op)); missing == nil {
+	case !failed && start: // refresh an existing record, because the parameters may now name another device
+		if _, statErr := os.Stat(a.file(op)); statErr == nil {
 			err = a.save(op)
 		}
 	}
@@ -118,17 +120,18 @@ func (r *Registry) Readmit(ctx context.Context) {
 			}
 		}
 		worked = works
-		later, noted := time.After(pollEvery), r.waits.added
+		// Poll while any resource waits. Otherwise sleep until one is added.
+		nextPoll, added := time.After(pollEvery), r.waits.added
 		if len(files) == 0 {
-			later = nil
+			nextPoll = nil
 		} else {
-			noted = nil
+			added = nil
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-later:
-		case <-noted:
+		case <-nextPoll:
+		case <-added:
 		}
 	}
 }

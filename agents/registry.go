@@ -1,6 +1,6 @@
-// Package agents is the registry of resource agents: it finds the one that
-// belongs to an id, lists what is installed, knows which native agent stands in
-// for a foreign one, and runs native agents as stand-alone OCF scripts.
+// Package agents is the registry of resource agents. It finds the agent for an id and lists the installed agents. "Native"
+// agents are built into this program; "foreign" agents are scripts, systemd units and fence agents. A native agent can replace
+// a missing script of the same name (its "twin"), and can itself be run as a stand-alone OCF script.
 package agents
 
 import (
@@ -37,9 +37,11 @@ type Config struct {
 	LSB     lsb.Config
 	Systemd systemd.Config
 	Fence   fence.Config
-	// Lease is asked before every announcement of an address; nil means always.
+	// Lease is this node's time-limited permission to run resources. It is checked before every announcement of an address. Nil
+	// means that the permission never ends.
 	Lease resources.Lease
-	// DataLease is Lease and the ride-out after it. No other node touches this node's data before it ends. Nil means Lease.
+	// DataLease is Lease, extended by the ride-out: the time for which a node that has lost the cluster keeps its data
+	// resources running. No other node touches this node's data before DataLease ends. Nil means Lease.
 	DataLease resources.Lease
 	// LinkPatience returns how long an active address's link may be down before its monitor fails. Nil means 0.
 	LinkPatience func(resource string) time.Duration
@@ -56,7 +58,7 @@ type Config struct {
 	// unless the attribute is set again before. If it is nil, crm_attribute is run instead, which can delay a promotion
 	// by most of a second on a busy machine.
 	Attribute func(ctx context.Context, name, value string, delay time.Duration) error
-	// Tool runs one of the cluster's tools inside this process. Nil means that its program is started, for the same reason.
+	// Tool runs one of the cluster's command-line tools inside this process, which is faster. If it is nil, the program is run.
 	Tool func(ctx context.Context, name string, args, env []string) process.Exit
 	// Visitors sends an order of the entrance agent to the nodes concerned; see [Registry.Obey]. It may be nil.
 	Visitors func(context.Context, entrance.Order) error
@@ -85,11 +87,9 @@ type Registry struct {
 	fences map[string]*fence.Agent
 }
 
-// New makes the registry; it opens nothing.
+// New returns a registry. It opens no file or connection.
 func New(cfg Config) *Registry {
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	cfg.Systemd.StateDir = cmp.Or(cfg.Systemd.StateDir, cfg.tmp())
 	if cfg.Systemd.Copies == nil {
 		cfg.Systemd.Copies = clonePeers{cibClient{cfg}}
@@ -207,8 +207,8 @@ func (r *Registry) Twin(id resources.AgentID) (resources.AgentID, bool) {
 	return twin, ok && id.Class == resources.ClassOCF && foreign
 }
 
-// Runs returns the agent that answers for an id: the native twin where the script is not installed,
-// or cannot work because it needs Corosync, else the one asked for.
+// Runs returns the agent that actually runs for an id. That is the native twin if the script is not installed, or if the script
+// needs Corosync (controld). Otherwise it is id itself.
 func (r *Registry) Runs(id resources.AgentID) resources.AgentID {
 	twin, ok := r.Twin(id)
 	if !ok {
@@ -303,9 +303,7 @@ func (s *standIn) withDefaults(params map[string]string) map[string]string {
 	all := map[string]string{}
 	maps.Copy(all, params)
 	for name, value := range scriptDefaults[s.id.Type] {
-		if all[name] == "" {
-			all[name] = value
-		}
+		all[name] = cmp.Or(all[name], value)
 	}
 	return all
 }

@@ -14,8 +14,9 @@ import (
 	"systole/resources"
 )
 
-// This file puts back addresses and routes that another program, usually the network manager, has removed. That happens within
-// a recurring monitor, so never beside a stop, and only to a resource that this process has seen running ever since its last result.
+// This file restores addresses and routes that another program, usually the network manager, has removed. Only a recurring
+// monitor restores, so a restore never runs at the same time as a stop. A resource is restored only if this process has seen it
+// running, and has not seen it stop or fail since.
 
 // restorable is a native agent whose resources are only settings of the kernel's network stack.
 type restorable interface {
@@ -36,7 +37,7 @@ const (
 // restorer knows the resources that may be put back.
 type restorer struct {
 	cfg    Config
-	states sync.Map // *holding by instance
+	states sync.Map // *restoreState by instance name
 }
 
 // restoreState says how to restore one resource, and when it was last removed. Only its current operation uses it.
@@ -53,22 +54,22 @@ type restoring struct {
 	*restorer
 }
 
-// Execute runs one resource operation, such as start, stop or monitor.
+// Execute runs an operation. It records how to restore a running resource, and restores it when a monitor finds it missing.
 func (r restoring) Execute(ctx context.Context, op resources.Op) resources.Result {
 	res := r.Agent.Execute(ctx, op)
 	agent, ok := r.Agent.(restorable)
 	if !ok || r.cfg.Manages == nil {
 		return res
 	}
-	held, known := r.states.Load(instance(op))
+	state, known := r.states.Load(instance(op))
 	expected := op.Action == resources.ActionMonitor && !op.IsProbe() && !strings.EqualFold(op.Meta["role"], "Stopped")
 	missing := res.Status == resources.StatusDone && res.Failed(op)
 	if known && expected && missing {
-		res = r.restore(ctx, op, held.(*restoreState), res)
+		res = r.restore(ctx, op, state.(*restoreState), res)
 	}
 	running := !res.Failed(op) && res.Code != resources.NotRunning
 	switch {
-	case expected && r.leaseExpired(): // the process guard removes an address then, and the lease may come back without a stop
+	case expected && r.leaseExpired(): // keep the state: the address guard has removed the address, but the lease may return
 	case !running || op.Action == resources.ActionStop:
 		r.states.Delete(instance(op))
 	case op.Action == resources.ActionStart || expected && !known:

@@ -11,8 +11,8 @@ import (
 	"systole/resources"
 )
 
-// This file carries out the orders of the entrance agent on this node: it holds back or admits new connections at the
-// directors, and drains real servers.
+// This file carries out the orders of the entrance agent, which keeps clients away while a service moves. An order makes this
+// node's IPVS load balancers hold back or admit new connections, or waits for open connections to end.
 
 // Obey returns when the order has been carried out, or when its time is up.
 func (r *Registry) Obey(ctx context.Context, o entrance.Order) error { return r.cfg.execute(ctx, o) }
@@ -36,7 +36,7 @@ func (cfg Config) execute(ctx context.Context, o entrance.Order) error {
 	return nil
 }
 
-// entrances makes the agent. Without a daemon, its orders reach only this machine.
+// entrances returns the entrance agent. Without a daemon to send them to other nodes, its orders reach only this machine.
 func (cfg Config) entrances() entrance.Agent {
 	a := entrance.Agent{Dir: cfg.tmp(), Send: cfg.Visitors, Log: cfg.Log}
 	if a.Send == nil {

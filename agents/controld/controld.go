@@ -1,6 +1,6 @@
-// Package controld is the agent ocf:systole:controld: while it runs, the node can mount GFS2. It starts no program: the daemon
-// itself does the work (crm/service/dlm), and the resource runs while the kernel's lock manager knows which node it is. It must never stop
-// while a lockspace exists.
+// Package controld is the agent ocf:systole:controld, which lets a node mount GFS2. It starts no program: the cluster daemon
+// does the work (crm/service/lockspace). The resource counts as running while the kernel's lock manager has this node's id. It
+// must never stop while a lockspace (the locks of a mounted file system) exists.
 package controld
 
 import (
@@ -144,7 +144,7 @@ func (a Agent) monitor() error {
 	return a.Service.Check()
 }
 
-// stop makes the kernel forget which node it is. It then refuses every mount by itself.
+// stop removes this node's id from the lock manager, after which the kernel refuses to mount GFS2.
 func stop() error {
 	self, err := Running()
 	if self == 0 {

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,15 +25,16 @@ import (
 // Config is what the agent needs of the node.
 type Config struct {
 	Tools
-	// Score sets an instance's promotion score on this node after a delay, unless it is set again first. A negative one
-	// removes it.
+	// Score sets an instance's promotion score on this node after a delay. A later call replaces a change that is still
+	// pending. A negative score removes the score.
 	Score func(ctx context.Context, op resources.Op, score int, delay time.Duration) error
-	// Whole is called while both sides are up to date, to lift the constraint that the fence-peer handler has set. It
-	// may be nil.
+	// Whole is called while the disks of both nodes are connected and up to date. It removes the location constraint with which
+	// the fence-peer handler has kept the outdated node from being promoted. It may be nil.
 	Whole func(ctx context.Context, op resources.Op, resource string) error
 	// Active returns the nodes on which the resource is not proven to be stopped. It may be nil.
 	Active func(ctx context.Context, op resources.Op) ([]string, error)
-	// NodeDown reports whether any node is proven down, and signals changes. It is far cheaper than Active. It may be nil.
+	// NodeDown reports whether any node is proven to be down; changed signals when to ask again. It is far cheaper than Active,
+	// and may be nil.
 	NodeDown func() (down bool, changed <-chan struct{})
 	// Fencing reports whether the cluster fences nodes. It may be nil.
 	Fencing func(ctx context.Context, op resources.Op) (bool, error)
@@ -45,9 +47,7 @@ type Agent struct{ cfg Config }
 // New returns the agent.
 func New(cfg Config) *Agent {
 	cfg.Tools = cfg.Tools.withDefaults()
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	return &Agent{cfg}
 }
 
@@ -68,11 +68,20 @@ type mirror struct {
 	Tools
 	name   string
 	values resources.Values
-	scores [4]int // the parameter adjust_master_score
+	scores [4]int // the parameter adjust_master_score, indexed by the constants below
 	op     resources.Op
 	cfg    Config
 }
 
+// The positions in adjust_master_score, by the state of the local disk.
+const (
+	scoreConsistent   = iota // consistent, but possibly outdated
+	scorePeerUpToDate        // not up to date, but connected to a disk that is
+	scorePeerUnknown         // up to date, but this node is secondary and cannot see its peer
+	scoreUpToDate            // up to date, and this node is primary or sees its peer
+)
+
+// read parses and checks the parameters of an operation.
 func (a *Agent) read(op resources.Op) (m mirror, err error) {
 	v, err := Metadata.Resolve(op.Params)
 	if err != nil {
@@ -116,7 +125,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		err = m.demote(ctx)
 	case resources.ActionMonitor, "status":
 		err = m.monitor(ctx)
-	case resources.ActionNotify: // the kernel knows what the other side does
+	case resources.ActionNotify: // nothing to do: DRBD itself tracks the peer's role
 	case resources.ActionValidateAll:
 		err = m.validate(ctx)
 	default:
@@ -165,17 +174,14 @@ func (m mirror) checkVersion() error {
 	return nil
 }
 
-// older compares versions by their numbers.
+// older reports whether version a, such as 8.4.11, is lower than version b.
 func older(a, b string) bool {
-	x, y := strings.Split(a, "."), strings.Split(b, ".")
-	for i := range min(len(x), len(y)) {
-		p, _ := strconv.Atoi(x[i])
-		q, _ := strconv.Atoi(y[i])
-		if p != q {
-			return p < q
-		}
+	byNumber := func(x, y string) int {
+		p, _ := strconv.Atoi(x)
+		q, _ := strconv.Atoi(y)
+		return cmp.Compare(p, q)
 	}
-	return len(x) < len(y)
+	return slices.CompareFunc(strings.Split(a, "."), strings.Split(b, "."), byNumber) < 0
 }
 
 // start brings the resource up, and waits up to wfc_timeout for the peer: only then is it known whose data is the newest.
@@ -201,7 +207,8 @@ func (m mirror) start(ctx context.Context) error {
 		if !s.Up {
 			return fmt.Errorf("the DRBD resource %s was brought up, but DRBD does not list it", m.name)
 		}
-		if !s.peerUnknown() || s.Alone || time.Now().After(until) || !sleepBriefly(ctx) {
+		awaitsPeer := s.peerUnknown() && !s.Alone // in StandAlone, DRBD does not try to connect
+		if !awaitsPeer || time.Now().After(until) || !sleepBriefly(ctx) {
 			m.updateScore(ctx, s)
 			return nil
 		}
@@ -252,7 +259,8 @@ func (m mirror) promote(ctx context.Context) error {
 		if refused == nil {
 			break
 		}
-		if !s.peerPromoted() || m.values.Bool("fail_promote_early_if_peer_primary") || !sleepBriefly(ctx) {
+		mayRetry := s.peerPromoted() && !m.values.Bool("fail_promote_early_if_peer_primary")
+		if !mayRetry || !sleepBriefly(ctx) {
 			return refused
 		}
 	}
@@ -293,7 +301,8 @@ func (m mirror) stepDown(ctx context.Context, s State) error {
 	if err != nil || !s.Promoted() {
 		return err
 	}
-	return m.makeSecondary(ctx, s) // the handler's answer has completed a promotion that had timed out
+	// An earlier promotion timed out while it waited for the handler, and the handler's exit has just completed it.
+	return m.makeSecondary(ctx, s)
 }
 
 // makeSecondary retries the demotion until ctx ends, because a device may stay open briefly after an unmount.
@@ -303,11 +312,12 @@ func (m mirror) makeSecondary(ctx context.Context, s State) (err error) {
 		if refused != nil && !sleepBriefly(ctx) {
 			return refused
 		}
-		switch s, err = m.requireUp(ctx); {
+		s, err = m.requireUp(ctx)
+		switch {
 		case err != nil:
 			return cmp.Or(refused, err)
 		case !s.Promoted():
-			m.reportIfInSync(ctx, s) // the other side may be promoted next
+			m.unfenceIfInSync(ctx, s) // the other side may be promoted next
 			return nil
 		case refused == nil:
 			return fmt.Errorf("%s is still primary after being demoted", m.name)
@@ -337,7 +347,7 @@ func (m mirror) monitor(ctx context.Context) error {
 		return ocferr.Errorf(resources.FailedPromoted, "%s is promoted, but %w", m.name, err)
 	}
 	if !m.op.IsProbe() {
-		m.reportIfInSync(ctx, s)
+		m.unfenceIfInSync(ctx, s)
 	}
 	if warning := m.warning(ctx, s); warning != nil {
 		return ocferr.With(resources.DegradedPromoted, warning)
@@ -352,11 +362,12 @@ const scoreDelay = 10 * time.Second
 // updateScore sets the promotion score that fits the state s.
 func (m mirror) updateScore(ctx context.Context, s State) {
 	score, delay := m.score(s), time.Duration(0)
-	if m.op.Action != resources.ActionStart && score > 0 && s.Current() && !s.Promoted() && s.peerUnknown() {
+	secondaryLostPeer := s.Current() && !s.Promoted() && s.peerUnknown()
+	if m.op.Action != resources.ActionStart && score > 0 && secondaryLostPeer {
 		delay = scoreDelay
 	}
 	if score <= 0 {
-		score = -1 // none: without one an instance is not promoted
+		score = -1 // remove the score, so that this instance is not promoted
 	}
 	m.setScore(ctx, score, delay)
 }
@@ -374,9 +385,9 @@ func (m mirror) setScore(ctx context.Context, score int, delay time.Duration) {
 	}
 }
 
-// reportIfInSync calls Config.Whole if both sides are up to date. DRBD calls its own handler only after a resync, and
-// that call may be interrupted.
-func (m mirror) reportIfInSync(ctx context.Context, s State) {
+// unfenceIfInSync has the fencing constraint removed (Config.Whole) if both disks are up to date. DRBD's own handler is not
+// enough for that: DRBD calls it only after a resync, and the call may be interrupted.
+func (m mirror) unfenceIfInSync(ctx context.Context, s State) {
 	if !s.Whole() || m.cfg.Whole == nil {
 		return
 	}
@@ -389,17 +400,18 @@ func (m mirror) reportIfInSync(ctx context.Context, s State) {
 
 // score returns the promotion score, which the worst volume determines.
 func (m mirror) score(s State) int {
-	switch hide, _ := resources.ParseBool(m.values.String("remove_master_score_if_peer_primary")); {
-	case hide && s.peerPromoted(), s.promotionBlocker() != nil:
+	yieldToPrimary, _ := resources.ParseBool(m.values.String("remove_master_score_if_peer_primary"))
+	switch {
+	case yieldToPrimary && s.peerPromoted(), s.promotionBlocker() != nil:
 		return 0
 	case s.Current() && (s.Promoted() || !s.peerUnknown()):
-		return m.scores[3]
+		return m.scores[scoreUpToDate]
 	case s.Current():
-		return m.scores[2]
-	case s.each(Volume.hasCurrentData):
-		return m.scores[1]
+		return m.scores[scorePeerUnknown]
+	case s.each(Volume.reachesUpToDateData):
+		return m.scores[scorePeerUpToDate]
 	}
-	return m.scores[0]
+	return m.scores[scoreConsistent]
 }
 
 // sleepBriefly waits for pollInterval. It returns false if ctx ends first.

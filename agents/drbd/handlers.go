@@ -38,8 +38,9 @@ func (m mirror) awaitHandlers(ctx context.Context) bool {
 	return true
 }
 
-// endHandlers returns when no handler is left. It kills those that do not notice a demotion: other people's, and ours if it
-// was called before an upgrade or for a promotion that has timed out. DRBD takes that as no answer, and changes nothing.
+// endHandlers waits for the handlers to exit, and then kills the remaining ones with their descendants. A handler remains if it
+// does not notice the demotion: a third-party handler, or ours if it predates an upgrade or serves a promotion that has timed
+// out. DRBD treats a killed handler as having given no answer, and changes nothing.
 func (m mirror) endHandlers(ctx context.Context) error {
 	if m.awaitHandlers(ctx) {
 		return nil

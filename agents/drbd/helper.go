@@ -20,13 +20,15 @@ const (
 	handlerRan = "/var/lib/drbd/systole-handler-ran"
 )
 
-// RecordHandler notes that the kernel has started a handler, and that this has reached the cluster.
+// RecordHandler creates the file handlerRan, which ends the warning of checkSELinux. A handler calls it after it has reached
+// the cluster.
 func (t Tools) RecordHandler() {
 	if t.handlersUnproven() {
 		_ = os.WriteFile(t.root+handlerRan, nil, 0o644) // the warning stays, and names the file
 	}
 }
 
+// handlersUnproven reports whether SELinux is enforcing and no handler is known to have run yet.
 func (t Tools) handlersUnproven() bool {
 	enforces, _ := os.ReadFile(t.root + selinuxEnforces)
 	_, err := os.Stat(t.root + handlerRan)

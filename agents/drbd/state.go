@@ -23,10 +23,10 @@ type State struct {
 // Volume is one device of a resource.
 type Volume struct {
 	Minor, Disk string
-	Role        string // its own, in DRBD 8; "" where the resource's counts
+	Role        string // the volume's own role in DRBD 8; "" if State.Role applies
 	Quorum      bool   // it has DRBD's quorum, or needs none
 	Client      bool   // it is meant to have no disk here
-	// Copies are its disks on the other sides. A side that is meant to have none, such as a tie-breaker, is not among them.
+	// Copies are the volume's disks on the peers. A peer that is meant to be diskless, such as a tie-breaker, is left out.
 	Copies []Copy
 }
 
@@ -43,16 +43,16 @@ const (
 	off        = "Off"
 )
 
-// stale are the other states of a disk. In them a volume uses another side's data.
+// stale lists the disk states other than UpToDate. In these states, a volume relies on a peer's data.
 var stale = []string{consistent, "Outdated", "Inconsistent", "Diskless", "Attaching", "Negotiating", "Detaching", "Failed"}
 
 // Promoted reports whether any volume of this side is primary.
 func (s State) Promoted() bool { return s.Role == primary }
 
-// Current reports whether all data of this side is the newest there is.
+// Current reports whether every local disk is UpToDate.
 func (s State) Current() bool { return s.each(func(v Volume) bool { return v.Disk == upToDate }) }
 
-// Whole reports whether all sides with disks are connected and up to date.
+// Whole reports whether the mirror is fully in sync: all nodes with disks are connected and UpToDate.
 func (s State) Whole() bool {
 	return s.Current() && s.each(func(v Volume) bool {
 		return len(v.Copies) > 0 && !slices.ContainsFunc(v.Copies, func(c Copy) bool { return c != Copy{upToDate, "Established"} })
@@ -75,7 +75,7 @@ func (s State) Disks() string {
 	return cmp.Or(strings.Join(words, ", "), "on no volume")
 }
 
-// each reports whether there are volumes, and is holds for all of them.
+// each reports whether the resource has volumes, and all of them satisfy the predicate.
 func (s State) each(is func(Volume) bool) bool {
 	return len(s.Volumes) > 0 && !slices.ContainsFunc(s.Volumes, func(v Volume) bool { return !is(v) })
 }
@@ -84,8 +84,8 @@ func (v Volume) hasCopy(disk string) bool {
 	return slices.ContainsFunc(v.Copies, func(c Copy) bool { return c.Disk == disk })
 }
 
-// hasCurrentData reports whether the volume is up to date, or can use a connected copy that is.
-func (v Volume) hasCurrentData() bool {
+// reachesUpToDateData reports whether the volume is up to date, or can use a connected copy that is.
+func (v Volume) reachesUpToDateData() bool {
 	return v.Disk == upToDate || slices.Contains(stale, v.Disk) && v.hasCopy(upToDate)
 }
 
@@ -100,7 +100,7 @@ func (s State) peerPromoted() bool { return slices.Contains(s.Peers, primary) }
 // the fence-peer handler, as after each loss of the peer, or by an administrator's suspend-io, does not count.
 func (s State) promotionBlocker() error {
 	switch {
-	case !s.each(func(v Volume) bool { return v.hasCurrentData() || v.Disk == consistent }):
+	case !s.each(func(v Volume) bool { return v.reachesUpToDateData() || v.Disk == consistent }):
 		return fmt.Errorf("the local disk is %s, and no up-to-date copy is reachable", s.Disks())
 	case !s.each(func(v Volume) bool { return v.Quorum }):
 		return errors.New("the device does not have DRBD quorum")

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// This file saves the seconds that DRBD needs to notice that its peer has died. They would hold up a promotion, or a primary's writes.
+// This file drops the connection to a dead peer early. DRBD needs some seconds to notice the death by itself, and meanwhile it
+// holds up a promotion, or the primary's writes.
 //
 // Dropping the connection only does early what DRBD's pings would do. It forces no promotion: DRBD still calls its
 // fence-peer handler. But a live connection is the last defence if the cluster is wrong about the peer, as after a
@@ -60,7 +61,8 @@ func (m mirror) awaitDeadPeer(ctx context.Context) bool {
 	}
 }
 
-// writesToPeer reports whether this side's writes wait for one secondary, and could do without it.
+// writesToPeer reports whether this node is an up-to-date primary with one connected secondary. Its writes then wait for that
+// secondary, but could safely go on without it.
 func (s State) writesToPeer() bool {
 	return s.Promoted() && s.Current() && slices.Equal(s.Peers, []string{secondary})
 }
@@ -68,11 +70,11 @@ func (s State) writesToPeer() bool {
 func (m mirror) peerDead(ctx context.Context) bool { return m.onlyInstance(ctx) && m.peerSilent(ctx) }
 
 func (m mirror) resetConnection(ctx context.Context) {
-	dropped := m.adm(ctx, "disconnect", "--force", m.name)
+	disconnectErr := m.adm(ctx, "disconnect", "--force", m.name)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reconnectTimeout)
 	defer cancel()
-	listens := m.adm(ctx, "connect", m.name) // for the peer's return
-	if err := errors.Join(dropped, listens); err != nil {
+	connectErr := m.adm(ctx, "connect", m.name) // so that the peer can reconnect when it returns
+	if err := errors.Join(disconnectErr, connectErr); err != nil {
 		m.cfg.Log.Warn("cannot reset the DRBD connection to a peer that is off", "rsc", m.op.Resource, "err", err)
 	}
 }

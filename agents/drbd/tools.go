@@ -102,7 +102,8 @@ func (t Tools) setRole(ctx context.Context, to, resource string, s State) (refus
 			continue
 		}
 		_, err := run(ctx, t.Setup, strings.ToLower(to), v.Minor)
-		if refused = cmp.Or(refused, err); refused != nil && to == primary { // a demotion gives up all that it can
+		refused = cmp.Or(refused, err)
+		if refused != nil && to == primary { // a demotion, in contrast, goes on with the other volumes
 			break
 		}
 	}

@@ -64,13 +64,14 @@ func (s State) fault(name string) error {
 	anyLink := func(states ...string) bool {
 		return slices.ContainsFunc(links, func(link string) bool { return slices.Contains(states, link) })
 	}
-	ownOld := firstExcept(own, upToDate)
-	peerOld := firstExcept(peers, upToDate)
-	oddLink := firstExcept(links, "Established", "VerifyS", "VerifyT")
+	// Each of these is the first unhealthy state of its kind, or "" if there is none.
+	badLocalDisk := firstExcept(own, upToDate)
+	badPeerDisk := firstExcept(peers, upToDate)
+	badLink := firstExcept(links, "Established", "VerifyS", "VerifyT")
 	mirrored := s.each(func(v Volume) bool { return len(v.Copies) > 0 })
 	mirror := "the mirror " + name
-	if ownOld != "" && anyLink(off) {
-		mirror += ", whose local disk is " + ownOld + ","
+	if badLocalDisk != "" && anyLink(off) {
+		mirror += ", whose local disk is " + badLocalDisk + ","
 	}
 	switch {
 	case slices.ContainsFunc(own, detached):
@@ -88,12 +89,12 @@ func (s State) fault(name string) error {
 		return fmt.Errorf(`%s is syncing, and the local disk is Inconsistent until that ends; "drbdadm status %s" shows the progress`, mirror, name)
 	case anyLink("SyncSource", "StartingSyncS", "WFBitMapS"):
 		return fmt.Errorf(`%s is syncing, and the peer's disk is Inconsistent until that ends; "drbdadm status %s" shows the progress`, mirror, name)
-	case oddLink != "":
-		return fmt.Errorf("%s is not replicating writes (%s); check the network for congestion", mirror, oddLink)
-	case ownOld != "":
-		return fmt.Errorf("%s is not syncing, although the local disk is %s; see %s", mirror, ownOld, manual)
-	case peerOld != "":
-		return fmt.Errorf("%s is not syncing, although the peer's disk is %s; see %s", mirror, peerOld, manual)
+	case badLink != "":
+		return fmt.Errorf("%s is not replicating writes (%s); check the network for congestion", mirror, badLink)
+	case badLocalDisk != "":
+		return fmt.Errorf("%s is not syncing, although the local disk is %s; see %s", mirror, badLocalDisk, manual)
+	case badPeerDisk != "":
+		return fmt.Errorf("%s is not syncing, although the peer's disk is %s; see %s", mirror, badPeerDisk, manual)
 	case slices.Contains(s.Suspended, "user"):
 		return ocferr.Lastingf(`I/O on %s would hang after a promotion; run "drbdadm resume-io %[1]s" on this node`, name)
 	}

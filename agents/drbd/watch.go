@@ -11,9 +11,10 @@ import (
 	"systole/resources"
 )
 
-// Watch implements resources.Watcher. It returns true as soon as DRBD reports a change, such as a lost connection, or
-// the cluster proves that a primary's peer is off. It must never change DRBD. It also updates the promotion score and
-// calls Config.Whole for the initial state, because no event would report a change since the last monitor.
+// Watch implements resources.Watcher. It returns true as soon as DRBD reports a change, such as a lost connection, or the
+// cluster proves that a primary's peer is off. It must never change DRBD. The state may have changed since the last monitor,
+// and no event would report that. So Watch begins by updating the promotion score and, on a primary that is in sync, removing
+// the fencing constraint.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
 	defer func() {
 		if !noticed { // without events, wait: the regular monitors still run
@@ -36,7 +37,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
 	lines, first := bufio.NewScanner(out), strings.Builder{}
 	for lines.Scan() {
 		first.WriteString(lines.Text() + "\n")
-		if lines.Text() == "exists -" {
+		if lines.Text() == "exists -" { // the end of the initial state; events follow
 			break
 		}
 	}
@@ -48,7 +49,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
 		m.updateScore(ctx, s)
 	}
 	if s.Promoted() {
-		m.reportIfInSync(ctx, s)
+		m.unfenceIfInSync(ctx, s)
 	}
 	if m.cfg.NodeDown == nil || !s.writesToPeer() {
 		return awaitChange(lines)

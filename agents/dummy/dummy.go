@@ -51,7 +51,7 @@ func New(typ string, cfg Config) *Agent {
 	panic("no dummy agent of type " + typ)
 }
 
-// states keeps what runs: "started" or "promoted" by file name, "" for nothing.
+// states stores the state of each instance by the name of its state file: "started", "promoted", or "" for stopped.
 type states interface {
 	get(name string) (string, error)
 	set(name, state string) error
@@ -89,31 +89,24 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 }
 
 func (a *Agent) act(ctx context.Context, op resources.Op, name, state string) resources.Result {
+	needsRunning := op.Action == resources.ActionMigrateTo || op.Action == resources.ActionPromote || op.Action == resources.ActionDemote
+	if needsRunning && state == "" {
+		return resources.Result{Code: resources.NotRunning}
+	}
 	next, score := state, 0
 	switch op.Action {
 	case resources.ActionMonitor, "status":
 		return resources.Result{Code: codes[state]}
 	case resources.ActionStart, resources.ActionMigrateFrom:
-		if state == "" {
-			next = started
-		}
+		next = cmp.Or(state, started)
 		score = scoreStarted
 	case resources.ActionStop:
 		next, score = "", scoreNone
 	case resources.ActionMigrateTo:
-		if state == "" {
-			return resources.Result{Code: resources.NotRunning}
-		}
 		next = ""
 	case resources.ActionPromote:
-		if state == "" {
-			return resources.Result{Code: resources.NotRunning}
-		}
 		next, score = promoted, scorePromoted
 	case resources.ActionDemote:
-		if state == "" {
-			return resources.Result{Code: resources.NotRunning}
-		}
 		next, score = started, scoreStarted
 	default: // notify, reload, validate-all: nothing to do
 		return resources.Result{}

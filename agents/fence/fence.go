@@ -179,7 +179,7 @@ func (a *Agent) once(ctx context.Context, meta *resources.Metadata, c Call) reso
 	if err != nil {
 		return resources.Result{Status: resources.StatusDone, Code: resources.ErrConfigured, Reason: err.Error()}
 	}
-	exit, err := a.exec(ctx, input, c.Target != "") // a recovery waits for it
+	exit, err := a.exec(ctx, input, c.Target != "") // a call with a target is urgent, because a recovery may wait for it
 	login := loginSettings(meta, c.Params)
 	if err != nil {
 		res := failure(ctx, err)
@@ -199,7 +199,7 @@ func (a *Agent) once(ctx context.Context, meta *resources.Metadata, c Call) reso
 		res.Code = statusOff
 	default:
 		res.Code, res.Reason = resources.ErrGeneric, fmt.Sprintf("%s %s: exit %d: %s", a.typ, c.Action, exit.Code, reason(res.Output))
-		// A monitor only logs in. After a hint on usage, the agent has not even tried that.
+		// A monitor does nothing but log in, so advise checking the login, unless the agent rejected its parameters first.
 		if c.Action == actionName(c.Params, "monitor") && login != nil && !usageHint.MatchString(res.Output) {
 			res.Reason += advice(login)
 		}
@@ -207,7 +207,7 @@ func (a *Agent) once(ctx context.Context, meta *resources.Metadata, c Call) reso
 	return res
 }
 
-// ownTimeouts are the limits of a few seconds that disable_timeout sets to 0, which means none.
+// ownTimeouts are a fence agent's internal timeouts, of a few seconds each. disable_timeout sets them all to 0 (unlimited).
 var ownTimeouts = []string{"login_timeout", "power_timeout", "shell_timeout"}
 
 // withoutOwnTimeouts disables the agent's own timeouts, except for those that the user has set, so that the cluster's applies.
@@ -267,7 +267,8 @@ func Input(meta *resources.Metadata, c Call) (string, error) {
 		line(name, c.Params[name])
 	}
 	line("action", c.Action)
-	if configured := c.Params[argument]; c.Target != "" && argument != "" && (configured == "" || configured == "dynamic") {
+	portIsFixed := c.Params[argument] != "" && c.Params[argument] != "dynamic"
+	if c.Target != "" && argument != "" && !portIsFixed {
 		line(argument, cmp.Or(c.Port, c.Target))
 	}
 	return b.String(), errors.Join(errs...)
@@ -337,7 +338,8 @@ func (a *Agent) monitor(ctx context.Context, params map[string]string, check Che
 	}
 	for {
 		res := a.Use(ctx, Call{Params: params, Action: actionName(params, "monitor"), Check: check})
-		if tries--; tries <= 0 || res.Status != resources.StatusDone || res.Code != resources.ErrGeneric {
+		tries--
+		if tries <= 0 || res.Status != resources.StatusDone || res.Code != resources.ErrGeneric {
 			return res
 		}
 	}

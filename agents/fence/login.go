@@ -24,7 +24,7 @@ type Check uint8
 const (
 	// Routine is periodic. It backs off further with each failure.
 	Routine Check = iota + 1
-	// Asked is a start, or a user's request. It is held back only as far as the account needs.
+	// Asked is the start of the fence resource, or a test that a user has requested. It is delayed only to avoid a lockout.
 	Asked
 	// Polling is repeated quickly. It pauses after one failure, and never waits for another check.
 	Polling
@@ -36,8 +36,8 @@ const (
 	// A node's checks fail at most twice within lockWindow, so a pair stays below five.
 	lockWindow     = 200 * time.Second
 	longestBackOff = 4 * lockWindow
-	// A fencing may also use the two failures that its target would have. It spreads its tries, as the device may only
-	// be restarting.
+	// A fencing gets four tries per lockWindow: this node's two, and the two that the target's checks would have had. The tries
+	// are spread out, because the device may only be restarting.
 	fencingTries      = 4
 	firstFencingPause = 15 * time.Second
 	laterFencingPause = lockWindow / fencingTries
@@ -111,8 +111,8 @@ func (a *Agent) rateLimited(ctx context.Context, meta *resources.Metadata, c Cal
 		}
 	}
 	if c.Check != 0 {
-		crowded := a.cfg.Nodes != nil && (*a.cfg.Nodes)() > 2
-		if res, known := l.cachedResult(c, asked, crowded); known {
+		manyNodes := a.cfg.Nodes != nil && (*a.cfg.Nodes)() > 2
+		if res, known := l.cachedResult(c, asked, manyNodes); known {
 			return res
 		}
 	}
@@ -120,7 +120,7 @@ func (a *Agent) rateLimited(ctx context.Context, meta *resources.Metadata, c Cal
 	switch {
 	case res.Status == resources.StatusDone && (res.Code == resources.OK || res.Code == statusOff):
 		l.succeed()
-	case c.Check == Fencing && !aboutALogin().MatchString(res.Output):
+	case c.Check == Fencing && !aboutALogin().MatchString(res.Output): // not counted, so the fencing is retried at once
 	case c.Check != 0 && ctx.Err() != context.Canceled && mayBeRefusal(meta, res):
 		l.fail(c.Check, res)
 	}
@@ -141,21 +141,21 @@ func mayBeRefusal(meta *resources.Metadata, res resources.Result) bool {
 }
 
 // cachedResult returns the result for a check that need not or must not log in. known is false if it has to.
-func (l *login) cachedResult(c Call, asked time.Time, crowded bool) (_ resources.Result, known bool) {
+func (l *login) cachedResult(c Call, asked time.Time, manyNodes bool) (_ resources.Result, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.failures == 0 {
 		return resources.Result{}, c.Action == "monitor" && l.worked.After(asked)
 	}
-	next := l.nextTry(c.Check, crowded)
+	next := l.nextTry(c.Check, manyNodes)
 	reason := fmt.Sprintf("%s; to avoid an account lockout, this login is not tried again before %s UTC, unless its settings change",
 		l.failure.Reason, next.UTC().Format(time.TimeOnly))
 	return resources.Result{Code: resources.ErrGeneric, Reason: reason}, time.Now().Before(next)
 }
 
-// nextTry returns the earliest time for the next login. crowded means that more than two nodes share the account. l.mu
+// nextTry returns the earliest time for the next login. manyNodes means that more than two nodes share the account. l.mu
 // must be held.
-func (l *login) nextTry(c Check, crowded bool) time.Time {
+func (l *login) nextTry(c Check, manyNodes bool) time.Time {
 	// Polling happens during network faults, so its failure must not fail the next monitor.
 	seemsRefused := l.failedCheck != Polling && aboutALogin().MatchString(l.failure.Output)
 	switch {
@@ -163,10 +163,10 @@ func (l *login) nextTry(c Check, crowded bool) time.Time {
 		return l.nextFencing()
 	case c == Routine && l.failures > 1:
 		return l.failed[0].Add(min(time.Duration(l.failures-1)*lockWindow, longestBackOff))
-	case c == Polling, crowded && seemsRefused:
+	case c == Polling, manyNodes && seemsRefused:
 		return l.failed[0].Add(lockWindow)
 	}
-	return l.failed[1].Add(lockWindow)
+	return l.failed[1].Add(lockWindow) // when the second newest failure has left the window
 }
 
 // nextFencing is nextTry for a fencing. Checks alone never use up the tries, so a fencing's first login is not delayed.
@@ -174,14 +174,14 @@ func (l *login) nextFencing() time.Time {
 	var pause time.Duration
 	switch {
 	case l.failedCheck != Fencing:
-	case time.Since(l.failed[2]) < lockWindow:
+	case time.Since(l.failed[2]) < lockWindow: // three or more recent failures
 		pause = laterFencingPause
-	case time.Since(l.failed[1]) < lockWindow:
+	case time.Since(l.failed[1]) < lockWindow: // two recent failures
 		pause = firstFencingPause
 	}
 	spread := l.failed[0].Add(pause)
-	affordable := l.failed[fencingTries-1].Add(lockWindow)
-	return slices.MaxFunc([]time.Time{spread, affordable}, time.Time.Compare)
+	belowLockout := l.failed[fencingTries-1].Add(lockWindow)
+	return slices.MaxFunc([]time.Time{spread, belowLockout}, time.Time.Compare)
 }
 
 func (l *login) succeed() {

@@ -9,8 +9,8 @@ import (
 	"systole/resources"
 )
 
-// This file replaces the actions of fence_sbd that have a target, because their success would not prove a fencing
-// (sbd/DESIGN.md).
+// This file carries out the actions of fence_sbd that have a target, in place of that agent. The agent's success would not
+// prove that the target is down: package sbd also checks that the target watches the disks.
 
 // bySBD carries out a call that has a target. A successful status prints how long a fencing takes.
 func bySBD(ctx context.Context, m sbd.Machine, c Call) (res resources.Result) {
@@ -25,7 +25,7 @@ func bySBD(ctx context.Context, m sbd.Machine, c Call) (res resources.Result) {
 		err = fenceAfter(ctx, c.Params["delay"], device, target, sbd.Reset)
 	case "off":
 		err = fenceAfter(ctx, c.Params["delay"], device, target, sbd.Off)
-	case "on": // sbd clears its slot when it starts; any sooner, a paused machine would miss its message
+	case "on": // leave the message for a paused machine to find; the target's sbd clears its slot when it starts
 	case "status":
 		var takes time.Duration
 		takes, err = device.Check(ctx, target)

@@ -55,7 +55,7 @@ func LookBeneath(ctx context.Context, dir string, servers Servers) (b Beneath, e
 	return b, nil
 }
 
-// resolve returns "" for a directory that does not exist.
+// resolve returns dir with its symbolic links resolved, or "" if it does not exist.
 func resolve(ctx context.Context, dir string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
@@ -80,7 +80,7 @@ func unlessDone[T any](ctx context.Context, query func() T) (found T, err error)
 // beneath returns the servers that use the files beneath dir, with all other processes of their units; nil if ctx ends.
 func (s Servers) beneath(ctx context.Context, table mounts.Table, dir string) []procfs.Process {
 	units, _ := procfs.Systemd()
-	var whole []string // the rest of a unit would shut down in good order, and write
+	var affectedUnits []string // killed entirely: surviving processes would shut down cleanly, and write files
 	var found []int
 	members := units.Members(s.Units...)
 	candidates := slices.Values(members)
@@ -98,10 +98,10 @@ func (s Servers) beneath(ctx context.Context, table mounts.Table, dir string) []
 		}
 		found = append(found, pid)
 		if inUnit {
-			whole = append(whole, units.Of(pid))
+			affectedUnits = append(affectedUnits, units.Of(pid))
 		}
 	}
-	return procfs.Living(append(units.Members(whole...), found...))
+	return procfs.Living(append(units.Members(affectedUnits...), found...))
 }
 
 // Server names one of the processes; "" if there are none.
@@ -121,7 +121,7 @@ func (b Beneath) Kill(ctx context.Context) error {
 		case err == nil:
 			defer h.Close()
 			handles[p] = h
-			_ = h.Signal(unix.SIGSTOP) // what counts is its end
+			_ = h.Signal(unix.SIGSTOP) // the wait below reports a process that survives
 		case !errors.Is(err, unix.ESRCH):
 			errs = append(errs, err)
 		}

@@ -159,8 +159,9 @@ func readSome(path string) error {
 	return nil
 }
 
-// createStatusFile makes a new file, whatever had its name. If a user of the file system has put a link or anything else in the way, the
-// file is a nameless one in the top directory: the file system works, so the monitor must not fail.
+// createStatusFile creates the file for the write test, replacing any old one. If a user has put a link or anything else in the
+// way, it creates a temporary, unlinked file in the mount point top instead: the file system works, so the monitor must not
+// fail.
 func createStatusFile(file, top string) (*os.File, error) {
 	if obstructed(file, top) {
 		file = filepath.Join(top, ".systole-"+rand.Text())

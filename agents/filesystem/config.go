@@ -28,8 +28,8 @@ type config struct {
 type kind int
 
 const (
-	onBlock   kind = iota // a block device that is destroyed if two nodes mount it
-	onCluster             // a block device many nodes may have mounted
+	onBlock   kind = iota // a local file system on a block device; two nodes that mount it at once destroy it
+	onCluster             // a cluster file system on a block device, which several nodes may mount at once
 	onNetwork             // a file server, which protects the data but may hang
 	onMemory              // no device
 	onBind                // a bind mount
@@ -95,21 +95,19 @@ func read(params map[string]string) (config, error) {
 	if !slices.Contains([]string{"auto", "force", "no"}, c.fsck) {
 		problem("run_fsck", "%q is not valid: use auto, force or no", c.fsck)
 	}
-	switch v.String("force_unmount") {
-	case "safe":
+	if force := v.String("force_unmount"); force == "safe" {
 		c.force = true
-	default:
-		if c.force, err = resources.ParseBool(v.String("force_unmount")); err != nil {
-			problem("force_unmount", "%q is not valid: use true, safe or false", v.String("force_unmount"))
-		}
+	} else if c.force, err = resources.ParseBool(force); err != nil {
+		problem("force_unmount", "%q is not valid: use true, safe or false", force)
 	}
+	_, tagged := c.tag()
 	switch c.kind() {
 	case onBind:
 		if !filepath.IsAbs(c.device) {
 			problem("device", "%q must be the absolute path of a directory when the mount options are %q", c.device, strings.Join(c.options, ","))
 		}
 	case onBlock, onCluster:
-		if _, tagged := c.tag(); !tagged && !filepath.IsAbs(c.device) {
+		if !tagged && !filepath.IsAbs(c.device) {
 			problem("device", "%q is not a path, UUID=… or LABEL=…", c.device)
 		}
 	case onNetwork:
@@ -117,10 +115,8 @@ func read(params map[string]string) (config, error) {
 			problem("device", "%q is not in the form HOST:/PATH", c.device)
 		}
 	}
-	if strings.HasPrefix(c.device, "-") {
-		if _, tagged := c.tag(); !tagged {
-			problem("device", "%q looks like an option of the mount command, not a device", c.device)
-		}
+	if !tagged && strings.HasPrefix(c.device, "-") {
+		problem("device", "%q looks like an option of the mount command, not a device", c.device)
 	}
 	return c, errors.Join(errs...)
 }
@@ -136,7 +132,7 @@ func (c config) tag() (string, bool) {
 	return c.device, ok && value != "" && slices.Contains([]string{"UUID", "LABEL", "PARTUUID", "PARTLABEL"}, name)
 }
 
-// statusFile returns what the write test writes.
+// statusFile returns the path of the file that the monitor's write test creates.
 func (c config) statusFile(op resources.Op) string {
 	name := op.Resource
 	if op.Node != "" {
@@ -145,7 +141,7 @@ func (c config) statusFile(op resources.Op) string {
 	return filepath.Join(c.dir, c.prefix+strings.ReplaceAll(name, "/", "_"))
 }
 
-// sharedByClone reports whether several nodes would write to the device.
+// sharedByClone reports whether the resource is a clone that would mount the same device read-write on several nodes.
 func (c config) sharedByClone(op resources.Op) bool {
 	return op.Meta["clone"] != "" && op.Meta["clone_max"] != "1" && c.writable() && !c.clones
 }

@@ -18,7 +18,7 @@ import (
 // device is the configured device, as found on this node.
 type device struct {
 	path string
-	dev  string // "major:minor"; "" for a file no loop device has
+	dev  string // "major:minor"; "" for an image file that is not attached to a loop device
 }
 
 // errNoDevice means that the configured device does not exist on this node.

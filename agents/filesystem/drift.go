@@ -22,7 +22,7 @@ func (a *Agent) drift(ctx context.Context, c config, op resources.Op, m mounts.M
 	return ocferr.NextStart(a.validate(ctx, c, op))
 }
 
-// unsynced returns the option for synchronous writes that is configured and that the mount lacks; "" if there is none.
+// unsynced returns "sync" or "dirsync" if that option is configured but the mount lacks it, and otherwise "".
 func (c config) unsynced(m mounts.Mount) string {
 	if c.kind() == onBind || !c.writable() || slices.Contains(m.Super, "sync") { // sync includes dirsync
 		return ""

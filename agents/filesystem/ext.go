@@ -50,8 +50,8 @@ func readSuperblock(b []byte) (flags extFlags) {
 	return flags
 }
 
-// repair gives e2fsck half of the time that is left. Whatever comes of it, the file system is mounted: it was in use
-// until now, and the monitor reports the errors that remain.
+// repair runs e2fsck for at most half of the remaining time. The caller mounts the file system whatever the outcome: it was in
+// use until now, and the monitor reports the errors that remain.
 func (a *Agent) repair(ctx context.Context, device string) {
 	if end, bounded := ctx.Deadline(); bounded {
 		var cancel context.CancelFunc

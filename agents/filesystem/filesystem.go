@@ -28,7 +28,7 @@ import (
 
 // Config is what the agent needs of the node.
 type Config struct {
-	Lease resources.Lease // nil means always; a stop after its end kills at once
+	Lease resources.Lease // the node's permission to run resources (nil: unlimited); once expired, a stop kills at once
 	Log   *slog.Logger    // nil discards
 	Self  string          // program that calls Child; "" is this one
 }
@@ -41,9 +41,7 @@ type Agent struct {
 
 // New returns the agent.
 func New(cfg Config) *Agent {
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	cfg.Self = cmp.Or(cfg.Self, "/proc/self/exe")
 	return &Agent{cfg: cfg}
 }
@@ -89,12 +87,12 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 	if err := a.awaitDevice(ctx, c, op); err != nil {
 		return err
 	}
-	if c.dir != configured {
+	if c.dir != configured { // locate has resolved a symbolic link; check that the link is safe to follow
 		if _, err := a.inChild(ctx, "reach", configured); err != nil {
 			return fmt.Errorf("cannot use the mount point: %w", err)
 		}
 	}
-	if !c.real { // it does not exist
+	if !c.real { // locate could not resolve the mount point, because it does not exist
 		if _, err := a.inChild(ctx, "mkdir", c.dir); err != nil {
 			return fmt.Errorf("cannot create the mount point: %w", err)
 		}
@@ -219,19 +217,20 @@ func (a *Agent) mount(ctx context.Context, c config, source, hint string) error 
 	if err != nil {
 		return err
 	}
-	if exit.Code == 0 && p.state == foreign { // no stop would find it
+	if exit.Code == 0 && p.state == foreign { // the new mount does not match the parameters, so no stop would find it
 		_, err = a.inChild(context.WithoutCancel(ctx), "unmount", "0", c.dir)
 		return errors.Join(fmt.Errorf("%s: set device and fstype as the kernel names them", p.why), err)
 	}
-	if mine := p.state == visible; exit.Code != 0 || !mine {
-		if mine { // a helper complained of something else, or mount was ended too late
+	mounted := p.state == visible
+	if exit.Code != 0 || !mounted {
+		if mounted { // the command failed or was killed after it had mounted the file system
 			_, err = a.inChild(context.WithoutCancel(ctx), "unmount", "0", c.dir)
 		}
 		return errors.Join(fmt.Errorf("cannot mount %s on %s: %s%s", c.device, c.dir, mountError(exit.Text()), hint), err)
 	}
 	if err := c.checkUsable(p.Mount); err != nil {
-		_, again := a.inChild(ctx, "unmount", "0", c.dir)
-		return errors.Join(err, again)
+		_, unmountErr := a.inChild(ctx, "unmount", "0", c.dir)
+		return errors.Join(err, unmountErr)
 	}
 	return nil
 }

@@ -15,7 +15,8 @@ import (
 	"systole/resources"
 )
 
-// This file has the checks for GFS2. One that does not lock across nodes must never be mounted by a clone.
+// This file has the checks for the cluster file system GFS2. A GFS2 that does not lock across nodes must never be mounted by a
+// clone, which would mount it on several nodes at once.
 
 // The superblock (linux/gfs2_ondisk.h, struct gfs2_sb). Its lock protocol is followed by its lock table, "CLUSTER:NAME".
 const (
@@ -64,14 +65,15 @@ func (c config) locksWith(op resources.Op, protocol, table, cluster string) erro
 			table = value
 		}
 	}
-	switch its, name, _ := strings.Cut(table, ":"); {
+	tableCluster, name, _ := strings.Cut(table, ":")
+	switch {
 	case protocol != "lock_dlm" && c.sharedByClone(op):
 		return ocferr.Errorf(resources.ErrConfigured, "%s uses the lock protocol %s, so mounting it on several nodes would corrupt it: switch to lock_dlm (tunegfs2 -o lockproto=lock_dlm)", c.device, protocol)
 	case protocol != "lock_dlm":
 	case cluster == "":
 		return errors.New("GFS2 needs a clone of ocf:systole:controld, and an order constraint that starts the clone before this file system")
-	case its != cluster:
-		return ocferr.Errorf(resources.ErrConfigured, "%s belongs to the cluster %q, but this cluster is %q; unmount the file system on all nodes, then run tunegfs2 -o locktable=%[3]s:%[4]s %[1]s", c.device, its, cluster, name)
+	case tableCluster != cluster:
+		return ocferr.Errorf(resources.ErrConfigured, "%s belongs to the cluster %q, but this cluster is %q; unmount the file system on all nodes, then run tunegfs2 -o locktable=%[3]s:%[4]s %[1]s", c.device, tableCluster, cluster, name)
 	}
 	return nil
 }

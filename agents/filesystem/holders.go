@@ -26,17 +26,19 @@ type Holder struct {
 	Container bool
 }
 
-// Holders returns what a stop with these parameters would find, once the mounts on the directories in first have been unmounted.
+// Holders returns what would still use the file system if it were stopped now. first lists the mount points of the resources
+// that the cluster stops before this one; their mounts do not count.
 func Holders(ctx context.Context, params map[string]string, first []string) ([]Holder, error) {
 	c, err := read(params)
 	if err != nil {
 		return nil, err
 	}
 	p, err := New(Config{}).locate(ctx, &c)
+	isAbove := func(dir string) bool { return dir != c.dir && mounts.Under(c.dir, dir) }
 	switch {
 	case err != nil, p.state == absent, p.state == foreign:
 		return nil, err
-	case p.state == unreachable && !slices.ContainsFunc(first, func(dir string) bool { return dir != c.dir && mounts.Under(c.dir, dir) }):
+	case p.state == unreachable && !slices.ContainsFunc(first, isAbove):
 		return []Holder{{Text: p.why, Blocks: true}}, nil
 	}
 	t, err := mounts.Read()
@@ -58,8 +60,8 @@ func Holders(ctx context.Context, params map[string]string, first []string) ([]H
 	}
 	users, err := mounts.LikelyUsers(ctx, c.dir)
 	for _, u := range users {
-		if u.PID != os.Getpid() && u.Parent != os.Getpid() { // a check or a monitor
-			all = append(all, Holder{Text: procfs.Describe(u.Process) + " uses it", Blocks: !c.force, PIDs: []int{u.PID}, Container: contained(u.PID)})
+		if u.PID != os.Getpid() && u.Parent != os.Getpid() { // skip this process and its own checks
+			all = append(all, Holder{Text: procfs.Describe(u.Process) + " uses it", Blocks: !c.force, PIDs: []int{u.PID}, Container: inOtherPIDNamespace(u.PID)})
 		}
 	}
 	return all, err
@@ -74,7 +76,7 @@ func otherMounts(t mounts.Table, dev string, unmounted []mounts.Mount) (all []Ho
 	for _, ns := range elsewhere {
 		if p, lives := procfs.Find(ns.PIDs[0]); lives {
 			all = append(all, Holder{Text: procfs.Describe(p) + " has it mounted in a container or another mount namespace",
-				Blocks: true, PIDs: ns.PIDs, Container: slices.ContainsFunc(ns.PIDs, contained)})
+				Blocks: true, PIDs: ns.PIDs, Container: slices.ContainsFunc(ns.PIDs, inOtherPIDNamespace)})
 		}
 	}
 	return all
@@ -95,7 +97,7 @@ func overlays(t mounts.Table, dir string, unmounted []mounts.Mount) (all []Holde
 	return all
 }
 
-func contained(pid int) bool {
+func inOtherPIDNamespace(pid int) bool {
 	own, _ := os.Readlink("/proc/self/ns/pid")
 	its, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))
 	return err == nil && its != own

@@ -78,7 +78,8 @@ func (c config) isExport(m mounts.Mount) bool {
 // resolveCached is RESOLVE_CACHED of openat2(2), since Linux 5.12: the call fails rather than ask a file system, so it cannot hang.
 const resolveCached = 0x20
 
-// knownReal reports whether the kernel has it in memory that a path exists and has no symbolic link. That saves a failover one process.
+// knownReal reports whether the kernel's cache shows that a path exists and has no symbolic link. Resolving the path then needs
+// no child process, which makes a failover faster.
 func knownReal(path string) bool {
 	fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS | resolveCached})
 	if err == nil {
@@ -119,12 +120,12 @@ func (a *Agent) identify(ctx context.Context, c config, t mounts.Table, m mounts
 		mine = c.isExport(m)
 	case onBind:
 		source := filepath.Clean(c.device)
-		if mine = t.Binds(m, source); mine {
-			break
+		if t.Binds(m, source) {
+			return visible, nil
 		}
 		real, err := a.inChild(ctx, "realpath", c.device)
-		if mine = err == nil && t.Binds(m, real); mine {
-			break
+		if err == nil && t.Binds(m, real) {
+			return visible, nil
 		}
 		if t.Bound(m, source) || err == nil && t.Bound(m, real) {
 			return shadowed, nil

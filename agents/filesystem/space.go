@@ -14,7 +14,7 @@ import (
 // This file warns of a file system that fills up. It never fails a monitor.
 
 const (
-	// measureInterval saves most monitors a child process, as long as there is enough free space.
+	// measureInterval is how long a reading with enough free space is cached, so that most monitors need no child process.
 	measureInterval = time.Minute
 	measureTimeout  = 2 * time.Second
 )

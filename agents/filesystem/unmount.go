@@ -18,7 +18,7 @@ import (
 
 // stop unmounts the configured file system, and verifies that the kernel has released it.
 func (a *Agent) stop(ctx context.Context, c config) error {
-	if _, err := a.locate(ctx, &c); err != nil { // a start gives mount the real path
+	if _, err := a.locate(ctx, &c); err != nil { // resolves c.dir, which checkPendingMount looks for in mount commands
 		return err
 	}
 	if err := c.checkPendingMount(ctx); err != nil {
@@ -65,7 +65,7 @@ func (a *Agent) checkReleased(ctx context.Context, c config, unmounted bool) err
 	wasBusy := false
 	if unmounted {
 		if _, err = a.inChild(ctx, "claim", d.path); err == nil {
-			return nil // which rules out a mount in any namespace, without a search
+			return nil // the exclusive open succeeded, so no namespace has the device mounted
 		}
 		wasBusy = errors.Is(err, unix.EBUSY)
 	}
@@ -81,8 +81,9 @@ func (a *Agent) checkReleased(ctx context.Context, c config, unmounted bool) err
 		_, err = a.inChild(ctx, "claim", d.path)
 		_, refused := errors.AsType[unix.Errno](err)
 		unanswered := err != nil && !refused // as when the stop times out during the call
-		if busy := errors.Is(err, unix.EBUSY) || wasBusy && unanswered; !busy {
-			return nil // it is free, or cannot be opened at all, which a mounted one can
+		busy := errors.Is(err, unix.EBUSY) || wasBusy && unanswered
+		if !busy {
+			return nil // the device is free, or gave an error other than the EBUSY of a mounted device
 		}
 		select {
 		case <-ctx.Done():
@@ -164,10 +165,10 @@ func (l escalation) run(ctx context.Context, m mounts.Mount) error {
 		if !now.Before(l.kill) {
 			signal, until, killed = unix.SIGKILL, latest(l.giveUp, now.Add(fastGrace)), true
 		}
-		if l.signal(users, signal, sent) == 0 { // no new process: the user is the kernel, or one that is spared
+		if l.signal(users, signal, sent) == 0 { // no new process to wait for: the kernel or a spared process holds the mount
 			until = now.Add(busyPoll)
 		}
-		await(ctx, users, until)
+		awaitExit(ctx, users, until)
 	}
 }
 
@@ -189,15 +190,12 @@ func (l *escalation) users(ctx context.Context) []mounts.User {
 	return users
 }
 
-func earliest(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
-}
+func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
+func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.Time.Compare) }
 
-// unmount unmounts what is on a mount, then the mount. It reads the table before each step: an unmount may take others with
-// it, and the same path would then lead to another mount. For a network file system it is given up at the time of force.
+// unmount unmounts everything inside or on top of m, and then m. It rereads the mount table before each step, because one
+// unmount may remove other mounts too, and their paths would then lead elsewhere. For a network file system, an ordinary
+// unmount is abandoned at l.force.
 func (l escalation) unmount(ctx context.Context, m mounts.Mount, flags int) error {
 	if l.lazy && flags == 0 {
 		var cancel context.CancelFunc
@@ -225,13 +223,6 @@ func (l escalation) unmount(ctx context.Context, m mounts.Mount, flags int) erro
 	}
 }
 
-func latest(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
-
 // abandon forces the unmount of a network file system: pending requests to its server fail (MNT_FORCE), and if it is
 // still busy, it is detached (MNT_DETACH).
 func (l escalation) abandon(ctx context.Context, m mounts.Mount) error {
@@ -244,8 +235,8 @@ func (l escalation) abandon(ctx context.Context, m mounts.Mount) error {
 	return l.unmount(ctx, m, unix.MNT_DETACH)
 }
 
-// signal sends s to each user that sent does not list with it yet, and returns how many got it. It spares this process,
-// its ancestors and init.
+// signal sends s to each process that has not had it yet, records that in sent, and returns how many got it. It spares this
+// process, its ancestors and init.
 func (l escalation) signal(users []mounts.User, s unix.Signal, sent map[int]unix.Signal) (n int) {
 	spared := ancestors()
 	for _, u := range users {
@@ -293,8 +284,8 @@ func ancestors() (pids []int) {
 	return pids
 }
 
-// await waits until the users have ended, or until a time.
-func await(ctx context.Context, users []mounts.User, until time.Time) {
+// awaitExit waits until the users have ended, or until a time.
+func awaitExit(ctx context.Context, users []mounts.User, until time.Time) {
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	spared := ancestors()

@@ -86,11 +86,11 @@ func (a *Agent) MetaData(context.Context) ([]byte, error) {
 // environment of init scripts: they are run as at boot, without parameters.
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
 
-// Execute runs one operation; monitor is the script's status.
+// Execute runs one operation. If a recurring monitor finds the service stopped, it checks again, in case of a restart.
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	res := a.run(ctx, op)
-	vanished := res.Code == resources.NotRunning && op.Interval > 0 && op.Meta["role"] != "Stopped"
-	if !vanished {
+	unexpectedlyStopped := res.Code == resources.NotRunning && op.Interval > 0 && op.Meta["role"] != "Stopped"
+	if !unexpectedlyStopped {
 		return res
 	}
 	pause := restartGap

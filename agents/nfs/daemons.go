@@ -55,23 +55,24 @@ func (a *Server) foreignStatePath(p procfs.Process) string {
 		links = []string{fmt.Sprintf("/proc/%d/cwd", p.PID)}
 	}
 	for _, link := range links {
-		place, _ := os.Readlink(link)
-		want := place
+		actual, _ := os.Readlink(link)
+		want := actual
 		if p.Name == "nfsdcld" {
-			if filepath.Base(place) != clientDatabase {
+			if filepath.Base(actual) != clientDatabase {
 				continue
 			}
 			want = filepath.Join(a.paths.state("nfsdcld"), clientDatabase)
 		}
-		has, err := os.Stat(link)
-		if there, missing := os.Stat(want); err == nil && (missing != nil || !os.SameFile(has, there)) {
-			return place
+		opened, openedErr := os.Stat(link)
+		expected, expectedErr := os.Stat(want)
+		if openedErr == nil && (expectedErr != nil || !os.SameFile(opened, expected)) {
+			return actual
 		}
 	}
 	return ""
 }
 
-// clientDatabase is where nfsdcld records who may reclaim.
+// clientDatabase is the file in which nfsdcld records the clients that may reclaim their locks after a restart.
 const clientDatabase = "main.sqlite"
 
 // spawn starts a daemon in the foreground, unless one is running. It waits until ready accepts the daemon's open files,
@@ -118,8 +119,8 @@ const (
 	killGrace = 2 * time.Second
 )
 
-// stopDaemons stops the named daemons in order, and then what is left in the resource's scope. spareOthers, for when no
-// server runs, leaves those of other system services alone: the NFS client has an rpc.statd too.
+// stopDaemons stops the named daemons in order, and then the rest of the resource's systemd scope. With spareOthers, it leaves
+// daemons that belong to other systemd services alone: the NFS client has an rpc.statd too.
 func stopDaemons(ctx context.Context, spareOthers bool, names ...string) error {
 	scope := process.ScopeOf(ctx)
 	for _, name := range names {
@@ -132,7 +133,7 @@ func stopDaemons(ctx context.Context, spareOthers bool, names ...string) error {
 			}
 		}
 	}
-	// Other programs may have registered with rpcbind.
+	// rpcbind keeps running, because other programs may have registered with it.
 	return scope.EndExcept(ctx, func(pid int) bool { return isNamed(pid, "rpcbind") })
 }
 

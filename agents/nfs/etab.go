@@ -12,8 +12,7 @@ import (
 	"systole/agents/nofollow"
 )
 
-// export is one line of etab: a directory for one client (rpc.mountd(8)). The
-// server asks rpc.mountd, and rpc.mountd reads etab.
+// export is one line of etab, the table of current exports that rpc.mountd(8) reads: a directory exported to one client.
 type export struct {
 	dir     string
 	client  string
@@ -47,8 +46,8 @@ func parseEtab(text string) (exports []export, err error) {
 	return exports, nil
 }
 
-// readEtab returns the current exports. It ignores a table from before this boot, as a power cut leaves it, while no
-// server runs.
+// readEtab returns the current exports. While no server runs, it ignores an etab from before this boot, which a power cut may
+// have left behind.
 func (p paths) readEtab() ([]export, error) {
 	text, err := nofollow.ReadFile(p.state("etab"))
 	switch {

@@ -42,7 +42,7 @@ func (a *Exporter) Execute(ctx context.Context, op resources.Op) resources.Resul
 		return ocferr.Configured(err)
 	}
 	for i := range x.want {
-		x.want[i].dir = realPath(x.want[i].dir) // as exportfs enters it
+		x.want[i].dir = realPath(x.want[i].dir) // exportfs records the resolved path in etab
 	}
 	switch op.Action {
 	case resources.ActionStart:
@@ -85,9 +85,9 @@ func readExports(params map[string]string) (exports, error) {
 	if fsid == "root" {
 		fsid = "0"
 	}
-	first, notNumber := strconv.ParseUint(fsid, 10, 32)
+	first, parseErr := strconv.ParseUint(fsid, 10, 32)
 	dirs, clients := strings.Fields(v.String("directory")), strings.Fields(v.String("clientspec"))
-	if strings.ContainsAny(fsid, ", ") || notNumber != nil && len(dirs) > 1 {
+	if strings.ContainsAny(fsid, ", ") || parseErr != nil && len(dirs) > 1 {
 		problem("fsid", "%q is not a file system id; expected a number, a UUID or the word root (to export several directories, use a number)", v.String("fsid"))
 	}
 	for i, dir := range dirs {
@@ -95,7 +95,7 @@ func readExports(params map[string]string) (exports, error) {
 			problem("directory", "%q is not an absolute path", dir)
 		}
 		id := fsid
-		if notNumber == nil {
+		if parseErr == nil {
 			id = strconv.FormatUint(first+uint64(i), 10)
 		}
 		for _, client := range clients {
@@ -237,7 +237,7 @@ func (a *Exporter) monitor(ctx context.Context, x exports, op resources.Op) erro
 // backup saves the list of NFS 3 mounts of each exported directory in that directory.
 func (a *Exporter) backup(x exports) error {
 	for _, want := range x.want {
-		if err := a.paths.keepMounts(want.dir, filepath.Join(want.dir, x.backup)); err != nil {
+		if err := a.paths.backUpMounts(want.dir, filepath.Join(want.dir, x.backup)); err != nil {
 			return fmt.Errorf("cannot back up the list of NFS 3 mounts: %w", err)
 		}
 	}
@@ -249,23 +249,23 @@ func (a *Exporter) stop(ctx context.Context, x exports) error {
 	if err != nil {
 		return err
 	}
-	ended := false
+	unexported := false
 	for _, want := range x.want {
 		e, there := find(ctx, have, want)
 		if !there {
 			continue
 		}
 		if x.backup != "" {
-			if err := a.paths.keepMounts(want.dir, filepath.Join(want.dir, x.backup)); err != nil {
+			if err := a.paths.backUpMounts(want.dir, filepath.Join(want.dir, x.backup)); err != nil {
 				return fmt.Errorf("cannot back up the list of NFS 3 mounts: %w", err)
 			}
 		}
 		if err := run(ctx, "exportfs", "-u", e.spec()); err != nil {
 			return err
 		}
-		ended = true
+		unexported = true
 	}
-	if !ended {
+	if !unexported {
 		return nil
 	}
 	if have, err = a.paths.readEtab(); err != nil {

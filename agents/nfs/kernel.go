@@ -24,7 +24,7 @@ import (
 type paths struct {
 	lib  string // the state directory of nfs-utils
 	nfsd string // the mount point of the kernel's nfsd file system
-	// anchor is a second mount point of nfsd. The server ends with the last mount, and Debian's package upgrade restarts the usual one.
+	// anchor is a second mount of nfsd. It keeps the server alive when Debian's package upgrade unmounts the usual one.
 	anchor string
 }
 
@@ -67,10 +67,10 @@ func (p paths) unlock(dir string) error {
 	return nil
 }
 
-// endGrace lets clients open files at once. Nobody can reclaim a lock afterwards.
+// endGrace ends the NFS 4 grace period, so that clients can open files at once. No client can reclaim a lock afterwards.
 func (p paths) endGrace() error {
 	err := os.WriteFile(filepath.Join(p.nfsd, "v4_end_grace"), []byte("Y\n"), 0)
-	if over := errors.Is(err, unix.EBUSY); err != nil && !over {
+	if err != nil && !errors.Is(err, unix.EBUSY) { // EBUSY: the grace period is already over
 		return fmt.Errorf("cannot end the grace period: %w", err)
 	}
 	return nil

@@ -12,11 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file gives the running server sockets at addresses that the node may not have yet.
+// This file makes the running NFS server listen on specific addresses, even on virtual IPs that the node does not have yet.
 
 const port = 2049
 
-// loopback is where rpc.nfsd itself makes the server listen, if not everywhere.
+// loopback is the only address on which rpc.nfsd opens a socket when the parameter listen is set.
 var loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 
 // listen adds a socket for each address, except for loopback and repetitions.
@@ -32,7 +32,7 @@ func (p paths) listen(addresses []netip.Addr) error {
 	return nil
 }
 
-// addSocket writes a descriptor's number to portlist. The kernel keeps the socket (fs/nfsd/nfsctl.c, write_ports).
+// addSocket hands a listening socket to the kernel's server, which keeps it after we close it (fs/nfsd/nfsctl.c, write_ports).
 func (p paths) addSocket(address netip.Addr) error {
 	family, local := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Port: port, Addr: address.As16()})
 	if address.Is4() {

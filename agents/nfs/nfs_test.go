@@ -177,7 +177,7 @@ func TestRmtab(t *testing.T) {
 	a, b, sub, six := "10.0.0.1:/a:0x00000001", "10.0.0.2:/ab:0x00000001", "host:/a/sub:0x00000002", "2001:db8::1:/a:0x00000001"
 	write(p.state("rmtab"), sub, b, a, six)
 	backup := filepath.Join(dir, "backup")
-	if err := p.keepMounts("/a", backup); err != nil {
+	if err := p.backUpMounts("/a", backup); err != nil {
 		t.Fatal(err)
 	}
 	if kept, _ := readLines(backup); !slices.Equal(kept, []string{a, six, sub}) {

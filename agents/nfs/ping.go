@@ -60,7 +60,7 @@ func nullCall(xid, version uint32) []byte {
 
 // readAnswer checks that b is a successful reply: xid, REPLY, MSG_ACCEPTED, verifier, SUCCESS.
 func readAnswer(b []byte, xid uint32) error {
-	word := func() (v uint32) {
+	word := func() (v uint32) { // consumes the next four bytes of b
 		if len(b) >= 4 {
 			v, b = binary.BigEndian.Uint32(b), b[4:]
 		} else {
@@ -74,15 +74,12 @@ func readAnswer(b []byte, xid uint32) error {
 	if denied := word(); denied != 0 {
 		return errors.New("the server denied the call")
 	}
-	word() // flavor of the verifier
-	if skip := int(min(word(), maxAnswer)+3) &^ 3; skip <= len(b) {
-		b = b[skip:]
-	} else {
+	word()                                             // flavor of the verifier
+	verifierSize := int(min(word(), maxAnswer)+3) &^ 3 // padded to whole words
+	if len(b) < verifierSize+4 {
 		return errors.New("the server's reply is truncated")
 	}
-	if len(b) < 4 {
-		return errors.New("the server's reply is truncated")
-	}
+	b = b[verifierSize:]
 	if status := word(); status != 0 {
 		return fmt.Errorf("the server does not offer this NFS version (RPC status %d)", status)
 	}

@@ -14,15 +14,15 @@ import (
 	"systole/agents/nofollow"
 )
 
-// bound reports whether the recovery directory, which has the clients' state on shared storage, is bind-mounted on
-// /var/lib/nfs. other describes what is mounted there instead.
-func (a *Server) bound(s server) (ours bool, other string, err error) {
+// recoveryMounted reports whether the recovery directory, which keeps the clients' state on shared storage, is bind-mounted on
+// /var/lib/nfs (or none is configured). If something else is mounted there, other describes it.
+func (a *Server) recoveryMounted(s server) (ours bool, other string, err error) {
 	t, err := mounts.Read()
 	if err != nil {
 		return false, "", err
 	}
 	if s.infodir == "" {
-		return true, "", nil // a mount there is an administrator's own
+		return true, "", nil // any mount on /var/lib/nfs is then the administrator's business
 	}
 	top, mounted := t.At(a.paths.lib)
 	if mounted && t.Binds(top, realPath(s.infodir)) {
@@ -137,7 +137,7 @@ func (a *Server) unmountRecovery(ctx context.Context, s server) error {
 	}
 }
 
-// evict ends the processes that use a mount. The NFS client's rpc.statd does if it was started after the server, as by a package upgrade.
+// evict ends the processes that use a mount, such as the NFS client's rpc.statd after a package upgrade has restarted it.
 func (a *Server) evict(ctx context.Context, dir string) {
 	for _, u := range mounts.Users(dir) {
 		if u.PID != os.Getpid() && u.PID != 1 {

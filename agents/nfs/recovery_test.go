@@ -37,7 +37,7 @@ func TestLetGoOfRecoveryDirectory(t *testing.T) {
 	}
 	mount("nested", "/rpc_pipefs")
 	mount("stacked", "")
-	if ours, other, err := a.bound(s); ours || other != "" || err == nil {
+	if ours, other, err := a.recoveryMounted(s); ours || other != "" || err == nil {
 		t.Errorf("under another mount: ours %v, other %q, %v", ours, other, err)
 	}
 	if err := a.unmountRecovery(t.Context(), s); err != nil {

@@ -14,20 +14,20 @@ import (
 // This file backs up rmtab, rpc.mountd's list of NFS 3 mounts, which has lines CLIENT:PATH:COUNT. The lines for an
 // exported directory are copied to a file in that directory, so that they move with it in a failover.
 
-// keepMounts writes the lines of a directory into its backup, if they changed.
-func (p paths) keepMounts(dir, backup string) error {
+// backUpMounts copies the rmtab lines for an exported directory to the file backup, if they have changed.
+func (p paths) backUpMounts(dir, backup string) error {
 	lines, err := readLines(p.state("rmtab"))
 	if err != nil {
 		return err
 	}
-	of := mountsOf(lines, dir)
-	if old, err := readLines(backup); err == nil && slices.Equal(old, of) {
+	current := mountsOf(lines, dir)
+	if old, err := readLines(backup); err == nil && slices.Equal(old, current) {
 		return nil
 	}
-	return writeLines(backup, of)
+	return writeLines(backup, current)
 }
 
-// restoreMounts adds a directory's backup to the list.
+// restoreMounts adds the lines of a backup file to rmtab.
 func (p paths) restoreMounts(backup string) error {
 	kept, err := readLines(backup)
 	if err != nil || len(kept) == 0 {

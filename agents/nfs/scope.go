@@ -31,7 +31,7 @@ func (a *Server) nfsd(ctx context.Context, scope string, args ...string) error {
 
 // Child sets the scope as its host name, and executes rpc.nfsd. It returns only if that fails.
 func Child() int {
-	runtime.LockOSThread() // the name is the thread's
+	runtime.LockOSThread() // unshare affects only this thread, so it must also be the one that calls exec
 	err := unix.Unshare(unix.CLONE_NEWUTS)
 	if err == nil {
 		err = unix.Sethostname([]byte(os.Getenv(envScope)))

@@ -39,9 +39,7 @@ type Server struct {
 
 // NewServer returns the agent nfsserver.
 func NewServer(cfg Config) *Server {
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	return &Server{system, cfg.Log, cmp.Or(cfg.Self, "/proc/self/exe")}
 }
 
@@ -86,7 +84,7 @@ func (a *Server) monitor(ctx context.Context, s server, op resources.Op) error {
 	return nil
 }
 
-// errForeignServer means that the kernel's only server belongs to somebody else, and so is left alone.
+// errForeignServer means that the running NFS server is not this resource's, so the agent must neither adopt nor stop it.
 var errForeignServer = errors.New("the NFS server is running with a recovery directory other than the configured one")
 
 // running reports whether all parts of the server run. If only some do, the error says which are missing.
@@ -95,7 +93,7 @@ func (a *Server) running(s server) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	ours, other, err := a.bound(s)
+	ours, other, err := a.recoveryMounted(s)
 	switch {
 	case err != nil:
 		return false, err
@@ -148,7 +146,7 @@ func (a *Server) up(ctx context.Context, s server) error {
 	if err := a.mountRecovery(s); err != nil {
 		return err
 	}
-	if err := ensureMounted("rpc_pipefs", s.pipes); err != nil { // only now: the recovery directory may cover its mount point
+	if err := ensureMounted("rpc_pipefs", s.pipes); err != nil { // after mountRecovery, which could hide this mount
 		return err
 	}
 	if s.v3 {
@@ -211,7 +209,7 @@ func (a *Server) stop(ctx context.Context, s server) error {
 	switch running, err := a.running(s); {
 	case errors.Is(err, errForeignServer):
 		return nil
-	case !running && err == nil:
+	case !running && err == nil: // already stopped, but daemons may be left over
 		return stopDaemons(ctx, true, s.stopOrder()...)
 	}
 	if err := a.down(ctx, s); err != nil {

@@ -31,7 +31,7 @@ func (a *Server) notifyV3(ctx context.Context, s server) error {
 		ips = []string{""}
 	}
 	for _, ip := range ips {
-		args := []string{"-f", "-d"} // again since this boot, in the foreground
+		args := []string{"-f", "-d"} // -f: notify even if that was already done since the boot; -d: stay in the foreground
 		if ip != "" {
 			args = append(args, "-v", ip)
 		}

@@ -14,14 +14,14 @@ import (
 // after the check.
 
 const (
-	maxLinks = 40 // as in the kernel
-	passing  = unix.O_PATH | unix.O_DIRECTORY
+	maxLinks      = 40 // as in the kernel
+	traverseFlags = unix.O_PATH | unix.O_DIRECTORY
 )
 
 // walk is the resolution of one path.
 type walk struct {
-	perm  uint32
-	links int
+	perm  uint32 // for a file that is created
+	links int    // symbolic links followed so far
 }
 
 func (w *walk) open(from int, path string, flags int) (int, error) {
@@ -29,7 +29,7 @@ func (w *walk) open(from int, path string, flags int) (int, error) {
 	if slash < 0 || path == "/" {
 		return w.step(from, path, flags)
 	}
-	dir, err := w.open(from, cmp.Or(path[:slash], "/"), passing)
+	dir, err := w.open(from, cmp.Or(path[:slash], "/"), traverseFlags)
 	if err != nil {
 		return -1, err
 	}
@@ -60,7 +60,7 @@ func (w *walk) step(dir int, name string, flags int) (int, error) {
 	if err := errors.Join(err1, err2); err != nil {
 		return -1, err
 	}
-	if protects(parent, link) {
+	if onlyRootCanLink(parent, link) {
 		return w.open(dir, target, flags)
 	}
 	return w.openHarmless(dir, name, link, target, flags)
@@ -83,11 +83,11 @@ func (w *walk) openHarmless(dir int, name string, link unix.Stat_t, target strin
 	return w.openat(unix.AT_FDCWD, fmt.Sprintf("/proc/self/fd/%d", end), flags)
 }
 
-// protects reports whether only root can have put a link into a directory.
-func protects(dir, link unix.Stat_t) bool {
+// onlyRootCanLink reports whether only root (or this process's user) can have put the link into the directory.
+func onlyRootCanLink(dir, link unix.Stat_t) bool {
 	shared := dir.Mode&(unix.S_IWGRP|unix.S_IWOTH) != 0
-	sticks := dir.Mode&unix.S_ISVTX != 0 && trusted(link.Uid)
-	return trusted(dir.Uid) && (!shared || sticks)
+	stickyAndOurs := dir.Mode&unix.S_ISVTX != 0 && trusted(link.Uid)
+	return trusted(dir.Uid) && (!shared || stickyAndOurs)
 }
 
 // harmless reports whether a link gains its owner nothing: it is root's link to a directory, or leads to the owner's

@@ -25,15 +25,14 @@ func metaVariables(op resources.Op) map[string]string {
 	if vars["on_node"] == "" && op.Node != "" {
 		vars["on_node"] = op.Node
 	}
-	for _, pair := range [][2]string{{"promoted_max", "master_max"}, {"promoted_node_max", "master_node_max"}} {
-		setBoth(vars, pair[0], pair[1])
-	}
+	setBoth(vars, "promoted_max", "master_max")
+	setBoth(vars, "promoted_node_max", "master_node_max")
 	addNotifyVariables(op, vars)
 	return vars
 }
 
 // notifyLists are the lists of instances that the agent of a clone with notify=true gets. Two also have a legacy name.
-var notifyLists = []struct{ name, twin string }{
+var notifyLists = []struct{ name, legacyName string }{
 	{"start", ""}, {"stop", ""}, {"promote", ""}, {"demote", ""}, {"active", ""}, {"inactive", ""},
 	{"promoted", "master"}, {"unpromoted", "slave"},
 }
@@ -54,21 +53,19 @@ func addNotifyVariables(op resources.Op, vars map[string]string) {
 				continue // what is not active has no node
 			}
 			name := "notify_" + l.name + part
-			if l.twin != "" {
-				setBoth(vars, name, "notify_"+l.twin+part)
+			if l.legacyName != "" {
+				setBoth(vars, name, "notify_"+l.legacyName+part)
 			}
 			if strings.TrimSpace(vars[name]) == "" {
 				vars[name] = " "
 			}
-			if l.twin != "" {
-				setBoth(vars, name, "notify_"+l.twin+part)
+			if l.legacyName != "" {
+				setBoth(vars, name, "notify_"+l.legacyName+part)
 			}
 		}
 	}
 	for _, name := range []string{"notify_all_uname", "notify_available_uname"} {
-		if vars[name] == "" {
-			vars[name] = " "
-		}
+		vars[name] = cmp.Or(vars[name], " ")
 	}
 }
 

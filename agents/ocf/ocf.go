@@ -80,6 +80,7 @@ func (c Config) Types(provider string) []string {
 	return list(filepath.Join(c.root(), "resource.d", provider), false)
 }
 
+// list returns the subdirectories of dir if dirs is true, and otherwise its executable files.
 func list(dir string, dirs bool) (names []string) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -105,7 +106,7 @@ func (a *Agent) MetaData(ctx context.Context) ([]byte, error) {
 
 // Execute runs the script with one action.
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
-	// Mode 1755: owned by root, as agents keep state files of theirs in it.
+	// Scripts keep their state files in this directory, so only root may write to it (mode 1755).
 	if err := os.MkdirAll(a.cfg.rscTmp(), 0o755); err == nil {
 		_ = os.Chmod(a.cfg.rscTmp(), 0o755|os.ModeSticky)
 	}

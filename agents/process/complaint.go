@@ -13,7 +13,8 @@ func (e Exit) Complaint() string {
 		if line == "" || strings.Contains(line, "warn]") || strings.Contains(line, "notice]") || isApacheWarning(line) {
 			continue
 		}
-		if output = append(output, line); !strings.HasSuffix(line, ":") { // else it goes on in the next line
+		output = append(output, line)
+		if !strings.HasSuffix(line, ":") { // after a colon, the message continues on the next line
 			break
 		}
 	}
@@ -26,7 +27,7 @@ func (e Exit) Complaint() string {
 	return "it printed no message"
 }
 
-// isApacheWarning knows the warnings that have no level: of a missing DocumentRoot, of NameVirtualHost, and of the server's name.
+// isApacheWarning recognizes Apache's warnings without a log level: about DocumentRoot, NameVirtualHost and ServerName.
 func isApacheWarning(line string) bool {
 	code, _, _ := strings.Cut(line, ":")
 	return code == "AH00112" || code == "AH00548" || code == "AH00557" || code == "AH00558"

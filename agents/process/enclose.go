@@ -29,8 +29,8 @@ func WithLog(ctx context.Context, log *slog.Logger) context.Context {
 	return context.WithValue(ctx, logKey{}, log)
 }
 
-// enclose moves a stopped process into the scope. If systemd refuses, or does not answer in half of the remaining time,
-// the service runs without a scope, which is better than no service.
+// enclose moves a process, which the caller holds stopped, into the resource's systemd scope. If systemd refuses, or does not
+// answer in half of the remaining time, the service runs without a scope, which is better than no service.
 func (s Scope) enclose(ctx context.Context, pid int) {
 	if s.name == "" {
 		return
@@ -62,13 +62,13 @@ func (s Scope) ask(ctx context.Context, pid int) error {
 	call := func(method string, args ...any) error {
 		return conn.Object(pid1.Service, pid1.Path).CallWithContext(ctx, method, 0, args...).Err
 	}
-	// In any other mode the job would wait while the daemon's unit has a stop job, which waits for this operation, and it would
-	// be refused during a shutdown.
+	// The job mode must be ignore-dependencies. Otherwise the job would wait for a pending stop of the daemon's unit, which
+	// waits for this operation, and systemd would refuse the job during a shutdown.
 	err = call("org.freedesktop.systemd1.Manager.StartTransientUnit", s.name, "ignore-dependencies", s.properties(pid), []auxiliary{})
 	if errorName(err) == "org.freedesktop.systemd1.UnitExists" { // a service of several programs, or a scope that has just become empty
 		err = call("org.freedesktop.systemd1.Manager.AttachProcessesToUnit", s.name, "", []uint32{uint32(pid)})
 		if err != nil {
-			return errors.New(err.Error()) // no refusal: the scope is about to go
+			return errors.New(err.Error()) // drops the D-Bus type, so that enclose retries: the empty scope is being removed
 		}
 	}
 	if err != nil {
@@ -79,7 +79,7 @@ func (s Scope) ask(ctx context.Context, pid int) error {
 			return errors.New("systemd accepted the request to create a scope, but did not move the process into that scope")
 		}
 	}
-	// With version 1 of control groups there are several to enter. systemd does one thing at a time.
+	// With cgroup v1, systemd may still be moving the process in other hierarchies. It answers a ping only when it is done.
 	_ = call("org.freedesktop.DBus.Peer.Ping")
 	return nil
 }
@@ -94,7 +94,7 @@ type auxiliary struct {
 	Properties []property
 }
 
-// properties returns those of systemd.scope(5) and systemd.resource-control(5).
+// properties returns the settings of the scope unit; see systemd.scope(5) and systemd.resource-control(5).
 func (s Scope) properties(pid int) []property {
 	before := []string{daemonUnit}
 	if s.owner != "" && s.owner != daemonUnit {

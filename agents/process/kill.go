@@ -16,9 +16,9 @@ import (
 // killRounds bounds how often a kill searches again for processes that were forked meanwhile.
 const killRounds = 10
 
-// Kill sends SIGKILL to every process that operations with the mark of ctx have left behind: the service of a start,
-// and a stop that hangs. It misses one outside the resource's [Scope] that has wiped its environment. If some survive,
-// the error is [ErrStuck].
+// Kill sends SIGKILL to every process that was started for the resource of ctx, such as its service or a hanging stop. It finds
+// them by the resource's [Scope] and by the variable markName, so it misses a process outside the scope that has wiped its
+// environment. If some survive, the error is [ErrStuck].
 func Kill(ctx context.Context) error {
 	name := resources.Mark(ctx)
 	if name == "" {
@@ -26,8 +26,8 @@ func Kill(ctx context.Context) error {
 	}
 	scope := ScopeOf(ctx)
 	marked := func(pid int) bool {
-		_, _, its, ok := parseMark(markOf(pid))
-		return ok && its == name
+		_, _, processMark, ok := parseMark(markOf(pid))
+		return ok && processMark == name
 	}
 	// The scope comes first, so that the service does not outlive the search for the rest.
 	signalAll(ctx, targets{scope.members, scope.Has}, unix.SIGKILL, 0)
@@ -76,7 +76,7 @@ func signalAll(ctx context.Context, chosen targets, sig unix.Signal, grace time.
 			continue // it has ended, or the next round finds it
 		}
 		defer h.Close()
-		if chosen.has(p.PID) { // another may have got its pid
+		if chosen.has(p.PID) { // checked again after the open, because the pid may have been reused
 			_ = h.Signal(sig) // an error says that it has just ended
 			signalled = append(signalled, h)
 		}

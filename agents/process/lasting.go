@@ -12,9 +12,9 @@ import (
 // lastingName is the environment variable that keeps a later daemon from killing the process; see [Command.Lasting].
 const lastingName = "SYSTOLE_LASTING"
 
-// drainLater starts a standby reader for a pipe. It is a cat that first waits for the end of its standard input, which comes when
-// handOver is called or this program exits. It then discards what the pipe delivers, and exits when the last writer has gone.
-// If the reader cannot be started, the command still runs, as it would without Lasting.
+// drainLater starts a standby reader for a pipe: a cat that first reads a second, empty pipe. That one reaches EOF when
+// handOver is called or this program exits. The cat then discards the output until the last writer has gone. If the cat cannot
+// be started, the command still runs, as it would without Lasting.
 func (c Command) drainLater(ctx context.Context, pipe *os.File) (handOver func()) {
 	handOver = func() {}
 	conn, err := pipe.SyscallConn()
@@ -22,7 +22,8 @@ func (c Command) drainLater(ctx context.Context, pipe *os.File) (handOver func()
 		return handOver
 	}
 	var theirs *os.File // opened again, because passing a file to a child makes it blocking
-	if closed := conn.Control(func(fd uintptr) { theirs, err = os.Open(fmt.Sprintf("/proc/self/fd/%d", fd)) }); closed != nil || err != nil {
+	controlErr := conn.Control(func(fd uintptr) { theirs, err = os.Open(fmt.Sprintf("/proc/self/fd/%d", fd)) })
+	if controlErr != nil || err != nil {
 		return handOver
 	}
 	defer theirs.Close()

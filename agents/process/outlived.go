@@ -19,8 +19,9 @@ import (
 // Unlike a file, it exists from the moment that the process does.
 const markName = "SYSTOLE_OPERATION"
 
-// mark returns the variable for a process that starts under ctx, as "SESSION:DEADLINE:MARK"; nil outside an operation.
-// Children and services inherit it. The operation's own process differs from them: it leads a process group in SESSION.
+// mark returns the variable for a process that starts under ctx, as "SESSION:DEADLINE:MARK"; nil outside an operation. MARK
+// ([resources.Mark]) identifies the resource. Children and services inherit the variable, so the operation's own process is
+// recognized by being the leader of a process group in SESSION.
 func mark(ctx context.Context) []string {
 	name := resources.Mark(ctx)
 	if name == "" {
@@ -94,7 +95,7 @@ func Outlived(prefix string) map[string]func(ctx context.Context) error {
 	return waits
 }
 
-// leadsOnlyGroup is the part of [mayBeOperation] that needs no file.
+// leadsOnlyGroup reports whether pid leads a process group but not a session. It is a cheap filter before [mayBeOperation].
 func leadsOnlyGroup(pid int) bool {
 	group, _ := unix.Getpgid(pid)
 	return group == pid && procfs.SessionOf(pid) != pid
@@ -115,11 +116,11 @@ func owner(pid int) int {
 	return int(info.Sys().(*syscall.Stat_t).Uid)
 }
 
-// outlived is the process of an operation, known by its mark: another may get its pid.
+// outlived is the process of an earlier daemon's operation. Its mark tells it from a later process with the same pid.
 type outlived struct {
 	pid  int
 	mark string
-	end  time.Duration // of the operation's time, by boottime
+	end  time.Duration // the operation's deadline, on the clock of boottime
 }
 
 func (p outlived) wait(ctx context.Context) error {

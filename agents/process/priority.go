@@ -25,7 +25,7 @@ func (c Command) begin(ctx context.Context, cmd *exec.Cmd) error {
 	if c.Alike {
 		return cmd.Start()
 	}
-	runtime.LockOSThread() // only the thread that began a held child can let it go
+	runtime.LockOSThread() // only the thread that started a traced child can detach from it
 	defer runtime.UnlockOSThread()
 	var err error
 	if !privileged() {
@@ -38,7 +38,7 @@ func (c Command) begin(ctx context.Context, cmd *exec.Cmd) error {
 	}
 	pid := cmd.Process.Pid
 	if cmd.SysProcAttr.Ptrace {
-		defer unix.PtraceDetach(pid) // an error says that it was killed
+		defer unix.PtraceDetach(pid) // fails only if the child was killed
 	} else if c.Service { // without ptrace, stop it as early as possible
 		_ = unix.Kill(pid, unix.SIGSTOP)
 		defer unix.Kill(pid, unix.SIGCONT)
@@ -53,7 +53,7 @@ func (c Command) begin(ctx context.Context, cmd *exec.Cmd) error {
 	return nil
 }
 
-// privileged reports whether this thread may have something that a child must lose before it begins children of its own.
+// privileged reports whether this thread runs as root or with a special scheduling policy, which a child must not pass on.
 func privileged() bool {
 	mine, err := unix.SchedGetAttr(0, 0)
 	return os.Geteuid() == 0 || err == nil && mine.Policy != unix.SCHED_NORMAL
@@ -92,7 +92,7 @@ func grantsPrivileges(program string) bool {
 func startReset(cmd *exec.Cmd) error {
 	started := make(chan error)
 	go func() {
-		runtime.LockOSThread() // never unlocked: the thread ends with the goroutine, as not everybody may take the flag back
+		runtime.LockOSThread() // never unlocked, so the thread is discarded: clearing the flag again needs privileges
 		if mine, err := unix.SchedGetAttr(0, 0); err == nil {
 			mine.Flags |= unix.SCHED_FLAG_RESET_ON_FORK
 			_ = unix.SchedSetAttr(0, mine, 0) // always permitted
@@ -123,7 +123,7 @@ func prioritize(pid int, urgent bool) {
 // ordinaryLimits are what systemd gives a service, for the limits that the daemon's unit lifts.
 var ordinaryLimits = map[int]uint64{unix.RLIMIT_RTPRIO: 0, unix.RLIMIT_MEMLOCK: 8 << 20}
 
-// limit lowers the limits that a child has inherited: they would hold for workers that have given up root, too.
+// limit lowers the resource limits that a child has inherited. They would otherwise also apply to its unprivileged workers.
 func limit(pid int) {
 	for resource, most := range ordinaryLimits {
 		var l unix.Rlimit

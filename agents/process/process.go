@@ -54,8 +54,8 @@ type Command struct {
 	Abrupt bool
 	// Alike keeps this program's own priority and limits, for a helper process that does part of its work.
 	Alike bool
-	// Service is for a program that is the service of a resource, or leaves it behind. Where systemd runs it is in the
-	// resource's [Scope] before its first instruction, so its memory, its limits and its death are its own.
+	// Service is for a program that is, or forks, the service of a resource. Under systemd, the program is moved into the
+	// resource's [Scope] before its first instruction, so that it does not share the daemon's memory limits or its end.
 	Service bool
 	// Lasting is for a program of [Run] that must be allowed to finish. The end of the context does not kill it, nor does [Outlived],
 	// and it can go on writing after Run has returned or this program has exited; that output is discarded.
@@ -104,8 +104,10 @@ func Run(ctx context.Context, c Command) (Exit, error) {
 	if c.Lasting {
 		ctx = context.WithoutCancel(ctx)
 		cmd.Env = append(cmd.Env, lastingName+"=1")
-		defer c.drainLater(ctx, stdout.r)()
-		defer c.drainLater(ctx, stderr.r)()
+		handOverStdout := c.drainLater(ctx, stdout.r)
+		defer handOverStdout()
+		handOverStderr := c.drainLater(ctx, stderr.r)
+		defer handOverStderr()
 	}
 	err = c.begin(ctx, cmd)
 	stdout.start()
@@ -218,7 +220,7 @@ func endGroup(leader int, exited <-chan struct{}) bool {
 		select {
 		case <-exited:
 			timer.Stop()
-			// What ignored TERM in the same group must not outlive its leader.
+			// Kill the members of the group that have ignored SIGTERM.
 			syscall.Kill(-leader, syscall.SIGKILL)
 			return true
 		case <-timer.C:
@@ -253,7 +255,7 @@ type collector struct {
 	buf  bytes.Buffer
 	done sync.WaitGroup
 
-	drained int // bytes, after the child's exit
+	drained int // bytes that finish has read after the child's exit
 }
 
 func (c *collector) open(child *io.Writer) (err error) {
@@ -304,7 +306,8 @@ func (c *collector) finish() []byte {
 					return true
 				}
 				c.keep(chunk[:n])
-				if c.drained += n; c.drained > c.max {
+				c.drained += n
+				if c.drained > c.max {
 					return true // a daemon that writes without end
 				}
 			}

@@ -16,15 +16,15 @@ import (
 // daemonUnit is the unit of the packaged daemon.
 const daemonUnit = "systoled.service"
 
-// Scope is the transient systemd unit for the service of one resource; see [Command.Service]. Its processes are known by
-// their control group, so systemd is asked only to make it: nothing else waits for a job of systemd's.
+// Scope is the transient systemd unit for the service of one resource; see [Command.Service]. systemd is asked only to create
+// it. Its processes are read from the control group, so no other method waits for systemd.
 //
 // The zero value has no processes. A service may run outside of its scope: an older release started it, or somebody by
 // hand. So an empty scope never proves that a service is stopped.
 type Scope struct {
 	units procfs.Units
 	name  string
-	owner string // the unit of this program
+	owner string // the systemd unit in which this program runs
 }
 
 // ScopeOf returns the scope of the resource whose operation ctx belongs to. It is the zero value outside of an operation of a daemon,

@@ -23,9 +23,9 @@ func NewTranscript() (*Transcript, error) {
 	}
 	file := os.NewFile(uintptr(fd), "output")
 	err = file.Truncate(MaxStderr)
-	if _, sealed := unix.FcntlInt(uintptr(fd), unix.F_ADD_SEALS, unix.F_SEAL_GROW); err != nil || sealed != nil {
+	if _, sealErr := unix.FcntlInt(uintptr(fd), unix.F_ADD_SEALS, unix.F_SEAL_GROW); err != nil || sealErr != nil {
 		file.Close()
-		return nil, fmt.Errorf("cannot create a file for a program's output: %w", errors.Join(err, sealed))
+		return nil, fmt.Errorf("cannot create a file for a program's output: %w", errors.Join(err, sealErr))
 	}
 	return &Transcript{file}, nil
 }

@@ -132,7 +132,7 @@ func (c *Checker) Execute(ctx context.Context, op resources.Op) resources.Result
 // runCheck runs the check once. It always writes the attribute, because the cluster may have forgotten it.
 func (c *Checker) runCheck(ctx context.Context, op resources.Op, q checkParams) resources.Result {
 	answer := q.ask(ctx)
-	if ctx.Err() != nil { // that says nothing about the server
+	if ctx.Err() != nil { // the operation was cancelled or timed out, which says nothing about the server
 		return ocferr.Result(ctx, ctx.Err())
 	}
 	before := c.recall(op)
@@ -182,7 +182,7 @@ func (c *Checker) remember(op resources.Op, t tally) {
 	c.tallies[instance(op)] = t
 }
 
-// tally is the state of a check after the results so far. The zero value has had none.
+// tally is the state of a check after the results so far. The zero value means that there has been no result yet.
 type tally struct {
 	status resources.Standing
 	// why is the error that led to the status. Later ones do not replace it, because each new text would be written to

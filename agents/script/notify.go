@@ -69,7 +69,7 @@ func (s notifyRecord) after(action resources.Action, unpromoted state, leaving b
 	switch {
 	case action == resources.ActionStop:
 		announce = []state{stopped}
-	case s.Promoted && s.Announced == master, leaving:
+	case s.Promoted && s.Announced == master, leaving: // nothing has changed, or the coming stop announces STOP
 	case s.Promoted:
 		announce = []state{backup, master}
 	case unpromoted != unknown:
@@ -92,7 +92,7 @@ type Notifier struct {
 
 	mu    sync.Mutex                 // guards turns
 	turns map[string]<-chan struct{} // by instance: closed when its next programs may begin
-	begun sync.WaitGroup             // the changes whose programs have not begun
+	begun sync.WaitGroup             // counts the state changes whose programs have not been started yet
 }
 
 // NewNotifier returns the agent.
@@ -123,7 +123,7 @@ func (n *Notifier) Execute(ctx context.Context, op resources.Op) resources.Resul
 		return ocferr.Result(ctx, err)
 	case action == resources.ActionValidateAll, action == resources.ActionNotify, action == resources.ActionStop && !runs:
 		return resources.Result{}
-	case action == resources.ActionRemind:
+	case action == resources.ActionRemind: // after a network split, the remaining master announces itself again
 		if s.Promoted {
 			n.announce(ctx, op, v, master)
 		}
@@ -154,8 +154,8 @@ func (n *Notifier) Execute(ctx context.Context, op resources.Op) resources.Resul
 	return resources.Result{}
 }
 
-// headStart is how long the programs of one change may keep those of the next waiting. Scripts written for VRRP count on
-// about as much between BACKUP and MASTER: the three advertisements that a backup must miss.
+// headStart is how long the programs of one state change may delay those of the next. Scripts written for VRRP expect about
+// this much time between BACKUP and MASTER, because a VRRP backup waits for three missed advertisements.
 const headStart = 3 * time.Second
 
 // announce starts the programs of a state in the background, once those of the previous state have ended or had their

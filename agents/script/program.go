@@ -12,7 +12,7 @@ import (
 	"systole/resources"
 )
 
-// This file runs the administrator's programs. Only a check is ever killed: any other may be in the middle of its work.
+// This file runs the administrator's programs. Only check programs are ever killed; others might leave their work half done.
 
 // command splits a command line into words, of which the first must be an absolute path. "" means no command.
 func command(s string) ([]string, error) {
@@ -40,7 +40,7 @@ func program(op resources.Op, words []string) process.Command {
 	}}
 }
 
-// margin is left of an operation's time when the wait for a program ends, so that there is a result and not a timeout.
+// margin is how long before an operation's deadline the agent stops waiting for a program, so as not to time out.
 const margin = 500 * time.Millisecond
 
 // early returns a context that ends margin before ctx does.
@@ -69,8 +69,8 @@ func run(ctx context.Context, op resources.Op, line string) error {
 	return exitError(words[0], exit)
 }
 
-// launch begins a program that takes as long as it likes, also beyond the life of the daemon. The
-// channel gets its failure or nil. A failure is logged, since nobody may be waiting any more.
+// launch starts a program without a time limit; it may outlive the daemon. The channel receives its error or nil. An error is
+// also logged, because the caller may have stopped waiting.
 func (c Config) launch(ctx context.Context, op resources.Op, words []string) <-chan error {
 	cmd := program(op, words)
 	cmd.Service = true

@@ -136,7 +136,7 @@ func (a *Agent) monitor(ctx context.Context, op resources.Op, v resources.Values
 	}
 	// A probe writes the attribute too, because the cluster may have forgotten it together with the resource.
 	var failure error
-	healthy, known := a.counted(instance(op))
+	healthy, known := a.health(instance(op))
 	if !known || !op.IsProbe() {
 		failure = run(ctx, op, v.String("check"))
 		healthy = a.count(instance(op), failure == nil, v.Int("rise"), v.Int("fall"))
@@ -153,15 +153,15 @@ func (a *Agent) monitor(ctx context.Context, op resources.Op, v resources.Values
 	return successWith(errors.Join(failure, a.cfg.publish(ctx, op, name, value)))
 }
 
-// counted returns the state in effect. known is false before the first result.
-func (a *Agent) counted(instance string) (healthy, known bool) {
+// health returns whether the instance's check currently counts as passing. known is false before the first result.
+func (a *Agent) health(instance string) (healthy, known bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r := a.checks[instance]
 	return r != nil && r.healthy, r != nil
 }
 
-// count adds a result, and returns the state in effect. The first result takes effect at once.
+// count records a check result, and returns the health after applying rise and fall. The first result takes effect at once.
 func (a *Agent) count(instance string, healthy bool, rise, fall int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -178,7 +178,8 @@ func (a *Agent) count(instance string, healthy bool, rise, fall int) bool {
 	if healthy {
 		need = rise
 	}
-	if r.streak++; r.streak >= need {
+	r.streak++
+	if r.streak >= need {
 		r.healthy, r.streak = healthy, 0
 	}
 	return r.healthy

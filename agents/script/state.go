@@ -76,7 +76,7 @@ func (f stateFile) write(state any) (err error) {
 	return renameio.WriteFile(string(f), doc, 0o644, renameio.WithTempDir(dir))
 }
 
-// remove records that the instance has stopped. A file that is already gone says the same.
+// remove records that the instance has stopped. A missing file is not an error.
 func (f stateFile) remove() error {
 	if err := os.Remove(string(f)); !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ import (
 	"systole/resources"
 )
 
-// This file is the agent ocf:systole:track. It changes nothing on the node, except for the first content of its file.
+// This file is the agent ocf:systole:track, which keeps the state of a link, or the number in a file, in a node attribute.
 
 // TrackMetadata describes the agent.
 var TrackMetadata = resources.Metadata{
@@ -56,22 +57,22 @@ const maxTracked = 500_000
 
 // reading is the state file of an instance.
 type reading struct {
-	Counts int           `json:"counts"` // the value of the attribute
-	Seen   int           `json:"seen"`   // the latest number
-	Since  time.Duration `json:"since"`  // after the boot: when Seen went to its present side of Counts
+	Published int           `json:"counts"` // the value of the node attribute
+	Seen      int           `json:"seen"`   // the latest number
+	Since     time.Duration `json:"since"`  // when Seen last rose above or fell below Published, as time since boot
 	// Value is the parameter value. It is stored here because a monitor may still have the old one after a reload.
 	Value int `json:"value"`
 }
 
-// after returns the reading after a sample of the number. Counts follows once the number has stayed above it for rise,
+// after returns the reading after a sample of the number. Published follows once the number has stayed above it for rise,
 // or below it for fall.
 func (r reading) after(seen int, now, rise, fall time.Duration) reading {
-	if (seen > r.Counts) != (r.Seen > r.Counts) || (seen < r.Counts) != (r.Seen < r.Counts) {
+	if cmp.Compare(seen, r.Published) != cmp.Compare(r.Seen, r.Published) {
 		r.Since = now
 	}
 	r.Seen = seen
-	if seen > r.Counts && now-r.Since >= rise || seen < r.Counts && now-r.Since >= fall {
-		r.Counts = seen
+	if seen > r.Published && now-r.Since >= rise || seen < r.Published && now-r.Since >= fall {
+		r.Published = seen
 	}
 	return r
 }
@@ -125,32 +126,32 @@ func (t Tracker) Execute(ctx context.Context, op resources.Op) resources.Result 
 		return successWith(t.cfg.publish(ctx, op, v.String("attribute"), ""))
 	case action == resources.ActionStart && !runs:
 		note = initialise(v)
-		r.Counts, r.Seen = v.Int("initial"), v.Int("initial")
+		r.Published, r.Seen = v.Int("initial"), v.Int("initial")
 	case action != resources.ActionStart && action != resources.ActionMonitor && action != resources.ActionReloadAgent:
 		return resources.Result{Code: resources.ErrUnimplemented, Reason: ocferr.Unsupported("track", action).Error()}
 	case !runs:
 		return resources.Result{Code: resources.NotRunning}
 	}
-	was := r // from here on also for a probe: the cluster may have forgotten the attribute together with the resource
+	was := r // a probe also publishes the attribute, because the cluster may have forgotten it together with the resource
 	if op.Action != resources.ActionMonitor {
 		r.Value = v.Int("value")
 	}
 	r, why := r.sample(v)
 	if !runs && v.String("initial") == "" {
-		r.Counts = r.Seen
+		r.Published = r.Seen
 	}
 	if r != was || !runs {
 		if err := file.write(r); err != nil {
 			return ocferr.Result(ctx, err)
 		}
 	}
-	if r.Counts != was.Counts && runs && t.cfg.Log != nil {
-		t.cfg.Log.Info("tracked value changed", "rsc", instance(op), "attribute", v.String("attribute"), "value", r.Counts, "reason", why)
+	if r.Published != was.Published && runs && t.cfg.Log != nil {
+		t.cfg.Log.Info("tracked value changed", "rsc", instance(op), "attribute", v.String("attribute"), "value", r.Published, "reason", why)
 	}
-	return successWith(errors.Join(note, why, t.cfg.publish(ctx, op, v.String("attribute"), strconv.Itoa(r.Counts))))
+	return successWith(errors.Join(note, why, t.cfg.publish(ctx, op, v.String("attribute"), strconv.Itoa(r.Published))))
 }
 
-// initialise gives the file its first content, if there is one.
+// initialise writes the parameter content to the tracked file, if the file is missing or overwrite is set.
 func initialise(v resources.Values) error {
 	if _, err := os.Lstat(v.String("file")); v.String("content") == "" || err == nil && !v.Bool("overwrite") {
 		return nil
@@ -202,7 +203,7 @@ func number(path string) (int, error) {
 		return 0, err
 	}
 	defer f.Close()
-	_ = f.SetReadDeadline(time.Now().Add(margin)) // only a pipe has one, and needs one
+	_ = f.SetReadDeadline(time.Now().Add(margin)) // has an effect only on a named pipe, whose read could block
 	text, err := io.ReadAll(io.LimitReader(f, 128))
 	m := leadingNumber.FindSubmatch(text)
 	if m == nil {
@@ -212,7 +213,7 @@ func number(path string) (int, error) {
 	if strings.ContainsAny(string(m[1]), "xX") {
 		base = 0
 	}
-	n, _ := strconv.ParseInt(string(m[1]), base, 32) // one that is too great is the greatest
+	n, _ := strconv.ParseInt(string(m[1]), base, 32) // on overflow, ParseInt returns the nearest limit
 	return int(n), nil
 }
 

@@ -88,7 +88,7 @@ func TestTrackDelay(t *testing.T) {
 func TestReading(t *testing.T) {
 	var r reading
 	for i, step := range []struct{ seen, want int }{{1, 0}, {1, 0}, {0, 0}, {1, 0}, {2, 0}, {3, 0}, {3, 3}, {5, 3}, {-1, 3}, {-1, -1}, {-2, -1}, {-2, -2}} {
-		if r = r.after(step.seen, time.Duration(i), 3, 1); r.Counts != step.want {
+		if r = r.after(step.seen, time.Duration(i), 3, 1); r.Published != step.want {
 			t.Errorf("step %d: %+v, want %d", i, r, step.want)
 		}
 	}

@@ -38,7 +38,7 @@ type share struct{ dir, server string }
 var readMounts = mounts.Read
 
 func (a Agent) shares() (all []share) {
-	table, _ := readMounts() // without it, the agent is left to itself
+	table, _ := readMounts() // without a mount table there are no shares, and the wrapped agent runs unguarded
 	files, _ := filepath.Glob(filepath.Join(a.Dir, "*.json"))
 	for _, file := range files {
 		c, _ := readClaim(file)
@@ -63,8 +63,8 @@ func (a Agent) silentShare(ctx context.Context) (share, bool) {
 	return share{}, false
 }
 
-// unlessSilent runs any operation but a stop. If the NFS server stops answering, it abandons the wrapped agent, whose
-// context then ends, so that it starts nothing.
+// unlessSilent runs any operation but a stop, and probes the NFS server meanwhile. If the server is silent (accepts no
+// connection), it returns without waiting for the wrapped agent, and cancels that agent's context.
 func (a Agent) unlessSilent(ctx context.Context, op resources.Op) resources.Result {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -73,14 +73,14 @@ func (a Agent) unlessSilent(ctx context.Context, op resources.Op) resources.Resu
 	}
 	done := make(chan resources.Result, 1)
 	begin := sync.OnceFunc(func() { go func() { done <- a.Watcher.Execute(ctx, op) }() })
-	changes := op.Action == resources.ActionStart || op.Action == resources.ActionReload
-	for heard := time.Now(); !a.isExcused(op); {
+	isStartOrReload := op.Action == resources.ActionStart || op.Action == resources.ActionReload
+	for lastAnswer := time.Now(); !a.isExcused(op); {
 		switch s, silent := a.silentShare(context.WithoutCancel(ctx)); {
 		case !silent:
-			heard = time.Now()
+			lastAnswer = time.Now()
 			os.Remove(a.silenceMark()) // mostly there is none
 			begin()
-		case !changes || time.Since(heard) > changeTolerance:
+		case !isStartOrReload || time.Since(lastAnswer) > changeTolerance:
 			return s.blockedResult(op, a.silentFor())
 		}
 		select {
@@ -94,7 +94,7 @@ func (a Agent) unlessSilent(ctx context.Context, op resources.Op) resources.Resu
 	return resources.Result{}
 }
 
-// isExcused reports whether op is a monitor that would only find the effects of a fault which another resource reports.
+// isExcused reports whether op is a recurring monitor while a gate is closed. The gate resource already reports that fault.
 func (a Agent) isExcused(op resources.Op) bool {
 	return op.Action == resources.ActionMonitor && !op.IsProbe() && a.Gates != nil && a.Gates.AnyClosed()
 }

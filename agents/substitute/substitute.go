@@ -1,8 +1,9 @@
 // Package substitute lets two resources take turns at one server or mount point of a node. The registry wraps agents with it.
 //
-// The original runs where the storage is. Its substitute, which has the parameter in_place_of, runs on other nodes, on an NFS mount of that
-// storage. An agent cannot distinguish the two, so a claim below /run says when the server is the substitute's. A claim is only made
-// while the agent finds nothing running, so it never hides a running original.
+// For example, the "original" web server runs on the node that has the storage. Its substitute, which has the parameter
+// in_place_of, runs on the other nodes, on an NFS mount of that storage. An agent cannot tell the two apart, so a claim file
+// below /run records when the running server is the substitute's. A claim is only made while the agent finds nothing running,
+// so it never hides a running original.
 package substitute
 
 import (
@@ -40,7 +41,8 @@ type Agent struct {
 	Watcher
 	// Dir has the claims, and must be emptied by a boot.
 	Dir string
-	// Gates may be nil. While one is closed, the node is cut off from a server, and substitutes are not monitored.
+	// Gates may be nil. A closed gate resource means that this node is cut off from a server; substitutes are then not
+	// monitored.
 	Gates interface{ AnyClosed() bool }
 }
 

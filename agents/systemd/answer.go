@@ -30,7 +30,7 @@ const (
 type serverCheck struct {
 	spec    check.Spec
 	address netip.AddrPort
-	within  time.Duration
+	within  time.Duration // how long the server has to answer
 }
 
 func parseCheck(params map[string]string) (c serverCheck, err error) {
@@ -64,7 +64,7 @@ func (a *Agent) checkServer(ctx context.Context, bus Bus, op resources.Op, st St
 	server := a.server(op, st, c)
 	err = a.awaitAnswer(ctx, bus, server, c, st)
 	failed := err != nil && !errors.Is(err, errChanged) && !ocferr.Is(err, resources.Degraded)
-	if failed && a.cfg.outlastStall(ctx) {
+	if failed && a.cfg.outlastStall(ctx) { // the server may only have been waiting for a stalled disk
 		err = a.awaitAnswer(ctx, bus, server, c, st)
 	}
 	if errors.Is(err, hangcheck.ErrHung) && a.isLastCopy(ctx, op) {
@@ -73,7 +73,7 @@ func (a *Agent) checkServer(ctx context.Context, bus Bus, op resources.Op, st St
 	return err
 }
 
-// awaitAnswer repeats a check that gets wrong answers until it passes or its time is over.
+// awaitAnswer runs the check, and repeats it after a wrong answer until it passes or c.within has elapsed.
 func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server hangcheck.Server, c serverCheck, st State) error {
 	asking, cancel := whileAwake(ctx, c.within)
 	defer cancel()
@@ -82,8 +82,8 @@ func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server hangcheck.Serve
 		examine = server.Page
 	}
 	for {
-		complaint := examine(ctx, c.within, c.ask)
-		if complaint == nil {
+		checkErr := examine(ctx, c.within, c.ask)
+		if checkErr == nil {
 			return nil
 		}
 		now, err := bus.State(ctx, a.unit)
@@ -93,25 +93,27 @@ func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server hangcheck.Serve
 		case now.Active != "active" || now.Invocation != st.Invocation:
 			server.ClearHung()
 			return errChanged
-		case ocferr.Busy(complaint) != "":
-			return complaint
-		case errors.Is(complaint, probe.ErrUnusable):
-			return ocferr.Errorf(resources.Degraded, "the server is not checked: %v", complaint)
-		case errors.Is(complaint, syscall.ECONNREFUSED) && c.toleratesRefusal(st):
+		case ocferr.Busy(checkErr) != "":
+			return checkErr
+		case errors.Is(checkErr, probe.ErrUnusable):
+			return ocferr.Errorf(resources.Degraded, "the server is not checked: %v", checkErr)
+		case errors.Is(checkErr, syscall.ECONNREFUSED) && c.toleratesRefusal(st):
 			return ocferr.Errorf(resources.Degraded, "unit %s is active, but does not listen on port %d", a.unit, c.address.Port())
-		case errors.Is(complaint, hangcheck.ErrHung), !retry.Sleep(asking, retryInterval):
-			return fmt.Errorf("unit %s is active, but fails the check on port %d: %w", a.unit, c.address.Port(), complaint)
+		case errors.Is(checkErr, hangcheck.ErrHung), !retry.Sleep(asking, retryInterval):
+			return fmt.Errorf("unit %s is active, but fails the check on port %d: %w", a.unit, c.address.Port(), checkErr)
 		}
 	}
 }
 
-// toleratesRefusal reports whether a closed port is only a warning. The default check, which the user did not choose,
-// must not stop a server that was moved to another port on all nodes.
+// toleratesRefusal reports whether a closed port is only a warning. That is so for a server that has just started, for an
+// address on another machine, and for the default check (Alive). The user did not choose that check, so it must not stop a
+// server that was merely configured for another port.
 func (c serverCheck) toleratesRefusal(st State) bool {
 	return c.spec.Kind == check.Alive || time.Since(st.Since) < listenGrace || !probe.IsLocal(c.address.Addr())
 }
 
-// whileAwake returns a timeout that does not count a pause of the machine, in which the server could not answer either.
+// whileAwake returns a context that ends after timeout. It counts short sleeps instead of using a deadline, so that a pause of
+// the whole machine, in which the server could not answer either, does not use up the time.
 func whileAwake(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {

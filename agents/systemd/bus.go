@@ -52,7 +52,7 @@ func connect(ctx context.Context) (*dbus.Conn, error) {
 
 // call calls a method until systemd answers or ctx ends, so the method must be harmless to repeat.
 func (b *systemBus) call(ctx context.Context, path dbus.ObjectPath, method string, args []any, answer ...any) (err error) {
-	var silence error
+	var firstErr error
 	for range polls(ctx) {
 		if b.conn == nil {
 			b.conn, err = connect(ctx)
@@ -66,16 +66,16 @@ func (b *systemBus) call(ctx context.Context, path dbus.ObjectPath, method strin
 		if refusal(err) {
 			return err
 		}
-		silence = cmp.Or(silence, err)
+		firstErr = cmp.Or(firstErr, err)
 		b.Close()
 	}
-	return fmt.Errorf("systemd is not responding: %w", cmp.Or(silence, context.Cause(ctx)))
+	return fmt.Errorf("systemd is not responding: %w", cmp.Or(firstErr, context.Cause(ctx)))
 }
 
 // unavailableErrors are the D-Bus errors that mean that systemd cannot be reached at the moment.
 var unavailableErrors = []string{"NoReply", "Disconnected", "ServiceUnknown", "NameHasNoOwner", "Timeout", "TimedOut", "LimitsExceeded", "Spawn"}
 
-// refusal reports whether an error is systemd's own answer.
+// refusal reports whether systemd itself has answered with the error, as opposed to being unreachable.
 func refusal(err error) bool {
 	e, ok := errors.AsType[dbus.Error](err)
 	kind, _, _ := strings.Cut(strings.TrimPrefix(e.Name, "org.freedesktop.DBus.Error."), ".")
@@ -153,7 +153,8 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 		st.Parts = st.deps.consistsOf
 	}
 	for _, c := range property[[][]any](p, "Conditions") { // name, triggering, negated, argument, outcome
-		if plain := !field[bool](c, 1) && !field[bool](c, 2); plain && field[int32](c, 4) < 0 {
+		triggering, negated, failed := field[bool](c, 1), field[bool](c, 2), field[int32](c, 4) < 0
+		if failed && !triggering && !negated {
 			st.Unmet = field[string](c, 0) + "=" + field[string](c, 3)
 		}
 	}

@@ -13,19 +13,21 @@ import (
 
 // Definition is the paths and settings that a unit declares. The paths are not checked, and need not exist.
 type Definition struct {
-	// Unit is its own name, and File its unit file.
+	// Unit is the unit's canonical name (not an alias), and File is the path of its unit file.
 	Unit, File string
-	// Script is the init script behind it; "" if there is none.
+	// Script is the init script that the unit runs or was generated from; "" if there is none.
 	Script string
-	// Settings are read only at a start: the unit file, its drop-ins, its environment files, and the script with its own.
+	// Settings are the configuration files that take effect at a start: the unit file, its drop-ins and environment files, and
+	// the init script with the script's files in /etc/default or /etc/sysconfig.
 	Settings []string
-	// Commands are the programs and the paths on its command lines.
+	// Commands are the programs that the unit runs, and the arguments of those programs that may be paths.
 	Commands []string
-	// Places are the other paths: its working directory, and those of its conditions, variables and sandbox.
+	// Places are all other paths that the unit refers to: the working directory, and the paths in conditions, environment
+	// variables and sandbox settings.
 	Places []string
-	// Made are the paths that its start may create.
+	// Made are the paths that starting the unit may create, such as a RuntimeDirectory or the target of "ExecStartPre=mkdir".
 	Made []string
-	// State are its state directories, and User the account that it runs as, if that is not root.
+	// State lists the unit's StateDirectory paths. User is its User= setting, "" if it has none.
 	State []string
 	User  string
 	// Started is when its last start began; zero if it has had none.
@@ -37,12 +39,8 @@ type Definition struct {
 
 // Define returns the [Definition] of a unit. It opens no file on shared storage (see [WithShared]).
 func (c Config) Define(ctx context.Context, name string) (Definition, error) {
-	bus, err := c.dial(ctx)
-	if err != nil {
-		return Definition{}, err
-	}
-	defer bus.Close()
-	st, err := bus.State(ctx, unitName(name))
+	agent := Agent{c, unitName(name)}
+	st, err := agent.state(ctx)
 	if err != nil {
 		return Definition{}, err
 	}
@@ -58,25 +56,26 @@ func (c Config) Define(ctx context.Context, name string) (Definition, error) {
 	return d, nil
 }
 
+// definition returns the fields of a Definition that follow from the service's start settings.
 func (l launch) definition() (d Definition) {
 	d.State, d.User, d.Started = l.state, l.user, l.started
 	for _, f := range l.environmentFiles {
 		d.Settings = append(d.Settings, f.path)
 	}
-	if l.ownRoot {
+	if l.ownRoot { // the remaining paths are inside the service's own root directory
 		return d
 	}
 	variables, _ := l.variables() // the validation reports a missing file
 	for _, c := range slices.Concat(l.before, l.main, l.later) {
 		d.Commands = append(d.Commands, c.paths(variables, l.directory)...)
 	}
-	d.Made = absolute(l.made)
+	d.Made = absolute(l.createdDirs)
 	for _, c := range l.before {
 		if c.creates() {
 			d.Made = append(d.Made, c.paths(variables, l.directory)[1:]...)
 		}
 	}
-	d.Places = absolute(append([]string{l.directory}, l.places...))
+	d.Places = absolute(append([]string{l.directory}, l.extraPaths...))
 	for name, value := range variables {
 		if name != "PATH" {
 			d.Places = append(d.Places, absolute([]string{value})...)
@@ -88,10 +87,12 @@ func (l launch) definition() (d Definition) {
 // paths returns the program, and each word that may be a path. Those within "sh -c" and "--option=" count too.
 func (c commandLine) paths(variables map[string]string, directory string) []string {
 	paths := []string{c.path}
-	for word := range strings.FieldsFuncSeq(strings.Join(c.expanded(variables), " "), func(r rune) bool { return strings.ContainsRune(" \t\n=:,;'\"<>|&()", r) }) {
+	arguments := strings.Join(c.expanded(variables), " ")
+	isSeparator := func(r rune) bool { return strings.ContainsRune(" \t\n=:,;'\"<>|&()", r) }
+	for word := range strings.FieldsFuncSeq(arguments, isSeparator) {
 		switch {
 		case word[0] == '-':
-			paths = append(paths, absolute([]string{word[min(2, len(word)):]})...) // -c/etc/app.conf
+			paths = append(paths, absolute([]string{word[min(2, len(word)):]})...) // a path attached to a short option: -c/etc/app.conf
 		case filepath.IsAbs(word):
 			paths = append(paths, filepath.Clean(word))
 		case directory != "":
@@ -126,11 +127,11 @@ func WithShared(ctx context.Context, shared func(path string) bool) context.Cont
 }
 
 func anyShared(ctx context.Context, paths ...string) bool {
-	shared, stated := ctx.Value(sharedKey{}).(func(string) bool)
-	return stated && slices.ContainsFunc(absolute(paths), shared)
+	shared, ok := ctx.Value(sharedKey{}).(func(string) bool)
+	return ok && slices.ContainsFunc(absolute(paths), shared)
 }
 
-// unshared returns the launch without its shared environment files.
+// unshared returns a copy of l without the environment files that are on shared storage.
 func (l launch) unshared(ctx context.Context) launch {
 	l.environmentFiles = slices.DeleteFunc(slices.Clone(l.environmentFiles), func(f environmentFile) bool { return anyShared(ctx, f.path) })
 	return l

@@ -7,7 +7,7 @@ import (
 )
 
 func TestDefinition(t *testing.T) {
-	d := launch{directory: "/srv/app", environment: []string{"CONF=/etc/a.conf"}, places: []string{"-/optional", "/needed"},
+	d := launch{directory: "/srv/app", environment: []string{"CONF=/etc/a.conf"}, extraPaths: []string{"-/optional", "/needed"},
 		before: []commandLine{{path: "/bin/mkdir", args: []string{"-p", "/var/app"}}},
 		main:   []commandLine{{path: "/bin/python3", args: []string{"app.py", "--config=${CONF}", "-k/etc/key"}}}}.definition()
 	for want, got := range map[string][]string{

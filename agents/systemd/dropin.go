@@ -18,7 +18,8 @@ func (a *Agent) dropIn() string {
 	return filepath.Join(cmp.Or(a.cfg.RunDir, "/run/systemd/system"), a.unit+".d", "50-systole.conf")
 }
 
-// claim installs the drop-in, with which systemd neither restarts the unit nor stops it at shutdown before the cluster does.
+// claim installs the drop-in. It keeps systemd from restarting the unit, and from stopping it at shutdown before the cluster
+// does.
 func (a *Agent) claim(ctx context.Context, bus Bus, st State) error {
 	if slices.Contains(st.DropIns, a.dropIn()) {
 		if _, err := os.Stat(a.dropIn()); err == nil {
@@ -46,16 +47,16 @@ func (a *Agent) claim(ctx context.Context, bus Bus, st State) error {
 // That is usually Before=, since units stop in reverse order. For a unit that is already ordered after the daemon, as
 // through multi-user.target, that would be a cycle, so DefaultDependencies=no takes it out of the shutdown instead.
 func (a *Agent) shutdownSetting(ctx context.Context, bus Bus, st State) (string, error) {
-	later := []string{a.cfg.daemon()}
+	later := []string{a.cfg.daemon()} // the daemon, and all units that are directly or indirectly ordered after it
 	for i := 0; i < len(later); i++ {
 		if slices.Contains(st.After, later[i]) {
 			return "DefaultDependencies=no", nil
 		}
-		its, err := bus.State(ctx, later[i])
+		laterState, err := bus.State(ctx, later[i])
 		if err != nil {
 			return "", err
 		}
-		for _, unit := range its.Before {
+		for _, unit := range laterState.Before {
 			if !slices.Contains(later, unit) {
 				later = append(later, unit)
 			}
@@ -73,11 +74,11 @@ func (a *Agent) release(ctx context.Context, bus Bus) error {
 	return a.reloadIfStale(ctx, bus, false)
 }
 
-// reloadIfStale runs a daemon-reload if systemd's view of the drop-in does not match there. That is rarely needed,
+// reloadIfStale runs a daemon-reload unless systemd already agrees on whether the drop-in exists. A reload is rarely needed,
 // because systemd unloads a stopped unit that nothing refers to, and reads its files again on demand.
-func (a *Agent) reloadIfStale(ctx context.Context, bus Bus, there bool) error {
+func (a *Agent) reloadIfStale(ctx context.Context, bus Bus, exists bool) error {
 	st, err := bus.State(ctx, a.unit)
-	if err != nil || slices.Contains(st.DropIns, a.dropIn()) == there {
+	if err != nil || slices.Contains(st.DropIns, a.dropIn()) == exists {
 		return err
 	}
 	return bus.Reload(ctx)

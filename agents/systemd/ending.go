@@ -18,7 +18,7 @@ const evidenceTimeout = 5 * time.Second
 // ending is how a unit's last run ended.
 type ending struct {
 	cause cause
-	at    time.Time // of a stop job
+	at    time.Time // when the stop job was logged; zero for other causes
 }
 
 type cause int

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mainExit is how the main process has ended, as waitid(2) reports it. It is zero if that process has not.
+// mainExit is how a unit's main process has ended, as waitid(2) reports it. It is zero while the process runs.
 type mainExit struct{ code, status int32 }
 
 // The values of si_code.
@@ -53,11 +53,11 @@ func (st State) withLogExcerpt(ctx context.Context, message string) string {
 	return strings.TrimSuffix(message+": "+st.logExcerpt(ctx), ": ")
 }
 
-// longestQuote is in characters. It leaves most of a screen of 80 by 24 for the rest of a problem.
+// longestQuote limits a log excerpt, in characters, so that a problem report with it fits a screen of 80 by 24.
 const longestQuote = 480
 
-// quote joins the distinct lines of a log. If they are too long, it drops the least specific ones, the oldest first.
-// Those that name a mistake come first.
+// quote joins the distinct lines of a log into one line. While the result is too long, it drops the least specific line, the
+// oldest first. Lines that name a concrete mistake, such as "no such file", are moved to the front.
 func quote(log string) string {
 	var lines []string
 	for line := range strings.Lines(strings.ToValidUTF8(log, "?")) {

@@ -10,11 +10,12 @@ import (
 // Member is a unit that does some of a resource's work: the resource's own unit, or one of its parts.
 type Member struct {
 	Unit string // its own name, not an alias
-	// Stopped is false also while it is starting or stopping.
+	// Stopped means fully stopped. It is false for a unit that is starting or stopping.
 	Stopped bool
 }
 
-// Family returns a unit and its [State.Parts], except for the parts that are resources themselves. It is empty without systemd.
+// Family returns the named unit and, recursively, the units that it activates or consists of ([State.Parts]). It leaves out the
+// parts listed in resources, which the cluster manages separately. The result is empty without systemd.
 func (c Config) Family(ctx context.Context, name string, resources []string) (all []Member, err error) {
 	head, err := c.New(name)
 	if err != nil {
@@ -40,7 +41,8 @@ func (c Config) Family(ctx context.Context, name string, resources []string) (al
 		all = append(all, Member{cmp.Or(st.ID, units[i]), st.phase() == stopped})
 		for _, part := range st.Parts {
 			isResource := slices.ContainsFunc(resources, func(other string) bool { return unitName(other) == part })
-			if !isResource && unitName(part) == part && !slices.Contains(units, part) {
+			supportedType := unitName(part) == part
+			if !isResource && supportedType && !slices.Contains(units, part) {
 				units = append(units, part)
 			}
 		}

@@ -14,13 +14,15 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// This file keeps the drop-ins that let a unit start only while its file systems are mounted. They must never stop a unit, or
-// make a start fail: a package's script would fail with it. So they have conditions, and no assertions.
+// This file maintains "guards": drop-ins that let a unit start only while its file systems are mounted. A guard must never stop
+// a unit or make a start fail, because a package script that starts the unit would fail too. So guards use Condition settings,
+// which skip the start, and not Assert settings.
 
 const (
 	// defaultGuardDir is read at boot, and is not among the files that the nodes compare and copy.
 	defaultGuardDir = "/etc/systemd/system.control"
-	// guardName comes after any drop-in that resets the conditions. The package's prerm knows both names.
+	// guardName sorts after any drop-in that resets the conditions. The prerm script of Systole's package also uses
+	// defaultGuardDir and guardName.
 	guardName = "zz-systole-mounts.conf"
 )
 
@@ -30,7 +32,7 @@ type Guards struct {
 	// Owner distinguishes the daemons of one machine: a demo must not remove the guards of the real cluster.
 	Owner string
 
-	unread bool // systemd has yet to read a change
+	needsReload bool // a guard has changed since the last daemon-reload
 }
 
 // Set guards each unit with its mount points, and removes all other guards.
@@ -48,9 +50,9 @@ func (g *Guards) Set(ctx context.Context, mountPoints map[string][]string) error
 			errs = append(errs, g.write(filepath.Join(dir, unit+".d", guardName), points))
 		}
 	}
-	if g.unread {
+	if g.needsReload {
 		err := g.ReadUnits(ctx)
-		g.unread = err != nil
+		g.needsReload = err != nil
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
@@ -77,7 +79,7 @@ func (g *Guards) write(file string, points []string) error {
 	if err := renameio.WriteFile(file, []byte(text), 0o644, renameio.IgnoreUmask()); err != nil {
 		return err
 	}
-	g.unread = true
+	g.needsReload = true
 	return nil
 }
 
@@ -88,7 +90,7 @@ func (g *Guards) remove(file string) error {
 	if err := os.Remove(file); err != nil {
 		return err
 	}
-	g.unread = true
+	g.needsReload = true
 	_ = os.Remove(filepath.Dir(file)) // others may have drop-ins there
 	return nil
 }

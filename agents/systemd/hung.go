@@ -11,7 +11,7 @@ import (
 	"systole/resources"
 )
 
-// This file handles a unit whose server does not answer. Package silence decides whether it is busy or hung.
+// This file handles a unit whose server does not answer. Package hangcheck decides whether it is busy or hung.
 
 // Copies lets an instance of a cloned unit share its health with the instances on other nodes.
 type Copies interface {
@@ -25,7 +25,7 @@ type Copies interface {
 
 func (a *Agent) hasCopies(op resources.Op) bool { return a.cfg.Copies != nil && op.Meta["clone"] != "" }
 
-// server describes the unit's server to package silence.
+// server describes the unit's server to package hangcheck.
 func (a *Agent) server(op resources.Op, st State, c serverCheck) hangcheck.Server {
 	units, _ := procfs.Systemd()
 	server := hangcheck.Server{
@@ -70,8 +70,8 @@ func (a *Agent) restartInPlace(ctx context.Context, bus Bus, op resources.Op, hu
 	return ocferr.Busyf(resources.BusyStalled, "%v; it was restarted in place, because no other copy answers", hung)
 }
 
-// endIfHung stops a unit that a monitor has found hung, and kills it after a short time. The stop that follows reports
-// errors.
+// endIfHung stops a unit that a monitor has found hung, and kills it if it has not stopped after a short time. It ignores
+// errors, because the caller runs an ordinary stop next, which reports them.
 func (a *Agent) endIfHung(ctx context.Context, bus Bus, op resources.Op) {
 	server := hangcheck.Server{Dir: a.cfg.StateDir, Op: op}
 	if !server.Hung() {

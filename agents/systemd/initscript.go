@@ -25,10 +25,11 @@ func (st State) initScript() string {
 
 var settingsFile = regexp.MustCompile(`/etc/(default|sysconfig)/[\w.+$/-]+`)
 
-// machineSettings are read by many scripts, and belong to none.
+// machineSettings are settings files for the whole machine. Many scripts read them, so they count for no single script.
 var machineSettings = []string{"rcS", "locale", "network", "network-scripts", "init", "i18n", "clock"}
 
-// scriptSettings returns the files that have a script's name, and those that its text names. They may not exist.
+// scriptSettings returns the settings files of an init script, which need not exist: the files in /etc/default and
+// /etc/sysconfig that are named after the script, or that the script's text mentions.
 func scriptSettings(script string, text []byte) []string {
 	name := strings.TrimSuffix(filepath.Base(script), ".sh")
 	files := []string{"/etc/default/" + name, "/etc/sysconfig/" + name}

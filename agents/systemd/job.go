@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// This file waits for systemd's jobs. It must never wait for one that waits for the cluster daemon.
+// This file queues systemd jobs and waits for them. It must never wait for a job that in turn waits for the cluster daemon.
 //
 // When the daemon's unit is stopped, the daemon first stops its resources. Meanwhile systemd holds back the stop of
 // every unit that is ordered before the daemon, by the drop-in or through other units, which would be a deadlock. The
@@ -23,7 +23,7 @@ const (
 	Reload Verb = "reload"
 )
 
-// Order reports whether a job waits for others. The values are job modes of systemctl(1).
+// Order says whether a job waits for the jobs that are ordered before it. The values are job modes of systemctl(1).
 type Order string
 
 // A job that is queued again with OutOfTurn stays the same job; the jobs that it has pulled in stay too.
@@ -55,6 +55,7 @@ func (a *Agent) runJob(ctx context.Context, bus Bus, verb Verb) (st State, err e
 			st.reportExtension(ctx)
 			ahead, err = a.unblock(ctx, bus, verb, st.Job)
 		}
+		// After a timeout, the messages below say more than err, provided that the unit's state was read at least once.
 		if err != nil && (ctx.Err() == nil || st.Active == "") {
 			return st, err
 		}
@@ -65,8 +66,8 @@ func (a *Agent) runJob(ctx context.Context, bus Bus, verb Verb) (st State, err e
 	return st, fmt.Errorf("unit %s is still %s", a.unit, st)
 }
 
-// unblock lets a job go out of turn once nothing is ahead of it but jobs that wait for the daemon. It returns the jobs
-// that are ahead.
+// unblock queues a job again with ignore-dependencies if all jobs ahead of it wait for the cluster daemon. It returns the jobs
+// that the job is waiting for, for use in an error message.
 func (a *Agent) unblock(ctx context.Context, bus Bus, verb Verb, job uint32) ([]Job, error) {
 	if job == 0 {
 		return nil, nil

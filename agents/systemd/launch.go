@@ -18,18 +18,19 @@ type launch struct {
 	before, main []commandLine // ExecStartPre, ExecStart
 	later        []commandLine // ExecStartPost, ExecStop
 	accounts     []account
-	// places are the paths in its conditions, its sandbox and its credentials.
-	places           []string
+	// extraPaths are the paths that the unit's conditions, sandbox settings, credentials and PIDFile name.
+	extraPaths       []string
 	environment      []string
 	environmentFiles []environmentFile
 	directory        string
 	oneshot, forking bool // Type
 	remains          bool // RemainAfterExit
-	// ownFiles means that the service sees other files than the daemon does, and ownUser that it does not run as root.
-	ownFiles, ownUser bool
-	ownRoot           bool // it has a RootDirectory or RootImage
-	// made are the directories that systemd makes for it.
-	made []string
+	// privateFiles means that the service sees other files than the cluster daemon does: it has its own root directory, bind
+	// mounts or credentials. nonRoot means that it runs as another user than root.
+	privateFiles, nonRoot bool
+	ownRoot               bool // it has a RootDirectory or RootImage
+	// createdDirs are the directories that systemd creates at the start: RuntimeDirectory, StateDirectory and the like.
+	createdDirs []string
 	// state, user and started are as in [Definition].
 	state   []string
 	user    string
@@ -56,20 +57,20 @@ func readLaunch(p map[string]dbus.Variant) launch {
 	l.forking = property[string](p, "Type") == "forking"
 	l.remains = property[bool](p, "RemainAfterExit")
 	l.directory = strings.TrimLeft(property[string](p, "WorkingDirectory"), "!-~")
-	l.ownUser = !slices.Contains([]string{"", "root", "0"}, property[string](p, "User")) || property[bool](p, "DynamicUser")
+	l.nonRoot = !slices.Contains([]string{"", "root", "0"}, property[string](p, "User")) || property[bool](p, "DynamicUser")
 	l.ownRoot = property[string](p, "RootDirectory")+property[string](p, "RootImage") != ""
-	l.ownFiles = l.ownRoot
+	l.privateFiles = l.ownRoot
 	l.later = slices.Concat(commandLines(p, "ExecStartPost"), commandLines(p, "ExecStop"))
-	l.places = readPlaces(p)
+	l.extraPaths = readExtraPaths(p)
 	if !l.ownRoot && !property[bool](p, "DynamicUser") {
 		l.accounts = readAccounts(p)
 	}
 	for _, name := range []string{"BindPaths", "BindReadOnlyPaths", "LoadCredential", "LoadCredentialEncrypted"} {
-		l.ownFiles = l.ownFiles || len(property[[][]any](p, name)) > 0
+		l.privateFiles = l.privateFiles || len(property[[][]any](p, name)) > 0
 	}
 	for kind, parent := range map[string]string{"Runtime": "/run/", "State": "/var/lib/", "Cache": "/var/cache/", "Logs": "/var/log/"} {
 		for _, name := range property[[]string](p, kind+"Directory") {
-			l.made = append(l.made, parent+name+"/")
+			l.createdDirs = append(l.createdDirs, parent+name+"/")
 		}
 	}
 	for _, name := range property[[]string](p, "StateDirectory") {
@@ -94,14 +95,16 @@ func readAccounts(p map[string]dbus.Variant) []account {
 	return slices.DeleteFunc(all, func(a account) bool { return strings.Trim(a.name, "0123456789") == "" })
 }
 
-// readPlaces returns the paths for launch.places. An optional path keeps its leading "-", and so does not count as absolute.
-func readPlaces(p map[string]dbus.Variant) []string {
+// readExtraPaths returns launch.extraPaths. An optional path keeps its leading "-", so callers that want absolute paths skip it.
+func readExtraPaths(p map[string]dbus.Variant) []string {
 	places := slices.Concat(property[[]string](p, "ReadWritePaths"), property[[]string](p, "ReadOnlyPaths"), []string{property[string](p, "PIDFile")})
 	for _, c := range slices.Concat(property[[][]any](p, "Conditions"), property[[][]any](p, "Asserts")) {
-		if plain := !field[bool](c, 1) && !field[bool](c, 2); plain {
-			places = append(places, field[string](c, 3))
+		triggering, negated, argument := field[bool](c, 1), field[bool](c, 2), field[string](c, 3)
+		if !triggering && !negated {
+			places = append(places, argument)
 		}
 	}
+	// The number is the field of each entry that holds the path on the host.
 	for name, source := range map[string]int{"BindPaths": 0, "BindReadOnlyPaths": 0, "LoadCredential": 1, "LoadCredentialEncrypted": 1} {
 		for _, entry := range property[[][]any](p, name) {
 			places = append(places, field[string](entry, source))
@@ -126,7 +129,7 @@ func field[T any](structure []any, i int) (value T) {
 	return value
 }
 
-// variables returns the service's environment. Its error is that of a required file.
+// variables returns the service's environment. It fails if a required EnvironmentFile cannot be read.
 func (l launch) variables() (map[string]string, error) {
 	all := map[string]string{"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
 	for _, assignment := range l.environment {

@@ -12,11 +12,12 @@ import (
 
 // activation is what systemd knows about a start.
 type activation struct {
-	since   time.Time // when its present phase began
+	since   time.Time // when its current phase began
 	timeout uint64    // TimeoutStartSec, in microseconds
 }
 
-// isExtended reports whether the unit has outlasted its own timeout. It can only do so by asking for more time again and again (sd_notify(3)).
+// isExtended reports whether the unit is still starting after its own TimeoutStartSec. systemd allows that only while the unit
+// keeps asking for more time (EXTEND_TIMEOUT_USEC in sd_notify(3)).
 func (st State) isExtended(now time.Time) bool {
 	lasted := now.Sub(st.activation.since).Microseconds()
 	return st.Active == "activating" && st.activation.timeout > 0 && lasted > 0 && uint64(lasted) > st.activation.timeout

@@ -35,7 +35,7 @@ const (
 	undecided      processKind = ""         // at most a process that may soon end
 	noProcess      processKind = "nobody"   // long after the start, there was no process
 	candidate      processKind = "newcomer" // a process that may be a daemon, or a job in the background
-	job            processKind = "job"      // the same, in a unit whose last candidate exited early
+	job            processKind = "job"      // a background job: the candidate of an earlier run exited early
 	portlessDaemon processKind = "daemon"   // an old process without a port
 	portServer     processKind = "server"   // a daemon with a port
 )
@@ -44,7 +44,7 @@ func (o processKind) isDaemon() bool { return o == portlessDaemon || o == portSe
 
 func (o processKind) mustLive() bool { return o.isDaemon() || o == candidate }
 
-// after returns the kind once a new sample has shown seen. Only a daemon overrides what earlier runs have established.
+// after returns the kind to record when a new sample is classified as seen. Once decided, a kind changes only to a daemon.
 func (o processKind) after(seen processKind) processKind {
 	if o == undecided || seen.isDaemon() {
 		return seen
@@ -55,24 +55,23 @@ func (o processKind) after(seen processKind) processKind {
 // runRecord is what is stored about one run of a unit.
 type runRecord struct {
 	Invocation string
-	Occupant   processKind
+	Occupant   processKind // what the run has left running
 	// Oldest is the unit's oldest process, which is tracked even if it leaves the control group.
 	Oldest procfs.Birth
 	// Died is when the daemon was found dead; zero while it lives.
 	Died time.Time
 }
 
-// forRun returns the record for the unit's present run, which inherits from the previous one. After a server has died,
-// its recovery must bring a server back. A unit that only starts a background job is restarted for that only once.
+// forRun returns the record for the unit's current run. A new run inherits what the previous run has shown.
 func (o runRecord) forRun(st State) runRecord {
 	switch {
 	case o.Invocation == st.Invocation:
 		return o
-	case o.Occupant == portServer && st.Since.Sub(o.Died).Abs() < recoveryWindow:
+	case o.Occupant == portServer && st.Since.Sub(o.Died).Abs() < recoveryWindow: // a recovery must bring the server back
 		return runRecord{Invocation: st.Invocation, Occupant: portServer}
-	case o.Occupant.isDaemon() && o.Died.IsZero():
+	case o.Occupant.isDaemon() && o.Died.IsZero(): // an ordinary restart, after which a daemon is expected again
 		return runRecord{Invocation: st.Invocation, Occupant: candidate}
-	case o.Occupant == job, o.Occupant == candidate && !o.Died.IsZero():
+	case o.Occupant == job, o.Occupant == candidate && !o.Died.IsZero(): // do not restart a unit twice for a job's normal exit
 		return runRecord{Invocation: st.Invocation, Occupant: job}
 	}
 	return runRecord{Invocation: st.Invocation}
@@ -126,8 +125,8 @@ func (a *Agent) lostDaemon(st State) bool {
 	return !now.Died.IsZero()
 }
 
-// processes returns those of the control group or, failing that, those that have left it. su(1) moves its command
-// to a login session, where only the environment shows which unit has started it.
+// processes returns the processes in the unit's control group or, if it is empty, those that have left it. su(1) moves its
+// command to a login session, where only the environment shows which unit has started the command.
 func (a *Agent) processes(st State, known runRecord) []int {
 	if pids := a.members(st); len(pids) > 0 || known.Occupant == noProcess || known.Occupant == job {
 		return pids

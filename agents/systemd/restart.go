@@ -13,7 +13,8 @@ import (
 const (
 	// restartGap covers "systemctl stop; systemctl start". It delays the recovery from a clean exit, but not from a crash.
 	restartGap = time.Second
-	// otherJobTimeout bounds the wait for a job that ours would cancel. That job may hang, and ours must still succeed in time.
+	// otherJobTimeout bounds the wait for somebody else's job, which queueing our job would cancel. The other job may hang, and
+	// ours must still have time to succeed.
 	otherJobTimeout = 15 * time.Second
 )
 
@@ -30,14 +31,14 @@ func expectsRunning(op resources.Op) bool { return op.Interval > 0 && op.Meta["r
 
 // settled waits while the unit is between two states, or has been stopped by somebody who is likely to start it again.
 func (a *Agent) settled(ctx context.Context, bus Bus, op resources.Op) (st State, err error) {
-	var startBy time.Time
+	var startBy time.Time // set when the unit is first found inactive: until when to wait for somebody to start it
 	for range polls(ctx) {
 		st, err = bus.State(ctx, a.unit)
 		switch {
 		case err != nil:
 			return st, err
 		case st.down() && expectsRunning(op) && a.waitsForDaemon(ctx, bus, st):
-			st.Job = 0 // it cannot run before the daemon has stopped this resource
+			st.Job = 0 // report the unit as stopped: its job cannot run before the cluster daemon has stopped this resource
 			return st, nil
 		case st.phase() == changing:
 			continue

@@ -13,8 +13,9 @@ import (
 // stalledAfter is far more than a working disk needs for one write.
 const stalledAfter = 250 * time.Millisecond
 
-// outlastStall writes to the cluster's disk, and reports whether that was stalled and has now succeeded. The wait delays no
-// recovery, which could not be recorded meanwhile. Other storage, such as a hung NFS mount, is not considered.
+// outlastStall does a test write to the disk with the cluster's state, and waits for it. It returns true if the write was slow
+// but succeeded, which means that a disk stall has just ended. The wait delays no recovery, because the cluster could not
+// record one during the stall. Other storage, such as a hung NFS mount, is not considered.
 func (c Config) outlastStall(ctx context.Context) bool {
 	if c.WriteDisk == nil {
 		return false

@@ -68,7 +68,7 @@ func (l launch) missingAccount(ctx context.Context) error {
 // blocker checks the unit's programs and environment files, and runs the server's configuration test if that is known
 // and safe. runs means that the unit is active.
 func (l launch) blocker(ctx context.Context, runs bool) error {
-	if l.ownFiles || len(l.main) == 0 {
+	if l.privateFiles || len(l.main) == 0 {
 		return nil
 	}
 	for _, c := range slices.Concat(l.before, l.main) {
@@ -81,7 +81,7 @@ func (l launch) blocker(ctx context.Context, runs bool) error {
 	}
 	server := l.main[0]
 	mayWriteFiles := func(c commandLine) bool { return c.path != server.path && filepath.Base(c.path) != "rm" }
-	if !runs && slices.ContainsFunc(l.before, mayWriteFiles) {
+	if !runs && slices.ContainsFunc(l.before, mayWriteFiles) { // ExecStartPre may generate files that the test needs
 		return nil
 	}
 	local := l.unshared(ctx)
@@ -91,12 +91,13 @@ func (l launch) blocker(ctx context.Context, runs bool) error {
 	}
 	known, _ := servers.Lookup(filepath.Base(server.path))
 	test := known.Test
-	if test.Flag == "" || l.ownUser { // root must not load another user's configuration, nor create that user's logs
+	if test.Flag == "" || l.nonRoot { // root must not load another user's configuration, nor create that user's logs
 		return nil
 	}
 	command := process.Command{Path: server.path, Args: test.Args(server.expanded(variables)), Dir: l.directory}
 	needsShared := anyShared(ctx, slices.Concat(known.Config, command.Args, []string{command.Path, command.Dir})...)
-	if needsShared && !runs || len(local.environmentFiles) < len(l.environmentFiles) {
+	environmentIncomplete := len(local.environmentFiles) < len(l.environmentFiles)
+	if needsShared && !runs || environmentIncomplete { // the test could fail only because shared storage is not mounted here
 		return nil
 	}
 	for name, value := range variables {
@@ -123,10 +124,10 @@ func testComplaint(exit process.Exit) string {
 	return exit.Complaint()
 }
 
-// awaitsDirectory reports whether a complaint names a directory that only the start will make.
-func (l launch) awaitsDirectory(complaint string) bool {
-	return slices.ContainsFunc(l.made, func(dir string) bool {
+// awaitsDirectory reports whether a test's error message names a missing directory that systemd will create at the start.
+func (l launch) awaitsDirectory(checkErr string) bool {
+	return slices.ContainsFunc(l.createdDirs, func(dir string) bool {
 		_, err := os.Stat(dir)
-		return err != nil && strings.Contains(complaint, dir)
+		return err != nil && strings.Contains(checkErr, dir)
 	})
 }

@@ -27,8 +27,8 @@ func TestBlockerOfAStart(t *testing.T) {
 		{func(l *launch) { l.main[0].path += "2" }, "haproxy2 is missing"},
 		{func(l *launch) { l.main[0].path = "/bin/false" }, "<nil>"},
 		{func(l *launch) { l.before = []commandLine{{path: "/bin/sh"}} }, "<nil>"},
-		{func(l *launch) { l.made = []string{"/run/not-made/"} }, "<nil>"},
-		{func(l *launch) { l.ownUser = true }, "<nil>"},
+		{func(l *launch) { l.createdDirs = []string{"/run/not-made/"} }, "<nil>"},
+		{func(l *launch) { l.nonRoot = true }, "<nil>"},
 	} {
 		l := launch{
 			main:        []commandLine{{path: dir + "/haproxy", args: []string{"-Ws", "-f", "${CONFIG}", "$EXTRA"}}},

@@ -22,7 +22,7 @@ type State struct {
 	Since       time.Time // when it last became active
 
 	ID string // its own name, if it was asked for by an alias
-	// Parts are the units that it activates or, if it has no server of its own, those that are PartOf it.
+	// Parts are the units that this unit activates, as a socket does its service. For a oneshot, they are the units PartOf it.
 	Parts []string
 	// Unmet is the condition because of which its last start was skipped; "" if there is none.
 	Unmet string

@@ -1,8 +1,9 @@
 // Package systemd runs systemd units as resources, over D-Bus.
 //
-// An active unit gets a drop-in below /run/systemd/system, so that systemd does not restart it, and leaves its stop at
-// shutdown to the cluster daemon. The only other state is the [Guards], and small files about a hung server, a daemon
-// that systemd does not watch, and a package upgrade. Requests to systemd are retried until the operation times out.
+// An active unit gets a drop-in below /run/systemd/system, so that systemd does not restart it, and leaves its stop at shutdown
+// to the cluster daemon. The package also writes drop-ins that keep a unit from starting without its file systems ([Guards]),
+// and small state files that record a hung server, a daemon that systemd does not watch, or a running package upgrade. Requests
+// to systemd are retried until the operation times out.
 package systemd
 
 import (
@@ -53,7 +54,7 @@ type Config struct {
 	WriteDisk func() error
 	// StateDir is where monitors keep their state files until the next boot. With "", they keep none.
 	StateDir string
-	// Copies may be nil: then a hung instance of a clone fails even if it is the last one.
+	// Copies connects the instances of a cloned unit. If it is nil, a hung instance fails even if it is the last one.
 	Copies Copies
 	// StartsAfter returns the units of this node that the cluster starts before a resource. Nil means none.
 	StartsAfter func(resource string) []string
@@ -118,23 +119,13 @@ func (c Config) Types(ctx context.Context) ([]string, error) {
 
 // Installed reports whether the unit exists.
 func (a *Agent) Installed(ctx context.Context) (bool, error) {
-	bus, err := a.cfg.dial(ctx)
-	if err != nil {
-		return false, err
-	}
-	defer bus.Close()
-	st, err := bus.State(ctx, a.unit)
+	st, err := a.state(ctx)
 	return err == nil && !st.missing(), err
 }
 
 // MetaData returns OCF metadata that is generated from the unit's description.
 func (a *Agent) MetaData(ctx context.Context) ([]byte, error) {
-	bus, err := a.cfg.dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer bus.Close()
-	st, err := bus.State(ctx, a.unit)
+	st, err := a.state(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -231,12 +222,13 @@ func (a *Agent) start(ctx context.Context, bus Bus) error {
 	if err := a.claim(ctx, bus, st); err != nil {
 		return err
 	}
-	defer startprogress.Watch(ctx, st.members)()
+	stopWatching := startprogress.Watch(ctx, st.members)
+	defer stopWatching()
 	if st, err = a.runJob(ctx, bus, Start); err != nil {
 		return err
 	}
 	if st.phase() == running {
-		_ = a.lostDaemon(st) // for the first monitor, which may come too late to see the daemon
+		_ = a.lostDaemon(st) // records the daemon's process now, because it may die before the first monitor
 		return nil
 	}
 	if st.Unmet != "" {
@@ -245,7 +237,8 @@ func (a *Agent) start(ctx context.Context, bus Bus) error {
 	return fmt.Errorf("unit %s did not start and is now %s: %s", a.unit, st, cmp.Or(st.logExcerpt(ctx), "see systemctl status "+a.unit))
 }
 
-// maxStops bounds how often a stop is repeated because somebody's restart has replaced it. A failed stop gets the node fenced.
+// maxStops bounds the attempts to stop a unit. A "systemctl restart" by somebody else cancels our stop job. The stop is then
+// repeated, because a failed stop gets the node fenced.
 const maxStops = 5
 
 func (a *Agent) stop(ctx context.Context, bus Bus) error {
@@ -300,7 +293,7 @@ func (a *Agent) monitor(ctx context.Context, bus Bus, op resources.Op) resources
 	if res, waits := a.followUpgrade(ctx, bus, op); waits {
 		return res
 	}
-	st, complaint, err := a.examine(ctx, bus, op)
+	st, checkErr, err := a.examine(ctx, bus, op)
 	switch {
 	case err != nil:
 		res := failure(ctx, err)
@@ -318,29 +311,31 @@ func (a *Agent) monitor(ctx context.Context, bus Bus, op resources.Op) resources
 			res.Reason = st.withLogExcerpt(ctx, res.Reason)
 		}
 		return res
-	case complaint != nil && !ocferr.Is(complaint, resources.Degraded):
-		return failure(ctx, complaint)
+	case checkErr != nil && !ocferr.Is(checkErr, resources.Degraded):
+		return failure(ctx, checkErr)
 	case op.Interval > 0 && st.Load == "loaded":
 		// A unit that the cluster found running has had no start. If this fails the service still runs, and the next monitor tries again.
 		_ = a.claim(ctx, bus, st)
 	case st.Load != "loaded":
 		return ocferr.Warn(op, resources.Result{}, ocferr.NextStart(fmt.Errorf("the load state of unit %s is %s; see systemctl status %[1]s", a.unit, st.Load)))
 	}
-	return ocferr.Warn(op, resources.Result{}, ocferr.Warnings(complaint, a.outdated(st)))
+	return ocferr.Warn(op, resources.Result{}, ocferr.Warnings(checkErr, a.outdated(st)))
 }
 
-// examine returns the unit's state once it is steady, and what is wrong with its server.
-func (a *Agent) examine(ctx context.Context, bus Bus, op resources.Op) (st State, complaint, err error) {
+// examine waits until the unit is running or stopped, and returns its state. checkErr is what is wrong with the server of a
+// running unit, and err means that the state could not be determined.
+func (a *Agent) examine(ctx context.Context, bus Bus, op resources.Op) (st State, checkErr, err error) {
 	for range polls(ctx) {
 		st, err = a.settled(ctx, bus, op)
 		if err != nil || st.phase() != running {
 			return st, nil, err
 		}
-		if complaint = a.checkAlive(ctx, bus, st); complaint == nil {
-			complaint = a.checkServer(ctx, bus, op, st)
+		checkErr = a.checkAlive(ctx, bus, st)
+		if checkErr == nil {
+			checkErr = a.checkServer(ctx, bus, op, st)
 		}
-		if !errors.Is(complaint, errChanged) {
-			return st, complaint, nil
+		if !errors.Is(checkErr, errChanged) {
+			return st, checkErr, nil
 		}
 	}
 	return st, nil, fmt.Errorf("unit %s is %s, and its server does not answer", a.unit, st)

@@ -32,7 +32,7 @@ func realUnits(ctx context.Context, bus Bus, umbrella string) (names []string, _
 		}
 		name, isService := strings.CutSuffix(units[i], ".service")
 		switch {
-		case filepath.Ext(units[i]) == ".target", st.launch.idles():
+		case filepath.Ext(units[i]) == ".target", st.launch.doesNothing():
 			units = append(units, slices.DeleteFunc(st.deps.grouped(), func(u string) bool { return slices.Contains(units, u) })...)
 		case i > 0 && isService && st.Load == "loaded":
 			names = append(names, name)
@@ -48,7 +48,8 @@ type dependencies struct {
 	requires          []string // also by Requisite and BindsTo
 }
 
-// grouped returns the parts that an umbrella starts. Failing that, it returns its other parts, or else the services that it starts.
+// grouped returns the units behind an umbrella. It takes the first of these sets that is not empty: the units that are PartOf
+// the umbrella and are also started by it; all units that are PartOf it; the services that it starts.
 func (t dependencies) grouped() []string {
 	started := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.wants, t.requires))))
 	startedParts := slices.DeleteFunc(slices.Clone(started), func(u string) bool { return !slices.Contains(t.consistsOf, u) })
@@ -61,8 +62,10 @@ func (t dependencies) grouped() []string {
 	return slices.DeleteFunc(started, func(u string) bool { return filepath.Ext(u) != ".service" || strings.HasPrefix(u, "systemd-") })
 }
 
-// idles reports whether the service is a oneshot whose commands do nothing, such as /bin/true.
-func (l launch) idles() bool { return l.oneshot && !slices.ContainsFunc(l.main, commandLine.works) }
+// doesNothing reports whether the service is a oneshot whose commands do nothing, such as /bin/true.
+func (l launch) doesNothing() bool {
+	return l.oneshot && !slices.ContainsFunc(l.main, commandLine.works)
+}
 
 func (c commandLine) works() bool {
 	program := filepath.Base(c.path)

@@ -12,8 +12,9 @@ import (
 	"systole/resources"
 )
 
-// This file starts a unit again that a package upgrade has stopped, since packages do not start a disabled unit.
-// Meanwhile, each monitor reports an outage and returns, so that it neither times out nor holds up a stop.
+// This file restarts a unit that a package upgrade has stopped. The package does not do that itself, because the units of
+// cluster resources are disabled. During the upgrade, each monitor reports an outage and returns at once, so that it neither
+// times out nor holds up a stop.
 
 // upgradeTimeout bounds the wait for the package manager, which may be waiting for an answer, and then for the start.
 const upgradeTimeout = 10 * time.Minute
@@ -61,17 +62,18 @@ func (a *Agent) stoppedByPackage(ctx context.Context, op resources.Op, st State)
 	case !installing || st.Active == "failed":
 		return false
 	}
+	// No stop job is on record, but a package's script can also end the server without asking systemd.
 	return end.cause == unrecorded || isHalfInstalled(ctx, cmp.Or(st.initScript(), st.fragment))
 }
 
-// followUpgrade monitors a unit that waits for an upgrade, and starts it afterwards. false leaves it to the ordinary
-// monitor.
+// followUpgrade is the monitor of a unit that waits for an upgrade; it starts the unit once the upgrade has finished. It
+// returns false if the ordinary monitor should run instead.
 func (a *Agent) followUpgrade(ctx context.Context, bus Bus, op resources.Op) (resources.Result, bool) {
 	wait, waits := a.upgrade().read()
 	if !waits {
 		return resources.Result{}, false
 	}
-	finished := wait.Awaits == packageManager && a.cfg.staysIdle(ctx)
+	finished := wait.Awaits == packageManager && a.cfg.packageManagerDone(ctx)
 	st, err := bus.State(ctx, a.unit)
 	switch {
 	case err != nil:
@@ -83,7 +85,7 @@ func (a *Agent) followUpgrade(ctx context.Context, bus Bus, op resources.Op) (re
 		return a.abandonUpgrade(st, fmt.Sprintf("%s took over %g minutes", wait.Awaits, upgradeTimeout.Minutes())), true
 	case wait.Awaits == unitStart && st.phase() == stopped:
 		return a.abandonUpgrade(st, st.withLogExcerpt(ctx, "it did not start")), true
-	case finished && expectsRunning(op) && a.isNext(ctx, bus, op):
+	case finished && expectsRunning(op) && a.predecessorsRunning(ctx, bus, op):
 		if err := bus.Queue(ctx, Start, a.unit, InTurn); err != nil {
 			return a.abandonUpgrade(st, err.Error()), true
 		}
@@ -92,16 +94,16 @@ func (a *Agent) followUpgrade(ctx context.Context, bus Bus, op resources.Op) (re
 	return a.upgrading(op), true
 }
 
-// isNext reports whether all units that the cluster starts before this one are running, as the order of a group requires.
-func (a *Agent) isNext(ctx context.Context, bus Bus, op resources.Op) bool {
+// predecessorsRunning reports whether all units that the cluster starts before this one are running, as the order of a group requires.
+func (a *Agent) predecessorsRunning(ctx context.Context, bus Bus, op resources.Op) bool {
 	return a.cfg.StartsAfter == nil || !slices.ContainsFunc(a.cfg.StartsAfter(op.Resource), func(unit string) bool {
 		st, err := bus.State(ctx, unitName(unit))
 		return err != nil || st.phase() != running
 	})
 }
 
-// staysIdle reports whether no package manager is at work, and that none follows at once, as in a script.
-func (c Config) staysIdle(ctx context.Context) bool {
+// packageManagerDone reports whether no package manager is running, both now and a moment later. A script may run several in a row.
+func (c Config) packageManagerDone(ctx context.Context) bool {
 	return !c.installing() && retry.Sleep(ctx, time.Until(waitDeadline(ctx, restartGap))) && !c.installing()
 }
 

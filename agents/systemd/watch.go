@@ -12,15 +12,16 @@ import (
 // recheckInterval is the time between monitors while it is undecided whether a unit's process is a daemon.
 const recheckInterval = time.Second
 
-// Watch implements [resources.Watcher]. It returns true when the unit's main process exits, or its oldest if it has no
-// main one.
+// Watch implements [resources.Watcher]. It returns true, to request a monitor, when the unit's main process exits. For a unit
+// without a main process, it watches the oldest process.
 func (a *Agent) Watch(ctx context.Context, _ resources.Op) bool {
 	st, err := a.state(ctx)
 	if err != nil {
 		<-ctx.Done()
 		return false
 	}
-	if _, waits := a.upgrade().read(); waits || st.Active == "reloading" && st.MainPID == 0 {
+	_, awaitsUpgrade := a.upgrade().read()
+	if awaitsUpgrade || st.Active == "reloading" && st.MainPID == 0 { // there is no process to watch yet, so poll
 		return retry.Sleep(ctx, retryInterval)
 	}
 	if st.phase() != running {
@@ -38,7 +39,7 @@ func (a *Agent) Watch(ctx context.Context, _ resources.Op) bool {
 	case pid == 0:
 		<-ctx.Done()
 		return false
-	case isYoung && st.hidesDeath() && !known.Occupant.isDaemon():
+	case isYoung && st.hidesDeath() && !known.Occupant.isDaemon(): // each monitor classifies the process again
 		return retry.Sleep(ctx, recheckInterval)
 	}
 	h, err := procfs.Open(pid)

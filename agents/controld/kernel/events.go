@@ -65,7 +65,7 @@ func (e *Events) Close() { e.socket.Close() }
 // Waits returns the waiting operation of each lockspace, after reading all pending events.
 func (e *Events) Waits() map[Space]Wait {
 	if conn, err := e.socket.SyscallConn(); err == nil {
-		_ = conn.Control(e.drain) // as in Run
+		_ = conn.Control(e.drain) // fails only after Close
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -89,7 +89,7 @@ func (e *Events) drain(fd uintptr) {
 	for {
 		n, from, err := unix.Recvfrom(int(fd), e.buffer, 0)
 		switch sender, _ := from.(*unix.SockaddrNetlink); {
-		case errors.Is(err, unix.ENOBUFS): // events were lost, and those that are left are older than the log
+		case errors.Is(err, unix.ENOBUFS): // events were lost: discard the queued ones, and rebuild the state from the kernel's log
 			for err = nil; err == nil; {
 				_, _, err = unix.Recvfrom(int(fd), e.buffer, 0)
 			}
@@ -97,8 +97,8 @@ func (e *Events) drain(fd uintptr) {
 			e.notify()
 		case err != nil:
 			return
-		case sender != nil && sender.Pid == 0:
-			if space, wait, ours := parseEvent(string(e.buffer[:n])); ours {
+		case sender != nil && sender.Pid == 0: // sent by the kernel
+			if space, wait, relevant := parseEvent(string(e.buffer[:n])); relevant {
 				if space != "" {
 					e.waits[space] = wait
 				}
@@ -108,8 +108,8 @@ func (e *Events) drain(fd uintptr) {
 	}
 }
 
-// parseEvent reads a uevent. Those of GFS2 are ours, but name no lockspace.
-func parseEvent(text string) (_ Space, _ Wait, ours bool) {
+// parseEvent parses a uevent. relevant is true for events of the lock manager and of GFS2; the latter name no lockspace.
+func parseEvent(text string) (_ Space, _ Wait, relevant bool) {
 	fields := map[string]string{}
 	for field := range strings.SplitSeq(text, "\x00") {
 		name, value, _ := strings.Cut(field, "=")
@@ -141,7 +141,7 @@ func (e *Events) recoverWaits() {
 	defer unix.Close(fd)
 	for {
 		n, err := unix.Read(fd, e.buffer)
-		if err != nil && !errors.Is(err, unix.EPIPE) { // that one says that old lines were overwritten
+		if err != nil && !errors.Is(err, unix.EPIPE) { // EPIPE only means that old lines were overwritten
 			return
 		}
 		if space, wait, ok := parseLog(string(e.buffer[:max(n, 0)])); ok {
@@ -158,5 +158,5 @@ func parseLog(line string) (_ Space, _ Wait, ok bool) {
 	if m == nil {
 		return "", Nothing, false
 	}
-	return Space(m[1]), map[byte]Wait{'j': Mount, 'l': Unmount}[m[2][0]], true
+	return Space(m[1]), map[string]Wait{"joining the lockspace group": Mount, "leaving the lockspace group": Unmount}[m[2]], true
 }

@@ -1,6 +1,6 @@
-// Package kernel is the interface of the kernel's distributed lock manager (DLM): configfs, sysfs, its events and its
-// device for POSIX locks. It decides nothing. The kernel checks nothing either, and a call at the wrong moment destroys a file
-// system: crm/service/lockspace/DESIGN.md says when each may be made.
+// Package kernel wraps the interfaces of the kernel's distributed lock manager (DLM): configfs, sysfs, uevents and the device
+// for POSIX locks. Neither this package nor the kernel checks whether a call is safe, and a call at the wrong moment can
+// destroy a file system. Package crm/service/lockspace decides when to make each call.
 package kernel
 
 import (
@@ -65,7 +65,7 @@ func Comms() (self int, all []int, err error) {
 		if err := errors.Join(err1, err2); err != nil {
 			return 0, nil, err
 		}
-		if addrs != "" { // or AddComm was interrupted
+		if addrs != "" { // an entry without an address is left from an interrupted AddComm
 			all = append(all, id)
 		}
 		if local == "1" {
@@ -75,7 +75,7 @@ func Comms() (self int, all []int, err error) {
 	return self, all, err
 }
 
-// Configure forgets all nodes, and makes this machine the node id of a cluster. There must be no lockspace.
+// Configure removes all known nodes, and registers this machine as node id of the cluster. No lockspace may exist.
 func Configure(cluster string, id int, addr netip.Addr) error {
 	ids, err := numbers(commsDir)
 	for _, id := range ids {
@@ -116,10 +116,10 @@ func sockaddr(addr netip.Addr) []byte {
 	return b
 }
 
-// Space is a lockspace, by its name.
+// Space is the name of a lockspace, which holds the locks of one file system.
 type Space string
 
-// Spaces returns the lockspaces that exist. Each does from the beginning of its mount to the end of its unmount.
+// Spaces returns the existing lockspaces. A lockspace exists from the beginning of its mount to the end of its unmount.
 func Spaces() (all []Space, _ error) {
 	names, err := list(controlDir)
 	for _, name := range names {
@@ -190,7 +190,7 @@ func (s Space) keepOnly(members []int) error {
 func (s Space) control(file string) string { return controlDir + "/" + string(s) + "/" + file }
 func (s Space) nodes() string              { return spacesDir + "/" + string(s) + "/nodes" }
 
-// fill makes a directory of configfs if it is missing, and writes its files, given as names and texts in turn.
+// fill creates a configfs directory if it is missing, and writes files in it. files alternates between name and content.
 func fill(dir string, files ...string) error {
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err

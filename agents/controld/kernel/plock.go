@@ -40,7 +40,7 @@ const (
 // Closes reports whether the owner has closed the file or was interrupted. Such a request takes no answer.
 func (r Request) Closes() bool { return r.Flags&1 != 0 }
 
-// The mapped file has the number of a request, and then the request.
+// The layout of the mapped file: the sequence number of the latest request, followed by that request.
 const (
 	numberSize  = 8
 	requestSize = 64
@@ -79,7 +79,7 @@ func (r *Requests) Interrupt() { r.device.Close() }
 // Close frees everything. No other call may be under way.
 func (r *Requests) Close() {
 	r.Interrupt()
-	_ = unix.Munmap(r.mapped) // it was mapped
+	_ = unix.Munmap(r.mapped) // cannot fail for a valid mapping
 }
 
 // Holds reports whether the request with this number has been taken from the kernel.
@@ -87,8 +87,8 @@ func (r *Requests) Holds(number uint64) bool {
 	return binary.NativeEndian.Uint64(r.mapped) == number && binary.NativeEndian.Uint32(r.mapped[numberSize:]) != 0
 }
 
-// Take returns the request with this number, which is 1 more than that of the last one handled. If until is not zero
-// and no request arrives by then, the error is [os.ErrDeadlineExceeded].
+// Take returns the request with this sequence number, which is 1 more than that of the last one handled. It reads the device
+// unless the mapped file still holds that request from before a daemon restart. A nonzero until is the read deadline.
 func (r *Requests) Take(number uint64, until time.Time) (q Request, err error) {
 	if !r.Holds(number) {
 		clear(r.mapped[numberSize:])

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// This file fences another node, by writing a message into its slot on the shared disks (rules B3, B5 and B6 of DESIGN.md).
+// This file fences another node, by writing a message into its slot on the shared disks. A disk counts only if the target has
+// left a mark on it, which proves that the target's sbd reads that disk in its current boot.
 
 // Device is the disks of a fence resource, as this machine sees them.
 type Device struct {
@@ -59,8 +60,8 @@ func (d Device) Check(ctx context.Context, t Target) (time.Duration, error) {
 	}
 }
 
-// watchedDisks returns a majority of the disks that the target watches. It does not wait for the rest, because a disk
-// that hangs would delay the message until the peer fences back. self is this node's name, if it runs sbd.
+// watchedDisks returns a majority of the disks that the target watches. It does not wait for the rest, because a disk that
+// hangs would delay the message until the target fences this node. self is this node's name if it runs sbd, and otherwise "".
 func (d Device) watchedDisks(ctx context.Context, t Target, self string) ([]disk, error) {
 	if t.Boot == 0 {
 		return nil, fmt.Errorf("%s is not known to run sbd: it has never joined the cluster, or the DC runs an older release", t.Node)

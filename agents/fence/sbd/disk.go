@@ -1,5 +1,6 @@
-// Package sbd fences through shared disks with the program sbd(8). A [Keeper] makes this machine fenceable, and a [Device] fences
-// the others. A written message alone never counts as success; DESIGN.md has the rules B1 to B7.
+// Package sbd fences through shared disks with the program sbd(8). Each node has a slot on each disk, and its sbd resets the
+// machine when a fencing message appears there. A [Keeper] makes this machine fenceable, and a [Device] fences the others. A
+// fencing succeeds only if the target is known to watch the disks, and the disks' msgwait time has passed.
 package sbd
 
 import (
@@ -69,7 +70,8 @@ type Header struct {
 	Watchdog, Msgwait time.Duration
 }
 
-// ReadHeader reads the output of "sbd dump", and checks rule B4.
+// ReadHeader parses the output of "sbd dump". It requires msgwait to be at least twice the watchdog timeout, so that a target
+// that cannot read its message is reset by its watchdog before the fencing counts as done.
 func ReadHeader(path, dump string) (Header, error) {
 	h := parseHeader(dump)
 	switch {
@@ -179,7 +181,8 @@ func (t Tool) send(ctx context.Context, path string, s slot) error {
 	return nil
 }
 
-// mark is a node's record on a disk that its sbd watches this number of disks until the given boot ends.
+// mark is a node's record on a disk that its sbd watches the disk until the given boot ends. disks is how many disks it watches
+// in all. The mark is stored as the sender's name in an extra slot, "boot:NODE".
 type mark struct {
 	boot  uint64
 	disks int

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// Keeper makes this node fenceable (rule B1): it starts sbd, and keeps this node's mark on the disks. It never stops sbd.
+// Keeper makes this node fenceable. It starts sbd, and then writes a mark to each disk, which tells the other nodes that sbd
+// watches that disk until this boot ends. It never stops sbd.
 type Keeper struct {
 	Machine
 	Self Target
@@ -20,8 +21,8 @@ type Keeper struct {
 // maxSlotName is the longest name that sbd stores in full.
 const maxSlotName = 63
 
-// Tend starts sbd and writes the marks, as far as that is missing. Its error needs an administrator. devices has the
-// parameter of that name from each resource that can fence this node.
+// Tend starts sbd if it is not running, and writes the marks that are missing. An error needs an administrator's attention.
+// devices holds the "devices" parameter of each resource that can fence this node.
 func (k Keeper) Tend(ctx context.Context, devices []string) error {
 	w, started := k.running()
 	if len(devices) == 0 {

@@ -27,7 +27,7 @@ const (
 	pidFile     = "/run/systole-sbd/pid"
 )
 
-// firstWatchdog is sbd's default, and the beginning of the names of all watchdogs.
+// firstWatchdog is sbd's default device, and also the prefix of every watchdog device's path.
 const firstWatchdog = "/dev/watchdog"
 
 // watch is what sbd is started with.

@@ -40,5 +40,5 @@ func (m Mount) upperLayer() string {
 	return ""
 }
 
-// rebase returns the path that is below to as name is below from.
+// rebase replaces the prefix from of a path with to: rebase("/a/x", "/a", "/b") is "/b/x".
 func rebase(name, from, to string) string { return path.Join(to, strings.TrimPrefix(name, from)) }

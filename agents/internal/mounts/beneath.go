@@ -21,15 +21,15 @@ func (t Table) Beneath(pid int, dir string) bool {
 		target, err := os.Readlink(link)
 		return err == nil && Under(strings.TrimSuffix(target, " (deleted)"), dir)
 	}
-	its := sync.OnceValue(func() Table {
+	processTable := sync.OnceValue(func() Table {
 		table, _ := read(filepath.Join(process, "mountinfo"))
 		return table
 	})
-	onMountAbove := func(fdinfo string) bool {
+	onMountAbove := func(fdinfo string) bool { // whether an open file is on a parent mount, and not on a mount at or below dir
 		id, known := mountID(fdinfo)
 		m, found := t.byID(id)
 		if known && !found { // it has a namespace of its own
-			m, found = its().byID(id)
+			m, found = processTable().byID(id)
 		}
 		return known && found && !Under(m.Point, dir)
 	}

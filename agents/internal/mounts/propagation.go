@@ -60,7 +60,8 @@ func (t Table) Remains(dev string, unmounted []Mount) (here []Mount, elsewhere [
 	}
 	left := func(in Table) []Mount {
 		return slices.DeleteFunc(in.Of(dev), func(m Mount) bool {
-			return slices.ContainsFunc(unmounted, func(u Mount) bool { return u.ID == m.ID || in.attachment(m).follows(t.attachment(u), masters) })
+			removesIt := func(u Mount) bool { return u.ID == m.ID || in.attachment(m).follows(t.attachment(u), masters) }
+			return slices.ContainsFunc(unmounted, removesIt)
 		})
 	}
 	return left(t), slices.DeleteFunc(others, func(ns *Namespace) bool { return len(left(ns.table)) == 0 })

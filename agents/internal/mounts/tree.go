@@ -14,12 +14,14 @@ func (t Table) Holding(path string) (in Mount, ok bool) {
 	if up := filepath.Dir(path); up != path {
 		in, ok = t.Holding(up)
 	}
-	for range t { // a stack is no higher than the table is long
-		i := slices.IndexFunc(t, func(m Mount) bool { return m.Point == path && (ok && m.on(in) || !ok && t.isRoot(m)) })
+	for range t { // climb the mounts that are stacked on path; the table's length bounds the loop
+		isNext := func(m Mount) bool { return m.Point == path && (ok && m.on(in) || !ok && t.isRoot(m)) }
+		i := slices.IndexFunc(t, isNext)
 		if i < 0 {
 			break
 		}
-		if in, ok = t[i], true; path == "/" {
+		in, ok = t[i], true
+		if path == "/" {
 			break // a lookup begins at the root of the process, whatever was mounted on it later
 		}
 	}
@@ -43,7 +45,7 @@ func (t Table) At(dir string) (Mount, bool) {
 // paths. It omits the mounts that m hides, and is empty if m is gone.
 func (t Table) Unmounts(m Mount) []Mount {
 	if !slices.ContainsFunc(t, func(o Mount) bool { return o.ID == m.ID && o.Dev == m.Dev && o.Point == m.Point }) {
-		return nil // ids are used again
+		return nil // the id alone would not do, because the kernel reuses ids
 	}
 	var order []Mount
 	seen := map[int]bool{}
@@ -52,7 +54,7 @@ func (t Table) Unmounts(m Mount) []Mount {
 	visit = func(m Mount) {
 		seen[m.ID] = true
 		children := byParent[m.ID]
-		// /a covers its sibling /a/b
+		// Shorter paths first: a mount on /a hides its sibling on /a/b, and so must be unmounted before it.
 		slices.SortStableFunc(children, func(a, b int) int { return len(t[a].Point) - len(t[b].Point) })
 		for _, i := range children {
 			if !seen[t[i].ID] {
@@ -89,7 +91,7 @@ func (t Table) without(m Mount) Table {
 	return slices.DeleteFunc(slices.Clone(t), func(o Mount) bool { return gone[o.ID] })
 }
 
-// Binds reports whether m is a bind mount of the directory that a path means now, or would mean without m.
+// Binds reports whether m is a bind mount of the directory to which path leads, disregarding m itself.
 func (t Table) Binds(m Mount, path string) bool {
 	source, ok := t.without(m).Holding(path)
 	return ok && m.binds(source, path)

@@ -49,7 +49,7 @@ func LikelyUsers(ctx context.Context, dir string) ([]User, error) {
 	return scopeOf(dir).users(ctx, dir, known.(*procfs.Memo[string]))
 }
 
-// uses has a memo for each directory.
+// uses maps each directory to the *procfs.Memo with which LikelyUsers skips idle processes.
 var uses sync.Map
 
 func (s scope) users(ctx context.Context, dir string, known *procfs.Memo[string]) (users []User, _ error) {
@@ -60,7 +60,7 @@ func (s scope) users(ctx context.Context, dir string, known *procfs.Memo[string]
 		}
 		how, _ := known.Of(pid, func() (string, bool) {
 			how := usedBy(fmt.Sprint("/proc/", pid), dir, sockets, s)
-			return how, how == "" // a user is read again, since its file may be renamed
+			return how, how == "" // cache only "not in use", because a file in use may be renamed
 		})
 		if how == "" {
 			continue
@@ -143,13 +143,13 @@ func (s scope) has(process, fdinfo string) bool {
 	if !known || s.mounts == nil {
 		return true
 	}
-	it := func(m Mount) bool { return m.ID == id }
-	if slices.ContainsFunc(s.all, it) {
-		return slices.ContainsFunc(s.mounts, it)
+	hasID := func(m Mount) bool { return m.ID == id }
+	if slices.ContainsFunc(s.all, hasID) {
+		return slices.ContainsFunc(s.mounts, hasID)
 	}
 	theirs, _ := read(filepath.Join(process, "mountinfo"))
-	i := slices.IndexFunc(theirs, it)
-	return i < 0 || len(s.mounts.Of(theirs[i].Dev)) > 0
+	m, found := theirs.byID(id)
+	return !found || len(s.mounts.Of(m.Dev)) > 0
 }
 
 // hasLink is like has, for a link in /proc such as cwd.

@@ -25,7 +25,7 @@ func Impact(err error) resources.Impact {
 	return w.impact
 }
 
-// Outage marks an error as one with which the service serves no client.
+// Outage marks an error as meaning that the service cannot serve any client.
 func Outage(err error) error { return WithImpact(resources.ImpactOutage, err) }
 
 // Advisef returns a warning that needs an administrator, but does not endanger a failover.
@@ -37,7 +37,7 @@ func mostSevere(impacts []resources.Impact) resources.Impact {
 	switch {
 	case slices.Contains(impacts, resources.ImpactOutage):
 		return resources.ImpactOutage
-	case slices.Contains(impacts, ""):
+	case slices.Contains(impacts, ""): // an ordinary warning, which ranks between an outage and an advisory
 		return ""
 	}
 	return resources.ImpactAdvisory

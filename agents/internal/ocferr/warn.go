@@ -8,20 +8,20 @@ import (
 	"systole/resources"
 )
 
-// This file turns the result of a monitor into a warning: degraded, which the cluster shows and does not act on.
+// This file turns the result of a monitor into a warning: the code Degraded, which the cluster shows but does not act on.
 
 // MayWarn reports whether a result is that of a recurring monitor that has found the service running.
 func MayWarn(op resources.Op, res resources.Result) bool {
 	return op.Action == resources.ActionMonitor && !op.IsProbe() && !res.Failed(op)
 }
 
-// Warn adds a warning, which may be nil, to such a result. It returns other results as they are.
+// Warn adds a warning, which may be nil, to a result for which [MayWarn] is true. It returns other results unchanged.
 func Warn(op resources.Op, res resources.Result, warning error) resources.Result {
 	if warning == nil || !MayWarn(op, res) {
 		return res
 	}
 	impacts := []resources.Impact{Impact(warning)}
-	if res.Code != res.Code.Plain() {
+	if res.Code != res.Code.Plain() { // res is already a warning
 		impacts = append(impacts, res.Impact)
 	}
 	res.Impact = mostSevere(impacts)

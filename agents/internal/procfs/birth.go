@@ -15,7 +15,7 @@ type Birth struct {
 	SinceBoot time.Duration // rounded up
 }
 
-// BirthOf returns the start time of a process; false if it is not alive.
+// BirthOf returns the pid and start time of a process; false if it is not alive.
 func BirthOf(pid int) (Birth, bool) {
 	const afterName, tick = 19, 10 * time.Millisecond // starttime in proc_pid_stat(5)
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))

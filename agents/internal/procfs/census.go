@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file is the only one that lists the machine's processes. DESIGN.md says who may ask for that.
+// This file lists and searches the machine's processes. That is slow on a busy machine, so the searches cache what they can.
 
 // PIDs lists all processes, zombies too.
 func PIDs() []int { return numbersIn("/proc", unlimited) }
@@ -75,7 +75,7 @@ func Name(pid int) string {
 	return strings.TrimSpace(name)
 }
 
-// Resembles is a cheap form of [Is]: kind gets only the pid, the name and the beginning of the command, from a cache.
+// Resembles is a cheap form of [Is]: the predicate kind gets only the cached pid, name and beginning of the command line.
 func Resembles(pid int, kind func(Process) bool) bool {
 	title, _ := titles.Of(pid, func() (string, bool) { return head(pid, "cmdline") })
 	return kind(Process{PID: pid, Name: Name(pid), Command: command([]byte(title))})

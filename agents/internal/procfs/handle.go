@@ -48,7 +48,7 @@ func (h *Handle) Signal(sig unix.Signal) error {
 	var err error
 	if h.polled == 0 {
 		err = unix.PidfdSendSignal(h.fd, sig, nil, 0)
-	} else if _, err = h.stat(); err == nil { // the kernel goes through all other pids before it uses this one again
+	} else if _, err = h.stat(); err == nil { // the pid is still ours, and the kernel does not reuse a pid quickly
 		err = unix.Kill(h.polled, sig)
 	}
 	if errors.Is(err, unix.ESRCH) {

@@ -120,5 +120,5 @@ func inSubgroups(dir string, list func(name string) ([]int, error)) (all []int, 
 	return all, nil
 }
 
-// removed recognises a group that has gone, which only an empty one can.
+// removed reports whether err means that a control group was removed meanwhile, which implies that it was empty.
 func removed(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) }

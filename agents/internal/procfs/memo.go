@@ -24,8 +24,8 @@ type remembered[T any] struct {
 	ran  time.Duration
 }
 
-// Of returns the fact about a process, and calls read if the process has run since the last time. What read could not
-// find out is not remembered.
+// Of returns the cached fact about a process, or calls read if the process has run since it was cached. If read returns false,
+// nothing is cached.
 func (m *Memo[T]) Of(pid int, read func() (fact T, ok bool)) (fact T, ok bool) {
 	ran, timed := RunTime(pid) // first, so that a change during the reading shows next time
 	if !timed {
@@ -75,7 +75,7 @@ func RunTime(pid int) (ran time.Duration, ok bool) {
 
 func readClock(id int32) time.Duration {
 	var ts unix.Timespec
-	_ = unix.ClockGettime(id, &ts) // it leaves zero
+	_ = unix.ClockGettime(id, &ts) // on an error, ts stays zero
 	return time.Duration(ts.Nano())
 }
 

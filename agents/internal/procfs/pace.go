@@ -14,7 +14,7 @@ import (
 const (
 	// shortSearch is how long a search may run without a rest.
 	shortSearch = 50 * time.Millisecond
-	// A longer one rests at the end of each period. All do so at the same time, or one would fill the rest of another.
+	// A longer search sleeps at the end of each period. All searches sleep at the same time, so that the CPUs are really free.
 	restPeriod, restLength = 10 * time.Millisecond, 2 * time.Millisecond
 )
 

@@ -96,7 +96,7 @@ func environ(pid int) (env []byte, alive bool) {
 		if !alive || p.kernel {
 			return nil, alive
 		}
-		if p.Command != "" || err != nil || time.Now().After(end) { // it may have completed since the first reading
+		if p.Command != "" || err != nil || time.Now().After(end) { // execve may have completed since the first read
 			env, err = os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 			return append([]byte{0}, env...), err == nil
 		}
@@ -131,7 +131,7 @@ func fieldsAfterName(stat string) []string {
 	return strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
 }
 
-// Is reports whether a process lives and is of a kind.
+// Is reports whether a process is alive and satisfies the predicate kind.
 func Is(pid int, kind func(Process) bool) bool {
 	p, alive := Find(pid)
 	return alive && kind(p)

@@ -8,11 +8,11 @@ import (
 
 // Units maps processes to their systemd units, by their control groups (cgroups(7)). The zero value knows no unit.
 type Units struct {
-	hierarchy string // the controllers of systemd's own: none in version 2, else "name=systemd"
-	root      string // of the groups of process 1; a container may see the host's names
+	hierarchy string // systemd's hierarchy in /proc/PID/cgroup: "" for cgroup v2, "name=systemd" for v1
+	root      string // the cgroup path below which the units are; not "/" in a container that sees the host's paths
 }
 
-// Systemd returns the units of process 1; false if that is not systemd, or if it counts pids in another way than this process.
+// Systemd returns the units of the running systemd; false if process 1 is not systemd, or /proc is of another pid namespace.
 func Systemd() (Units, bool) {
 	if _, err := os.Stat("/run/systemd/system"); err != nil { // sd_booted(3)
 		return Units{}, false

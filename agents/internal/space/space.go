@@ -13,7 +13,7 @@ import (
 const (
 	// plenty is the free space, in bytes, that is enough on a disk of any size.
 	plenty = 20 << 30
-	// With fewer bytes or inodes than these, a file system is full. Its last ones come and go with temporary files.
+	// Below these limits a file system counts as full. Zero would flap, because temporary files keep freeing a little.
 	minBytes, minInodes = 1 << 20, 8
 )
 

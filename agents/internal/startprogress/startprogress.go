@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// step is how many bytes are one sign of progress: more than a minute's log lines.
+	// step is how many bytes of I/O count as progress. It is more than a server logs in a minute.
 	step = 64 << 10
 	// cachedWeight discounts reads that reach no disk, because every program that a waiting script runs reads a few files.
 	cachedWeight = 256
