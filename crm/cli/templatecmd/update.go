@@ -92,6 +92,7 @@ func (s *session) updateHere(ctx context.Context, update template.Update) (err e
 	if err := s.inspectCluster(ctx, update.To.Questions(s.Cluster)); err != nil {
 		return err
 	}
+	s.DirectorStates, _ = s.client.Directors(ctx) // without an answer, every real server counts as live
 	u := plannedUpdate{Update: update, app: s.applicationOf(update)}
 	if u.UpdatePlan, err = u.Plan(s.Cluster); err != nil {
 		return fmt.Errorf("%w\nnothing was changed", err)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"systole/crm/admin/verify"
+	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/control/catalog"
 	"systole/crm/effective"
@@ -30,6 +31,8 @@ type Cluster struct {
 	Outdated []string
 	// Displaced maps each unit that another site has replaced with a server of its own to that site's template.
 	Displaced map[string]catalog.Template
+	// DirectorStates are what crm lvs status shows. Only an update reads them.
+	DirectorStates []api.NodeDirectors
 
 	Options         options.Options
 	HasFenceDevices bool

@@ -6,7 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"systole/agents/ipvs/control"
+	"systole/agents/ipvs/director"
 	"systole/crm/admin/change"
+	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/exit"
 	"systole/crm/setup/template"
@@ -26,7 +29,7 @@ const (
 )
 
 // editServicesParam returns a copy of the configuration in which the given variables have been applied.
-func (v *Values) editServicesParam(config *cib.Element, given form.Answers) (*cib.Element, error) {
+func (v *Values) editServicesParam(config *cib.Element, given form.Answers, states []api.NodeDirectors) (*cib.Element, error) {
 	path := []func(*cib.Element) bool{
 		func(e *cib.Element) bool { return e.Name() == "resources" },
 		func(e *cib.Element) bool { return e.Find(directorID) != nil }, // the clone
@@ -42,7 +45,7 @@ func (v *Values) editServicesParam(config *cib.Element, given form.Answers) (*ci
 		}
 		param = param.Children()[i]
 	}
-	text, err := v.editServices(param.Get("value"), given)
+	text, err := v.editServices(param.Get("value"), given, states)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +60,7 @@ func (v *Values) errNoService() error {
 }
 
 // editServices edits each virtual service at the site's address and port (TCP and UDP), and leaves the others alone.
-func (v *Values) editServices(text string, given form.Answers) (_ string, err error) {
+func (v *Values) editServices(text string, given form.Answers, states []api.NodeDirectors) (_ string, err error) {
 	found := false
 	services := splitBefore(statements(text), func(s string) bool { return word(s, 0) == "virtual" })
 	for i, service := range services {
@@ -65,7 +68,7 @@ func (v *Values) editServices(text string, given form.Answers) (_ string, err er
 			continue
 		}
 		found = true
-		if services[i], err = v.editService(service, given); err != nil {
+		if services[i], err = v.editService(service, given, states); err != nil {
 			return "", err
 		}
 	}
@@ -80,7 +83,7 @@ func (v *Values) editServices(text string, given form.Answers) (_ string, err er
 }
 
 // editService applies the given variables to the statements of one virtual service.
-func (v *Values) editService(service []string, given form.Answers) ([]string, error) {
+func (v *Values) editService(service []string, given form.Answers, states []api.NodeDirectors) ([]string, error) {
 	// Each part is a statement with the checks and comments after it, so a server's own check stays with it.
 	parts := splitBefore(service, func(s string) bool { return word(s, 0) != "check" && word(s, 0) != "" })
 	head := parts[0]
@@ -96,27 +99,53 @@ func (v *Values) editService(service []string, given form.Answers) ([]string, er
 		return slices.Concat(parts...), nil
 	}
 	var kept [][]string
-	added, end := slices.Clone(v.Servers), 0 // end is the index after the last real server in kept
+	var keepsLive, removesLive bool
+	added, end, indent := slices.Clone(v.Servers), 1, " " // new servers go to kept[end], where the present ones end
 	for _, part := range parts {
-		switch server, isReal := realServer(part[0]); {
-		case !isReal:
+		server, isReal := realServer(part[0])
+		if !isReal {
 			kept = append(kept, part)
-		case slices.Contains(v.Servers, server):
-			kept = append(kept, part)
-			added, end = slices.DeleteFunc(added, func(a netip.Addr) bool { return a == server }), len(kept)
-		case !strings.Contains(head[0], "drain-timeout="): // the server is removed
-			head[0] = withOption(head[0], "drain-timeout", drainTimeout)
+			continue
 		}
+		isLive := mayBeLive(states, word(head[0], 1)+" "+netip.AddrPortFrom(v.Address, v.Port).String(), server)
+		if slices.Contains(v.Servers, server) {
+			kept, keepsLive = append(kept, part), keepsLive || isLive
+			added = slices.DeleteFunc(added, func(a netip.Addr) bool { return a == server })
+		} else {
+			removesLive = removesLive || isLive
+			if !strings.Contains(head[0], "drain-timeout=") {
+				head[0] = withOption(head[0], "drain-timeout", drainTimeout)
+			}
+		}
+		end, indent = len(kept), indentOf(part[0])
 	}
-	if end == 0 {
-		return nil, exit.Errorf(exit.Unsatisfied, "servers: none of the present real servers would stay, so nobody "+
-			"would be served until a new one passes its check; add the new ones first, and then remove the old ones")
+	if removesLive && !keepsLive {
+		return nil, exit.Errorf(exit.Unsatisfied, "servers: this list removes the last real server that is up, so nobody "+
+			"would be served; add the new ones first, wait until crm lvs status shows one up, and then remove the old ones")
 	}
 	var lines []string
 	for _, server := range added {
-		lines = append(lines, fmt.Sprint(indentOf(kept[end-1][0]), "real ", netip.AddrPortFrom(server, v.Port)))
+		lines = append(lines, fmt.Sprint(indent, "real ", netip.AddrPortFrom(server, v.Port)))
 	}
 	return slices.Concat(slices.Insert(kept, end, lines)...), nil
+}
+
+// mayBeLive reports whether a real server passes its check and gets new connections of a virtual service. It returns
+// true if no active director has reported on that service.
+func mayBeLive(states []api.NodeDirectors, service string, server netip.Addr) bool {
+	for _, node := range states {
+		for _, d := range node.Directors {
+			i := slices.IndexFunc(d.Services, func(v director.Virtual) bool { return v.Service == service })
+			if d.Role != control.Active || i < 0 {
+				continue
+			}
+			return slices.ContainsFunc(d.Services[i].Servers, func(s director.Server) bool {
+				at, _ := netip.ParseAddrPort(s.Server)
+				return at.Addr() == server && s.State == director.StateUp && s.Weight > 0
+			})
+		}
+	}
+	return true
 }
 
 // statements splits a text as the director does. Each statement keeps its indentation and its comment.

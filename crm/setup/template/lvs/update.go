@@ -42,7 +42,9 @@ func (v *Values) PlanUpdate(p *template.Planner, u template.Update, plan *templa
 	}
 	// The three-way merge would skip the whole parameter if the owner has edited it, so Revise replaces the merge.
 	plan.Wanted = plan.Base
-	plan.Revise = func(e *cib.Element) (*cib.Element, error) { return v.editServicesParam(e, u.Given) }
+	plan.Revise = func(e *cib.Element) (*cib.Element, error) {
+		return v.editServicesParam(e, u.Given, p.Cluster.DirectorStates)
+	}
 	plan.Effect = "The directors reload it and keep forwarding."
 	plan.Warnings = v.Warnings(p.Cluster)
 
