@@ -190,6 +190,10 @@ func (a Address) withRemedy(f Finding, faults []Observation, openStandby string)
 	case o.Forwarded && o.Remote.Outcome == Refused: // as a director does that has no live server
 		f.Command = "crm lvs status"
 		f.Remedy = fmt.Sprintf("Run %q, and repair the real servers that are down. If they are up, open %s in the firewall on %s.", f.Command, o.Port, a.Node)
+	case o.Forwarded: // an open port is not enough on a director
+		f.Command = "crm lvs doctor"
+		f.Remedy = fmt.Sprintf("Run %q, which prints the firewall rules that a director needs. If it finds the port closed: %s",
+			f.Command, f.Remedy)
 	case o.OpenCommand != "":
 		f.Command = strings.Join(commands, " && ")
 		f.Remedy = fmt.Sprintf("If the firewall on %s should admit anybody to %s, run %q. If it does, check that the network sends %s there.",
@@ -272,8 +276,8 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 // WithoutSync turns a [Ports] finding into the fault that the standby receives no IPVS sync messages at a multicast group.
 func (f Finding) WithoutSync(group netip.AddrPort) Finding {
 	f.Command = "crm lvs doctor"
-	f.Remedy = fmt.Sprintf("%s, and check that the network delivers multicast for %s.",
-		openPorts([]Port{{Number: group.Port(), UDP: true}}, f.Peer), group.Addr())
+	f.Remedy = fmt.Sprintf("%s, and check that the firewall on %s lets it out, and that the network delivers multicast for %s.",
+		openPorts([]Port{{Number: group.Port(), UDP: true}}, f.Peer), f.Node, group.Addr())
 	return f.With(Unsynced, fmt.Sprintf("%s gets no copy of the connection table: test messages from %s to %s do not arrive",
 		f.Peer, f.Node, group))
 }

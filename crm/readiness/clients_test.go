@@ -56,13 +56,14 @@ func TestCommandForASilentAddress(t *testing.T) {
 		seen          Observation
 		standby, want string
 	}{
-		"a known firewall":      {Observation{Port: answered, Remote: dropped, OpenCommand: ufw}, "b", ufw},
-		"an open standby":       {Observation{Port: answered, Remote: dropped}, "b", "crm resource move vip b"},
-		"neither":               {Observation{Port: answered, Remote: dropped}, "", again},
-		"no certain outage":     {Observation{Port: fresh, Remote: dropped}, "b", again},
-		"it follows a primary":  {Observation{Port: ofPrimary, Remote: dropped}, "b", again},
-		"the director refuses":  {Observation{Port: forwarded, Remote: refused, OpenCommand: ufw}, "b", "crm lvs status"},
-		"nothing listens there": {Observation{Port: answered, Remote: refused, Local: refused, OpenCommand: ufw}, "b", again},
+		"a known firewall":       {Observation{Port: answered, Remote: dropped, OpenCommand: ufw}, "b", ufw},
+		"an open standby":        {Observation{Port: answered, Remote: dropped}, "b", "crm resource move vip b"},
+		"neither":                {Observation{Port: answered, Remote: dropped}, "", again},
+		"no certain outage":      {Observation{Port: fresh, Remote: dropped}, "b", again},
+		"it follows a primary":   {Observation{Port: ofPrimary, Remote: dropped}, "b", again},
+		"the director refuses":   {Observation{Port: forwarded, Remote: refused, OpenCommand: ufw}, "b", "crm lvs status"},
+		"the director is silent": {Observation{Port: forwarded, Remote: dropped, OpenCommand: ufw}, "b", "crm lvs doctor"},
+		"nothing listens there":  {Observation{Port: answered, Remote: refused, Local: refused, OpenCommand: ufw}, "b", again},
 	} {
 		if p, _ := a.Judge([]Observation{row.seen}, row.standby).Problem(); p.Command != row.want {
 			t.Errorf("%s: got %q, want %q", name, p.Command, row.want)
