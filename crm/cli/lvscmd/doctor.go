@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/pflag"
 
@@ -24,7 +25,7 @@ func doctorShows() *shell.Output {
 	return shell.ShowsJSONWith("local", lvsLocal, shell.Shows(lvsFindings, printFindings))
 }
 
-// lvsFindings diagnoses all nodes. It returns [exit.Unsatisfied] with the findings if there are any.
+// lvsFindings diagnoses all nodes. It returns [exit.Unsatisfied] with the findings if one is a fault.
 func lvsFindings(ctx context.Context, c *shell.Call) ([]doctor.Finding, error) {
 	client, err := c.Source.Client()
 	if err != nil {
@@ -35,7 +36,7 @@ func lvsFindings(ctx context.Context, c *shell.Call) ([]doctor.Finding, error) {
 		return nil, err
 	}
 	findings, err := doctor.Examine(ctx, doctor.Cluster(client), doctor.Directors(base.Root(), c.Now()))
-	if err == nil && len(findings) > 0 {
+	if err == nil && slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Fault != doctor.NotTested }) {
 		return findings, exit.With(exit.Unsatisfied, shell.ErrStatusOnly)
 	}
 	return findings, source.WithExitCode(err)

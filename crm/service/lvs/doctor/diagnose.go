@@ -34,6 +34,7 @@ const (
 	FINDropped    Fault = "fin-dropped"    // the director does not see connections end
 	SyncBlocked   Fault = "sync-blocked"   // the connection table does not reach a director
 	NodeUnknown   Fault = "node-unknown"   // the node could not be examined
+	NotTested     Fault = "not-tested"     // no test connections were made; this is a note, and no fault
 )
 
 // Finding is a load balancing fault found on a node, and how to fix it.
@@ -307,6 +308,12 @@ func (d *diagnosis) checkMasquerade(director, n *Facts, r RealServer, s Service)
 
 // checkTrials reports failed test connections. It runs only if no other finding explains them.
 func (d *diagnosis) checkTrials(director *Facts, s Service) {
+	if director.Limited && s.TCP {
+		d.report(NotTested, director.Node, "no test connections were made to "+s.Service+
+			", because they could trip this director's rate limit (such as ufw limit)",
+			"if clients fail, check that each director's firewall opens the port without a limit, and has the rules for LVS"+
+				director.commandsFor(s))
+	}
 	for i := range d.Nodes {
 		n := &d.Nodes[i]
 		if d.bypassesDirector(n, s) {
@@ -314,12 +321,13 @@ func (d *diagnosis) checkTrials(director *Facts, s Service) {
 		}
 		for _, t := range n.Trials {
 			arrived := director.stateOf(t) != ""
-			allFailed := t.Failed > 0 && t.Failed == t.Times
+			portIsOpen := arrived || t.Failed < t.Times
 			onlyTraced := t.Times == 0 && t.Client.IsValid() && director.Traced != nil
 			switch {
 			case t.To != s.Addr: // a trial of another service
-			case allFailed && arrived && s.masqueraded() != nil && s.FullNAT == nil:
-				d.report(NATReplies, director.Node, fmt.Sprintf("connections from %s to %s reach this director, but all fail (%s)", n.Node, s.Service, t.Error),
+			case t.Failed > 0 && portIsOpen && s.masqueraded() != nil && s.FullNAT == nil:
+				d.report(NATReplies, director.Node, fmt.Sprintf("connections from %s to %s reach this director, but %d of %d fail (%s)",
+					n.Node, s.Service, t.Failed, t.Times, t.Error),
 					"check that the real servers' gateway is the director, and let each director's firewall forward their replies"+director.commandsFor(s))
 			case onlyTraced && !arrived:
 				d.report(PathDead, director.Node, fmt.Sprintf("a connection from %s to %s has not reached this director's table", n.Node, s.Service),

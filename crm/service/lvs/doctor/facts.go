@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"systole/agents/client"
+	"systole/agents/footprint"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/agents/ipvs/kernel"
@@ -45,6 +46,8 @@ type Facts struct {
 	Trials   []TrialResult `json:"tried,omitempty"`
 	Sync     *table.Daemon `json:"sync,omitempty"` // its IPVS sync daemon, if any
 	Traced   *TraceResult  `json:"followed,omitempty"`
+	// Limited is true if the node's firewall limits the rate of connections to some port, as "ufw limit" does.
+	Limited bool `json:"limited,omitempty"`
 }
 
 // Service is a virtual service of a table.
@@ -78,7 +81,7 @@ type TrialResult struct {
 
 // Collect gathers the facts of this node. A failure is recorded in Facts.Error, and the rest is still collected.
 func Collect(ctx context.Context, node string, q Questions) Facts {
-	f := Facts{Node: node}
+	f := Facts{Node: node, Limited: footprint.CountsConnections()}
 	var err error
 	if f.Facts, err = survey.Look(ctx, q.Questions); err != nil {
 		f.Error = err.Error()

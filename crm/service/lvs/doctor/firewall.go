@@ -85,7 +85,8 @@ func (d *diagnosis) checkSync(n *Facts) {
 	}
 	port := fmt.Sprint(n.Sync.Port, "/udp")
 	d.report(SyncBlocked, n.Node, fmt.Sprintf("no sync message of another director arrives on %s, %s", n.Sync.Interface, effect),
-		fmt.Sprintf("check that the network delivers multicast for %s, and open %s in this node's firewall", n.Sync.Group, port)+
+		fmt.Sprintf("check that the other directors' firewalls let %s out, and that the network between delivers "+
+			"multicast for %s; open %[1]s in this node's firewall", port, n.Sync.Group)+
 			asLines(n.Traced.Firewall.OpenCommands([]string{port}, netip.AddrPort{})))
 }
 

@@ -27,7 +27,11 @@ func TestFirewallIsFoundByItsEffect(t *testing.T) {
 		"FIN dropped":     {dr, changes{stuck}, "dir-1: fin-dropped", "-d 192.0.2.10 -p tcp --dport 80 -m conntrack --ctstate INVALID"},
 		"tracked NAT":     {forward: masq, changes: changes{stuck, func(s Site) { s.of("dir-1").Settings[conntrack] = "1" }}},
 		"replies dropped": {masq, changes{unanswered, stuck}, "dir-1: nat-replies", "ufw route allow proto tcp from 10.0.0.12 port 80"},
-		"port closed":     {masq, changes{unanswered, lost}, "dir-1: path-dead", "closes the port"},
+		"one server's replies dropped": {masq, changes{func(s Site) { s.of("dir-2").Trials[0].Failed = 2 }},
+			"dir-1: nat-replies", "ufw route allow proto tcp from 10.0.0.12 port 80"},
+		"sync messages dropped by their sender": {dr, changes{func(s Site) { s.of("dir-2").Traced.Unsynced = true }},
+			"dir-2: sync-blocked", "the other directors' firewalls"},
+		"port closed": {masq, changes{unanswered, lost}, "dir-1: path-dead", "closes the port"},
 		"port closed, and only a real server asks": {dr, changes{lost, func(s Site) { s.of("dir-2").Trials[0].Times = 0 }},
 			"dir-1: path-dead", "open the port"},
 		"sync port closed": {dr, changes{func(s Site) { s.of("dir-2").Traced.Unsynced = true }},
@@ -67,6 +71,20 @@ func TestDirectorOfAnEarlierReleaseIsNotChecked(t *testing.T) {
 		return nodes, nil
 	}, nil)
 	if err != nil || len(found) != 1 || found[0].Node != "dir-1" || !strings.Contains(found[0].What, "earlier release") {
+		t.Errorf("got %v, %v", found, err)
+	}
+}
+
+func TestNoConnectionsToADirectorThatLimitsThem(t *testing.T) {
+	found, err := Examine(t.Context(), func(_ context.Context, q Questions) ([]Facts, error) {
+		if q.Connect != nil {
+			t.Errorf("the doctor connects: %v", q.Connect)
+		}
+		s := healthy(table.Masquerade)
+		s.of("dir-1").Limited, s.of("dir-1").Traced = true, &TraceResult{Firewall: inspect.UFW}
+		return s.Nodes, nil
+	}, nil)
+	if err != nil || len(found) != 1 || found[0].Fault != NotTested || !strings.Contains(found[0].Remedy, "ufw route") {
 		t.Errorf("got %v, %v", found, err)
 	}
 }
