@@ -53,7 +53,8 @@ func Enforced(c *cib.CIB, now time.Time) bool {
 	return options.Read(c.Configuration(), now).Truth("enable-acl")
 }
 
-// Roles returns the ids of a user's roles, sorted. A target or group is named by its name, else by its id.
+// Roles returns the ids of a user's roles, sorted. An acl_target or acl_group is matched by its name, or by its id if it has
+// none.
 func Roles(c *cib.CIB, u User) []string {
 	acls, roles := c.Section("acls"), map[string]bool{}
 	for e := range acls.Each("acl_target") {
@@ -111,7 +112,7 @@ func (r rules) marks(root *cib.Element) (map[*cib.Element]right, error) {
 	return out, nil
 }
 
-// Rights returns the elements at which the roles of a user give a right, "read", "write" or "deny", whether or not the lists are in force.
+// Rights returns the right ("read", "write" or "deny") at each element that a user's roles select, even if ACLs are disabled.
 func Rights(c *cib.CIB, u User) (map[*cib.Element]string, error) {
 	r, err := rulesOf(c, u, nil)
 	if err != nil {
@@ -152,7 +153,8 @@ func (r rules) selected(root, p *cib.Element) (found []*cib.Element, err error) 
 	}
 	for e := range cib.All(root) {
 		_, has := e.Lookup(attr)
-		if byID && e.ID() == id || !byID && e.Name() == tag && (!withAttr || has) {
+		matchesType := e.Name() == tag && (!withAttr || has)
+		if byID && e.ID() == id || !byID && matchesType {
 			found = append(found, e)
 		}
 	}

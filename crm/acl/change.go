@@ -12,11 +12,11 @@ import (
 // Change merges next, the user's edited copy of [Sight.Shown], into the whole CIB. Hidden elements stay where they were.
 // The error carries [exit.InsufficientPriv], and names nothing that is hidden from the user.
 func (s *Sight) Change(next *cib.Element) (*cib.Element, error) {
-	after := s.merge(s.shown, stampedAs(s.shown, next))
+	after := s.merge(s.shown, withBookkeepingOf(s.shown, next))
 	if err := s.May(after); err != nil {
 		return after, err
 	}
-	if countRedacted(after.Child("configuration")) > countRedacted(s.whole.Child("configuration")) { // a rollback to what [Sight.Of] has shown
+	if countRedacted(after.Child("configuration")) > countRedacted(s.whole.Child("configuration")) { // e.g. a rollback to a redacted old version
 		return after, exit.Errorf(exit.InsufficientPriv, "the change contains the placeholder %s, which stands for a value that user %s is not allowed to see; ask root to make the change", redact.Blotted, s.rules.user)
 	}
 	return after, nil
@@ -31,12 +31,12 @@ func countRedacted(in *cib.Element) (n int) {
 	return n
 }
 
-// stamps are the attributes of <cib> that every change updates. admin_epoch is not one: only people raise it.
-var stamps = []string{"epoch", "num_updates", "cib-last-written", "update-origin", "update-client", "update-user"}
+// bookkeepingAttrs are the attributes of <cib> that every change updates. admin_epoch is not one: only people raise it.
+var bookkeepingAttrs = []string{"epoch", "num_updates", "cib-last-written", "update-origin", "update-client", "update-user"}
 
-// stampedAs is next with the stamps of another document.
-func stampedAs(other, next *cib.Element) *cib.Element {
-	for _, name := range stamps {
+// withBookkeepingOf returns next with the bookkeepingAttrs of other, so that they do not count as a change by the user.
+func withBookkeepingOf(other, next *cib.Element) *cib.Element {
+	for _, name := range bookkeepingAttrs {
 		if v, had := other.Lookup(name); had {
 			next = next.With(name, v)
 		} else {
@@ -67,26 +67,26 @@ func (s *Sight) merge(shown, next *cib.Element) *cib.Element {
 		out = out.WithText(next.Text())
 	}
 	matched := matchChildren(shown.Children(), next.Children())
-	stays := map[*cib.Element]bool{} // real children that are shown: true if still there
+	stays := map[*cib.Element]bool{} // for each real child that is shown: true if the user has kept it
 	for _, c := range shown.Children() {
 		stays[s.real(c)] = false
 	}
 	for _, c := range matched {
 		stays[s.real(c)] = true
 	}
-	behind := map[*cib.Element][]*cib.Element{} // hidden ones, by the shown one they follow
+	hiddenAfter := map[*cib.Element][]*cib.Element{} // hidden children, by the kept child that precedes them
 	var last *cib.Element
 	for _, c := range real.Children() {
-		if there, seen := stays[c]; !seen {
-			behind[last] = append(behind[last], c)
-		} else if there {
+		if isKept, isShown := stays[c]; !isShown {
+			hiddenAfter[last] = append(hiddenAfter[last], c)
+		} else if isKept {
 			last = c
 		}
 	}
-	children := slices.Clone(behind[nil])
+	children := slices.Clone(hiddenAfter[nil])
 	for i, c := range next.Children() {
 		if was := matched[i]; was != nil {
-			children = append(append(children, s.merge(was, c)), behind[s.real(was)]...)
+			children = append(append(children, s.merge(was, c)), hiddenAfter[s.real(was)]...)
 		} else {
 			children = append(children, c)
 		}
@@ -114,7 +114,7 @@ func matchChildren(before, after []*cib.Element) map[int]*cib.Element {
 
 // May returns an error unless the user may change the whole CIB into after. Every change by a user must pass this check.
 func (s *Sight) May(after *cib.Element) error {
-	next, err := s.written(after)
+	next, err := s.checkWrites(after)
 	if err != nil {
 		return err
 	}
@@ -123,20 +123,20 @@ func (s *Sight) May(after *cib.Element) error {
 
 // MayWrite is like May, but checks only the write rights, not the effects. It is meant for hypothetical documents.
 func (s *Sight) MayWrite(after *cib.Element) error {
-	_, err := s.written(after)
+	_, err := s.checkWrites(after)
 	return err
 }
 
-// written returns the user's rights in the changed document, if the user may write wherever it differs.
-func (s *Sight) written(after *cib.Element) (*Sight, error) {
-	after = stampedAs(s.whole, after)
+// checkWrites returns the user's view of the changed document, or an error if a changed element is not writable.
+func (s *Sight) checkWrites(after *cib.Element) (*Sight, error) {
+	after = withBookkeepingOf(s.whole, after)
 	marks, err := s.rules.marks(after)
 	if err != nil {
 		return nil, err
 	}
 	next := &Sight{rules: s.rules, whole: after, marks: marks}
 	if e := s.forbidden(next, s.whole, after, s.rightAt(s.whole, none), next.rightAt(after, none)); e != nil {
-		what := "this"
+		what := "this" // the error names the element only if that reveals no hidden id
 		if id := e.ID(); id != "" && s.Blot(id) == id && (hasValue(s.shown, id) || !hasValue(s.whole, id)) {
 			what = "<" + e.Name() + "> " + id
 		}
@@ -161,8 +161,8 @@ func (s *Sight) forbidden(next *Sight, before, after *cib.Element, was, is right
 	if before == after {
 		return nil
 	}
-	may := was == write && is == write
-	if !may && !cib.Equal(before.WithChildren(), after.WithChildren()) {
+	writable := was == write && is == write
+	if !writable && !cib.Equal(before.WithChildren(), after.WithChildren()) {
 		return before
 	}
 	matched := matchChildren(before.Children(), after.Children())
@@ -171,7 +171,8 @@ func (s *Sight) forbidden(next *Sight, before, after *cib.Element, was, is right
 	for i, c := range after.Children() {
 		old := matched[i]
 		if old == nil {
-			if !next.mayAddOrRemove(c, next.rightAt(c, is)) || next.rightAt(c, is) != write && len(c.Children()) == 0 {
+			atChild := next.rightAt(c, is)
+			if !next.mayAddOrRemove(c, atChild) || atChild != write && len(c.Children()) == 0 { // an empty set needs write access
 				return c
 			}
 			continue
@@ -190,7 +191,7 @@ func (s *Sight) forbidden(next *Sight, before, after *cib.Element, was, is right
 			return c
 		}
 	}
-	if !may && !slices.Equal(order, stayed) {
+	if !writable && !slices.Equal(order, stayed) {
 		return before
 	}
 	return nil

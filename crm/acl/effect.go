@@ -17,14 +17,14 @@ import (
 // Write access to their location is not enough for them. The check compares only the documents before and after the
 // change, with id-refs resolved, so it does not matter which tool or spelling made the change.
 
-// mayCause refuses a change whose effect needs a right that the user does not have. next has the user's rights in the changed document.
+// mayCause refuses a change whose effect needs a right that the user does not have. next is the user's view after the change.
 func (s *Sight) mayCause(next *Sight) error {
 	if s.Writes() {
 		return nil
 	}
 	was, is := s.effects(), next.effects()
 	for _, key := range slices.SortedFunc(maps.Keys(differing(was.attributes, is.attributes)), nodeAttribute.compare) {
-		if !slices.Contains(modes, key.name) {
+		if !slices.Contains(modeAttrs, key.name) {
 			return s.needsAll(fmt.Sprintf("change attribute %s of node %s (this attribute acts as a command to the cluster)", key.name, key.node))
 		}
 		if !s.writesPermanent(key) {
@@ -51,17 +51,17 @@ func (s *Sight) needsAll(what string) error {
 	return exit.Errorf(exit.InsufficientPriv, "user %s may not %s: this needs a role with write access to the whole CIB; ask root", s.rules.user, s.Blot(what))
 }
 
-// commands are the node attributes that have a node fenced, unfenced or shut down.
-var commands = []string{"terminate", command.AttrTerminateBy, command.AttrTerminateFor, "shutdown", transition.AttrUnfenced, transition.AttrDigestsAll, transition.AttrDigestsSecure}
+// commandAttrs are the node attributes that cause a node to be fenced, unfenced or shut down.
+var commandAttrs = []string{"terminate", command.AttrTerminateBy, command.AttrTerminateFor, "shutdown", transition.AttrUnfenced, transition.AttrDigestsAll, transition.AttrDigestsSecure}
 
-// modes are the node attributes whose transient form needs the right to the permanent one, because both do the same.
-var modes = []string{"standby", "maintenance"}
+// modeAttrs are the node attributes for which setting the transient form needs the right to write the permanent form.
+var modeAttrs = []string{"standby", "maintenance"}
 
 // effects are the parts of one document that make the cluster act.
 type effects struct {
 	*sets.Sets
 	marks map[*cib.Element]right
-	// attributes has all that decides the value of each attribute in commands and modes. Removing one is a command too.
+	// attributes has, for each of commandAttrs and modeAttrs, its values, scores and rules as text, to detect any change.
 	attributes map[nodeAttribute]string
 	// privileged are the settings that need full rights to add or change. Removing them needs only write access.
 	privileged []privilegedSetting
@@ -75,19 +75,19 @@ func (a nodeAttribute) compare(b nodeAttribute) int {
 
 // privilegedSetting is something that only a user with all rights may set up or change.
 type privilegedSetting struct {
-	what       string // completes "may not"
-	definition string
+	what       string // for the error "user x may not ..."
+	definition string // the setting as comparable text
 }
 
 func (s *Sight) effects() *effects {
 	configuration := s.whole.Child("configuration")
 	o := &effects{Sets: sets.NewSets(configuration), marks: s.marks, attributes: map[nodeAttribute]string{}}
 	for n := range configuration.Child("nodes").Each("node") {
-		o.readAttributes(n, n, commands)
+		o.readAttributes(n, n, commandAttrs)
 	}
 	for r := range command.RecordsIn(s.whole) {
 		for transient := range r.Element().Each("transient_attributes") {
-			o.readAttributes(r.Element(), transient, slices.Concat(commands, modes))
+			o.readAttributes(r.Element(), transient, slices.Concat(commandAttrs, modeAttrs))
 		}
 	}
 	for alert := range configuration.Child("alerts").Each("alert") {
@@ -105,9 +105,9 @@ func (s *Sight) effects() *effects {
 	return o
 }
 
-// readAttributes notes the attributes with these names among the sets that a node has in one place.
-func (o *effects) readAttributes(node, place *cib.Element, names []string) {
-	for set := range place.Each("instance_attributes") {
+// readAttributes records the named attributes of a node from the attribute sets in parent.
+func (o *effects) readAttributes(node, parent *cib.Element, names []string) {
+	for set := range parent.Each("instance_attributes") {
 		set, values := o.Resolve(set), map[string]string{}
 		o.Pairs(values, set)
 		for _, name := range names {
@@ -231,6 +231,7 @@ func onlyHistoryDeleted(before, after *cib.Element) bool {
 		func(was, is command.NodeRecord) bool { return partOf(was.Element(), is.Element()) })
 }
 
+// partOf reports whether part can be made from whole by deleting elements. It ignores transient attributes.
 func partOf(whole, part *cib.Element) bool {
 	if whole == part {
 		return true

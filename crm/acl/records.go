@@ -8,8 +8,8 @@ import (
 	"systole/crm/model"
 )
 
-// denyRecords extends the denial of a resource, group or clone to what the status says of the primitives in it: their histories, fail
-// counts and promotion scores. Otherwise they would be shown by name, as resources that are no longer configured.
+// denyRecords extends a deny on a resource, group or clone to the status of its primitives: their histories, fail counts and
+// promotion scores. Otherwise the user would see them by name, as resources that are no longer configured.
 func denyRecords(root *cib.Element, marks map[*cib.Element]right) {
 	denied := map[string]bool{}
 	var walk func(e *cib.Element, outer right)

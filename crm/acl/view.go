@@ -20,8 +20,8 @@ type Sight struct {
 	hidden *strings.Replacer             // redacts the values that appear nowhere in shown
 }
 
-// Look returns a user's view of a CIB, or nil (full access) if ACLs are disabled. ask may be nil; see [redact.Recorded].
-// The error carries [exit.InsufficientPriv], and is safe to show to the user.
+// Look returns a user's view of a CIB, or nil (full access) if ACLs are disabled. ask tells which agent parameters are private,
+// and may be nil. The error carries [exit.InsufficientPriv], and is safe to show to the user.
 func Look(c *cib.CIB, u User, now time.Time, ask redact.Marks) (*Sight, error) {
 	if !Enforced(c, now) {
 		return nil, nil
@@ -33,6 +33,7 @@ func Look(c *cib.CIB, u User, now time.Time, ask redact.Marks) (*Sight, error) {
 	return r.view(c.Root())
 }
 
+// view filters a document, and collects the hidden values that are visible nowhere else, so that texts can be redacted.
 func (r rules) view(root *cib.Element) (*Sight, error) {
 	marks, err := r.marks(root)
 	if err != nil {
@@ -47,7 +48,7 @@ func (r rules) view(root *cib.Element) (*Sight, error) {
 			delete(secret, e.Get("name")) // only the value is secret, and words such as "token" are in many texts
 		}
 		for e := range found {
-			secret[e.Get("value")] = true // it may be such a word
+			secret[e.Get("value")] = true // a second pass, because a secret value may equal one of those names
 		}
 	}
 	for e := range cib.All(s.shown) {
@@ -68,8 +69,8 @@ func (r rules) view(root *cib.Element) (*Sight, error) {
 // isAgentOutput reports whether an attribute holds an agent's output, which may repeat hidden values.
 func isAgentOutput(attr string) bool { return attr == "exit-reason" }
 
-// settings are the attributes of <cib> that every user sees, because no tool works without them.
-var settings = []string{"crm_feature_set", "validate-with", "admin_epoch", "epoch", "num_updates", "have-quorum"}
+// publicRootAttrs are the attributes of <cib> that every user sees, because no tool works without them.
+var publicRootAttrs = []string{"crm_feature_set", "validate-with", "admin_epoch", "epoch", "num_updates", "have-quorum"}
 
 // skeleton are the sections that every CIB has.
 var skeleton = []string{"configuration", "status", "crm_config", "nodes", "resources", "constraints"}
@@ -93,19 +94,20 @@ func (s *Sight) show(e *cib.Element, inherited right, depth int, secret map[stri
 	}
 	kept := []string{"id"}
 	if depth == 0 {
-		kept = settings
+		kept = publicRootAttrs
 	}
 	bare := cib.New(e.Name()).WithChildren(children...)
-	there := depth == 0 || len(children) > 0 || depth < 3 && slices.Contains(skeleton, e.Name())
+	isSkeleton := depth == 0 || depth < 3 && slices.Contains(skeleton, e.Name())
+	isShown := isSkeleton || len(children) > 0
 	for _, a := range e.Attrs() {
-		if there && slices.Contains(kept, a.Name) {
+		if isShown && slices.Contains(kept, a.Name) {
 			bare = bare.With(a.Name, a.Value)
 		} else {
 			secret[a.Value] = true
 		}
 	}
 	secret[e.Text()] = true
-	if !there {
+	if !isShown {
 		return nil
 	}
 	return s.replaced(e, bare)
@@ -146,7 +148,7 @@ func (s *Sight) redactOutput(e *cib.Element) *cib.Element {
 	return s.replaced(e, eachChild(next, s.redactOutput))
 }
 
-// eachChild is e with what f makes of its children; e itself when nothing changes.
+// eachChild returns e with each child replaced by f(child); e itself if nothing changes.
 func eachChild(e *cib.Element, f func(*cib.Element) *cib.Element) *cib.Element {
 	children := make([]*cib.Element, len(e.Children()))
 	for i, c := range e.Children() {
@@ -189,7 +191,7 @@ func (s *Sight) redactAll(e *cib.Element) *cib.Element {
 	return eachChild(next, s.redactAll)
 }
 
-// Reads reports whether the user sees all of a section ("" for the whole CIB).
+// Reads reports whether the user may read all of the element at a path of tags. Without a path, that is the whole CIB.
 func (s *Sight) Reads(section ...string) bool { return s.all(section, read, write) }
 
 // Writes reports whether the user may change all of a section.

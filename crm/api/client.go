@@ -22,7 +22,7 @@ import (
 type Client struct {
 	http   *http.Client
 	name   string // name of the other end, for errors
-	user   string // root may ask in the name of this user; empty for the caller's own
+	user   string // root may ask in the name of this user; empty to ask as the calling user
 	caller string // [Peer.Caller]
 }
 

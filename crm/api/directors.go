@@ -40,18 +40,18 @@ func (l aclBackend) Directors(ctx context.Context) ([]NodeDirectors, error) {
 		}
 		out := make([]NodeDirectors, 0, len(all))
 		for _, n := range all {
-			seen := reported[n.Node]
-			if !seen[subject{"node", n.Node}] {
+			visible := reported[n.Node]
+			if !visible[subject{"node", n.Node}] {
 				continue
 			}
 			shown := NodeDirectors{Node: n.Node, Error: n.Error, Directors: []control.Status{}}
 			for _, d := range n.Directors {
-				if seesDirector(seen, d.Resource) {
+				if seesDirector(visible, d.Resource) {
 					shown.Directors = append(shown.Directors, d)
 				}
 			}
 			for _, d := range n.Silent {
-				if seesDirector(seen, d.Resource) {
+				if seesDirector(visible, d.Resource) {
 					shown.Silent = append(shown.Silent, d)
 				}
 			}
@@ -62,10 +62,10 @@ func (l aclBackend) Directors(ctx context.Context) ([]NodeDirectors, error) {
 	})
 }
 
-// seesDirector reports whether the user may see a director. A director has the name of its resource, or of an instance of it.
-func seesDirector(seen map[subject]bool, name string) bool {
+// seesDirector reports whether the user may see a director, which is named after its resource or a clone instance ("id:0").
+func seesDirector(visible map[subject]bool, name string) bool {
 	id, _, _ := strings.Cut(name, ":")
-	return seen[subject{"resource", name}] || seen[subject{"resource", id}]
+	return visible[subject{"resource", name}] || visible[subject{"resource", id}]
 }
 
 // hideNames redacts, in place, every string in an answer, so that it names nothing that the user may not see.

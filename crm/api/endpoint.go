@@ -35,8 +35,8 @@ func Endpoint[In, Out any](limit int64, f func(context.Context, In) (Out, error)
 	})
 }
 
-// Stream is like [Endpoint], but the answer has any bytes. If an error comes after the first byte, it breaks the
-// connection, so that the client does not take an incomplete answer for a complete one.
+// Stream is like [Endpoint], but f writes the response as raw bytes. If f fails after the first byte, the connection is aborted,
+// so that the client does not mistake a truncated response for a complete one.
 func Stream[In any](limit int64, f func(context.Context, In, io.Writer) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		in, err := Decode[In](http.MaxBytesReader(w, r.Body, limit))

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"net/http"
 )
@@ -45,6 +46,17 @@ func ExitCode(err error) int {
 		return e.Code
 	}
 	return CodeError
+}
+
+// asError converts any error into an [Error].
+func asError(err error) *Error {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return &Error{Code: CodeTimeout, Message: err.Error()}
+	}
+	return &Error{Code: CodeError, Message: err.Error()}
 }
 
 // httpStatus returns the HTTP status for an exit status. The body has the exact code.

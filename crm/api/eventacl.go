@@ -32,16 +32,16 @@ func (l aclBackend) FollowEvents(ctx context.Context, q EventQuery) iter.Seq2[Hi
 	return func(yield func(HistoryEvent, error) bool) {
 		for e, err := range l.Backend.FollowEvents(ctx, q) {
 			s, refused := l.userView(ctx) // checked each time, because roles may change meanwhile
-			seen := []HistoryEvent{e}
+			visible := []HistoryEvent{e}
 			switch {
 			case refused != nil:
-				seen, err = make([]HistoryEvent, 1), refused // one empty event carries the error
+				visible, err = make([]HistoryEvent, 1), refused // one empty event carries the error
 			case s != nil && err != nil:
 				err = redactError(s, err)
 			case s != nil:
-				seen, err = visibleEvents(s, l.access.CIB(), q, seen)
+				visible, err = visibleEvents(s, l.access.CIB(), q, visible)
 			}
-			for _, e := range seen {
+			for _, e := range visible {
 				if !yield(e, err) || err != nil {
 					return
 				}
@@ -63,11 +63,12 @@ func visibleEvents(s *acl.Sight, c *cib.CIB, q EventQuery, events []HistoryEvent
 	for _, e := range events {
 		hidden := func(kind string) func(string) bool {
 			return func(name string) bool {
-				s := subject{kind, name}
+				key := subject{kind, name}
 				if kind == "attribute" {
-					return !reported[s]
+					return !reported[key]
 				}
-				return !configured[s] || e.Kind != EventChange && !reported[s] // other events also reveal status
+				revealsStatus := e.Kind != EventChange
+				return !configured[key] || revealsStatus && !reported[key]
 			}
 		}
 		hasHiddenNode := slices.ContainsFunc(e.Nodes, hidden("node"))
@@ -147,13 +148,9 @@ func withSubjects(c *cib.CIB, events []HistoryEvent) *cib.Element {
 		states = append(states, cib.New("node_state", "id", "gone", "uname", "gone").Append(
 			cib.New("lrm", "id", "gone").Append(cib.New("lrm_resources").Append(histories...))))
 	}
-	root := c.Root()
-	for _, add := range []struct {
-		path []string
-		more []*cib.Element
-	}{{[]string{"configuration", "nodes"}, nodes}, {[]string{"configuration", "resources"}, resources}, {[]string{"status"}, states}} {
-		root = appended(root, add.path, add.more)
-	}
+	root := appended(c.Root(), []string{"configuration", "nodes"}, nodes)
+	root = appended(root, []string{"configuration", "resources"}, resources)
+	root = appended(root, []string{"status"}, states)
 	with, err := cib.FromRoot(root)
 	if err != nil || attributes == nil {
 		return root

@@ -89,8 +89,8 @@ func (e HistoryEvent) Concerns(id string) bool {
 // EventQuery selects events. The zero value selects all.
 type EventQuery struct {
 	Since, Until time.Time // both included; zero means no limit
-	// Node must be named by the event, Resource concerned by it. Resource may be a group, a clone or a tag:
-	// anything that contains the primitive.
+	// Node selects the events that name the node. Resource selects those that concern the resource, which may also be a group, a
+	// clone or a tag.
 	Node, Resource string
 	// After is the ID of the last event that is known already.
 	After string
@@ -194,7 +194,7 @@ func (h Handler) events(w http.ResponseWriter, r *http.Request) {
 func stream[T any](w http.ResponseWriter, values iter.Seq2[T, error]) {
 	w.Header().Set("Content-Type", "application/jsonl")
 	enc, flush := json.NewEncoder(w), http.NewResponseController(w)
-	if flush.Flush() != nil { // the client learns at once that it was understood
+	if flush.Flush() != nil { // send the headers now, so that the client knows that the request was accepted
 		return
 	}
 	for v, err := range values {

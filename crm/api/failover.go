@@ -12,8 +12,8 @@ import (
 
 // This file serves the failover forecast.
 
-// Failover returns what would happen to each service if its node failed now. plain leaves out the open problems and the conditions,
-// for a caller that has its own list. A daemon of an earlier release answers with CodeSoftware.
+// Failover returns what would happen to each service if its node failed now. If plain is true, the forecast ignores open problems
+// and has no Conditions. A daemon of an earlier release answers with CodeSoftware.
 func (c *Client) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
 	return get[forecast.Forecast](ctx, c, PathFailover+"?plain="+strconv.FormatBool(plain))
 }
@@ -42,26 +42,26 @@ func failover(ctx context.Context, b Backend, plain bool) (forecast.Forecast, er
 
 // Failover implements Forecaster. A user sees the services whose forecast names nothing that the access lists hide.
 func (l aclBackend) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
-	whole := func() (forecast.Forecast, error) { return failover(ctx, l.Backend, plain) }
-	return withACL(ctx, l, nil, whole, func(s *acl.Sight, f forecast.Forecast) (forecast.Forecast, error) {
+	fetch := func() (forecast.Forecast, error) { return failover(ctx, l.Backend, plain) }
+	return withACL(ctx, l, nil, fetch, func(s *acl.Sight, f forecast.Forecast) (forecast.Forecast, error) {
 		hidden := hiddenResources(s)
-		secret := func(name string) bool { return hidden[name] || s.Blot(name) != name }
-		var seen forecast.Forecast
-		for _, v := range f.Services {
-			v.Fencing = slices.DeleteFunc(slices.Clone(v.Fencing), func(w forecast.Way) bool {
-				return slices.ContainsFunc(w.Devices, func(d forecast.Device) bool { return secret(d.ID) || slices.ContainsFunc(d.Nodes, secret) })
+		isHidden := func(name string) bool { return hidden[name] || s.Blot(name) != name }
+		var visible forecast.Forecast
+		for _, service := range f.Services {
+			service.Fencing = slices.DeleteFunc(slices.Clone(service.Fencing), func(w forecast.Way) bool {
+				return slices.ContainsFunc(w.Devices, func(d forecast.Device) bool { return isHidden(d.ID) || slices.ContainsFunc(d.Nodes, isHidden) })
 			})
-			names := slices.Concat([]string{v.Name, v.PartOf, v.Node, v.To, v.Cause.Subject, v.Cause.Node}, v.Resources, v.Needs)
-			if !slices.ContainsFunc(names, secret) {
-				seen.Services = append(seen.Services, v)
+			names := slices.Concat([]string{service.Name, service.PartOf, service.Node, service.To, service.Cause.Subject, service.Cause.Node}, service.Resources, service.Needs)
+			if !slices.ContainsFunc(names, isHidden) {
+				visible.Services = append(visible.Services, service)
 			}
 		}
 		for _, c := range f.Conditions {
-			if !secret(c.Service) {
-				seen.Conditions = append(seen.Conditions, redactConditions(s, hidden, c))
+			if !isHidden(c.Service) {
+				visible.Conditions = append(visible.Conditions, redactConditions(s, hidden, c))
 			}
 		}
-		return seen, nil
+		return visible, nil
 	})
 }
 

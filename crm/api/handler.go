@@ -133,8 +133,8 @@ func (h Handler) guard(next http.Handler) http.Handler {
 	})
 }
 
-// checkOtherHandlers checks the rights for requests that Cluster and Metrics answer, because these handlers do not know
-// the access lists. It returns what a limited user may see, for [Redact].
+// checkOtherHandlers checks the rights for requests that go to h.Cluster and h.Metrics, because these handlers do not know the
+// access lists. It returns a restricted user's view of the CIB, for [Redact]; nil for other users.
 func (h Handler) checkOtherHandlers(r *http.Request) (*acl.Sight, error) {
 	inCluster := strings.HasPrefix(r.URL.Path, PathCluster)
 	if !inCluster && r.URL.Path != PathMetrics {
@@ -167,13 +167,7 @@ func Redact(ctx context.Context, text string) string {
 // reply sends an answer: bytes as they are, an error as [Error], anything else as JSON.
 func (h Handler) reply(w http.ResponseWriter, r *http.Request, out any, err error) {
 	if err != nil {
-		e, ok := errors.AsType[*Error](err)
-		if !ok {
-			e = &Error{Code: CodeError, Message: err.Error()}
-			if errors.Is(err, context.DeadlineExceeded) {
-				e.Code = CodeTimeout
-			}
-		}
+		e := asError(err)
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(httpStatus(e.Code))
 		out = e

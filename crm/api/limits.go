@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -53,37 +52,31 @@ func denied(err error) error {
 	return &Error{Code: int(exit.Of(err)), Message: err.Error()}
 }
 
-// withACL answers a request by calling ask. For a restricted user, it first calls may, if not nil, to check the permission,
-// and afterwards trim to remove what the user may not see. It also redacts the error of ask.
-func withACL[Out any](ctx context.Context, l aclBackend, may func(*acl.Sight) error, ask func() (Out, error), trim func(*acl.Sight, Out) (Out, error)) (Out, error) {
+// withACL answers a request by calling fetch. For a restricted user, it first calls check, if not nil, to check the permission,
+// and afterwards filter to remove what the user may not see. It also redacts the error of fetch.
+func withACL[Out any](ctx context.Context, l aclBackend, check func(*acl.Sight) error, fetch func() (Out, error), filter func(*acl.Sight, Out) (Out, error)) (Out, error) {
 	var none Out
 	s, err := l.userView(ctx)
 	if err != nil {
 		return none, err
 	}
 	if s == nil {
-		return ask()
+		return fetch()
 	}
-	if may != nil {
-		if err := may(s); err != nil {
+	if check != nil {
+		if err := check(s); err != nil {
 			return none, denied(err)
 		}
 	}
-	out, err := ask()
+	out, err := fetch()
 	if err != nil {
 		return none, redactError(s, err)
 	}
-	return trim(s, out)
+	return filter(s, out)
 }
 
 func redactError(s *acl.Sight, err error) error {
-	e, ok := errors.AsType[*Error](err)
-	if !ok {
-		e = &Error{Code: CodeError, Message: err.Error()}
-		if errors.Is(err, context.DeadlineExceeded) {
-			e.Code = CodeTimeout
-		}
-	}
+	e := asError(err)
 	return &Error{Code: e.Code, Message: s.Blot(e.Message)}
 }
 
@@ -147,7 +140,7 @@ const proposeTries = 20
 
 // Propose applies a user's change to the part of the CIB that they see, and commits the difference.
 func (l aclBackend) Propose(ctx context.Context, p Proposal) (ProposeReply, error) {
-	if p.Origin == "" || p.Origin == "systoled" { // the history would take the change for the cluster's own
+	if p.Origin == "" || p.Origin == "systoled" { // a client must not appear in the history as the daemon
 		p.Origin = "API"
 	}
 	if !l.access.limits(PeerFrom(ctx)) {
@@ -196,7 +189,7 @@ func permitted(s *acl.Sight, c *cib.CIB, p Proposal) (Proposal, error) {
 		return p, err
 	}
 	asked := command.Entry{Kind: command.KindCIB, Change: &command.Change{Ops: p.Ops()}}
-	if live, _, err := command.Live(shown, asked, nil); err == nil { // the operations mean what they mean for root
+	if live, _, err := command.Live(shown, asked, nil); err == nil { // restrict the operations in the same way as root's
 		asked = live
 	} else if s.Writes("status") {
 		return p, err
@@ -220,7 +213,7 @@ func permitted(s *acl.Sight, c *cib.CIB, p Proposal) (Proposal, error) {
 	if !patch.Empty() {
 		p.Operations = []CIBOperation{{Op: OpPatch, XML: patch.XML().String()}}
 	}
-	if command.Spares(patch) { // as a patch, the change of the status would be taken for an accident
+	if command.Spares(patch) { // command.Live would drop the patch's status changes, so replace the section
 		p.Operations = append(p.Operations, CIBOperation{Op: OpReplace, Section: "status", XML: after.Child("status").String()})
 	}
 	if bump {
@@ -377,8 +370,8 @@ func (l aclBackend) Resource(ctx context.Context, r ResourceRequest) (ResourceRe
 	}, func() (ResourceReply, error) { return l.Backend.Resource(ctx, r) }, unfiltered)
 }
 
-// resultsFor invents an operation result for each resource and node of a request. A user who may write those may also
-// delete the histories.
+// resultsFor invents a failed operation for each resource and node that a request covers. They serve only as a permission test: a
+// user who may write these results may also delete the histories.
 func resultsFor(c *cib.CIB, r ResourceRequest) (out []command.Result) {
 	id, _, _ := strings.Cut(r.Resource, ":")
 	ids := []string{}
@@ -488,15 +481,15 @@ func asSeenToday(s *acl.Sight, doc []byte) ([]byte, error) {
 	if err != nil {
 		return nil, &Error{Code: CodeSoftware, Message: "the saved document cannot be read"}
 	}
-	alone := root.Name() == "configuration"
-	if alone {
+	onlyConfiguration := root.Name() == "configuration"
+	if onlyConfiguration {
 		root = cib.New("cib").Append(root)
 	}
 	shown, err := s.Of(root)
 	if err != nil {
 		return nil, denied(err)
 	}
-	if alone {
+	if onlyConfiguration {
 		shown = shown.Child("configuration")
 	}
 	return []byte(shown.String()), nil

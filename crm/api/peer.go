@@ -108,8 +108,8 @@ type Access struct {
 	Private redact.Source
 }
 
-// limits reports whether the access lists apply to a peer. They do not apply to root, the daemon's user and hacluster. A node has
-// already applied them to the requests that it passes on.
+// limits reports whether the access lists apply to a peer. They always apply to console accounts, and never to root, the daemon's
+// user and hacluster. They do not apply to another node, which has already checked the requests that it forwards.
 func (a Access) limits(p Peer) bool {
 	return p.Account || a.CIB != nil && p.Node == "" && p.UID != 0 && p.UID != a.UID && p.User != "hacluster"
 }
@@ -181,7 +181,7 @@ func requester(r *http.Request) (Peer, error) {
 			return p, &Error{Code: CodePrivilege, Message: fmt.Sprintf("user %s may not act on behalf of a console account", p.User)}
 		}
 		return Peer{User: name, UID: -1, GID: -1, Account: true}, nil
-	case name == "" || name == p.User:
+	case name == "" || name == p.User: // the peer asks for itself
 	case p.UID != 0 && p.User != "hacluster":
 		return p, &Error{Code: CodePrivilege, Message: fmt.Sprintf("user %s may not act on behalf of %s: only root and hacluster may do that", p.User, name)}
 	default:

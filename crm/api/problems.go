@@ -27,13 +27,13 @@ func (c *Client) Problems(ctx context.Context) ([]problem.Problem, error) {
 // Problems implements Backend. A user sees all problems except for those of a resource that the access lists hide.
 func (l aclBackend) Problems(ctx context.Context) ([]problem.Problem, error) {
 	return withACL(ctx, l, nil, func() ([]problem.Problem, error) { return l.Backend.Problems(ctx) }, func(s *acl.Sight, all []problem.Problem) ([]problem.Problem, error) {
-		seen, hidden := []problem.Problem{}, hiddenResources(s)
+		visible, hidden := []problem.Problem{}, hiddenResources(s)
 		for _, p := range all {
 			if !hidden[p.Subject] {
-				seen = append(seen, redactProblem(s, hidden, p))
+				visible = append(visible, redactProblem(s, hidden, p))
 			}
 		}
-		return seen, nil
+		return visible, nil
 	})
 }
 
@@ -41,7 +41,7 @@ func (l aclBackend) Problems(ctx context.Context) ([]problem.Problem, error) {
 func hiddenResources(s *acl.Sight) map[string]bool {
 	shown, hidden := subjects(s.Shown().Child("configuration")), map[string]bool{}
 	for e := range cib.All(s.Whole().Path("configuration", "resources")) {
-		// Of a group or clone that is not hidden only the id may be left.
+		// A group or clone counts as visible even if only its id is shown; a primitive does not.
 		if e.Name() == "primitive" && !shown[subject{"object", e.ID()}] || cib.IsResource(e.Name()) && cib.FindID(s.Shown(), e.ID()) == nil {
 			hidden[e.ID()] = true
 		}

@@ -323,7 +323,7 @@ type ResourceReply struct {
 	Done []ResourceOnNode `json:"done"`
 }
 
-// ResourceOnNode is a pair.
+// ResourceOnNode names one resource on one node.
 type ResourceOnNode struct {
 	Resource string `json:"resource"`
 	Node     string `json:"node"`
@@ -357,7 +357,7 @@ type FenceRequest struct {
 	Delay     Millis `json:"delay_ms,omitempty"`
 	Tolerance Millis `json:"tolerance_ms,omitempty"` // a successful fencing that is not older than this is enough
 	Reason    string `json:"reason,omitempty"`
-	// Correction is accepted only from root, and only for the peer of a pair that waits.
+	// Correction is accepted only from root, and only in a two-node cluster that is waiting for proof that the target is off.
 	Correction *FenceCorrection `json:"correction,omitempty"`
 }
 

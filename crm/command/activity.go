@@ -11,7 +11,8 @@ import (
 // This file derives from an operation history what a resource may be doing on a node. The answer is an upper bound, on
 // which safety depends. crm/control/activity adds the resources that have no history yet.
 
-// Activity is the most that a resource may be doing on a node. Each value includes those before it.
+// Activity returns the most that the resource may be doing. promotable says whether the resource is currently configured as
+// promotable. A recorded promotion counts even if it is not.
 type Activity uint8
 
 // The activities.
@@ -37,14 +38,14 @@ func Unknown(promotable bool) Activity {
 // promotion counts without it.
 func (h History) Activity(promotable bool) Activity {
 	last, unknown := h.Last(), Unknown(promotable)
-	if presumed := last.Stopped() && last.Call() < 0; presumed { // a DC has recorded it, after all that the node did
+	if last.Stopped() && last.Call() < 0 { // a stop that the DC has recorded itself; it supersedes all results of the node
 		return Stopped
 	}
 	found := h.monitoredActivity(last, unknown)
 	switch {
 	case last.Exists():
 		return max(last.activityAfter(unknown), found)
-	case found == Stopped:
+	case found == Stopped: // nothing at all is recorded
 		return unknown
 	}
 	return found
@@ -54,7 +55,7 @@ func (h History) Activity(promotable bool) Activity {
 func (h History) monitoredActivity(last Operation, unknown Activity) (found Activity) {
 	for _, op := range h.currentFindings(last) {
 		switch {
-		case op.Interval() == 0 && op.Action() != resources.ActionMigrateTo:
+		case op.Interval() == 0 && op.Action() != resources.ActionMigrateTo: // a non-recurring operation has failed
 			found = op.activityAfter(unknown)
 		case op.showsPromotion():
 			found = MayBePromoted
@@ -69,9 +70,9 @@ func (h History) monitoredActivity(last Operation, unknown Activity) (found Acti
 	return found
 }
 
-// currentFindings are the results of monitors, and the last failure, that the last operation has not outdated; oldest first.
+// currentFindings returns the monitor results and the last failure, as far as last has not superseded them; oldest first.
 func (h History) currentFindings(last Operation) (all []Operation) {
-	mayBeReload := last.returned(resources.ActionStart, resources.OK) // which is recorded as a start, and keeps the role
+	mayBeReload := last.returned(resources.ActionStart, resources.OK) // a reload is recorded as a start, but keeps the role
 	for op := range h.Monitors() {
 		if !op.Pending() && (op.Call() > last.Call() || mayBeReload || !last.Exists()) {
 			all = append(all, op)

@@ -11,8 +11,8 @@ import (
 // refusal with [exit.Software], on every node alike. Otherwise it would crash all nodes, and again at each start.
 func Apply(c *cib.CIB, e Entry) (next *cib.CIB, reply Reply) {
 	defer func() {
-		if mistake := recover(); mistake != nil {
-			next, reply = c, Reply{Code: exit.Software, Msg: fmt.Sprintf("entry of kind %q: %v", e.Kind, mistake), Version: c.Version()}
+		if panicked := recover(); panicked != nil {
+			next, reply = c, Reply{Code: exit.Software, Msg: fmt.Sprintf("entry of kind %q: %v", e.Kind, panicked), Version: c.Version()}
 		}
 	}()
 	next, duplicates, err := apply(c, e)

@@ -9,7 +9,7 @@ import (
 
 // This file applies entries that change transient node attributes, such as fail counts and promotion scores.
 
-// apply returns the status section with the changes made.
+// apply returns the status section with all of a's attribute changes made.
 func (a *Attrs) apply(c *cib.CIB, status *cib.Element) (*cib.Element, error) {
 	if a.Node == "" {
 		return status, exit.Errorf(exit.DataErr, "the attribute entry does not name a node")
@@ -27,8 +27,8 @@ func (a *Attrs) apply(c *cib.CIB, status *cib.Element) (*cib.Element, error) {
 	}), nil
 }
 
-// apply does one change in the node's transient_attributes, in the set named or
-// in the first one that has the attribute.
+// apply makes one change in the node's transient_attributes. Without a.Set, it prefers the node's default set, unless only
+// another set has the attribute.
 func (a AttrChange) apply(state *cib.Element) *cib.Element {
 	if a.Delete && state.Child("transient_attributes") == nil {
 		return state
@@ -57,7 +57,7 @@ func (a AttrChange) apply(state *cib.Element) *cib.Element {
 	})
 }
 
-// find is the nvpair's place in a set, -1 without one.
+// find returns the index of the attribute's nvpair in a set, or -1.
 func (a AttrChange) find(set *cib.Element) int {
 	name := cib.Clean(a.Name)
 	return set.IndexFunc(func(e *cib.Element) bool { return e.Name() == "nvpair" && e.Get("name") == name })

@@ -18,7 +18,8 @@ func WithBans(c *cib.CIB, bans []Ban) *cib.CIB { return withBans(c, "missed-orde
 // WithBusyInstance is like [WithBans], for a clone whose instance on a node has a slow operation.
 func WithBusyInstance(c *cib.CIB, b Ban) *cib.CIB { return withBans(c, "slow-operation-", b) }
 
-// WithPins is like [WithBans], for resources that must first finish a live migration.
+// WithPins is like [WithBans], for resources that must first finish a live migration. These three functions differ only in the
+// ids of the constraints, which show the reason.
 func WithPins(c *cib.CIB, bans []Ban) *cib.CIB { return withBans(c, "unfinished-migration-", bans...) }
 
 // WithoutPromotions is like [WithBans], but only keeps clones from being promoted on the nodes.
@@ -45,7 +46,7 @@ func withBans(c *cib.CIB, prefix string, bans ...Ban) *cib.CIB {
 	return withConstraints(c, added)
 }
 
-// WithPreferences is like [WithBans], but gives each resource one point for a node.
+// WithPreferences is like [WithBans], but gives each resource (the map's key) a score of 1 for a node.
 func WithPreferences(c *cib.CIB, nodes map[string]string) *cib.CIB {
 	var added []*cib.Element
 	for resource, node := range nodes {
@@ -59,7 +60,7 @@ func withConstraints(c *cib.CIB, added []*cib.Element) *cib.CIB {
 	changed, err := cib.FromRoot(editChild(c.Root(), "configuration", func(configuration *cib.Element) *cib.Element {
 		return editChild(configuration, "constraints", func(constraints *cib.Element) *cib.Element { return constraints.Append(added...) })
 	}))
-	if err != nil { // not for a root that was a CIB's
+	if err != nil { // cannot happen: the root comes from a valid CIB
 		return c
 	}
 	return changed

@@ -62,7 +62,7 @@ func (cl *Cleanup) isFailure(op *cib.Element) bool {
 		(cl.Operation == "" || op.Get("operation")+"_"+op.Get("interval") == cl.operation())
 }
 
-// failedResources are those with a failcount or a recorded failure that is asked for.
+// failedResources returns the resources of a node that have a fail count or a recorded failure which the cleanup selects.
 func (cl *Cleanup) failedResources(state *cib.Element) map[string]bool {
 	failed := make(map[string]bool)
 	for _, set := range children(state.Child("transient_attributes")) {
@@ -88,18 +88,18 @@ func children(e *cib.Element) []*cib.Element {
 	return e.Children()
 }
 
-// forgetFailures removes the failcounts that are asked for.
+// forgetFailures removes the failure attributes that the cleanup selects from a node_state.
 func (cl *Cleanup) forgetFailures(state *cib.Element) *cib.Element {
 	if state.Child("transient_attributes") == nil {
 		return state
 	}
-	counts := func(e *cib.Element) bool {
+	isSelected := func(e *cib.Element) bool {
 		return e.Name() == "nvpair" && isFailureOf(e.Get("name"), cl.Resource, cl.operation())
 	}
 	return editChild(state, "transient_attributes", func(transient *cib.Element) *cib.Element {
 		for i, set := range transient.Children() {
-			if set.IndexFunc(counts) >= 0 {
-				transient = transient.ReplaceChild(i, set.WithChildren(slices.DeleteFunc(slices.Clone(set.Children()), counts)...))
+			if set.IndexFunc(isSelected) >= 0 {
+				transient = transient.ReplaceChild(i, set.WithChildren(slices.DeleteFunc(slices.Clone(set.Children()), isSelected)...))
 			}
 		}
 		return transient
@@ -112,8 +112,8 @@ func (r NodeRecord) NotArrived(resource string) bool {
 	return h.lastWithoutMigrations().Stopped() && h.Migration(resources.ActionMigrateFrom).Code() != resources.OK
 }
 
-// Doubtful returns the cleanups that must precede a user's cleanup of a resource ("" for all) on the node source. They
-// make the targets of its live migrations probe again: even a failed one may have arrived after the last probe there.
+// Doubtful returns the cleanups that must run before a user's cleanup of a resource ("" for all) on the node source. They make
+// the target nodes of its live migrations probe again, because even a failed migration may have started the resource there.
 func Doubtful(c *cib.CIB, source, resource string) (first []Cleanup) {
 	for h := range RecordOf(c, source).Histories() {
 		for op := range h.Operations() {

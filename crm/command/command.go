@@ -1,7 +1,7 @@
 // Package command defines the entries of the replicated (raft) log, their encoding, and what each does to the CIB. It
 // also reads the records that the entries leave in the CIB's status section.
 //
-// [Apply] is deterministic. Time, user and origin were stamped by the proposer;
+// [Apply] is deterministic. Time, user and origin are set by the proposer;
 // nothing here reads a clock, draws a number or depends on the order of a map,
 // so every node that applies the same log has the same CIB, byte for byte.
 package command
@@ -58,7 +58,7 @@ type Told struct {
 	User      string    `json:"user,omitempty"`
 	Nodes     []string  `json:"nodes,omitempty"`
 	Resources []string  `json:"resources,omitempty"`
-	// ID is set if the event has one already: its node noted it while it had no quorum.
+	// ID is set if the event already has an ID, because its node recorded it locally while there was no quorum.
 	ID      string           `json:"id,omitempty"`
 	Problem *problem.Problem `json:"problem,omitempty"`
 }
@@ -89,8 +89,7 @@ type Op struct {
 // Failure says what a result does to the resource's failcount.
 type Failure string
 
-// What a result counts as. The proposer decides: it knows what was expected,
-// on-fail and start-failure-is-fatal.
+// The values of Failure. The proposer chooses one, because it knows the expected result, on-fail and start-failure-is-fatal.
 const (
 	NotFailed   Failure = ""         // no failure: only the history is written
 	Counted     Failure = "count"    // failcount + 1, last-failure now
@@ -102,9 +101,8 @@ const (
 // what the DC adds). It becomes an lrm_rsc_op.
 type Result struct {
 	Node string `json:"node"` // name
-	// Incarnation and Call name the result: a second entry with the same pair, or
-	// a call below the last one applied for the incarnation, changes nothing. An
-	// empty incarnation is never a repetition.
+	// Incarnation (the run of the node's daemon) and Call identify the result. A result is ignored as a duplicate unless its Call
+	// is higher than the last one applied for that incarnation. With an empty Incarnation, it is always applied.
 	Incarnation string `json:"incarnation,omitempty"`
 	Call        int    `json:"call"`
 
@@ -175,14 +173,14 @@ type AttrChange struct {
 // Cleanup forgets operation history and the failures counted with it.
 type Cleanup struct {
 	Node string `json:"node,omitempty"` // "" is every node
-	// Resource whose history goes, "" for every resource.
+	// Resource is the resource whose history is deleted; "" for every resource.
 	Resource string `json:"resource,omitempty"`
-	// Operation and IntervalMS restrict it to one operation's failures, as
-	// crm_resource -C -n OP -I MS does; the history goes only when that operation has a failure.
+	// Operation and IntervalMS restrict the cleanup to one operation's failures, as crm_resource -C -n OP -I MS does. The history
+	// is then deleted only if that operation has failed.
 	Operation  string `json:"operation,omitempty"`
 	IntervalMS int64  `json:"interval_ms,omitempty"`
-	// FailedOnly leaves the history of resources without a failure (cleanup); without it
-	// everything goes (refresh).
+	// FailedOnly keeps the history of resources without a failure ("cleanup"). If it is false, all history is deleted
+	// ("refresh").
 	FailedOnly bool `json:"failed_only,omitempty"`
 	// FailuresOnly clears failcounts and leaves the history (crm_failcount -D).
 	FailuresOnly bool `json:"failures_only,omitempty"`

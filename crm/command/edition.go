@@ -8,12 +8,14 @@ import (
 	"systole/crm/cib"
 )
 
-// This file records in a node's state which edition of the table of agent risks its release has, so that nodes of
-// different releases classify resources alike (crm/control/risk/DESIGN.md).
+// This file records in a node's state which version ("edition") of the built-in table of agent risks its release has. The table
+// says which agents handle shared data; during an upgrade, all nodes must classify resources alike (crm/control/risk).
 
 const (
 	attrRiskEdition = "risk-edition"
-	// attrAuxiliaries repeats the incarnation of the edition. Release 1.2.0 renews only the edition, so a downgrade voids it.
+	// attrAuxiliaries is set by releases that know the option voting-nodes. Its value is the incarnation, the ID of the daemon's
+	// run. Release 1.2.0 updates only attrRiskEdition, so after a downgrade the two incarnations differ, and this attribute is
+	// ignored.
 	attrAuxiliaries = "knows-auxiliaries"
 )
 

@@ -16,13 +16,13 @@ import (
 // This file reads the operation history in the record of a node, which result.go writes. A node may have thousands of
 // histories, so these types decode only what is asked for.
 
-// AttrSilenced is the key in [Result.Extra] that marks a resource as harmless as soon as its node's lease ends: the kernel
-// guard silences it, or it may run on two nodes. The value is the incarnation of the daemon that says so; another run
-// of the daemon may not have a kernel guard.
+// AttrSilenced is the key in [Result.Extra] for a resource that may start elsewhere as soon as its node's lease (its permission
+// to run resources) ends: the kernel then blocks its traffic, or it may safely run twice. The value is the incarnation (run ID)
+// of the daemon that reports this, because another run may not have set up the blocking.
 const AttrSilenced = "silenced-by-lease"
 
-// AttrLeaseStop is the key in [Result.Extra] that marks the stop of an unmanaged resource at the end of its node's lease, and the
-// probe that finds it stopped when the node is back. The value is "true".
+// AttrLeaseStop is the key in [Result.Extra] for an unmanaged resource that was stopped because its node's lease ended. It is set
+// to "true" on that stop, and on the probe that finds the resource stopped when the node is back.
 const AttrLeaseStop = "stopped-by-lease"
 
 // AttrNeedsPerson is the key in [Result.Extra] for [resources.Result.NeedsPerson]. The value is "true".
@@ -98,8 +98,8 @@ func (r NodeRecord) MayRun() (ids []string) {
 	return ids
 }
 
-// SlowToStop lists the resources that run on the node and that the end of its lease does not silence at once.
-// If the node is lost without fencing, they start elsewhere only after the give-up bound.
+// SlowToStop lists the resources that may run on the node and lack [AttrSilenced]. If the node is lost without fencing, they
+// start elsewhere only after the give-up bound: the time that the node may need to stop them.
 func (r NodeRecord) SlowToStop() []string {
 	return slices.DeleteFunc(r.MayRun(), func(id string) bool { return r.History(id).SilencedBy(r.Incarnation) })
 }
@@ -114,9 +114,9 @@ func (r NodeRecord) RunsAnything() bool {
 	return false
 }
 
-// ForgetHistory returns the entry that deletes the history of a resource on a node.
-func ForgetHistory(nodeID, resource string, stamp Entry) Entry {
-	return deletion(fmt.Sprintf("//node_state[@id='%s']/lrm/lrm_resources/lrm_resource[@id='%s']", nodeID, resource), stamp)
+// ForgetHistory returns the entry that deletes the history of a resource on a node. Time, user and origin are copied from base.
+func ForgetHistory(nodeID, resource string, base Entry) Entry {
+	return deletion(fmt.Sprintf("//node_state[@id='%s']/lrm/lrm_resources/lrm_resource[@id='%s']", nodeID, resource), base)
 }
 
 // Exists reports whether the resource has a history on the node.
@@ -144,8 +144,8 @@ func (h History) Operations() iter.Seq[Operation] {
 	}
 }
 
-// Monitors yields the recurring operations that still run. A promotion or demotion ends those before it, but their records
-// remain if the DC did not know of them in time to cancel them. The record of the last failure is history too.
+// Monitors yields the recurring operations that still run. It skips the record of the last failure, and monitors from before the
+// last promotion or demotion: those have ended, but their records remain if the DC did not cancel them.
 func (h History) Monitors() iter.Seq[Operation] {
 	last, failure := h.Last(), h.LastFailure()
 	changedRole := last.Action() == resources.ActionPromote || last.Action() == resources.ActionDemote
@@ -183,7 +183,7 @@ func (h History) lastWithoutMigrations() Operation { return h.find("_last_0") }
 // LastFailure is the newest operation that failed.
 func (h History) LastFailure() Operation { return h.find("_last_failure_0") }
 
-// Recovery returns the call of the newest operation if that has ended the last failure by a start or a promotion.
+// Recovery returns the call number of the last operation. ok is true if that is a successful start or promotion after a failure.
 func (h History) Recovery() (call int, ok bool) {
 	last, failure := h.Last(), h.LastFailure()
 	recovers := last.returned(resources.ActionStart, resources.OK) || last.returned(resources.ActionPromote, resources.OK)
@@ -197,7 +197,7 @@ func (h History) find(suffix string) Operation {
 	return h.Operation(h.Resource() + suffix)
 }
 
-// Migration is the record of one half of a live migration that no start or stop has settled since.
+// Migration returns the record of migrate_to or migrate_from. A later successful start or stop deletes that record.
 func (h History) Migration(half resources.Action) Operation {
 	for op := range h.Operations() {
 		if op.Action() == half && !strings.HasSuffix(op.ID(), "_last_failure_0") {

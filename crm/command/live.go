@@ -11,9 +11,9 @@ import (
 
 // This file guards a running cluster against edits by users that would falsify the status or drop a member.
 
-// Live adapts a user's entry before it is proposed, or refuses it. A replace, patch or erase may be made from an old
-// copy of the CIB, so it changes only the configuration, and keeps the members in the nodes section. An edit that would
-// delete the only sign that a node may still run something is refused, with the remedy.
+// Live adapts a user's entry before it is proposed, or refuses it. A replace, patch or erase may be based on an old copy of the
+// CIB, so it is restricted to the configuration, and cluster members stay in the nodes section. An edit is refused if it would
+// delete the only record that a node may still run a resource.
 //
 // The result means the same to [Apply] in every release. members are the nodes that hold a copy of the log. If pin is
 // true, the entry is valid only for this version of the CIB, and the caller must set [Change.Expected].
@@ -54,7 +54,7 @@ func Live(c *cib.CIB, e Entry, members []string) (_ Entry, pin bool, _ error) {
 	return e, true, nil
 }
 
-// withoutStatusChanges returns the change without what it would do to the nodes' reported status by accident.
+// withoutStatusChanges rewrites a change so that it does not accidentally overwrite the status that the nodes have reported.
 func (ch *Change) withoutStatusChanges(c *cib.CIB) (*Change, error) {
 	out := *ch
 	out.Ops = slices.Clone(ch.Ops)
@@ -101,14 +101,14 @@ func emptied(c *cib.CIB) *cib.Element {
 	return c.Root().WithChildren(empty).With("admin_epoch", fmt.Sprint(c.Version().AdminEpoch+1))
 }
 
-// Spares reports whether [Live] would leave out a part of a patch, because it changes what nodes reported.
+// Spares reports whether [Live] would drop a part of a patch in order to protect the status that the nodes have reported.
 func Spares(p cib.Patch) bool { return len(withoutReports(p).Changes) < len(p.Changes) }
 
 // withoutReports removes a patch's changes to the nodes' status, which a diff of two versions contains by accident. If
 // they affect only transient attributes, they are intended and stay: crmsh sets a standby until reboot in that way.
 func withoutReports(p cib.Patch) cib.Patch {
-	reports := func(c cib.Change) bool {
-		in, created := strings.HasPrefix(c.Path, "/cib/status"), ""
+	changesReport := func(c cib.Change) bool {
+		inStatus, created := strings.HasPrefix(c.Path, "/cib/status"), ""
 		if c.Element != nil {
 			created = c.Element.Name()
 		}
@@ -118,14 +118,14 @@ func withoutReports(p cib.Patch) cib.Patch {
 		case c.Kind == cib.ChangeCreate && c.Path == "/cib/status":
 			return created == "node_state" || created == lockspacesTag
 		}
-		return in && (c.Path == "/cib/status" || strings.HasPrefix(c.Path, "/cib/status/node_state") || strings.HasPrefix(c.Path, lockspacesPath))
+		return inStatus && (c.Path == "/cib/status" || strings.HasPrefix(c.Path, "/cib/status/node_state") || strings.HasPrefix(c.Path, lockspacesPath))
 	}
-	attributes := func(c cib.Change) bool {
-		return !reports(c) || strings.Contains(c.Path, "/transient_attributes") ||
+	changesAttributes := func(c cib.Change) bool {
+		return strings.Contains(c.Path, "/transient_attributes") ||
 			c.Kind == cib.ChangeCreate && c.Element.Name() == "transient_attributes"
 	}
-	if slices.ContainsFunc(p.Changes, func(c cib.Change) bool { return !attributes(c) }) {
-		p.Changes = slices.DeleteFunc(slices.Clone(p.Changes), reports)
+	if slices.ContainsFunc(p.Changes, func(c cib.Change) bool { return changesReport(c) && !changesAttributes(c) }) {
+		p.Changes = slices.DeleteFunc(slices.Clone(p.Changes), changesReport)
 	}
 	return p
 }
@@ -202,7 +202,7 @@ func lostHistories(before, after *cib.Element) []string {
 	return out
 }
 
-// withMembers returns the nodes section next with all members of the section now, under their present IDs.
+// withMembers returns the nodes section next, with every member of the current section now restored under its current ID.
 func withMembers(now, next *cib.Element, members []string) *cib.Element {
 	known := map[string]*cib.Element{}
 	ids := map[string]bool{}

@@ -15,7 +15,7 @@ const (
 	lockspacesPath = "/cib/status/" + lockspacesTag
 )
 
-// Lockspaces returns the text of the record; "" if controld has never started in this cluster.
+// Lockspaces returns the encoded lockspace membership; "" if controld has never started in this cluster.
 func Lockspaces(c *cib.CIB) string {
 	if e := c.Status().Child(lockspacesTag); e != nil {
 		return e.Get("record")
@@ -23,8 +23,8 @@ func Lockspaces(c *cib.CIB) string {
 	return ""
 }
 
-// SetLockspaces returns the change that writes a version of the record, counted from 1. It fails unless the CIB has the
-// version before.
+// SetLockspaces returns the change that writes the encoded lockspace membership. Versions count from 1. The change is a
+// compare-and-set: it fails unless the CIB has version-1.
 func SetLockspaces(version int, text string) *Change {
 	op := Op{Kind: cib.OpCreate, Section: "status", Data: cib.New(lockspacesTag, "version", strconv.Itoa(version), "record", text).String()}
 	if version > 1 {

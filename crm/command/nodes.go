@@ -43,12 +43,12 @@ func NodeID(c *cib.CIB, name string) string {
 	return name
 }
 
-// IsWitness reports whether one of the [ClusterNodes] only votes. A witness starts nothing and is never probed.
-// The daemon writes the mark into the node's own sets. It does not count if another of these sets can override it.
+// IsWitness reports whether one of the [ClusterNodes] only votes. A witness starts nothing and is never probed. The node
+// attribute "witness" must be true in every attribute set of the node that may apply, whatever the sets' rules evaluate to.
 func IsWitness(node *cib.Element) bool {
 	possible := effective.OnlySets(nil, time.Time{}).Possible(model.Sets(node, "instance_attributes"))
-	marks := possible["witness"]
-	return len(marks) > 0 && !slices.ContainsFunc(marks, func(value string) bool { return !cib.True(value) })
+	values := possible["witness"]
+	return len(values) > 0 && !slices.ContainsFunc(values, func(value string) bool { return !cib.True(value) })
 }
 
 // AddNode returns the operation that adds a node to the configuration, or changes whether it is a witness. It returns
@@ -60,7 +60,8 @@ func AddNode(c *cib.CIB, name string, witness bool) (_ Op, needed bool) {
 			kind, node = cib.OpReplace, known
 		}
 	}
-	return Op{Kind: kind, Section: "nodes", Data: AsWitness(node, witness).String()}, kind == cib.OpCreate || IsWitness(node) != witness
+	needed = kind == cib.OpCreate || IsWitness(node) != witness
+	return Op{Kind: kind, Section: "nodes", Data: AsWitness(node, witness).String()}, needed
 }
 
 // MadeWitness reports whether a node has the attributes that [AsWitness] adds.

@@ -59,28 +59,27 @@ func (n *Node) edit(state *cib.Element) *cib.Element {
 			state = state.With(name, cib.Clean(v))
 		}
 	}
-	seen := parseAppliedResults(state.Get(attrResults))
+	applied := parseAppliedResults(state.Get(attrResults))
 	if n.Clear {
 		state = state.WithChildren(slices.DeleteFunc(slices.Clone(state.Children()), func(e *cib.Element) bool {
 			return e.Name() == "lrm" || e.Name() == "transient_attributes"
 		})...)
-		seen.close()
+		applied.close()
 	}
 	if n.Set["join"] == "member" {
-		seen.reopen()
+		applied.reopen()
 	}
 	if n.Incarnation != "" {
-		seen.admit(n.Incarnation)
+		applied.admit(n.Incarnation)
 	}
-	return seen.write(state)
+	return applied.write(state)
 }
 
-// attrResults is the node_state attribute that remembers which results were
-// applied: "INCARNATION:CALL" for the last incarnations, oldest first, with ! when closed.
+// attrResults is the node_state attribute that remembers which results were applied. It has a field "INCARNATION:CALL" for each
+// recent run of the node's daemon, oldest first. A trailing "!" marks a closed run, whose results are ignored.
 const attrResults = "results"
 
-// maxIncarnations that are remembered: a result of an older one cannot still be
-// on its way, for a node delivers its results in order.
+// maxIncarnations is how many runs are remembered. Nodes deliver results in order, so none of an older run can still arrive.
 const maxIncarnations = 4
 
 // appliedResults has the highest applied call number for each recent incarnation (run of the daemon) of a node.
@@ -136,7 +135,7 @@ func (s appliedResults) reopen() {
 	}
 }
 
-// admit opens one incarnation, adding it if it is new.
+// admit accepts results of an incarnation from now on, and adds it to the list if it is new.
 func (s *appliedResults) admit(incarnation string) *incarnationProgress {
 	name := incarnationName(incarnation)
 	for i := range *s {

@@ -9,8 +9,8 @@ func WithoutQuorum(c *cib.CIB, unheard func(node string) bool) *cib.CIB {
 	return withoutDC(c, c.Root().With("have-quorum", "0"), unheard)
 }
 
-// WithoutDC returns a copy of a CIB for display: dc-uuid is empty, and unheard nodes are offline, or unclean if they ran resources.
-// The attribute dc-uuid must never be missing, because crmsh would crash. It is always there in a running Pacemaker, too.
+// WithoutDC returns a copy of a CIB to display while there is no DC. Nodes for which unheard is true are shown as offline, or as
+// unclean if they ran resources. dc-uuid is set to "" and not removed, because crmsh would crash without it.
 func WithoutDC(c *cib.CIB, unheard func(node string) bool) *cib.CIB {
 	return withoutDC(c, c.Root(), unheard)
 }
@@ -30,22 +30,22 @@ func withoutDC(c *cib.CIB, root *cib.Element, unheard func(node string) bool) *c
 		}
 		root = root.ReplaceChild(at, status)
 	}
-	seen, err := cib.FromRoot(root)
+	shown, err := cib.FromRoot(root)
 	if err != nil {
 		return c
 	}
-	return seen
+	return shown
 }
 
-// WithQuorum is called when somebody replaces the whole CIB with a document. It puts the present values for quorum and DC
-// into the document. The document has those of the time when it was saved, and the DC might plan as if it had no
-// quorum. Other documents stay as they are.
-func WithQuorum(present *cib.CIB, doc string) string {
+// WithQuorum prepares a document that is to replace the whole CIB: it copies have-quorum and dc-uuid from the current CIB into
+// it. With the values of an old backup, the DC might plan as if it had no quorum. A document that is not a whole CIB is left
+// unchanged.
+func WithQuorum(current *cib.CIB, doc string) string {
 	root, err := cib.Parse([]byte(doc))
 	if err != nil || root.Name() != "cib" {
 		return doc // a part of a CIB, or not valid and refused later
 	}
-	now := present.Root()
+	now := current.Root()
 	for _, name := range []string{"have-quorum", "dc-uuid"} {
 		if value, known := now.Lookup(name); known && value != root.Get(name) {
 			root = root.With(name, value)

@@ -13,8 +13,7 @@ import (
 	"systole/crm/model"
 )
 
-// This file has the typed record of a node: its only reader, and the entries that write it. The CIB stores the record as
-// a node_state element.
+// This file reads a node_state element of the CIB into a NodeRecord, and builds the log entries that update it.
 
 // The attributes of a node_state that Pacemaker does not have.
 const (
@@ -45,11 +44,11 @@ type NodeRecord struct {
 	Standing
 	// Incarnation names the run of the node's daemon; 0 if none has joined yet.
 	Incarnation uint64
-	// Promise is how the node behaves without a lease: its policy, give-up bound, restart grant and longest lease.
+	// Promise is what the node has promised to do if it loses contact with the DC: its no-quorum-policy, and its time limits.
 	Promise lease.Record
 	// Watchdog is the timeout of the node's watchdog, 0 if it has none. The node writes it itself.
 	Watchdog time.Duration
-	// WatchdogRideOut is the most that the node adds to that timeout.
+	// WatchdogRideOut is the most by which the node may extend that timeout to survive a short loss of contact.
 	WatchdogRideOut time.Duration
 	Fenced          Fencing
 
@@ -66,8 +65,8 @@ type Standing struct {
 	Unproven bool
 	// Behind marks a node that left while an unmanaged resource ran there.
 	Behind bool
-	// ProofBy shows users when an unproven node will be proved silent, in whole seconds by the DC's clock. It is zero if
-	// only fencing or an administrator can prove that.
+	// ProofBy is when an unproven node will be known to have stopped everything, in whole seconds by the DC's clock. It is only
+	// for display, and is zero if only fencing or an administrator can prove that.
 	ProofBy time.Time
 }
 
@@ -175,8 +174,8 @@ func (r NodeRecord) Silent() bool {
 	return !r.Exists() || !model.ReadPresence(r.state).Member && !r.Online && !r.Expected && !r.Unproven && !r.Behind
 }
 
-// Gone reports whether the node runs nothing that the cluster manages: it is silent, or it left unmanaged resources behind that
-// no plan wants to start elsewhere.
+// Gone reports whether the node runs nothing that the cluster manages: it is [NodeRecord.Silent], or it has shut down and left
+// only unmanaged resources running.
 func (r NodeRecord) Gone() bool { return r.Silent() || r.Behind && !r.Expected }
 
 // Attribute returns the value of one transient attribute, "" if it is not set.
@@ -224,14 +223,14 @@ type NodeUpdate struct {
 	Restarted bool
 }
 
-// Entries returns the log entries of the update, in the order in which they must be committed. They have time, user, client and
-// origin of stamp.
-func (u NodeUpdate) Entries(stamp Entry) (entries []Entry) {
+// Entries returns the log entries of the update, in the order in which to commit them. Time, user and origin are copied from
+// base.
+func (u NodeUpdate) Entries(base Entry) (entries []Entry) {
 	if u.Forget {
-		entries = append(entries, ForgetAll(u.NodeID, stamp))
+		entries = append(entries, ForgetAll(u.NodeID, base))
 	}
 	if u.Restarted {
-		e := stamp
+		e := base
 		e.Kind, e.Attrs = KindAttrs, &Attrs{Node: u.Node, ID: u.NodeID, Changes: []AttrChange{{Name: "shutdown", Delete: true}}}
 		entries = append(entries, e)
 	}
@@ -253,11 +252,11 @@ func (u NodeUpdate) Entries(stamp Entry) (entries []Entry) {
 		n.Incarnation = strconv.FormatUint(u.Incarnation, 10)
 		n.Set[attrIncarnation] = n.Incarnation
 	}
-	stamp.Kind, stamp.Node = KindNode, n
-	return append(entries, stamp)
+	base.Kind, base.Node = KindNode, n
+	return append(entries, base)
 }
 
-// Shows reports whether the record has the update already.
+// Shows reports whether the record already reflects the update, so that the update need not be written.
 func (r NodeRecord) Shows(u NodeUpdate) bool {
 	fenced := !u.Fenced.At.IsZero()
 	switch {
@@ -270,8 +269,9 @@ func (r NodeRecord) Shows(u NodeUpdate) bool {
 	case u.Clear && !u.Online:
 		return !r.HasHistory() && r.state.Child("transient_attributes") == nil
 	}
-	return !u.Clear && !u.Forget && r.ProofBy.Unix() == u.ProofBy.Unix() &&
-		(u.Incarnation == 0 || r.Incarnation == u.Incarnation) && (u.Promise.Policy == lease.NoPolicy || r.Promise == u.Promise)
+	sameIncarnation := u.Incarnation == 0 || r.Incarnation == u.Incarnation
+	samePromise := u.Promise.Policy == lease.NoPolicy || r.Promise == u.Promise
+	return !u.Clear && !u.Forget && r.ProofBy.Unix() == u.ProofBy.Unix() && sameIncarnation && samePromise
 }
 
 // SetWatchdog returns the content of the entry with which a node records the timeout of its watchdog, 0 for none.
@@ -279,8 +279,7 @@ func SetWatchdog(node string, timeout time.Duration) *Node {
 	return &Node{Name: node, Set: map[string]string{attrWatchdog: spanText(timeout)}}
 }
 
-// WithAttributesOf returns a CIB whose records have the transient attributes that they have in another one, except for the nodes
-// that keep returns true for.
+// WithAttributesOf returns a copy of c with each node's transient attributes taken from other, unless keep(node) is true.
 func WithAttributesOf(c, other *cib.CIB, keep func(node string) bool) *cib.CIB {
 	status := c.Status()
 	for i, state := range status.Children() {
@@ -298,13 +297,13 @@ func WithAttributesOf(c, other *cib.CIB, keep func(node string) bool) *cib.CIB {
 }
 
 // ForgetAll returns the entry that deletes the whole operation history of a node.
-func ForgetAll(nodeID string, stamp Entry) Entry {
-	return deletion(fmt.Sprintf("//node_state[@id='%s']/lrm", nodeID), stamp)
+func ForgetAll(nodeID string, base Entry) Entry {
+	return deletion(fmt.Sprintf("//node_state[@id='%s']/lrm", nodeID), base)
 }
 
-func deletion(xpath string, stamp Entry) Entry {
-	stamp.Kind, stamp.Change = KindCIB, &Change{Ops: []Op{{Kind: cib.OpDelete, XPath: xpath}}}
-	return stamp
+func deletion(xpath string, base Entry) Entry {
+	base.Kind, base.Change = KindCIB, &Change{Ops: []Op{{Kind: cib.OpDelete, XPath: xpath}}}
+	return base
 }
 
 func choose(b bool, yes, no string) string {
@@ -331,5 +330,5 @@ func readSecond(text string) time.Time {
 	return time.Unix(n, 0).UTC()
 }
 
-// Restarting reports whether the node has a restart grant that still counts.
+// Restarting reports whether the node has a restart grant: an extended lease that lets its daemon restart while resources run.
 func (r NodeRecord) Restarting() bool { return r.Promise.Restart > 0 && !r.Gone() }

@@ -15,7 +15,8 @@ import (
 
 // This file writes the results of operations into the CIB's status, as lrm_rsc_op elements and fail counts.
 
-// results applies all results of an entry. It batches those of one node, whose list of histories may be very long.
+// results applies all results of an entry. Consecutive results of one node are written together, because each write copies the
+// node's list of histories, which may be very long.
 func (e Entry) results(c *cib.CIB, status *cib.Element) (_ *cib.Element, duplicates int, _ error) {
 	for _, r := range e.Results {
 		if err := r.check(); err != nil {
@@ -29,8 +30,8 @@ func (e Entry) results(c *cib.CIB, status *cib.Element) (_ *cib.Element, duplica
 			end = len(rest)
 		}
 		status = editNode(c, status, cib.Clean(node), "", func(state *cib.Element) *cib.Element {
-			next, old := record(state, rest[:end])
-			duplicates += old
+			next, skipped := record(state, rest[:end])
+			duplicates += skipped
 			return next
 		})
 		rest = rest[end:]
@@ -53,7 +54,7 @@ func (r Result) check() error {
 	return nil
 }
 
-// record writes outcomes into their node's state, and counts those that were there before.
+// record writes results into their node's node_state, and counts the duplicates that it has skipped.
 func record(state *cib.Element, results []Result) (_ *cib.Element, duplicates int) {
 	done := parseAppliedResults(state.Get(attrResults))
 	var histories []Result
@@ -78,7 +79,7 @@ func record(state *cib.Element, results []Result) (_ *cib.Element, duplicates in
 	return state, duplicates
 }
 
-// editHistories goes down to the lrm_resources, making what is missing.
+// editHistories writes results into the lrm_resources of a node_state, and creates the elements that are missing.
 func editHistories(state *cib.Element, results []Result) *cib.Element {
 	return editChild(state, "lrm", func(lrm *cib.Element) *cib.Element {
 		if lrm.ID() == "" {
@@ -123,8 +124,8 @@ func (h *nodeHistory) edit(r Result) {
 	}
 }
 
-// find is the place of a resource, or where it belongs. What this package inserts keeps the list in id
-// order, so that a binary search finds it; a document from elsewhere may have any order.
+// find returns the index of a resource's history, or the index at which to insert it. This package keeps the list sorted by id,
+// for a binary search; a document from elsewhere may have any order.
 func (h *nodeHistory) find(id string) (int, bool) {
 	at, found := slices.BinarySearchFunc(h.list, id, func(e *cib.Element, id string) int { return strings.Compare(e.ID(), id) })
 	if !found && !h.inOrder {
@@ -135,8 +136,7 @@ func (h *nodeHistory) find(id string) (int, bool) {
 	return at, found
 }
 
-// editChild replaces the first child with the tag by what f makes of it; a
-// missing one is made empty first.
+// editChild replaces the first child with the tag by f(child). If there is none, it appends f of a new, empty element.
 func editChild(e *cib.Element, tag string, f func(*cib.Element) *cib.Element) *cib.Element {
 	i := e.IndexFunc(func(c *cib.Element) bool { return c.Name() == tag })
 	if i < 0 {
@@ -145,9 +145,8 @@ func editChild(e *cib.Element, tag string, f func(*cib.Element) *cib.Element) *c
 	return e.ReplaceChild(i, f(e.Children()[i]))
 }
 
-// write puts the outcome into the resource's history, nil when nothing is left
-// of it. At most it holds the last one-shot operation, the last failure, both
-// ends of a migration and one entry for each recurring operation.
+// write returns the resource's history with the result in it, or nil if the history is to be deleted. A history holds at most the
+// last one-shot operation, the last failure, both halves of a migration, and one entry for each recurring operation.
 func (r Result) write(history *cib.Element) *cib.Element {
 	for _, a := range []cib.Attr{{Name: "class", Value: r.Class}, {Name: "provider", Value: r.Provider}, {Name: "type", Value: r.Type}} {
 		if a.Value != "" {
@@ -177,8 +176,8 @@ func (r Result) write(history *cib.Element) *cib.Element {
 	return r.put(history, "last_0")
 }
 
-// cancel takes the record of a cancelled operation away. A one-shot operation that was
-// recorded as pending hides what was known before, so the whole history goes and the resource is probed again.
+// cancel removes the record of a cancelled operation. The record of a pending one-shot operation has overwritten the resource's
+// previous state, so cancel then returns nil: the whole history is deleted, and the resource is probed again.
 func (r Result) cancel(history *cib.Element) *cib.Element {
 	id := cib.Clean(r.Resource) + "_" + r.key()
 	if r.IntervalMS > 0 {
@@ -223,7 +222,7 @@ func without(history *cib.Element, drop func(*cib.Element) bool) *cib.Element {
 	return history.WithChildren(slices.DeleteFunc(slices.Clone(history.Children()), drop)...)
 }
 
-// put writes the lrm_rsc_op under the id, in the place of an older one.
+// put writes the result as the lrm_rsc_op with the id RESOURCE_name, replacing an older one.
 func (r Result) put(history *cib.Element, name string) *cib.Element {
 	op := r.op(cib.Clean(r.Resource) + "_" + name)
 	if i := history.IndexFunc(func(e *cib.Element) bool { return e.ID() == op.ID() }); i >= 0 {
@@ -232,7 +231,7 @@ func (r Result) put(history *cib.Element, name string) *cib.Element {
 	return history.Append(op)
 }
 
-// op is the outcome as an lrm_rsc_op, with the attributes and order clients know.
+// op returns the result as an lrm_rsc_op, with the attributes in the order that Pacemaker's clients expect.
 func (r Result) op(id string) *cib.Element {
 	status, rc := strconv.Itoa(r.Status), strconv.Itoa(r.RC)
 	attrs := []string{

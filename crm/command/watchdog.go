@@ -7,11 +7,12 @@ import (
 	"systole/crm/lease"
 )
 
-// This file stores a watchdog timeout that a node may extend by its ride-out, the time for which it may survive a silent DC.
-// An older DC knows only the attribute watchdog and waits twice that long, so that includes half of the ride-out.
+// This file stores a node's watchdog timeout and its ride-out, the extra time for which the node may survive a silent DC. An
+// older DC knows only the attribute watchdog, and waits twice its value. So that attribute has the timeout plus half of the
+// ride-out.
 
-// attrWatchdogRideOut has the usual timeout and the ride-out. It counts only while they add up to the attribute
-// watchdog, which a downgraded node rewrites.
+// attrWatchdogRideOut has the plain timeout and the ride-out, separated by a space. It is ignored unless they match the attribute
+// watchdog, because a node that was downgraded rewrites only that attribute.
 const attrWatchdogRideOut = "watchdog-ride-out"
 
 func watchdogTotal(timeout, rideOut time.Duration) time.Duration {
@@ -25,7 +26,7 @@ func SetPatientWatchdog(node string, timeout, rideOut time.Duration) *Node {
 	return n
 }
 
-// splitWatchdog undoes watchdogTotal. A text that is outdated or damaged changes nothing.
+// splitWatchdog undoes watchdogTotal, using the text of attrWatchdogRideOut. If that is outdated or invalid, the ride-out is 0.
 func splitWatchdog(total time.Duration, text string) (timeout, rideOut time.Duration) {
 	first, second, complete := strings.Cut(text, " ")
 	if !complete {

@@ -9,7 +9,7 @@ import (
 // Version is the Pacemaker release whose behaviour and vocabulary the tools follow.
 const Version = "2.1.5"
 
-// Daemon is the program a property is documented by, as crmsh and pcs ask for it.
+// Daemon is the Pacemaker daemon under whose name crmsh and pcs ask for the metadata of a group of options.
 type Daemon string
 
 // The daemons with a metadata document.

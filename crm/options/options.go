@@ -1,13 +1,11 @@
 // Package options describes the options of a cluster and reads their values.
 //
-// There is one table: cluster properties, the extra parameters of fence devices,
-// and the meta attributes of resources and operations. The daemons' metadata documents, the
-// verification of configurations, completion and the manual are all made from it. Names, types
-// and defaults are Pacemaker's, which configurations rely on; the descriptions are ours.
+// The tables in table.go and attributes.go declare the cluster properties, the extra parameters of fence devices, and the meta
+// attributes of resources and operations. Metadata documents, configuration checks, completion and the manual are made from them.
+// Names, types and defaults are Pacemaker's, because existing configurations rely on them.
 //
-// And there is one reader of the properties in a CIB: [Read] decides which of
-// several values counts. The scheduler, the DC, every node and the tools ask it, so that
-// an option means one thing to all of them. It is pure: the time is given, for sets that have rules.
+// [Read] finds the values of the properties in a CIB. The scheduler, the DC, the nodes and the tools all use it, so that they
+// agree on each value. It is pure: the caller passes the time, which matters for property sets with date rules.
 package options
 
 import (
@@ -23,28 +21,27 @@ import (
 	"systole/resources"
 )
 
-// Bootstrap is the id of the set that wins over all others.
+// Bootstrap is the id of the property set that overrides all others.
 const Bootstrap = "cib-bootstrap-options"
 
 // Options are the options in force at one moment. The zero value has none set.
 type Options struct {
-	values map[string]string // by present name
-	// Until is when the same document may mean something else, by a rule about
-	// the date; zero when it never will.
+	values map[string]string // by canonical name; see Name
+	// Until is when a date rule may next change the values; zero if none will.
 	Until time.Time
 }
 
-// Read finds the options in a configuration section at a moment. Of several sets that
-// apply, [Bootstrap] goes first, then the higher score, then the later one in the document.
+// Read returns the options of a configuration section at the time now. If several property sets have an option, [Bootstrap] wins,
+// then the set with the higher score, then the later one in the document.
 func Read(configuration *cib.Element, now time.Time) Options {
 	sets, found := rules.NewSets(configuration), map[string]string{}
 	for _, tier := range Tiers(sets, configuration.Child("crm_config")) {
 		sets.Collect(found, tier, rules.Facts{Now: now})
 	}
-	return Options{values: present(found), Until: sets.RecheckBy}
+	return Options{values: withCanonicalNames(found), Until: sets.RecheckBy}
 }
 
-// Tiers divides the sets of a crm_config section into [Bootstrap] and the others, which it overrides.
+// Tiers splits the property sets of a crm_config section into two groups, in order of precedence: [Bootstrap], and all others.
 func Tiers(sets *rules.Sets, section *cib.Element) [][]*cib.Element {
 	var first, others []*cib.Element
 	for set := range section.Each("cluster_property_set") {
@@ -57,19 +54,20 @@ func Tiers(sets *rules.Sets, section *cib.Element) [][]*cib.Element {
 	return [][]*cib.Element{first, others}
 }
 
-// present gives every option its present name. Where both are set, the present one counts.
-func present(found map[string]string) map[string]string {
+// withCanonicalNames renames the options that are set under an old name. If both names are set, the canonical one wins.
+func withCanonicalNames(found map[string]string) map[string]string {
 	values := make(map[string]string, len(found))
 	for _, name := range slices.Sorted(maps.Keys(found)) {
-		now := Name(name)
-		if _, both := found[now]; name == now || !both && values[now] == "" {
-			values[now] = found[name]
+		canonical := Name(name)
+		_, canonicalIsSet := found[canonical]
+		if name == canonical || !canonicalIsSet && values[canonical] == "" {
+			values[canonical] = found[name]
 		}
 	}
 	return values
 }
 
-// Name returns the present name of an option. Whoever asks may use that of an earlier release.
+// Name returns the canonical (newest) name of an option, such as "fencing-enabled" for "stonith-enabled". Getters accept both.
 func Name(name string) string {
 	switch name {
 	case "stonith-enabled", "stonith_enabled":
@@ -94,24 +92,24 @@ func Name(name string) string {
 	return name
 }
 
-// All returns the options that are set, by present name.
+// All returns the options that are set, by canonical name.
 func (o Options) All() map[string]string { return maps.Clone(o.values) }
 
-// Lookup returns an option's value as configured, and whether it is.
+// Lookup returns an option's configured value, and whether the option is set.
 func (o Options) Lookup(name string) (string, bool) {
 	v, ok := o.values[Name(name)]
 	return v, ok
 }
 
-// Text returns an option's value, the default without one.
+// Text returns an option's value, or its default if it is unset or empty.
 func (o Options) Text(name string) string {
 	if v := o.values[Name(name)]; v != "" {
 		return v
 	}
-	return standard(name)
+	return defaultOf(name)
 }
 
-func standard(name string) string {
+func defaultOf(name string) string {
 	p, _ := Property(name)
 	return p.Default
 }
@@ -121,25 +119,26 @@ func (o Options) Truth(name string) bool {
 	if on, ok := cib.ParseBool(o.values[Name(name)]); ok {
 		return on
 	}
-	on, _ := cib.ParseBool(standard(name))
+	on, _ := cib.ParseBool(defaultOf(name))
 	return on
 }
 
-// Span returns an option that is a length of time. What is not a time above zero counts as the default.
+// Span returns an option that is a duration, or its default if the value is not a positive duration.
 func (o Options) Span(name string) time.Duration {
 	if d, err := isotime.ParseInterval(o.values[Name(name)]); err == nil && d > 0 {
 		return d
 	}
-	d, _ := isotime.ParseInterval(standard(name))
+	d, _ := isotime.ParseInterval(defaultOf(name))
 	return d
 }
 
-// RideOut returns the option ride-out, for which 0 is a value of its own. It takes all that the verification accepts, such as 7.5s.
+// RideOut returns the option ride-out: how much longer than detect-within a node may be silent before it counts as lost.
 func (o Options) RideOut() time.Duration { return o.exactSpan("ride-out") }
 
 // TakeoverDeadline returns the option takeover-deadline; 0 without one.
 func (o Options) TakeoverDeadline() time.Duration { return o.exactSpan("takeover-deadline") }
 
+// exactSpan is like Span, but also accepts 0 and fractions such as 7.5s.
 func (o Options) exactSpan(name string) time.Duration {
 	if d, err := resources.ParseTime(o.Text(name)); err == nil {
 		return d
@@ -147,12 +146,12 @@ func (o Options) exactSpan(name string) time.Duration {
 	return o.Span(name)
 }
 
-// Count returns an option that is a number of times, up to INFINITY. What is not a number above zero counts as the default.
+// Count returns an option that is a count, up to INFINITY, or its default if the value is not a positive number.
 func (o Options) Count(name string) int {
 	if n := score.ParseOr(o.values[Name(name)], 0); n > 0 {
 		return int(n)
 	}
-	return int(score.ParseOr(standard(name), 0))
+	return int(score.ParseOr(defaultOf(name), 0))
 }
 
 // Fencing reports whether fencing is enabled. If so, only fencing proves that a lost node has stopped.
@@ -163,13 +162,13 @@ func (o Options) ReliesOnWatchdog() bool {
 	return !slices.Contains([]string{"", "0", "0s"}, o.Text("stonith-watchdog-timeout"))
 }
 
-// UnfencedTakeover says when a majority without fencing takes shared data over.
+// UnfencedTakeover says when a cluster without fencing starts a lost node's resources with shared data elsewhere.
 type UnfencedTakeover int
 
 const (
-	TakeoverUnchosen UnfencedTakeover = iota // acts like TakeoverOnTimeout, but a template may still choose
-	TakeoverOnTimeout
-	TakeoverOnConfirmation
+	TakeoverUnchosen       UnfencedTakeover = iota // not set: acts like TakeoverOnTimeout, but "crm template" may set it
+	TakeoverOnTimeout                              // when the lost node has had the time to stop them
+	TakeoverOnConfirmation                         // only after stonith_admin --confirm
 )
 
 // UnfencedTakeover returns the property unfenced-takeover.
@@ -189,7 +188,7 @@ type VotingNodes int
 // The values of voting-nodes.
 const (
 	AllNodesVote  VotingNodes = iota
-	DataNodesVote             // a node with needs-fencing=false has none
+	DataNodesVote             // nodes with needs-fencing=false do not vote
 )
 
 // VotingNodes returns the property voting-nodes.

@@ -42,7 +42,7 @@ var noQuorum = long(choice("no-quorum-policy", "stop", "What a partition without
 	"\"stop\" stops them. \"freeze\" keeps them running but recovers nothing. \"ignore\" continues as if there were quorum. \"demote\" demotes promotable resources and stops the others. \"suicide\" fences the whole partition. "+
 		"If a node's lease (its permission to run resources) expires, the node applies this policy on its own, without orders from the DC. It uses the last value that it acknowledged.")
 
-// watchdogTimeout has a value that is not a time.
+// watchdogTimeout is a duration that also accepts the value -1.
 var watchdogTimeout = func() resources.Parameter {
 	p := long(span("stonith-watchdog-timeout", "0", "Time after which a lost node with a watchdog is assumed to have stopped"),
 		"0 means that the watchdog is not relied on, and -1 means twice the timeout of the node's watchdog device. Any other value is a duration, and must be at least twice the device's timeout.")
@@ -54,9 +54,9 @@ var shutdownLock = truth("shutdown-lock", "false", "Whether the resources of a n
 
 const inputsElsewhere = "the \"inputs\" setting in systole.conf determines how many scheduler inputs each DC keeps."
 
-// The options by daemon. A property may be listed under two: each program documents what it reads.
+// The options, grouped by the Pacemaker daemon whose metadata lists them. An option may be listed under two daemons.
 //
-// All of it is data that the compiler lays out, so that a program pays nothing for it when it starts.
+// The tables are static data, so they cost a program nothing at startup.
 var (
 	controller = []resources.Parameter{
 		long(text("dc-version", "none", "The Pacemaker release that the cluster is compatible with"), "crm_attribute reports this value whenever the cluster has a DC. The cluster does not write the value to the CIB, and setting it yourself has no effect."),

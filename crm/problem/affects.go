@@ -38,8 +38,8 @@ func overlap(a, b []string) bool {
 	return slices.ContainsFunc(a, func(name string) bool { return slices.Contains(b, name) })
 }
 
-// Obscuring returns the problem, such as a lost quorum, that makes self's information about node stale. Its Since is when
-// that began.
+// Obscuring returns the problem, such as a lost quorum, because of which the node self has only stale information about another
+// node.
 func Obscuring(all []Problem, self, node string) (Problem, bool) {
 	return first(all, func(p Problem) bool {
 		return node != self && (p.Kind == NoQuorum || p.Kind == PairWaits && p.Subject == node)

@@ -41,17 +41,17 @@ func (p Problem) closeAfter() time.Duration {
 	return debounce
 }
 
-// Book debounces the problems that one node is responsible for. It announces each problem when it opens, when it worsens or
-// stops being critical, and when it ends. The zero value is an empty Book.
+// Book turns the problems that one node detects into announcements for users. It announces a problem when it has lasted for a
+// while, when it worsens or stops being critical, and when it has ended. The zero value is an empty Book.
 type Book struct{ entries map[string]*entry }
 
 // entry is the Book's state for one problem.
 type entry struct {
 	found Problem // as it was last found, with the time when it began
-	// changed is when its severity or handling last changed. gone is when it disappeared, and zero while it is present.
-	changed, gone time.Time
-	announced     *Problem // the last announcement; nil before the first
-	merged        bool     // it has continued as part of another problem, and ends with that one
+	// changed is when its severity or handling last changed. absentSince is zero while the problem exists.
+	changed, absentSince time.Time
+	announced            *Problem // the last announcement; nil before the first
+	merged               bool     // it has continued as part of another problem, and ends with that one
 }
 
 // Adopt takes over problems that were announced by an earlier DC or an earlier run of the daemon.
@@ -85,8 +85,8 @@ func (b *Book) Step(found []Problem, now time.Time) (announcements []Problem) {
 		case present[id]:
 		case e.announced == nil:
 			delete(b.entries, id)
-		case e.gone.IsZero():
-			e.gone = now
+		case e.absentSince.IsZero():
+			e.absentSince = now
 		}
 	}
 	b.Prolong(found, now)
@@ -97,7 +97,7 @@ func (b *Book) Step(found []Problem, now time.Time) (announcements []Problem) {
 			announcements = append(announcements, e.found)
 		case !present[id] && e.resolved(now) && !b.awaitsOutage(e, now):
 			over := *e.announced
-			over.Until = e.gone
+			over.Until = e.absentSince
 			announcements = append(announcements, over)
 			delete(b.entries, id)
 		}
@@ -121,7 +121,7 @@ func (b *Book) record(p Problem, now time.Time) {
 	default:
 		p.Since = e.found.Since
 	}
-	e.found, e.gone, e.merged = p, time.Time{}, false
+	e.found, e.absentSince, e.merged = p, time.Time{}, false
 	b.put(e)
 }
 
@@ -134,6 +134,7 @@ func (e *entry) due(now time.Time) bool {
 	if e.announced != nil && !p.Graver(*e.announced) {
 		return false
 	}
+	// A problem whose severity or handling keeps changing would otherwise never be announced.
 	flapping := e.announced == nil && p.Handling != Deliberate && now.Sub(p.Since) >= 2*announceDelay[Recovering]
 	return flapping || now.Sub(e.changed) >= p.openAfter()
 }
@@ -145,23 +146,24 @@ func (e *entry) downgraded() bool {
 
 // resolved reports whether an announced problem has stayed away for long enough.
 func (e *entry) resolved(now time.Time) bool {
-	if mayRelapse := e.found.Kind == Failed && e.found.Handling == Retrying && !e.merged; mayRelapse && now.Sub(e.gone) < relapseWindow {
+	mayRelapse := e.found.Kind == Failed && e.found.Handling == Retrying && !e.merged
+	if mayRelapse && now.Sub(e.absentSince) < relapseWindow {
 		return false
 	}
-	return now.Sub(e.gone) >= max(e.found.closeAfter(), e.announced.closeAfter())
+	return now.Sub(e.absentSince) >= max(e.found.closeAfter(), e.announced.closeAfter())
 }
 
 // awaitsOutage reports whether e's announcement must wait for another entry. A new warning waits for a failover in
 // progress, so that it can report the result. The end of an outage waits until the other causes of that outage have ended too.
 func (b *Book) awaitsOutage(e *entry, now time.Time) bool {
 	opensWarning := e.announced == nil && e.found.Severity != Critical
-	endsOutage := e.announced != nil && e.announced.IsOutage() && (e.downgraded() || !e.gone.IsZero())
+	endsOutage := e.announced != nil && e.announced.IsOutage() && (e.downgraded() || !e.absentSince.IsZero())
 	for _, other := range b.entries {
 		switch q := other.found; {
 		case q.Severity != Critical:
 		case opensWarning && other.announced == nil && q.ComingUp() && (e.found.Kind == NodeOffline || e.found.SharesService(q)):
 			return true
-		case endsOutage && !other.gone.IsZero() && !other.resolved(now) && e.announced.SharesService(q):
+		case endsOutage && !other.absentSince.IsZero() && !other.resolved(now) && e.announced.SharesService(q):
 			return true
 		}
 	}
@@ -195,16 +197,17 @@ func (b *Book) AwaitsRepair() bool {
 	return false
 }
 
-// Prolong keeps announcements open while they continue as part of a problem in found, for which another node may be responsible.
+// Prolong postpones the end of announced problems that continue as part of a problem in found (see partOf). found may include
+// problems that another node announces.
 func (b *Book) Prolong(found []Problem, now time.Time) {
 	for _, e := range b.entries {
 		switch {
-		case e.announced == nil, e.gone.IsZero() && !e.downgraded(): // it is not about to end
+		case e.announced == nil, e.absentSince.IsZero() && !e.downgraded(): // it is not about to end
 		case !slices.ContainsFunc(found, e.announced.partOf) && !slices.ContainsFunc(found, e.found.partOf):
-		case e.gone.IsZero(): // postpone the downgrade
+		case e.absentSince.IsZero(): // postpone the downgrade
 			e.changed = now
 		default: // postpone the end
-			e.gone, e.merged = now, true
+			e.absentSince, e.merged = now, true
 		}
 	}
 }
@@ -212,7 +215,7 @@ func (b *Book) Prolong(found []Problem, now time.Time) {
 // Open returns the problems of the last step, also those that are not announced yet.
 func (b *Book) Open() (all []Problem) {
 	for _, e := range b.entries {
-		if e.gone.IsZero() {
+		if e.absentSince.IsZero() {
 			all = append(all, e.found)
 		}
 	}
@@ -220,9 +223,9 @@ func (b *Book) Open() (all []Problem) {
 	return all
 }
 
-// Merge returns the list that a node shows: the problems that it has found itself, completed from the open announcements.
-// Those supply the start times, the DC's failed fencing attempts, and the problems that only another node can detect, if
-// isPresent is true for that node.
+// Merge returns the problems that a node displays: those that it has found itself, plus information from the open announcements.
+// These add the start times, the DC's failed fencing attempts, and problems that only another node can detect, if
+// isPresent(node).
 func Merge(found, announced []Problem, isPresent func(node string) bool) []Problem {
 	all := append([]Problem{}, found...)
 	for _, a := range announced {
@@ -232,7 +235,7 @@ func Merge(found, announced []Problem, isPresent func(node string) bool) []Probl
 			all[i].Fix = Fix{Action: Confirm, Target: a.Subject}
 		case i >= 0:
 			all[i].Since = a.Since
-		case a.foundWhileCutOff(): // whoever is in contact with that node finds it in the CIB
+		case a.foundWhileCutOff(): // skipped: once that node is reachable again, the CIB shows the outage
 		case a.SeenBy != "" && isPresent(a.SeenBy):
 			all = append(all, a)
 		}

@@ -134,7 +134,8 @@ func (p Problem) Brief() string { return strings.TrimRight(p.Summary+". "+p.Caus
 // Explanation returns the details on one line.
 func (p Problem) Explanation() string { return strings.Join(p.Details(), " ") }
 
-// Details returns the sentences below the headline: the cause and the remedy. The handling is among them only if it is a reason to wait, and there is no remedy.
+// Details returns the sentences below the headline: the cause and the remedy. If there is no remedy and the cluster is
+// recovering, a sentence says so instead.
 func (p Problem) Details() []string {
 	handling := ""
 	if p.Handling == Recovering && p.Remedy == "" {
@@ -154,12 +155,13 @@ func (p Problem) urgency() int {
 	return n
 }
 
-// Compare puts the worst problem first, and those that are over last.
+// Compare orders problems for display: open before resolved, then critical before warning, then those that the cluster has failed
+// to fix before the others, then by kind.
 func Compare(a, b Problem) int {
 	rank := func(p Problem) int {
 		n := p.Kind.rank()
 		if p.Severity != Critical {
-			n += 2 * len(table)
+			n += 2 * len(table) // each penalty is larger than all lesser ones together
 		}
 		if p.Handling == Recovering || p.Handling == Deliberate {
 			n += len(table)

@@ -50,22 +50,22 @@ const (
 // Has reports whether a topic is in the set.
 func (t Topics) Has(topic Topics) bool { return t&topic != 0 }
 
-// DrillEffect is a set of the things that a problem does to a drill.
+// DrillEffect is a set of flags that say how a problem affects a drill: a deliberate test failover of a service.
 type DrillEffect uint
 
 // A kind has exactly one of the first three, which say whether a drill may begin.
 const (
 	AllowsDrill      DrillEffect = 1 << iota
-	BarsFencingDrill             // only one that fences
+	BarsFencingDrill             // prevents only a drill that fences a node
 	BarsDrill
-	FailsDrill   // if a service that was moved has the problem, and does not lose it soon
-	DelaysReturn // the services stay on their standbys meanwhile, as they do for any critical problem
+	FailsDrill   // the drill fails if a moved service has the problem, and it does not end soon
+	DelaysReturn // the services are not moved back while the problem lasts, as with any critical problem
 )
 
 // Has reports whether any of some effects is in the set.
 func (e DrillEffect) Has(effects DrillEffect) bool { return e&effects != 0 }
 
-// MoveEffect is what a problem means for a move of its subject to the node that has seen it.
+// MoveEffect says whether a problem is a reason not to move its resource (Subject) to the node that reports it (SeenBy).
 type MoveEffect int
 
 // The effects on a move.
@@ -74,10 +74,10 @@ const (
 	DiscouragesMove
 )
 
-// ForecastEffect says which of the failovers that are expected to work a problem puts at risk.
+// ForecastEffect says which failovers a problem puts at risk, in the forecast of what would happen if a node failed now.
 type ForecastEffect int
 
-// The effects on a forecast. A failover involves the service's resources and their prerequisites.
+// Each comment names the failovers at risk. A failover involves the service's resources and their prerequisites.
 const (
 	NoRisk              ForecastEffect = iota + 1
 	RiskStandby                        // those that involve the subject, and go to one of the problem's nodes

@@ -20,10 +20,10 @@ const (
 	nextArgument = `["']?\s+(?:arg=)?`
 )
 
-// forms are the ways to write a password into a text. Each group of a pattern is a password. A pattern is compiled only
-// for a text that has one of its words, because few texts have any, and every tool links this package.
+// forms are the ways in which a password may appear in a text. Each capture group of a pattern is a password. A pattern is only
+// compiled for a text that contains one of its words, which is rare; compiling all at startup would slow down every tool.
 var forms = []struct{ words, pattern string }{
-	{secretWords, `--no-[\w-]*\s|\b(?:regex|regex-not|expect)=[\w-]*:`},                         // no password, although later forms would match
+	{secretWords, `--no-[\w-]*\s|\b(?:regex|regex-not|expect)=[\w-]*:`},                         // has no group: consumes text that later forms would mistake for a password
 	{secretWords, secretName + `\s*=\s*` + secretValue},                                         // mount options, queries, connection strings
 	{"authorization cookie", `(?:authorization|cookie):\s*(?:\w+ +)?` + secretValue},            // headers
 	{secretWords, `(?:^|["'=\n]|\\n|-H\s*)[\w-]*` + secretName + quotes + `:\s*` + secretValue}, // other headers, JSON

@@ -15,7 +15,7 @@ type Marks func(resources.AgentID) []string
 // Source is like [Marks], but takes a context because it may have to run the agent.
 type Source func(context.Context, resources.AgentID) []string
 
-// In returns the marks, asked for with a context; nil for a nil Source.
+// In binds a Source to a context. It returns nil for a nil Source.
 func (s Source) In(ctx context.Context) Marks {
 	if s == nil {
 		return nil
@@ -23,8 +23,8 @@ func (s Source) In(ctx context.Context) Marks {
 	return func(agent resources.AgentID) []string { return s(ctx, agent) }
 }
 
-// Recorded returns the marks that the operation history in a CIB has, because the agent may be installed only on other nodes. For an
-// agent that has not run yet it calls ask, which may be nil. The result is not safe for concurrent use.
+// Recorded returns Marks that take the private parameters from the operation history in a CIB, because an agent may be installed
+// only on other nodes. For an agent without history they call ask, which may be nil. They are not safe for concurrent use.
 func Recorded(root *cib.Element, ask Marks) Marks {
 	var known map[resources.AgentID][]string // read when it is first needed
 	return func(agent resources.AgentID) []string {

@@ -45,7 +45,8 @@ func Value(name, value string) string {
 	return value
 }
 
-// isSecret counts all of a value that has a password inside, because the end of the password is only a guess.
+// isSecret reports whether a value must be masked. One that contains a password is masked whole, as the password's end is a
+// guess.
 func isSecret(name, value string) bool {
 	return isLiteral(value) && (Named(name) || embedded(value) != nil)
 }
@@ -86,7 +87,7 @@ func (f finder) add(e *cib.Element) {
 	}
 }
 
-// pairs adds the pairs in an element that are secret. A pair may give its own name to the value of another one.
+// pairs adds the secret nvpairs below an element. An nvpair with an id-ref may take the value of another pair under a new name.
 func (f finder) pairs(in *cib.Element, secret func(name, value string) bool) {
 	for e := range cib.All(in) {
 		if e.Name() != "nvpair" {
@@ -98,26 +99,26 @@ func (f finder) pairs(in *cib.Element, secret func(name, value string) bool) {
 	}
 }
 
-// marked adds the private parameters of the resources in an element. They also get the sets of parameters around them.
-func (f finder) marked(e *cib.Element, around []*cib.Element) {
+// marked adds the private parameters of the resources below e. inherited are the parameter sets of enclosing groups and clones.
+func (f finder) marked(e *cib.Element, inherited []*cib.Element) {
 	for _, r := range e.Children() {
 		switch r.Name() {
 		case "group", "clone", "master", "bundle":
-			f.marked(r, slices.AppendSeq(slices.Clone(around), r.Each("instance_attributes")))
+			f.marked(r, slices.AppendSeq(slices.Clone(inherited), r.Each("instance_attributes")))
 		case "primitive", "template":
 			template := r
 			if id := r.Get("template"); id != "" {
 				template = f.Resolve(cib.New("template", "id-ref", id))
 			}
 			agent := resources.AgentID{Class: resources.Class(template.Get("class")), Provider: template.Get("provider"), Type: template.Get("type")}
-			for _, set := range slices.Concat(around, parameterSets(r), parameterSets(template)) {
+			for _, set := range slices.Concat(inherited, parameterSets(r), parameterSets(template)) {
 				f.pairs(f.Resolve(set), func(name, _ string) bool { return slices.Contains(f.marks(agent), name) })
 			}
 		}
 	}
 }
 
-// parameterSets returns those of a resource and of its operations.
+// parameterSets returns the instance_attributes of a resource and of its operations.
 func parameterSets(r *cib.Element) (sets []*cib.Element) {
 	for e := range cib.All(r) {
 		if e.Name() == "instance_attributes" {

@@ -18,10 +18,10 @@ import (
 const Blotted = "(hidden)"
 
 const (
-	// shortest is the length of the shortest value that is taken out of texts. Shorter ones say nothing, and are part of many words.
-	shortest = 3
-	// shortestPart is the same for a part of a value, which is more often a common word, such as the path /hook.
-	shortestPart = 8
+	// minValueLen is the length below which a value is not redacted, because it would match parts of many ordinary words.
+	minValueLen = 3
+	// minPartLen is the same limit for a part of a value, which is more often a common word, such as the path /hook.
+	minPartLen = 8
 )
 
 // Blotter returns a replacer that redacts the values in all their spellings, in one pass. The longest match wins.
@@ -32,11 +32,11 @@ func Replacer(placeholder string, values ...string) *strings.Replacer {
 	var all, pairs []string
 	for _, v := range values {
 		for _, secret := range append(passwordsIn(v), v) {
-			if len(secret) >= shortest {
+			if len(secret) >= minValueLen {
 				all = append(all, spellings(secret)...)
 			}
 		}
-		if part := credential(v); len(part) >= shortestPart {
+		if part := credential(v); len(part) >= minPartLen {
 			all = append(all, spellings(part)...)
 		}
 	}
@@ -47,7 +47,7 @@ func Replacer(placeholder string, values ...string) *strings.Replacer {
 	return strings.NewReplacer(pairs...)
 }
 
-// passwordsIn returns the passwords inside a value, also as a program has them that has decoded a URL.
+// passwordsIn returns the passwords inside a value, both as written and URL-decoded, because a program may print either form.
 func passwordsIn(v string) (passwords []string) {
 	for _, s := range embedded(v) {
 		decoded, _ := url.PathUnescape(v[s.from:s.to]) // empty if it is no part of a URL
@@ -59,7 +59,7 @@ func passwordsIn(v string) (passwords []string) {
 // shellSpecial are the characters before which the shell's printf %q puts a backslash.
 var shellSpecial = regexp.MustCompile("[][ !\"$&'()*,;<>?\\\\^`{|}]")
 
-// spellings returns a value as it is, and as XML, errors (%q), a shell (set -x and printf %q) and a URL write it.
+// spellings returns a value both verbatim and escaped for XML, Go's %q, a shell (set -x and printf %q) and a URL.
 func spellings(v string) []string {
 	xml := cib.New("x", "v", v).String()
 	quoted := strconv.Quote(v)

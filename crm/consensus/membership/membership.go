@@ -125,15 +125,15 @@ func Open(o Options) (*Membership, error) {
 	if err := v.setMeta(o.Meta); err != nil {
 		return nil, err
 	}
-	carrier, err := newFabricTransport(o.Fabric)
+	network, err := newFabricTransport(o.Fabric)
 	if err != nil {
 		return nil, fmt.Errorf("membership: %w", err)
 	}
-	list, err := memberlist.Create(config(o, ring, v, carrier))
+	list, err := memberlist.Create(config(o, ring, v, network))
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("membership: %w", err), carrier.Shutdown())
+		return nil, errors.Join(fmt.Errorf("membership: %w", err), network.Shutdown())
 	}
-	carrier.listen() // no sooner: gossip about this node's last run could outdate the entry that Create makes for it
+	network.listen() // only after Create: old gossip about this node could otherwise override its new entry
 	ctx, stop := context.WithCancel(context.Background())
 	m := &Membership{list: list, ring: ring, view: v, seeds: o.Seeds, log: o.Log, stop: stop}
 	if o.Seeds != nil {
@@ -144,10 +144,10 @@ func Open(o Options) (*Membership, error) {
 
 // config is memberlist's LAN profile with longer intervals. Membership is only shown, so
 // little traffic matters more than speed.
-func config(o Options, ring *memberlist.Keyring, v *view, carrier *fabricTransport) *memberlist.Config {
+func config(o Options, ring *memberlist.Keyring, v *view, network *fabricTransport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = o.Name
-	c.Transport = carrier
+	c.Transport = network
 	c.ProbeInterval = 2 * time.Second
 	c.ProbeTimeout = 500 * time.Millisecond
 	c.SuspicionMult = 4
@@ -214,7 +214,7 @@ func (m *Membership) Members() []Member {
 }
 
 // Events is the queue of changes. When it is full, the oldest is dropped; Members always has
-// the present state. Close closes it.
+// the current state. Close closes it.
 func (m *Membership) Events() <-chan Event { return m.view.events }
 
 // Update replaces this node's metadata and notifies the others. It takes a few seconds at most.

@@ -15,9 +15,8 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// fabricTransport lets memberlist use the daemon's Fabric as its network (memberlist.Transport). It copies what it
-// sends, because memberlist reuses its buffers. It never blocks a sender because a
-// peer has stopped reading.
+// fabricTransport lets memberlist use the daemon's Fabric as its network (memberlist.NodeAwareTransport). It copies what it
+// sends, because memberlist reuses its buffers. It never blocks a sender because a peer has stopped reading.
 type fabricTransport struct {
 	fabric   transport.Fabric
 	listener net.Listener
@@ -94,7 +93,6 @@ func (c *fabricTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return a.Addr().AsSlice(), int(a.Port()), nil
 }
 
-// WriteTo implements memberlist.Transport.
 func (c *fabricTransport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return c.WriteToAddress(b, memberlist.Address{Addr: addr})
 }
@@ -121,18 +119,14 @@ func (c *fabricTransport) nameOf(a memberlist.Address) string {
 	return ""
 }
 
-// PacketCh implements memberlist.Transport.
 func (c *fabricTransport) PacketCh() <-chan *memberlist.Packet { return c.packets }
 
-// StreamCh implements memberlist.Transport.
 func (c *fabricTransport) StreamCh() <-chan net.Conn { return c.streams }
 
-// DialTimeout implements memberlist.Transport.
 func (c *fabricTransport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	return c.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
 }
 
-// DialAddressTimeout implements memberlist.NodeAwareTransport.
 func (c *fabricTransport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()

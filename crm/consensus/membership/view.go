@@ -118,10 +118,8 @@ func decodeMeta(b []byte) Meta {
 	return m
 }
 
-// NotifyJoin implements memberlist.EventDelegate.
 func (v *view) NotifyJoin(n *memberlist.Node) { v.note(EventJoined, n, StateAlive) }
 
-// NotifyUpdate implements memberlist.EventDelegate.
 func (v *view) NotifyUpdate(n *memberlist.Node) { v.note(EventUpdated, n, StateAlive) }
 
 // NotifyLeave implements memberlist.EventDelegate. memberlist calls it for nodes that left and for nodes that failed;
@@ -145,7 +143,6 @@ func (v *view) NotifyAlive(n *memberlist.Node) error {
 	return v.compatible(decodeMeta(n.Meta).Protocol)
 }
 
-// NodeMeta implements memberlist.Delegate.
 func (v *view) NodeMeta(int) []byte {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -154,14 +151,7 @@ func (v *view) NodeMeta(int) []byte {
 
 // The rest of memberlist.Delegate carries user data, of which there is none.
 
-// NotifyMsg implements memberlist.Delegate.
-func (v *view) NotifyMsg([]byte) {}
-
-// GetBroadcasts implements memberlist.Delegate.
+func (v *view) NotifyMsg([]byte)                {}
 func (v *view) GetBroadcasts(_, _ int) [][]byte { return nil }
-
-// LocalState implements memberlist.Delegate.
-func (v *view) LocalState(bool) []byte { return nil }
-
-// MergeRemoteState implements memberlist.Delegate.
-func (v *view) MergeRemoteState([]byte, bool) {}
+func (v *view) LocalState(bool) []byte          { return nil }
+func (v *view) MergeRemoteState([]byte, bool)   {}

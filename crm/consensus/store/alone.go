@@ -15,14 +15,15 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// This file has the log operations of a two-node cluster, a pair (crm/control/pair/DESIGN.md): continuing as the only
-// voter ("going alone"), discarding a log that has diverged, and storing small values ("notes") beside the log.
+// This file has the log operations that only a two-node cluster (a "pair", crm/control/pair) needs. When one node is lost, the
+// other has no majority, and must make itself the only voter ("go alone"). When both logs have diverged, one node must discard
+// its log. The pair also keeps a few named numbers ("notes") on disk. An auxiliary is a further node without a vote.
 
-// termLeap is the least by which the term grows when a node goes alone. The peer may have been a candidate in terms
-// that this node does not know, and would otherwise depose it when it is back.
+// termLeap is the minimum by which a node raises its term when it goes alone. The peer may have raised its own term in failed
+// elections meanwhile, and would depose this node on its return if that term were higher.
 const termLeap = 1 << 10
 
-// randomTermLeap returns a multiple of termLeap. If both machines go alone, an auxiliary can then distinguish their logs by the terms.
+// randomTermLeap returns a random multiple of termLeap, so that the terms differ if both nodes go alone at once.
 func randomTermLeap() uint64 { return termLeap * (1 + rand.Uint64N(1<<10)) }
 
 // GoAlone makes this disconnected node the only voter and has it elect itself. The others stay as non-voters. The entries
@@ -31,17 +32,18 @@ func randomTermLeap() uint64 { return termLeap * (1 + rand.Uint64N(1<<10)) }
 // Raft changes its configuration only on a leader, or from a leader's message. So the gate injects such a message.
 func (s *Store) GoAlone(ctx context.Context, entries ...command.Entry) error {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.id), Addr: s.gate.EncodePeer(s.id, s.gate.LocalAddr())}
-	q := raft.AppendEntriesRequest{RPCHeader: header, Term: s.raft.CurrentTerm() + randomTermLeap()}
-	begin := q
-	if err := s.gate.injectRPC(ctx, &begin); err != nil { // after this nothing is added to the log any more
+	request := raft.AppendEntriesRequest{RPCHeader: header, Term: s.raft.CurrentTerm() + randomTermLeap()}
+	enterTerm := request
+	if err := s.gate.injectRPC(ctx, &enterTerm); err != nil { // raft becomes a follower, so the log stops growing
 		return fmt.Errorf("cannot continue alone: %w", err)
 	}
 	add := func(kind raft.LogType, data []byte) {
-		q.Entries = append(q.Entries, &raft.Log{Index: s.raft.LastIndex() + 1 + uint64(len(q.Entries)), Term: q.Term, Type: kind, Data: data, AppendedAt: time.Now()})
+		request.Entries = append(request.Entries, &raft.Log{Index: s.raft.LastIndex() + 1 + uint64(len(request.Entries)), Term: request.Term, Type: kind, Data: data, AppendedAt: time.Now()})
 	}
 	var c raft.Configuration
 	for _, v := range s.members().source {
-		if v.Suffrage = raft.Nonvoter; v.ID == s.id {
+		v.Suffrage = raft.Nonvoter
+		if v.ID == s.id {
 			v.Suffrage = raft.Voter
 		}
 		c.Servers = append(c.Servers, v)
@@ -54,15 +56,16 @@ func (s *Store) GoAlone(ctx context.Context, entries ...command.Entry) error {
 		}
 		add(raft.LogCommand, data)
 	}
-	if err := s.gate.injectRPC(ctx, &q); err != nil {
+	if err := s.gate.injectRPC(ctx, &request); err != nil {
 		return fmt.Errorf("cannot continue alone: %w", err)
 	}
 	return s.gate.injectRPC(context.WithoutCancel(ctx), &raft.TimeoutNowRequest{RPCHeader: header})
 }
 
-// BeforeServers returns the index of the entry before the newest change of the servers, and at least 1. It may read the whole log.
+// BeforeServers returns the index just before the newest raft configuration entry, and at least 1. After GoAlone, that is the
+// last entry that was written before this node went alone. It may read the whole log.
 func (s *Store) BeforeServers() (uint64, error) {
-	last, err := s.disk.LastIndex() // raft's own count lags: it shows new servers before it counts their entry
+	last, err := s.disk.LastIndex() // raft.LastIndex can lag behind a configuration that raft already uses
 	if err != nil {
 		return 0, fmt.Errorf("cannot find the end of the replicated log: %w", err)
 	}
@@ -148,7 +151,7 @@ func (s *Store) SetNote(name string, n uint64) error {
 	return s.disk.write(func() error { return s.files.stable.SetUint64([]byte("systole:note:"+name), n) })
 }
 
-// WriteAge is [Stats.Stalled], for callers that ask often.
+// WriteAge returns how long the oldest unfinished disk write has taken so far. It is cheaper than [Store.Stats].
 func (s *Store) WriteAge() time.Duration { return s.disk.stalled() }
 
 // keyDiscard is set while a store is being emptied.
@@ -170,7 +173,7 @@ func (s *Store) Discard() error {
 	return s.discardUnsaved()
 }
 
-// discardUnsaved is [Store.Discard] for an auxiliary, which has never accepted a change of its own.
+// discardUnsaved is [Store.Discard] without saving the configuration. An auxiliary never leads, so it has no changes to lose.
 func (s *Store) discardUnsaved() error {
 	if err := s.files.stable.SetUint64(keyDiscard, 1); err != nil {
 		return fmt.Errorf("cannot discard this node's copy of the replicated log: %w", err)

@@ -13,7 +13,7 @@ import (
 // does not count them, so one must never get a vote before both machines have stored that it is no longer an auxiliary.
 // The rules A1 to A5 are in crm/control/pair/DESIGN.md.
 
-// auxiliaryMark ends the address of an auxiliary. So it is part of raft's configuration, and earlier releases ignore it.
+// auxiliaryMark is appended to an auxiliary's address. That stores the status in raft's configuration; older releases ignore it.
 const auxiliaryMark = "#auxiliary"
 
 // Principals returns the servers that are no auxiliaries. A cluster with two of them is a pair.
@@ -36,23 +36,23 @@ func (s *Store) AddAuxiliary(ctx context.Context, id, addr string) error {
 	})
 }
 
-// VotesUnbound reports whether this node is a voter of a pair, and its promise to the other one has run out. That one then has no DC lease,
-// unless it has gone alone.
+// VotesUnbound reports whether this node is a voter of a pair, and its promise not to vote against the leader has expired. The
+// other machine then has no DC lease, unless it has made itself the only voter (see [Store.GoAlone]).
 func (s *Store) VotesUnbound() bool {
 	_, left := s.gate.currentPromise()
 	m := s.members()
 	return left == 0 && len(Principals(m.all)) == 2 && slices.Contains(m.voters, string(s.id))
 }
 
-// MissesLeap reports whether this node is an auxiliary that has not stored the much higher term of a machine that went
-// alone. It must not acknowledge that term yet: the other machine may go on in a lower one, and would learn of the
-// higher one only through raft.
+// MissesLeap reports whether this node is an auxiliary whose term is far below the given one, which comes from a machine that has
+// made itself the only voter. The auxiliary must not acknowledge that term before raft has stored it: the other machine may
+// continue in a lower term, and would learn of the higher one only through raft.
 func (s *Store) MissesLeap(term uint64) bool {
 	return term >= s.raft.CurrentTerm()+termLeap && s.IsAuxiliary(s.cfg.Node)
 }
 
-// MayBeForgotten reports whether this node is an auxiliary or a newcomer, and hears no leader. The side of a pair that has
-// admitted it may have lost, so it should ask again (rule A5).
+// MayBeForgotten reports whether this node knows no leader, and is an auxiliary or has not been added yet. It should then ask to
+// join again (rule A5): the machine of the pair that admitted it may have discarded its log since.
 func (s *Store) MayBeForgotten() bool {
 	_, leader := s.raft.LeaderWithID()
 	isListed := slices.ContainsFunc(s.Servers(), func(v Server) bool { return v.ID == s.ID() })
@@ -62,7 +62,7 @@ func (s *Store) MayBeForgotten() bool {
 // adoptHigherTerm makes this leader store the higher term of an auxiliary (rule A5). Raft only steps down, and would learn the
 // term from a vote. Without that, it would need one election for each term in between.
 //
-// A machine that is alone leaps further. Its peer may be alone too, and would use the next term after a reboot.
+// A node that is the only voter raises the term further, because its peer may be an only voter too, and may use the next term.
 func (g *gate) adoptHigherTerm(term uint64) {
 	if g.onlyVoter() {
 		term += randomTermLeap()
@@ -76,8 +76,9 @@ func (g *gate) adoptHigherTerm(term uint64) {
 
 var errForked = errors.New("this node has applied entries that the leader's log lacks")
 
-// refuseFork gives up the log of an auxiliary that has followed the losing side of a pair (rule A4). Raft would replace or skip
-// the entries in question, and leave their effect in the CIB.
+// refuseFork refuses an append that contradicts entries which this auxiliary has applied, and discards the local log (rule A4).
+// That happens if the auxiliary followed the machine whose log was later discarded. Raft would leave those entries' effect in the
+// CIB.
 func (s *Store) refuseFork(q *raft.AppendEntriesRequest) error {
 	if !s.IsAuxiliary(s.cfg.Node) || q.Term < s.raft.CurrentTerm() || !slices.ContainsFunc(q.Entries, s.contradictsApplied) {
 		return nil
@@ -91,7 +92,8 @@ func (s *Store) refuseFork(q *raft.AppendEntriesRequest) error {
 	return errForked
 }
 
-// contradictsApplied compares the time as well, because a restored leader may use a term again.
+// contradictsApplied reports whether a leader's entry differs from the applied entry with the same index. It also compares the
+// times, because a leader that was restored from a backup may use a term again.
 func (s *Store) contradictsApplied(theirs *raft.Log) bool {
 	applied := s.machine.state()
 	if theirs.Index > applied.index {

@@ -6,29 +6,29 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file commits the first entry of a new leader, and ends a term in which raft refuses it (hole 8 in DESIGN.md).
+// This file has the first step of a new leader: it must apply all entries of earlier terms before it may act as the DC.
 
 var errRefusesEntries = errors.New("the replicated log accepts no entries after an interrupted handover of the DC role; starting the daemon again repairs this")
 
-// passBarrier commits a raft barrier, and notifies watchLeadership when all entries before the term are applied. Raft
-// refuses all entries while a handover of an earlier term seems unfinished, which may be for ever; this node then steps
-// down, or stops if nobody else can lead. After any other error, raft has ended the term itself.
-func (s *Store) passBarrier(r ownTerm) {
-	for s.raft.CurrentTerm() == r.term {
+// passBarrier commits a raft barrier, and notifies watchLeadership when all earlier entries are applied. After an interrupted
+// leadership transfer in an earlier term, raft may refuse all entries for ever. This node then steps down, or stops the store if
+// no other node can lead. After any other error, raft has ended the term itself.
+func (s *Store) passBarrier(own ownTerm) {
+	for s.raft.CurrentTerm() == own.term {
 		err := s.raft.Barrier(0).Error()
 		switch {
 		case err == nil:
 			select {
-			case s.barrierDone <- r.term:
+			case s.barrierDone <- own.term:
 			case <-s.done:
 			}
 			return
 		case !errors.Is(err, raft.ErrLeadershipTransferInProgress), s.cfg.rules.keepRefusedTerm:
 			return
-		case !s.OnlyVoter() && s.StepDown(r.term):
-			s.log.Warn("this node is giving up the DC role, because an earlier handover has not finished", "term", r.term)
+		case !s.OnlyVoter() && s.StepDown(own.term):
+			s.log.Warn("this node is giving up the DC role, because an earlier handover has not finished", "term", own.term)
 			return
-		case s.cfg.Clock()-r.elected > s.cfg.Timing.Patience: // nobody else can lead
+		case s.cfg.Clock()-own.elected > s.cfg.Timing.Patience: // nobody else can lead
 			s.fail(errRefusesEntries)
 			return
 		}

@@ -35,7 +35,8 @@ func openBolt(path string) (_ boltStore, err error) {
 	options := bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: lockWait}
 	db, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &options})
 	if err != nil {
-		if err = explainFileError(path, err); isNew && errors.Is(err, ErrFull) {
+		err = explainFileError(path, err)
+		if isNew && errors.Is(err, ErrFull) {
 			os.Remove(path) // the next start would take half a file for damage
 		}
 		return boltStore{}, err
@@ -68,7 +69,7 @@ func verifyPages(b *bbolt.Bucket) error {
 		return errors.New("a page is too long")
 	}
 	return b.ForEach(func(key, stored []byte) error {
-		if found := b.Get(key); checksum(key, found) != checksum(key, stored) { // it also touches the pages
+		if found := b.Get(key); checksum(key, found) != checksum(key, stored) { // computing the checksums reads every page of the value
 			return errors.New("the keys are out of order")
 		}
 		return nil

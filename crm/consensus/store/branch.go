@@ -18,7 +18,7 @@ import (
 
 // branch is a copy of the CIB that only this node changes.
 type branch struct {
-	dc      DC // what [Store.DC] returns meanwhile
+	dc      DC // what [Store.DC] returns while the branch exists
 	store   *Store
 	prepare func(command.Entry) error // called before each entry; may refuse it
 
@@ -82,8 +82,8 @@ func (s *Store) EndBranch() *cib.CIB {
 	return b.snap.CIB
 }
 
-// ProposeAs is [Store.Propose] for the DC of a term, or of a branch. A pair changes from one to the other within a millisecond, and what
-// was decided for one must never reach the other.
+// ProposeAs is like [Store.Propose], but refuses the entry unless this node is still in the state for which the caller made it:
+// on a branch if apart is true, else on the log in this term. The state can change within a millisecond.
 func (s *Store) ProposeAs(ctx context.Context, term uint64, apart bool, e command.Entry) (command.Reply, error) {
 	switch b := s.branch.Load(); {
 	case apart && b != nil:
@@ -103,7 +103,8 @@ func (s *Store) ProposeShared(ctx context.Context, e command.Entry) (command.Rep
 	return s.proposeToLog(ctx, e)
 }
 
-// Amend applies an entry to the branch although it changes the configuration. The caller must get that change into the log later.
+// Amend applies an entry to the branch, even one that changes the configuration. The branch is not durable, so the caller must
+// save the change itself, and propose it to the log later.
 func (s *Store) Amend(e command.Entry) (command.Reply, error) {
 	b := s.branch.Load()
 	if b == nil {
@@ -112,7 +113,7 @@ func (s *Store) Amend(e command.Entry) (command.Reply, error) {
 	return b.applyEntry(e, true)
 }
 
-// TextNote is [Store.Note] for a text; empty if there is none.
+// TextNote returns the text that [Store.SetTextNote] has saved on this node's disk under a name; empty if there is none.
 func (s *Store) TextNote(name string) ([]byte, error) {
 	text, err := s.files.stable.Get([]byte("systole:note:" + name))
 	if isNotFound(err) {
@@ -128,7 +129,8 @@ func (s *Store) SetTextNote(name string, text []byte) error {
 
 func (b *branch) apply(e command.Entry) (command.Reply, error) { return b.applyEntry(e, false) }
 
-// applyEntry applies an entry to the branch. It may change the configuration only if saved is true.
+// applyEntry applies an entry to the branch. It refuses a configuration change unless saved is true, which means that the caller
+// has its own durable copy of the change.
 func (b *branch) applyEntry(e command.Entry, saved bool) (command.Reply, error) {
 	if err := b.prepare(e); err != nil {
 		return command.Reply{}, err

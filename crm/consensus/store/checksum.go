@@ -14,13 +14,13 @@ import (
 	bbolterrors "go.etcd.io/bbolt/errors"
 )
 
-// This file adds a checksum to each entry and each number in raft.db. Releases up to 1.3.0 must still be able to read
-// both, and what they have written is valid without one.
+// This file adds a checksum to each entry and each number in raft.db. Releases up to 1.3.0 know no checksums, so the format must
+// stay readable for them, and a value without a checksum counts as valid.
 
 var errDamaged = errors.New("it has changed since it was written")
 
-// An entry's checksum follows its data, with one byte for each bit. The two digits are white space to JSON, which is all
-// that earlier releases accept there, and no encoder of ours writes them.
+// An entry's checksum follows its data, written in binary with a tab for 0 and a carriage return for 1. Earlier releases parse
+// the data as JSON, which allows only white space after the value. No encoder here writes these two characters.
 const (
 	binaryDigits = "\t\r"
 	checksumSize = 32 // bytes, one for each bit of a CRC-32
@@ -54,7 +54,7 @@ func cutChecksum(stored []byte) (data, sum []byte, found bool) {
 	return data, sum, true
 }
 
-// removeChecksum makes a stored entry what it was before, and says whether it is intact.
+// removeChecksum strips the checksum from an entry that was read from the disk, and reports whether the entry is intact.
 func removeChecksum(l *raft.Log) (intact bool) {
 	data, sum, found := cutChecksum(l.Data)
 	if !found {
@@ -92,7 +92,7 @@ func (b boltStore) StoreLogs(logs []*raft.Log) error {
 	return b.BoltStore.StoreLogs(stored)
 }
 
-// readNumber reads a number that [Open] has not read, and reports damage as Open does.
+// readNumber reads a number from raft.db while the store is running. A wrong checksum is reported as [ErrCorrupt].
 func (s *Store) readNumber(key []byte) (uint64, error) {
 	n, err := readUint64(s.files.stable, key)
 	if errors.Is(err, errDamaged) {

@@ -8,13 +8,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file derives from raft's leadership and the DC lease whether this node is the DC, and may give orders.
+// This file decides whether this node is the DC, the node that may give orders. Being raft's leader is not enough: the node also
+// needs the DC lease, which lasts while a majority of the voters have promised not to elect another leader (gate.go).
 
 // DC is this node's part in the cluster's leadership.
 type DC struct {
 	// Leader is the leader as far as this node knows, "" for nobody. Addr is its address.
 	Leader, Addr string
-	// Term is raft's present term.
+	// Term is raft's current term.
 	Term uint64
 	// Elected is when this node noticed that it was elected in Term, on Config.Clock. It is 0 if
 	// this node is not the leader.
@@ -22,7 +23,7 @@ type DC struct {
 	// Active says that this node is the DC: it was elected, has applied everything that was committed before, and
 	// had a valid DC lease when this value was made. Check [Store.LeaseEnd] before each order.
 	Active bool
-	// Apart says that this node is only the DC of its own branch (see [Store.Branch]).
+	// Apart is true if this node has lost its peer, and is the DC only of a private copy of the CIB (see [Store.Branch]).
 	Apart bool
 	// Former is the previous DC, if its own services may still run because of its DC lease; "" if the log does not
 	// name one (see [Store.MarkDC]). It is set only when Active is true.
@@ -31,7 +32,7 @@ type DC struct {
 	Next <-chan struct{}
 }
 
-// DC returns the present state. To wait for a change, wait for its channel Next.
+// DC returns the current state. To wait for a change, wait for its channel Next.
 func (s *Store) DC() DC { return s.leader.get() }
 
 // LeaseEnd is when the DC lease of the term ends, on Config.Clock. If the lease is not valid, the result is not in the
@@ -40,31 +41,31 @@ func (s *Store) LeaseEnd(term uint64) time.Duration {
 	if b := s.branch.Load(); b != nil && b.dc.Term == term {
 		return s.cfg.Clock() + s.cfg.Timing.DCLease
 	}
-	r := s.leading()
-	if r.term != term || !r.barrier || r.over {
+	own := s.leading()
+	if own.term != term || !own.barrier || own.resigned {
 		return 0
 	}
 	return s.gate.leaseEnd(term, s.members().voters)
 }
 
-// Answered returns a time after which no majority of the voters answered an earlier leader. This node must lead in the
-// term. It returns false until enough voters have reported when they last did.
+// Answered returns the latest time at which an earlier leader can have renewed its lease with a majority. This node must be the
+// leader of the term. The result is false until enough voters have reported when they last answered an earlier leader.
 func (s *Store) Answered(term uint64) (time.Duration, bool) {
-	r := s.leading()
-	if r.term == 0 || r.term != term { // the branch of a daemon that has never had a DC is in term 0
+	own := s.leading()
+	if own.term == 0 || own.term != term { // the branch of a daemon that has never had a DC is in term 0
 		return 0, false
 	}
-	return s.gate.lastFormerContact(term, r.voters)
+	return s.gate.lastFormerContact(term, own.voters)
 }
 
 // ownTerm is the term in which this node leads.
 type ownTerm struct {
-	term    uint64        // 0 when this node does not lead
-	elected time.Duration // when this node noticed its election
-	barrier bool          // everything committed before is applied
-	former  string        // see [DC.Former]
-	over    bool          // this node has handed over
-	voters  []string      // the voters at the election
+	term     uint64        // 0 when this node does not lead
+	elected  time.Duration // when this node noticed its election
+	barrier  bool          // everything committed before is applied
+	former   string        // see [DC.Former]
+	resigned bool          // this node has handed over or stepped down
+	voters   []string      // the voters at the election
 }
 
 // leading returns a copy of the term in which this node leads.
@@ -98,8 +99,8 @@ func (s *Store) watchLeadership(ctx context.Context) {
 			timer.Stop()
 			return
 		case <-s.recheck:
-		case up := <-s.notify:
-			s.elected(up)
+		case won := <-s.notify:
+			s.leadershipChanged(won)
 		case term := <-s.barrierDone:
 			s.barrierPassed(term)
 		case <-s.gate.granted:
@@ -110,24 +111,24 @@ func (s *Store) watchLeadership(ctx context.Context) {
 	}
 }
 
-// elected notes that this node has won (up) or lost the leadership.
-func (s *Store) elected(up bool) {
-	r := ownTerm{}
-	if up {
-		r = ownTerm{term: s.raft.CurrentTerm(), elected: s.cfg.Clock(), voters: s.voterIDs()}
+// leadershipChanged records that this node has won or lost the leadership.
+func (s *Store) leadershipChanged(won bool) {
+	own := ownTerm{}
+	if won {
+		own = ownTerm{term: s.raft.CurrentTerm(), elected: s.cfg.Clock(), voters: s.voterIDs()}
 	}
 	s.ownTermMu.Lock()
-	s.ownTerm = r
+	s.ownTerm = own
 	s.ownTermMu.Unlock()
-	if !up {
-		s.gate.wakeWaiting() // Renew will not wake them any more
+	if !won {
+		s.gate.wakeWaiting() // release the messages that the gate holds back for this leader
 		return
 	}
 	if s.cfg.rules.noBarrier {
-		s.barrierPassed(r.term)
+		s.barrierPassed(own.term)
 		return
 	}
-	go s.passBarrier(r)
+	go s.passBarrier(own)
 }
 
 func (s *Store) barrierPassed(term uint64) {
@@ -161,19 +162,20 @@ func (s *Store) formerDC(term uint64) string {
 	return ""
 }
 
-// refreshDC publishes the present leadership and returns after how long to check again. It waits for the end of the lease
-// only if that is near; [Store.Renew] notices it. Otherwise a timer would have to be set again at each beat.
+// refreshDC publishes the current leadership, and returns when to check again. That is the end of the lease only if it is less
+// than two beats away. [Store.Renew] triggers a check when that happens, which saves setting a timer at each beat.
 func (s *Store) refreshDC() (again time.Duration) {
 	addr, id := s.knownLeader()
 	dc := DC{Leader: nodeOf(id), Addr: string(addr), Term: s.raft.CurrentTerm()}
-	r := s.leading()
+	own := s.leading()
 	again = leadershipPollInterval
-	leads := r.term != 0 && r.term == dc.Term && s.raft.State() == raft.Leader
+	leads := own.term != 0 && own.term == dc.Term && s.raft.State() == raft.Leader
 	if leads && s.successor() == "" {
-		dc.Elected = r.elected
-		left := s.LeaseEnd(r.term) - s.cfg.Clock()
-		if dc.Active = left > 0; dc.Active {
-			dc.Former = r.former
+		dc.Elected = own.elected
+		left := s.LeaseEnd(own.term) - s.cfg.Clock()
+		dc.Active = left > 0
+		if dc.Active {
+			dc.Former = own.former
 		}
 		if 0 < left && left < s.twoBeats() {
 			again = left + time.Millisecond
@@ -208,9 +210,8 @@ func (s *Store) publish(dc DC) {
 	})
 }
 
-// MarkDC commits a mark which says that this node's own services run because of its DC lease of this term. So the
-// next DC knows when they must have stopped. Call it once in each term in which this node is Active, after
-// [lease.NodeLease.Lead].
+// MarkDC commits a log entry, the mark, which says that this node's own services run only as long as its DC lease of this term.
+// The next DC can then tell when they must have stopped. Call it once in each term as Active DC, after [lease.NodeLease.Lead].
 func (s *Store) MarkDC(ctx context.Context) error {
 	if err := s.mark(ctx, s.cfg.Node); err != nil {
 		return fmt.Errorf("cannot record the DC in the replicated log: %w", err)

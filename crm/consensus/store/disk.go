@@ -32,10 +32,10 @@ type disk struct {
 	writes   int                   // number of finished writes
 	voteTerm uint64                // written with the candidate
 
-	long    chan time.Duration // one place: see Store.LongStalls
+	long    chan time.Duration // holds the duration of one slow write; see Store.LongStalls
 	failing atomic.Bool        // the last entries could not be written
 
-	live atomic.Bool // raft runs, on its own goroutines
+	live atomic.Bool // raft has started, so its calls come from goroutines that may be ended
 
 	last    atomic.Uint64 // index of the last entry written
 	stored  func()        // called after each write; must not wait
@@ -122,7 +122,7 @@ func (d *disk) GetLog(index uint64, l *raft.Log) error {
 	return err
 }
 
-// raftLog is the log as raft reads it. Raft would panic at a damaged entry, so its goroutine ends, as in [disk.mustWrite].
+// raftLog is the log as raft reads it. Raft would panic at a damaged entry, so GetLog ends the calling goroutine instead.
 type raftLog struct{ *disk }
 
 func (r raftLog) GetLog(index uint64, l *raft.Log) error {

@@ -18,11 +18,11 @@ const (
 	// spareSpace is allocated to the log's file beyond its end, where no other program can take it. It holds about ten
 	// thousand small entries.
 	spareSpace = 16 << 20
-	// minFree is the room, with the spare room, below which the node warns: a few snapshots and some growth of the log.
+	// minFree is the free space, including the spare space, below which the node warns: a few snapshots and some growth of the log.
 	minFree = 32 << 20
 	// metadataSpace is the most that ext4 counts as free and does not even give to root.
 	metadataSpace = 16 << 20
-	// spaceCheckInterval is how often the spare room is filled up and the free space is checked.
+	// spaceCheckInterval is how often the spare space is allocated again and the free space is checked.
 	spaceCheckInterval = 10 * time.Second
 )
 
@@ -34,7 +34,7 @@ type diskSpace struct {
 	noInodes bool
 }
 
-// diskSpaceIn measures the room of the store in dir; false if the file system does not report it.
+// diskSpaceIn measures the space left for the store in dir. known is false if the file system does not report it.
 func diskSpaceIn(dir string) (r diskSpace, known bool) {
 	var fs unix.Statfs_t
 	if unix.Statfs(dir, &fs) != nil || fs.Blocks == 0 {
@@ -61,7 +61,7 @@ func freeFor(uid int, fs unix.Statfs_t) int64 {
 // short reports whether so little space is left that the node must warn.
 func (r diskSpace) short() bool { return r.free+r.spare < minFree }
 
-// allocateSpare gives the log's file its spare room, without changing its size.
+// allocateSpare reserves spareSpace bytes beyond the end of the log's file, without changing its size.
 func allocateSpare(dir string) error {
 	f, err := os.OpenFile(filepath.Join(dir, logFile), os.O_WRONLY, 0)
 	if err != nil {
@@ -75,7 +75,7 @@ func allocateSpare(dir string) error {
 	return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, info.Size()+spareSpace)
 }
 
-// maintainSpareSpace keeps the spare room filled up until ctx is done, and logs when the file system has become full.
+// maintainSpareSpace keeps the spare space allocated until ctx is done, and logs when the file system has become full.
 func maintainSpareSpace(ctx context.Context, dir string, log *slog.Logger) {
 	for warned := false; ; {
 		if r, _ := diskSpaceIn(dir); r.spare < spareSpace {
@@ -117,7 +117,7 @@ func (s *Store) DiskState() (state, mountPoint string) {
 	return r.state(), mountPointOf(s.cfg.Dir)
 }
 
-// state describes a room that is short.
+// state returns "full" or "nearly full", for a file system that is known to be short of space.
 func (r diskSpace) state() string {
 	if r.noInodes || r.free < 1<<20 {
 		return "full"

@@ -19,7 +19,7 @@ var (
 	ErrTooLarge = command.ErrTooLarge
 	// ErrClosed is returned by all methods once the store has stopped.
 	ErrClosed = errors.New("the store is closed")
-	// ErrApart refuses a change of the configuration on a branch.
+	// ErrApart refuses a configuration change while a node of a two-node cluster works without its peer (see [Store.Branch]).
 	ErrApart = errors.New("this machine refuses changes, because it has lost contact with its peer and has no proof that the peer is off")
 	// ErrDiscarded ends Run after [Store.Discard]. The next Open finds an empty store.
 	ErrDiscarded = errors.New("this node has discarded its copy of the replicated log and must restart")

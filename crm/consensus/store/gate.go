@@ -37,11 +37,11 @@ type gate struct {
 	self          raft.ServerID
 	clock         lease.Clock
 	rules         rules
-	stalled       func() bool          // a write to the disk hangs, and that is not tolerated
+	stalled       func() bool          // a disk write hangs, so this node must stay silent; see Store.mutedByStall
 	campaignDelay func() time.Duration // see Store.campaignDelay
 	ch            chan raft.RPC        // messages for raft
-	granted       chan struct{}        // signalled when an answer comes while leaseAwaited is set
-	leaseAwaited  atomic.Bool          // watchLeadership waits for the lease
+	granted       chan struct{}        // signalled when a voter renews its promise while leaseAwaited is set
+	leaseAwaited  atomic.Bool          // this node was elected, and watchLeadership waits for its DC lease
 	done          chan struct{}        // closed by Close
 	once          sync.Once
 	wg            sync.WaitGroup
@@ -50,7 +50,7 @@ type gate struct {
 	longest func() time.Duration            // the longest promise allowed; see promise.go
 	leaseOf func(node string) time.Duration // the length of a node's DC lease, as announced on its streams
 
-	ridesOutStall func() bool // see Store.RidesOutStall
+	ridesOutStall func() bool // a disk write hangs, but this node may keep answering; see stall.go
 
 	// These fields keep raft from sending needless messages; see idle.go.
 	appendBell, heartbeatBell wake.Bell       // wake the messages in waitUntilNeeded
@@ -60,7 +60,7 @@ type gate struct {
 	heartbeats                chan raft.RPC   // heartbeats for raft, made from datagrams; holds one
 	ending                    <-chan struct{} // closed when the store stops
 	followedLeader            func() (addr raft.ServerAddress, id raft.ServerID, term, commit uint64)
-	hasMoreThan               func(*raft.AppendEntriesRequest) bool // the log has more than this message says
+	hasMoreThan               func(*raft.AppendEntriesRequest) bool // the log has entries or commits that the message lacks
 	wakeRaft                  func()                                // makes raft send its next heartbeats at once
 
 	// These fields track how far the peers follow the log; see replication.go.
@@ -107,7 +107,7 @@ func newGate(t *raft.NetworkTransport, self raft.ServerID, stored uint64, longes
 		followers:        make(map[raft.ServerID]*follower),
 		appended:         make(map[raft.ServerID]appended),
 	}
-	bound := longest()
+	bound := longest() // after a restart, the voter must assume that it had just made its longest promise
 	if cfg.rules.noStartWait {
 		bound = 0
 	}
@@ -140,7 +140,7 @@ func (g *gate) forwardIncoming() {
 	for {
 		var rpc raft.RPC
 		select {
-		case rpc = <-g.heartbeats: // was checked when it came
+		case rpc = <-g.heartbeats: // made from a renewal that the gate has already checked
 		case rpc = <-g.NetworkTransport.Consumer():
 			if !g.admit(&rpc) {
 				continue
@@ -223,8 +223,8 @@ func (g *gate) promiseOnAppend(rpc *raft.RPC, c *raft.AppendEntriesRequest) {
 	})
 }
 
-// vote lets a request for a vote through if this voter is not bound by a promise (rule V2). It ignores the flags of the
-// request. Once raft has answered, it records the outcome.
+// vote lets a request for a vote through if this voter is not bound by a promise (rule V2), even for a leadership transfer. Once
+// raft has answered, it records the outcome.
 func (g *gate) vote(rpc *raft.RPC, c *raft.RequestVoteRequest) bool {
 	g.mu.Lock()
 	now := g.clock()
@@ -244,8 +244,9 @@ func (g *gate) vote(rpc *raft.RPC, c *raft.RequestVoteRequest) bool {
 	}
 	g.intercept(rpc, func(r raft.RPCResponse) raft.RPCResponse {
 		v, ok := r.Response.(*raft.RequestVoteResponse)
+		mayHaveReachedTerm := !ok || v.Granted || v.Term >= c.Term
 		g.mu.Lock()
-		g.voter.Settle(c.Term, !ok || v.Granted || v.Term >= c.Term)
+		g.voter.Settle(c.Term, mayHaveReachedTerm)
 		g.mu.Unlock()
 		return r
 	})
@@ -304,13 +305,13 @@ func (g *gate) appendOnce(id raft.ServerID, a raft.ServerAddress, q *raft.Append
 
 // send sends a message of the leader on a stream. A success renews the DC lease from when the message was sent (rule D1).
 func (g *gate) send(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
-	sent, whole := g.clock(), lastOf(q) >= g.lastIndex()
+	sent, reachedEnd := g.clock(), lastOf(q) >= g.lastIndex()
 	if !isHeartbeat(q) {
 		g.updateFollower(id, q.Term, func(f *follower) { f.markOutstanding(sent) })
 	}
 	*r = raft.AppendEntriesResponse{}
 	err := g.NetworkTransport.AppendEntries(id, target(id, a), q, r)
-	g.updateFollower(id, q.Term, func(f *follower) { f.noteAppendResult(g.clock(), q, r, err, whole) })
+	g.updateFollower(id, q.Term, func(f *follower) { f.noteAppendResult(g.clock(), q, r, err, reachedEnd) })
 	if err != nil {
 		return err
 	}
@@ -414,15 +415,14 @@ func (g *gate) mayRenew(term uint64) bool {
 	return !g.sendingBlocked() && !g.stalled() && term > g.resignedTerm
 }
 
-// renew renews this voter's promise to a leader that asks by datagram (rule V1). It refuses during a stall that is not tolerated. It also
-// refuses if the leader's term, or a promise of that length, is not on the disk yet, because the
-// voter would not know of it after a restart.
+// renew extends this voter's promise to a leader that asks by datagram (rule V1). It refuses while g.stalled is true. It also
+// refuses if the leader's term or the promise's length is not on the disk yet, because a restart would lose them.
 func (g *gate) renew(m lease.Renew) (lease.Renewed, bool) {
 	if g.stalled() || g.rejectsIncoming() {
 		return lease.Renewed{}, false
 	}
 	length := m.Lease
-	if length == 0 {
+	if length == 0 { // a leader of an older release announces the length only on its streams
 		length = g.leaseOf(nodeOf(raft.ServerID(m.Leader)))
 	}
 	if length <= 0 || length > lease.LongestDCLease() {
@@ -460,8 +460,7 @@ func (g *gate) sinceOlder(term uint64, promise time.Duration) time.Duration {
 	return max(since, 1)
 }
 
-// lastFormerContact returns a time after which no majority of those voters answered a leader of an earlier term. This node is the
-// leader of the term.
+// lastFormerContact implements [Store.Answered] for the given voters.
 func (g *gate) lastFormerContact(term uint64, voters []string) (time.Duration, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -551,8 +550,8 @@ func (g *gate) currentPromise() (leader string, left time.Duration) {
 // sendingBlocked reports whether nothing may be sent. The caller holds the lock.
 func (g *gate) sendingBlocked() bool { return g.broken || g.disconnected }
 
-// rejectsIncoming reports whether messages of other nodes must not reach raft. That includes an only voter: a node that
-// claims to be its leader has another log (rule P10 in crm/control/pair/DESIGN.md).
+// rejectsIncoming reports whether messages of other nodes must not reach raft. That is also true while this node is the only
+// voter: any other node that claims to be the leader then has a diverged log (rule P10 in crm/control/pair/DESIGN.md).
 func (g *gate) rejectsIncoming() bool {
 	g.mu.Lock()
 	disconnected := g.disconnected

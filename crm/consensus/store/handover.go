@@ -16,9 +16,9 @@ import (
 )
 
 // HandOver gives the leadership to another voter (rule D3 in crm/lease/DESIGN.md). The caller must have stopped giving orders.
-// HandOver commits that this node's services go on for the rest of the lease, ends the DC lease, releases the
-// voters from their promises and asks the one with the longest log to become leader. If it returns an
-// error after that point, this node must not give orders either; the voters elect another DC.
+// HandOver first withdraws this node's mark (see MarkDC), because its services will keep running under the next DC. It then ends
+// the DC lease, releases the voters from their promises not to vote for another node, and asks the voter with the longest log to
+// become leader. If it fails after the lease has ended, this node must still not give orders; the voters elect another DC.
 func (s *Store) HandOver(ctx context.Context) error {
 	dc := s.DC()
 	if dc.Elected == 0 {
@@ -32,17 +32,17 @@ func (s *Store) HandOver(ctx context.Context) error {
 			return fmt.Errorf("cannot hand over the DC role: %w", err)
 		}
 	}
-	goOn, err := s.pauseProposals(ctx)
+	resume, err := s.pauseProposals(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot hand over the DC role: changes are still being committed: %w", err)
 	}
-	defer goOn()
+	defer resume()
 	s.gate.releaseLease()
 	// If nobody takes over, this node must not stay leader, because it may not give orders any more.
 	time.AfterFunc(2*s.cfg.Timing.Heartbeat, func() { s.gate.stopHeartbeats(dc.Term) })
 	s.ownTermMu.Lock()
 	if s.ownTerm.term == dc.Term {
-		s.ownTerm.over = true
+		s.ownTerm.resigned = true
 	}
 	s.ownTermMu.Unlock()
 	s.refreshDC()
@@ -57,11 +57,11 @@ func (s *Store) HandOver(ctx context.Context) error {
 	return nil
 }
 
-// pauseProposals waits until no entry is being committed, and delays new ones until goOn is called. Released voters take no
-// entries from this node any more, so otherwise no voter might have the whole log.
-func (s *Store) pauseProposals(ctx context.Context) (goOn func(), err error) {
+// pauseProposals waits until no entry is being committed, and blocks new proposals until resume is called. Voters stop accepting
+// entries once they are released, so without the pause the new leader might lack the last entries.
+func (s *Store) pauseProposals(ctx context.Context) (resume func(), err error) {
 	held := 0
-	goOn = func() {
+	resume = func() {
 		for range held {
 			<-s.proposals
 		}
@@ -71,14 +71,14 @@ func (s *Store) pauseProposals(ctx context.Context) (goOn func(), err error) {
 		case s.proposals <- struct{}{}:
 			held++
 		case <-ctx.Done():
-			goOn()
+			resume()
 			return nil, context.Cause(ctx)
 		case <-s.done:
-			goOn()
+			resume()
 			return nil, ErrClosed
 		}
 	}
-	return goOn, nil
+	return resume, nil
 }
 
 // releaseVoters frees the voters from their promise to this node and returns the one with the longest log. It is
@@ -172,8 +172,8 @@ func (s *Store) serveRelease(c net.Conn) {
 		s.log.Warn("a DC handover request was refused, because it was sent in the name of another node", "peer", peer)
 		return
 	}
-	// Read before the release: raft stores entries that come after it too, but the leader gets no answer. It would wait for
-	// ever for this voter to catch up.
+	// Read the index before the release. Raft also stores entries that arrive after the release, but the leader gets no
+	// acknowledgement for them. If they were counted, the leader would wait for ever for this voter to catch up.
 	last := s.raft.LastIndex()
 	answer := []byte{0}
 	if s.gate.release(string(id), binary.BigEndian.Uint64(head[:8])) {

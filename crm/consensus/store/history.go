@@ -24,7 +24,7 @@ const (
 type Revision struct {
 	Index   uint64
 	Version cib.Version // of the CIB once the change was made
-	Time    time.Time   // stamped by the proposer
+	Time    time.Time   // by the clock of the node that proposed the change
 	User    string
 	Client  string
 	Origin  string
@@ -57,7 +57,7 @@ func (s *Store) Revision(version string) (Revision, *cib.Element, bool) {
 	return Revision{}, nil, false
 }
 
-// history is never changed; the method with returns a new one.
+// history lists the revisions, oldest first. It is immutable: the method with returns a new list.
 type history []revision
 
 type revision struct {
@@ -89,7 +89,7 @@ func (h history) with(index uint64, c *cib.CIB, e command.Entry) history {
 	return out
 }
 
-// share returns next with every element that is equal to one of prev replaced by that one, and how many are not equal.
+// share saves memory: it returns a tree equal to next that reuses the unchanged subtrees of prev, and the number of new elements.
 func share(prev, next *cib.Element) (*cib.Element, int) {
 	if prev == next {
 		return prev, 0
@@ -215,7 +215,7 @@ func (d *decoder) history() history {
 			Time:    time.Unix(0, int64(d.number())).UTC(),
 			User:    d.string(), Client: d.string(), Origin: d.string(), Summary: d.string(),
 		}}
-		r.config, r.cost = d.known(table), int(d.number())
+		r.config, r.cost = d.reference(table), int(d.number())
 		if d.err != nil {
 			return nil
 		}
@@ -232,13 +232,13 @@ func (d *decoder) element(table []*cib.Element) *cib.Element {
 	}
 	var children []*cib.Element
 	for n := d.count(); n > 0 && d.err == nil; n-- {
-		children = append(children, d.known(table))
+		children = append(children, d.reference(table))
 	}
 	return cib.New(name, pairs...).WithText(text).WithChildren(children...)
 }
 
-// known reads a number and returns the element of the table that has it.
-func (d *decoder) known(table []*cib.Element) *cib.Element {
+// reference reads an index, and returns the element at that index of the table.
+func (d *decoder) reference(table []*cib.Element) *cib.Element {
 	n := d.number()
 	if n >= uint64(len(table)) {
 		d.err, d.rest = errMalformed, nil

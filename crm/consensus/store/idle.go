@@ -10,19 +10,18 @@ import (
 
 // This file suppresses raft's redundant messages, so that an idle daemon uses little CPU time.
 //
-// Raft sends every peer a heartbeat and the commit index many times a second, on encrypted streams. But the voters
-// also answer the datagrams of renew.go, and these answers say the same: the promise, and what is committed. So as long as
-// a voter's last answer is recent, the gate itself answers raft's messages to it. What raft believes about
-// its peers may then be too old, by at most maxAnswerAge. That is harmless: it only affects when raft steps down. The
-// right to give orders depends on the DC lease, which uses the datagrams (rule D1).
-// On the voter's side [gate.heartbeatForRaft] passes the leader's heartbeats to raft.
+// Raft sends every peer a heartbeat and the commit index many times a second, over TLS. But the voters also answer the lease
+// renewals of renew.go by datagram, and those answers carry the same information. So while a voter's last answer is recent, the
+// gate (the wrapper around raft's transport) answers raft's messages to that voter locally. Raft's knowledge of its peers may
+// then be up to maxAnswerAge old. That only affects when raft steps down: the right to give orders depends on the DC lease, which
+// uses the datagrams (rule D1). On the voter, [gate.heartbeatForRaft] turns the renewals back into heartbeats.
 
 // contact is a peer's newest answer to a lease renewal by datagram.
 type contact struct {
 	term     uint64
 	sent     time.Duration // when the datagram was sent that it answered
 	commit   uint64        // the peer's commit index; 0 when its raft does not know this leader
-	writable time.Duration // see lease.Renewed
+	writable time.Duration // for how long the peer's test writes have been fast; see stall.go
 }
 
 // appended is the newest append that a peer has accepted on a stream.
@@ -38,19 +37,18 @@ const (
 	// renewalsPerHeartbeat is how many renewals cause one real heartbeat. That saves work, and is often enough for
 	// raft, which waits for six beats.
 	renewalsPerHeartbeat = 2
-	// renewalsPerAppend is after how many renewals a waiting append goes on. It may have to inform the peer that an
-	// internal entry of raft was committed.
+	// renewalsPerAppend is after how many renewals an append that is held back is released. The peer may need it to learn that
+	// one of raft's internal entries was committed.
 	renewalsPerAppend = 20
 )
 
-// answerLocally answers a message to a peer itself, if the message has nothing new for the peer. Before it answers, it
-// waits until the message may be needed, because raft sends the next one soon after the answer. If it returns false,
-// the message must be sent.
+// answerLocally fakes the peer's answer to a message that has nothing new for that peer. It first holds the message back for a
+// while, because raft sends the next one soon after an answer. It returns false if the message must really be sent.
 func (g *gate) answerLocally(id raft.ServerID, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) bool {
 	if len(q.Entries) > 0 || g.rules.sendAll {
 		return false
 	}
-	if !g.upToDate(id, q) || !g.waitUntilNeeded(q) || !g.upToDate(id, q) {
+	if !g.upToDate(id, q) || !g.waitUntilNeeded(q) || !g.upToDate(id, q) { // the peer may fall silent during the wait
 		return false
 	}
 	// The header stays empty: raft writes the next answer into the same memory, so it must not share the header of q.
@@ -78,8 +76,8 @@ func (g *gate) sendHeartbeat(id raft.ServerID, a raft.ServerAddress, q raft.Appe
 	}
 }
 
-// waitUntilNeeded waits until raft may send a message again; false if the store stops. It needs no timer, because Renew
-// wakes it. If Renew is not called any more, this node must not lead any more either.
+// waitUntilNeeded holds a message back until the log grows or Renew rings the message's bell. It returns false if the store
+// stops. No timer is needed: a node on which Renew is no longer called must lose the leadership anyway.
 func (g *gate) waitUntilNeeded(q *raft.AppendEntriesRequest) bool {
 	bell := &g.appendBell
 	if isHeartbeat(q) {
@@ -151,14 +149,15 @@ func lastOf(q *raft.AppendEntriesRequest) uint64 {
 	return q.PrevLogEntry
 }
 
-// heartbeatForRaft hands this node's raft a heartbeat in place of some renewals, and returns its commit index. If raft
-// does not follow that leader yet, it does nothing and returns 0. If raft is busy, the heartbeat waits or is dropped.
+// heartbeatForRaft turns every second renewal into a heartbeat for the local raft, and returns raft's commit index. It returns 0
+// if raft does not follow that leader yet. If raft is busy, one heartbeat is queued, and further ones are dropped.
 func (g *gate) heartbeatForRaft(m lease.Renew) (commit uint64) {
 	addr, id, term, commit := g.followedLeader()
 	if string(id) != m.Leader || term != m.Term {
 		return 0
 	}
-	if g.renewals++; g.renewals%renewalsPerHeartbeat != 0 {
+	g.renewals++
+	if g.renewals%renewalsPerHeartbeat != 0 {
 		return commit
 	}
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: g.EncodePeer(id, addr)}
@@ -182,7 +181,8 @@ func (g *gate) heartbeatForRaft(m lease.Renew) (commit uint64) {
 // before that it calls wakeRaft, so that raft sends its next heartbeats at once and they wait here again,
 // instead of waiting for a timer of raft. Such a timer costs an idle daemon more than everything else in a beat.
 func (g *gate) countRenewal() {
-	switch g.beats++; g.beats % renewalsPerHeartbeat {
+	g.beats++
+	switch g.beats % renewalsPerHeartbeat {
 	case 0:
 		g.heartbeatBell.Ring()
 	case renewalsPerHeartbeat - 1:

@@ -8,14 +8,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file joins the log to a snapshot that a leader has sent (hole 7 in DESIGN.md). Raft keeps the old log, even if the
-// snapshot contradicts it. Nothing here deletes an entry after the snapshot, because it may have been acknowledged.
+// This file repairs the local log after a leader has sent a snapshot. Raft keeps the old entries, even those that contradict the
+// snapshot. Entries after the snapshot's end are never deleted here, because this node may have acknowledged them.
 
 // position names one entry of the log.
 type position struct{ index, term uint64 }
 
-// adoptSnapshot makes raft's snapshot the beginning of the log, unless the log leads to it. Otherwise this node, as a leader,
-// could send entries that were never committed. It runs at each start too, so a crash after the installation does no harm.
+// adoptSnapshot deletes the entries up to the end of raft's snapshot, unless the log contains the snapshot's last entry.
+// Otherwise this node could later, as a leader, send entries that were never committed. It also runs at each start, in case of a
+// crash.
 func (s *Store) adoptSnapshot() error {
 	end, err := s.snapshotEnd()
 	if err != nil || end.index == 0 || s.cfg.rules.keepStaleLog {
@@ -57,8 +58,9 @@ func (s *Store) snapshotAnswered(r raft.RPCResponse) raft.RPCResponse {
 	return r
 }
 
-// joinToSnapshot lets raft accept an append that begins right after the snapshot. With a longer log, raft would search for the
-// previous entry there, and refuse for ever. Raft then replaces conflicting entries as usual, on the disk and in its memory.
+// joinToSnapshot rewrites an append that begins right after the snapshot, so that raft skips its check of the previous entry. If
+// the local log is longer than the snapshot, raft would search the log for that entry, not find it, and refuse the append for
+// ever.
 func (g *gate) joinToSnapshot(q *raft.AppendEntriesRequest) {
 	end := g.snapshotEnd.Load()
 	if end == nil || *end != (position{q.PrevLogEntry, q.PrevLogTerm}) {

@@ -43,7 +43,8 @@ func (s *sink) shouldLog(key string) bool {
 	defer s.mu.Unlock()
 	now, was := time.Now(), s.seen[key]
 	due := now.Sub(was.last) >= quietAfter || now.Sub(was.logged) >= remindAfter
-	if was.last = now; due {
+	was.last = now
+	if due {
 		was.logged = now
 	}
 	s.seen[key] = was

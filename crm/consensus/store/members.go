@@ -20,7 +20,7 @@ type Server struct {
 	Node  string
 	Addr  string
 	Voter bool
-	// Auxiliary says that it cannot get a vote, and that a pair does not count it.
+	// Auxiliary is true for a non-voter that may never be promoted. Two voters with auxiliaries still work as a two-node cluster.
 	Auxiliary bool
 }
 
@@ -56,12 +56,13 @@ func (s *Store) members() *members {
 	if f.Error() != nil {
 		return &members{}
 	}
-	of := f.Configuration().Servers
+	current := f.Configuration().Servers
 	known := s.known.Load()
-	if known != nil && len(known.source) == len(of) && (len(of) == 0 || &known.source[0] == &of[0]) {
+	// Raft makes a new slice for each configuration, so it is enough to compare the addresses.
+	if known != nil && len(known.source) == len(current) && (len(current) == 0 || &known.source[0] == &current[0]) {
 		return known
 	}
-	known = &members{source: of, all: servers(f.Configuration())}
+	known = &members{source: current, all: servers(f.Configuration())}
 	for _, v := range known.all {
 		s.cfg.Fabric.Introduce(v.Node, v.Addr)
 		if v.Voter {
@@ -90,7 +91,7 @@ func (s *Store) uniqueAddress(id, addr string) raft.ServerAddress {
 	return raft.ServerAddress(addr)
 }
 
-// plainAddress undoes uniqueAddress, and drops the mark.
+// plainAddress removes the suffix that uniqueAddress or AddAuxiliary has added to an address.
 func plainAddress(a raft.ServerAddress) string {
 	addr, _, _ := strings.Cut(string(a), "#")
 	return addr
@@ -136,9 +137,9 @@ func (s *Store) Remove(ctx context.Context, id string) error {
 	})
 }
 
-// changeMembers makes a membership change after all earlier ones have ended. unvoted is the server that loses its vote,
-// or "".
-func (s *Store) changeMembers(ctx context.Context, what, unvoted string, do func() raft.IndexFuture) error {
+// changeMembers makes a membership change after all earlier ones have ended. losesVote is the id of the server that loses its
+// vote by the change, or "".
+func (s *Store) changeMembers(ctx context.Context, what, losesVote string, do func() raft.IndexFuture) error {
 	select {
 	case s.changes <- struct{}{}:
 	case <-ctx.Done():
@@ -146,7 +147,7 @@ func (s *Store) changeMembers(ctx context.Context, what, unvoted string, do func
 	case <-s.done:
 		return ErrClosed
 	}
-	if err := s.keepsMajority(unvoted); err != nil {
+	if err := s.checkMajorityWithout(losesVote); err != nil {
 		<-s.changes
 		return err
 	}
@@ -166,15 +167,15 @@ func (s *Store) changeMembers(ctx context.Context, what, unvoted string, do func
 	}
 }
 
-// keepsMajority returns an error unless, without one server, a majority of the remaining voters answers and stores a
-// new entry. Raft uses a new configuration before it is committed, so one that cannot be committed cannot be undone.
-func (s *Store) keepsMajority(without string) error {
+// checkMajorityWithout returns an error unless a majority of the other voters answers and stores a new entry. Raft uses a new
+// configuration before it is committed, so removing a voter while too many others are down could never be undone.
+func (s *Store) checkMajorityWithout(without string) error {
 	voters, asked := quorum.Voters(s.members().voters), s.cfg.Clock()
 	if !voters.Has(without) {
 		return nil
 	}
 	term, probe := s.raft.CurrentTerm(), s.raft.LastIndex()+1
-	s.raft.Barrier(s.cfg.Timing.DetectWithin) // an empty entry, which shows who takes the log
+	s.raft.Barrier(s.cfg.Timing.DetectWithin) // an empty entry, to find out which voters can store it
 	answers := func(id string) bool {
 		s.gate.mu.Lock()
 		defer s.gate.mu.Unlock()

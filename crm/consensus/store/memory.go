@@ -21,8 +21,8 @@ type Memory struct {
 
 	mu   sync.Mutex
 	hang chan struct{}   // not nil while writes hang
-	err  error           // of every write
-	keys map[string]bool // all that were written to store; true for a number
+	err  error           // returned by every write; nil while the disk works
+	keys map[string]bool // the keys written to store; true if the value is a uint64, false for bytes
 }
 
 // NewMemory makes an empty disk.
@@ -44,7 +44,13 @@ func (m *Memory) Hang(on bool) {
 }
 
 // Fill makes every write from now on fail for lack of space, or lets them succeed again.
-func (m *Memory) Fill(on bool) { m.Fail(map[bool]error{true: errMemoryFull}[on]) }
+func (m *Memory) Fill(on bool) {
+	var err error
+	if on {
+		err = errMemoryFull
+	}
+	m.Fail(err)
+}
 
 // Fail makes every write from now on fail with err, or lets them succeed again with nil.
 func (m *Memory) Fail(err error) {
@@ -59,7 +65,7 @@ func (m *Memory) Copy() *Memory {
 	m.mu.Lock()
 	c.keys = maps.Clone(m.keys)
 	m.mu.Unlock()
-	for key, number := range c.keys { // an InmemStore fails only for what it does not have
+	for key, number := range c.keys { // an InmemStore returns an error only for a missing key
 		if k := []byte(key); number {
 			v, _ := m.store.GetUint64(k)
 			_ = c.store.SetUint64(k, v)
@@ -68,8 +74,12 @@ func (m *Memory) Copy() *Memory {
 		}
 	}
 	first, _ := m.store.FirstIndex()
-	for e := new(raft.Log); m.store.GetLog(first, e) == nil; e, first = new(raft.Log), first+1 {
-		_ = c.store.StoreLog(e)
+	for index := first; ; index++ {
+		var entry raft.Log
+		if m.store.GetLog(index, &entry) != nil {
+			break
+		}
+		_ = c.store.StoreLog(&entry)
 	}
 	m.snaps.mu.Lock()
 	defer m.snaps.mu.Unlock()

@@ -43,7 +43,7 @@ type files struct {
 	close  func() error
 	// dropSnapshots deletes all snapshots.
 	dropSnapshots func() error
-	// dropEntries deletes entries, also those that log would keep in reserve.
+	// dropEntries deletes entries, also those that retainingLog would keep for an older snapshot.
 	dropEntries func(first, last uint64) error
 }
 
@@ -225,16 +225,16 @@ const maxNode = 200
 
 func (c *Config) check() error {
 	var problems []error
-	miss := func(bad bool, what string) {
+	reportIf := func(bad bool, what string) {
 		if bad {
 			problems = append(problems, errors.New("store: "+what))
 		}
 	}
-	miss(c.Node == "" || strings.ContainsAny(c.Node, "/@"), "the node's name is empty or contains a slash or an at-sign")
-	miss(len(c.Node) > maxNode, "the node's name is too long")
-	miss(c.Fabric == nil, "there is no fabric")
-	miss(c.Clock == nil, "there is no clock")
-	miss(c.Timing.Promise == 0, "there is no timing")
+	reportIf(c.Node == "" || strings.ContainsAny(c.Node, "/@"), "the node's name is empty or contains a slash or an at-sign")
+	reportIf(len(c.Node) > maxNode, "the node's name is too long")
+	reportIf(c.Fabric == nil, "there is no fabric")
+	reportIf(c.Clock == nil, "there is no clock")
+	reportIf(c.Timing.Promise == 0, "there is no timing")
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}

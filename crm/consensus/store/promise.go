@@ -11,10 +11,9 @@ import (
 
 // This file keeps the length of a voter's longest promise on its disk.
 //
-// A voter's promise to a leader must last as long as that leader may believe in its DC lease. This depends on the
-// leader's detect-within, not on the voter's. So leaders send the length of their DC lease at the beginning of
-// every stream and in every Renew. After a restart the voter does not know its promises any more. It then waits for the
-// longest that it may have made. For that, the length must be on the disk before the promise is made.
+// A voter promises its leader not to vote for another node while that leader's DC lease lasts. The length depends on the leader's
+// setting detect-within, so leaders send it on every stream and in every Renew. A restarted voter has forgotten its promises, and
+// must wait for the longest one that it may have made. So each length is written to the disk before it is promised.
 
 // keyPromise is the key of the longest promise, in nanoseconds.
 var keyPromise = []byte("systole:promise")
@@ -37,8 +36,8 @@ type longestPromise struct {
 }
 
 // openPromise reads the length from the disk. If this node's own timing needs longer promises, it writes that
-// length. used says whether the store was used before.
-func openPromise(stable raft.StableStore, t lease.Timing, used bool) (*longestPromise, error) {
+// length. hasRun says whether the store was used before.
+func openPromise(stable raft.StableStore, t lease.Timing, hasRun bool) (*longestPromise, error) {
 	own := max(t.Promise, lease.PromiseFor(t.DCLease))
 	p := &longestPromise{stable: stable, own: own, used: own, writing: make(chan struct{}, 1)}
 	kept, err := readUint64(stable, keyPromise)
@@ -46,7 +45,7 @@ func openPromise(stable raft.StableStore, t lease.Timing, used bool) (*longestPr
 		return nil, err
 	}
 	p.kept = time.Duration(kept)
-	if kept == 0 && used {
+	if kept == 0 && hasRun {
 		before, err := lease.Derive(assumedDetectWithin)
 		if err != nil {
 			return nil, err

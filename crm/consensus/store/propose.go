@@ -20,9 +20,9 @@ type Snapshot struct {
 	CIB   *cib.CIB
 	Index uint64 // of the last entry applied
 	Term  uint64 // of that entry
-	// Logged is Index without the entries of a branch.
+	// Logged is the last applied index of the replicated log. It is lower than Index if a branch has applied further entries.
 	Logged uint64
-	// Apart says that the CIB is that of a branch.
+	// Apart is true if the CIB is a branch: a private copy on which a node works while its peer is unreachable (branch.go).
 	Apart bool
 	// Next is closed when there is a newer snapshot. Any number of goroutines may wait for it. The
 	// newer snapshot may have several changes.
@@ -63,7 +63,7 @@ func (s *Store) proposeToLog(ctx context.Context, e command.Entry) (command.Repl
 
 // commit hands an entry to raft and waits until it is applied on this node.
 func (s *Store) commit(ctx context.Context, l raft.Log) (any, error) {
-	replaced := s.stalls.replaced.Wait()
+	replaced := s.stalls.replaced.Wait() // closed if another leader is elected while this node's disk hangs
 	if s.raft.State() != raft.Leader || s.successor() != "" {
 		return nil, s.notLeader()
 	}
@@ -138,7 +138,7 @@ func (s *Store) Read(ctx context.Context) (Snapshot, error) {
 	return s.WaitIndex(ctx, index)
 }
 
-// ReadIndex returns the log index that such a read needs. Another node asks the DC for it and then waits with
+// ReadIndex returns the log index that a linearizable read must wait for. Another node asks the DC for it, and then calls
 // [Store.WaitIndex].
 func (s *Store) ReadIndex(ctx context.Context) (uint64, error) {
 	dc := s.DC()

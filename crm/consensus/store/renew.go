@@ -8,28 +8,27 @@ import (
 	"systole/crm/lease"
 )
 
-// This file renews the DC lease by datagram. The leader asks each voter to extend its promise not to vote for another
-// node; gate.go keeps track of the promises.
+// This file renews the DC lease, the leader's time-limited right to give orders. The leader sends each voter a datagram that asks
+// it to extend its promise not to vote for another node. The lease lasts while a majority is bound by such promises.
 
-// Renew asks all voters by datagram to renew their promises, if this node leads. Its DC lease depends on
-// that. crm/node must call it every [lease.Timing.Beat], on every node: it also notices that no leader has been
-// heard for some time. It never waits.
+// Renew asks all voters to renew their promises, if this node leads. It never waits. crm/node must call it every
+// [lease.Timing.Beat] on every node, also on followers: there it makes the store check whether the leader has gone silent.
 func (s *Store) Renew() {
-	r := s.leading()
+	own := s.leading()
 	stalled := s.RidesOutStall()
-	if r.term == 0 || stalled || s.LeaseEnd(r.term)-s.cfg.Clock() < s.twoBeats() {
+	if own.term == 0 || stalled || s.LeaseEnd(own.term)-s.cfg.Clock() < s.twoBeats() {
 		wake.Nudge(s.recheck)
 	}
-	if r.term == 0 || r.over || !s.gate.mayRenew(r.term) {
-		s.gate.wakeWaiting() // waiting messages are now sent, or fail
+	if own.term == 0 || own.resigned || !s.gate.mayRenew(own.term) {
+		s.gate.wakeWaiting() // raft's messages that the gate is holding back are now sent, or fail
 		return
 	}
-	m := lease.Renew{Leader: string(s.id), Term: r.term, Sent: s.cfg.Clock(), Lease: s.cfg.Timing.DCLease, Stalled: stalled}
+	m := lease.Renew{Leader: string(s.id), Term: own.term, Sent: s.cfg.Clock(), Lease: s.cfg.Timing.DCLease, Stalled: stalled}
 	s.noteRenew(m)
-	ask := lease.Encode(m)
+	request := lease.Encode(m)
 	for _, v := range s.members().all {
 		if v.ID != string(s.id) {
-			s.cfg.Fabric.Send(v.Node, transport.ChannelBeat, ask) // one that is lost is not sent again
+			s.cfg.Fabric.Send(v.Node, transport.ChannelBeat, request) // a lost request is replaced by that of the next beat
 		}
 	}
 	s.gate.countRenewal()

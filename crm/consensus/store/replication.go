@@ -11,10 +11,10 @@ import (
 	"systole/crm/lease"
 )
 
-// This file sends the log to a leader's peers, and tracks how far each has stored it. crm/lease decides from that which
-// nodes work.
+// This file sends the leader's log to its peers, and tracks how far each peer has stored it. crm/lease uses that to find nodes
+// that answer heartbeats but cannot write.
 
-// Replication says how a node follows this node, which leads in the term.
+// Replication returns how well a node keeps up with the log of this node, which is the leader of the term.
 func (s *Store) Replication(term uint64, node string) (r lease.Replication) {
 	servers := s.members().all
 	s.gate.mu.Lock()
@@ -35,7 +35,7 @@ func (s *Store) Replication(term uint64, node string) (r lease.Replication) {
 // append, and raft can hand over only between two of them.
 func (s *Store) leadsPeer(id raft.ServerID, term uint64) bool {
 	r := s.leading()
-	return r.term == term && !r.over && s.raft.State() == raft.Leader &&
+	return r.term == term && !r.resigned && s.raft.State() == raft.Leader &&
 		slices.ContainsFunc(s.members().all, func(v Server) bool { return v.ID == string(id) })
 }
 
@@ -44,14 +44,16 @@ type follower struct {
 	lease.Replication
 	term          uint64
 	lastStored    uint64 // the last entry that the peer has stored
-	snapshotBytes int64  // the most bytes of a snapshot that were sent since the peer last took anything
+	snapshotBytes int64  // the most bytes of a snapshot that were sent since the peer last stored something
 }
 
 // follower returns the record of a peer in a term, and creates it if needed. The caller holds the lock.
 func (g *gate) follower(id raft.ServerID, term uint64) *follower {
 	f := g.followers[id]
 	if f == nil || f.term != term {
-		if f = (&follower{term: term}); g.followers[id] == nil || g.followers[id].term < term {
+		isNewest := f == nil || f.term < term // a late call for an old term must not replace the record
+		f = &follower{term: term}
+		if isNewest {
 			g.followers[id] = f
 		}
 	}
@@ -64,35 +66,37 @@ func (g *gate) updateFollower(id raft.ServerID, term uint64, note func(*follower
 	note(g.follower(id, term))
 }
 
-// markOutstanding notes that the peer has yet to accept something that is sent now, or that has just failed.
+// markOutstanding starts the clock for a peer that owes an acknowledgement, unless it is running. Stuck is in the future while
+// the peer loads a snapshot.
 func (f *follower) markOutstanding(now time.Duration) {
 	if f.Stuck == 0 || f.Stuck > now {
 		f.Stuck = now
 	}
 }
 
-// markStored notes that the peer has stored something. whole says that the log had no more when that was sent.
-func (f *follower) markStored(whole bool) {
-	f.Stuck, f.Refuses, f.Complete, f.snapshotBytes = 0, false, f.Complete || whole, 0
+// markStored records that the peer has stored entries. reachedEnd is true if they reached to the end of the log when they were
+// sent.
+func (f *follower) markStored(reachedEnd bool) {
+	f.Stuck, f.Refuses, f.snapshotBytes = 0, false, 0
+	f.Complete = f.Complete || reachedEnd
 }
 
-// noteAppendResult notes the outcome of an append.
-func (f *follower) noteAppendResult(now time.Duration, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse, err error, whole bool) {
+func (f *follower) noteAppendResult(now time.Duration, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse, err error, reachedEnd bool) {
 	if err == nil {
 		f.Streamed = now
 	}
 	switch {
 	case isHeartbeat(q):
 	case err == nil && r.Success:
-		f.markStored(whole)
+		f.markStored(reachedEnd)
 		f.lastStored = lastOf(q)
 	default: // raft sets NoRetryBackoff if the peer only needs older entries first
 		f.Complete, f.Refuses = false, err == nil && !r.NoRetryBackoff
 	}
 }
 
-// AppendEntries sends a message of the leader. It repeats a part of the log until the peer answers, or until this node no longer
-// leads it. After an error raft would pause, for up to ten seconds, and a node that is back would wait that long for the log.
+// AppendEntries sends entries or a heartbeat to a peer. It retries entries until the peer answers, or this node is no longer its
+// leader. Raft itself would back off for up to ten seconds after an error, which would delay a node that has just returned.
 func (g *gate) AppendEntries(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	for pause := maxRetryPause; ; pause = min(2*pause, g.timing.Heartbeat) {
 		err := g.appendOnce(id, a, q, r)
@@ -126,7 +130,8 @@ func (g *gate) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, q *raft.I
 		})
 	}})
 	g.updateFollower(id, q.Term, func(f *follower) {
-		if f.Complete = false; err == nil && r.Success {
+		f.Complete = false
+		if err == nil && r.Success {
 			f.markStored(false)
 		} else {
 			f.markOutstanding(g.clock())

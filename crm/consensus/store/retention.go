@@ -39,21 +39,21 @@ func (r retainingLog) DeleteRange(first, last uint64) error {
 // state. If they do not, it returns an error, because a voter must never lose an entry that it has
 // acknowledged.
 func dropDamaged(dir string, snaps raft.SnapshotStore, log raft.LogStore, logger *slog.Logger) error {
-	whole, err := snaps.List()
+	readable, err := snaps.List()
 	if err != nil {
 		return err
 	}
-	for len(whole) > 0 {
-		_, r, err := snaps.Open(whole[0].ID)
+	for len(readable) > 0 {
+		_, r, err := snaps.Open(readable[0].ID)
 		if err == nil {
 			r.Close()
 			break
 		}
-		whole = whole[1:]
+		readable = readable[1:]
 	}
 	var from uint64
-	if len(whole) > 0 {
-		from = whole[0].Index
+	if len(readable) > 0 {
+		from = readable[0].Index
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -62,7 +62,8 @@ func dropDamaged(dir string, snaps raft.SnapshotStore, log raft.LogStore, logger
 	var damaged []string
 	for _, e := range entries {
 		index, complete := snapshotIndex(e.Name())
-		if !complete || index < from || len(whole) > 0 && e.Name() == whole[0].ID {
+		isNewestReadable := len(readable) > 0 && e.Name() == readable[0].ID
+		if !complete || index < from || isNewestReadable {
 			continue
 		}
 		path := filepath.Join(dir, e.Name())

@@ -1,13 +1,13 @@
 package store
 
-// rules are safety rules of the gate that a test may switch off, to show what goes wrong without them. The zero
-// value keeps all of them. Nothing but tests may set one. V1 to D4 are explained in crm/lease/DESIGN.md.
+// rules has switches that turn off safety rules, so that a test can show what goes wrong without them. Only tests may set one.
+// Each comment describes the faulty behaviour that the switch causes. V1 to D4 name the rules in crm/lease/DESIGN.md.
 type rules struct {
 	noStartWait    bool // V3: a restarted voter votes at once
-	obeyTimeoutNow bool // V4: TimeoutNow from anyone
+	obeyTimeoutNow bool // V4: a voter obeys TimeoutNow although no leader has released it
 	transferFlag   bool // V2: a vote with raft's transfer flag breaks a promise
-	fastPath       bool // heartbeats do not pass raft's main loop
-	countArrival   bool // D1: a grant counts from the arrival of the answer
+	fastPath       bool // heartbeats bypass raft's main loop
+	countArrival   bool // D1: the lease counts from the arrival of a voter's answer, not from the request
 	noStall        bool // D2: a hanging disk does not end the lease
 	pipeline       bool // D2: appends are sent without waiting for the answers
 	noLease        bool // D1: leading is enough to be the DC

@@ -14,9 +14,9 @@ import (
 	"systole/crm/cib"
 )
 
-// This file writes and reads snapshots of the state. A snapshot begins with the line snapshotMagic. Then comes a gzip
-// stream with index, term, the mark's node and term, the CIB as XML, and the history. Numbers are varints; the
-// length comes before each string.
+// This file writes and reads snapshots of the state. A snapshot begins with the line snapshotMagic. Then comes a gzip stream with
+// index, term, the last recorded DC (see mark), the CIB as XML, and the history. Numbers are varints; strings follow their
+// length.
 const snapshotMagic = "systole store 1\n"
 
 // snapshotLimit is the largest unpacked snapshot that is read: many times the largest CIB with all its history.
@@ -44,7 +44,6 @@ type snapshot struct{ state }
 
 func (s snapshot) Release() {}
 
-// Persist writes the snapshot.
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
 	if err := writeSnapshot(sink, s.state); err != nil {
 		sink.Cancel()

@@ -22,8 +22,9 @@ type snapshotStore struct {
 // checksumPrefix begins the name of an empty file in a snapshot's directory. Releases up to 1.3.0 write none.
 const checksumPrefix = "checksum-"
 
-// openSnapshots also works without a free inode. Raft creates and deletes the file permTest to test the directory, and
-// keeps only the text of an error. So that file is created here, and again for the next start.
+// openSnapshots opens the directory of the snapshots, also on a file system without a free inode. Raft tests the directory by
+// creating and deleting the file permTest, which would fail there. So the file is created again afterwards, to reserve an inode
+// for the next start. It is also created before raft's test, because raft's error would not show the errno.
 func openSnapshots(base string, log *slog.Logger) (snapshotStore, error) {
 	dir := filepath.Join(base, snapshotDir)
 	createTestFile := func() error { return os.WriteFile(filepath.Join(dir, "permTest"), nil, 0o600) }
@@ -69,7 +70,7 @@ func (s snapshotStore) isDamaged(m *raft.SnapshotMeta) bool {
 		return true
 	}
 	want := checksumFile(m.Index, m.Term, m.Configuration, m.ConfigurationIndex)
-	files, _ := os.ReadDir(filepath.Join(s.dir, m.ID)) // it was read just now
+	files, _ := os.ReadDir(filepath.Join(s.dir, m.ID)) // no error is expected: raft has just read this directory
 	return slices.ContainsFunc(files, func(f os.DirEntry) bool {
 		return strings.HasPrefix(f.Name(), checksumPrefix) && f.Name() != want
 	})

@@ -22,7 +22,7 @@ var keyTest = []byte("systole:test")
 // stalls is what a store knows about its own stalls and those of its leader.
 type stalls struct {
 	tolerated atomic.Bool
-	test      chan struct{} // one place: the leader asks for a test write
+	test      chan struct{} // signalled when the leader asks for a test write
 	replaced  wake.Bell     // rings when a leader of a newer term is heard during a stall
 
 	mu            sync.Mutex
@@ -31,7 +31,8 @@ type stalls struct {
 	first, last   time.Duration // the beginning and the end of an unbroken series of quick test writes
 }
 
-// TolerateStalls sets whether this node goes on promising and leading while its disk stalls. All nodes must know that rule.
+// TolerateStalls sets whether this node keeps renewing leases, as voter and as leader, while its disk stalls. Turn it on only if
+// all nodes run a release that supports this.
 func (s *Store) TolerateStalls(on bool) { s.stalls.tolerated.Store(on) }
 
 // RidesOutStall reports whether this node's disk stalls, and that is tolerated.
@@ -40,23 +41,23 @@ func (s *Store) RidesOutStall() bool { return s.stalls.tolerated.Load() && s.sta
 // mutedByStall reports whether this node's disk stalls, and that is not tolerated.
 func (s *Store) mutedByStall() bool { return !s.stalls.tolerated.Load() && s.stalled() }
 
-// StalledAlone is for how long this node's disk has stalled while that of its leader has not.
+// StalledAlone returns for how long this node's disk has stalled while the leader has not reported a stall of its own disk.
 func (s *Store) StalledAlone() time.Duration {
 	s.stalls.mu.Lock()
 	defer s.stalls.mu.Unlock()
 	return min(s.disk.stalled(), s.cfg.Clock()-s.stalls.leaderStalled)
 }
 
-// RefusesLog reports whether the last write to the log has failed. That is no stall.
+// RefusesLog reports whether the last write to the log has failed, for example on a full disk. A hanging write does not count.
 func (s *Store) RefusesLog() bool { return s.disk.failing.Load() }
 
 // longStall is the shortest stall that is reported to users.
 const longStall = time.Second
 
-// LongStalls gives the length of each long stall when it is over. Those that nobody waits for may be left out.
+// LongStalls delivers the length of each long stall after it has ended. Values are dropped while the channel is not read.
 func (s *Store) LongStalls() <-chan time.Duration { return s.disk.long }
 
-// noteRenew takes a Renew that is sent or received, also one that this voter may not answer.
+// noteRenew records the leader's term and stall flag from each Renew that this node sends or receives, even one that it refuses.
 func (s *Store) noteRenew(m lease.Renew) {
 	s.stalls.mu.Lock()
 	if m.Term > s.stalls.newest.Term {
@@ -72,7 +73,8 @@ func (s *Store) noteRenew(m lease.Renew) {
 	}
 }
 
-// successor is the leader of a term that raft cannot enter, because the disk stalls; "" without one.
+// successor returns the leader of a newer term, if raft cannot follow it because the term cannot be written during a stall; else
+// "".
 func (s *Store) successor() raft.ServerID {
 	s.stalls.mu.Lock()
 	newest := s.stalls.newest
@@ -83,7 +85,7 @@ func (s *Store) successor() raft.ServerID {
 	return raft.ServerID(newest.Leader)
 }
 
-// knownLeader is the node that takes this node's requests.
+// knownLeader returns the leader to which requests should be sent: the successor, if there is one, or else raft's leader.
 func (s *Store) knownLeader() (raft.ServerAddress, raft.ServerID) {
 	if id := s.successor(); id != "" {
 		return raft.ServerAddress(s.cfg.Fabric.Peer(nodeOf(id)).Addr()), id
@@ -122,7 +124,7 @@ func (s *Store) noteTest(began time.Duration, err error) {
 	s.stalls.last = now
 }
 
-// writable is for how long all test writes have been quick; 0 without a recent one.
+// writable returns for how long this node's test writes have all been fast; 0 if none has succeeded recently.
 func (s *Store) writable() time.Duration {
 	s.stalls.mu.Lock()
 	defer s.stalls.mu.Unlock()
@@ -139,30 +141,30 @@ const minHealthyTime = time.Second
 
 // yieldIfStalled stops a stalled leader's heartbeats if the others can elect a successor. Its DC lease runs out as usual.
 func (s *Store) yieldIfStalled() {
-	r := s.leading()
-	if r.term == 0 || !s.RidesOutStall() || !s.gate.mayRenew(r.term) {
+	own := s.leading()
+	if own.term == 0 || !s.RidesOutStall() || !s.gate.mayRenew(own.term) {
 		return
 	}
-	var span time.Duration
-	if r.barrier { // before that, no lease depends on this leader
-		span = minHealthyTime
+	var healthyFor time.Duration
+	if own.barrier { // before the barrier this node is not yet the DC, so it can resign at once
+		healthyFor = minHealthyTime
 	}
 	voters := s.members().voters
-	if s.gate.healthyDisks(r.term, voters, span) < quorum.Of(len(voters)) {
+	if s.gate.healthyDisks(own.term, voters, healthyFor) < quorum.Of(len(voters)) {
 		return
 	}
 	s.gate.deferCandidacy()
-	s.gate.stopHeartbeats(r.term)
-	s.log.Warn("this node is giving up the DC role, because its disk has stalled and the other nodes' disks are working", "term", r.term)
+	s.gate.stopHeartbeats(own.term)
+	s.log.Warn("this node is giving up the DC role, because its disk has stalled and the other nodes' disks are working", "term", own.term)
 }
 
-// healthyDisks counts the other voters whose disks have passed their tests for longer than the span.
-func (g *gate) healthyDisks(term uint64, voters []string, span time.Duration) (count int) {
+// healthyDisks counts the other voters whose disks have passed their tests for longer than healthyFor.
+func (g *gate) healthyDisks(term uint64, voters []string, healthyFor time.Duration) (count int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, id := range voters {
 		c := g.contacts[raft.ServerID(id)]
-		if c.term == term && c.writable > span && g.clock()-c.sent <= g.maxAnswerAge() {
+		if c.term == term && c.writable > healthyFor && g.clock()-c.sent <= g.maxAnswerAge() {
 			count++
 		}
 	}

@@ -31,7 +31,7 @@ type machine struct {
 
 	mu             sync.Mutex    // protects the fields below
 	published      state         // the state after the last batch
-	branchSnapshot *Snapshot     // replaces published for readers while there is a branch
+	branchSnapshot *Snapshot     // shown to readers instead of published while the node works on a private copy (branch.go)
 	slow           time.Duration // the longest ApplyBatch or Restore so far
 }
 
@@ -44,7 +44,7 @@ type state struct {
 	history history
 }
 
-// mark names the DC whose own services rely on its DC lease, and its term; see MarkDC.
+// mark is the last DC that has recorded that its own services stop when its DC lease ends, and its term; see MarkDC.
 type mark struct {
 	Node string
 	Term uint64
@@ -79,7 +79,6 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 	return out
 }
 
-// apply applies one entry.
 func (m *machine) apply(l *raft.Log) any {
 	if len(l.Extensions) > 0 {
 		node, err := decodeMark(l.Extensions)

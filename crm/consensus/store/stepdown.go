@@ -10,12 +10,12 @@ import (
 // voter can (rule W5 in crm/lease/DESIGN.md).
 
 const (
-	// deferralFactor multiplies the no-progress timeout of lease.Timing: a voter lets others go first for about a minute.
+	// deferralFactor times lease.Timing.Patience (the no-progress timeout) is the length of a deferral: about a minute.
 	deferralFactor = 12
-	// maxDeferredTimeouts is after how many heartbeat timeouts without a leader such a voter is a candidate anyway. The
-	// others have had three elections by then.
+	// maxDeferredTimeouts ends a deferral early: after that many heartbeat timeouts without a leader, the voter becomes a
+	// candidate anyway. The others have had time for three elections by then.
 	maxDeferredTimeouts = 8
-	// maxDoublings limits how long a leader that nobody replaced keeps the role before it tries again.
+	// maxDoublings limits the exponential backoff in mayStepDown.
 	maxDoublings = 4
 )
 
@@ -30,18 +30,18 @@ type deferral struct {
 func (s *Store) StepDown(term uint64) bool {
 	s.ownTermMu.Lock()
 	defer s.ownTermMu.Unlock()
-	if s.ownTerm.term != term || s.ownTerm.over || !s.gate.mayStepDown(s.ownTerm.elected) {
+	if s.ownTerm.term != term || s.ownTerm.resigned || !s.gate.mayStepDown(s.ownTerm.elected) {
 		return false
 	}
-	s.ownTerm.over = true
+	s.ownTerm.resigned = true
 	s.gate.deferCandidacy()
 	s.gate.stopHeartbeats(term)
 	wake.Nudge(s.recheck)
 	return true
 }
 
-// mayStepDown reports whether the leader that was elected at that time may step down now, and counts it if so. Each time
-// that it was elected again it keeps the role twice as long, because services stop while there is no DC.
+// mayStepDown reports whether this leader, elected at the given time, may step down now; if so, it counts the step. A leader that
+// keeps being re-elected waits twice as long each time, because services stop while there is no DC.
 func (g *gate) mayStepDown(elected time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

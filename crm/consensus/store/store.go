@@ -52,7 +52,8 @@ type Applied struct {
 	Index         uint64
 	Entry         command.Entry
 	Before, After *cib.CIB
-	// Base is the last index of the log if the entry is on a branch, else 0.
+	// Base is 0 for an entry of the log. For an entry of a branch (see [Store.Branch]), it is the log index at which the branch
+	// began.
 	Base uint64
 }
 
@@ -83,17 +84,17 @@ type Store struct {
 	branch      atomic.Pointer[branch]  // nil while this node uses the log
 
 	proposals chan struct{} // has one item for each proposal under way
-	changes   chan struct{} // one place: membership changes are made one by one
-	failed    chan error    // one place: why the store stops by itself
+	changes   chan struct{} // semaphore of size 1: membership changes are made one by one
+	failed    chan error    // holds the first error that makes the store stop by itself
 	done      chan struct{} // closed when Run stops
 }
 
 const (
 	// maxProposals is how many proposals may be under way at once; more must wait.
 	maxProposals = 512
-	// snapshotScale sets the time-out for sending a snapshot: two heartbeats for each snapshotScale bytes. The peer's
-	// writes and its restore must fit in too: 41 kB took 48 ms, 1 MB a second. The time-out is long on purpose: a
-	// dead peer is noticed by its stream, and a slow one must not have to begin again.
+	// snapshotScale sets the time-out for sending a snapshot: two heartbeat time-outs for each snapshotScale bytes. That includes
+	// the time in which the peer stores and loads the snapshot. It is long on purpose: a dead peer is noticed anyway when its
+	// stream breaks, and a slow peer should not have to start over.
 	snapshotScale = 64
 	// finishWait is how long Run waits at the end for proposals that are under way.
 	finishWait = 50 * time.Millisecond
@@ -170,7 +171,9 @@ func Open(cfg Config) (s *Store, err error) {
 	s.gate.refuseFork = s.refuseFork
 	s.gate.withholds = s.withholds
 	s.gate.snapshotAnswered = s.snapshotAnswered
-	s.gate.lastIndex, s.gate.leadsPeer, s.disk.refused = s.disk.last.Load, s.leadsPeer, s.gate.deferCandidacy
+	s.gate.lastIndex = s.disk.last.Load
+	s.gate.leadsPeer = s.leadsPeer
+	s.disk.refused = s.gate.deferCandidacy
 	s.disk.stored, s.machine.onProgress = s.gate.appendBell.Ring, s.gate.appendBell.Ring
 	if cfg.Bootstrap != nil {
 		if err := bootstrap(&cfg, rc, f, trans); err != nil {
@@ -283,12 +286,12 @@ type Stats struct {
 	LastContact     time.Duration // time since the last message of the leader; negative if none came, 0 on the leader
 	FsyncP99        time.Duration // of the last 256 writes
 	ApplyMax        time.Duration // longest apply or restore since the start
-	Stalled         time.Duration // how long the present write has taken so far
-	Promise         time.Duration // how long this voter is still bound
-	PromisedTo      string        // node name
+	Stalled         time.Duration // how long the current write has taken so far
+	Promise         time.Duration // how much longer this voter has promised not to vote for another leader
+	PromisedTo      string        // the node that has that promise
 }
 
-// Stats returns the present values.
+// Stats returns the current values.
 func (s *Store) Stats() Stats {
 	leader, left := s.gate.currentPromise()
 	state := s.raft.State()

@@ -39,7 +39,7 @@ type streams struct {
 	timing         lease.Timing
 	log            *slog.Logger
 	release        func(net.Conn)                    // serves purposeRelease
-	persistPromise func(promise time.Duration) error // see longestPromise.cover
+	persistPromise func(promise time.Duration) error // see longestPromise.persist
 	ready          chan net.Conn
 
 	mu   sync.Mutex
@@ -110,17 +110,17 @@ func (s *streams) readPrelude(c net.Conn) (purpose byte, err error) {
 	if string(id) != string(s.self) {
 		return 0, fmt.Errorf("the peer expected the member ID %q, but this node's store was recreated and now has the ID %q; remove the old member from the cluster", id, s.self)
 	}
-	theirs := time.Duration(binary.BigEndian.Uint64(b[2:]))
-	if theirs <= 0 || theirs > lease.LongestDCLease() {
-		return 0, fmt.Errorf("the peer uses a DC lease of %v, which is outside the range allowed by detect-within", theirs)
+	peerLease := time.Duration(binary.BigEndian.Uint64(b[2:]))
+	if peerLease <= 0 || peerLease > lease.LongestDCLease() {
+		return 0, fmt.Errorf("the peer uses a DC lease of %v, which is outside the range allowed by detect-within", peerLease)
 	}
-	if err := s.persistPromise(lease.PromiseFor(theirs)); err != nil {
-		return 0, fmt.Errorf("cannot record the DC lease (%v) on disk: %w", theirs, err)
+	if err := s.persistPromise(lease.PromiseFor(peerLease)); err != nil {
+		return 0, fmt.Errorf("cannot record the DC lease (%v) on disk: %w", peerLease, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, open := s.open[c]; open {
-		s.open[c] = streamPeer{transport.PeerName(c), theirs}
+		s.open[c] = streamPeer{transport.PeerName(c), peerLease}
 	}
 	return b[1], nil
 }
@@ -184,7 +184,7 @@ func (s *streams) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn, e
 	return s.track(c, func(net.Conn) {})
 }
 
-// track notes a stream for Close, and calls begin with it unless Close was first.
+// track registers a stream so that Close can end it, and calls begin under the lock. After Close, it closes the stream instead.
 func (s *streams) track(c net.Conn, begin func(net.Conn)) (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// This file decides which nodes have a vote. It is pure: the DC calls [NextChange], and makes the change.
+// This file decides which nodes have a vote. It is pure: the DC calls [NextChange], and makes the change. An auxiliary is a
+// non-voter that must never be promoted, because the option voting-nodes excludes it.
 
 // MemberChange is one change that the DC should make.
 type MemberChange struct {
@@ -31,10 +32,10 @@ func (s Step) String() string { return [...]string{"demote", "promote", "set asi
 type Peer struct {
 	Dead     time.Duration // how long it has been lost; 0 if it is not lost
 	Behind   uint64        // how many entries it has not applied yet
-	Untried  bool          // it has yet to show that it stores the log and hears the DC
+	Untried  bool          // it has not yet been seen to store the log and to receive the DC's messages
 	Leaving  bool          // it shuts down
 	DC       bool
-	Voteless bool // it is to be an auxiliary (auxiliary.go)
+	Voteless bool // the option voting-nodes says that it should be an auxiliary
 }
 
 func (p Peer) mayVote() bool { return p.Dead == 0 && !p.Leaving && !p.Untried && p.Behind <= caughtUp }
@@ -89,18 +90,18 @@ func NextChange(servers []Server, peers map[string]Peer, want int) (MemberChange
 	return MemberChange{}, false
 }
 
-// nextAuxiliaryChange moves a server towards being an auxiliary, or back. Votes move only while all other voters work, because the
-// cluster passes through sizes that survive less. The DC loses its vote last.
+// nextAuxiliaryChange returns the next step that makes the auxiliaries match Peer.Voteless. It demotes or recalls a server only
+// while all voters that will remain are healthy, because a smaller cluster survives fewer failures. The DC is demoted last.
 func nextAuxiliaryChange(servers []Server, peers map[string]Peer, want int) (MemberChange, bool) {
 	const why = "the option voting-nodes asks for that"
-	var principals, working int
-	var surplus []Server
-	var recalled *Server
+	var principals, working int // the servers that may keep or get a vote, and the healthy voters among them
+	var toDemote []Server
+	var toRecall *Server
 	for i, v := range servers {
 		p, known := peers[v.Node]
 		switch {
 		case p.Voteless && v.Voter:
-			surplus = append(surplus, v)
+			toDemote = append(toDemote, v)
 		case p.Voteless && !v.Auxiliary:
 			return MemberChange{ID: v.ID, Step: SetAside, Why: why}, true
 		case !v.Auxiliary:
@@ -109,17 +110,17 @@ func nextAuxiliaryChange(servers []Server, peers map[string]Peer, want int) (Mem
 				working++
 			}
 		case !p.Voteless && known && p.mayVote():
-			recalled = &servers[i]
+			toRecall = &servers[i]
 		}
 	}
 	switch {
 	case working == 0 || working < min(principals, want):
 		return MemberChange{}, false
-	case len(surplus) > 0:
-		first := slices.MinFunc(surplus, func(a, b Server) int { return peers[a.Node].keepPriority() - peers[b.Node].keepPriority() })
+	case len(toDemote) > 0:
+		first := slices.MinFunc(toDemote, func(a, b Server) int { return peers[a.Node].keepPriority() - peers[b.Node].keepPriority() })
 		return MemberChange{ID: first.ID, Step: Demote, Why: why}, true
-	case recalled != nil:
-		return MemberChange{ID: recalled.ID, Step: Recall, Why: why}, true
+	case toRecall != nil:
+		return MemberChange{ID: toRecall.ID, Step: Recall, Why: why}, true
 	}
 	return MemberChange{}, false
 }

@@ -18,9 +18,11 @@ import (
 // vote each take less than one.
 const yieldSlots = 3
 
-// notePreVote notes that raft gave its pre-vote to a candidate. The caller holds the lock.
+// notePreVote makes this voter wait for a candidate that has got its pre-vote, if that candidate goes first. The caller holds the
+// lock.
 func (g *gate) notePreVote(now time.Duration, candidate raft.ServerID, term uint64) {
-	if term > g.voter.Floor() && (term > g.asked || candidate < g.self) {
+	goesFirst := term > g.asked || candidate < g.self
+	if term > g.voter.Floor() && goesFirst { // Floor is the newest term in which this voter has voted
 		g.yieldUntil = now + yieldSlots*g.timing.Slot
 	}
 }
@@ -30,13 +32,13 @@ func (g *gate) notePreVote(now time.Duration, candidate raft.ServerID, term uint
 func (g *gate) awaitTurn(term uint64) bool {
 	for {
 		g.mu.Lock()
-		wait, over := g.yieldUntil-g.clock(), term <= g.voter.Floor()
-		if wait <= 0 && !over {
+		wait, decided := g.yieldUntil-g.clock(), term <= g.voter.Floor()
+		if wait <= 0 && !decided {
 			g.asked = max(g.asked, term)
 		}
 		g.mu.Unlock()
-		if wait <= 0 || over || !g.sleep(wait) {
-			return wait <= 0 && !over
+		if wait <= 0 || decided || !g.sleep(wait) {
+			return wait <= 0 && !decided
 		}
 	}
 }

@@ -46,7 +46,6 @@ func (s *Secure) Listener(p Proto) net.Listener {
 	return l
 }
 
-// Accept implements net.Listener.
 func (l *listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.queue:
@@ -67,7 +66,6 @@ func (l *listener) Close() error {
 	return nil
 }
 
-// Addr implements net.Listener.
 func (l *listener) Addr() net.Addr { return (*l.fabric.ports.Load())[0].tcp.Addr() }
 
 // accept takes connections until the port is closed.

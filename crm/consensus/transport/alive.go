@@ -41,8 +41,8 @@ type markedError struct {
 
 func (e markedError) Unwrap() []error { return []error{e.error, e.mark} }
 
-// markAnswer marks the error of a dial with errAnswered if the peer showed a certificate with the expected name, even
-// an untrusted one. It adds [ErrOldCA] if that certificate is from a newer, unknown CA.
+// markAnswer adds errAnswered to the error of a dial if the peer showed a certificate with the expected name, even an untrusted
+// one: that proves that its daemon runs. It also adds [ErrOldCA] if the certificate is from a newer, unknown CA.
 func markAnswer(err error, name string, peer *x509.Certificate, own *Credentials) error {
 	if peer == nil {
 		return err

@@ -57,7 +57,7 @@ func decodeProbe(b []byte) (p probe, ok bool) {
 	return p, len(p.addrs) > 0 && len(p.addrs) <= MaxLinks && len(slices.Compact(sorted)) == len(p.addrs)
 }
 
-// ParseAddr reads "IP" or "IP:PORT", and returns the one spelling of it that nodes compare.
+// ParseAddr reads "IP" or "IP:PORT", and returns it as "IP:PORT" in canonical form, so that addresses can be compared as strings.
 func ParseAddr(text string, defaultPort uint16) (string, error) {
 	a, err := netip.ParseAddrPort(text)
 	if ip, bad := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(text, "["), "]")); bad == nil && err != nil {

@@ -32,10 +32,10 @@ type conn struct {
 // PeerName makes [PeerName] work.
 func (c *conn) PeerName() string { return c.peer }
 
-// PeerRun is the run of the daemon that has dialled the stream.
+// PeerRun returns the random ID of the daemon process that has dialled the stream.
 func (c *conn) PeerRun() uint64 { return c.run }
 
-// runPrefix begins the TLS server name in which a daemon says its run. Older releases ignore that name.
+// runPrefix begins the TLS server name (SNI), which carries the ID of the dialling process. Older releases ignore that name.
 const runPrefix = "run-"
 
 // Close implements net.Conn; repeated calls are harmless.

@@ -20,10 +20,10 @@ type Credentials struct {
 	Authorities []*x509.Certificate
 	// Keys are the cluster keys of 32 bytes each. The first encrypts, each of them decrypts.
 	Keys [][]byte
-	// Revoked has the names of removed nodes with the trust generation of their removal. Certificates for
-	// such a name are refused if they were issued in that generation or before.
+	// Revoked maps each removed node to the trust generation, a cluster-wide counter, at its removal. Certificates with that name
+	// are refused if they were issued in that generation or earlier, so the node can join again with a new one.
 	Revoked map[string]uint64
-	// Apart makes this node refuse all others. They get the verdict "busy", because they were not removed.
+	// Apart is set on a node that was itself removed. It then refuses all other nodes, as "busy" rather than as revoked.
 	Apart bool
 }
 
@@ -33,11 +33,11 @@ var (
 	ErrWrongCluster = errors.New("the certificate belongs to another cluster: check the address, or join this node to the right cluster")
 	// ErrRevoked means that the node of the certificate was removed from the cluster.
 	ErrRevoked = errors.New("the node was removed from the cluster; use a new token to rejoin")
-	// ErrDisowned is the [ErrRevoked] of a peer, about this node.
+	// ErrDisowned means that a peer has refused this node's own certificate as revoked.
 	ErrDisowned = fmt.Errorf("the peer refuses this node: %w", ErrRevoked)
 	// ErrWrongNode means that the certificate is of this cluster, but of another node than the expected one.
 	ErrWrongNode = errors.New("the node at this address is not the expected one")
-	// ErrApart is why a node that has been disowned refuses all others.
+	// ErrApart is the reason for refusing a peer while Credentials.Apart is set.
 	ErrApart = errors.New("this node is no longer a member of the cluster, and cannot rejoin")
 )
 

@@ -7,10 +7,10 @@ import (
 	"net/netip"
 )
 
-// This file sends and receives datagrams. A slow receiver must never block it: then the oldest datagrams are dropped.
+// This file sends and receives datagrams. Reading never waits for a slow consumer: a full queue drops its oldest datagram.
 
-// Queue lengths. A beat is useless once newer ones have come, so the queue for beats holds
-// about one round of the largest cluster (32 nodes, a beat and a grant each).
+// Queue lengths. A beat (heartbeat) is useless once newer ones have come, so the queue for beats holds about one round of the
+// largest cluster (32 nodes, a beat and its answer each).
 const (
 	beatQueue   = 64
 	gossipQueue = 256

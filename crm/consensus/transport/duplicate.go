@@ -23,8 +23,8 @@ const (
 	duplicateKept  = time.Hour
 )
 
-// duplicate is where and when a duplicate last sent a probe. addr is "" until one arrives after checkClaim: only then
-// is it certain that both runs are alive, and that the daemon was not merely restarted twice.
+// duplicate records where and when a duplicate last sent a probe. addr stays "" until another probe arrives after checkClaim.
+// Only that proves that two daemons run at the same time, rather than one daemon that was restarted twice.
 type duplicate struct {
 	addr string
 	at   time.Time
@@ -48,11 +48,13 @@ func (p *peer) heardSince(t time.Time) bool {
 // vacant reports whether the known addresses have been silent for long enough that others may replace them. The caller holds the lock.
 func (p *peer) vacant() bool { return !p.heardSince(time.Now().Add(-vacantAfter)) }
 
-// handleClaim handles a probe with the peer's name from another run than the known one, and says whether that is a copy. The caller holds the lock.
+// handleClaim handles a probe that has the peer's name but an unknown run. It returns true if the sender is a known duplicate.
+// For a sender at a new address, it starts checkClaim. The caller holds the lock.
 func (m *Mesh) handleClaim(p *peer, q probe, d Datagram, now time.Time) (isCopy bool) {
 	run := d.Sender.Run
 	if s, known := p.duplicates[run]; known {
-		if p.duplicates[run] = (duplicate{d.Addr, now}); s.addr == "" {
+		p.duplicates[run] = duplicate{d.Addr, now}
+		if s.addr == "" {
 			wake.Nudge(m.changed)
 		}
 		return true
@@ -70,14 +72,15 @@ func (m *Mesh) handleClaim(p *peer, q probe, d Datagram, now time.Time) (isCopy 
 	return false
 }
 
-// checkClaim gives the peer the addresses that a run claims, if the known ones stay silent and a new one shows the peer's certificate.
+// checkClaim decides about an unknown process that uses the peer's name. If the peer still answers at its known addresses, the
+// process is a duplicate. If those stay silent and a claimed address shows the peer's certificate, the peer has moved to addrs.
 func (m *Mesh) checkClaim(p *peer, run uint64, addrs []string, since time.Time) {
 	await(m.ctx, nil, claimWait)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	defer func() { p.checkingClaim = false }()
 	if p.run == run {
-		return // it was restarted, and sends from another address than its own
+		return // the peer has answered with this run: it was restarted, and only its source address differs
 	}
 	if p.heardSince(since) {
 		maps.DeleteFunc(p.duplicates, func(_ uint64, s duplicate) bool { return time.Since(s.at) > duplicateKept })
@@ -108,7 +111,6 @@ type memberListener struct {
 	proto Proto
 }
 
-// Accept implements net.Listener.
 func (d memberListener) Accept() (net.Conn, error) {
 	for {
 		c, err := d.Listener.Accept()
@@ -119,8 +121,9 @@ func (d memberListener) Accept() (net.Conn, error) {
 	}
 }
 
-// admits reports whether a stream comes from the member of its name. While the name is vacant, a machine elsewhere may send requests:
-// it may need the cluster key before it can announce itself. It may not open raft streams before that.
+// admits reports whether a stream comes from the real peer, and not from a duplicate. While the peer's known addresses are
+// silent, a machine at a new address may open any stream but raft's: it may have to fetch the cluster key before it can announce
+// its address.
 func (m *Mesh) admits(c net.Conn, proto Proto) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -132,8 +135,8 @@ func (m *Mesh) admits(c net.Conn, proto Proto) bool {
 		return false
 	}
 	from := hostOf(c.RemoteAddr().String())
-	return slices.ContainsFunc(p.links, func(l *link) bool { return hostOf(l.addr) == from || hostOf(l.source) == from }) ||
-		proto != ProtoRaft && p.vacant()
+	knownHost := slices.ContainsFunc(p.links, func(l *link) bool { return hostOf(l.addr) == from || hostOf(l.source) == from })
+	return knownHost || proto != ProtoRaft && p.vacant()
 }
 
 func hostOf(addr string) string {

@@ -21,8 +21,9 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, peerKey{}, PeerName(c))
 }
 
-// TolerateClient is [Tolerate] for an answer that has not begun. Its end may still be on the way when the handler
-// returns, so the stream keeps the limit, and takes no further request.
+// TolerateClient lets the client of a request pause reading for up to stall; see [Tolerate]. Call it before writing the response.
+// The timeout is never restored, because data may still be in transit when the handler returns, so the stream is closed
+// afterwards.
 func TolerateClient(w http.ResponseWriter, r *http.Request, stall time.Duration) {
 	if c, known := r.Context().Value(connKey{}).(net.Conn); known {
 		w.Header().Set("Connection", "close")

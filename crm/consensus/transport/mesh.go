@@ -31,9 +31,9 @@ type Mesh struct {
 	mu           sync.Mutex       // protects the fields below, and all peers and links; never held while waiting
 	own          []string         // this node's addresses
 	addrsVersion uint32           // counts the changes of own
-	number       uint64           // of the last round of probes
+	number       uint64           // identifies the last round of probes
 	peers        map[string]*peer // by name
-	marks        map[uint32]*peer // by MarkOf the name
+	byHash       map[uint32]*peer // by MarkOf the name
 }
 
 var _ Fabric = (*Mesh)(nil)
@@ -43,13 +43,13 @@ type peer struct {
 	name         string
 	links        []*link // never empty; replaced as a whole, so that a reader needs no lock after it has got the slice
 	recorded     string  // the address in raft's configuration
-	run          uint64  // of the daemon that answers at the links; 0 before the first answer, and for an older release
-	addrsVersion uint32  // of that run's addresses
-	disowns      bool    // it ignores this machine as a duplicate
+	run          uint64  // random ID of the peer's daemon process; 0 before the first answer, and for an older release
+	addrsVersion uint32  // version of the address list that this process has announced
+	disowns      bool    // the peer ignores this machine, because another machine has our name
 
 	heard time.Time // see Peer.Heard
 
-	checkingClaim bool                 // another run claims the name; see duplicate.go
+	checkingClaim bool                 // an unknown daemon process uses the peer's name; see duplicate.go
 	duplicates    map[uint64]duplicate // other machines that use its name, by run
 }
 
@@ -73,7 +73,7 @@ type rules struct {
 func OpenMesh(w Wire, o MeshOptions) *Mesh {
 	m := &Mesh{
 		wire: w, name: o.Name, rules: o.rules, own: slices.Clone(o.Own), number: rand.Uint64(), changed: make(chan struct{}, 1),
-		peers: map[string]*peer{}, marks: map[uint32]*peer{},
+		peers: map[string]*peer{}, byHash: map[uint32]*peer{},
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	w.Receive(m.receive)
@@ -93,7 +93,7 @@ func (m *Mesh) addPeer(name string, addrs []string) {
 		return
 	}
 	p := &peer{name: name, duplicates: map[uint64]duplicate{}}
-	m.peers[name], m.marks[MarkOf(name)] = p, p
+	m.peers[name], m.byHash[MarkOf(name)] = p, p
 	m.readdress(p, addrs)
 }
 
@@ -168,7 +168,7 @@ func (m *Mesh) Announce(addrs []string) {
 	wake.Nudge(m.changed)
 }
 
-// Introduce implements Fabric. The address of a known peer counts only while that peer is silent: see [Mesh.Dial].
+// Introduce implements Fabric. For a known peer, addr is only a fallback that [Mesh.Dial] tries while the peer is silent.
 func (m *Mesh) Introduce(node, addr string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -187,7 +187,7 @@ func (m *Mesh) Forget(node string) {
 			l.stop()
 		}
 		delete(m.peers, node)
-		delete(m.marks, MarkOf(node))
+		delete(m.byHash, MarkOf(node))
 	}
 }
 
@@ -224,7 +224,8 @@ func (m *Mesh) Send(node string, ch Channel, payload []byte) error {
 	m.mu.Lock()
 	var links []*link
 	if p := m.peers[node]; p != nil {
-		if links = p.links; ch != ChannelBeat || m.rules.oneLink {
+		links = p.links
+		if ch != ChannelBeat || m.rules.oneLink {
 			links = p.ranked()[:1]
 		}
 	}
@@ -268,11 +269,12 @@ func (m *Mesh) receive(all []Datagram) {
 	}
 }
 
-// identify fills in who has sent a beat. It returns false if that is another machine than the member of that name.
+// identify sets d.From to the name of a beat's sender. It returns false if the beat must be dropped, because it comes from an
+// unknown process at an unknown address, such as a cloned VM.
 func (m *Mesh) identify(d *Datagram, now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := m.marks[d.Sender.Mark]
+	p := m.byHash[d.Sender.Mark]
 	if p == nil {
 		for _, p := range m.peers {
 			if l := p.linkFrom(d.Addr); l != nil { // an older release; the peer may have been downgraded

@@ -12,7 +12,6 @@ type Offline string
 
 var _ Fabric = Offline("")
 
-// Addr implements Fabric.
 func (o Offline) Addr() string { return string(o) }
 
 // Introduce implements Fabric and does nothing.
@@ -47,7 +46,6 @@ func (o Offline) Datagrams(Channel) <-chan Datagram {
 // Serve implements Fabric; nothing comes.
 func (o Offline) Serve(Channel, func([]Datagram)) {}
 
-// Close implements Fabric.
 func (o Offline) Close() error { return nil }
 
 type offlineListener struct{ o Offline }

@@ -18,7 +18,7 @@ var ErrUnknownNode = errors.New("the address of the node is not known")
 type Peer struct {
 	// Links has one entry for each address of the node, in the node's own order.
 	Links []Link
-	// Heard is when a datagram of the node last came from any address; zero if none has. Those of a copy do not count.
+	// Heard is when a datagram of the node last came from any address; zero if none has. A duplicate (see Copy) does not count.
 	Heard time.Time
 	// Copy is the address of a second machine that uses the node's name and is ignored; "" if none is heard.
 	Copy string

@@ -43,7 +43,8 @@ func (s *Secure) serve(p *port) {
 	s.running.Go(func() { s.receive(p.udp) })
 }
 
-// ListenAlso listens on these addresses beside Options.Bind, and on no others. An address that fails does not keep it from the rest.
+// ListenAlso sets the addresses to listen on in addition to Options.Bind, and closes those of earlier calls that are not among
+// them. If one address fails, it still opens the others.
 func (s *Secure) ListenAlso(addrs []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,7 +76,7 @@ func (s *Secure) ListenAlso(addrs []string) error {
 	return errors.Join(errs...)
 }
 
-// portFor is the port that sends to an address: one for all addresses, or the nearest one.
+// portFor returns the port from which to send to an address: the wildcard port, or else the one with the longest common prefix.
 func (s *Secure) portFor(to netip.Addr) *port {
 	ports := *s.ports.Load()
 	if len(ports) == 1 || ports[0].bind.Addr().IsUnspecified() {
@@ -91,7 +92,8 @@ func commonBits(a, b netip.Addr) (n int) {
 	}
 	x, y := a.As16(), b.As16()
 	for i := range x {
-		if n += bits.LeadingZeros8(x[i] ^ y[i]); x[i] != y[i] {
+		n += bits.LeadingZeros8(x[i] ^ y[i])
+		if x[i] != y[i] {
 			break
 		}
 	}

@@ -14,18 +14,18 @@ import (
 // with an echo over a TCP stream. That also detects MTU problems, and firewalls that block only one protocol.
 
 const (
-	// The pauses between two probes by datagram. A single link is probed less often, because no stream can leave it.
-	// They grow with each peersPerPause peers, so that a large cluster is as idle as a small one.
+	// The intervals between two rounds of UDP probes. A peer's only link is probed less often (probeSingle), because its streams
+	// cannot move to another link. The intervals grow with every peersPerPause peers, to limit the load in a large cluster.
 	probeEvery    = 2 * time.Second
 	probeSingle   = 5 * time.Second
 	peersPerPause = 8
-	// A link has failed after probeTries probes, each of which had probeWait and two round trips for its answer.
+	// A link has failed after probeTries unanswered probes. Each waits for probeWait plus two round-trip times.
 	probeTries = 5
 	probeWait  = 60 * time.Millisecond
-	// missedBeats is how many beats may come over the other links only, before a link is probed.
+	// missedBeats is how many heartbeats a link may miss, while other links deliver them, before it is probed at once.
 	missedBeats = 4
 
-	// The echo is larger than a jumbo frame. It is sent every echoPauses pauses.
+	// The TCP echo is larger than a jumbo frame, to reveal MTU problems. It is sent every echoPauses probe intervals.
 	echoSize   = 16 << 10
 	echoPauses = 3
 	echoWait   = 2 * time.Second
@@ -49,7 +49,7 @@ type link struct {
 	stop     context.CancelFunc // ends the link's goroutines
 	probeNow chan struct{}      // triggers a round of datagram probes
 	echoNow  chan struct{}      // triggers an echo
-	answered chan struct{}      // a full probe of the open round was answered
+	answered chan struct{}      // signalled when a full-size probe of the current round is answered
 
 	small, full, stream result // results of the small datagram, the full one, and the echo
 
@@ -120,14 +120,14 @@ func (m *Mesh) probeDelay(p *peer, times int) time.Duration {
 	return every - time.Duration(time.Now().UnixNano())%every
 }
 
-// probeNow has all links probed at once. The caller holds the lock.
+// probeNow triggers a round of probes on all of the peer's links. The caller holds the lock.
 func (p *peer) probeNow() {
 	for _, l := range p.links {
 		wake.Nudge(l.probeNow)
 	}
 }
 
-// redial has the echo sent at once, over a new stream. The caller holds the lock.
+// redial closes the link's echo stream, and triggers an echo over a new one. The caller holds the lock.
 func (l *link) redial() {
 	l.cancelEcho()
 	wake.Nudge(l.echoNow)
@@ -147,7 +147,8 @@ func (p *peer) countBeat(over *link, now time.Time) {
 	}
 }
 
-// noteReceived notes a datagram. The first one after a silence has a failed link probed. The caller holds the lock.
+// noteReceived records that a datagram has arrived. If a failed link was silent until now, it is probed. The caller holds the
+// lock.
 func (l *link) noteReceived(now time.Time) {
 	if l.full == failed && now.Sub(l.heard) > probeTries*probeWait {
 		wake.Nudge(l.probeNow)
@@ -167,17 +168,17 @@ func (m *Mesh) probeRound(ctx context.Context, p *peer, l *link) {
 	default:
 	}
 	q, wait := probe{kindAsk, l.round, m.addrsVersion, m.own}, probeWait+2*l.rtt
-	matters := l.full != failed || len(l.streams) > 0
+	inUse := l.full != failed || len(l.streams) > 0 // a link that is known to be down needs fewer tries
 	m.mu.Unlock()
 
 	tries := probeTries
-	if !matters {
+	if !inUse {
 		tries = 2
 	}
 	answered, hasAlternative := false, false
 	for try := 0; try < tries && !answered && ctx.Err() == nil; try++ {
 		if try > 0 {
-			hasAlternative = matters && m.hasAlternative(p, l, begin)
+			hasAlternative = inUse && m.hasAlternative(p, l, begin)
 			_ = m.wire.SendTo(l.addr, ChannelProbe, q.encode(0)) // an error is a lost probe
 		}
 		_ = m.wire.SendTo(l.addr, ChannelProbe, q.encode(MaxDatagram))
@@ -189,12 +190,13 @@ func (m *Mesh) probeRound(ctx context.Context, p *peer, l *link) {
 	if l.fullRound == l.round || ctx.Err() != nil {
 		return // handleAnswer has noted it
 	}
-	defer m.watchState(p, l)()
+	defer m.notifyIfChanged(p, l, p.state(l))
 	if l.full == passed {
 		l.stream = untried
 		l.redial()
 	}
-	if l.full = failed; l.smallRound != l.round {
+	l.full = failed
+	if l.smallRound != l.round {
 		l.small = failed
 	}
 	if hasAlternative {
@@ -216,13 +218,10 @@ func (m *Mesh) hasAlternative(p *peer, from *link, begin time.Time) bool {
 	return false
 }
 
-// watchState returns a function that signals Changed if the link's state has changed since. The caller holds the lock.
-func (m *Mesh) watchState(p *peer, l *link) func() {
-	before := p.state(l)
-	return func() {
-		if p.state(l) != before {
-			wake.Nudge(m.changed)
-		}
+// notifyIfChanged signals Changed if the link's state differs from before. The caller holds the lock.
+func (m *Mesh) notifyIfChanged(p *peer, l *link, before LinkState) {
+	if p.state(l) != before {
+		wake.Nudge(m.changed)
 	}
 }
 
@@ -234,7 +233,7 @@ func (m *Mesh) handleProbe(d Datagram, now time.Time) {
 	}
 	m.mu.Lock()
 	answer := probe{kindAnswer, q.number, m.addrsVersion, m.own}
-	p := m.marks[d.Sender.Mark]
+	p := m.byHash[d.Sender.Mark]
 	if p != nil {
 		p.noteReceived(d.Sender, now)
 	}
@@ -247,7 +246,7 @@ func (m *Mesh) handleProbe(d Datagram, now time.Time) {
 		if l := p.linkFrom(d.Addr); l != nil {
 			l.noteReceived(now)
 		}
-	case m.handleClaim(p, q, d, now):
+	case m.handleClaim(p, q, d, now): // true if the sender is a duplicate of the peer, such as a cloned VM
 		answer.kind = kindDisown
 	}
 	m.mu.Unlock()
@@ -256,15 +255,16 @@ func (m *Mesh) handleProbe(d Datagram, now time.Time) {
 	}
 }
 
-// handleAnswer notes the answer to a link's last round, even if it is late. Whoever gives it is the peer. The caller holds the lock.
+// handleAnswer records the answer to a link's last round of probes, even a late one. The process that answers at the link's
+// address is accepted as the real peer. The caller holds the lock.
 func (m *Mesh) handleAnswer(p *peer, a probe, d Datagram, now time.Time) {
 	i := slices.IndexFunc(p.links, func(l *link) bool { return l.round == a.number })
 	if i < 0 {
 		return
 	}
 	l := p.links[i]
-	defer m.watchState(p, l)()
-	if p.run != d.Sender.Run {
+	defer m.notifyIfChanged(p, l, p.state(l))
+	if p.run != d.Sender.Run { // first contact, or the peer's daemon was restarted
 		p.run, p.addrsVersion = d.Sender.Run, 0
 		for _, other := range p.links {
 			other.stream = untried
@@ -283,14 +283,14 @@ func (m *Mesh) handleAnswer(p *peer, a probe, d Datagram, now time.Time) {
 			l.redial()
 		}
 		l.full, l.fullRound, l.fullAnswerAt = passed, l.round, now
-		// The first probe of the round may have been lost, or the peer held up: so the time may only grow slowly.
+		// The sample is too long if the round's first probe was lost or the peer was paused, so rtt may only grow slowly.
 		l.rtt = min(now.Sub(l.asked), 2*l.rtt+10*time.Millisecond)
 		wake.Nudge(l.answered)
 	}
 	m.updateAddresses(p, a)
 }
 
-// updateAddresses takes what the peer itself announces. The caller holds the lock.
+// updateAddresses adopts the addresses that the peer announces in a probe, unless they are outdated. The caller holds the lock.
 func (m *Mesh) updateAddresses(p *peer, q probe) {
 	if q.addrsVersion >= p.addrsVersion {
 		p.addrsVersion = q.addrsVersion
@@ -298,7 +298,8 @@ func (m *Mesh) updateAddresses(p *peer, q probe) {
 	}
 }
 
-// echo probes a link with one stream, until that fails. A stream that has worked is replaced before the link counts as failed.
+// echo tests a link with echoes over one TCP stream, until an echo fails. If the stream has worked before, echo returns without
+// recording a failure, so that the caller first tries a new stream.
 func (m *Mesh) echo(ctx context.Context, p *peer, l *link) {
 	call, cancelEcho := context.WithCancel(ctx)
 	defer cancelEcho()
@@ -308,17 +309,17 @@ func (m *Mesh) echo(ctx context.Context, p *peer, l *link) {
 	case <-l.echoNow:
 	default:
 	}
-	answers, wait := p.run != 0, echoWait+8*l.rtt
+	supportsProbes, wait := p.run != 0, echoWait+8*l.rtt
 	m.mu.Unlock()
 	note := func(r result) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if call.Err() == nil {
-			defer m.watchState(p, l)()
+			defer m.notifyIfChanged(p, l, p.state(l))
 			l.stream = r
 		}
 	}
-	if answers {
+	if supportsProbes {
 		dialling, cancel := context.WithTimeout(call, wait)
 		c, err := m.wire.DialAddr(dialling, l.addr, p.name, ProtoProbe)
 		cancel()

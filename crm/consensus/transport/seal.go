@@ -14,12 +14,11 @@ import (
 //
 //	channel 1 | salt 16 | nonce 12 | AES-256-GCM(payload) | tag 16
 //
-// under the key DeriveKey(cluster key, salt, "beat"), with the channel as
-// additional data. The salt has 64 random bits of the process and a count of its sealers, so no two use the same key. The nonce is 32
-// random bits and a 64-bit counter that starts at zero, so one process never uses a nonce
-// twice. A virtual machine that is resumed twice from one snapshot repeats the counter; the random
-// bits then differ, except with a chance of one in 2³². A key that all nodes shared would
-// reach the limit of 2³² messages for random nonces (NIST SP 800-38D, 8.3) within weeks.
+// under the key DeriveKey(cluster key, salt, "beat"), with the channel as additional data. The salt has a hash of the node's
+// name, 64 random bits of the process and a count of its sealers, so no two sealers use the same key. The nonce is 32 random bits
+// and a 64-bit counter, so one process never uses a nonce twice. A virtual machine that is resumed twice from one snapshot
+// repeats the counter; the random bits then differ, except with a chance of one in 2³². A key that all nodes shared would reach
+// the limit of 2³² messages for random nonces (NIST SP 800-38D, 8.3) within weeks.
 //
 // An old datagram that somebody sends again does no harm, so there is no protection against that: a lease
 // begins when the beat was sent, and nodes ignore older terms and sequence numbers
@@ -40,7 +39,7 @@ type sealer struct {
 	count atomic.Uint64
 }
 
-// newSender chooses the number of this run.
+// newSender returns the identity of this daemon process, with a new random Run.
 func newSender(name string) Sender {
 	var run [8]byte
 	rand.Read(run[:]) // never fails (crypto/rand)

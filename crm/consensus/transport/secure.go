@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// This file opens the node's port and implements Wire for real nodes: TLS for streams, sealed datagrams for beats.
+// This file opens the node's port, and implements Wire for real nodes: TLS for streams, encrypted datagrams for heartbeats.
 
 // Options of [Open].
 type Options struct {
@@ -38,7 +38,7 @@ type Secure struct {
 	log      *slog.Logger
 	sender   Sender
 	deadPeer time.Duration
-	ports    atomic.Pointer[[]*port] // that of Options.Bind first
+	ports    atomic.Pointer[[]*port] // the first is that of Options.Bind
 	sources  sources
 	opening  sync.Mutex // held while the trust's opener is used
 
@@ -109,8 +109,7 @@ func Open(o Options) (*Secure, error) {
 	return s, nil
 }
 
-// portAttempts is how often a port is tried that is free for TCP and UDP; only
-// tests need this.
+// portAttempts limits the search for a port number that is free for both TCP and UDP. Only tests bind to port 0.
 const portAttempts = 20
 
 // listenBoth listens on one port number with TCP and UDP.
@@ -168,7 +167,7 @@ func (s *Secure) Reload(c Credentials) error {
 		case tr.revoked(c.peer, generation): // whichever CA has signed it
 			s.log.Warn("closed the connection to a removed node", "peer", c.peer, "err", ErrRevoked)
 			c.Close()
-		case tr.Apart:
+		case tr.Apart: // this node itself was removed
 			c.Close()
 		case err != nil:
 			time.AfterFunc(staleGrace+rand.N(staleGrace), func() { c.Close() })

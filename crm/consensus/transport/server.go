@@ -18,7 +18,7 @@ type Server struct {
 	Name    string
 	Listen  net.Listener
 	Handler http.Handler
-	Peer    func(context.Context, net.Conn) context.Context
+	Peer    func(context.Context, net.Conn) context.Context // used as http.Server.ConnContext
 	Log     *slog.Logger
 	// Idle is how long a connection may stay open without a request. 0 means for ever, as between nodes; NoNext
 	// closes it after the first request.

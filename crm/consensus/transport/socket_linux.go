@@ -21,19 +21,19 @@ func keepAlive(deadPeer time.Duration) net.KeepAliveConfig {
 // repeats the data for a quarter of an hour (tcp(7), TCP_USER_TIMEOUT).
 func userTimeout(deadPeer time.Duration) func(network, address string, c syscall.RawConn) error {
 	return func(_, _ string, c syscall.RawConn) error {
-		var set error
+		var setErr error
 		err := c.Control(func(fd uintptr) {
-			set = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(deadPeer.Milliseconds()))
+			setErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(deadPeer.Milliseconds()))
 		})
 		if err != nil {
 			return err
 		}
-		return set
+		return setErr
 	}
 }
 
-// Tolerate lets one stream outlast a peer that takes no data, or is silent, for that long. The usual limit also counts
-// while the receiver's window is closed; restore brings it back. A stream that is closed, or not TCP, is left alone.
+// Tolerate raises a stream's TCP_USER_TIMEOUT to stall, for a peer that may read slowly: the kernel applies that timeout also
+// while the peer's receive window is full. restore sets the previous timeout again. Closed and non-TCP streams are left alone.
 func Tolerate(c net.Conn, stall time.Duration) (restore func()) {
 	sys := socketOf(c)
 	if sys == nil {

@@ -18,7 +18,7 @@ const nextLinkAfter = 250 * time.Millisecond
 // streamPreference has the states of links, from the best for a stream to the worst.
 var streamPreference = []LinkState{LinkUp, LinkUnknown, LinkNoUDP, LinkSmallOnly, LinkNoTCP, LinkDown}
 
-// ranked has a peer's links, the best first. The caller holds the lock.
+// ranked returns a peer's links, the best first. The caller holds the lock.
 func (p *peer) ranked() []*link {
 	return slices.SortedStableFunc(slices.Values(p.links), func(a, b *link) int {
 		return slices.Index(streamPreference, p.state(a)) - slices.Index(streamPreference, p.state(b))
@@ -45,7 +45,7 @@ func (m *Mesh) Dial(ctx context.Context, node string, proto Proto) (net.Conn, er
 		m.readdress(p, []string{addr})
 	}
 	if first := p.linkTo(addrs[0]); first != nil && first.addr != addr && p.state(first) == LinkUp {
-		first.redial() // a firewall may let only old connections through
+		first.redial() // the best link lost the race: test whether a firewall blocks new connections on it
 	}
 	l := p.linkTo(addr)
 	if l == nil {
@@ -61,7 +61,8 @@ func (m *Mesh) Dial(ctx context.Context, node string, proto Proto) (net.Conn, er
 	return s, nil
 }
 
-// dialAddrs has the addresses to try for a node, in order.
+// dialAddrs returns the addresses to try for a node, in order. recorded is set if the last one is the fallback from raft's
+// configuration.
 func (m *Mesh) dialAddrs(node string) (addrs []string, recorded string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -125,7 +126,7 @@ func (m *Mesh) dialFirst(ctx context.Context, addrs []string, node string, proto
 	return nil, "", errors.Join(errs...)
 }
 
-// stream is a dialled stream that its link knows of.
+// stream is a dialled connection that is registered with its link, so that it can be closed when the link fails.
 type stream struct {
 	net.Conn
 	release func()

@@ -12,9 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// udpSocket makes its system calls without notifying the Go scheduler; they never wait. The usual
-// way wakes a supervising thread of the Go runtime again and again, which alone took a third of an
-// idle daemon's CPU time.
+// udpSocket is a non-blocking UDP socket that uses raw system calls, which bypass the Go scheduler. Ordinary calls keep waking
+// the runtime's monitor thread, which alone took a third of an idle daemon's CPU time.
 type udpSocket struct {
 	*net.UDPConn
 	conn syscall.RawConn
@@ -74,12 +73,12 @@ func packetInfo(from netip.Addr) []byte {
 	return nil
 }
 
-// receive waits for a datagram, and calls take for it and for those behind it, up to a total of most. A datagram that is
-// longer than the buffer is cut.
-func (u *udpSocket) receive(buf []byte, most int, take func(packet []byte, from netip.AddrPort)) error {
+// receive waits for a datagram, and then calls take for each queued datagram, up to limit. Datagrams longer than buf are
+// truncated.
+func (u *udpSocket) receive(buf []byte, limit int, take func(packet []byte, from netip.AddrPort)) error {
 	var failed error
 	err := u.conn.Read(func(fd uintptr) (done bool) {
-		for range most {
+		for range limit {
 			var name unix.RawSockaddrInet6
 			size := uint32(unsafe.Sizeof(name))
 			n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, fd, uintptr(unsafe.Pointer(unsafe.SliceData(buf))), uintptr(len(buf)),

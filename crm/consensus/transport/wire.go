@@ -7,7 +7,8 @@ import (
 	"net"
 )
 
-// Wire is the network below a [Mesh]. It knows addresses ("ip:port"), and nothing of links. All methods are safe for concurrent use.
+// Wire is the network below a [Mesh]: it sends to single "ip:port" addresses, and leaves it to the Mesh to choose among a node's
+// addresses. All methods are safe for concurrent use.
 type Wire interface {
 	// Listener accepts the incoming streams of one protocol. They have the methods PeerName and PeerRun.
 	Listener(Proto) net.Listener
@@ -15,7 +16,7 @@ type Wire interface {
 	DialAddr(ctx context.Context, addr, name string, p Proto) (net.Conn, error)
 	// SendTo sends a datagram. It never waits.
 	SendTo(addr string, ch Channel, payload []byte) error
-	// Receive has take called with the beats and probes that arrive from now on, as [Fabric.Serve] does. It returns at once.
+	// Receive registers take as the callback for incoming heartbeats and link probes. It returns at once; take must not block.
 	Receive(take func([]Datagram))
 	// Datagrams is the queue of all other datagrams.
 	Datagrams(Channel) <-chan Datagram
@@ -35,7 +36,7 @@ func MarkOf(name string) uint32 {
 	return binary.BigEndian.Uint32(sum[:])
 }
 
-// peerRun is the run of the daemon that has dialled a stream; 0 for older releases and for programs that are not the daemon.
+// peerRun returns the Sender.Run of the daemon that has dialled a stream; 0 for older releases and for other programs.
 func peerRun(c net.Conn) uint64 {
 	if r, ok := c.(interface{ PeerRun() uint64 }); ok {
 		return r.PeerRun()
