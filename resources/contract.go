@@ -72,7 +72,7 @@ const (
 	ActionCancel      Action = "cancel"
 )
 
-// ActionRemind makes ocf:systole:notify repeat its last notification to a master's programs. The DC never schedules it.
+// ActionRemind makes ocf:systole:notify send its last notification again, after a network split. The DC never schedules it.
 const ActionRemind Action = "remind"
 
 // MayActivate reports whether the action can make a resource active or promoted; migrate_to does that on its target. Such
@@ -183,14 +183,13 @@ type Result struct {
 	Output string
 	// Stdout is bounded standard output: metadata, and lists of fence agents.
 	Stdout []byte
-	// Wrong has the names of parameters with values that are not valid. Only native agents fill it in, with
-	// [ErrConfigured].
+	// Wrong has the names of parameters with invalid values. Only native (built-in) agents fill it in, with [ErrConfigured].
 	Wrong []string
 	// NeedsPerson means that a degraded state will not clear by itself. Only native agents set it.
 	NeedsPerson bool `json:",omitempty"`
 	// Busy means that a server is degraded because it does not answer in time. Only native agents set it.
 	Busy Busy `json:",omitempty"`
-	// Impact says how much a degraded state weighs. Only native agents set it.
+	// Impact says what a degraded state means for clients. Only native agents set it.
 	Impact Impact `json:",omitempty"`
 	// Advice is what would repair a failure. Only native agents set it.
 	Advice Advice `json:",omitempty"`
@@ -227,7 +226,8 @@ const (
 	BusyStalled Busy = "stalled"
 )
 
-// Failed reports whether an operation has gone wrong. What a probe finds is no failure, and neither is a cancellation.
+// Failed reports whether the result of op is a failure. A probe that finds nothing running is none, and neither is a
+// cancellation.
 func (r Result) Failed(op Op) bool {
 	if r.Status != StatusDone {
 		return r.Status != StatusCancelled && r.Status != StatusPending

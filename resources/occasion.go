@@ -7,7 +7,7 @@ type Occasion int
 
 // The occasions.
 const (
-	Urgent   Occasion = iota // the node gives up its resources, or nothing is known
+	Urgent   Occasion = iota // the node is stopping everything on its own, or the reason is unknown
 	Recovery                 // the stop was ordered after a failure on this node
 	Planned                  // the stop was ordered while the service works
 )

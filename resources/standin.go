@@ -7,8 +7,8 @@ import "strings"
 // Difference is one way in which a built-in agent behaves differently from the script of the same name.
 type Difference struct {
 	Agent string // the script, as in ocf:heartbeat:mysql
-	// The difference matters to a resource that sets the parameter With but not Without. With is empty if it may matter
-	// to any.
+	// The difference matters to a resource that sets the parameter With, and does not set the parameter Without. With is empty if
+	// the difference may matter to any resource.
 	With, Without string
 	// Ignored means that only the script has the parameter With.
 	Ignored bool
@@ -48,7 +48,7 @@ func StandInNote(script AgentID) string {
 	return script.String() + " is not installed on this node; ocf:systole:" + script.Type + " is used instead."
 }
 
-// DifferencesFrom returns how this agent differs from script; nil unless m is of a built-in agent that replaces it.
+// DifferencesFrom returns how this agent differs from script; nil unless m describes the built-in agent that stands in for it.
 func (m *Metadata) DifferencesFrom(script AgentID) (found []Difference) {
 	if !strings.Contains(m.Long, StandInNote(script)) {
 		return nil

@@ -13,7 +13,7 @@ import (
 
 // Daemon is what the agent needs of a daemon to seed and compare instances. All functions are required. It must not be copied.
 type Daemon struct {
-	// Open has a node's [Agent.Answer] answer a request. It returns once the first byte is written, and never before.
+	// Open sends a request to [Agent.Answer] on a node. It returns the reply as soon as its first byte is written, never before.
 	// For a node whose release takes no requests, the error is [errors.ErrUnsupported].
 	Open func(ctx context.Context, node string, q Request) (io.ReadCloser, error)
 	// Manages reports whether the cluster may change an instance on this node, which it may not in maintenance mode.

@@ -61,11 +61,11 @@ type TableFinding = compare.TableFinding
 // and its number (MariaDB manual, "Global Transaction ID").
 type GTID = gtid.GTID
 
-// Position is how far a server's history reaches; the zero value is the beginning. Of MariaDB it is the last transaction
-// of each domain: with gtid_strict_mode, numbers only rise, so it stands for all before. Of MySQL it is the set of all transactions.
+// Position is the set of transactions that a server has; the zero value is empty. MySQL lists all of them. MariaDB names only the
+// last one of each domain, which implies all earlier ones, because sequence numbers only rise under gtid_strict_mode.
 type Position = gtid.Position
 
-// ParsePosition reads MariaDB's list, "0-1-42,1-1-7", or MySQL's set; "" is the beginning.
+// ParsePosition parses a position of MariaDB ("0-1-42,1-1-7") or of MySQL ("uuid:1-5:7"). "" is the empty position.
 func ParsePosition(s string) (p Position, err error) { return gtid.ParsePosition(s) }
 
 // Instance is the replication state that one server of the clone has reported.
@@ -86,9 +86,9 @@ func Latest(notes map[string]Note) (node string, note Note, ok bool) { return li
 // Judge decides whether the instance f.Self may be promoted without losing an acknowledged write. The error explains a
 // refusal to the user.
 //
-// Only instances that have the row of the newest promotion count. The source must be at least as far as all of them,
-// and one of them must have every write that the last primary acknowledged. An instance that has had a replication
-// filter counts only if f.Accept is set and the others give no proof. DESIGN.md has the reasons.
+// Only instances whose history includes the newest promotion count. The one with the most data becomes the source, and there must
+// be proof that it has every write that the last primary acknowledged. An instance that has had a replication filter may lack
+// writes that its position includes, so it counts only if f.Accept is set and the others give no proof.
 func Judge(f Facts) (Verdict, error) { return lineage.Judge(f) }
 
 // MayCut reports whether a starting instance may discard the transactions in its binary log that are not yet in its
@@ -109,9 +109,9 @@ type Sight = lineage.Sight
 // is confirmed; store Note; switch semi-synchronous replication to Wait.
 type Plan = lineage.Plan
 
-// PlanMembers decides which replicas are members, that is, may confirm transactions. A replica is listed in the note
-// before it confirms anything. It is removed only when another member is known to have every write, or when the note
-// says that the primary is alone before commits stop waiting.
+// PlanMembers decides which replicas are members, that is, may confirm transactions. A failover relies on the members having
+// every acknowledged write. So a replica is listed in the primary's note before it confirms anything. It is removed only when a
+// remaining member is known to have every write, or when no member is left and the note says so before commits stop waiting.
 func PlanMembers(note Note, s Sight) Plan { return lineage.PlanMembers(note, s) }
 
 // Duty is the next action that a replica must take about its membership.

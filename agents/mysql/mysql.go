@@ -46,7 +46,7 @@ func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), 
 // Execute runs one operation.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := readServer(op)
-	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.IsRunning()) {
+	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.IsRunning()) { // a server whose binary is gone can still be stopped
 		return ocferr.Absent(op, err)
 	}
 	checks := inspect.Checks(s, op, a.Dir)
@@ -89,6 +89,7 @@ func (a Agent) execute(ctx context.Context, s mysqld.Server, op resources.Op) re
 	return ocferr.Result(ctx, err)
 }
 
+// diagnosis returns the checker that tells a busy server from a hung one.
 func (a Agent) diagnosis(s mysqld.Server, op resources.Op) hangcheck.Server {
 	process := sync.OnceValue(func() int {
 		p, _ := s.Process()
@@ -97,7 +98,7 @@ func (a Agent) diagnosis(s mysqld.Server, op resources.Op) hangcheck.Server {
 	return hangcheck.Server{
 		Dir: a.Dir, Op: op, Kind: hangcheck.Database,
 		Processes: func() []int { return []int{process()} },
-		Spare:     func(context.Context) bool { return mysqld.Promotable(op) },
+		Spare:     func(context.Context) bool { return mysqld.Promotable(op) }, // a replica could take over
 	}
 }
 
@@ -120,7 +121,7 @@ func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 		return false
 	}
 	if a.operation(s, op).Starting() {
-		return retry.Sleep(ctx, timing.ShortWait)
+		return retry.Sleep(ctx, timing.ShortWait) // request a monitor soon, which continues the start
 	}
 	p, running := s.Process()
 	if !running {

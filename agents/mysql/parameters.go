@@ -29,11 +29,12 @@ func readServer(op resources.Op) (mysqld.Server, error) {
 		Account: session.Account{User: v.String("test_user"), Password: v.String("test_passwd")},
 	}
 	s.Replicated = mysqld.Promotable(op)
-	s.LoginOptional = !s.Replicated && s.Account == session.Account{User: "root"}
+	s.LoginOptional = !s.Replicated && s.Account == session.Account{User: "root"} // the default account, without a password
 	if s.Args, err = process.Words(v.String("additional_parameters")); err != nil {
 		return mysqld.Server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("additional_parameters", "%w", err))
 	}
-	if s.TakePaths(); filepath.Ext(s.ErrorLog) == "" {
+	s.TakePaths()
+	if filepath.Ext(s.ErrorLog) == "" {
 		s.ErrorLog += ".err" // as the server does
 	}
 	if !mysqld.TableName.MatchString(s.TestTable) {

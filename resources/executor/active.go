@@ -7,8 +7,8 @@ import (
 	"systole/resources"
 )
 
-// This file publishes a lock-free snapshot of the resources that may be active here. The time that the node needs to
-// stop everything is computed from it, so it must never omit one that can become active without another order.
+// This file publishes a lock-free snapshot of the resources that may be active on this node. The time that the node needs to stop
+// everything is computed from it, so it must also list resources whose start is accepted but has not begun.
 
 // Active is a resource that is or may be active here, or whose start has been accepted.
 type Active struct {
@@ -36,7 +36,7 @@ func (e *Executor) Unspared() []*Active {
 	return slices.DeleteFunc(slices.Clone(e.Active()), func(a *Active) bool { return e.cfg.Spared(a.ID) })
 }
 
-// active makes the list of Active. It is made after each event, so entries that have not changed are used again.
+// active builds the list for [Executor.Active]. It runs after each event, so it reuses the entries that have not changed.
 func (m *machine) active() []*Active {
 	as := make([]*Active, 0, len(m.sorted))
 	for _, r := range m.ordered() {
@@ -48,12 +48,14 @@ func (m *machine) active() []*Active {
 			inFlight = r.current.order.Op.Action
 		}
 		leaving := r.sentTo != "" || inFlight == resources.ActionMigrateTo
-		if r.published == nil || r.published.Role != r.role || r.published.InFlight != inFlight || r.published.Leaving != leaving {
+		changed := r.published == nil || r.published.Role != r.role || r.published.InFlight != inFlight ||
+			r.published.Leaving != leaving
+		if changed {
 			r.published = &Active{ID: r.id, Op: r.op, Role: r.role, InFlight: inFlight, StopTimeout: r.stopTimeout, Leaving: leaving}
 		}
 		as = append(as, r.published)
 	}
-	listed := map[*resource]bool{}
+	listed := map[*resource]bool{} // stopped resources with a queued start
 	for _, j := range m.queue {
 		if r, op := j.res, j.order.Op; r.role == RoleStopped && activatesHere(op.Action) && !listed[r] {
 			listed[r] = true
@@ -63,7 +65,7 @@ func (m *machine) active() []*Active {
 	return as
 }
 
-// HasUnrecordedFailure reports whether the result of a failed operation is waiting for the log.
+// HasUnrecordedFailure reports whether the result of a failed operation is not yet written to the cluster's replicated log.
 func (e *Executor) HasUnrecordedFailure() bool { return e.unrecorded.Load() }
 
 func (m *machine) hasUnrecordedFailure() bool {

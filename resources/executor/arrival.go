@@ -20,6 +20,7 @@ func (e *Executor) Expect(ctx context.Context, o Order) error {
 	return cmp.Or(err, refused)
 }
 
+// expect implements [Executor.Expect].
 func (m *machine) expect(o Order, leased bool, now time.Time) error {
 	if err := o.check(); err != nil {
 		return err
@@ -30,7 +31,7 @@ func (m *machine) expect(o Order, leased bool, now time.Time) error {
 	id := instanceID(o.Op)
 	if r := m.resources[id]; r != nil && (r.current != nil || m.waiting(r)) {
 		return ErrBusy
-	} else if r != nil && r.seq > 0 && r.differs(o) {
+	} else if r != nil && r.seq > 0 && r.differs(o) { // seq > 0: it was started or found here
 		return ErrOccupied
 	}
 	r := m.resource(id, o.Op)

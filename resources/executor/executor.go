@@ -1,6 +1,6 @@
 // Package executor runs the agents on this node; Pacemaker calls this part the LRM. crm/node gives it the orders of the
-// DC and writes its reports into the log. Operations of one resource run one after the other, those of different
-// resources at the same time. It also runs the recurring monitors.
+// DC (the node that coordinates the cluster), and writes its reports into the replicated log. Operations of one resource run one
+// after the other, those of different resources at the same time. It also runs the recurring monitors.
 //
 // It must never start a resource without an order. It does not decide whether a failed resource is recovered: the DC does.
 // It never takes a resource for stopped without a clear answer of the agent.
@@ -50,16 +50,16 @@ type Config struct {
 	Kill func(ctx context.Context, op resources.Op) error
 	// Announce makes the target of a live migration call Expect. The migration begins only after it succeeds. It may be nil.
 	Announce func(context.Context, Order) error
-	// Vouches reports whether the cluster relies on a guarantee that only this run of the daemon gives for an agent's
-	// resources. After a restart, such resources are reported once more, even if nothing has changed. nil means none.
+	// Vouches reports whether the cluster relies on a guarantee for an agent's resources that ends when this daemon exits. After a
+	// restart, such resources are reported once more, even if nothing has changed, to renew that guarantee. nil means none.
 	Vouches func(resources.AgentID) bool
 	// Guarded reports whether an agent's resources are addresses that the kernel guard blocks when the lease ends.
 	// Without a lease, StopAll removes them at once, not in their turn. nil means none.
 	Guarded func(resources.AgentID) bool
-	// Spared reports whether an instance may go on without a lease. Its running operations then end as usual, and StopUnspared and Kill
-	// leave it alone. It must not wait. nil spares nothing.
+	// Spared reports whether an instance may keep running without a lease. Its operations are then not interrupted, and
+	// StopUnspared and Kill leave it alone. It must not block. nil spares nothing.
 	Spared func(instance string) bool
-	// Lapses counts how often the lease has come back after its end. What fails meanwhile may have failed for that reason. nil means never.
+	// Lapses counts how often the lease has expired and been renewed. A lapse may explain a failure at that time. nil means never.
 	Lapses func() uint64
 	// MaxStartTime is how long the start of an instance may take while it shows progress. It is asked at each sign of progress, and
 	// counts only if it is longer than the timeout. nil means 0.
@@ -204,7 +204,7 @@ func (e *Executor) policy(ctx context.Context, p policyRun) error {
 	e.log.Warn("stopping resources without instructions from the DC", "reason", p.reason, "demote", p.demote)
 	done := make(chan error, 1)
 	if err := e.ask(ctx, func(m *machine, now time.Time) {
-		blocked := e.cfg.Guarded
+		blocked := e.cfg.Guarded // the guard blocks addresses only without a lease
 		if e.leased() {
 			blocked = nil
 		}
@@ -214,7 +214,7 @@ func (e *Executor) policy(ctx context.Context, p policyRun) error {
 	}
 	select {
 	case err := <-done:
-		_ = e.ask(ctx, func(*machine, time.Time) {}) // after this call Active has the new state
+		_ = e.ask(ctx, func(*machine, time.Time) {}) // an empty call, so that Active is up to date on return
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)

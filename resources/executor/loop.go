@@ -40,14 +40,14 @@ type loop struct {
 	outlived   map[string]func(context.Context) error // by resource: waits for the processes that an earlier daemon has left
 	delivering bool                                   // a call of Config.Sink is under way
 	tasks      sync.WaitGroup
-	unsaved    bool // the last save has failed, and the log says so
+	unsaved    bool // the last save has failed, and that has been logged
 
 	givingUp atomic.Bool // a copy of machine.givingUp, which running stops may read
 }
 
 // watch is a running call of resources.Watcher.
 type watch struct {
-	since int // number of the resource's start: after another start a new watch begins
+	since int // resource.seq when the watch began; another start needs a new watch
 	stop  context.CancelFunc
 }
 
@@ -73,7 +73,7 @@ func (e *Executor) Run(ctx context.Context) error {
 		if n := len(l.m.resources); n > 0 {
 			e.log.Info("taking over running resources", "count", n, "undelivered", len(l.m.out))
 		}
-		l.m.incomplete = l.m.incomplete || len(data) == 0 && !e.cfg.Fresh
+		l.m.incomplete = l.m.incomplete || len(data) == 0 && !e.cfg.Fresh // the state file was lost since the boot
 	}
 	active := l.m.active()
 	e.active.Store(&active)
@@ -91,10 +91,11 @@ func (e *Executor) Run(ctx context.Context) error {
 	return nil
 }
 
+// serve is the main loop: it carries out the machine's decisions, then waits for a call, an event or the next due time.
 func (l *loop) serve() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var answers []chan struct{}
+	var answers []chan struct{} // closed by perform, to release the callers
 	for {
 		answers = l.perform(answers)
 		if at, ok := l.m.next(); ok {
@@ -111,7 +112,7 @@ func (l *loop) serve() {
 		case f := <-l.events:
 			f(time.Now())
 		}
-		for range eventsAtOnce {
+		for range eventsAtOnce { // take the other events that are ready, so that one save covers them all
 			select {
 			case c := <-l.calls:
 				answers = append(answers, l.take(c))
@@ -131,8 +132,8 @@ func (l *loop) take(c call) (ended chan struct{}) {
 	return c.ended
 }
 
-// perform carries out what the machine has decided. It must first save and show the state, then answer the callers, then begin
-// operations. So the saved state always has everything that may be running.
+// perform carries out what the machine has decided. It must first save and publish the state, then release the callers, then
+// begin operations, so that the saved state has everything that may be running. It returns answers emptied, for reuse.
 func (l *loop) perform(answers []chan struct{}) []chan struct{} {
 	m, now := l.m, time.Now()
 	m.tick(now)
@@ -194,16 +195,17 @@ func (l *loop) begin(j *job) {
 	ctx, cancel := context.WithCancelCause(resources.WithMark(l.ctx, l.m.owner+"/"+j.res.id))
 	l.running[j] = cancel
 	ctx = l.withOccasion(ctx, j)
-	before, leaving := l.outlived[j.res.id], Order{Op: j.runsWith(), StopTimeout: j.res.stopTimeout}
+	leftovers := l.outlived[j.res.id]
+	migration := Order{Op: j.runsWith(), StopTimeout: j.res.stopTimeout} // announced to the target of a migrate_to
 	lapses := l.cfg.Lapses()
-	// After a brief outage the DC repeats its orders, but an agent cannot send a resource that has left.
+	// After a brief outage the DC may repeat a migrate_to. If the resource has already moved, succeed without running the agent.
 	alreadySent := j.res.sentTo != "" && j.res.sentTo == destination(j.run)
 	l.tasks.Go(func() {
 		defer cancel(nil)
-		err := l.await(ctx, before, j.res.id)
+		err := l.await(ctx, leftovers, j.res.id)
 		awaited := err == nil
 		if awaited && j.run.Action == resources.ActionMigrateTo && l.cfg.Announce != nil {
-			err = l.cfg.Announce(ctx, leaving)
+			err = l.cfg.Announce(ctx, migration)
 		}
 		res := resources.Result{Status: resources.StatusError, Code: resources.ErrGeneric}
 		switch {

@@ -23,7 +23,7 @@ type machine struct {
 	resources  map[string]*resource
 	sorted     []*resource                  // the same resources, as last sorted by ordered; new ones at the end
 	queue      []*job                       // accepted and not begun yet, in order
-	inFlight   int                          // number of running operations, without those of policy
+	inFlight   int                          // number of running operations, without those that the node began on its own
 	out        []pending                    // reports that are not delivered yet, oldest first
 	keys       keyRing                      // of recent orders, to ignore repetitions
 	frozen     bool                         // see Executor.Freeze
@@ -48,7 +48,7 @@ type resource struct {
 	last        resources.Result // its latest result
 	monitors    []*monitor       // its recurring operations
 	current     *job             // the operation that is running; nil if none
-	failed      time.Time        // when its last reported result came, if that is a failure
+	failed      time.Time        // when its latest reported result arrived, if that was a failure; else zero
 	watchAfter  time.Time        // after a false alarm the next watch begins at this time
 	noticed     bool             // a watch has reported something; the monitor has not answered yet
 	mustReport  bool             // this run of the daemon has not reported it yet, and must (see Config.Vouches)
@@ -63,7 +63,7 @@ type monitor struct {
 	due      time.Time
 	again    bool // it must run again, because a watch reported something while it ran
 	job      *job // waiting or running
-	reported bool // last is in a report
+	reported bool // the result in last has been reported
 	last     resources.Result
 	since    time.Time // when the result changed to last
 }
@@ -73,7 +73,7 @@ type job struct {
 	res            *resource
 	order          Order
 	run            resources.Op // what is really run, once it has begun (see asRun)
-	cleared        bool         // another operation was run first, now the ordered one follows (see orderStillDue)
+	cleared        bool         // a stop or probe with the old parameters has run; the order itself is next
 	monitor        *monitor     // nil for a one-shot operation
 	cause          string       // why this node does it without an order; "" if it was ordered
 	adopting       bool         // a probe after a restart of the daemon: reported only if something has changed
@@ -274,15 +274,17 @@ func (m *machine) tick(now time.Time) {
 			}
 		}
 	}
-	var passed []*resource  // their reload was not run
-	var delayed []*resource // what comes after a delayed operation waits for it
-	m.queue = slices.DeleteFunc(m.queue, func(j *job) bool {
+	var passed []*resource                                   // resources whose queued reload was dropped
+	var delayed []*resource                                  // resources with a delayed job, which their later jobs must wait for
+	m.queue = slices.DeleteFunc(m.queue, func(j *job) bool { // removes the jobs that begin
 		if j.due.After(now) {
 			delayed = append(delayed, j.res)
 		} else {
 			j.due = time.Time{}
 		}
-		if j.res.current != nil || slices.Contains(delayed, j.res) || (j.cause == "" && m.inFlight >= m.parallel) {
+		mustWait := j.res.current != nil || slices.Contains(delayed, j.res)
+		atLimit := j.cause == "" && m.inFlight >= m.parallel // the node's own stops are exempt
+		if mustWait || atLimit {
 			return false
 		}
 		if j.reload && !j.reloadable() {
@@ -290,7 +292,8 @@ func (m *machine) tick(now time.Time) {
 			return true
 		}
 		j.began = now
-		if j.run = j.order.Op; !j.cleared {
+		j.run = j.order.Op
+		if !j.cleared {
 			j.run = j.res.asRun(j.order)
 		}
 		j.before = j.res.runState
@@ -353,7 +356,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 		res = resources.Result{Status: resources.StatusError, Code: resources.ErrGeneric, Reason: "interrupted: " + j.cutShort}
 	}
 	activated := activatesHere(j.run.Action) && res.Status != resources.StatusCancelled
-	outlived := activated && unleased && !m.spared(j.res.id)
+	startedWithoutLease := activated && unleased && !m.spared(j.res.id)
 	r := j.res
 	r.current = nil
 	if j.cause == "" {
@@ -366,12 +369,13 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 			mon.again, mon.due = false, now
 		}
 	}
-	if j.abandoned != "" && (j.monitor != nil || j.adopting) {
+	if j.abandoned != "" && (j.monitor != nil || j.adopting) { // a cancelled monitor or probe: ignore its result
 		m.drop(j, j.abandoned, now)
 		m.policyStep(now)
 		m.forget(r)
 		return
 	}
+	// An agent that is not installed cannot stop anything. If the resource never ran here, count the stop as a success.
 	if j.run.Action == resources.ActionStop && refused(res) && !m.incomplete && r.neverRan() {
 		res = resources.Result{Reason: "no stop is needed, because the resource has not been started on this node since boot or since its last successful stop; the agent reported: " + res.Reason, Output: res.Output}
 	}
@@ -399,7 +403,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 	if r.role == RoleStopped {
 		r.seq = 0
 	}
-	if j.abandoned == "" && j.orderStillDue(r.role) {
+	if j.abandoned == "" && j.orderStillDue(r.role) { // queue the job again, now for the ordered operation
 		j.began, j.cleared = time.Time{}, true
 		m.queue = slices.Insert(m.queue, 0, j)
 		m.touch(r)
@@ -423,7 +427,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 	if j.interruptedJob == nil || m.conclude(j, res, now) {
 		m.record(j, res, was, unleased, now)
 	}
-	if outlived && r.role != RoleStopped && m.policy == nil {
+	if startedWithoutLease && r.role != RoleStopped && m.policy == nil {
 		m.dropMonitors(r)
 		m.queue = slices.Insert(m.queue, 0, m.policyJob(r, resources.ActionStop, "the node lease (this node's permission to run resources) expired during "+string(j.order.Op.Action), now))
 	}
@@ -431,21 +435,22 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 	m.forget(r)
 }
 
-// record reports a result. It does not report a monitor whose result has not changed, or whose result may come from the kernel
-// guard at the end of the lease.
+// record reports a result. It skips a monitor whose result is unchanged, or which ran without a lease: the kernel guard blocks
+// addresses then, so its failure would say nothing about the resource.
 func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, now time.Time) {
 	rep := Report{
 		Key: j.order.Key, Extra: j.order.Extra, Op: j.run, Result: res, Cause: j.cause,
 		Queued: j.queued, Began: j.began, Ended: now,
 	}
+	// A spared resource keeps running without a lease, but the kernel guard may have blocked an address that it needs.
 	hitByLapse := j.lapsed && j.run.Action != resources.ActionStop && m.spared(j.res.id)
 	rep.Interrupted = res.Failed(j.run) && (hitByLapse || j.cutShort != "")
 	rep.Unpromoted = j.res.unpromoted && res.Failed(j.run) && promotable(j.run)
-	if j.run.Action != j.order.Op.Action {
+	if j.run.Action != j.order.Op.Action { // the stop that had to precede the order has failed
 		rep.Op = j.order.Op
 		rep.Result.Reason = "the resource is running on this node with different parameters and could not be stopped: " + res.Reason
 	}
-	renews := j.res.mustReport && !unleased
+	renews := j.res.mustReport && !unleased // the first result after a daemon restart is reported even if unchanged
 	mon := j.monitor
 	switch {
 	case j.reload:
@@ -457,7 +462,7 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 		j.answer(res)
 		return
 	case j.cause != "" && j.res.mayArrive() && j.res.role == RoleStopped:
-		return // it may still come: to the DC this would say that it is not here
+		return // a live migration may still arrive, so the DC must not hear that the resource is stopped
 	case j.adopting:
 		if j.res.role == was && res.Status == resources.StatusDone && !renews {
 			return

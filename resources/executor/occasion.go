@@ -11,10 +11,11 @@ import (
 
 // This file gives each stop its [resources.Occasion], from which an agent learns how much time it may spend on clients.
 
-// recoveryWindow is for how long after a failure stops count as a recovery. A failure that lasts longer is ignored or
-// blocked.
+// recoveryWindow is for how long after a failure stops count as a recovery. If a failure is older and the resource is still here,
+// the cluster is ignoring it or is blocked.
 const recoveryWindow = 30 * time.Second
 
+// withOccasion adds the occasion to the context of an ordered stop. Other stops keep the default, Urgent.
 func (l *loop) withOccasion(ctx context.Context, j *job) context.Context {
 	if j.run.Action != resources.ActionStop || j.unorderedStop() {
 		return ctx
@@ -46,7 +47,7 @@ func (j *job) unorderedStop() bool {
 	return j.order.Op.Action == resources.ActionStop && j.order.Key == ""
 }
 
-// givingUp reports whether the node is stopping resources by itself.
+// givingUp reports whether the node is stopping resources without orders from the DC, as after the loss of its lease.
 func (m *machine) givingUp() bool {
 	return m.policy != nil || slices.ContainsFunc(m.queue, (*job).unorderedStop)
 }

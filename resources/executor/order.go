@@ -58,7 +58,7 @@ type Report struct {
 	Op          resources.Op
 	// Result has StatusCancelled if a recurring operation was cancelled as ordered. For any other operation
 	// StatusCancelled means that it was not begun, or that this node has interrupted it and now stops the resource.
-	// StatusPending is no outcome: a start has been given more time.
+	// StatusPending is not a final result: it says that a start has been given more time.
 	Result resources.Result
 	// Cause says why this node acted without an order; then Key is empty. It is empty for ordered operations.
 	Cause string

@@ -9,7 +9,7 @@ import (
 	"systole/resources"
 )
 
-// This file gives a start more time while it shows progress (DESIGN.md, rule 14). No other operation ever gets more than its timeout.
+// This file extends the timeout of a start for as long as it shows progress, such as a database's crash recovery.
 
 // maxExtension is the longest time by which one sign of progress extends the deadline.
 const maxExtension = time.Minute
@@ -78,7 +78,7 @@ func (o *overtime) postpone(now, latest time.Time) (report bool) {
 	defer o.mu.Unlock()
 	o.wanted = now.Add(o.extension)
 	left := min(o.extension, latest.Sub(now))
-	if left <= o.deadline.Sub(now) || !o.timer.Stop() {
+	if left <= o.deadline.Sub(now) || !o.timer.Stop() { // no later than before, or already expired
 		return false
 	}
 	o.timer.Reset(left)

@@ -17,13 +17,14 @@ var cloneMetaKeys = []string{
 	"clone", "clone_max", "clone_node_max", "globally_unique", "notify", "promoted_max", "promoted_node_max", "master_max", "master_node_max",
 }
 
-// asRun returns the operation that must really be run for an order.
+// asRun returns the operation to run for an order: usually the ordered one, with the parameters that the resource was started
+// with.
 func (r *resource) asRun(o Order) resources.Op {
 	op := o.Op
 	switch {
-	case r.seq == 0 && !r.mayArrive(): // nothing runs here
+	case r.seq == 0 && !r.mayArrive(): // it was not started or found here
 		return op
-	case op.Action == resources.ActionMigrateFrom && (r.mayArrive() || r.role > RoleUnknown): // it runs with the parameters of its source
+	case op.Action == resources.ActionMigrateFrom && (r.mayArrive() || r.role > RoleUnknown): // use the parameters that the source announced
 	case starts(op.Action) && (r.role != RoleStopped || r.mayArrive()) && r.differs(o):
 		// The resource runs with other parameters than those ordered, so it must be stopped first; see orderStillDue.
 		return r.ownStop()
@@ -31,9 +32,9 @@ func (r *resource) asRun(o Order) resources.Op {
 		return op
 	}
 	op.Agent = r.op.Agent
-	own := op.Params
+	orderedParams := op.Params
 	op.Params = maps.Clone(r.op.Params)
-	for name, value := range own {
+	for name, value := range orderedParams {
 		if o.owns(name) {
 			if op.Params == nil {
 				op.Params = map[string]string{}
@@ -42,16 +43,16 @@ func (r *resource) asRun(o Order) resources.Op {
 		}
 	}
 	op.Meta = maps.Clone(op.Meta)
-	for _, fact := range cloneMetaKeys {
-		if value, kept := r.op.Meta[fact]; kept && op.Meta[fact] == "" {
+	for _, key := range cloneMetaKeys {
+		if value, kept := r.op.Meta[key]; kept && op.Meta[key] == "" {
 			if op.Meta == nil {
 				op.Meta = map[string]string{}
 			}
-			op.Meta[fact] = value
+			op.Meta[key] = value
 		}
 	}
 	if op.Action == resources.ActionStop && o.StopTimeout == 0 && r.stopTimeout > resources.DefaultTimeout {
-		op.Timeout = max(op.Timeout, r.stopTimeout) // the configuration does not have the timeout any more
+		op.Timeout = max(op.Timeout, r.stopTimeout) // the resource was deleted, so use its last known timeout
 	}
 	return op
 }

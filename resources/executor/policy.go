@@ -14,18 +14,20 @@ var errNotStopped = errors.New("the resource may still be running")
 
 // This file stops everything on this node without orders of the DC, because the node's lease has ended or the daemon leaves.
 
-// policyRun is one StopAll or DemoteAll. It stops the resources one at a time, in the reverse order of their starts,
-// because each may need the earlier ones. Once the lease has ended, guarded addresses are removed in a parallel lane:
-// the kernel blocks them already, and they must be gone before anything unblocks them.
+// policyRun is one StopAll or DemoteAll. It stops the resources one at a time, in the reverse order of their starts, because each
+// may need the earlier ones. Once the lease has ended, IP addresses that the kernel guard blocks are removed in a second,
+// parallel lane: they serve nobody any more, and must be gone before anything unblocks them.
 type policyRun struct {
 	reason  string
 	demote  bool                          // it is a DemoteAll
-	sparing bool                          // it leaves spared resources alone
-	lanes   [2][]string                   // the resources that are left: guarded addresses, and all others
-	tried   map[string][]resources.Action // by resource
+	sparing bool                          // it leaves the resources of Config.Spared running
+	lanes   [2][]string                   // the resources that are left, by lane
+	tried   map[string][]resources.Action // the actions already run, by resource
 	errs    []error
 	reply   []func(error) // the callers that wait for its end
 }
+
+const guardedLane, mainLane = 0, 1
 
 // stopAll begins a policyRun, or merges p with the one under way; the stricter of the two counts. blocked reports which
 // resources the kernel guard has blocked; nil means none.
@@ -42,9 +44,9 @@ func (m *machine) stopAll(p policyRun, blocked func(resources.AgentID) bool, now
 		if m.skips(r) {
 			continue
 		}
-		lane := 1
+		lane := mainLane
 		if blocked != nil && blocked(r.op.Agent) {
-			lane = 0
+			lane = guardedLane
 		}
 		p.lanes[lane] = append(p.lanes[lane], r.id)
 	}
@@ -115,7 +117,7 @@ func (m *machine) policyStep(now time.Time) {
 			p.lanes[i] = p.lanes[i][1:]
 		}
 	}
-	if len(p.lanes[0])+len(p.lanes[1]) > 0 {
+	if len(p.lanes[guardedLane])+len(p.lanes[mainLane]) > 0 {
 		return
 	}
 	m.policy = nil
@@ -166,7 +168,7 @@ func (m *machine) unstopped(demote bool) []*Active {
 // policyAction returns what a policyRun must do with a resource; "" for nothing.
 func policyAction(r *resource, demote bool) resources.Action {
 	switch {
-	case r.role == RoleStopped && !r.mayArrive(): // else it may have arrived since it was stopped
+	case r.role == RoleStopped && !r.mayArrive(): // a live migration may have arrived since the stop
 		return ""
 	case demote && promotable(r.op) && r.role == RoleStarted:
 		return ""
@@ -177,6 +179,7 @@ func policyAction(r *resource, demote bool) resources.Action {
 	}
 }
 
+// policyJob returns a stop or demotion that the node runs on its own; cause says why.
 func (m *machine) policyJob(r *resource, a resources.Action, cause string, now time.Time) *job {
 	m.touch(r)
 	op := r.ownStop()

@@ -20,10 +20,10 @@ const recordVersion = 1
 type record struct {
 	Version     int
 	Incarnation string
-	Call        int
-	Seq         int
-	Owner       string `json:",omitempty"`
-	Blind       bool   `json:",omitempty"`
+	Call        int    // the number of the last report
+	Seq         int    // the number of the last start
+	Owner       string `json:",omitempty"` // the prefix of the marks by which agents' processes are found
+	Blind       bool   `json:",omitempty"` // machine.incomplete: a resource that is not listed may be running
 	Resources   []resourceRecord
 	Undelivered []Report `json:",omitempty"`
 }
@@ -63,8 +63,8 @@ type pending struct {
 	delivered chan struct{} // closed when it is delivered
 }
 
-// encode returns the present state in JSON. The result is valid until the next call. The parts and the buffer are kept,
-// because the state is saved many times a second while the resources of a node start.
+// encode returns the state as the JSON of a [record], valid until the next call. It assembles that from cached parts, because the
+// state is saved many times a second while the resources of a node start.
 func (m *machine) encode() ([]byte, error) {
 	b := &m.encoded
 	b.Reset()
@@ -156,7 +156,8 @@ func (m *machine) adopt(data []byte, now time.Time) error {
 		rr.Op.Params = Order{Op: rr.Op}.resourceParams() // older releases have saved all parameters
 		r.runState = runState{op: rr.Op, role: rr.Role, seq: rr.Seq, expected: rr.Expected, unpromoted: rr.Unpromoted}
 		r.stopTimeout, r.last = rr.StopTimeout, rr.Last
-		// Without a monitor a probe would be reported, and in the CIB it would take the place of a promotion that has just been ordered.
+		// Exempt a promotable instance without monitors: the report of its probe could overwrite a newly ordered promotion in the
+		// CIB.
 		r.mustReport = m.vouches != nil && m.vouches(r.op.Agent) && (len(rr.Monitors) > 0 || !promotable(r.op))
 		for _, mr := range rr.Monitors {
 			r.monitors = append(r.monitors, &monitor{
@@ -182,7 +183,7 @@ func (m *machine) adopt(data []byte, now time.Time) error {
 func (m *machine) adoptJob(r *resource, jr jobRecord, now time.Time) {
 	rep := jr.report(now)
 	switch a := jr.Order.Op.Action; {
-	case a == resources.ActionStop || (!jr.Began.IsZero() && (a == resources.ActionDemote || a == resources.ActionMonitor)):
+	case a == resources.ActionStop, !jr.Began.IsZero() && (a == resources.ActionDemote || a == resources.ActionMonitor):
 		m.queue = append(m.queue, &job{res: r, order: jr.Order, cause: jr.Cause, queued: jr.Queued})
 		return
 	case jr.Began.IsZero():
@@ -204,6 +205,7 @@ func (jr jobRecord) report(now time.Time) Report {
 	return Report{Key: jr.Order.Key, Extra: jr.Order.Extra, Op: jr.Order.Op, Cause: jr.Cause, Queued: jr.Queued, Began: jr.Began, Ended: now}
 }
 
+// interrupted makes r report an operation with an unknown outcome. found is appended to the reason.
 func (r *Report) interrupted(found string) {
 	r.Interrupted = true
 	r.Result = resources.Result{

@@ -55,8 +55,8 @@ func (r *resource) ownReload(asked resources.Op) Order {
 	return Order{Op: op}
 }
 
-// reloadable prepares a reload whose turn has come: the operations before it may have stopped or restarted the resource.
-// If it returns false, the job has been answered.
+// reloadable reports whether the resource still runs when a queued reload's turn comes. If so, it updates the job to the current
+// parameters. If not, it answers the job.
 func (j *job) reloadable() bool {
 	if j.res.role < RoleStarted {
 		j.answer(nothingToReload)

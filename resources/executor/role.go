@@ -93,13 +93,13 @@ func roleAfter(was Role, op resources.Op, res resources.Result) Role {
 	}
 }
 
-// unpromotedAfter reports whether an instance is known not to be promoted after an operation.
+// unpromotedAfter reports whether an instance is known not to be promoted after an operation; was is the value before.
 func unpromotedAfter(was bool, op resources.Op, res resources.Result) bool {
 	code := res.Code.Plain()
 	if code == resources.RunningPromoted || code == resources.FailedPromoted {
 		return false
 	}
-	lowers := op.Action == resources.ActionDemote || op.Action == resources.ActionStop || op.IsProbe()
+	lowers := op.Action == resources.ActionDemote || op.Action == resources.ActionStop || op.IsProbe() // these can establish it
 	answered := code == resources.OK || code == resources.NotRunning && op.IsProbe()
 	return was || lowers && answered && res.Status == resources.StatusDone
 }
@@ -112,7 +112,7 @@ func roleAfterMonitor(was Role, op resources.Op, res resources.Result, done bool
 		return RolePromoted
 	case done && op.IsProbe() && (res.Code == resources.NotRunning || res.Code == resources.ErrInstalled):
 		return RoleStopped
-	case was == RoleStopped && !op.IsProbe():
+	case was == RoleStopped && !op.IsProbe(): // a failed recurring monitor cannot have started it
 		return was
 	default:
 		return RoleUnknown // parts of a failed service may still run; only a stop makes that certain

@@ -27,7 +27,8 @@ func (e *Executor) Unfinished(ctx context.Context) ([]Order, error) {
 	return orders, nil
 }
 
-// Occupation names a running operation that a restart of the daemon would interrupt; "" if there is none.
+// Occupation describes an unfinished operation that a daemon restart would disrupt, such as "the start of db"; "" if there is
+// none.
 func (e *Executor) Occupation() (what string) {
 	e.callNow(func(m *machine) { what = m.occupation() })
 	return what
@@ -44,7 +45,7 @@ func (e *Executor) Retire() bool {
 	return idle
 }
 
-// Stay ends Retire.
+// Stay cancels Retire, so that orders are accepted again.
 func (e *Executor) Stay() { e.callNow(func(m *machine) { m.restarting = false }) }
 
 // callNow runs do, which must not block, in Run's goroutine. It does nothing when Run has ended, since no operation
@@ -65,6 +66,7 @@ func (m *machine) occupation() string {
 	return ""
 }
 
+// unfinished lists the running and the queued one-shot operations.
 func (m *machine) unfinished() (jobs []jobRecord) {
 	for _, r := range m.sorted {
 		if r.current != nil {

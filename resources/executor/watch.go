@@ -14,7 +14,8 @@ import (
 // running. It keeps a wrong agent from running its monitor all the time.
 const watchPause = 500 * time.Millisecond
 
-// watched reports whether a resource should be watched: it runs, has a recurring monitor, and no pause after a false alarm.
+// watched reports whether a resource should be watched: it runs, has a monitor, and no watchPause is in effect. It clears an
+// expired one.
 func (m *machine) watched(r *resource, now time.Time) bool {
 	if !r.watchAfter.IsZero() && !r.watchAfter.After(now) {
 		r.watchAfter = time.Time{}

@@ -8,9 +8,9 @@ import (
 // This file bounds messages that quote their input, so that a wrong file is not printed back.
 
 const (
-	longestLine = 4096 // bytes; more than any message has by itself
-	clippedEnd  = 150  // bytes that remain at each end of a longer line: the place, and the remedy
-	maxErrors   = 50   // more than a person makes in one file
+	longestLine = 4096 // bytes; longer than any message that quotes no input
+	clippedEnd  = 150  // bytes kept at each end of a longer line, which say where the error is and what to do
+	maxErrors   = 50   // how many errors are shown of a list that exceeds maxErrors
 	firstErrors = 5    // that remain of a longer list
 )
 

@@ -28,10 +28,10 @@ func Read(doc []byte) []byte {
 	if ordinary(doc) {
 		return doc
 	}
-	if bytes.HasPrefix(doc, []byte("<")) && !utf8.Valid(doc) {
+	if bytes.HasPrefix(doc, []byte("<")) && !utf8.Valid(doc) { // XML whose comments may be in an old encoding
 		doc = regexp.MustCompile(xmlComment).ReplaceAllFunc(doc, func(c []byte) []byte { return []byte(Comment(string(c))) })
 	}
-	if joined := append([]byte("\n"), mark...); bytes.Contains(doc, joined) {
+	if joined := append([]byte("\n"), mark...); bytes.Contains(doc, joined) { // the marks of concatenated files
 		doc = bytes.ReplaceAll(doc, joined, []byte("\n"))
 	}
 	if bytes.IndexByte(doc, '\x1b') >= 0 {
@@ -100,7 +100,7 @@ func decodeDeclared(doc []byte) []byte {
 	if m == nil {
 		return doc
 	}
-	switch name := strings.ToLower(string(doc[m[2]:m[3]])); name {
+	switch name := strings.ToLower(string(doc[m[2]:m[3]])); name { // m[2]:m[3] is the name of the encoding
 	case "iso-8859-1", "latin1", "windows-1252":
 		if !utf8.Valid(doc) {
 			doc = []byte(decodeWindows1252(string(doc)))
@@ -140,7 +140,8 @@ func decodeWindows1252(s string) string {
 	for len(s) > 0 {
 		r, n := utf8.DecodeRuneInString(s)
 		if c := s[0]; r == utf8.RuneError && n == 1 {
-			if r = rune(c); c < 0xa0 {
+			r = rune(c)
+			if c < 0xa0 {
 				r = windows[c-0x80]
 			}
 		}

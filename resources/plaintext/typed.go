@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 )
 
-// marks has the quotation marks of word processors and web pages, with the plain ones for them.
+// marks maps the quotation marks of word processors and web pages to their ASCII equivalents.
 var marks = map[rune]byte{
 	'“': '"', '”': '"', '„': '"', '‟': '"', '«': '"', '»': '"', '″': '"',
 	'‘': '\'', '’': '\'', '‚': '\'', '‛': '\'', '′': '\'',
@@ -20,7 +20,7 @@ func Typed(s string) string {
 		return s
 	}
 	var b strings.Builder
-	start := true // of a word or value
+	start := true // s is at the start of a word or value
 	for len(s) > 0 {
 		r, n := utf8.DecodeRuneInString(s)
 		if r == '"' || r == '\'' {
@@ -37,11 +37,11 @@ func Typed(s string) string {
 			continue
 		}
 		switch r {
-		case '\u00a0', '\u2007', '\u202f', '\u3000':
+		case '\u00a0', '\u2007', '\u202f', '\u3000': // no-break and wide spaces
 			b.WriteByte(' ')
 			start = true
-		case '\u200b', '\u2060', '\ufeff', '\u00ad':
-		case '\\':
+		case '\u200b', '\u2060', '\ufeff', '\u00ad': // invisible characters are dropped
+		case '\\': // keep the escaped character as it is
 			if len(s) > 1 {
 				_, next := utf8.DecodeRuneInString(s[1:])
 				n += next

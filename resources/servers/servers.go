@@ -22,7 +22,7 @@ type Server struct {
 	// Config are its configuration files and directories, as shell patterns.
 	Config []string
 	Test   Test
-	// Accounts lists its users, if it keeps them in a file that cannot be compared.
+	// Accounts is the command that lists the server's users, if it keeps them in a file that cannot be compared between nodes.
 	Accounts Listing
 	// KernelPort is a TCP port on which the kernel listens for it, or 0.
 	KernelPort uint16
@@ -57,7 +57,7 @@ type Test struct {
 	Kept []string
 }
 
-// Args returns the arguments of the test, given those of the start.
+// Args returns the arguments for the test: Flag, and the Kept options among ofStart, the arguments of the start command.
 func (t Test) Args(ofStart []string) []string {
 	args := []string{t.Flag}
 	for i, arg := range ofStart {
@@ -65,7 +65,7 @@ func (t Test) Args(ofStart []string) []string {
 		switch {
 		case slices.Contains(t.Kept, arg) && i+1 < len(ofStart):
 			args = append(args, arg, ofStart[i+1])
-		case len(arg) > 2 && slices.Contains(t.Kept, arg[:2]), assigns && slices.Contains(t.Kept, long):
+		case len(arg) > 2 && slices.Contains(t.Kept, arg[:2]), assigns && slices.Contains(t.Kept, long): // -cFILE, or --config=FILE
 			args = append(args, arg)
 		}
 	}
@@ -82,8 +82,8 @@ type Listing struct {
 // "postgresql@15-main.service", "php8.2-fpm", "rh-nginx118-nginx".
 func Lookup(name string) (Server, bool) { return find(Matcher(name)) }
 
-// Matcher returns the test by which [Lookup] compares a name with each known one. Released editions of crm/control/risk
-// depend on it, so it must keep its answers.
+// Matcher returns the predicate with which [Lookup] compares name to each known name. Its answers must never change, because
+// nodes of different releases use it in crm/control/risk and must agree.
 func Matcher(name string) func(known string) bool {
 	name = strings.TrimSuffix(strings.TrimSuffix(name, ".service"), ".socket")
 	name, _, _ = strings.Cut(name, "@")
@@ -140,7 +140,7 @@ func withoutCollection(name string) string {
 	}
 	collection, rest, _ := strings.Cut(name, "-")
 	product := strings.TrimRight(collection, digits)
-	// A collection is named after its server: httpd24-httpd, mongodb36-mongod.
+	// Software collections repeat the server's name: httpd24-httpd, or mongodb36-mongod without the final b.
 	if product != collection && product != "" && strings.HasPrefix(rest, strings.TrimSuffix(product, "b")) {
 		return rest
 	}

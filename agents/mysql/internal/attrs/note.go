@@ -49,7 +49,7 @@ func (a Store) WriteFlawed(ctx context.Context, is bool, permanent map[string]ma
 	return a.cluster.Keep(ctx, a.op, a.filteredAttr(), strconv.FormatBool(is))
 }
 
-// lineageAttr returns the node attribute that holds the [Note].
+// lineageAttr returns the node attribute that holds a node's note: its replication record, a [lineage.Note].
 func (a Store) lineageAttr() string { return a.Resource() + "-lineage" }
 
 // Notes returns the note of each node that has one, and all permanent attributes, by node and name.
@@ -73,7 +73,7 @@ func (a Store) Notes(ctx context.Context) (notes map[string]lineage.Note, perman
 	return notes, permanent, nil
 }
 
-// WriteNote replaces this node's note. When it succeeds, the cluster has it.
+// WriteNote replaces this node's note. When it succeeds, the change is committed in the cluster.
 func (a Store) WriteNote(ctx context.Context, n lineage.Note) error {
 	if err := a.cluster.Keep(ctx, a.op, a.lineageAttr(), n.String()); err != nil {
 		return fmt.Errorf("the replication state cannot be recorded in the cluster: %w", err)
@@ -92,7 +92,7 @@ func (a Store) Resign(ctx context.Context, notes map[string]lineage.Note) error 
 	return a.WriteNote(ctx, own)
 }
 
-// LostMember reports whether a member of the last primary is known to be leaving or gone.
+// LostMember reports whether a replica that acknowledges the last primary's commits has stopped, resigned, or been asked to.
 func (a Store) LostMember(ctx context.Context, notes map[string]lineage.Note) bool {
 	_, last, _ := lineage.Latest(notes)
 	return slices.ContainsFunc(last.With, func(m lineage.Member) bool {

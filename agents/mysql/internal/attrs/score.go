@@ -36,7 +36,7 @@ func (a Store) Publish(ctx context.Context, score int, lag string, readable bool
 	}
 	now := all[a.op.Node]
 	var errs []error
-	if cmp.Or(now[a.ScoreAttr()], "-1") != strconv.Itoa(score) {
+	if cmp.Or(now[a.ScoreAttr()], "-1") != strconv.Itoa(score) { // -1 stands for no score
 		errs = append(errs, a.SetScore(ctx, score))
 	}
 	reader := "0"

@@ -29,20 +29,20 @@ func New(cluster Cluster, op resources.Op, reader string) Store {
 // InCluster reports whether the agent runs in a cluster, and so has node attributes.
 func (a Store) InCluster() bool { return a.cluster != nil }
 
-// Active is [Cluster.Active].
+// Active returns the nodes on which the instance is not known to be stopped.
 func (a Store) Active(ctx context.Context) ([]string, error) { return a.cluster.Active(ctx, a.op) }
 
-// Transient is [Cluster.Transient].
+// Transient returns the transient attributes of all nodes, by node and name.
 func (a Store) Transient(ctx context.Context) (map[string]map[string]string, error) {
 	return a.cluster.Transient(ctx, a.op)
 }
 
-// Set is [Cluster.Set].
+// Set sets a transient attribute of this node.
 func (a Store) Set(ctx context.Context, name, value string) error {
 	return a.cluster.Set(ctx, a.op, name, value)
 }
 
-// ScoreLater is [Cluster.ScoreLater].
+// ScoreLater sets the promotion score after a delay; a negative one removes it.
 func (a Store) ScoreLater(ctx context.Context, score int, delay time.Duration) error {
 	return a.cluster.ScoreLater(ctx, a.op, score, delay)
 }
@@ -95,12 +95,12 @@ func (a Store) NotifyList(name string) []string {
 	return strings.Fields(a.op.Meta["notify_"+name+"_uname"])
 }
 
-// RemainingPeers returns the nodes where the cluster says instances run, except for this one.
+// RemainingPeers returns the other nodes on which an instance runs or is starting, and is not about to be stopped.
 func (a Store) RemainingPeers(ctx context.Context) (nodes []string, err error) {
 	list := a.NotifyList
 	stopping := list("stop")
 	all := slices.Concat(list("active"), list("promoted"), list("master"), list("unpromoted"), list("slave"), list("start"))
-	if len(all) == 0 {
+	if len(all) == 0 { // only notifications and some operations carry these lists
 		if all, err = a.cluster.Active(ctx, a.op); err != nil {
 			return nil, err
 		}

@@ -17,22 +17,23 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file cuts unconfirmed transactions off the binary log of a crashed MySQL primary. Crash recovery commits the
-// prepared transactions that are in the log, and rolls back the others. MySQL has no option to cut the log first.
+// This file cuts the transactions that no replica has acknowledged off the binary log of a crashed MySQL primary. Crash recovery
+// then rolls them back, because it commits only the prepared transactions that are in the log. MySQL has no option for this.
 
 // The format of the binary log, version 4 (MySQL's documentation of the replication protocol).
 const (
-	logMagic   = "\xfebin"
-	headerSize = 19 // time 4, type 1, server 4, size 4, next 4, flags 2
-	flagInUse  = 1  // of the first event: the file was not closed
+	logMagic                            = "\xfebin"
+	headerSize                          = 19       // bytes: time 4, type 1, server 4, size 4, next 4, flags 2
+	typeOffset, sizeOffset, flagsOffset = 4, 9, 17 // within the header
+	flagInUse                           = 1        // set in the first event while the file has not been closed
 
 	eventQuery       = 2
 	eventDescription = 15
 	eventGTID        = 33
 )
 
-// undoable are the events that transactions of rows are made of, besides GTID and BEGIN: the commit of a prepared transaction, the
-// table map, the statement as a comment, and rows that are written, updated, deleted, and updated in part.
+// undoable has the event types, besides GTID and BEGIN, that crash recovery can roll back: XID (16), table map (19), the
+// statement as a comment (29), and rows that are written (30), updated (31), deleted (32) or partly updated (39).
 var undoable = map[byte]bool{16: true, 19: true, 29: true, 30: true, 31: true, 32: true, 39: true}
 
 // cutPoint returns the offset of the first transaction that is not in kept; 0 if there is none. It fails if the log
@@ -40,13 +41,13 @@ var undoable = map[byte]bool{16: true, 19: true, 29: true, 30: true, 31: true, 3
 func cutPoint(log io.Reader, kept gtid.Position) (cut int64, err error) {
 	r := bufio.NewReader(log)
 	head, _ := r.Peek(len(logMagic) + headerSize) // a short one is refused below
-	if len(head) < len(logMagic)+headerSize || string(head[:4]) != logMagic || head[4+4] != eventDescription {
+	if len(head) < len(logMagic)+headerSize || string(head[:4]) != logMagic || head[len(logMagic)+typeOffset] != eventDescription {
 		return 0, errors.New("the file is encrypted, or is not a binary log")
 	}
-	if head[4+17]&flagInUse == 0 {
-		return 0, nil // all of it is committed
+	if head[len(logMagic)+flagsOffset]&flagInUse == 0 {
+		return 0, nil // the server closed the log cleanly, so all its transactions are committed
 	}
-	for at, size := int64(0), len(logMagic); ; {
+	for at, size := int64(0), len(logMagic); ; { // each round skips the previous event, and reads the one at offset at
 		if _, err := r.Discard(size); err != nil {
 			return cut, ignoreEnd(err)
 		}
@@ -54,9 +55,10 @@ func cutPoint(log io.Reader, kept gtid.Position) (cut int64, err error) {
 		if head, err = r.Peek(headerSize); err != nil {
 			return cut, ignoreEnd(err)
 		}
-		kind := head[4]
-		if size = int(binary.LittleEndian.Uint32(head[9:]) & (1<<31 - 1)); size < headerSize {
-			return cut, nil // torn by the power cut
+		kind := head[typeOffset]
+		size = int(binary.LittleEndian.Uint32(head[sizeOffset:]) & (1<<31 - 1))
+		if size < headerSize {
+			return cut, nil // a power cut has left the last event half written
 		}
 		event, err := r.Peek(min(size, r.Size()))
 		if err != nil {
@@ -71,7 +73,7 @@ func cutPoint(log io.Reader, kept gtid.Position) (cut int64, err error) {
 			} else if cut > 0 {
 				return 0, fmt.Errorf("the primary has the transaction at offset %d, but not the earlier one at offset %d", at, cut)
 			}
-		case cut == 0, undoable[kind]:
+		case cut == 0, undoable[kind]: // the event stays in the log, or can be rolled back
 		case kind == eventQuery && bytes.Contains(body[max(0, len(body)-10):], []byte("\x00BEGIN")): // a checksum may follow
 		default:
 			return 0, fmt.Errorf("the statement at offset %d cannot be undone", at)
@@ -87,7 +89,7 @@ func ignoreEnd(err error) error {
 	return err
 }
 
-// Cut cuts what is not among the kept transactions off the newest binary log, and saves it in a file beside it.
+// Cut truncates the newest binary log at the first transaction that is not in kept. saved is the file with the removed part.
 func (s Store) Cut(set optionfile.Settings, kept gtid.Position) (saved string, err error) {
 	newest, err := s.newestListed(logIndex(set, s.Dialect))
 	if err != nil {

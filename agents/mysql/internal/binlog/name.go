@@ -15,21 +15,22 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file decides which binary log an instance writes. MariaDB keeps its position in that log, so a server that is
-// given another one forgets what it has written, or claims what it lacks. DESIGN.md has the rules.
+// This file chooses the binary log with which the server is launched. MariaDB derives its replication position from that log.
+// With a new log it forgets its own writes, and with the log of another data directory it claims transactions that it lacks. So
+// the agent records the log of each launch in the data directory (see [Record]), and reuses that log whenever it can.
 
 // Log names the binary log of one data directory.
 type Log struct {
-	// Stem is the name of its files without their numbers. It may be relative to the data directory.
+	// Stem is the path of the log's files without their numbers: "mysql-bin" for mysql-bin.000001. It may be relative.
 	Stem string `json:"stem"`
-	// Index replaces the configured index, unless it is "".
+	// Index is the file that lists the log's files. With "", the configured log-bin-index applies.
 	Index string `json:"index,omitempty"`
 }
 
-// privateLog shares no file with another data directory.
+// privateLog is the fallback. Its files and index are all inside the data directory, so no other data can have used them.
 var privateLog = Log{Stem: optionfile.DefaultLog, Index: optionfile.DefaultLog + ".index"}
 
-// Options make a server write this log.
+// Options returns the command-line options that make a server write this log.
 func (l Log) Options() []string {
 	if l.Index == "" {
 		return []string{"--log-bin=" + l.Stem}
@@ -66,7 +67,7 @@ func logIndex(s optionfile.Settings, d dialect.Dialect) string {
 	return cmp.Or(indexFile(s["log-bin-index"]), stemOf(d, s["log-bin"])+".index")
 }
 
-// NamedLogs returns the stems that log-bin and log-basename name. If there are two, the server takes the later option.
+// NamedLogs returns the stems that the options log-bin and log-basename name: none, one or two.
 func NamedLogs(s optionfile.Settings, d dialect.Dialect) (stems []string) {
 	name := s["log-bin"]
 	if name != "ON" && name != "OFF" && isUsableStem(stemOf(d, name)) {
@@ -78,8 +79,8 @@ func NamedLogs(s optionfile.Settings, d dialect.Dialect) (stems []string) {
 	return stems
 }
 
-// Choose returns the log for the next launch. users are the settings without the agent's options. joined means that
-// this node has been an instance before.
+// Choose returns the log for the next launch. users are the settings that the user has configured, without the agent's options.
+// joined means that this node has been an instance of the clone before.
 func (s Store) Choose(users optionfile.Settings, joined bool) Log {
 	if stem := s.parametersLog(); stem != "" {
 		return Log{Stem: stem}
@@ -89,30 +90,31 @@ func (s Store) Choose(users optionfile.Settings, joined bool) Log {
 		return s.firstLog(users, joined)
 	}
 	written := s.lastWritten(record.Stem)
-	if written.IsZero() && record.Log != privateLog { // its files were moved or deleted, or their disk is missing
-		return Log{Stem: s.LatestLog([]string{s.usersLog(users), optionfile.DefaultLog})}
-	}
 	switch {
-	case s.lastWritten(optionfile.DefaultLog).After(written): // an earlier release has run the server since
+	case written.IsZero() && record.Log != privateLog: // the recorded log was moved or deleted, or its disk is not mounted
+		return Log{Stem: s.LatestLog([]string{s.usersLog(users), optionfile.DefaultLog})}
+	case s.lastWritten(optionfile.DefaultLog).After(written): // after a downgrade: Systole up to 1.2.0 always uses DefaultLog
 		return Log{Stem: optionfile.DefaultLog}
-	case s.hasOtherStamp(record):
+	case s.usedByOtherData(record): // for example, the data directory was restored from a backup, and the log was not
 		return privateLog
 	}
 	return record.Log
 }
 
-// firstLog chooses the log of a data directory that has no [Record] yet.
+// firstLog chooses the log of a data directory that has no [Record] yet. It prefers the log that the data was last used with.
 func (s Store) firstLog(users optionfile.Settings, joined bool) Log {
 	stem := s.usersLog(users)
-	fromCluster := disk.Exists(filepath.Join(s.DataDir, "systole"))
+	wasInCluster := disk.Exists(filepath.Join(s.DataDir, "systole")) // the agent's own schema
+	// Keep an existing DefaultLog, unless the server has only run outside the cluster and wrote the user's log more recently.
 	defaultWritten := s.lastWritten(optionfile.DefaultLog)
-	isLeftOver := !fromCluster && s.lastWritten(stem).After(defaultWritten)
-	if !defaultWritten.IsZero() && !isLeftOver {
+	defaultIsObsolete := !wasInCluster && s.lastWritten(stem).After(defaultWritten)
+	if !defaultWritten.IsZero() && !defaultIsObsolete {
 		return Log{Stem: optionfile.DefaultLog}
 	}
-	isNewHere := fromCluster || joined || !disk.Exists(filepath.Join(s.DataDir, "mysql"))
-	isOfOtherData := isNewHere && s.outsideFiles(stem, users["log-bin-index"]) != nil
-	if isOfOtherData || !s.mayWriteLog(stem) {
+	// If the data directory is empty or was copied here, log files outside it were written for the data that it replaces.
+	dataIsNewHere := wasInCluster || joined || !disk.Exists(filepath.Join(s.DataDir, "mysql"))
+	logIsOfOtherData := dataIsNewHere && s.outsideFiles(stem, users["log-bin-index"]) != nil
+	if logIsOfOtherData || !s.mayWriteLog(stem) {
 		return privateLog
 	}
 	return Log{Stem: stem}
@@ -125,20 +127,20 @@ func (s Store) parametersLog() string {
 	return s.LatestLog(NamedLogs(given, s.Dialect))
 }
 
-// usersLog returns the stem that the server had without the agent.
+// usersLog returns the stem that the server would use without the agent's options, or DefaultLog if there is none.
 func (s Store) usersLog(users optionfile.Settings) string {
 	stems := NamedLogs(users, s.Dialect)
 	switch name, isSet := users["log-bin"]; {
-	case name == "OFF" && s.logFiles(name) != nil: // as a value, it is a name like any other
+	case name == "OFF" && s.logFiles(name) != nil: // log-bin=OFF does not disable the log: it names the files OFF.000001
 		stems = append(stems, name)
-	case name == "ON", name == "" && (isSet || s.Dialect == dialect.MySQL):
+	case name == "ON", name == "" && (isSet || s.Dialect == dialect.MySQL): // logging is on, and the server has chosen the name
 		stems = append(stems, s.listedLogs(users)...)
 	}
 	return cmp.Or(s.LatestLog(stems), optionfile.DefaultLog)
 }
 
-// listedLogs returns the stems in the indexes of binary logs. They show the name that a server has chosen by itself, which
-// may have come from another pid file or host name.
+// listedLogs returns the stems of the binary logs that the index files list. A name that the server has chosen by itself cannot
+// be computed, because it derives from the pid file or host name of that time.
 func (s Store) listedLogs(users optionfile.Settings) (stems []string) {
 	indexes, _ := fs.Glob(os.DirFS(s.DataDir), "*.index") // the pattern is valid
 	if index := users["log-bin-index"]; index != "" {
@@ -163,7 +165,7 @@ func (s Store) newestListed(index string) (string, error) {
 	return names[len(names)-1], err
 }
 
-// LatestLog returns the stem that was written last, or else the first; "" if there is none.
+// LatestLog returns the stem whose files were modified last, or the first stem if none has files; "" if stems is empty.
 func (s Store) LatestLog(stems []string) string {
 	if len(stems) == 0 {
 		return ""
@@ -198,7 +200,7 @@ func (s Store) logFiles(stem string) (files []string) {
 	return files
 }
 
-// outsideFiles returns the files of a log, and the indexes, that do not travel with the data directory.
+// outsideFiles returns those files of a log, and those of the given indexes, that exist and are not directly in DataDir.
 func (s Store) outsideFiles(stem string, indexes ...string) (files []string) {
 	all := s.logFiles(stem)
 	for _, index := range indexes {

@@ -15,17 +15,17 @@ import (
 
 // This file ties a data directory to its binary log, which may be stored elsewhere.
 
-// recordFile is in the data directory, and has its [Record]. A copy from the primary has none.
+// recordFile is the file in the data directory that holds the [Record]. A fresh copy of the primary's data has none.
 const recordFile = "systole-binlog"
 
-// StampPrefix begins the name of the file that has the stamp of a log.
+// LaunchIDPrefix begins the name of the file, beside a log outside the data directory, that holds [Record.LaunchID].
 const StampPrefix = ".systole-"
 
 // Record says which log a data directory had at its last launch.
 type Record struct {
 	Log
-	// Stamp is a random text, new at each launch. For a log in another directory, it is also written to a file there,
-	// where it replaces FormerStamp. A stamp there that matches neither shows that other data has used the log.
+	// LaunchID is random, and new at each launch. For a log outside the data directory, it is also written to a file beside the
+	// log. FormerLaunchID is that file's previous content, which remains if the node crashes between the two writes.
 	Stamp       string `json:"stamp"`
 	FormerStamp string `json:"formerStamp"`
 }
@@ -36,7 +36,7 @@ func (s Store) ReadRecord() (record Record, is bool) {
 	return record, err == nil && json.Unmarshal(text, &record) == nil && record.Stem != ""
 }
 
-// RecordLog ties a log to the data directory, before a launch.
+// RecordLog durably records l as the log of the data directory, with a new launch ID. Call it before each launch.
 func (s Store) RecordLog(l Log) error {
 	record := Record{Log: l, Stamp: rand.Text(), FormerStamp: s.stampOf(l)}
 	text, _ := json.Marshal(record) // it has only strings
@@ -50,7 +50,7 @@ func (s Store) RecordLog(l Log) error {
 	return nil
 }
 
-// stampFile returns the path of a log's stamp; "" for a log in the data directory, or where the server could not write.
+// launchIDFile returns the path of a log's launch ID; "" for a log in the data directory, or where the server cannot write.
 func (s Store) stampFile(l Log) string {
 	dir, base := filepath.Split(s.InData(l.Stem))
 	if owner, err := s.Owner(); err != nil || disk.Same(dir, s.DataDir) || !owner.MayWrite(dir) {
@@ -60,12 +60,12 @@ func (s Store) stampFile(l Log) string {
 }
 
 func (s Store) stampOf(l Log) string {
-	text, _ := nofollow.ReadFile(s.stampFile(l)) // a missing one shows nothing
+	text, _ := nofollow.ReadFile(s.stampFile(l)) // a missing file gives ""
 	return string(text)
 }
 
-// hasOtherStamp reports whether the log has gone on with other data, as when older files were put back.
-func (s Store) hasOtherStamp(record Record) bool {
+// usedByOtherData reports whether the log has an unknown launch ID, as after the data directory was restored from a backup.
+func (s Store) usedByOtherData(record Record) bool {
 	stamp := s.stampOf(record.Log)
 	return stamp != "" && stamp != record.Stamp && stamp != record.FormerStamp
 }

@@ -7,9 +7,9 @@ import (
 	"systole/agents/mysql/internal/disk"
 )
 
-// Store has the binary logs of one data directory, also those that are stored outside it.
+// Store gives access to the binary logs of one data directory, including logs that are stored outside it.
 type Store struct {
-	// DataDir is where relative names begin.
+	// DataDir is the server's data directory, against which relative paths are resolved.
 	DataDir string
 	// Dialect decides how the server completes a name.
 	Dialect dialect.Dialect

@@ -23,7 +23,7 @@ import (
 
 // Manager parks and restores the scheduled events of one server as its role changes.
 type Manager struct {
-	// Node determines the ids that the server has had.
+	// Node is this node's name, which determines the server_ids that the server has had.
 	Node   string
 	Server *mysqld.Server
 	Log    *slog.Logger
@@ -41,7 +41,7 @@ const (
 // eventState is the status of one version of an event.
 type eventState struct {
 	status  Status
-	altered string // in Unix seconds; replicas have the same value
+	altered string // the time of the last ALTER EVENT, in Unix seconds; the same on replicas
 }
 
 // Event is one scheduled event of the server.
@@ -49,7 +49,7 @@ type Event struct {
 	eventState
 	name, definer string // quoted for a statement
 	originator    string // the id of the server on which it was last altered
-	fresh         bool   // altered in this second, so another change could get the same time
+	fresh         bool   // altered in the current second, so a further change could get the same time
 }
 
 const askEvents = "SELECT event_schema AS db, event_name AS name, definer AS definer, status AS status, originator AS originator, " +
@@ -99,7 +99,7 @@ func (e Event) alter(to string) string {
 }
 
 const (
-	parkRounds = 5
+	parkRounds = 5 // the most passes that Park makes
 	// writeBackTime is how long the server's scheduler gets to store the status of an event that it has just started.
 	writeBackTime = 50 * time.Millisecond
 )

@@ -11,7 +11,8 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// A replica parks enabled and disabled events alike. So the primary keeps their status in a table that is replicated.
+// This file records the status of the primary's scheduled events in a replicated table. A new primary needs that, because a
+// replica stores enabled and disabled events alike as "parked" (DISABLE ON SLAVE).
 
 // Table has the status of each event on the primary.
 const Table = "systole.event"
@@ -23,7 +24,7 @@ type eventRecord map[string]eventState
 // server ids that this server has had.
 func (record eventRecord) intended(e Event, own []string) Status {
 	switch was := record[e.name]; {
-	case was.altered == e.altered:
+	case was.altered == e.altered: // the record is about this version of the event
 		return was.status
 	case slices.Contains(own, e.originator): // the agent parked it here, so it was enabled
 		return Enabled
@@ -78,7 +79,7 @@ func recordEvents(ctx context.Context, c *session.Session) error {
 	defer cancel()
 	events, err := listEvents(ctx, c)
 	if slices.ContainsFunc(events, func(e Event) bool { return e.fresh }) {
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // wait until the time of the last change is unambiguous
 		events, err = listEvents(ctx, c)
 	}
 	if err != nil {

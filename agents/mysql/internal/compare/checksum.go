@@ -20,10 +20,10 @@ func quotedName(t session.Table) string {
 	return session.Identifier(t.Schema) + "." + session.Identifier(t.Name)
 }
 
-// pinned returns the checksum that a table had at an earlier moment.
+// pinned computes the checksum of a table from the snapshot that pin has opened.
 type pinned func(context.Context) (checksum, error)
 
-// pin opens a snapshot of a table, if its engine can. Views and sequences have no snapshots, and are read at once.
+// pin opens a snapshot of a table, if its engine supports that. Views and sequences have no snapshots, and are read at once.
 func pin(ctx context.Context, c *session.Session, t session.Table) (pinned, error) {
 	kind, err := kindOf(ctx, c, t)
 	if err != nil {
@@ -37,6 +37,7 @@ func pin(ctx context.Context, c *session.Session, t session.Table) (pinned, erro
 	return func(ctx context.Context) (checksum, error) { return readChecksum(ctx, c, t) }, err
 }
 
+// readChecksum computes the checksum of a table as the session sees it now.
 func readChecksum(ctx context.Context, c *session.Session, t session.Table) (sum checksum, err error) {
 	if err := c.Exec(ctx, "SET SESSION time_zone='+00:00'"); err != nil {
 		return sum, err
@@ -59,6 +60,7 @@ func readChecksum(ctx context.Context, c *session.Session, t session.Table) (sum
 	return sum, nil
 }
 
+// sumQuery returns a query for the number of rows (n), and for a sum of their CRCs (s) that does not depend on their order.
 func sumQuery(t session.Table, kind tableKind, columns []map[string]string) string {
 	var fields []string
 	var history string
@@ -72,7 +74,7 @@ func sumQuery(t session.Table, kind tableKind, columns []map[string]string) stri
 		case isPeriod && column["type"] == "bigint": // each server keeps its own history, by its own transaction ids
 			history = ""
 			continue
-		case column["type"] == "float": // its own text has only six digits
+		case column["type"] == "float": // a FLOAT prints with only six digits, so convert it to DOUBLE
 			value += " + 0e0"
 		}
 		fields = append(fields, "IFNULL(CRC32(CAST("+value+" AS BINARY)), -1)")
@@ -81,7 +83,7 @@ func sumQuery(t session.Table, kind tableKind, columns []map[string]string) stri
 	if history == "" {
 		return sum
 	}
-	// The history alone would not show which of its rows are current.
+	// For a system-versioned table, sum both the history and the current rows: the history does not show which rows are current.
 	return "SELECT ever.n AS n, CONCAT_WS(',', ever.s, present.s) AS s FROM (" + sum + history + ") AS ever, (" + sum + ") AS present"
 }
 

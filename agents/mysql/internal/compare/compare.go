@@ -27,16 +27,11 @@ import (
 
 // Comparer is one instance's side of a comparison.
 type Comparer struct {
-	// Node is this node.
-	Node string
-	// Server is the local server. Its dialect must be known.
-	Server *mysqld.Server
-	// Attrs say who is the primary, and where replicas run.
-	Attrs attrs.Store
-	// Peers are asked only for their positions: the replication account cannot read tables.
-	Peers *peer.Group
-	// Daemons compute the replicas' checksums.
-	Daemons peerapi.Client
+	Node    string
+	Server  *mysqld.Server // the local server, whose dialect must be known
+	Attrs   attrs.Store    // says who is the primary, and where replicas run
+	Peers   *peer.Group    // only for positions: the replication account cannot read tables
+	Daemons peerapi.Client // asks the replicas' agents for their checksums
 	Log     *slog.Logger
 }
 
@@ -64,7 +59,7 @@ type TableFinding struct {
 const (
 	// holdFor is the longest that a comparison holds back the writes to a table.
 	holdFor = time.Second
-	// lockAttempts is how often it tries that for a table that is in use.
+	// lockAttempts is how often a comparison tries to lock a table that is in use.
 	lockAttempts = 3
 )
 
@@ -101,6 +96,7 @@ func (m *Comparer) CompareAll(ctx context.Context) (all []Comparison, err error)
 	return all, nil
 }
 
+// run compares all tables, fills in found, and sends the verdict to the replica.
 func (c comparison) run(ctx context.Context, found *Comparison) error {
 	tables, err := c.tablesOfBoth(ctx)
 	if err != nil {
@@ -126,7 +122,8 @@ func (c comparison) run(ctx context.Context, found *Comparison) error {
 	return err
 }
 
-// verdictOf returns the first few tables that differ. proven is false if none differs but some were skipped.
+// verdictOf returns the first few tables that differ. proven is false if none differs but some were skipped, which proves
+// nothing.
 func verdictOf(found Comparison) (different []string, proven bool) {
 	for _, f := range found.Different[:min(len(found.Different), session.MostNamed)] {
 		different = append(different, f.Table)
@@ -152,8 +149,7 @@ func (c comparison) tablesOfBoth(ctx context.Context) ([]session.Table, error) {
 	return tables, err
 }
 
-// differenceIn describes how a table differs; "" if it does not. A difference counts only if a second comparison finds
-// one too.
+// differenceIn describes how a table differs; "" if it does not. A difference counts only if a second comparison also finds one.
 func (c comparison) differenceIn(ctx context.Context, t session.Table) (string, error) {
 	first, err := c.sumsOf(ctx, t)
 	if err != nil || first.difference() == "" {
@@ -163,7 +159,8 @@ func (c comparison) differenceIn(ctx context.Context, t session.Table) (string, 
 	return second.difference(), cmp.Or(err, checkSteady(t, first, second))
 }
 
-// checkSteady fails if writes may explain why a table has differed twice.
+// checkSteady fails if concurrent writes may explain a difference: the table has no snapshots, and changed between the
+// comparisons.
 func checkSteady(t session.Table, first, second checksums) error {
 	if second.difference() != "" && t.Engine != "InnoDB" && first != second {
 		return errors.New("it keeps changing, and only InnoDB tables have snapshots")
@@ -171,6 +168,7 @@ func checkSteady(t session.Table, first, second checksums) error {
 	return nil
 }
 
+// sumsOf returns a table's checksums on both servers. It retries if the table cannot be locked in time.
 func (c comparison) sumsOf(ctx context.Context, t session.Table) (sums checksums, err error) {
 	for range lockAttempts {
 		if err := c.awaitReplica(ctx, timing.ToleratedLag); err != nil {
@@ -217,7 +215,7 @@ func (c comparison) snapshotSums(ctx context.Context, t session.Table) (sums che
 	if err != nil || sums.primary.Definition.Kind != kindSequence {
 		return sums, err
 	}
-	// A read lock does not stop a sequence. But if it has just advanced, that replaces its only row on the replica too.
+	// A read lock does not stop a sequence. If it has advanced meanwhile, ignore its value: replication overwrites that anyway.
 	later, err := readChecksum(ctx, reader, t)
 	if later != sums.primary {
 		sums.primary.Sum, sums.replica.Sum = "", ""

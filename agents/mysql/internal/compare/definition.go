@@ -20,7 +20,7 @@ const (
 	kindView      tableKind = "VIEW"
 )
 
-// definition has a digest of each part.
+// definition describes a table by a digest of each of its aspects. Query is set only for a view.
 type definition struct {
 	Kind                           tableKind
 	Columns, Keys, Triggers, Query string

@@ -12,7 +12,7 @@ import (
 	"systole/agents/nofollow"
 )
 
-// Sync puts a file or directory on the disk.
+// Sync calls fsync on a file or directory.
 func Sync(path string) error {
 	f, err := nofollow.Open(path)
 	if err != nil {

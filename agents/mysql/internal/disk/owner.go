@@ -14,7 +14,7 @@ import (
 
 // This file provides the directories for the server's socket, pid file and error log, and checks its user's permissions.
 
-// Provide creates a directory for the server, or gives it one that Systole's socket relay has created as root.
+// Provide creates a directory for the server's user, or hands over one that Systole's socket relay has created as root.
 func (owner Owner) Provide(dir string) error {
 	if !Exists(dir) {
 		if err := errors.Join(nofollow.MkdirAll(dir, 0o755), nofollow.Chown(dir, owner.UID, owner.GID)); err != nil {
@@ -24,7 +24,7 @@ func (owner Owner) Provide(dir string) error {
 	}
 	isShared := filepath.Base(filepath.Dir(dir)) == "var" // such as /var/log
 	if !isShared && !owner.MayWrite(dir) && owner.isUnclaimed(dir) {
-		_ = nofollow.Chown(dir, owner.UID, owner.GID) // an ACL may admit the server; otherwise it names the directory
+		_ = nofollow.Chown(dir, owner.UID, owner.GID) // on error, an ACL may still admit the server, or it reports the problem
 	}
 	return nil
 }
@@ -44,24 +44,24 @@ func (owner Owner) ProvideLog(path string) {
 func (owner Owner) MayChange(path string) bool {
 	return slices.ContainsFunc(withParents(path), func(p string) bool {
 		info, err := os.Stat(p)
-		protectsEntries := err == nil && p != path && info.Mode()&fs.ModeSticky != 0 && OwnerOf(info).UID != owner.UID
+		protectsEntries := err == nil && p != path && info.Mode()&fs.ModeSticky != 0 && OwnerOf(info).UID != owner.UID // sticky, like /tmp
 		return !protectsEntries && owner.MayWrite(p)
 	})
 }
 
-// IsClosed reports whether the modes of path or its directories keep the user, who must not own them, from reading it.
+// IsClosed reports whether the modes of path or its parents keep the user from reading it. It assumes that the user owns none.
 func (owner Owner) IsClosed(path string) bool {
 	return slices.ContainsFunc(withParents(path), func(p string) bool {
 		info, err := os.Stat(p)
 		if err != nil {
 			return false
 		}
-		need := fs.FileMode(0o004)
+		need := fs.FileMode(0o004) // readable by others
 		if info.IsDir() && p != path {
-			need = 0o001
+			need = 0o001 // a parent directory need only be searchable
 		}
 		if OwnerOf(info).GID == owner.GID {
-			need <<= 3
+			need <<= 3 // the group's bits apply
 		}
 		return info.Mode()&need == 0
 	})
@@ -100,8 +100,8 @@ func (owner Owner) MayList(info fs.FileInfo) bool {
 	return owner.UID == 0 || info.Mode()&need == need
 }
 
-// isUnclaimed reports whether a directory is root's, and has nothing but the sockets of relays, which are open to all,
-// and directories that are unclaimed or the server's.
+// isUnclaimed reports whether dir belongs to root and no other service uses it. It may contain only the world-writable sockets of
+// Systole's relays, and directories that are the server's or unclaimed too.
 func (owner Owner) isUnclaimed(dir string) bool {
 	info, err1 := os.Stat(dir)
 	entries, err2 := os.ReadDir(dir)

@@ -17,15 +17,13 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// A stray transaction is one that a replica has logged itself. One that changed no data is taken out of its history. Any other
-// marks the replica, so that a switch does not carry the change to the good copy.
+// A stray (errant) transaction is one that was run on a replica itself, so the primary lacks it. If it changed no data, like
+// FLUSH, it is removed from the replica's position. Otherwise the replica is marked as flawed, so that it is not promoted.
 
 // Cleaner finds and removes the stray transactions of one replica.
 type Cleaner struct {
-	// Node determines the ids that the server has had.
-	Node string
-	// Server keeps the mark of a transaction that cannot be removed.
-	Server *mysqld.Server
+	Node   string         // its name determines the server_ids that the server has had
+	Server *mysqld.Server // stores the flaw mark
 	Log    *slog.Logger
 }
 
@@ -33,7 +31,7 @@ type Cleaner struct {
 type Found struct {
 	Count   uint64        // with 0, the other fields mean nothing
 	without gtid.Position // the replica's position without them
-	ids     []string      // that its server may have had
+	ids     []string      // the server_ids that the replica may have had
 }
 
 var errMoreStrays = errors.New("statements are being run on this replica, and written to its binary log")
@@ -68,7 +66,7 @@ func (s *Cleaner) Settle(ctx context.Context, c *session.Session) error {
 	if err != nil {
 		return fmt.Errorf("cannot read the transactions that were run on this replica: %w", err)
 	}
-	again, err := s.Find(ctx, c)
+	again, err := s.Find(ctx, c) // more may have been run while the log was read
 	switch {
 	case err != nil, again.Count == 0:
 		return err
@@ -87,7 +85,7 @@ func (s *Cleaner) Settle(ctx context.Context, c *session.Session) error {
 // OutOfOrder is the error with which MariaDB stops applying behind a stray transaction.
 const OutOfOrder = "1950"
 
-// dropStrays starts the binary log afresh. The replica goes on fetching, and so keeps what it has confirmed.
+// dropStrays resets the binary log to a position without the stray transactions. The replica goes on fetching meanwhile.
 func (s *Cleaner) dropStrays(ctx context.Context, c *session.Session, count uint64, statement string) (err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*timing.QueryTimeout)
 	defer cancel()
@@ -95,7 +93,7 @@ func (s *Cleaner) dropStrays(ctx context.Context, c *session.Session, count uint
 	if err != nil {
 		return err
 	}
-	if c.Dialect == dialect.MySQL { // its position moves on behind a stray transaction
+	if c.Dialect == dialect.MySQL { // unlike MariaDB, it goes on applying after a stray transaction
 		if err := c.StopApplying(ctx); err != nil {
 			return err
 		}
@@ -110,7 +108,7 @@ func (s *Cleaner) dropStrays(ctx context.Context, c *session.Session, count uint
 		return cmp.Or(err, errMoreStrays)
 	}
 	before := s.Server.Flaw()
-	if err := s.Server.SetFlaw(mysqld.FlawStray + statement); err != nil { // between the next two statements, the position is wrong
+	if err := s.Server.SetFlaw(mysqld.FlawStray + statement); err != nil { // in case of a crash between the next two statements
 		return err
 	}
 	if err := c.Exec(ctx, dialect.ResetLog[c.Dialect],
@@ -123,7 +121,7 @@ func (s *Cleaner) dropStrays(ctx context.Context, c *session.Session, count uint
 // logScan collects the stray transactions while the binary log is read.
 type logScan struct {
 	without           gtid.Position // the replica's position without them
-	inside            bool          // the last event belonged to one
+	inside            bool          // the current event belongs to a stray transaction
 	count             uint64
 	harmless, harmful string // a statement of each kind
 }
@@ -156,10 +154,11 @@ func (s *logScan) add(kind, info string) {
 	}
 	switch {
 	case kind == "Gtid":
-		if s.inside = !s.without.Covers(gtidIn(info)); s.inside {
+		s.inside = !s.without.Covers(gtidIn(info))
+		if s.inside {
 			s.count++
 		}
-	case !s.inside, s.harmful != "", slices.Contains(neutralEvents, kind), info == "BEGIN", info == "COMMIT":
+	case !s.inside, s.harmful != "", slices.Contains(neutralEvents, kind), info == "BEGIN", info == "COMMIT": // irrelevant
 	case kind == "Query" && changesNoData(info):
 		s.harmless = excerpt(info)
 	case kind == "Table_map":

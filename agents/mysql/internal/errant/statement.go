@@ -7,11 +7,12 @@ import (
 
 // This file recognises the logged statements that change no data.
 
-// changesNoData reports whether a statement is harmless. So is the one that logs the emptying of a MEMORY table at a
-// restart.
+// changesNoData reports whether a statement is FLUSH, ANALYZE TABLE or OPTIMIZE TABLE, or the TRUNCATE or DELETE that a restarted
+// server logs by itself for each MEMORY table.
 func changesNoData(statement string) bool {
 	verb, rest := keyword(unwrapped(statement))
-	switch object, _ := keyword(rest); verb {
+	object, _ := keyword(rest)
+	switch verb {
 	case "FLUSH":
 		return true
 	case "ANALYZE", "OPTIMIZE":
@@ -34,7 +35,7 @@ func executable(text string) bool {
 	return strings.HasPrefix(text, "/*!") || strings.HasPrefix(text, "/*M!")
 }
 
-// unwrapped opens an executable comment that is the whole statement. If more follows, the server may have skipped the comment.
+// unwrapped returns the content of an executable comment that is the whole statement. Any other statement is returned as it is.
 func unwrapped(statement string) string {
 	statement = afterComments(statement)
 	comment, rest, _ := strings.Cut(statement, "*/")

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// GTID names one transaction of MariaDB: the domain, the server that wrote it
-// and its number (MariaDB manual, "Global Transaction ID").
+// GTID (global transaction ID) names one transaction of MariaDB by its replication domain, the server that wrote it, and its
+// sequence number within the domain.
 type GTID struct {
 	Domain, Server uint32
 	Seq            uint64
@@ -19,23 +19,24 @@ type GTID struct {
 // String returns domain-server-number.
 func (g GTID) String() string { return fmt.Sprintf("%d-%d-%d", g.Domain, g.Server, g.Seq) }
 
-// Position is how far a server's history reaches; the zero value is the beginning. Of MariaDB it is the last transaction
-// of each domain: with gtid_strict_mode, numbers only rise, so it stands for all before. Of MySQL it is the set of all transactions.
+// Position is the set of transactions that a server has; the zero value is empty. MySQL lists all of them. MariaDB names only the
+// last one of each domain, which implies all earlier ones, because sequence numbers only rise under gtid_strict_mode.
 type Position struct {
-	domains map[uint32]GTID
-	set     gtidSet
+	domains map[uint32]GTID // MariaDB: the last transaction, by domain
+	set     gtidSet         // MySQL: all transactions
 }
 
-// maxDomains bounds a position; a cluster of this agent uses one domain.
+// maxDomains limits the size of a parsed position. A cluster of this agent normally uses one domain.
 const maxDomains = 1024
 
-// ParsePosition reads MariaDB's list, "0-1-42,1-1-7", or MySQL's set; "" is the beginning.
+// ParsePosition parses a position of MariaDB ("0-1-42,1-1-7") or of MySQL ("uuid:1-5:7"). "" is the empty position.
 func ParsePosition(s string) (p Position, err error) {
 	if s = strings.TrimSpace(s); s == "" {
 		return p, nil
 	}
 	if strings.Contains(s, ":") {
-		if p.set, err = parseSet(s); err != nil {
+		p.set, err = parseSet(s)
+		if err != nil {
 			return Position{}, fmt.Errorf("invalid GTID position %q: %w", s, err)
 		}
 		return p, nil
@@ -68,7 +69,7 @@ func parseGTID(s string) (GTID, error) {
 	return GTID{uint32(domain), uint32(server), seq}, nil
 }
 
-// String returns the server's own text, in order and without blanks.
+// String returns the position in the server's syntax, sorted and without blanks.
 func (p Position) String() string {
 	items := p.set.items()
 	for _, d := range slices.Sorted(maps.Keys(p.domains)) {
@@ -89,8 +90,9 @@ func (p Position) Covers(q Position) bool {
 	return p.set.covers(q.set)
 }
 
-// Beyond reports whether a replica that has received p has all of q, and whole. MariaDB must reach further in each domain, as
-// its last transaction may have arrived in part; MySQL counts only whole ones.
+// Beyond reports whether a replica that has received up to p is sure to have every transaction of q completely. MariaDB counts a
+// transaction as received while it is still arriving, so p must be strictly later than q in each domain. MySQL counts only
+// complete transactions, so it is enough that p covers q.
 func (p Position) Beyond(q Position) bool {
 	for d, g := range q.domains {
 		if p.domains[d].Seq <= g.Seq {
@@ -100,15 +102,15 @@ func (p Position) Beyond(q Position) bool {
 	return p.set.covers(q.set)
 }
 
-// Outstanding returns target without the domains that are applied in full. A former primary's own gtid_domain_id is such a
-// domain, and no replica will ever get beyond it.
+// Outstanding returns target without the MariaDB domains that applied has already reached. Use it before [Position.Beyond]: a
+// domain that is no longer written, such as a former primary's own gtid_domain_id, would make Beyond false for ever.
 func Outstanding(target, applied Position) Position {
 	target.domains = maps.Clone(target.domains)
 	maps.DeleteFunc(target.domains, func(d uint32, last GTID) bool { return applied.domains[d] == last })
 	return target
 }
 
-// Union returns all that either holds.
+// Union returns the position that has all transactions of p and of q.
 func (p Position) Union(q Position) Position {
 	u := Position{map[uint32]GTID{}, p.set.union(q.set)}
 	maps.Copy(u.domains, p.domains)
@@ -120,7 +122,7 @@ func (p Position) Union(q Position) Position {
 	return u
 }
 
-// ParseUnion reads two positions, and returns all that either holds.
+// ParseUnion parses two positions, and returns their union.
 func ParseUnion(a, b string) (Position, error) {
 	p, err1 := ParsePosition(a)
 	q, err2 := ParsePosition(b)

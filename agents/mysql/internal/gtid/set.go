@@ -15,7 +15,7 @@ import (
 // them, "uuid" or "uuid:tag", to ranges of their numbers. The ranges are sorted, and none touches the next.
 type gtidSet map[string][]span
 
-type span struct{ first, last uint64 }
+type span struct{ first, last uint64 } // inclusive
 
 var (
 	uuidText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`) })
@@ -32,7 +32,7 @@ func parseSet(s string) (gtidSet, error) {
 		}
 		source := parts[0]
 		for i, part := range parts[1:] {
-			if tagText().MatchString(part) && i+2 < len(parts) {
+			if isTag := tagText().MatchString(part) && i+2 < len(parts); isTag { // a tag must be followed by numbers
 				source = parts[0] + ":" + part
 				continue
 			}
@@ -55,7 +55,8 @@ func (s gtidSet) items() (items []string) {
 	for _, source := range slices.Sorted(maps.Keys(s)) {
 		item := source
 		for _, r := range s[source] {
-			if item += fmt.Sprintf(":%d", r.first); r.last > r.first {
+			item += fmt.Sprintf(":%d", r.first)
+			if r.last > r.first {
 				item += fmt.Sprintf("-%d", r.last)
 			}
 		}

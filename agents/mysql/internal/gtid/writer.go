@@ -12,7 +12,8 @@ import (
 // Has reports whether a position of MySQL includes one transaction.
 func Has(p Position, uuid string, number uint64) bool { return p.set.has(uuid, span{number, number}) }
 
-// WrittenSince counts what one MySQL server has written since began, and returns the position without that.
+// WrittenSince counts the transactions of MySQL server uuid that are in executed but not in began. without is executed less
+// those.
 func WrittenSince(executed, began Position, uuid string) (count uint64, without Position) {
 	rest := gtidSet{}
 	maps.Copy(rest, executed.set)
@@ -24,8 +25,8 @@ func WrittenSince(executed, began Position, uuid string) (count uint64, without 
 	return written - min(written, began.set.size(uuid)), Position{set: rest}
 }
 
-// WrittenLocally counts what a MariaDB replica has written itself. It relies on strict mode, in which nothing is
-// applied behind such a transaction.
+// WrittenLocally counts the transactions that a MariaDB replica, with any of the server ids ownIDs, wrote after the position
+// fetched from its primary. They are always the last of their domain, because in strict mode replication stops behind them.
 func WrittenLocally(applied, fetched Position, ownIDs []string) (count uint64) {
 	for domain, last := range applied.domains {
 		before := fetched.domains[domain].Seq
@@ -36,8 +37,8 @@ func WrittenLocally(applied, fetched Position, ownIDs []string) (count uint64) {
 	return count
 }
 
-// ServerID derives a server_id, never 0, from a node's name and the term of its note. Servers need distinct ids, and
-// skip transactions with their own. A new id in each term lets a server fetch again what it once wrote and has lost.
+// ServerID derives a server_id, never 0, from a node's name and a term (the number of a promotion). A replica skips transactions
+// that carry its own id, so the id changes with each term: a former primary can then fetch again what it wrote and lost.
 func ServerID(node string, term uint64) uint32 {
 	h := fnv.New32a()
 	h.Write([]byte(node))

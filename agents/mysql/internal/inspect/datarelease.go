@@ -15,12 +15,13 @@ import (
 // This file notices that MariaDB runs on the data of another release. The distribution's unit would run mariadb-upgrade, but the
 // cluster does not use that unit. MySQL upgrades its data by itself.
 
-// releaseFiles returns where mariadb-install-db and mariadb-upgrade record their version: since 11.0, and before.
+// releaseFiles returns the files in which MariaDB records the version of the data: the name since 11.0, then the older one.
 func (n inspector) releaseFiles() []string {
 	return []string{filepath.Join(n.server.DataDir, "mariadb_upgrade_info"),
 		filepath.Join(n.server.DataDir, "mysql_upgrade_info")}
 }
 
+// checkDataRelease warns if the running MariaDB and its data differ in their major or minor version.
 func (n inspector) checkDataRelease(ctx context.Context) error {
 	files := n.releaseFiles()
 	i := slices.IndexFunc(files, disk.Exists)
@@ -43,7 +44,7 @@ func (n inspector) checkDataRelease(ctx context.Context) error {
 }
 
 func (n inspector) compareReleases(recorded, running string) error {
-	var data, program [2]int
+	var data, program [2]int // major and minor version
 	_, err1 := fmt.Sscanf(recorded, "%d.%d", &data[0], &data[1])
 	_, err2 := fmt.Sscanf(running, "%d.%d", &program[0], &program[1])
 	if err1 != nil || err2 != nil || data == program {

@@ -48,7 +48,7 @@ func (n inspector) checkTables(ctx context.Context) error {
 		return routinecheck.ErrUnknown
 	}
 	var fragile []session.Table
-	asked := map[string]bool{}
+	asked := map[string]bool{} // the schemas already searched for non-transactional Aria tables
 	for _, t := range found {
 		switch {
 		case t.Engine != "Aria":

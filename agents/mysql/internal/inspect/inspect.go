@@ -55,7 +55,7 @@ func Checks(s mysqld.Server, op resources.Op, dir string) routinecheck.Server {
 	}
 }
 
-// checkConnections notices that the agent has got the connection that is reserved for administrators.
+// checkConnections warns if all connections are in use, so that the agent got only the one reserved for administrators, or none.
 func (n inspector) checkConnections(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, timing.WarningTimeout)
 	defer cancel()
@@ -78,6 +78,7 @@ func (n inspector) reopenLogs(ctx context.Context) error {
 	return c.Exec(ctx, "FLUSH LOCAL ERROR LOGS, SLOW LOGS, GENERAL LOGS")
 }
 
+// inSchema reports whether file is in the directory of a database, and so is data and not a log.
 func (n inspector) inSchema(file string) bool {
 	return file != n.server.ErrorLog && !strings.Contains(file, ".log") &&
 		filepath.Dir(filepath.Dir(file)) == filepath.Clean(n.server.DataDir)
@@ -86,7 +87,7 @@ func (n inspector) inSchema(file string) bool {
 // inputs are the files on which a start depends.
 type inputs struct {
 	read  []string // the program, the option files and their directories
-	named []string // by options
+	named []string // the files that options name, such as ssl-cert
 }
 
 func (in inputs) all() []string { return slices.Concat(in.read, in.named) }
@@ -122,7 +123,7 @@ func (in inputs) changedSince(then time.Time) bool {
 		slices.ContainsFunc(in.named, func(file string) bool { return !disk.Exists(file) })
 }
 
-// startable returns why a start would fail.
+// startable returns why a restart of the running server would fail, or nil.
 func (n inspector) startable(ctx context.Context, op resources.Op) error {
 	if _, err := n.server.Owner(); err != nil {
 		return err
@@ -131,7 +132,7 @@ func (n inspector) startable(ctx context.Context, op resources.Op) error {
 		return fmt.Errorf("the configuration file %s is gone; restore it", n.server.Config)
 	}
 	if started, err := os.Stat(n.server.PIDFile); err == nil && !n.inputs().changedSince(started.ModTime()) {
-		return nil
+		return nil // nothing has changed since the last successful start
 	}
 	settingsOf := n.server.Settings
 	if mysqld.Promotable(op) {

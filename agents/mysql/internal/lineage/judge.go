@@ -10,13 +10,16 @@ import (
 	"systole/agents/mysql/internal/gtid"
 )
 
+// This file decides which instance may be promoted, and which may follow a primary. Each promotion begins a numbered "term". It
+// is recorded twice: as a row in a replicated table, and in the new primary's [Note], a node attribute that outlives the node.
+
 // Instance is the replication state that one server of the clone has reported.
 type Instance struct {
 	Node string
-	// Term and Nonce are of the newest promotion in its history, 0 and "" before the first.
+	// Term and Nonce identify the newest promotion in the server's History; 0 and "" before the first.
 	Term  uint64
 	Nonce string
-	// Applied is its history; Received is what it will yet apply from its relay log.
+	// Applied has the transactions in its tables. Received has those that it has fetched, and will apply from its relay log.
 	Applied, Received gtid.Position
 	// ReadOnly is false for a server that serves as primary.
 	ReadOnly bool
@@ -34,7 +37,7 @@ type Promotion struct {
 	At    gtid.Position // where the term began
 }
 
-// Reach returns the position that an instance has once it has applied its backlog.
+// Reach returns the position that an instance will have once it has applied everything that it has received.
 func Reach(i Instance) gtid.Position { return i.Applied.Union(i.Received) }
 
 // IsCopy reports whether another server wrote the instance's newest term. It is no primary then, even if it is writable.
@@ -42,7 +45,7 @@ func IsCopy(i Instance) bool {
 	return len(i.History) > 0 && i.History[len(i.History)-1].Node != i.Node
 }
 
-// DescendsFrom reports whether the instance holds the row of a promotion. The data of another cluster does not, whatever its term.
+// DescendsFrom reports whether the instance's history has the promotion that n records. Data of another cluster never has.
 func DescendsFrom(i Instance, n Note) bool {
 	return n.Is(i.Term, i.Nonce) || slices.ContainsFunc(i.History, func(p Promotion) bool { return n.Is(p.Term, p.Nonce) })
 }
@@ -56,14 +59,14 @@ type Facts struct {
 	Accept bool
 }
 
-// Verdict is the result of [Judge]: the instance may be promoted once it has reached Target, fetched from Source.
+// Verdict is the result of [Judge]: the candidate may be promoted once it has fetched from Source and reached Target.
 type Verdict struct {
 	Source string // the node with the most data; may be the candidate itself
 	Target gtid.Position
-	Term   uint64 // of the new primary
+	Term   uint64 // the term that the promotion begins
 	Proof  string // one sentence for the log
-	Loss   bool   // it is not proven that nothing is lost
-	State  State  // of the new primary's note
+	Loss   bool   // acknowledged writes may be lost; only with Facts.Accept
+	State  State  // StateIn if the new primary has the writes of all older terms; see Note.State
 }
 
 // Latest returns the node and note of the newest primary, demoted or not. ok is false if there has been none.
@@ -80,9 +83,9 @@ func Latest(notes map[string]Note) (node string, note Note, ok bool) {
 // Judge decides whether the instance f.Self may be promoted without losing an acknowledged write. The error explains a
 // refusal to the user.
 //
-// Only instances that have the row of the newest promotion count. The source must be at least as far as all of them,
-// and one of them must have every write that the last primary acknowledged. An instance that has had a replication
-// filter counts only if f.Accept is set and the others give no proof. DESIGN.md has the reasons.
+// Only instances whose history includes the newest promotion count. The one with the most data becomes the source, and there must
+// be proof that it has every write that the last primary acknowledged. An instance that has had a replication filter may lack
+// writes that its position includes, so it counts only if f.Accept is set and the others give no proof.
 func Judge(f Facts) (Verdict, error) {
 	unfiltered := Facts{Self: f.Self, Notes: f.Notes}
 	var filtered []string
@@ -111,7 +114,7 @@ func Judge(f Facts) (Verdict, error) {
 	return v, err
 }
 
-// judge is Judge without regard to filters.
+// judge is Judge without regard to filters. Each refusal that f.Accept overrides sets v.Loss instead.
 func judge(f Facts) (v Verdict, err error) {
 	node, last, known := Latest(f.Notes)
 	term := last.Term
@@ -134,7 +137,8 @@ func judge(f Facts) (v Verdict, err error) {
 		if !f.Accept {
 			return Verdict{}, fmt.Errorf("the histories of %s have diverged, and no instance has all the transactions; put the nodes whose data you do not want in standby, and rebuild their instances later", describe(candidates))
 		}
-		best, v.Loss = candidates[slices.IndexFunc(candidates, func(i Instance) bool { return i.Node == f.Self })], true
+		self := slices.IndexFunc(candidates, func(i Instance) bool { return i.Node == f.Self })
+		best, v.Loss = candidates[self], true
 	}
 	v.Source, v.Target, v.Term = best.Node, Reach(best), term+1
 	why, err := proveComplete(f, candidates, best, node, last, known)
@@ -145,7 +149,7 @@ func judge(f Facts) (v Verdict, err error) {
 		why, v.Loss = "accept_data_loss=true allows the promotion, although "+err.Error(), true
 	}
 	v.Proof = fmt.Sprintf("%s is at position %q and is the most up-to-date instance (compared: %s); %s", best.Node, v.Target, describe(candidates), why)
-	if !v.Loss && (last.State == StateIn || !hasOlderNote(f.Notes, last.Term)) {
+	if !v.Loss && (last.State == StateIn || !hasOlderNote(f.Notes, last.Term)) { // the proof extends to older terms, or there are none
 		v.State = StateIn
 	}
 	return v, nil
@@ -161,8 +165,8 @@ func hasOlderNote(notes map[string]Note, term uint64) bool {
 	return false
 }
 
-// MayCut reports whether a starting instance may discard the transactions in its binary log that are not yet in its
-// tables. It may if it has missed a promotion, and the last primary is proven to have all earlier acknowledged writes.
+// MayCut reports whether a starting instance, typically a crashed primary, may discard the transactions that are in its binary
+// log but not yet in its tables. It may if another node has been promoted since, and is proven to have all acknowledged writes.
 func MayCut(node string, notes map[string]Note) bool {
 	own, noted := notes[node]
 	_, last, _ := Latest(notes)
@@ -191,7 +195,7 @@ func furthest(candidates []Instance, self string) (best Instance, found bool) {
 	return best, found
 }
 
-// proveComplete returns the proof, as a sentence, that best has every write that the last primary, on node, acknowledged.
+// proveComplete explains why best has every write that the last primary (node, with note last) acknowledged, or fails.
 func proveComplete(f Facts, candidates []Instance, best Instance, node string, last Note, known bool) (why string, err error) {
 	present := func(node string) bool {
 		return slices.ContainsFunc(candidates, func(i Instance) bool { return i.Node == node })
@@ -210,10 +214,10 @@ func proveComplete(f Facts, candidates []Instance, best Instance, node string, l
 	case len(last.With) == 0:
 		return "", fmt.Errorf("the last primary, %s, is not available, and no replica was acknowledging that primary's transactions", node)
 	}
-	var in []string
+	var in []string // members that are available and have StateIn
 	for _, m := range last.With {
 		switch state := StateOf(last, m, f.Notes); {
-		case state == "":
+		case state == "": // it never began to acknowledge, so no write depends on it
 		case state != StateIn && present(m.Node):
 			return "", fmt.Errorf("the replica on %s was restarted or had not caught up, or its replication was stopped, so it may lack the latest transactions of the last primary, %s", m.Node, node)
 		case !present(m.Node):
@@ -250,12 +254,13 @@ func Joins(self, primary Instance) error {
 	diverged := func(format string, args ...any) error {
 		return DivergedError{self.Node, primary.Node, fmt.Sprintf(format, args...)}
 	}
+	// shared is the index of self's newest promotion in the primary's history; -1 if it is not there, or self has none.
 	shared := slices.IndexFunc(primary.History, func(p Promotion) bool { return p.Term == self.Term && p.Nonce == self.Nonce })
 	if shared < 0 && self.Term > 0 {
 		return diverged("this instance has a record of a promotion (number %d) that is not in the primary's history", self.Term)
 	}
 	if shared+1 == len(primary.History) {
-		return nil // both are in the same term, which one server wrote
+		return nil // both are in the same term, and so have their transactions from the same primary
 	}
 	if next := primary.History[shared+1]; !next.At.Covers(self.Applied) {
 		return diverged("this instance has transactions that the primary does not have (this instance is at position %q, but the primary's history had reached only %q when %s took over in promotion %d)", self.Applied, next.At, next.Node, next.Term)

@@ -7,17 +7,20 @@ import (
 	"strings"
 )
 
+// This file decides which replicas acknowledge ("confirm") the primary's commits in semi-synchronous replication. These are its
+// "members". The primary lists them in its [Note], and each member records its own state in its own note.
+
 // Sight is the primary's snapshot of its replicas, and the input of [PlanMembers].
 type Sight struct {
-	// Connected are the nodes whose replicas fetch from it.
+	// Connected are the nodes whose replicas are connected to the primary.
 	Connected []string
-	// Confirming is how many of them take part in semi-synchronous replication.
+	// Confirming is how many connections confirm (acknowledge) transactions in semi-synchronous replication.
 	Confirming int
 	// Waiting means that commits wait for a confirmation (semi-sync is on).
 	Waiting bool
-	// Stalled means that commits have waited for some time, and none was confirmed. The primary then goes on alone.
+	// Stalled means that commits have waited too long for a confirmation. The primary then drops all members, and stops waiting.
 	Stalled bool
-	// Unsound says why a commit may return although no member has it.
+	// Unsound, if not nil, says why a commit may return although no member has received it, such as an unsafe setting.
 	Unsound error
 	// Stopped are the nodes where the cluster says that no instance runs.
 	Stopped []string
@@ -34,33 +37,33 @@ type Plan struct {
 	Wait  bool
 }
 
-// PlanMembers decides which replicas are members, that is, may confirm transactions. A replica is listed in the note
-// before it confirms anything. It is removed only when another member is known to have every write, or when the note
-// says that the primary is alone before commits stop waiting.
+// PlanMembers decides which replicas are members, that is, may confirm transactions. A failover relies on the members having
+// every acknowledged write. So a replica is listed in the primary's note before it confirms anything. It is removed only when a
+// remaining member is known to have every write, or when no member is left and the note says so before commits stop waiting.
 func PlanMembers(note Note, s Sight) Plan {
 	p := Plan{Note: note, Wait: s.Waiting}
-	if s.Unsound != nil || s.Stalled { // go on alone, so that no promotion relies on the members
+	if s.Unsound != nil || s.Stalled { // continue without members, so that no promotion relies on them
 		p.Note.With, p.Wait = nil, false
 		return p
 	}
 	p.Note.With = slices.Clone(note.With)
-	stays := slices.DeleteFunc(slices.Clone(note.With), func(m Member) bool {
+	stays := slices.DeleteFunc(slices.Clone(note.With), func(m Member) bool { // the members that have not resigned or stopped
 		return StateOf(note, m, s.Notes) == StateOut || slices.Contains(s.Stopped, m.Node)
 	})
 	connected := slices.ContainsFunc(stays, func(m Member) bool { return slices.Contains(s.Connected, m.Node) })
-	cutOff := s.Waiting && (s.Confirming == 0 || !connected) // then commits wait, maybe for ever
+	cutOff := s.Waiting && (s.Confirming == 0 || !connected) // commits wait, but no remaining member can confirm them
 	switch {
 	case len(stays) < len(note.With) && (len(stays) == 0 || !s.Waiting):
-		p.Note.With = stays // no member is left, or none has had to confirm
+		p.Note.With = stays // no member is left, or commits have not been relying on any
 	case len(stays) < len(note.With) && !cutOff:
-		p.Note.With, p.Probe = stays, true
+		p.Note.With, p.Probe = stays, true // a confirmed test write proves that a remaining member has every write
 		return p
 	}
 	for i := range p.Note.With {
 		p.Note.With[i].Leaving = cutOff
 	}
 	if len(stays) > 0 && cutOff {
-		return p
+		return p // admit nobody until the unreachable members have resigned
 	}
 	for _, node := range s.Connected {
 		if _, is := p.Note.Member(node); !is && !slices.Contains(s.Stopped, node) && !slices.Contains(s.Filtered, node) {
@@ -68,7 +71,7 @@ func PlanMembers(note Note, s Sight) Plan {
 			p.Note.With = append(p.Note.With, Member{Node: node, Gen: p.Note.Gen})
 		}
 	}
-	// The server also counts dead connections, so a member must have recorded that it confirms.
+	// Commits begin to wait only once a member has recorded that it confirms, since s.Confirming also counts dead connections.
 	begun := slices.ContainsFunc(stays, func(m Member) bool { return StateOf(note, m, s.Notes) != "" })
 	keepsWaiting := len(stays) > 0 && s.Waiting
 	beginsWaiting := begun && s.Confirming > 0 && !formerMemberConfirms(note, s)
@@ -89,7 +92,7 @@ func formerMemberConfirms(note Note, s Sight) bool {
 	return false
 }
 
-// Exposure returns why, after the plan is carried out, commits block or no replica could take over; nil if one could.
+// Exposure returns a warning if, after the plan is carried out, commits block or no replica could take over; otherwise nil.
 func (p Plan) Exposure(s Sight) error {
 	var leaving, behind, in []string
 	for _, m := range p.Note.With {
@@ -116,18 +119,19 @@ func (p Plan) Exposure(s Sight) error {
 	return nil
 }
 
-// Outsiders fails if a replica outside the clone confirms transactions, since the server accepts anybody's confirmation.
-// hosts names all connected replicas, also dead ones. The server reports only how many of them confirm, not which.
+// Outsiders fails if a replica outside the clone confirms transactions, since the server accepts anybody's confirmation. hosts
+// names all replica connections, also dead ones. The server reports only how many confirm, so this compares the counts.
 func Outsiders(note Note, s Sight, hosts []string) error {
 	var names []string
-	own := 0 // the most that can be instances
+	own := 0 // how many of the confirming connections may belong to the clone
 	for i, host := range hosts {
 		m, _ := note.Member(host)
 		state := StateOf(note, m, s.Notes)
 		switch _, known := s.Notes[host]; {
 		case !known:
 			names = append(names, host)
-		case state == StateAcking, state == StateIn, !slices.Contains(s.Connected, host), slices.Contains(hosts[:i], host):
+		case state == StateAcking, state == StateIn, // a member, or the dead connection of a stopped or reconnected instance
+			!slices.Contains(s.Connected, host), slices.Contains(hosts[:i], host):
 			own++
 		}
 	}
@@ -152,7 +156,7 @@ const (
 // ReplicaDuty returns a replica's next action, from the primary's note and its own.
 func ReplicaDuty(node string, primary, own Note) Duty {
 	m, is := primary.Member(node)
-	mine := own.Role == RoleReplica && primary.Is(own.Term, own.Nonce) && own.Gen == m.Gen
+	mine := own.Role == RoleReplica && primary.Is(own.Term, own.Nonce) && own.Gen == m.Gen // own is about the current membership
 	switch {
 	case !is:
 		return DutyNone
@@ -165,5 +169,5 @@ func ReplicaDuty(node string, primary, own Note) Duty {
 	case own.State == StateAcking:
 		return DutyCatchUp
 	}
-	return DutyNone // in; or out, until the primary makes it a new member
+	return DutyNone // it has StateIn, or has StateOut and waits for a new membership
 }

@@ -18,12 +18,12 @@ type Note struct {
 	// the replicated table of terms, so a server with that row has the history up to that promotion.
 	Term  uint64
 	Nonce string
-	// At is the position at which the term began (RolePrimary) or ended (RoleDemoted).
+	// At is the position at which the term began (for RolePrimary) or ended (for RoleDemoted).
 	At gtid.Position
-	// With lists a primary's members: the replicas that may confirm transactions. If it is empty, the primary is alone.
+	// With lists a primary's members: the replicas that may confirm (acknowledge) its commits in semi-synchronous replication.
 	With []Member
-	// Gen is the number of the newest membership that a primary has given out, or of the one that a replica's State is
-	// about.
+	// Gen numbers the memberships of a term. A primary stores the last number that it has assigned. A replica stores the number of
+	// the membership that its State refers to.
 	Gen uint64
 	// State is a replica's state as a member. A primary or demoted one has StateIn if it is proven to have all writes
 	// that were acknowledged in the terms of all older notes.
@@ -45,9 +45,9 @@ type State string
 
 // The states of a member.
 const (
-	StateAcking State = "acking" // it may confirm transactions, but may lack older ones
-	StateIn     State = "in"     // it lacks nothing that was confirmed before, and has lost nothing
-	StateOut    State = "out"    // it confirms no more, and may have lost what it confirmed
+	StateAcking State = "acking" // it may confirm new transactions, but may still lack older ones
+	StateIn     State = "in"     // it has caught up, and still has everything that it has confirmed
+	StateOut    State = "out"    // it has stopped confirming, and may have lost transactions that it confirmed
 )
 
 // Member is a replica that the primary allows to confirm transactions.
@@ -57,7 +57,7 @@ type Member struct {
 	Leaving bool   // the primary asks it to stop confirming
 }
 
-// String returns the member as a note has it.
+// String formats the member as in a note: "node:gen" or "node:gen:leaving".
 func (m Member) String() string {
 	if m.Leaving {
 		return fmt.Sprintf("%s:%d:leaving", m.Node, m.Gen)
@@ -65,7 +65,7 @@ func (m Member) String() string {
 	return fmt.Sprintf("%s:%d", m.Node, m.Gen)
 }
 
-// Is reports whether a note is about the same promotion.
+// Is reports whether the note refers to the promotion with this term and nonce.
 func (n Note) Is(term uint64, nonce string) bool { return n.Term == term && n.Nonce == nonce }
 
 // Member finds a node in With.

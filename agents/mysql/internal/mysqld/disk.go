@@ -38,7 +38,7 @@ func (s Server) writtenDirs() []string {
 	return []string{s.DataDir}
 }
 
-// WithDiskSpace adds to the result of an operation that the disk of the data or of the binary log is full, or nearly so.
+// WithDiskSpace adds a warning to the result of a monitor or failed operation if the data or log disk is full, or nearly so.
 func (s Server) WithDiskSpace(op resources.Op, res resources.Result) resources.Result {
 	if op.IsProbe() || op.Action != resources.ActionMonitor && res.Code == resources.OK {
 		return res
@@ -57,7 +57,8 @@ func (s Server) WithDiskSpace(op resources.Op, res resources.Result) resources.R
 	if res.Reason != "" {
 		full += " (" + res.Reason + ")"
 	}
-	switch res.Reason = full; res.Code {
+	res.Reason = full
+	switch res.Code {
 	case resources.OK:
 		res.Code = resources.Degraded
 	case resources.RunningPromoted:

@@ -1,7 +1,7 @@
 // Package mysqld finds, creates, starts, monitors and stops the database server on this node, and keeps the agent's
-// marks in its data directory.
+// marker files in its data directory.
 //
-// Package mysql fills in a [Server] from the parameters, and uses it directly outside a promotable clone. Package
-// role and its parts share one. It knows nothing of other nodes. It must never stop a server that has other data, or
-// guess that its own has stopped.
+// Package mysql fills in a [Server] from the parameters. It uses that directly for a single server, and through package role in a
+// promotable clone. This package knows nothing of other nodes. It must never stop a server with another data directory, or report
+// the server as stopped without proof.
 package mysqld

@@ -39,7 +39,7 @@ func (s Server) AddFlaw(filter string) error {
 	if filter == "" || s.Flaw() != "" {
 		return nil
 	}
-	f, err := nofollow.OpenFile(s.FlawFile(), os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_SYNC, 0o644) // even a full disk has room for an empty one
+	f, err := nofollow.OpenFile(s.FlawFile(), os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_SYNC, 0o644) // even a full disk has room for an empty file
 	if err != nil {
 		return err
 	}

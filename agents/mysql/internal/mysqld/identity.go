@@ -22,8 +22,8 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// This file identifies the configured server by its data directory. A process that uses that directory is the resource,
-// whoever started it. A server that has only the same pid file or socket is foreign, and is never touched.
+// This file finds the configured server's process. The process that uses the configured data directory is the resource, whoever
+// started it. A server with the same pid file or socket but other data is "foreign", and is never touched.
 
 // Process finds the server's process by the pid file, or else by its options or its working directory. The second way
 // finds a server in crash recovery, which has no pid file yet but must not count as stopped.
@@ -31,8 +31,10 @@ func (s Server) Process() (procfs.Process, bool) {
 	if p, ok := s.fromPIDFile(); ok && s.usesDataDir(p) {
 		return p, true
 	}
-	for _, p := range procfs.Select(func(pid int) bool { return s.isServer(procfs.Process{Name: procfs.Name(pid)}) }) {
-		if HasOption(p, "pid-file", s.PIDFile) && s.usesDataDir(p) || s.provablyInDataDir(p) {
+	servers := procfs.Select(func(pid int) bool { return s.isServer(procfs.Process{Name: procfs.Name(pid)}) })
+	for _, p := range servers {
+		startedAsConfigured := HasOption(p, "pid-file", s.PIDFile) && s.usesDataDir(p)
+		if startedAsConfigured || s.provablyInDataDir(p) {
 			return p, true
 		}
 	}
@@ -48,21 +50,22 @@ func (s Server) fromPIDFile() (procfs.Process, bool) {
 // isServer reports whether p is a database server, and not another program that got its pid after a crash.
 func (s Server) isServer(p procfs.Process) bool {
 	base := filepath.Base(s.Program)
-	return slices.Contains([]string{base[:min(len(base), 15)], "mariadbd", "mysqld"}, p.Name)
+	return slices.Contains([]string{base[:min(len(base), 15)], "mariadbd", "mysqld"}, p.Name) // the kernel keeps 15 bytes of a name
 }
 
-// usesDataDir reports whether p works in the data directory, or was started for it and has lost it since. If that
-// cannot be found out, it returns true rather than guess that p is foreign.
+// usesDataDir reports whether p was started with the configured --datadir (even if that was unmounted since), or has it as its
+// working directory. If that cannot be determined it returns true, so that our own server is never taken for a foreign one.
 func (s Server) usesDataDir(p procfs.Process) bool {
 	switch {
 	case HasOption(p, "datadir", s.DataDir):
-		return !disk.Exists(inProc(p, "root")) || disk.Same(inProc(p, "root"), "/") // not in a container
+		return !disk.Exists(inProc(p, "root")) || disk.Same(inProc(p, "root"), "/") // a container has another root
 	case disk.Exists(inProc(p, "cwd")):
 		return disk.Same(inProc(p, "cwd"), s.DataDir)
-	case strings.Contains(p.Command, " --datadir="):
+	case strings.Contains(p.Command, " --datadir="): // it names another directory
 		return false
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // without CAP_SYS_PTRACE, ask the server
+	// Without CAP_SYS_PTRACE the working directory of p cannot be read, so ask the server.
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	c := s.Connect()
 	defer c.Close()
@@ -70,18 +73,18 @@ func (s Server) usesDataDir(p procfs.Process) bool {
 	return err != nil || disk.Same(data, s.DataDir)
 }
 
-// provablyInDataDir reports whether p is proven to work in the data directory. The path alone is no proof: under other
-// mounts, as in a container, it leads to other data.
+// provablyInDataDir is the strict form of usesDataDir: it returns false unless there is proof. The option --datadir is proof only
+// if p has the same mounts as the agent, because in a container the same path leads to other data.
 func (s Server) provablyInDataDir(p procfs.Process) bool {
-	if strings.Contains(p.Command+" ", " --help ") { // such a process enters the directory, but opens nothing
+	if strings.Contains(p.Command+" ", " --help ") { // "mysqld --help" enters the data directory, but is no server
 		return false
 	}
 	if cwd := inProc(p, "cwd"); disk.Exists(cwd) {
 		return disk.Same(cwd, s.DataDir)
 	}
-	its, _ := os.ReadFile(inProc(p, "mountinfo")) // which needs no CAP_SYS_PTRACE
+	theirs, _ := os.ReadFile(inProc(p, "mountinfo")) // readable without CAP_SYS_PTRACE, unlike cwd
 	ours, err := os.ReadFile("/proc/self/mountinfo")
-	return err == nil && HasOption(p, "datadir", s.DataDir) && bytes.Equal(its, ours)
+	return err == nil && HasOption(p, "datadir", s.DataDir) && bytes.Equal(theirs, ours)
 }
 
 // checkPaths fails if p, which uses the data directory, was started with another pid file or socket.
@@ -107,7 +110,7 @@ func inProc(p procfs.Process, name string) string { return fmt.Sprintf("/proc/%d
 func (s Server) checkForeignServer() error {
 	const remedy = "stop and disable that service (check units such as mariadb.service and mariadb.socket), or give this resource a pid file and a socket of its own"
 	if p, ok := s.fromPIDFile(); ok {
-		data, _ := os.Readlink(inProc(p, "cwd")) // else it stays unnamed
+		data, _ := os.Readlink(inProc(p, "cwd")) // only for the message
 		return fmt.Errorf("%s belongs to another server (process %d), whose data directory is %q instead of %q: %s",
 			s.PIDFile, p.PID, data, s.DataDir, remedy)
 	}
@@ -119,7 +122,7 @@ func (s Server) checkForeignServer() error {
 
 // Listens reports whether a stream socket is open at path. It does not connect, which would trigger socket activation.
 func Listens(path string) bool {
-	c, err := net.Dial("unixgram", path)
+	c, err := net.Dial("unixgram", path) // the wrong type on purpose: a stream socket refuses it with EPROTOTYPE
 	if err == nil {
 		c.Close()
 	}
@@ -140,7 +143,7 @@ func (s Server) Identify(ctx context.Context, p procfs.Process) (dialect.Dialect
 	c := s.Connect()
 	defer c.Close()
 	rows, err := c.Rows(ctx, "SELECT @@global.datadir AS datadir, "+dialect.AskDialect+" AS dialect")
-	if listener := int(c.Listener.Load()); listener > 1 && listener != p.PID { // 1 is systemd, which hands sockets over
+	if listener := int(c.Listener.Load()); listener > 1 && listener != p.PID { // pid 1 is systemd's socket activation
 		return 0, fmt.Errorf("%w: process %d is answering on %s, but the server for %s is process %d", errWrongServer,
 			listener, s.Socket, s.DataDir, p.PID)
 	}
@@ -149,15 +152,14 @@ func (s Server) Identify(ctx context.Context, p procfs.Process) (dialect.Dialect
 		return 0, err
 	}
 	if err == nil && !disk.Same(rows[0]["datadir"], s.DataDir) {
-		data := rows[0]["datadir"]
-		return 0, fmt.Errorf("%w: the server on %s has the data directory %q instead of %q", errWrongServer, s.Socket, data,
-			s.DataDir)
+		return 0, fmt.Errorf("%w: the server on %s has the data directory %q instead of %q", errWrongServer, s.Socket,
+			rows[0]["datadir"], s.DataDir)
 	}
 	if cwd := inProc(p, "cwd"); disk.Exists(cwd) && !disk.Same(cwd, s.DataDir) {
 		return 0, fmt.Errorf("%w: %s has been moved, mounted or unmounted since process %d opened it", errWrongServer,
 			s.DataDir, p.PID)
 	}
-	files := defaultConfigs
+	files := defaultConfigs // the option files that p has read
 	if _, rest, ok := strings.Cut(p.Command, " --defaults-file="); ok {
 		file, _, _ := strings.Cut(rest, " -")
 		files = []string{file}
@@ -169,5 +171,5 @@ func (s Server) Identify(ctx context.Context, p procfs.Process) (dialect.Dialect
 	if err == nil && rows[0]["dialect"] == "0" {
 		return dialect.MariaDB, nil
 	}
-	return dialect.MySQL, nil
+	return dialect.MySQL, nil // also after a tolerated login failure, when nothing needs the dialect
 }

@@ -13,7 +13,7 @@ import (
 
 const (
 	AgentUser = "systole_agent"
-	// LoginFile has that account's password. It is in the data directory, and so goes wherever the account goes.
+	// LoginFile holds AgentUser's password. It is in the data directory, so it moves together with the account.
 	LoginFile = "systole-login"
 )
 

@@ -12,7 +12,7 @@ import (
 	"systole/resources"
 )
 
-// This file monitors the server. Package silence decides whether one that does not answer is busy or hung.
+// This file monitors the server. Package hangcheck decides whether a server that does not answer is busy or hung.
 
 // minSilenceLimit is longer than the usual pause for a snapshot or a checkpoint.
 const minSilenceLimit = 15 * time.Second

@@ -15,10 +15,10 @@ import (
 	"systole/resources"
 )
 
-// Server is one database server as configured. Each operation has a value of its own, which it completes as it learns
-// more. It holds no process and no connection.
+// Server is the configuration of one database server; it holds no process and no connection. Each operation works on its own
+// copy, and fills in fields such as Dialect and CloneArgs as it learns them.
 type Server struct {
-	// Program is the path of the server itself; "" if it is not installed, although one may still run.
+	// Program is the path of the server's binary; "" if it is not installed, although a server may still be running.
 	Program string
 	// Config is the option file, which need not exist.
 	Config string
@@ -50,7 +50,7 @@ type Server struct {
 	Diagnosis hangcheck.Server
 	// AnswerWithin is the timeout of a login; 0 means timing.QueryTimeout.
 	AnswerWithin time.Duration
-	// Detach runs beside the wait for a starting server, and ends that wait by returning true. It may be nil.
+	// Detach, if not nil, runs while Start waits for the server. If it returns true, Start returns ErrDetached at once.
 	Detach func(context.Context) bool
 }
 

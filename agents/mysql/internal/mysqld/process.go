@@ -49,11 +49,11 @@ func (s Server) Start(ctx context.Context) error {
 			return err
 		}
 		defer transcript.Close()
-		from := Output{disk.Size(s.ErrorLog), transcript}
-		as, _, _ := s.StartAs(ctx) // the server reports what is wrong with its options
+		from := Output{disk.Size(s.ErrorLog), transcript} // where to find the reason if the server exits
+		as, _, _ := s.StartAs(ctx)                        // the server reports what is wrong with its options
 		pid, err := process.Spawn(ctx, process.Command{Path: s.Program, Args: s.arguments(), Env: Environment,
 			Dir: s.DataDir, Service: true, Said: transcript, User: as})
-		if as != nil && errors.Is(err, fs.ErrPermission) { // that user has just run the program
+		if as != nil && errors.Is(err, fs.ErrPermission) { // StartAs has just run the program as that user
 			err = fmt.Errorf("the user %s may not enter the data directory %s; correct its owner, or the mode of the directories above it", s.User, s.DataDir)
 		}
 		if err != nil {
@@ -99,7 +99,7 @@ func (s Server) makeReady(ctx context.Context) error {
 
 // prepare creates the directories for the log, pid file and socket, and a new database if that is needed and allowed.
 func (s Server) prepare(ctx context.Context) error {
-	if _, err := os.Stat(s.DataDir); s.Create && errors.Is(err, fs.ErrNotExist) { // never made here: an unmounted disk would get an empty database
+	if _, err := os.Stat(s.DataDir); s.Create && errors.Is(err, fs.ErrNotExist) { // never create it: an unmounted disk would get an empty database
 		return ocferr.Errorf(resources.ErrInstalled, "mysql data directory %s does not exist: mount its file system or, for a new database, run: install -d -o %s -g %s %[1]s",
 			s.DataDir, s.User, s.Group)
 	} else if err != nil {
@@ -134,12 +134,13 @@ func (s Server) await(ctx context.Context, p procfs.Process, from Output) error 
 	defer h.Close()
 	alive, release := WhileAlive(ctx, h)
 	defer release()
-	defer startprogress.Watch(ctx, func() []int { return []int{p.PID} })()
+	stopWatching := startprogress.Watch(ctx, func() []int { return []int{p.PID} })
+	defer stopWatching()
 	alive, detached := s.detachable(alive)
 	err = retry.Until(alive, timing.PollInterval, func(ctx context.Context) error {
-		p, _ := procfs.Find(p.PID) // it shows its options only some time after it was started
+		p, _ := procfs.Find(p.PID) // read it again: a new process shows its options only after a while
 		switch _, err := s.Identify(ctx, p); {
-		case err == nil, session.IsCrowded(err) && s.CloneArgs == nil: // clients were faster; only a replica needs a connection to go on
+		case err == nil, session.IsCrowded(err) && s.CloneArgs == nil: // a single server with all connections taken is up
 			return nil
 		case errors.Is(err, errWrongServer):
 			return retry.Final(err)
@@ -211,7 +212,7 @@ func LastError(log []byte) string {
 	last := "it printed no message"
 	for line := range bytes.Lines(log) {
 		text := strings.ToValidUTF8(strings.TrimSpace(string(line)), "?")
-		if strings.Contains(text, "[ERROR]") || strings.HasPrefix(text, "ERROR") { // the second is a statement's
+		if strings.Contains(text, "[ERROR]") || strings.HasPrefix(text, "ERROR") { // "ERROR" begins the error of an SQL statement
 			return text
 		}
 		last = cmp.Or(text, last)
@@ -250,7 +251,7 @@ func (s Server) Stop(ctx context.Context, grace time.Duration) error {
 		grace = min(grace, hangcheck.Grace)
 	}
 	defer s.Diagnosis.ClearHung()
-	for until, ended := time.Now().Add(grace), 0; ; { // a second one may be waiting for the data
+	for until, ended := time.Now().Add(grace), 0; ; { // repeat, as a second server may be waiting for the data's lock
 		p, running := s.Process()
 		if !running || p.PID == ended {
 			break
@@ -302,7 +303,7 @@ func (s Server) IsRunning() bool {
 	return running
 }
 
-// removeStaleSocket removes a socket that a killed relay has left. In a directory such as /tmp, the server could not.
+// removeStaleSocket removes a socket that Systole's killed socket relay left. In a sticky directory the server could not.
 func (s Server) removeStaleSocket() {
 	if info, err := os.Lstat(s.Socket); err == nil && info.Mode().Type() == fs.ModeSocket && !Listens(s.Socket) {
 		_ = nofollow.Remove(s.Socket) // the server reports it

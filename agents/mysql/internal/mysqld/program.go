@@ -27,8 +27,8 @@ var Programs = []string{"/usr/sbin/mariadbd", "/usr/libexec/mariadbd", "/usr/sbi
 func Program(configured string) (string, error) {
 	candidates := Programs
 	switch dir := filepath.Dir(configured); filepath.Base(configured) {
-	case ".":
-	case "mysqld_safe", "mariadbd-safe":
+	case ".": // the parameter is empty
+	case "mysqld_safe", "mariadbd-safe": // a wrapper script: run the server itself instead
 		candidates = append([]string{filepath.Join(dir, "mariadbd"), filepath.Join(dir, "mysqld")}, Programs...)
 	default:
 		candidates = []string{configured}
@@ -129,11 +129,11 @@ func (s Server) Install(ctx context.Context, owner disk.Owner) error {
 	if err != nil {
 		return err
 	}
-	installer, own, err := s.installer(ctx)
+	installer, installerArgs, err := s.installer(ctx)
 	if err != nil {
 		return err
 	}
-	// MariaDB's installer tolerates a directory for the logs or for temporary files.
+	// MySQL's server needs an empty data directory. MariaDB's script tolerates empty subdirectories, as for logs.
 	isInTheWay := func(name string) bool { return installer == s.Program || !s.isEmptyDir(name) }
 	if i := slices.IndexFunc(before, isInTheWay); i >= 0 {
 		return ocferr.Errorf(resources.ErrInstalled,
@@ -144,7 +144,7 @@ func (s Server) Install(ctx context.Context, owner disk.Owner) error {
 	}
 	as, _, _ := s.StartAs(ctx) // the installer reports what is wrong with the options
 	options := slices.Concat(s.Configuration(), s.Args)
-	if installer != s.Program {
+	if installer != s.Program { // MariaDB's script
 		file, err := os.CreateTemp("", "systole-mysql-*.cnf")
 		if err != nil {
 			return err
@@ -160,16 +160,16 @@ func (s Server) Install(ctx context.Context, owner disk.Owner) error {
 			return err
 		}
 	}
-	// Instances that are created one by one must all begin with an empty log.
-	args := slices.Concat(options, own, []string{"--datadir=" + s.DataDir, "--user=" + s.User, "--skip-log-bin",
+	// Skip the binary log: instances that are created separately must all begin at the same, empty position.
+	args := slices.Concat(options, installerArgs, []string{"--datadir=" + s.DataDir, "--user=" + s.User, "--skip-log-bin",
 		"--skip-log-error"})
-	// A server that starts removes temporary tables from the directory it shares with this one.
+	// Use a private TMPDIR, because another server that starts meanwhile would delete the temporary tables in a shared one.
 	env := []string{"TMPDIR=" + s.DataDir, "MYSQLD_BOOTSTRAP=" + s.Program}
 	if _, err = run(ctx, process.Command{Path: installer, Args: args, Env: env, User: as}); err == nil {
 		return nil
 	}
 	entries, cleanupErr := s.entries()
-	for _, name := range entries { // the next start would take half a database for a whole one
+	for _, name := range entries { // remove the partial database, or the next start would take it for a complete one
 		if !slices.Contains(before, name) {
 			cleanupErr = errors.Join(cleanupErr, os.RemoveAll(filepath.Join(s.DataDir, name)))
 		}

@@ -36,11 +36,11 @@ func (s *Server) SettleLog(ctx context.Context, joined bool, log *slog.Logger) (
 	if err := s.Logs().RecordLog(chosen); err != nil {
 		return nil, err
 	}
-	if named := s.Logs().LatestLog(binlog.NamedLogs(users, s.Dialect)); named != "" &&
-		s.Logs().InData(named) != s.Logs().InData(chosen.Stem) {
+	named := s.Logs().LatestLog(binlog.NamedLogs(users, s.Dialect))
+	if named != "" && s.Logs().InData(named) != s.Logs().InData(chosen.Stem) {
 		log.Info("this data directory keeps another binary log than the configured one", "file", s.Logs().InData(chosen.Stem))
 	}
-	s.Args = slices.DeleteFunc(slices.Clone(s.Args), func(arg string) bool { // these would take the name away again
+	s.Args = slices.DeleteFunc(slices.Clone(s.Args), func(arg string) bool { // a bare --log-bin would override the chosen name
 		return arg == "--log-bin" || arg == "--log_bin"
 	})
 	s.CloneArgs = slices.DeleteFunc(s.CloneArgs, func(arg string) bool { return strings.HasPrefix(arg, "--log-bin=") })
@@ -93,7 +93,7 @@ func (s *Server) ConfigureReplication(ctx context.Context, node string) (optionf
 		return nil, ocferr.Errorf(resources.ErrInstalled, "%w (check %s and the parameter additional_parameters%s)",
 			err, s.Config, dialect.Phrase{"", ", as well as settings saved with SET PERSIST"}[d])
 	}
-	if set["binlog-format"] == "" && d == dialect.MariaDB { // it is MySQL's default; DESIGN.md has the reasons
+	if set["binlog-format"] == "" && d == dialect.MariaDB { // with MariaDB's default, MIXED, a crashed primary may fail to rejoin
 		s.CloneArgs = append(s.CloneArgs, "--binlog-format=ROW")
 	}
 	return set, s.checkPlugins(ctx, set)

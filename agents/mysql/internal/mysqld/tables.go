@@ -28,7 +28,7 @@ func (s Server) HasTableFiles() bool {
 		if slices.Contains(session.BuiltInSchemas, filepath.Base(dir)) {
 			return false
 		}
-		files, _ := os.ReadDir(dir) // it may be a socket
+		files, _ := os.ReadDir(dir) // dir may be a socket file
 		return slices.ContainsFunc(files, func(f os.DirEntry) bool {
 			return slices.Contains([]string{".frm", ".ibd", ".sdi"}, filepath.Ext(f.Name()))
 		})

@@ -60,11 +60,11 @@ func (s Server) Credential() (*syscall.Credential, error) {
 	return c, nil
 }
 
-// StartAs returns the user that starts the server, and the options that this user finds in the option files.
+// StartAs returns the system user as which the server is launched, and the options that this user finds in the option files.
 //
-// That is the server's own user, as in a distribution's unit, since a security profile may forbid the server to change its user.
-// It is nil, which means the agent's, for a configuration that works only if root starts the server.
-// If the server's user can change an option file, no option may ask for root, or that user could make itself root.
+// Normally that is the server's user, as in a distribution's unit, because AppArmor or SELinux may forbid the server to switch
+// users. It is nil (the agent's user, root) for a configuration that only root can start. But options in a file that the server's
+// user can change never lead to root, or that user could gain root by editing the file.
 func (s Server) StartAs(ctx context.Context) (_ *syscall.Credential, defaults []string, err error) {
 	read := func(as *syscall.Credential) ([]string, error) {
 		text, err := run(ctx, process.Command{Path: s.Program, Args: append(s.Configuration(), "--print-defaults"), User: as})
@@ -75,13 +75,14 @@ func (s Server) StartAs(ctx context.Context) (_ *syscall.Credential, defaults []
 	if own == nil {
 		return nil, ofRoot, rootErr
 	}
+	// An option may demand root only if the server's user cannot have written it.
 	files := optionFiles{user: disk.Owner{UID: int(own.Uid), GID: int(own.Gid)}}
 	files.add(s.Config)
 	if !files.changeable && s.needsRoot(ofRoot) {
 		return nil, ofRoot, rootErr
 	}
-	// The server silently skips an included file that it cannot read. Under a security profile it may read more as its
-	// own user.
+	// The server silently skips an included file that it cannot read, so check that its user sees all the options that root sees.
+	// The user may see more, because a security profile can restrict root.
 	ofOwn, err := read(own)
 	missesOptions := err != nil || !isSubsequence(ofRoot, ofOwn)
 	if missesOptions && (files.unreadable || !files.changeable) {
@@ -90,12 +91,12 @@ func (s Server) StartAs(ctx context.Context) (_ *syscall.Credential, defaults []
 	return own, ofOwn, err
 }
 
-// optionFiles is what the server's user may do with its option files.
+// optionFiles collects the access that the server's user has to the option files.
 type optionFiles struct {
 	user       disk.Owner
 	seen       []string
-	changeable bool // the user can change or replace one
-	unreadable bool // the user cannot read a file that only root can have named
+	changeable bool // the user can change or replace one of the files
+	unreadable bool // the user cannot read a file, and cannot have caused its inclusion either
 }
 
 // add adds a file or a directory, with all that it includes. It does not read what the user can change.
@@ -125,7 +126,7 @@ func (s Server) needsRoot(defaults []string) bool {
 	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // it cannot fail
 	wanted, _ := strconv.ParseUint(set["open-files-limit"], 10, 64)
 	first := slices.IndexFunc(defaults, func(o string) bool { return strings.HasPrefix(o, "--user=") })
-	namesOtherUser := first >= 0 && defaults[first] != "--user="+s.User // of this option, the first one counts
+	namesOtherUser := first >= 0 && defaults[first] != "--user="+s.User // the server obeys the first --user
 	return namesOtherUser || wanted > files.Max || optionfile.Normalize(set["memlock"]) == "ON" || set["chroot"] != ""
 }
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// This file knows the settings with which a server runs, but cannot have a replica or be one.
+// This file detects settings with which a server runs, but cannot take part in replication.
 
 // conflicts are the settings that have only one usable value, as [Normalize] spells it. The agent refuses other values
 // rather than override them, because somebody has set them on purpose.
@@ -48,7 +48,7 @@ func (s Settings) LinkBlocker(l Link) error {
 	switch {
 	case Normalize(s["skip-networking"]) == "ON":
 		return errors.New("skip-networking prevents replication: remove that setting on all nodes")
-	case cmp.Or(port, "0") != "0" && port != l.Port: // else the server chooses
+	case cmp.Or(port, "0") != "0" && port != l.Port: // with port 0 or none, the server picks its default
 		return fmt.Errorf("the server has port=%s, but replication_port is %s: make them the same", port, l.Port)
 	case isLocalOnly(s["bind-address"]) && !isLocalOnly(l.Host):
 		return fmt.Errorf("bind-address=%s shuts out the other nodes: set bind-address=0.0.0.0", s["bind-address"])

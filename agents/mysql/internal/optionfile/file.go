@@ -9,7 +9,7 @@ import (
 // FileOptions name a file without which the server does not start, or does not offer TLS.
 var FileOptions = []string{"ssl-cert", "ssl-key", "ssl-ca", "init-file"}
 
-// ParseFile finds the paths of !include and !includedir, and those of FileOptions in any group.
+// ParseFile returns the paths that an option file includes (!include, !includedir), and those that it gives to FileOptions.
 func ParseFile(text string) (included, named []string) {
 	for line := range strings.Lines(text) {
 		words := strings.Fields(strings.Replace(line, "=", " ", 1))

@@ -16,7 +16,7 @@ var FragileEngines = []string{"MYISAM", "CSV", "ARCHIVE", "MEMORY"}
 
 // hazard lists the unsafe values of a variable, as [Normalize] spells them, and a safe value to recommend.
 type hazard struct {
-	unsafe []string // nil for all but the safe one
+	unsafe []string // nil means every value except safe
 	safe   string
 }
 
@@ -37,10 +37,11 @@ func (h hazard) has(value string) bool {
 	return slices.Contains(h.unsafe, Normalize(value))
 }
 
-// RedoLog is the status variable that shows MySQL's ALTER INSTANCE DISABLE INNODB REDO_LOG, which speeds up an import and lasts.
+// RedoLog is the status variable that is OFF after MySQL's ALTER INSTANCE DISABLE INNODB REDO_LOG, often left over from an
+// import.
 const RedoLog = "innodb_redo_log_enabled"
 
-// Accepted are the patterns of accept_nondurable.
+// Accepted has the patterns in the parameter accept_nondurable: tables and settings about which the user wants no warning.
 type Accepted []string
 
 // ParseAccepted reads the parameter accept_nondurable.
@@ -70,7 +71,7 @@ func FragileSettings(variables map[string]string, accepted Accepted, config stri
 	if variables[RedoLog] == "OFF" && !accepted.Has(RedoLog) {
 		return errors.New("a power failure would destroy the database, because its redo log is disabled; run \"ALTER INSTANCE ENABLE INNODB REDO_LOG\"")
 	}
-	// Crash recovery rolls back what the binary log lacks, unless InnoDB has synced the commit itself, as MariaDB does with the value 3.
+	// sync_binlog matters because crash recovery rolls back commits that the binary log lacks, except with MariaDB's flush mode 3.
 	binlogDecides := variables["log_bin"] == "ON" && variables["innodb_flush_log_at_trx_commit"] != "3"
 	var found, repairs []string
 	for _, name := range slices.Sorted(maps.Keys(Hazards)) {

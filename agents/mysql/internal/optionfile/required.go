@@ -12,13 +12,13 @@ type Option struct {
 	Holds       Strictness
 }
 
-// Strictness reports whether additional_parameters, SET PERSIST or SET GLOBAL may override an option.
+// Strictness says whether the user may override an option, with additional_parameters, SET PERSIST or SET GLOBAL.
 type Strictness int
 
 const (
-	advised Strictness = iota // they may
-	AtStart                   // the server must begin with it; the agent changes it later
-	Always                    // no write is safe without it
+	advised Strictness = iota // the user may override it
+	AtStart                   // the server must start with this value; the agent changes it later
+	Always                    // the value must hold at all times, or acknowledged writes may be lost
 )
 
 // Forever is the longest semi-sync timeout that both dialects accept, in milliseconds.
@@ -51,15 +51,15 @@ var Required = [...][]Option{
 	},
 }
 
-// filters keep writes from a replica, which confirms them anyway.
+// filters are the options that make a replica skip writes, although it acknowledges them.
 var filters = []string{
 	"binlog-do-db", "binlog-ignore-db", "replicate-do-db", "replicate-ignore-db", "replicate-do-table", "replicate-ignore-table",
 	"replicate-wild-do-table", "replicate-wild-ignore-table", "replicate-rewrite-db", "slave-skip-errors", "replica-skip-errors",
-	"replicate-ignore-server-ids", "replicate-do-domain-ids", "replicate-ignore-domain-ids", // of CHANGE MASTER, as dialect.ShowReplica calls them
+	"replicate-ignore-server-ids", "replicate-do-domain-ids", "replicate-ignore-domain-ids", // columns of SHOW SLAVE STATUS
 }
 
-// DefaultLog is in the data directory. Releases up to 1.2.0 gave it to every instance.
+// DefaultLog is the default name of the binary log, in the data directory. Systole up to 1.2.0 always used it.
 const DefaultLog = "mysql-bin"
 
-// HiddenDir is where a copy waits in a data directory that is a mount point.
+// HiddenDir is the subdirectory that holds a fetched copy of the primary's data, if the data directory is a mount point.
 const HiddenDir = ".systole"

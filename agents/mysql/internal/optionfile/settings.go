@@ -25,10 +25,10 @@ func (s Settings) Set(name, value string) {
 	s[name] = value
 }
 
-// negation is the beginning of an option that switches something off, unless the whole is the name of a switch.
+// negation matches the prefix of an option that switches something off, as in --skip-log-bin.
 var negation = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(loose[-_])?(skip|disable)[-_]`) })
 
-// AddArgs takes a command line; the last option of a name counts.
+// AddArgs adds the options of a command line. If an option is repeated, the last one counts.
 func (s Settings) AddArgs(args []string) {
 	for _, arg := range args {
 		arg, is := strings.CutPrefix(arg, "--")
@@ -39,7 +39,7 @@ func (s Settings) AddArgs(args []string) {
 			s.Set(name, value)
 		case negation().MatchString(name):
 			s.Set(negation().ReplaceAllString(name, ""), "OFF")
-			fallthrough
+			fallthrough // the prefix may also be part of the name, as in --skip-networking
 		default:
 			s.Set(name, "ON")
 		}
@@ -52,9 +52,9 @@ var valueFollows = sync.OnceValue(func() *regexp.Regexp { return regexp.MustComp
 // JoinValues rewrites "--datadir DIR", "-h DIR" and the like for the socket and pid file as single words with "=".
 func JoinValues(args []string) (out []string) {
 	for _, arg := range args {
-		if last := len(out) - 1; last >= 0 && valueFollows().MatchString(out[last]) {
+		if last := len(out) - 1; last >= 0 && valueFollows().MatchString(out[last]) { // arg is the value of the previous option
 			out[last] += "=" + arg
-		} else if dir, short := strings.CutPrefix(arg, "-h"); short {
+		} else if dir, short := strings.CutPrefix(arg, "-h"); short { // "-h DIR" or "-hDIR"
 			out = append(out, strings.TrimSuffix("--datadir="+dir, "="))
 		} else {
 			out = append(out, arg)
@@ -80,7 +80,7 @@ func (s Settings) AddPersisted(text []byte) error {
 	}
 	for _, section := range sections {
 		var variables map[string]struct{ Value string }
-		if json.Unmarshal(section, &variables) == nil { // else the file's version
+		if json.Unmarshal(section, &variables) == nil { // the entry "Version" is no section
 			for name, v := range variables {
 				s.Set(name, v.Value)
 			}
@@ -110,7 +110,7 @@ func (s Settings) Filter() string {
 	return ""
 }
 
-// Check names the first setting with which an acknowledged write could be lost. Options that are less firm than least may differ.
+// Check names the first setting with which an acknowledged write could be lost. It skips Required options less strict than least.
 func (s Settings) Check(d dialect.Dialect, least Strictness) error {
 	if filter := s.Filter(); filter != "" {
 		return fmt.Errorf("the setting %s prevents acknowledged writes from reaching the replicas; remove that setting", filter)

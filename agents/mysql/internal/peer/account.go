@@ -20,7 +20,7 @@ import (
 // This file maintains two accounts on each instance, outside the binary log: the agent's own, so that the administrator
 // is free to change root's password, and the replication account, with which the other instances log in.
 
-// EnsureAccounts makes both accounts, unless neither they nor the configured password have changed since it last did.
+// EnsureAccounts creates or updates both accounts. It skips that if their digest is the same as after the last update.
 func (g *Group) EnsureAccounts(ctx context.Context, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -43,7 +43,7 @@ func (g *Group) RefreshAccounts(ctx context.Context) {
 	}
 }
 
-// everyClass ends a generated password, for plugins that demand each kind of character.
+// everyClass is appended to generated passwords, to satisfy policies that demand each class of character.
 const everyClass = "-az-AZ-09"
 
 // Login returns the replication account. A password that is too long for a replica's settings is replaced by its digest.
@@ -57,6 +57,7 @@ func (g *Group) Login() session.Account {
 
 func (g *Group) replicationAccount() string { return session.Quote(g.Account.User) + "@'%'" }
 
+// accountsDigest returns a hash of both accounts, as configured and as the server has them.
 func (g *Group) accountsDigest(ctx context.Context, c *session.Session) string {
 	digest := sha256.New()
 	fmt.Fprintln(digest, g.Login(), g.Server.AgentAccount(), replicationPrivileges(ctx, c))
@@ -80,8 +81,8 @@ func (g *Group) makeAccounts(ctx context.Context, c *session.Session) error {
 
 func (g *Group) makeReplicationAccount(ctx context.Context, c *session.Session) error {
 	who := g.replicationAccount()
-	lifetime := c.ExecUnlogged(ctx, "ALTER USER "+who+" PASSWORD EXPIRE NEVER") // first, so that an old password counts
-	if lifetime != nil || !g.hasPassword(ctx, c) {
+	alterErr := c.ExecUnlogged(ctx, "ALTER USER "+who+" PASSWORD EXPIRE NEVER") // first, or an expired password fails hasPassword
+	if alterErr != nil || !g.hasPassword(ctx, c) {
 		switch err := setPassword(ctx, c, who, g.Login().Password); {
 		case violatesPolicy(err):
 			return fmt.Errorf("the server's password policy refuses replication_passwd; "+
@@ -94,8 +95,8 @@ func (g *Group) makeReplicationAccount(ctx context.Context, c *session.Session) 
 		"GRANT SELECT ON systole.* TO "+who)
 }
 
-// replicationPrivileges returns the privileges of the replication account. They include an exemption from an
-// init_connect that may write, which would fail on every replica and end the connection.
+// replicationPrivileges returns the privileges of the replication account. If init_connect may write, they include an exemption
+// from it, because the write would fail on a read-only server and end the connection.
 func replicationPrivileges(ctx context.Context, c *session.Session) string {
 	statements, _ := c.Value(ctx, "SELECT @@global.init_connect") // the next monitor asks again
 	if optionfile.OnlySets(statements) {
@@ -104,6 +105,7 @@ func replicationPrivileges(ctx context.Context, c *session.Session) string {
 	return dialect.Privileges[c.Dialect] + ", " + dialect.SkipsInitConnect[c.Dialect]
 }
 
+// makeAgentAccount creates the agent's account with a new random password, unless c is already logged in with it.
 func (g *Group) makeAgentAccount(ctx context.Context, c *session.Session) error {
 	const who = mysqld.AgentUser + "@localhost"
 	if now, err := c.Value(ctx, "SELECT CURRENT_USER()"); err != nil || now == who {

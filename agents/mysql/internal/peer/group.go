@@ -20,21 +20,15 @@ import (
 	"systole/resources"
 )
 
-// Group is the servers of one clone, as one node reaches them.
+// Group queries the servers of one clone. Its parameter permanent is always the node attributes from [attrs.Store.Notes].
 type Group struct {
-	// Node is this node.
-	Node string
-	// Server is the local server. The others are assumed to have its dialect.
-	Server *mysqld.Server
-	// Attrs say where instances run, and under which addresses.
-	Attrs attrs.Store
-	// Account is the replication account as configured. Logins use Login, which may shorten its password.
-	Account session.Account
-	// Port is the same on all nodes.
-	Port string
-	// TLS applies to replication and to the agent's own connections alike.
-	TLS session.TLS
-	Log *slog.Logger
+	Node    string
+	Server  *mysqld.Server  // the local server; the others are assumed to have its dialect
+	Attrs   attrs.Store     // says where instances run, and under which addresses
+	Account session.Account // the replication account as configured; see Login
+	Port    string          // the same on all nodes
+	TLS     session.TLS     // for replication and for the agent's own connections
+	Log     *slog.Logger
 }
 
 // AskAll is like Ask for several nodes in parallel. It leaves out those that do not answer within the given time.
@@ -56,7 +50,7 @@ func (g *Group) AskAll(
 	return slices.DeleteFunc(answers, func(i lineage.Instance) bool { return i.Node == "" })
 }
 
-// Ask returns the replication state of the instance on a node. permanent has the node attributes from Attrs.Notes.
+// Ask returns the replication state of the instance on a node.
 func (g *Group) Ask(ctx context.Context, node string, permanent map[string]map[string]string) (lineage.Instance, error) {
 	if node == g.Node {
 		c := g.Server.Connect()
@@ -72,11 +66,11 @@ func (g *Group) Ask(ctx context.Context, node string, permanent map[string]map[s
 	return i, err
 }
 
-// MayHaveOnlyCopy reports whether this instance may have transactions of the last primary that it could not fetch again.
+// MayHaveOnlyCopy reports whether this is a replica of a primary that no longer answers, so that a restart could lose writes.
 func (g *Group) MayHaveOnlyCopy(ctx context.Context) bool {
 	notes, permanent, err := g.Attrs.Notes(ctx)
 	if err != nil {
-		return !ocferr.Is(err, resources.ErrConfigured)
+		return !ocferr.Is(err, resources.ErrConfigured) // without the notes, assume so, unless there is no cluster at all
 	}
 	node, last, _ := lineage.Latest(notes)
 	if own := notes[g.Node]; own.Role != lineage.RoleReplica || !last.Is(own.Term, own.Nonce) {
@@ -188,7 +182,7 @@ func (g *Group) KeepsUp(ctx context.Context, c *session.Session, addr string) bo
 
 // AnotherIsReady reports whether another instance is the primary, or could be promoted without this one.
 func (g *Group) AnotherIsReady(ctx context.Context, notes map[string]lineage.Note, permanent map[string]map[string]string) bool {
-	peers, _ := g.Attrs.ActivePeers(ctx) // then none is known to be ready
+	peers, _ := g.Attrs.ActivePeers(ctx) // on error, no peer counts as ready
 	others := g.AskAll(ctx, peers, permanent, timing.ShortWait)
 	return slices.ContainsFunc(others, func(i lineage.Instance) bool {
 		_, err := lineage.Judge(lineage.Facts{Self: i.Node, Instances: others, Notes: notes})

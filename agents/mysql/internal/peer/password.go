@@ -56,7 +56,7 @@ func (g *Group) hasPassword(ctx context.Context, c *session.Session) bool {
 	if g.admitsReplica(ctx, session.Open(c.Dialect, "unix", g.Server.Socket, session.TLS{}, g.Login())) {
 		return true
 	}
-	// The account may require TLS, or one for localhost may hide it.
+	// The socket login fails if the account requires TLS, or if one for localhost has the same name. So try TCP too.
 	_, permanent, err := g.Attrs.Notes(ctx)
 	return err == nil && g.admitsReplica(ctx, g.Connect(g.Address(g.Node, permanent)))
 }

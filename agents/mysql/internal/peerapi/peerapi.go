@@ -51,7 +51,7 @@ type Request struct {
 	Different []string  `json:",omitempty"`
 }
 
-// IsCopy reports whether the answer is a copy of the data, which is too costly to lose to a short stall.
+// IsCopy reports whether the reply is a whole copy of the data. Such a transfer is too costly to abort for a short stall.
 func (q Request) IsCopy() bool { return q.Task == TaskCopy }
 
 // Reply writes the result of find as JSON, or nothing if it fails.

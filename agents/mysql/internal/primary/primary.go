@@ -23,23 +23,15 @@ import (
 
 // Primary is an instance that accepts writes, during one operation.
 type Primary struct {
-	// Node is this node.
-	Node string
-	// Server is the local server. Its dialect must be known.
-	Server *mysqld.Server
-	// Attrs stores the list of members, which is written before the server's settings are changed.
-	Attrs attrs.Store
-	// Peers is used to explain why no replica connects.
-	Peers *peer.Group
-	// Events records the scheduled events for the next primary.
-	Events *binlogevent.Manager
-	// SemiSync means that commits are to wait for a member. Without it, nobody becomes one.
-	SemiSync bool
-	// Single means that the clone has only one instance, so no replica is expected.
-	Single bool
-	// RideOut is the cluster option; nil outside a daemon.
-	RideOut func() time.Duration
-	Log     *slog.Logger
+	Node     string
+	Server   *mysqld.Server       // the local server, whose dialect must be known
+	Attrs    attrs.Store          // stores the note, which lists the members: the replicas that may confirm commits
+	Peers    *peer.Group          // explains why no replica connects
+	Events   *binlogevent.Manager // records the scheduled events for the next primary
+	SemiSync bool                 // commits are to wait for a member; if false, there are no members
+	Single   bool                 // the clone has only one instance, so no replica is expected
+	RideOut  func() time.Duration // for how long the cluster tolerates a network outage; nil outside a daemon
+	Log      *slog.Logger
 }
 
 // Monitor updates the members, as [lineage.PlanMembers] decides. Its error says why writes wait or are not safe.
@@ -67,7 +59,7 @@ func (p *Primary) Monitor(ctx context.Context, c *session.Session) error {
 		}
 	}
 	if !stalled {
-		defer p.recordContent(ctx, c, permanent) // last, because commits may be waiting for what follows
+		defer p.recordContent(ctx, c, permanent) // last, because it may write, and commits may block until the members are updated
 	}
 	view, err := p.observeReplicas(ctx, c, notes, now)
 	if err != nil {
@@ -119,7 +111,7 @@ func (p *Primary) updateMembers(ctx context.Context, c *session.Session, note li
 			return err
 		}
 	}
-	if view.Stalled && !plan.Wait { // else dead connections count until TCP gives up; a live replica reconnects
+	if view.Stalled && !plan.Wait { // drop dead replica connections; live replicas reconnect
 		if err := c.Kill(ctx, "command LIKE 'Binlog Dump%'"); err != nil {
 			return err
 		}
@@ -135,19 +127,21 @@ func (p *Primary) outageTolerance() time.Duration {
 	return min(p.RideOut(), timing.MaxBriefOutage) + timing.RetransmitTime
 }
 
-// detectStall reports whether commits are stalled. It watches the counters, because a cut connection still counts as open.
+// detectStall reports whether commits have waited too long for a confirmation. It polls the counters, as a cut connection looks
+// open.
 func (p *Primary) detectStall(ctx context.Context, c *session.Session) (now session.Commits, stalled bool, err error) {
 	first, err := c.Commits(ctx)
 	now = first
-	var before, limit time.Duration
+	var before, limit time.Duration // how long commits have waited already, and how long they may
 	if first.Waiting > 0 {
 		before = waitedSoFar(ctx, c)
 		limit = max(timing.StallTime, min(p.outageTolerance(), timing.Remaining(ctx)/2))
 	}
 	for began := time.Now(); err == nil && now.Stuck(first); now, err = c.Commits(ctx) {
 		waited := before + time.Since(began)
+		// Beyond StallTime, keep waiting only while the cause may be a brief network outage.
 		overdue := waited > limit || waited > timing.StallTime && !p.mayBeBriefOutage(ctx, now)
-		if overdue && time.Since(began) > timing.ShortWait/2 {
+		if overdue && time.Since(began) > timing.ShortWait/2 { // observe the stall for a moment at least
 			return now, true, nil
 		}
 		time.Sleep(5 * timing.PollInterval) // the next query fails when ctx is done
@@ -186,7 +180,7 @@ func (p *Primary) checkUnconfirmed(ctx context.Context, c *session.Session, coun
 	if count > 0 {
 		p.Log.Warn("some commits were completed without acknowledgement from a replica", "count", count)
 		if err := c.TestWrite(ctx); err != nil {
-			return true, nil
+			return true, nil // nobody has confirmed the test write: that is a stall
 		}
 	}
 	return false, p.Attrs.Set(ctx, name, strconv.Itoa(count))
@@ -207,7 +201,8 @@ func (p *Primary) observeReplicas(
 	}
 	var hosts []string
 	for _, row := range rows { // a machine that has lost its power stays connected for minutes
-		if hosts = append(hosts, row["Host"]); slices.Contains(active, row["Host"]) {
+		hosts = append(hosts, row["Host"])
+		if slices.Contains(active, row["Host"]) {
 			s.Connected = append(s.Connected, row["Host"])
 		}
 	}

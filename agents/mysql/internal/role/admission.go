@@ -19,11 +19,11 @@ import (
 
 // admit refuses the first start of a new clone's server if replication could not work.
 func (o *Operation) admit(ctx context.Context, set optionfile.Settings) error {
-	stoppedByAgent := o.op.Action != resources.ActionStart
+	stoppedByAgent := o.op.Action != resources.ActionStart // a monitor is finishing a start, or restarting the server
 	if stoppedByAgent || o.hasRunInClone() {
 		return nil
 	}
-	notes, permanent, err := o.attrs.Notes(ctx)
+	notes, permanent, err := o.attrs.Notes(ctx) // a note is the replication record that a node has once it has joined the clone
 	if err != nil || len(notes) > 0 {
 		return err
 	}
@@ -51,6 +51,7 @@ func (o *Operation) hidesExistingData(ctx context.Context) bool {
 	return mysqld.Server{DataDir: set["datadir"]}.HasTableFiles()
 }
 
+// hasRunInClone reports whether the data directory has the agent's password file or schema.
 func (o *Operation) hasRunInClone() bool {
 	dir := o.server.DataDir
 	return disk.Exists(filepath.Join(dir, mysqld.LoginFile)) || disk.Exists(filepath.Join(dir, "systole"))

@@ -10,7 +10,7 @@ import (
 
 // This file answers the requests of commands and of other nodes.
 
-// donate answers a replica that is being seeded. Only the primary on record may do so.
+// donate describes or sends a copy of the data for a replica that is being seeded. It fails unless this is the primary.
 func (o *Operation) donate(ctx context.Context, task peerapi.Task, w io.Writer) error {
 	if _, err := o.attrs.RequirePrimary(ctx); err != nil {
 		return err

@@ -14,21 +14,21 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file applies a replica's backlog: the transactions that it has received, and so confirmed, but not yet applied.
-// A restart discards the backlog, which is the only copy while the primary is gone. No operation may then fail, because
-// the cluster would restart the server.
+// This file applies a replica's backlog: the transactions that it has received and acknowledged, but not yet applied. If the
+// primary has died, the backlog may be their only copy, and a restart discards it. So no operation may fail in that state,
+// because the cluster would restart the server.
 
 // errBacklog means that some of the backlog is still to be applied.
 var errBacklog = errors.New("this replica has not yet applied all the transactions that it has received")
 
-// applyBacklog waits up to d until the backlog is applied. It disconnects the clients if their locks are in the way.
+// applyBacklog waits up to d until the backlog is applied. It starts the SQL thread, and disconnects clients that block it.
 func (o *Operation) applyBacklog(ctx context.Context, c *session.Session, d time.Duration) error {
 	now, err := c.Replication(ctx)
 	if err != nil || !now.Keeps {
 		return err
 	}
 	if !now.Applying {
-		givenUp := now.ApplyError != "" && o.cfg.AcceptDataLoss
+		givenUp := now.ApplyError != "" && o.cfg.AcceptDataLoss // the SQL error blocks the backlog, and the user accepts its loss
 		if self, err := c.Instance(ctx, o.op.Node); err != nil || self.Applied.Covers(now.Received) || givenUp {
 			return err
 		}
@@ -57,6 +57,7 @@ func (o *Operation) applyBacklog(ctx context.Context, c *session.Session, d time
 const askBlocked = "SELECT COUNT(*) FROM information_schema.processlist WHERE user = 'system user' AND (state LIKE 'Waiting for%lock' OR state LIKE 'Waiting for table flush' OR " +
 	"id IN (SELECT trx_mysql_thread_id FROM information_schema.innodb_trx WHERE trx_state = 'LOCK WAIT'))"
 
+// unblock disconnects all clients if a replication thread is waiting for a lock.
 func (o *Operation) unblock(ctx context.Context, c *session.Session) error {
 	if blocked, err := c.Value(ctx, askBlocked); err != nil || blocked == "0" {
 		return err
@@ -100,7 +101,7 @@ func (o *Operation) drain(ctx context.Context, c *session.Session, within time.D
 func inLongTransaction(ctx context.Context, c *session.Session, now session.Replication) bool {
 	if !now.Applying || now.Delay > 0 {
 		return false
-	}
+	} // check whether the position moves during a short wait
 	before, _ := c.Instance(ctx, "") // whatever fails here fails again in what follows
 	if done, _ := c.AwaitPosition(ctx, now.Received, timing.ShortWait/2); done {
 		return false
@@ -113,7 +114,7 @@ func inLongTransaction(ctx context.Context, c *session.Session, now session.Repl
 func (o *Operation) saveBacklog(ctx context.Context, c *session.Session, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	if own, err := c.IsOn(ctx, dialect.ReadOnly); !own {
+	if readOnly, err := c.IsOn(ctx, dialect.ReadOnly); !readOnly { // a primary has no backlog
 		return err
 	}
 	now, err := c.Replication(ctx)
@@ -124,8 +125,8 @@ func (o *Operation) saveBacklog(ctx context.Context, c *session.Session, within 
 	defer cancel()
 	source := o.peers.Connect(now.Source)
 	defer source.Close()
-	if its, err := source.IsOn(quick, dialect.ReadOnly); err == nil && !its {
-		return nil // the primary has it all, and its commits would wait
+	if sourceReadOnly, err := source.IsOn(quick, dialect.ReadOnly); err == nil && !sourceReadOnly {
+		return nil // the primary has every transaction, and draining would make its commits wait for this replica
 	}
 	self, err := o.drain(ctx, c, within)
 	if err != nil || !self.Applied.Covers(self.Received) {

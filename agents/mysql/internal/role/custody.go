@@ -38,13 +38,13 @@ func (o *Operation) checkCustody(ctx context.Context, c *session.Session) error 
 			return err
 		}
 	}
-	if err := o.files.recordCustody(now); err != nil { // an older record only proves less
+	if err := o.files.recordCustody(now); err != nil { // a stale record can only cause another downgrade
 		o.log.Info("cannot record the threads of replication", "err", err)
 	}
 	return nil
 }
 
-// downgradeToAcking changes this replica's note from StateIn to StateAcking. It stays a member, so no commit has to wait.
+// downgradeToAcking records that this replica may lack writes (StateAcking). It goes on acknowledging, so no commit has to wait.
 func (o *Operation) downgradeToAcking(ctx context.Context) error {
 	notes, _, err := o.attrs.Notes(ctx)
 	own := notes[o.op.Node]
@@ -69,7 +69,7 @@ func (o *Operation) confirmIntact(ctx context.Context) (bool, error) {
 	return now.continues(recorded) && notes[o.op.Node].State == lineage.StateIn, err
 }
 
-// verifiedNotes returns a copy of notes in which other members are StateIn only if their agents confirm that now.
+// verifiedNotes returns a copy of notes in which each other replica with StateIn is downgraded unless its agent confirms it now.
 func (o *Operation) verifiedNotes(
 	ctx context.Context, instances []lineage.Instance, notes map[string]lineage.Note,
 ) map[string]lineage.Note {

@@ -16,7 +16,7 @@ import (
 // demote makes the server read-only, which must succeed even if the cluster cannot be reached. It then tries to record
 // the demotion. If that fails, this node stays the last primary on record, which is safe.
 func (o *Operation) demote(ctx context.Context) (err error) {
-	if o.Starting() { // it begins read-only
+	if o.Starting() { // a starting server is read-only
 		return nil
 	}
 	if o.server.Dialect, err = o.server.Ping(ctx); err != nil {
@@ -49,36 +49,36 @@ func (o *Operation) recordDemotion(ctx context.Context, c *session.Session) erro
 	if err != nil {
 		return err
 	}
-	if own := notes[o.op.Node]; isPromoted(self, notes) {
+	if own := notes[o.op.Node]; isPromoted(self, notes) { // otherwise it was never promoted, and there is no demotion to record
 		successor := o.peers.AwaitSuccessor(ctx, self.Applied, permanent)
 		o.log.Info("demoted", "position", self.Applied.String(), "peer", successor)
 		if err := o.attrs.WriteNote(ctx, lineage.Note{Role: lineage.RoleDemoted, Term: own.Term, Nonce: own.Nonce,
 			At: self.Applied, State: own.State}); err != nil {
 			return err
 		}
-		return o.attrs.ScoreLater(ctx, attrs.ScoreIn, scoreDelay) // it was the last primary
+		return o.attrs.ScoreLater(ctx, attrs.ScoreIn, scoreDelay) // the last primary has every write
 	}
 	return o.updateScore(ctx)
 }
 
-// closeWrites makes the server read-only and disconnects its clients, since their locks can block that, and accounts
-// with READ ONLY ADMIN (part of GRANT ALL, and before 10.11 of SUPER) can still write in most versions. A commit that
-// waits for a replica blocks it too, but would complete if its client were disconnected. So if no replica confirms a
-// test write, the server is killed instead.
+// closeWrites makes the server read-only and disconnects its clients. Their locks can block the switch, and accounts with READ
+// ONLY ADMIN (part of GRANT ALL, and before 10.11 of SUPER) could go on writing. A commit that waits for a replica blocks the
+// switch too, but disconnecting its client would complete it without any replica having it. So if no replica acknowledges a test
+// write, the server is killed instead.
 func (o *Operation) closeWrites(ctx context.Context, c *session.Session, self lineage.Instance) error {
 	if err := c.LimitLockWait(ctx); err != nil {
 		return err
 	}
 	for {
-		refused := o.events.Park(ctx, c)
-		if refused == nil {
-			refused = c.RefuseWrites(ctx)
+		blocked := o.events.Park(ctx, c)
+		if blocked == nil {
+			blocked = c.RefuseWrites(ctx)
 		}
-		if refused == nil {
+		if blocked == nil {
 			return c.EndClients(ctx)
 		}
-		if !session.IsLockTimeout(refused) || ctx.Err() != nil {
-			return refused
+		if !session.IsLockTimeout(blocked) || ctx.Err() != nil {
+			return blocked
 		}
 		if !lineage.IsCopy(self) { // on a replica, a write would make it diverge
 			if err := c.TestWrite(ctx); err != nil && !session.IsLockTimeout(err) {

@@ -25,7 +25,7 @@ func (o *Operation) announceTables(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, min(timing.QueryTimeout, timing.Remaining(ctx)/4))
 	defer cancel()
 	notes, permanent, err := o.attrs.Notes(ctx)
-	if err == nil && len(notes) == 0 {
+	if err == nil && len(notes) == 0 { // no node has joined the clone yet
 		err = o.attrs.WriteHasTables(ctx, true, permanent)
 	}
 	if err != nil {
@@ -38,7 +38,8 @@ type otherNodes struct {
 	withTables []string // have recorded that they have tables
 	offline    []string // offline before the first promotion
 	active     []string // run an instance
-	// stoppedMatter means that nodes without a running instance matter: the clone has room for them, and no loss is accepted.
+	// stoppedMatter means that the data of nodes without a running instance counts: not all instances run, and loss is not
+	// accepted.
 	stoppedMatter bool
 }
 
@@ -72,7 +73,7 @@ func isEmpty(err error) bool {
 	return is
 }
 
-// checkEmpty records whether this server has tables. It returns an [emptyError] if it has none, and must leave the promotion to another.
+// checkEmpty records whether this server has tables. It returns an [emptyError] if it has none and another node may have data.
 func (o *Operation) checkEmpty(
 	ctx context.Context, c *session.Session, self lineage.Instance, notes map[string]lineage.Note, permanent map[string]map[string]string,
 ) error {
@@ -81,7 +82,7 @@ func (o *Operation) checkEmpty(
 		return err
 	}
 	node, last, known := lineage.Latest(notes)
-	wasPrimary := node == o.op.Node && last.Is(self.Term, self.Nonce) // its clients have dropped what it lacks
+	wasPrimary := node == o.op.Node && last.Is(self.Term, self.Nonce) // then it is empty because clients dropped the tables
 	if has || wasPrimary {
 		return nil
 	}

@@ -18,9 +18,9 @@ import (
 
 // This file points a replica at its primary.
 
-// follow makes this instance a replica of the present primary, if there is one.
+// follow makes this instance a replica of the current primary, if there is one. It repairs replication that has broken.
 func (o *Operation) follow(ctx context.Context) error {
-	if err := o.seeder.Accept(); err != nil { // an undo would lose what is confirmed from here on
+	if err := o.seeder.Accept(); err != nil { // keep a newly installed copy for good: undoing it later would lose acknowledged writes
 		return err
 	}
 	notes, permanent, err := o.attrs.Notes(ctx)
@@ -33,14 +33,14 @@ func (o *Operation) follow(ctx context.Context) error {
 		return err
 	}
 	node, last, _ := lineage.Latest(notes)
-	if !hasPrimary(o.op.Node, notes) || strings.HasPrefix(o.server.Flaw(), mysqld.FlawStray) {
+	if !hasPrimary(o.op.Node, notes) || strings.HasPrefix(o.server.Flaw(), mysqld.FlawStray) { // local writes need a rebuild
 		return nil
 	}
 	now, err := c.Replication(ctx)
 	if err != nil {
 		return err
 	}
-	attached := now.Source == o.peers.Address(node, permanent)
+	attached := now.Source == o.peers.Address(node, permanent) // it is already pointed at the current primary
 	if attached && !needsSetup(now) {
 		o.files.noteFollowing(last)
 		return nil
@@ -64,13 +64,13 @@ func (o *Operation) follow(ctx context.Context) error {
 			return err
 		}
 	}
-	if why := haltReason(now, c.Dialect, o.rebuildAdvice()); why != nil && attached && o.files.hasFollowed(last) {
+	if why := haltReason(now, c.Dialect, o.rebuildAdvice()); why != nil && attached && o.files.hasFollowed(last) { // it worked before
 		return o.leaveHalted(ctx, c, now, notes, why)
 	}
 	if inLongTransaction(ctx, c, now) {
 		return errors.New("it is still applying a long transaction of the former primary")
 	}
-	if own := notes[o.op.Node]; last.Is(own.Term, own.Nonce) { // what is not applied is thrown away
+	if own := notes[o.op.Node]; last.Is(own.Term, own.Nonce) { // replicateFrom discards the unapplied transactions
 		if err := o.attrs.Resign(ctx, notes); err != nil {
 			return err
 		}
@@ -82,7 +82,7 @@ func (o *Operation) follow(ctx context.Context) error {
 	return nil
 }
 
-// hasPrimary reports whether the record names a primary, and that is not this node.
+// hasPrimary reports whether the notes name a current primary other than self.
 func hasPrimary(self string, notes map[string]lineage.Note) bool {
 	node, last, _ := lineage.Latest(notes)
 	return last.Role == lineage.RolePrimary && node != self
@@ -107,7 +107,7 @@ func (o *Operation) replicateFrom(
 	}
 	c := o.server.Connect()
 	defer c.Close()
-	if self.Term == 0 {
+	if self.Term == 0 { // the server is new to the clone
 		p := o.peers.Connect(o.peers.Address(from.Node, permanent))
 		err := o.checkOrigin(ctx, c, p, self, from.Node, permanent)
 		p.Close()
@@ -115,7 +115,7 @@ func (o *Operation) replicateFrom(
 			return err
 		}
 	}
-	if own.Term < from.Term { // from now on it has what others confirmed
+	if own.Term < from.Term { // record the new term before fetching any of its transactions
 		if err := o.attrs.WriteNote(ctx, lineage.Note{Role: lineage.RoleReplica, Term: from.Term, Nonce: from.Nonce,
 			State: lineage.StateOut}); err != nil {
 			return err
@@ -126,9 +126,8 @@ func (o *Operation) replicateFrom(
 		return ocferr.Errorf(resources.ErrConfigured, "invalid address for node %s: %w", from.Node, err)
 	}
 	o.files.forgetFollowing()
-	// What was fetched before is thrown away in any case, and after a power cut its files may be
-	// damaged: then no CHANGE MASTER succeeds before RESET SLAVE (error 1201).
-	// A primary that was demoted while it was cut off still waits for replicas, also with what it fetches.
+	// Reset the relay log: it is discarded anyway, and if a power cut has damaged it, CHANGE MASTER fails with error 1201. Also
+	// turn semi-sync off, which may still be on in a former primary and would make replicated commits wait.
 	if err := c.StopApplying(ctx); err != nil {
 		return err
 	}
@@ -136,11 +135,11 @@ func (o *Operation) replicateFrom(
 		"SET GLOBAL "+dialect.Waits[c.Dialect]+"=OFF"); err != nil {
 		return err
 	}
-	if c.Dialect == dialect.MariaDB { // it keeps its place as a replica in a table of its own
+	if c.Dialect == dialect.MariaDB { // MariaDB resumes from gtid_slave_pos, which lacks what it wrote as primary
 		if err := c.AdmitAgent(ctx); err != nil {
 			return err
 		}
-		if self, err = c.Instance(ctx, o.op.Node); err != nil { // it has gone on until it was stopped
+		if self, err = c.Instance(ctx, o.op.Node); err != nil { // the position may have advanced until replication stopped
 			return err
 		}
 		if err := c.Exec(ctx, "SET GLOBAL gtid_slave_pos="+session.Quote(self.Applied.String())); err != nil {

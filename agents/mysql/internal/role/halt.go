@@ -11,11 +11,11 @@ import (
 	"systole/agents/mysql/internal/session"
 )
 
-// This file decides about replication that has stopped. The agent starts it again only where that helps: not after an SQL error,
-// and not against an administrator.
+// This file decides whether the agent restarts replication that has stopped. It does not after a lasting SQL error, or if an
+// administrator has stopped it.
 
 // transientErrors are the SQL errors that a retry may cure: a full disk, a lock, a killed thread, a damaged relay log,
-// and a stray transaction that has been removed.
+// and an errant transaction (one that was run on the replica itself) that has been removed since.
 var transientErrors = []string{"3", "1021", "1026", "1114", "1205", "1213", "1317", "1927", "1594", "13121", errant.OutOfOrder}
 
 // haltReason returns why replication is left stopped; nil if it is to be set up again.
@@ -30,7 +30,7 @@ func haltReason(now session.Replication, d dialect.Dialect, rebuilding string) e
 	return ocferr.Lastingf("an administrator or a backup has stopped replication; run %q to continue", dialect.StartReplica[d])
 }
 
-// leaveHalted returns why. If both threads are stopped, so that the backlog may be discarded, it ends the membership first.
+// leaveHalted returns why as a warning. If both threads are stopped, received writes may be lost, so it also records StateOut.
 func (o *Operation) leaveHalted(
 	ctx context.Context, c *session.Session, now session.Replication, notes map[string]lineage.Note, why error,
 ) error {

@@ -15,7 +15,7 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// This file launches the server, and makes it a replica.
+// This file launches the server, and makes it a replica. A "note" is a node's replication record in the CIB (see [lineage.Note]).
 
 // joinClone sets up a server that has just begun to answer: accounts, read-only mode, replication and promotion score.
 func (o *Operation) joinClone(ctx context.Context) (err error) {
@@ -43,7 +43,7 @@ func (o *Operation) joinClone(ctx context.Context) (err error) {
 	}
 	err = o.follow(ctx)
 	if d, diverged := errors.AsType[lineage.DivergedError](err); diverged {
-		if o.awaitsCopy(ctx) { // its monitor sees to that
+		if o.awaitsCopy(ctx) { // the monitor will seed it with a copy of the primary's data
 			return o.attrs.SetScore(ctx, attrs.ScoreNever)
 		}
 		return errors.Join(o.needsRebuild(d), o.server.Stop(context.WithoutCancel(ctx), timing.StopGrace(o.op)))
@@ -59,15 +59,15 @@ func (o *Operation) joinClone(ctx context.Context) (err error) {
 func (o *Operation) provideAccounts(ctx context.Context) error {
 	err := o.peers.EnsureAccounts(ctx, timing.Remaining(ctx))
 	if errors.Is(err, peer.ErrPasswordKept) {
-		if notes, _, _ := o.attrs.Notes(ctx); len(notes) > 0 {
+		if notes, _, _ := o.attrs.Notes(ctx); len(notes) > 0 { // some node has joined, so there has been a promotion
 			return nil
 		}
 	}
 	return err
 }
 
-// launch starts the server, unless it runs, and returns the next phase. A restart loses what the replica had received
-// but not applied, so its note is set to StateOut first, unless the last stop left no such backlog.
+// launch starts the server, unless it runs, and returns the phase that follows the phase after. A restart loses what the replica
+// had received but not applied, so its note is set to StateOut first, unless the last stop had applied everything (drained).
 func (o *Operation) launch(ctx context.Context, after phase) (phase, error) {
 	set, err := o.server.ConfigureReplication(ctx, o.op.Node)
 	if err != nil {
@@ -77,7 +77,7 @@ func (o *Operation) launch(ctx context.Context, after phase) (phase, error) {
 	if err != nil {
 		return phaseWaiting, err
 	}
-	was, drained := o.files.wasDrained()
+	stoppedAt, drained := o.files.wasDrained()
 	if o.server.IsRunning() {
 		return phaseRecovering, o.server.Start(ctx)
 	}
@@ -108,13 +108,13 @@ func (o *Operation) launch(ctx context.Context, after phase) (phase, error) {
 		next = o.arrangeCut(set, notes)
 	}
 	err = o.server.Start(ctx)
-	if !drained || err == nil && o.holds(ctx, was) {
+	if !drained || err == nil && o.hasApplied(ctx, stoppedAt) {
 		return next, err
 	}
-	return next, cmp.Or(o.attrs.Resign(ctx, notes), err) // older data may have been put back
+	return next, cmp.Or(o.attrs.Resign(ctx, notes), err) // the data may have been replaced by an older backup since the stop
 }
 
-func (o *Operation) holds(ctx context.Context, p gtid.Position) bool {
+func (o *Operation) hasApplied(ctx context.Context, p gtid.Position) bool {
 	self, err := o.peers.Ask(ctx, o.op.Node, nil)
 	return err == nil && self.Applied.Covers(p)
 }
@@ -137,7 +137,7 @@ func (o *Operation) arrangeCut(set optionfile.Settings, notes map[string]lineage
 	return phaseRecovering
 }
 
-// enterReplicaRole parks the events of a primary that died, before the scheduler runs, and closes the server to writers again.
+// enterReplicaRole disables the scheduled events of a former primary, then starts the event scheduler and refuses all writes.
 func (o *Operation) enterReplicaRole(ctx context.Context, set optionfile.Settings) error {
 	c := o.server.Connect()
 	defer c.Close()

@@ -18,7 +18,7 @@ import (
 
 const lockedOut = "the server is running, but refuses the agent's login (%w): set test_user and test_passwd to an administrator's account"
 
-// WithEvents adds to a primary's monitor result an advisory warning about scheduled events that are still parked.
+// WithEvents adds to a primary's monitor result a warning about scheduled events that are still disabled as on a replica.
 func (o *Operation) WithEvents(ctx context.Context, res resources.Result) resources.Result {
 	if !ocferr.MayWarn(o.op, res) || res.Code.Plain() != resources.RunningPromoted || res.Busy != "" {
 		return res
@@ -42,9 +42,10 @@ func (o *Operation) monitor(ctx context.Context) resources.Result {
 	if why := o.reasonToRestart(ctx); why != "" {
 		return ocferr.Result(ctx, o.restart(ctx, why))
 	}
-	sooner, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)*3/4)
+	sooner, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)*3/4) // leave time to evaluate a timeout
 	defer cancel()
 	primary, err := o.monitorRole(sooner)
+	// A restart would discard received transactions that a dead primary has acknowledged.
 	mayHaveOnlyCopy := func() bool { return o.server.IsRunning() && o.peers.MayHaveOnlyCopy(ctx) }
 	if res, alive := o.resultIfAlive(ctx, primary, err, mayHaveOnlyCopy); alive {
 		return res
@@ -82,8 +83,8 @@ func (o *Operation) resultIfAlive(
 	return res, false
 }
 
-// codeWhileBusy returns the code for a server that is too busy to be asked for its role. A primary fails only if it has
-// lost a member: its commits may then be waiting for the agent, and would hold their connections for ever.
+// codeWhileBusy returns the code for a server that is too busy to be asked for its role. A primary fails only if it has lost an
+// acknowledging replica: its commits may then hold all connections while they wait, and the agent cannot log in to free them.
 func (o *Operation) codeWhileBusy(ctx context.Context) resources.Code {
 	notes, _, _ := o.attrs.Notes(ctx) // without them the monitor's role decides
 	code := o.codeFromNotes(notes)
@@ -93,11 +94,11 @@ func (o *Operation) codeWhileBusy(ctx context.Context) resources.Code {
 	return code
 }
 
-// codeFromNotes returns the state of a running server that cannot be asked for its role.
+// codeFromNotes returns Degraded or DegradedPromoted for a server that cannot be asked, from the monitor's role or the notes.
 func (o *Operation) codeFromNotes(notes map[string]lineage.Note) resources.Code {
 	node, last, _ := lineage.Latest(notes)
 	recorded := node == o.op.Node && last.Role == lineage.RolePrimary
-	if o.expectedPromoted() || o.op.Meta["role"] == "" && recorded {
+	if o.expectedPromoted() || o.op.Meta["role"] == "" && recorded { // a monitor without a role goes by the notes
 		return resources.DegradedPromoted
 	}
 	return resources.Degraded

@@ -30,15 +30,16 @@ func (o *Operation) notify(ctx context.Context) {
 func (o *Operation) taskOfNotification() func(context.Context) error {
 	named := func(list string) bool { return slices.Contains(o.attrs.NotifyList(list), o.op.Node) }
 	primary := (named("promoted") || named("master")) && !named("demote")
-	after, operation := o.op.Meta["notify_type"] == "post", o.op.Meta["notify_operation"]
+	after := o.op.Meta["notify_type"] == "post"
+	operation := o.op.Meta["notify_operation"]
 	switch {
-	case named("promote"): // the promotion does all
-	case primary && after:
+	case named("promote"): // this node is being promoted, and the promote operation does the work
+	case primary && after: // update the list of acknowledging replicas
 		return func(ctx context.Context) error {
 			o.monitor(ctx)
 			return nil
 		}
-	case primary && operation == "stop":
+	case primary && operation == "stop": // replicas are about to be stopped
 		return o.primary.ReleaseMembers
 	case after && operation == "promote":
 		return o.followSoon
@@ -57,7 +58,7 @@ func (o *Operation) followSoon(ctx context.Context) error {
 	return nofollow.Replace(o.files.monitorRequestFile(), nil, 0o600)
 }
 
-// prepareToBeAsked removes or marks stray transactions before another node's promotion can fetch them from here.
+// prepareToBeAsked runs before another node's promotion, which may fetch from here. It removes or flags errant transactions.
 func (o *Operation) prepareToBeAsked(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*timing.ShortWait)
 	defer cancel()

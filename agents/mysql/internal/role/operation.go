@@ -25,7 +25,7 @@ type Config struct {
 	Op resources.Op
 	// Cluster is nil if the agent runs without a cluster. An instance cannot be started then.
 	Cluster attrs.Cluster
-	// Dir keeps an unfinished start until the next boot. With "", no start returns early.
+	// Dir holds the state of an unfinished start, and is cleared at boot. With "", a start always waits for the server.
 	Dir string
 	// Daemon is nil if the agent runs without a daemon. Nothing is then seeded or restarted, and no other agent is asked.
 	Daemon *Daemon
@@ -47,13 +47,13 @@ type Config struct {
 	ReaderAttribute string
 }
 
-// Daemon is what outlives an operation. All fields are required.
+// Daemon has the services of the daemon, which outlive an operation. All fields are required.
 type Daemon struct {
 	// Open reaches the agents of other nodes.
 	Open peerapi.Opener
 	// Manages reports whether the cluster may change an instance on this node.
 	Manages func(instance string) bool
-	// RideOut is the cluster option.
+	// RideOut returns the cluster option ride-out: for how long a network outage is tolerated.
 	RideOut func() time.Duration
 	// Seedings are the copies that are being fetched, of all resources.
 	Seedings *seed.Jobs
@@ -62,31 +62,21 @@ type Daemon struct {
 // Operation is one operation on one instance of a promotable clone, in either role. It is not reused: what must last is
 // in the server, in node attributes or in files.
 type Operation struct {
-	// cfg is never changed.
 	cfg Config
-	// op is short for cfg.Op, and log for cfg.Log.
-	op  resources.Op
-	log *slog.Logger
-	// server is the only state that changes. All parts below share it, so a dialect that one has learnt holds for all.
-	server *mysqld.Server
-	// attrs have this node's note, which must never claim more than the server holds.
-	attrs attrs.Store
-	// files keep what earlier operations have observed about this server.
-	files runFiles
-	// peers are asked through SQL. One that does not answer proves nothing.
-	peers *peer.Group
-	// daemons may be asked only if cfg.Daemon is set.
-	daemons peerapi.Client
-	// primary is used only while the server is writable, or the cluster calls it promoted.
-	primary *primary.Primary
-	// seeder replaces the data only before a launch, and with the consent of permitInstall.
-	seeder *seed.Seeder
-	// comparer reads tables, and marks a replica that differs.
-	comparer *compare.Comparer
-	// strays handles transactions that were run on the replica itself, before it follows or is promoted.
-	strays *errant.Cleaner
-	// events disables the scheduled events whenever the server is not the primary.
-	events *binlogevent.Manager
+	op  resources.Op // cfg.Op
+	log *slog.Logger // cfg.Log
+
+	// server is the only state that changes. All the helpers below share it, so they all see the dialect once it is known.
+	server   *mysqld.Server
+	attrs    attrs.Store          // the node attributes, with each node's replication record (its "note")
+	files    runFiles             // what earlier operations have observed about this server
+	peers    *peer.Group          // queries the clone's servers through SQL
+	daemons  peerapi.Client       // queries the agents of other nodes; only if cfg.Daemon is set
+	primary  *primary.Primary     // monitors the server while it is the primary
+	seeder   *seed.Seeder         // replaces the data with a copy of the primary's
+	comparer *compare.Comparer    // compares tables with those of other instances
+	strays   *errant.Cleaner      // handles transactions that were run on the replica itself
+	events   *binlogevent.Manager // disables scheduled events while the server is not the primary
 }
 
 // New returns an operation on its own copy of s. It does no I/O.

@@ -15,7 +15,7 @@ import (
 // This file decides whether a server that has never been in the clone may become a replica. Such a server has no row in
 // the table of terms, which otherwise proves that its data derives from the primary's.
 
-// OriginTable has one row about the first primary: whether it had tables, and their digest if another server had some too.
+// OriginTable has one row about the first primary: whether it had tables, and a digest of them if another server had tables too.
 const OriginTable = "systole.origin"
 
 // digestTimeout is how long the first promotion may read its tables. A larger copy has to be rebuilt.
@@ -42,7 +42,7 @@ func (o *Operation) recordOrigin(
 		fmt.Sprintf("REPLACE INTO %s VALUES (%t, %s)", OriginTable, has, session.Quote(digest)))
 }
 
-// checkOrigin refuses a server that is new to the clone, unless replication will make it equal to the primary at p.
+// checkOrigin refuses a new server (session c), unless replication will make it equal to the primary (session p).
 func (o *Operation) checkOrigin(
 	ctx context.Context, c, p *session.Session, self lineage.Instance, primary string,
 	permanent map[string]map[string]string,
@@ -53,8 +53,9 @@ func (o *Operation) checkOrigin(
 	if err != nil && !session.IsMissing(err) {
 		return err
 	}
-	// Releases up to 1.1.0 record neither origin nor tables, and give no copies.
-	mayHaveOlderData, digest := o.cfg.Daemon != nil && permanent[primary][o.attrs.TablesAttr()] == "true", ""
+	// A primary of Systole 1.1.0 or earlier has neither the row nor the attribute. It cannot seed, so an empty replica is accepted.
+	mayHaveOlderData := o.cfg.Daemon != nil && permanent[primary][o.attrs.TablesAttr()] == "true"
+	var digest string
 	if len(origin) > 0 {
 		mayHaveOlderData, digest = optionfile.IsOn(origin[0]["had_tables"]), origin[0]["digest"]
 	}
@@ -69,15 +70,15 @@ func (o *Operation) checkOrigin(
 	if related, err := relatedByReplication(ask, self, c, p); err != nil || related {
 		return err
 	}
-	if digest != "" && digest == o.comparer.ContentDigest(ctx, self, 2*digestTimeout) {
+	if digest != "" && digest == o.comparer.ContentDigest(ctx, self, 2*digestTimeout) { // it has the same tables as the first primary had
 		return nil
 	}
 	return lineage.DivergedError{Node: o.op.Node, Primary: primary,
 		What: "this instance has tables of its own, and nothing shows that they are a copy of the primary's"}
 }
 
-// relatedByReplication reports whether one of two servers has got its position from the other. [lineage.Joins] has compared the positions,
-// which is enough for MySQL. MariaDB's are not unique: any two servers begin with 0-1-1.
+// relatedByReplication reports whether one of two servers got its position by replicating from the other. For MySQL, whose GTIDs
+// are globally unique, the check in [lineage.Joins] proves that. Two unrelated MariaDB servers both begin with 0-1-1.
 func relatedByReplication(ctx context.Context, self lineage.Instance, own, other *session.Session) (bool, error) {
 	if unwritten := self.Applied.String() == ""; unwritten || own.Dialect == dialect.MySQL {
 		return !unwritten, nil

@@ -26,8 +26,8 @@ import (
 
 // This file promotes an instance, but only after it is proven to have every acknowledged write.
 
-// promoteOrWait promotes the instance. If that has to wait for a backlog, a start or a proof, it reports the operation as
-// cancelled, so that to the cluster it never began. It then withdraws the promotion score until a monitor restores it.
+// promoteOrWait promotes the instance. If the promotion has to wait, for example for unapplied transactions, it reports the
+// operation as cancelled, not failed. It then withdraws the promotion score until a monitor restores it.
 func (o *Operation) promoteOrWait(ctx context.Context) resources.Result {
 	err := o.promote(ctx)
 	score, postponed := scoreWhilePostponed(err)
@@ -47,7 +47,7 @@ func scoreWhilePostponed(err error) (score int, postponed bool) {
 	if errors.Is(err, errUnproven) || later && (isEmpty(err) || errors.Is(err, mysqld.ErrDetached)) {
 		return attrs.ScoreNever, true
 	}
-	return -1, later
+	return -1, later // -1 removes the score
 }
 
 // errLater marks a promotion that has changed nothing and is to be tried again.
@@ -56,7 +56,7 @@ var errLater = errors.New("not promoted yet")
 // errUnproven marks the refusal of [lineage.Judge], which no restart would change.
 var errUnproven = errors.New("not promoted")
 
-// takeOverTimeout is how long a promotion waits for a backlog while no primary runs, before the status says why.
+// takeOverTimeout is how long a failover waits for the backlog (received but unapplied transactions) before it is postponed.
 const takeOverTimeout = 5 * time.Second
 
 // preparePromotion applies the backlog and stops fetching. It returns the instance's state after that.
@@ -70,7 +70,8 @@ func (o *Operation) preparePromotion(ctx context.Context) (self lineage.Instance
 	if err != nil {
 		return self, err
 	}
-	// Give up early only in a daemon, which understands a cancellation, and not after a demotion, or the role would flap.
+	// Use the short timeout only in a daemon, which retries a cancelled promotion, and not in a switchover, where the role would
+	// flap.
 	within := timing.Remaining(ctx) * 3 / 4
 	if _, last, _ := lineage.Latest(notes); last.Role != lineage.RoleDemoted && resources.Mark(ctx) != "" {
 		within = min(within, takeOverTimeout)
@@ -84,13 +85,13 @@ func (o *Operation) preparePromotion(ctx context.Context) (self lineage.Instance
 	return o.drain(ctx, c, within)
 }
 
-// promote makes this instance the primary, after it is shown to hold everything.
+// promote makes this instance the primary, once [lineage.Judge] has proven that it has, or can fetch, every acknowledged write.
 func (o *Operation) promote(ctx context.Context) error {
 	if o.Starting() || o.managed() && o.lacksOptions(ctx) {
 		return fmt.Errorf("%w: %w", errLater, mysqld.ErrDetached)
 	}
 	self, err := o.preparePromotion(ctx)
-	if errors.Is(err, errBacklog) || err != nil && o.server.IsRunning() && o.peers.MayHaveOnlyCopy(ctx) {
+	if errors.Is(err, errBacklog) || err != nil && o.server.IsRunning() && o.peers.MayHaveOnlyCopy(ctx) { // a failure would restart it
 		return fmt.Errorf("%w: %w", errLater, err)
 	}
 	if err != nil {
@@ -102,10 +103,10 @@ func (o *Operation) promote(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !self.ReadOnly && isPromoted(self, notes) {
+	if !self.ReadOnly && isPromoted(self, notes) { // already promoted
 		return o.updateScore(ctx)
 	}
-	if !self.Applied.Covers(self.Received) {
+	if !self.Applied.Covers(self.Received) { // some received transactions are lost
 		if err := o.attrs.Resign(ctx, notes); err != nil {
 			return err
 		}
@@ -113,7 +114,7 @@ func (o *Operation) promote(ctx context.Context) error {
 	if err := o.server.AddFlaw(self.Filter); err != nil {
 		return err
 	}
-	self.Received, self.Filter = gtid.Position{}, o.server.Flaw()
+	self.Received, self.Filter = gtid.Position{}, o.server.Flaw() // the relay log is applied or lost by now
 	peers, err := o.attrs.RemainingPeers(ctx)
 	if err != nil {
 		return err
@@ -127,7 +128,7 @@ func (o *Operation) promote(ctx context.Context) error {
 	if err := o.checkEmpty(ctx, c, self, notes, permanent); err != nil {
 		return fmt.Errorf("%w: %w", errLater, err)
 	}
-	if v.Source != o.op.Node {
+	if v.Source != o.op.Node { // another instance has more transactions: fetch them first
 		i := slices.IndexFunc(instances, func(i lineage.Instance) bool { return i.Node == v.Source })
 		if err := o.replicateFrom(ctx, notes[o.op.Node], instances[i], permanent); err != nil {
 			return fmt.Errorf("%w: %s has more transactions than this instance, and fetching the missing transactions failed: %w", errUnproven, v.Source, err)
@@ -176,7 +177,7 @@ func (o *Operation) gatherInstances(
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	all := []lineage.Instance{self}
-	for within := timing.ShortWait; ; within = timing.QueryTimeout {
+	for within := timing.ShortWait; ; within = timing.QueryTimeout { // ask briefly first, then retry those that have not answered
 		for _, i := range o.peers.AskAll(ctx, pending, permanent, within) {
 			all = append(all, i)
 			pending = slices.DeleteFunc(pending, func(node string) bool { return node == i.Node })
@@ -192,11 +193,12 @@ func (o *Operation) gatherInstances(
 	}
 }
 
-// stillRefused returns why a promotion that was refused would be refused again. It is nil if none was refused.
+// stillRefused checks whether an earlier refusal to promote, which has left ScoreNever, still holds. It returns the reason or
+// nil.
 func (o *Operation) stillRefused(
 	ctx context.Context, self lineage.Instance, notes map[string]lineage.Note, permanent map[string]map[string]string,
 ) error {
-	attributes, _ := o.attrs.Transient(ctx) // a promotion judges for itself
+	attributes, _ := o.attrs.Transient(ctx) // on error, the next promotion checks again
 	if attributes[o.op.Node][o.attrs.ScoreAttr()] != strconv.Itoa(attrs.ScoreNever) {
 		return nil
 	}
@@ -209,9 +211,9 @@ func (o *Operation) stillRefused(
 	return nil
 }
 
-// becomePrimary writes the row of the new term, then the note, and only then makes the server writable. A crash between
-// row and note leaves a harmless row on this node alone. The other order would leave a term in which nobody could rule
-// out writes.
+// becomePrimary writes the new term's row in TermTable, then this node's note, and only then makes the server writable. A crash
+// after the first step leaves a harmless row on this node alone. If the note came first, a crash would leave a recorded primary
+// whose row no server has, and no other instance could be promoted.
 func (o *Operation) becomePrimary(
 	ctx context.Context, c *session.Session, v lineage.Verdict, permanent map[string]map[string]string,
 ) error {
@@ -234,7 +236,7 @@ func (o *Operation) becomePrimary(
 			"CREATE TABLE IF NOT EXISTS "+session.BeatTable+" (id INT PRIMARY KEY, beat BIGINT UNSIGNED NOT NULL) ENGINE=InnoDB"); err != nil {
 			return err
 		}
-		if self, err = c.Instance(ctx, o.op.Node); err != nil { // a replica that has the tables and not yet the row has nothing of its own
+		if self, err = c.Instance(ctx, o.op.Node); err != nil { // the term must begin after the CREATE statements
 			return err
 		}
 	}

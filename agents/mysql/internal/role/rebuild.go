@@ -18,7 +18,7 @@ import (
 // This file decides when an instance's data is replaced with a copy of the primary's: automatically if it is empty, and
 // otherwise by "crm database rebuild".
 
-// permitInstall reports whether a copy may replace the data now. If so, it first sets the replica's note to StateOut.
+// permitInstall reports whether a copy may replace the data now. If so, it first records that the replica may lack writes.
 func (o *Operation) permitInstall(ctx context.Context, notes map[string]lineage.Note) (bool, error) {
 	if !o.mayInstallCopy(ctx) {
 		return false, nil
@@ -76,7 +76,7 @@ func (o *Operation) cannotRejoin(ctx context.Context, why error, primary string)
 	if !o.awaitsCopy(ctx) {
 		return errors.Join(o.needsRebuild(why), publishErr)
 	}
-	if due || now.From != primary {
+	if due || now.From != primary { // begin a first attempt or a retry, or start over with a new primary
 		o.seeder.Begin(primary)
 	}
 	if now.Stage == seed.StageFailed {
@@ -86,7 +86,7 @@ func (o *Operation) cannotRejoin(ctx context.Context, why error, primary string)
 	return ocferr.Errorf(resources.Degraded, "this instance is being seeded (%v)", now)
 }
 
-// planRebuild answers [rpc.TaskPlan]: it checks that a rebuild is possible, and names the source.
+// planRebuild answers [peerapi.TaskPlan]: it checks that a rebuild is possible, and names the source.
 func (o *Operation) planRebuild(ctx context.Context) (seed.Seeding, error) {
 	if !o.managed() {
 		return seed.Seeding{}, fmt.Errorf("%s is unmanaged or in maintenance mode; end that first", o.attrs.String())
@@ -95,7 +95,7 @@ func (o *Operation) planRebuild(ctx context.Context) (seed.Seeding, error) {
 	return seed.Seeding{From: primary}, err
 }
 
-// rebuild answers [rpc.TaskRebuild]: it begins to fetch a copy, unless a complete one is waiting.
+// rebuild answers [peerapi.TaskRebuild]: it begins to fetch a copy, unless a complete one is waiting.
 func (o *Operation) rebuild(ctx context.Context) (seed.Seeding, error) {
 	plan, err := o.planRebuild(ctx)
 	if err != nil {
@@ -107,7 +107,7 @@ func (o *Operation) rebuild(ctx context.Context) (seed.Seeding, error) {
 	return o.rebuildProgress(ctx)
 }
 
-// rebuildProgress answers [rpc.TaskProgress]. A rebuild is done when the replica could take over again.
+// rebuildProgress answers [peerapi.TaskProgress]. A rebuild is done when the replica could take over again.
 func (o *Operation) rebuildProgress(ctx context.Context) (seed.Seeding, error) {
 	now := o.seeder.Outcome()
 	if now.Stage != seed.StageInstalled || o.Starting() {
@@ -131,7 +131,7 @@ func (o *Operation) mayInstallCopy(ctx context.Context) bool {
 	return err == nil
 }
 
-// explainFlaw returns what a mark means for this replica; nil if it has none.
+// explainFlaw turns the text of the flaw mark (see [mysqld.Server.Flaw]) into a warning for the user; nil if mark is "".
 func (o *Operation) explainFlaw(mark string) error {
 	const because = "this replica cannot take over, because "
 	if statement, is := strings.CutPrefix(mark, mysqld.FlawStray); is {

@@ -19,9 +19,10 @@ import (
 	"systole/resources"
 )
 
-// This file monitors a replica, and maintains its membership: whether it may confirm the primary's commits.
+// This file monitors a replica, and maintains its membership. A member is a replica that may confirm (acknowledge) the primary's
+// commits. The primary offers membership in its note (a node attribute), and the replica records its progress in its own.
 
-// backlogTimeout is how long one monitor waits for a backlog.
+// backlogTimeout is how long one monitor waits for the backlog: transactions that are received but not yet applied.
 const backlogTimeout = 2 * time.Second
 
 // monitorReplica makes the replica follow the primary, publishes its score and lag, and updates its membership. It
@@ -30,7 +31,7 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 	if err := o.checkCustody(ctx, c); err != nil {
 		return clusterFault(err)
 	}
-	notFollowing := o.follow(ctx) // the primary may be dead: that is not a fault of this one
+	notFollowing := o.follow(ctx) // only a warning, because the primary may be dead
 	if d, diverged := errors.AsType[lineage.DivergedError](notFollowing); diverged {
 		return o.cannotRejoin(ctx, d, d.Primary)
 	}
@@ -46,7 +47,8 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 	f := replicaFacts{notes: notes, notFollowing: notFollowing, dialect: c.Dialect}
 	f.hasPrimary = hasPrimary(o.op.Node, notes) && slices.Contains(active, node)
 	if !f.hasPrimary { // it may have to take over
-		if f.backlog = o.applyBacklog(ctx, c, backlogTimeout); f.backlog != nil && !errors.Is(f.backlog, errBacklog) {
+		f.backlog = o.applyBacklog(ctx, c, backlogTimeout)
+		if f.backlog != nil && !errors.Is(f.backlog, errBacklog) {
 			return f.backlog
 		}
 	}
@@ -80,7 +82,7 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 	switch {
 	case v.evict:
 		return fmt.Errorf("%s is %s seconds behind the primary, which is more than max_slave_lag allows", o.attrs.String(), f.now.Lag)
-	case !f.hasPrimary:
+	case !f.hasPrimary: // there is no membership to update
 	case f.unfit != nil:
 		err = o.withdraw(ctx, c, notes, f.self.Filter != "")
 	default:
@@ -99,8 +101,7 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 	return nil
 }
 
-// clusterFault turns an error of the cluster, as in a brief outage, into Degraded, so that the server does not count as
-// failed.
+// clusterFault turns an error of the cluster, as in a brief outage, into Degraded, so that the server does not count as failed.
 func clusterFault(err error) error {
 	if ocferr.Is(err, resources.ErrConfigured) {
 		return err
@@ -124,7 +125,9 @@ func (o *Operation) withdraw(ctx context.Context, c *session.Session, notes map[
 		return err
 	}
 	_, primary, _ := lineage.Latest(notes)
-	if m, is := primary.Member(o.op.Node); is && (m.Leaving || marked) && lineage.StateOf(primary, m, notes) == "" {
+	m, isMember := primary.Member(o.op.Node)
+	neverAccepted := lineage.StateOf(primary, m, notes) == ""
+	if isMember && (m.Leaving || marked) && neverAccepted {
 		return o.attrs.WriteNote(ctx, lineage.Note{Role: lineage.RoleReplica, Term: primary.Term, Nonce: primary.Nonce,
 			Gen: m.Gen, State: lineage.StateOut})
 	}
@@ -138,7 +141,8 @@ const connectTimeout = time.Second
 func awaitConnection(ctx context.Context, c *session.Session, expected bool) (session.Replication, error) {
 	for until := time.Now().Add(connectTimeout); ; time.Sleep(timing.PollInterval) {
 		now, err := c.Replication(ctx)
-		if err != nil || !expected || now.Connected || !now.Fetching || now.FetchError != "" || time.Now().After(until) {
+		firstAttemptPending := now.Fetching && !now.Connected && now.FetchError == ""
+		if err != nil || !expected || !firstAttemptPending || time.Now().After(until) {
 			return now, err
 		}
 	}
@@ -158,12 +162,12 @@ func (o *Operation) updateMembership(
 		if !now.Connected || !now.Applying || !o.peers.KeepsUp(ctx, c, o.peers.Address(node, permanent)) {
 			return nil // commits would wait for it
 		}
-		own.State = lineage.StateAcking // on record before it confirms anything
+		own.State = lineage.StateAcking // this must be recorded before the replica confirms anything
 		if err := o.attrs.WriteNote(ctx, own); err != nil {
 			return err
 		}
 		again, _, err := o.attrs.Notes(ctx)
-		if is, _ := again[node].Member(o.op.Node); err != nil || is != m {
+		if current, _ := again[node].Member(o.op.Node); err != nil || current != m {
 			return err // the primary may have dropped this member meanwhile
 		}
 		return o.setConfirming(ctx, c, true)
@@ -183,7 +187,7 @@ func (o *Operation) updateMembership(
 		own.State = lineage.StateOut
 		return o.attrs.WriteNote(ctx, own)
 	}
-	if m.Node == "" {
+	if m.Node == "" { // it is not a member
 		return o.withdraw(ctx, c, notes, false)
 	}
 	return nil
@@ -221,9 +225,10 @@ func (o *Operation) reconnect(ctx context.Context, c *session.Session) error {
 	return c.Exec(ctx, dialect.StartReplica[c.Dialect]+" IO_THREAD")
 }
 
-// catchUp writes the note in, which has StateIn, if the primary at addr waits for confirmations and this replica
-// reaches the primary's present position.
+// catchUp records the note in, which has StateIn, once the replica has reached the current position of the primary at addr. The
+// primary's commits must already wait for confirmations, or it could acknowledge later writes that the replica lacks.
 func (o *Operation) catchUp(ctx context.Context, c *session.Session, addr string, in lineage.Note) error {
+	// Record the replication threads first: as long as one of them runs, nothing that is received from now on is discarded.
 	threads, err := o.files.replicationThreads(ctx, c)
 	if err != nil || len(threads) == 0 {
 		return err

@@ -36,9 +36,9 @@ func scoreOf(self lineage.Instance, notes map[string]lineage.Note) int {
 	case !self.ReadOnly:
 		return attrs.ScorePrimary
 	case self.Filter != "", known && !lineage.DescendsFrom(self, last):
-		return 1 // only with accept_data_loss
+		return 1 // the lowest score: it can be promoted only with accept_data_loss
 	case own.Role == lineage.RoleReplica && own.State == lineage.StateIn && last.Is(own.Term, own.Nonce):
-		return attrs.ScoreIn
+		return attrs.ScoreIn // it has every write that the last primary acknowledged
 	case own.Role != lineage.RoleReplica && own.Role != "" && last.Is(own.Term, own.Nonce):
 		return attrs.ScoreIn // it was the last primary
 	}

@@ -31,7 +31,7 @@ type phase string
 
 const (
 	phaseWaiting    phase = "waiting"    // the server has not been launched
-	phaseCutting    phase = "cutting"    // it is in crash recovery, and exits if it cannot cut its log
+	phaseCutting    phase = "cutting"    // crash recovery that discards unacknowledged transactions; it exits if it cannot
 	phaseRecovering phase = "recovering" // it is starting, perhaps with crash recovery
 )
 
@@ -39,15 +39,15 @@ const (
 type startup struct {
 	Phase   phase
 	Timeout time.Duration         `json:"Patience"` // the start's timeout
-	Since   time.Time             // of the start, or of its last progress
+	Since   time.Time             // when the start began, or last made progress
 	Work    startprogress.Reading // the server's I/O counters at Since
 	Logged  int64                 // the size of the error log before the launch
 }
 
 const (
-	// promptStart is how long a start may hold up a server that is ready.
+	// promptStart is how long a start waits for its server before it may return early so that another can be promoted.
 	promptStart = 2 * time.Second
-	// yieldFor is how long a crashed primary leaves the promotion to a replica.
+	// yieldFor is how long a crashed primary delays its launch, so that a replica can be promoted first.
 	yieldFor = 10 * time.Second
 )
 
@@ -122,19 +122,19 @@ func (o *Operation) resumeStart(ctx context.Context, st startup) error {
 	}
 	o.server.Detach = func(ctx context.Context) bool { return retry.Sleep(ctx, timeout) }
 	err := o.advanceStart(ctx, st)
-	if _, coded := errors.AsType[ocferr.Error](err); err == nil || coded {
+	if _, coded := errors.AsType[ocferr.Error](err); err == nil || coded { // an error with an OCF code is final
 		return err
 	}
 	if _, pingErr := o.server.Ping(ctx); pingErr == nil && time.Since(st.Since) < st.Timeout { // the cluster may have had a brief outage
 		return ocferr.With(resources.Degraded, err)
 	}
-	return ocferr.With(resources.ErrPerm, err)
+	return ocferr.With(resources.ErrPerm, err) // ErrPerm bans this node
 }
 
 // reasonToRestart returns why the agent restarts a replica without an order; "" if it does not.
 func (o *Operation) reasonToRestart(ctx context.Context) string {
 	switch {
-	case !o.supervised(ctx) || o.op.IsProbe() || o.expectedPromoted() || !o.managed():
+	case !o.supervised(ctx) || o.op.IsProbe() || o.expectedPromoted() || !o.managed(): // the agent may not restart it now
 	case o.lacksOptions(ctx):
 		return "to give it the options for replication"
 	case o.mayInstallCopy(ctx):
@@ -167,7 +167,7 @@ func (o *Operation) advanceStart(ctx context.Context, st startup) error {
 	switch {
 	case err == nil, ocferr.Is(err, resources.Degraded), errors.Is(ctx.Err(), context.Canceled):
 		return err
-	case o.seeder.OnTrial():
+	case o.seeder.OnTrial(): // the server has failed on a newly installed copy
 		return o.undoRebuild(ctx, st, err)
 	}
 	o.seeder.RecordFailure(err)
@@ -183,7 +183,7 @@ func (o *Operation) tryStart(ctx context.Context, st startup) error {
 	switch {
 	case o.server.IsRunning() && st.Phase != phaseWaiting:
 		err = o.server.Start(ctx)
-	case st.Phase == phaseRecovering:
+	case st.Phase == phaseRecovering: // it was launched earlier, and has exited
 		return o.server.ExitError(mysqld.Output{Logged: st.Logged})
 	default:
 		st.Since, st.Work, st.Logged = time.Now(), 0, disk.Size(o.server.ErrorLog)
@@ -195,7 +195,7 @@ func (o *Operation) tryStart(ctx context.Context, st startup) error {
 		return o.awaitRecovery(ctx, st)
 	case refusedToCut:
 		o.log.Info("cannot start the server in recovery mode to discard unacknowledged transactions; starting the server normally, with its whole binary log", "reason", err)
-		return o.tryStart(ctx, st)
+		return o.tryStart(ctx, st) // the phase is no longer phaseWaiting, so this launch does not cut
 	case err != nil:
 		return err
 	}
@@ -205,7 +205,8 @@ func (o *Operation) tryStart(ctx context.Context, st startup) error {
 	return o.forgetStart()
 }
 
-// reasonToWait returns why the server is not launched yet. A crashed primary can cut its log only after another has been promoted.
+// reasonToWait returns why the launch is delayed, or nil. A crashed primary waits for a replica's promotion, because only then
+// may it discard its unacknowledged transactions and rejoin.
 func (o *Operation) reasonToWait(ctx context.Context, st startup) error {
 	if st.Phase != phaseWaiting || !o.supervised(ctx) || o.server.IsRunning() {
 		return nil
@@ -242,7 +243,8 @@ func (o *Operation) awaitReasonToDetach(ctx context.Context) bool {
 	late := time.Now().Add(timing.Remaining(ctx) * 3 / 4)
 	for pause := promptStart; retry.Sleep(ctx, pause); pause = timing.ShortWait {
 		notes, permanent, _ := o.attrs.Notes(ctx)
-		if _, _, known := lineage.Latest(notes); known && (time.Now().After(late) || o.peers.AnotherIsReady(ctx, notes, permanent)) {
+		_, _, hadPrimary := lineage.Latest(notes)
+		if hadPrimary && (time.Now().After(late) || o.peers.AnotherIsReady(ctx, notes, permanent)) {
 			return true
 		}
 	}

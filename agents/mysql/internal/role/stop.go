@@ -7,7 +7,8 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// This file stops an instance without losing a backlog or completing an unconfirmed commit.
+// This file stops an instance without losing its backlog (received but unapplied transactions) or completing an unacknowledged
+// commit.
 
 // scoreTimeout bounds a stop's requests to the cluster, which may have no DC.
 const scoreTimeout = 2 * time.Second
@@ -27,7 +28,7 @@ func (o *Operation) stop(ctx context.Context) error {
 	if o.attrs.InCluster() {
 		ctx, cancel := context.WithTimeout(ctx, scoreTimeout)
 		defer cancel()
-		if err := o.attrs.ScoreLater(ctx, -1, scoreDelay); err != nil {
+		if err := o.attrs.ScoreLater(ctx, -1, scoreDelay); err != nil { // -1 removes the score
 			o.log.Info("cannot remove the promotion score", "err", err)
 		}
 	}
@@ -38,13 +39,13 @@ func (o *Operation) stop(ctx context.Context) error {
 // commit may be waiting for a replica: a shutdown would complete it, although the next primary lacks it.
 func (o *Operation) prepareStop(ctx context.Context) (grace time.Duration) {
 	if o.server.DiskFull() && o.isDispensable(ctx) {
-		return 0
+		return 0 // a clean shutdown would hang on the full disk
 	}
 	until := time.Now().Add(timing.StopGrace(o.op))
 	quick, cancel := context.WithTimeout(ctx, time.Until(until)/4)
 	defer cancel()
 	var err error
-	if o.server.Dialect, err = o.server.Ping(quick); err != nil { // with too many waiting clients it answers nobody
+	if o.server.Dialect, err = o.server.Ping(quick); err != nil { // waiting commits may hold all connections
 		return 0
 	}
 	c := o.server.Connect()
@@ -54,7 +55,7 @@ func (o *Operation) prepareStop(ctx context.Context) (grace time.Duration) {
 	}
 	quick, cancel = context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if now, err := c.Commits(quick); err != nil || now.Waiting > 0 || o.server.DiskFull() { // a shutdown would wait for room
+	if now, err := c.Commits(quick); err != nil || now.Waiting > 0 || o.server.DiskFull() { // on a full disk, a shutdown hangs
 		return 0
 	}
 	return time.Until(until)

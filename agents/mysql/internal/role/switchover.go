@@ -14,7 +14,7 @@ import (
 	"systole/agents/mysql/internal/session"
 )
 
-// switchLag is the longest that a planned switch may have to wait for the backlog.
+// switchLag is the longest that a switchover may have to wait for the replica to apply what it has received.
 const switchLag = time.Second
 
 // CheckSwitchover returns why a planned promotion of this replica would fail, or keep clients waiting.
@@ -53,8 +53,8 @@ func (o *Operation) CheckSwitchover(ctx context.Context) (err error) {
 	}
 	target, err := o.peers.PositionAt(ctx, o.peers.Address(node, permanent))
 	switch {
-	case lineage.Relies(last, o.op.Node, notes) && now.Connected && !session.IsDenied(err): // a failing primary may be the reason for the switch
-		target = now.Received
+	case lineage.Relies(last, o.op.Node, notes) && now.Connected && !session.IsDenied(err):
+		target = now.Received // it has every acknowledged write, so tolerate a failing primary, which may be the reason to switch
 	case err != nil:
 		return fmt.Errorf("it cannot log in to the primary: %w", err)
 	}

@@ -23,10 +23,11 @@ type replicaFacts struct {
 	dialect    dialect.Dialect
 	hasPrimary bool // another instance is the primary, and is not on record as stopped
 
-	backlog, refused error // why it cannot be promoted now; only without a primary
-	unfit            error // a mark or a setting that keeps it from being a member
-	notFollowing     error // the result of follow
-	empty            error // the result of checkEmpty
+	backlog      error // without a primary: why received transactions are not applied yet
+	refused      error // without a primary: why a promotion would be refused
+	unfit        error // a flaw in its data, or a setting, that forbids it to acknowledge commits
+	notFollowing error // the result of follow
+	empty        error // the result of checkEmpty
 }
 
 // replicaVerdict is what the monitor publishes and returns.
@@ -37,13 +38,14 @@ type replicaVerdict struct {
 	evict    bool  // the monitor fails
 }
 
+// judge derives the promotion score, the warning and the other results from the facts.
 func (f replicaFacts) judge(cfg Config) replicaVerdict {
 	v := replicaVerdict{score: scoreOf(f.self, f.notes), fault: cmp.Or(f.fault(), f.empty)}
 	switch {
 	case f.refused != nil, isEmpty(f.empty):
 		v.score = attrs.ScoreNever
 	case f.backlog != nil:
-		v.score = -1
+		v.score = -1 // removes the score
 	}
 	lag, known := session.Seconds(f.now.Lag)
 	late := known && lag > cfg.MaxLag
@@ -56,7 +58,7 @@ func (f replicaFacts) judge(cfg Config) replicaVerdict {
 	return v
 }
 
-// errNoLink marks the fault to which the monitor adds advice, which takes a query.
+// errNoLink marks a connection fault. The monitor adds advice to it, which needs a query and so cannot be done here.
 var errNoLink = errors.New("this replica cannot replicate from the primary")
 
 // fault returns the first reason why the replica is no copy of the primary, or could not take over.

@@ -26,8 +26,8 @@ type sample struct {
 
 // steadyState is the part of a sample that stays the same while all is well. It is only ever compared as a whole.
 type steadyState struct {
-	source, mark, events, seeding, threads    string // mark is the flaw mark, and events a digest
-	strays                                    uint64
+	source, mark, events, seeding, threads    string // mark is from Server.Flaw; events is a digest
+	strays                                    uint64 // transactions run on the replica itself
 	replicas, delay                           int
 	connected, applying, confirming, readOnly bool
 }
@@ -39,19 +39,19 @@ func (s sample) needsMonitor(before sample) bool {
 		s.Stuck(before.Commits) || s.confirming && !s.connected
 }
 
-// joining reports whether a node has a step to take, or to report, on a replica's way to membership.
+// joining reports whether a replica is on its way to acknowledging commits, and node's monitor must take or report the next step.
 func (s sample) joining(node string, before sample) bool {
 	primary, last, _ := lineage.Latest(s.notes)
 	if primary != node {
 		return s.connected && lineage.ReplicaDuty(node, last, s.notes[node]) != lineage.DutyNone
 	}
-	exposed := func(s sample) bool {
+	exposed := func(s sample) bool { // no replica could take over
 		return lineage.Plan{Note: s.notes[node]}.Exposure(lineage.Sight{Notes: s.notes}) != nil
 	}
 	return s.replicas > 0 && (exposed(s) || exposed(before))
 }
 
-// samplesWithNotes is for how many samples after the last change the notes are read too.
+// samplesWithNotes is how many samples of one AwaitChange also read the notes, the replication records in the CIB.
 const samplesWithNotes = 20
 
 // AwaitChange returns when a monitor is needed or ctx is done. A server that does not answer is left to the regular monitor.
@@ -69,7 +69,7 @@ func (o *Operation) AwaitChange(ctx context.Context, p procfs.Process) {
 		}
 		if now, err := o.sample(ctx); err == nil {
 			if n < samplesWithNotes && o.cfg.SemiSync {
-				now.notes, _, _ = o.attrs.Notes(ctx) // without them there is no step
+				now.notes, _, _ = o.attrs.Notes(ctx) // on error, joining finds nothing to do
 			}
 			if before != nil && (now.needsMonitor(*before) || now.joining(o.op.Node, *before)) {
 				return
@@ -106,7 +106,7 @@ func (o *Operation) sample(ctx context.Context) (s sample, err error) {
 	var threads threadSet
 	replica, _ := c.IsOn(ctx, dialect.ReadOnly)
 	if replica {
-		_ = o.server.AddFlaw(now.Filter) // it may be gone when the monitor comes, which reports what fails here
+		_ = o.server.AddFlaw(now.Filter) // record a filter now: it may be removed before the next monitor
 		stray, _ = o.strays.Find(ctx, c)
 		threads, _ = o.files.replicationThreads(ctx, c)
 	} else {
@@ -114,7 +114,10 @@ func (o *Operation) sample(ctx context.Context) (s sample, err error) {
 	}
 	confirming, err := c.IsOn(ctx, dialect.Confirms)
 	seeding, _ := o.seeder.Progress()
-	s.steadyState = steadyState{now.Source, o.server.Flaw(), events, seeding.String(), threads.String(), stray.Count, len(hosts),
-		now.Delay, now.Connected, now.Applying, confirming, replica}
+	s.steadyState = steadyState{
+		source: now.Source, mark: o.server.Flaw(), events: events, seeding: seeding.String(), threads: threads.String(),
+		strays: stray.Count, replicas: len(hosts), delay: now.Delay,
+		connected: now.Connected, applying: now.Applying, confirming: confirming, readOnly: replica,
+	}
 	return s, err
 }

@@ -32,8 +32,9 @@ func (s *Seeder) sendBackup(ctx context.Context, w io.Writer) error {
 	var read atomic.Int64
 	var sendErr error
 	var helpers sync.WaitGroup
-	urgent := make(chan struct{})
-	helpers.Go(func() { cancel(s.guardClients(ctx, &read, sync.OnceFunc(func() { close(urgent) }))) })
+	urgent := make(chan struct{}) // closed when clients wait for the backup's lock
+	hurry := sync.OnceFunc(func() { close(urgent) })
+	helpers.Go(func() { cancel(s.guardClients(ctx, &read, hurry)) })
 	helpers.Go(func() {
 		defer out.Close()
 		sendErr = forward(w, io.TeeReader(out, meter(func(n int64) { read.Add(n) })), urgent)
@@ -89,11 +90,12 @@ func (s *Seeder) guardClients(ctx context.Context, read *atomic.Int64, hurry fun
 // maxReadAhead bounds the memory for a backup's last part, which the backup writes while it holds its lock.
 const maxReadAhead = 64 << 20
 
-// forward copies at the writer's pace. Once urgent is closed, it buffers up to maxReadAhead, so that the backup can finish.
+// forward copies at the writer's pace. Once urgent is closed, it reads up to maxReadAhead ahead, so the backup can release its
+// lock.
 func forward(to io.Writer, from io.Reader, urgent <-chan struct{}) error {
 	const piece = 64 << 10
 	queue := make(chan []byte, maxReadAhead/piece)
-	taken, failed := make(chan struct{}, 1), make(chan error, 1)
+	taken, failed := make(chan struct{}, 1), make(chan error, 1) // taken signals that the writer has begun on a piece
 	go func() {
 		defer close(failed)
 		for data := range queue {

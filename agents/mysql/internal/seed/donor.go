@@ -23,16 +23,16 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file is the primary's side of a seeding: it describes and streams a copy of its data to a replica.
+// This file is the primary's side of seeding a replica: it describes and streams a copy of its data.
 
 // Offer describes the copy that a primary would send.
 type Offer struct {
 	Series string // such as "MariaDB 10.11"
 	Size   int64  // an estimate, in bytes
 	Login  string // the password of the agent's account in the copy
-	// Format is nil if the primary runs release 1.2.
+	// Format is nil if the primary runs Systole 1.2.
 	Format *Format `json:",omitempty"`
-	// Release has the texts of the releaseFiles, by name.
+	// Release has the contents of the files in which MariaDB records the data's version, by file name.
 	Release map[string]string `json:",omitempty"`
 }
 
@@ -46,10 +46,11 @@ func (s *Seeder) OfferCopy(ctx context.Context) (o Offer, err error) {
 		return o, err
 	}
 	o.Format, o.Release = s.dataFormat(set), s.dataRelease()
-	if o.Login = s.Server.AgentAccount().Password; o.Login == "" {
+	o.Login = s.Server.AgentAccount().Password
+	if o.Login == "" {
 		return o, fmt.Errorf("the agent has no account of its own on %s: give test_user all privileges, and see the daemon's log", s.Node)
 	}
-	if o.Size, err = s.dataSize(set); err != nil || s.Server.Dialect == dialect.MariaDB {
+	if o.Size, err = s.dataSize(set); err != nil || s.Server.Dialect == dialect.MariaDB { // only MySQL needs a local clone, and the checks below
 		return o, err
 	}
 	if cloning.TryLock() { // remove the clone that a killed daemon may have left
@@ -77,6 +78,7 @@ func (s *Seeder) runningLayout(ctx context.Context) (optionfile.Settings, error)
 	return set, err
 }
 
+// dataFormat returns the format of this server's data, with the actual sizes of its system tablespace files.
 func (s *Seeder) dataFormat(set optionfile.Settings) *Format {
 	format := formatOf(set)
 	for i, file := range format.System {
@@ -153,7 +155,7 @@ func (s *Seeder) dataSize(set optionfile.Settings) (total int64, err error) {
 		}
 		files, _ := os.ReadDir(path) // it may have been dropped
 		for _, file := range files {
-			if table, isLink := strings.CutSuffix(file.Name(), ".isl"); isLink {
+			if table, isLink := strings.CutSuffix(file.Name(), ".isl"); isLink { // an .isl file points to a table elsewhere
 				return 0, s.outsideTable(name + "/" + table)
 			}
 			total += disk.Size(filepath.Join(path, file.Name()))
@@ -165,7 +167,7 @@ func (s *Seeder) dataSize(set optionfile.Settings) (total int64, err error) {
 // SendCopy writes a line with a MIME boundary, and two parts: the data, and the reason why it is incomplete, which may be empty.
 func (s *Seeder) SendCopy(ctx context.Context, w io.Writer) error {
 	parts := multipart.NewWriter(w)
-	fmt.Fprintln(w, parts.Boundary()) // the next write fails too
+	fmt.Fprintln(w, parts.Boundary()) // on error, the next write fails too
 	data, err := parts.CreateFormField("data")
 	if err != nil {
 		return err

@@ -49,8 +49,8 @@ func formatOf(set optionfile.Settings) Format {
 
 // mismatch returns the option that keeps a server with format f from opening data, and the value that data needs; or "".
 func (f Format) mismatch(data Format) (name, value string) {
-	opens := func(own, file SpaceFile) bool {
-		sizeFits := own.Size>>20 == file.Size>>20 || own.Grows && own.Size < file.Size
+	opens := func(own, file SpaceFile) bool { // the configured file own matches the data's file
+		sizeFits := own.Size>>20 == file.Size>>20 || own.Grows && own.Size < file.Size // compared in whole MiB, as configured
 		return filepath.Base(own.Name) == filepath.Base(file.Name) && sizeFits
 	}
 	switch {

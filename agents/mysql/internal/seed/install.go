@@ -14,10 +14,10 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file installs a fetched copy in the data directory. The copy is then "on trial": the old files are kept, until
-// Accept makes the change final or Undo reverts it.
+// This file installs a fetched copy of the primary's data in the data directory. The copy is then "on trial": the old files are
+// kept, until Accept makes the change final or Undo reverts it.
 
-// Install swaps the data for the copy, if permit agrees, which it may do only for a complete copy. It always finishes
+// Install swaps the data for the copy if permit returns true, which it may do only for a complete copy. Install always finishes
 // an interrupted swap, so call it before each launch: no server may see half of a copy. Accept or Undo must follow.
 func (s *Seeder) Install(set optionfile.Settings, permit func() (bool, error)) error {
 	return s.inWorkspace(func(w workspace) error {
@@ -55,7 +55,7 @@ func (s *Seeder) Accept() error {
 			return nil
 		}
 		p, err := w.readPlan()
-		if err != nil { // only a name depends on it now
+		if err != nil { // the plan is only needed to name the directory of the old files
 			p.Time = time.Now()
 		}
 		old := disk.OldName(p.Time)
@@ -85,6 +85,7 @@ func (s *Seeder) Undo(ctx context.Context, cause error) error {
 	})
 }
 
+// fail logs err, and ends the current seeding as failed.
 func (s *Seeder) fail(err error) {
 	s.Log.Warn("cannot replace the data with a copy of the primary's", "err", err)
 	s.Jobs.update(s.Resource, func(j *job) {
@@ -106,9 +107,9 @@ func (s *Seeder) inWorkspace(work func(workspace) error) error {
 	return work(w)
 }
 
-// resume takes the remaining steps of an exchange.
+// resume takes the remaining steps of a swap.
 func (s *Seeder) resume(w workspace, set optionfile.Settings) error {
-	if !w.has(planFile) { // release 1.2 has begun it
+	if !w.has(planFile) { // Systole 1.2, which wrote no plan, has begun the swap
 		if err := s.writePlan(w, set); err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// This file keeps track of the copies that a daemon is fetching. It is all in memory: the next daemon begins again.
+// This file tracks seedings: background jobs that fetch a copy of the primary's data. A restart of the daemon forgets them.
 
 // Stage is how far a [Seeding] has come; "" if there is none.
 type Stage string
@@ -86,7 +86,7 @@ type job struct {
 // minPause and maxPause bound the backoff. A copy loads the primary, so the pause doubles after each that began and failed.
 const minPause, maxPause = 5 * time.Second, time.Hour
 
-// reporter changes the state of a seeding.
+// reporter lets a running fetch update its Seeding. It calls change under the lock.
 type reporter func(change func(*Seeding))
 
 // latest returns a resource's current seeding. due means that an automatic attempt may begin now.
@@ -140,13 +140,13 @@ func (j *job) finish(err error) {
 }
 
 func (j *job) fail(err error) {
-	if j.Size > 0 {
+	if j.Size > 0 { // the copying had begun, and so has loaded the primary
 		j.pause = min(2*j.pause, maxPause)
 	}
 	j.Stage, j.Old, j.Error, j.next = StageFailed, "", err.Error(), time.Now().Add(j.pause)
 }
 
-// update changes a resource's job, if there is one. Outside a daemon, all is nil.
+// update changes a resource's job, if there is one. The receiver may be nil, as it is outside a daemon.
 func (all *Jobs) update(resource string, change func(*job)) {
 	if all == nil {
 		return

@@ -23,10 +23,10 @@ var machineOptions = []string{
 	"caching-sha2-password-private-key-path", "caching-sha2-password-public-key-path", "mysqlx-socket",
 }
 
-// infoOptions name the files with a replica's place in the logs.
+// infoOptions name the files in which a replica stores its replication position.
 var infoOptions = []string{"master-info-file", "relay-log-info-file"}
 
-// logOptions name files that go with the data, in directories that the server does not create.
+// logOptions name log files that are replaced with the data. Their directories must stay, as the server does not create them.
 var logOptions = append([]string{"log-bin", "log-bin-index", "relay-log", "relay-log-index"}, infoOptions...)
 
 func (s *Seeder) inData(path string) string { return s.Server.Logs().InData(path) }
@@ -46,8 +46,8 @@ func (s *Seeder) outsideFiles(set optionfile.Settings) []string {
 	return files
 }
 
-// keptNames lists the entries of the data directory that a swap must leave in place. It fails if one of them contains
-// tables, there or in one of the copies.
+// keptNames lists the entries of the data directory that must stay when a copy replaces the data, such as a mount point. It fails
+// if such an entry contains tables, either in the data directory or in one of the directories copies.
 func (s *Seeder) keptNames(set optionfile.Settings, copies ...string) ([]string, error) {
 	reasons := map[string]string{}
 	for path, setting := range s.machinePaths(set) {
@@ -112,7 +112,7 @@ func (s *Seeder) entryOf(path string) string {
 	return ""
 }
 
-// hasDataFiles reports whether a directory has lasting tables, or MySQL's redo log.
+// hasDataFiles reports whether a directory has files of non-temporary tables, or of MySQL's redo log.
 func hasDataFiles(dir string) bool {
 	files, _ := os.ReadDir(dir) // it may be missing, or no directory
 	return slices.ContainsFunc(files, func(f os.DirEntry) bool {
@@ -132,8 +132,8 @@ func (s *Seeder) foreignDirs() (names []string, err error) {
 		if err != nil || !info.IsDir() || owner.MayList(info) {
 			continue
 		}
-		isDatabase := hasDataFiles(dir) || disk.Exists(filepath.Join(dir, "db.opt")) // an ACL may admit the server
-		isOneWord := !strings.ContainsAny(filepath.Base(dir), ". \t")                // or the tool would omit a table
+		isDatabase := hasDataFiles(dir) || disk.Exists(filepath.Join(dir, "db.opt")) // then an ACL must be admitting the server
+		isOneWord := !strings.ContainsAny(filepath.Base(dir), ". \t")                // else --databases-exclude would misread the name
 		if !isDatabase && isOneWord {
 			names = append(names, filepath.Base(dir))
 		}

@@ -30,7 +30,7 @@ const (
 // maxCrossMountBytes bounds what is copied to other file systems, because that must finish within one operation.
 const maxCrossMountBytes = 1 << 30
 
-// place is a directory that an option names for the files that match pattern, such as the redo log.
+// place is a directory outside the data directory for the files that match pattern, and the option that configures it.
 type place struct{ option, dir, pattern string }
 
 // places returns the configured places, except for those that are the data directory.
@@ -42,26 +42,28 @@ func (s *Seeder) places(set optionfile.Settings) (found []place) {
 	}
 	for _, file := range systemFiles(set) {
 		p := place{dataHome, filepath.Dir(s.spacePath(set, file)), filepath.Base(file.Name)}
-		if p.pattern != file.Name {
+		if p.pattern != file.Name { // the file's name has a directory of its own
 			p.option = dataFilePath
 		}
 		all = append(all, p)
 	}
 	for _, p := range all {
-		if p.dir = s.inData(p.dir); !disk.Same(p.dir, s.Server.DataDir) {
+		p.dir = s.inData(p.dir)
+		if !disk.Same(p.dir, s.Server.DataDir) {
 			found = append(found, p)
 		}
 	}
 	return found
 }
 
+// spacePath returns the path of a tablespace file.
 func (s *Seeder) spacePath(set optionfile.Settings, file SpaceFile) string {
 	return s.inData(filepath.Join(set[dataHome], file.Name))
 }
 
 // pathsFor returns the paths in p.dir for the files of dir that match p.pattern.
 func (p place) pathsFor(dir string) (paths []string) {
-	names, _ := fs.Glob(os.DirFS(dir), p.pattern) // a server that lacks a file names it
+	names, _ := fs.Glob(os.DirFS(dir), p.pattern) // if a file is missing, the server reports it
 	for _, name := range names {
 		paths = append(paths, filepath.Join(p.dir, name))
 	}
@@ -73,7 +75,7 @@ func (s *Seeder) refusePlace(p place, why string) error {
 		optionfile.VariableName(p.option), s.Node, p.dir, why)
 }
 
-// checkPlaces refuses the places that no copy can be taken from or to.
+// checkPlaces fails if the settings name a place that seeding does not support, or that the server's user cannot write to.
 func (s *Seeder) checkPlaces(set optionfile.Settings) error {
 	owner, err := s.Server.Owner()
 	if err != nil {
@@ -119,7 +121,7 @@ func onOneMount(a, b string) bool {
 	return err == nil && x.Mnt_id == y.Mnt_id && x.Dev_major == y.Dev_major && x.Dev_minor == y.Dev_minor
 }
 
-// inPlace calls work for one of the plan's Incoming paths, and syncs. It fails where the server's user could not write.
+// inPlace calls work with the directory and name of path, and syncs. It fails where the server's user could not write.
 func (x swap) inPlace(path string, work func(dir *os.Root, name string) error) error {
 	dir, err := nofollow.OpenRoot(filepath.Dir(path))
 	if err != nil {
@@ -127,7 +129,8 @@ func (x swap) inPlace(path string, work func(dir *os.Root, name string) error) e
 	}
 	defer dir.Close()
 	info, err := dir.Lstat(filepath.Base(path))
-	if isForeign := err == nil && disk.OwnerOf(info).UID != x.owner.UID; isForeign || !x.owner.MayWrite(dir.Name()) {
+	isForeign := err == nil && disk.OwnerOf(info).UID != x.owner.UID
+	if isForeign || !x.owner.MayWrite(dir.Name()) {
 		return fmt.Errorf("%s: %w", path, errForeign)
 	}
 	return cmp.Or(work(dir, filepath.Base(path)), disk.Sync(dir.Name()))

@@ -24,7 +24,8 @@ import (
 	"systole/agents/process"
 )
 
-// This file fetches a copy of the primary's data into the workspace. It touches neither the server nor its data.
+// This file fetches a copy of the primary's data into the workspace, a staging directory. It leaves the server and its data
+// alone.
 
 // fetchCopy downloads and prepares a copy from a node, and only then gives its directory the name copyReady.
 func (s *Seeder) fetchCopy(ctx context.Context, from string, report reporter) error {
@@ -37,7 +38,7 @@ func (s *Seeder) fetchCopy(ctx context.Context, from string, report reporter) er
 	if err := errors.Join(err, w.retire(), w.sweep()); err != nil {
 		return err
 	}
-	set, err := s.Server.ConfigureReplication(ctx, s.Node) // the next launch opens the copy, not the running server
+	set, err := s.Server.ConfigureReplication(ctx, s.Node) // the copy must fit the settings of the next launch
 	if err != nil {
 		return err
 	}
@@ -47,7 +48,7 @@ func (s *Seeder) fetchCopy(ctx context.Context, from string, report reporter) er
 	}
 	report(func(now *Seeding) { now.Size = o.Size })
 	s.Log.Info("copying the primary's data", "peer", from, "bytes", o.Size)
-	name := copyPartial + rand.Text() // a program of a killed daemon may still be writing to the last one
+	name := copyPartial + rand.Text() // a new name: a killed daemon's tool may still be writing to the last one
 	if err := w.mkdir(name, owner); err != nil {
 		return err
 	}
@@ -65,6 +66,7 @@ func (s *Seeder) fetchCopy(ctx context.Context, from string, report reporter) er
 	return w.rename(name, copyReady)
 }
 
+// acceptOffer asks the primary to describe its copy, and fails if this server could not use or store that.
 func (s *Seeder) acceptOffer(ctx context.Context, from string, set optionfile.Settings) (o Offer, err error) {
 	if _, err := s.keptNames(set); err != nil {
 		return o, err
@@ -91,7 +93,7 @@ func (s *Seeder) acceptOffer(ctx context.Context, from string, set optionfile.Se
 // checkRoom checks the free space for a copy and for the files that a server creates beside it. It counts the space of
 // the old temporary files as free, since the stop removes them.
 func (s *Seeder) checkRoom(set optionfile.Settings, size int64) (err error) {
-	var beside []demand
+	var beside []demand // what must fit on the data directory's file system
 	add := func(dir string, d demand) {
 		switch {
 		case d.bytes <= 0:
@@ -131,14 +133,14 @@ const chunk = 256 << 10
 func readCopy(stream io.Reader, unpack func(io.Reader) error) error {
 	const broken = "the connection to the primary was lost: %w"
 	buffered := bufio.NewReaderSize(stream, chunk)
-	boundary, _ := buffered.ReadSlice('\n') // the next read fails too
+	boundary, _ := buffered.ReadSlice('\n') // on error, the next read fails too
 	parts := multipart.NewReader(buffered, strings.TrimSpace(string(boundary)))
 	data, err := parts.NextRawPart()
 	if err != nil {
 		return fmt.Errorf(broken, err)
 	}
 	unpacking := unpack(data)
-	if _, err := io.CopyN(io.Discard, data, chunk); err == nil { // unpack stopped early, so skip the primary's outcome
+	if _, err := io.CopyN(io.Discard, data, chunk); err == nil { // much data is left, so unpack has stopped early
 		return cmp.Or(unpacking, errors.New("the copy has data behind its end"))
 	}
 	outcome, err := parts.NextRawPart()
@@ -162,6 +164,7 @@ func copyBuffered(to io.Writer, from io.Reader) error {
 	return cmp.Or(err, buffered.Flush())
 }
 
+// unstream unpacks the output of mariadb-backup into dir.
 func (s *Seeder) unstream(ctx context.Context, data io.Reader, dir string) error {
 	out, in, err := os.Pipe()
 	if err != nil {

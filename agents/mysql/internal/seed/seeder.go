@@ -20,20 +20,15 @@ import (
 // Seeder sends copies of the data (on the primary) and fetches and installs them (on a replica). It lasts for one
 // operation or request.
 type Seeder struct {
-	// Node is this node.
-	Node string
-	// Resource is the key of this instance's job.
-	Resource string
-	// Server has the data that is copied or replaced. It is never started or stopped here.
-	Server *mysqld.Server
-	// Jobs outlive the operation. They are nil outside a daemon, where a copy can be installed but not begun.
-	Jobs *Jobs
-	// Daemons sends requests to the agent on the primary's node.
-	Daemons peerapi.Client
-	Log     *slog.Logger
+	Node     string
+	Resource string         // the key of this instance's job in Jobs
+	Server   *mysqld.Server // has the data that is copied or replaced; it is never started or stopped here
+	Jobs     *Jobs          // the daemon's background fetches; nil outside a daemon, where no copy can be fetched
+	Daemons  peerapi.Client // sends requests to the agent on the primary's node
+	Log      *slog.Logger
 }
 
-// Progress returns the latest seeding. due means that an automatic attempt may begin now.
+// Progress returns the state of the latest seeding (fetch and installation of a copy). due means that an attempt may begin now.
 func (s *Seeder) Progress() (_ Seeding, due bool) {
 	if s.Jobs == nil {
 		return Seeding{}, false
@@ -58,7 +53,7 @@ func (s *Seeder) Begin(from string) {
 	if now, _ := s.Progress(); now.From != from { // a primary that has died never ends its stream
 		s.Abandon("the primary has changed")
 	}
-	own, srv := *s, *s.Server // they outlive the operation
+	own, srv := *s, *s.Server // copy both, because the job outlives the operation
 	own.Server = &srv
 	s.Jobs.begin(s.Resource, from, func(ctx context.Context, report reporter) error { return own.fetchCopy(ctx, from, report) })
 }
@@ -100,7 +95,7 @@ func (s *Seeder) RestorePosition(ctx context.Context) error {
 	}
 	c := s.Server.Connect()
 	defer c.Close()
-	if logged, err := c.Value(ctx, "SELECT @@global.gtid_binlog_pos"); err != nil || logged != "" { // it has gone on since
+	if logged, err := c.Value(ctx, "SELECT @@global.gtid_binlog_pos"); err != nil || logged != "" { // a position is already set
 		return err
 	}
 	text, err := nofollow.ReadFile(files[0])

@@ -32,20 +32,20 @@ type plan struct {
 	Incoming []string
 }
 
-// keeps reports whether an entry of the data directory belongs to the machine, and so stays. auto.cnf is data: it has
-// MySQL's server UUID.
+// keeps reports whether an entry of the data directory belongs to the machine, like an option file or a certificate, and so is
+// not swapped. auto.cnf is swapped, because it has MySQL's server UUID.
 func (p plan) keeps(name string) bool {
 	isSetting := slices.Contains([]string{".cnf", ".my", ".pem", ".crt", ".key", ".flag"}, filepath.Ext(name))
 	isFixture := name == "lost+found" || name == optionfile.HiddenDir
 	return isSetting && name != "auto.cnf" || isFixture || slices.Contains(p.Kept, name)
 }
 
-// swap is one exchange. No server may run during its steps.
+// swap replaces the data with one copy, or reverts that. No server may run during its steps.
 type swap struct {
 	workspace
 	plan
 	owner disk.Owner
-	// outsideNow lists the outside files of whatever is in the data directory.
+	// outsideNow lists the files outside the data directory, such as logs, that belong to the data that is in it now.
 	outsideNow func() []string
 }
 
@@ -96,11 +96,12 @@ func (x swap) fill() error {
 	return err
 }
 
-// reject moves the copy's files out again, after a failed trial.
+// reject moves the copy's files out again, after the server has failed to start on them.
 func (x swap) reject() error {
 	for _, path := range x.Incoming {
 		err := x.inPlace(path, (*os.Root).Remove)
-		if neverCame := errors.Is(err, fs.ErrNotExist) || errors.Is(err, errForeign); err != nil && !neverCame {
+		neverDelivered := errors.Is(err, fs.ErrNotExist) || errors.Is(err, errForeign)
+		if err != nil && !neverDelivered {
 			return err
 		}
 	}
@@ -134,17 +135,17 @@ func (x swap) restore() error {
 	return errors.Join(x.RemoveAll(x.prefix+planFile), x.RemoveAll(x.prefix+waste))
 }
 
-// onTrial reports whether an exchange has begun, and may still be turned back.
+// onTrial reports whether a swap has begun and can still be reverted, because the old files are kept.
 func (w workspace) onTrial() bool {
 	return w.has(copyClearing) || w.has(copyFilling) && w.has(oldFiles)
 }
 
-// isSwapping reports whether an exchange has any step left.
+// isSwapping reports whether a swap, or its reversal, has any step left.
 func (w workspace) isSwapping() bool {
 	return slices.ContainsFunc([]string{copyClearing, copyFilling, copyRejecting, copyRestoring}, w.has)
 }
 
-// turnBack ends a trial, so that the next steps lead to the old files.
+// turnBack reverses the direction of a swap, so that the next steps restore the old files.
 func (w workspace) turnBack() error {
 	if w.has(copyClearing) {
 		return w.rename(copyClearing, copyRestoring)
@@ -152,7 +153,7 @@ func (w workspace) turnBack() error {
 	return w.rename(copyFilling, copyRejecting)
 }
 
-// accept ends a trial for good, and gives the old files their lasting name.
+// accept makes a swap final, and renames the directory with the old files to old.
 func (w workspace) accept(old string) error {
 	if left, err := fs.ReadDir(w.FS(), w.prefix+copyFilling); err != nil || len(left) > 0 {
 		return errors.New("the server was started while its files were being replaced; restart it through the cluster")
@@ -165,6 +166,7 @@ func (w workspace) accept(old string) error {
 	return errors.Join(w.Remove(w.prefix+copyFilling), w.RemoveAll(w.prefix+planFile))
 }
 
+// moveFiles moves the entries of one directory to another, except for those that the plan keeps.
 func (x swap) moveFiles(from, to string) error {
 	entries, err := fs.ReadDir(x.FS(), from)
 	if err != nil {
@@ -196,7 +198,7 @@ func (x swap) moveOutside(files []string, from, to string) error {
 	return nil
 }
 
-// moveOwn moves and replaces only the server's own files, because the server's user could have written the plan.
+// moveOwn moves and replaces only files of the server's user. That user could edit the plan, and have root move other files.
 func (x swap) moveOwn(root *os.Root, name, from, to string) error {
 	isForeign := func(info fs.FileInfo) bool {
 		return disk.OwnerOf(info).UID != x.owner.UID && !strings.HasPrefix(name, binlog.StampPrefix)

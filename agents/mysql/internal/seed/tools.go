@@ -24,7 +24,7 @@ const backupTool, streamTool = "mariadb-backup", "mbstream"
 // releaseFiles say which release of MariaDB has made or upgraded the data. mariadb-backup leaves them out.
 var releaseFiles = []string{"mariadb_upgrade_info", "mysql_upgrade_info"}
 
-// copyable returns the server's kind and release series, or why it can neither give nor take a copy.
+// copyable returns the server's release series, such as "MariaDB 10.11", or why it can neither send nor receive a copy.
 func (s *Seeder) copyable(ctx context.Context, set optionfile.Settings) (series string, err error) {
 	if err := s.checkPlaces(set); err != nil {
 		return "", err

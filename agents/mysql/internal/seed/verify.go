@@ -16,8 +16,8 @@ import (
 
 var keySetting = dialect.Phrase{"file_key_management_filename", "the keyring"}
 
-// Verify fails if a copy is on trial, and has a table that only the primary can read. It takes a third of the remaining
-// time at most; if that is too little for all tables, it reads a random sample.
+// Verify fails if a newly installed copy has a table that this server cannot read but the primary can. It takes a third of the
+// remaining time at most; if that is too little for all tables, it reads a random sample.
 func (s *Seeder) Verify(ctx context.Context, primary func(context.Context) (string, error)) error {
 	if !s.OnTrial() {
 		return nil
@@ -60,7 +60,7 @@ func readRow(ctx context.Context, c *session.Session, t session.Table) error {
 	return err
 }
 
-// isBrokenOn reports whether the primary confirms that it cannot read t either. Release 1.2 never confirms that.
+// isBrokenOn reports whether the primary confirms that it cannot read t either. Systole 1.2 never confirms that.
 func (s *Seeder) isBrokenOn(ctx context.Context, primary func(context.Context) (string, error), t session.Table) bool {
 	ctx, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)/3)
 	defer cancel()

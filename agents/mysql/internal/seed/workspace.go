@@ -15,17 +15,18 @@ import (
 	"systole/agents/nofollow"
 )
 
-// A copy waits on the file system of the data directory: beside it, or below it if it is a mount point. The name of its directory
-// says how far it has come, and changes only when the step before is on the disk.
+// A copy of the primary's data is staged on the file system of the data directory: beside it, or inside it if it is a mount
+// point. The name of the copy's directory records the state of the installation, and changes only after the previous step is
+// synced.
 const (
 	copyPartial   = "seed-partial-"  // incomplete, and never used
 	copyReady     = "seed-ready"     // complete; it may still be discarded
 	copyClearing  = "seed-clearing"  // the old files are leaving the data directory
-	copyFilling   = "seed-filling"   // the new files are entering it, and are on trial while oldFiles exists
+	copyFilling   = "seed-filling"   // the new files are entering it; this can be undone while oldFiles exists
 	copyRejecting = "seed-rejecting" // the new files are leaving it again
 	copyRestoring = "seed-restoring" // the old files are returning
-	planFile      = "seed-plan"
-	oldFiles      = "seed-old"
+	planFile      = "seed-plan"      // the file that lists what is moved
+	oldFiles      = "seed-old"       // the directory with the replaced files
 )
 
 // workspace is the directory in which a copy waits until it replaces the data.
@@ -34,6 +35,7 @@ type workspace struct {
 	data, prefix string // relative to Root: the data directory, and the prefix of the names above
 }
 
+// workspace opens the staging directory. The caller must close it.
 func (s *Seeder) workspace() (workspace, error) {
 	if _, err := nofollow.Stat(s.Server.DataDir); err != nil {
 		return workspace{}, err

@@ -5,10 +5,11 @@ import (
 	sqldriver "database/sql/driver"
 )
 
-// This file keeps the site's defaults for sessions from changing what the agent's statements do.
+// This file sets the agent's own session variables, so that the server's configured defaults cannot change what its statements
+// do.
 
-// ownDefaults are run on each connection. The dialect may not be known yet, so comments select what only some servers
-// have: MySQL skips /*M!, and MariaDB skips the versions of MySQL 5.7 and later.
+// ownDefaults are run on each new connection. The dialect may not be known yet, so executable comments hold what only some
+// servers understand: MySQL skips /*M! */, and MariaDB skips /*!NNNNN */ with a version of 5.7 or later.
 var ownDefaults = []string{
 	"SET NAMES utf8mb4 COLLATE utf8mb4_general_ci" + // the server may ignore the handshake
 		", sql_mode='STRICT_TRANS_TABLES' /*M! ',NO_AUTO_CREATE_USER' */" + // Quote relies on backslashes

@@ -14,7 +14,7 @@ import (
 
 // This file queries a server's replication position and its history of promotions.
 
-// ServerIDs returns the server's present id, and the ids that this node's server may have had before a term.
+// ServerIDs returns the server's current server_id, and those that the agent gives to node in the terms before term.
 func (c *Session) ServerIDs(ctx context.Context, node string, term uint64) ([]string, error) {
 	now, err := c.Value(ctx, "SELECT @@global.server_id")
 	ids := []string{now}
@@ -50,13 +50,14 @@ func (c *Session) Instance(ctx context.Context, node string) (lineage.Instance, 
 		i.Term, i.Nonce = i.History[n-1].Term, i.History[n-1].Nonce
 	}
 	r, err := c.Replication(ctx)
-	if i.Filter = r.Filter; err == nil && r.Keeps {
+	i.Filter = r.Filter
+	if err == nil && r.Keeps {
 		i.Received = r.Received
 	}
 	return i, err
 }
 
-// history returns the table of terms; empty where there is none yet.
+// history returns the rows of TermTable; none if that table does not exist yet.
 func (c *Session) history(ctx context.Context) (out []lineage.Promotion, err error) {
 	rows, err := c.Rows(ctx, "SELECT term, node, nonce, at FROM "+TermTable+" ORDER BY term")
 	if IsMissing(err) {
@@ -99,8 +100,8 @@ func (c *Session) AwaitPosition(ctx context.Context, p gtid.Position, d time.Dur
 	if p.String() == "" {
 		return true, nil
 	}
-	late, err := c.Value(ctx, dialect.AwaitPosition[c.Dialect], p.String(), max(d, time.Millisecond).Seconds()) // for MySQL 0 is for ever
-	return late == "0", err
+	late, err := c.Value(ctx, dialect.AwaitPosition[c.Dialect], p.String(), max(d, time.Millisecond).Seconds()) // MySQL takes 0 as no limit
+	return late == "0", err                                                                                     // both dialects return 0 on success
 }
 
 // Fetched returns MariaDB's gtid_slave_pos: how far it has come as a replica.

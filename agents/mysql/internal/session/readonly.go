@@ -15,7 +15,7 @@ import (
 
 // This file makes a server read-only and disconnects its clients. A "sealed" server refuses even administrators' writes.
 
-// WhileAdmitted calls write. On a sealed server, it admits administrators first, and seals the server again afterwards.
+// WhileAdmitted calls write. If the server is sealed, it unseals it first, and seals it again afterwards.
 func (c *Session) WhileAdmitted(ctx context.Context, write func() error) error {
 	sealed, err := c.Value(ctx, dialect.AskSealed[c.Dialect])
 	if err != nil {
@@ -41,16 +41,16 @@ func (c *Session) LimitLockWait(ctx context.Context) error {
 	return c.Exec(ctx, fmt.Sprintf("SET SESSION lock_wait_timeout=%d", LockWait))
 }
 
-// RefuseWrites makes the server as read-only as its version can.
+// RefuseWrites seals the server, or makes it read-only if its version cannot be sealed.
 func (c *Session) RefuseWrites(ctx context.Context) error {
 	err := c.Exec(ctx, dialect.Seal[c.Dialect])
-	if HasCode(err, 1231) { // no such value
+	if HasCode(err, 1231) { // MariaDB before 12.0 does not know the value
 		err = c.Exec(ctx, "SET GLOBAL read_only=ON")
 	}
 	return err
 }
 
-// AdmitAgent lets this agent write its tables on a server that is read-only.
+// AdmitAgent unseals the server, so that the agent can write its tables. The server stays read-only for ordinary users.
 func (c *Session) AdmitAgent(ctx context.Context) error {
 	sealed, err := c.Value(ctx, dialect.AskSealed[c.Dialect])
 	if err != nil || !optionfile.IsOn(sealed) {
@@ -68,10 +68,10 @@ func (c *Session) Kill(ctx context.Context, condition string) error {
 	return err
 }
 
-// EndClients kills the connections of all present clients, and waits up to LockWait for them to end. A long transaction
+// EndClients kills the connections of all current clients, and waits up to LockWait for them to end. A long transaction
 // may still be rolling back afterwards.
 func (c *Session) EndClients(ctx context.Context) error {
-	var ended map[string]bool
+	var ended map[string]bool // the ids of the connections killed in the first round
 	for until := time.Now().Add(LockWait * time.Second); ; {
 		users, err := c.Rows(ctx, "SELECT id AS id FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND user <> 'system user' AND command NOT LIKE 'Binlog Dump%' AND command <> 'Daemon'")
 		if err != nil {

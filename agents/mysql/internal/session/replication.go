@@ -23,8 +23,8 @@ func (c *Session) StopFetching(ctx context.Context) error {
 	return c.Kill(ctx, "command = 'Slave_IO'")
 }
 
-// StopApplying stops the SQL thread; the backlog must be applied or given up. MySQL would wait a minute for the rest of
-// a partly received transaction, so after a second its threads are killed, which rolls that back.
+// StopApplying stops the SQL thread; the caller must have applied or given up what was received. MySQL would wait a minute for
+// the rest of a partly received transaction, so after a second its threads are killed, which rolls that back.
 func (c *Session) StopApplying(ctx context.Context) error {
 	stop := dialect.StopReplica[c.Dialect] + " SQL_THREAD"
 	if c.Dialect == dialect.MySQL {
@@ -48,36 +48,22 @@ func Seconds(lag string) (int, bool) {
 
 // Replication is a server's state as a replica, from SHOW REPLICA STATUS.
 type Replication struct {
-	// Configured means that it has a source. Otherwise all other fields are zero.
-	Configured bool
-	// Source is host:port.
-	Source string
-	// Fetching means that it is connected, or trying to connect.
-	Fetching bool
-	// Connected implies Fetching. It stays true for some seconds after the source has died.
-	Connected bool
-	// Applying means that the thread which applies transactions runs.
-	Applying bool
-	// Received is how far it has fetched. That counts only while Keeps is true.
-	Received gtid.Position
-	// Keeps means that it still has its backlog: what it has received but not applied. Otherwise that will be discarded.
-	Keeps bool
-	// Lag is in seconds; "" if it is not known.
-	Lag string
-	// FetchError is the last error of the connection; "" if there is none.
-	FetchError string
-	// Refused means that the source does not have what it asks for next.
-	Refused bool
-	// Denied means that the source refuses the password that it was given.
-	Denied bool
-	// ApplyError may quote a statement with a password, so it must be shortened before it is shown.
-	ApplyError string
-	// ApplyErrno is the number of that error.
+	Configured bool          // a source is set; otherwise all other fields are zero
+	Source     string        // host:port
+	Fetching   bool          // the I/O thread runs: it is connected, or trying to connect
+	Connected  bool          // implies Fetching; stays true for some seconds after the source has died
+	Applying   bool          // the SQL thread runs
+	Received   gtid.Position // what has been fetched; valid only while KeepsBacklog is true
+	Keeps      bool          // transactions that are received but not applied will not be discarded
+	Lag        string        // in seconds; "" if unknown
+	Delay      int           // the configured replication delay, in seconds
+	Filter     string        // the first replication filter that is set, or ""
+
+	FetchError string // the last error of the I/O thread, or ""
+	Refused    bool   // the source does not have the transactions that the replica needs next
+	Denied     bool   // the source has rejected the password
+	ApplyError string // the last error of the SQL thread; it may quote a password, so shorten it before showing it
 	ApplyErrno string
-	// Filter is the first replication filter that is set; "" if there is none.
-	Filter string
-	// Delay is the number of seconds by which it applies late on purpose.
-	Delay int
 }
 
 // Replication reads the state of the server's first replication channel.
@@ -107,7 +93,7 @@ func (c *Session) Replication(ctx context.Context) (r Replication, err error) {
 	return r, err
 }
 
-// Variables returns the present values of the options that must always hold.
+// Variables returns the current values of the variables that [optionfile.Required] marks as Always.
 func (c *Session) Variables(ctx context.Context) (optionfile.Settings, error) {
 	var columns []string
 	for _, o := range optionfile.Required[c.Dialect] {
@@ -122,7 +108,7 @@ func (c *Session) Variables(ctx context.Context) (optionfile.Settings, error) {
 	return rows[0], nil
 }
 
-// Commits are a primary's counters of semi-synchronous replication.
+// Commits are a primary's counters of semi-synchronous replication, in which a replica confirms (acknowledges) each commit.
 type Commits struct {
 	Confirmers  int // connections that confirm, also dead ones
 	Waiting     int // commits that wait for a confirmation now
@@ -135,7 +121,6 @@ func (c Commits) Stuck(before Commits) bool {
 	return c.Waiting > 0 && before.Waiting > 0 && c.confirmed == before.confirmed
 }
 
-// Commits reads the server's counters.
 func (c *Session) Commits(ctx context.Context) (Commits, error) {
 	prefix := dialect.Counters[c.Dialect]
 	rows, err := c.Rows(ctx, "SHOW GLOBAL STATUS LIKE "+Quote(prefix+"%"))

@@ -33,7 +33,6 @@ type Session struct {
 	Listener atomic.Int32 // the process behind a local socket, once it is connected
 }
 
-// Close ends the connections.
 func (c *Session) Close() {
 	if c.DB != nil {
 		c.DB.Close()
@@ -93,11 +92,11 @@ func Open(d dialect.Dialect, network, addr string, o TLS, accounts ...Account) *
 		}
 	}
 	c.DB = sql.OpenDB(logins)
-	c.DB.SetMaxOpenConns(1) // SET SESSION holds for what follows
+	c.DB.SetMaxOpenConns(1) // a single connection, so that SET SESSION applies to later statements
 	return c
 }
 
-// firstAccepted tries one login after the other.
+// firstAccepted is a connector that tries several accounts in order, until one is not denied.
 type firstAccepted []withOwnDefaults
 
 func (f firstAccepted) Driver() sqldriver.Driver { return f[0].Driver() }
@@ -261,7 +260,7 @@ func listenerOf(c net.Conn) (pid int32) {
 		return 0
 	}
 	if raw, err := local.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { // then it is not known
+		_ = raw.Control(func(fd uintptr) { // on error, pid stays 0
 			if cred, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); err == nil {
 				pid = cred.Pid
 			}

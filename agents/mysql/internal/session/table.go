@@ -5,7 +5,7 @@ import (
 	"regexp"
 )
 
-// UserTables returns the tables, views and sequences that a replica must have too.
+// UserTables returns the user's tables, views and sequences, except MEMORY tables, whose rows are lost at a restart.
 func (c *Session) UserTables(ctx context.Context) ([]Table, error) {
 	return c.Tables(ctx, "table_schema NOT IN "+QuoteAll(BuiltInSchemas)+" AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED', 'SEQUENCE', 'VIEW') AND UPPER(IFNULL(engine, '')) <> 'MEMORY'")
 }
@@ -27,7 +27,7 @@ func (c *Session) Tables(ctx context.Context, condition string) (found []Table, 
 
 var plainName = regexp.MustCompile(`^[A-Za-z_]\w*\.\w+$`)
 
-// String returns the name for a statement.
+// String returns schema.name, quoted only if SQL needs that.
 func (t Table) String() string {
 	if name := t.Schema + "." + t.Name; plainName.MatchString(name) {
 		return name
@@ -35,7 +35,7 @@ func (t Table) String() string {
 	return Identifier(t.Schema) + "." + Identifier(t.Name)
 }
 
-// MostNamed is how many tables a warning names.
+// MostNamed is the maximum number of tables that a warning lists by name.
 const MostNamed = 3
 
 // BuiltInSchemas hold no data of the user's.
