@@ -711,7 +711,7 @@ func testCutOffReplicaResigns(t *testing.T) {
 	c, a, b := newPair(t)
 	b.stopReplica("IO_THREAD")
 	c.settle("a sees it", func() bool { m, _ := c.note("a").Member("b"); return m.Leaving }, "a")
-	if got := a.word("SELECT @@global." + dialect.Waits[a.dialect]); got != "1" {
+	if got := a.word("SELECT @@global." + dialect.SemiSyncPrimary[a.dialect]); got != "1" {
 		t.Error("a does not wait any more, and b has not resigned")
 	}
 	b.says(resources.ActionMonitor, resources.Degraded, "has stopped replication")

@@ -76,7 +76,7 @@ func TestOutsiderThatConfirms(t *testing.T) {
 		backup.exec(fmt.Sprintf(dialect.ChangeSource[a.dialect], session.Quote(c.kept["a"]["db_mysql_master_IP"]), "33306", "'repl'", session.Quote(a.params["replication_passwd"])))
 		attach := func(confirming bool, confirmers int) {
 			backup.stopReplica("")
-			backup.exec(fmt.Sprint("SET GLOBAL ", dialect.Confirms[a.dialect], "=", confirming))
+			backup.exec(fmt.Sprint("SET GLOBAL ", dialect.SemiSyncReplica[a.dialect], "=", confirming))
 			backup.exec(dialect.StartReplica[a.dialect])
 			a.await("it is attached", func(ctx context.Context, s *session.Session) (bool, error) {
 				hosts, _ := s.Rows(ctx, dialect.ShowReplicas[a.dialect])
@@ -101,7 +101,7 @@ func TestOutsiderThatConfirms(t *testing.T) {
 func TestSettingsThatChange(t *testing.T) {
 	longBoth(t, func(t *testing.T) {
 		c, a, _ := newPair(t)
-		timeout := "SET GLOBAL " + dialect.Counters[a.dialect] + "timeout="
+		timeout := "SET GLOBAL " + dialect.SemiSyncStatusPrefix[a.dialect] + "timeout="
 		a.exec(timeout + "1000")
 		a.says(resources.ActionMonitor, resources.DegradedPromoted, "timeout is 1000")
 		if n := c.note("a"); len(n.With) > 0 {

@@ -117,7 +117,7 @@ func testReplicaThatLostItsPlaceIsKeptOut(t *testing.T) {
 	for range 2 { // a monitor does not make another forget
 		b.await("refused", func(ctx context.Context, s *session.Session) (bool, error) {
 			now, err := s.Replication(ctx)
-			return now.Refused, err
+			return now.PositionRefused, err
 		})
 		res := b.do(resources.ActionMonitor, resources.ErrPerm)
 		if !strings.Contains(res.Reason, "cannot rejoin") || !strings.Contains(res.Reason, "rebuild") {

@@ -227,7 +227,7 @@ func (e *Executor) policy(ctx context.Context, p policyRun) error {
 func (e *Executor) Interrupt(ctx context.Context, instance, why string) error {
 	return e.ask(ctx, func(m *machine, _ time.Time) {
 		if r := m.resources[instance]; r != nil && r.current != nil && activatesHere(r.current.run.Action) {
-			r.current.cutShort = why
+			r.current.failReason = why
 			m.interrupt = append(m.interrupt, r.current)
 		}
 	})

@@ -149,7 +149,7 @@ func (l *loop) perform(answers []chan struct{}) []chan struct{} {
 	}
 	for _, j := range m.interrupt {
 		if cancel := l.running[j]; cancel != nil {
-			cancel(errors.New(cmp.Or(j.abandoned, j.cutShort)))
+			cancel(errors.New(cmp.Or(j.abandoned, j.failReason)))
 		}
 	}
 	for _, j := range m.launch {

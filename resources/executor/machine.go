@@ -73,7 +73,7 @@ type job struct {
 	res            *resource
 	order          Order
 	run            resources.Op // what is really run, once it has begun (see asRun)
-	cleared        bool         // a stop or probe with the old parameters has run; the order itself is next
+	oldStopped     bool         // a stop or probe with the old parameters has run; the order itself is next
 	monitor        *monitor     // nil for a one-shot operation
 	cause          string       // why this node does it without an order; "" if it was ordered
 	adopting       bool         // a probe after a restart of the daemon: reported only if something has changed
@@ -83,7 +83,7 @@ type job struct {
 	began          time.Time
 	before         runState               // the resource's state before, needed if the operation was not run after all
 	abandoned      string                 // why its result is ignored; "" if it counts
-	cutShort       string                 // why it was made to fail; "" if it was not
+	failReason     string                 // why it was made to fail; "" if it was not
 	answer         func(resources.Result) // gets the result of a try, which has no report; must not wait
 	reload         bool                   // a try by Executor.Reload
 	lapsed         bool                   // the node was without a lease for some of its time
@@ -274,7 +274,7 @@ func (m *machine) tick(now time.Time) {
 			}
 		}
 	}
-	var passed []*resource                                   // resources whose queued reload was dropped
+	var dropped []*resource                                  // resources whose queued reload was dropped
 	var delayed []*resource                                  // resources with a delayed job, which their later jobs must wait for
 	m.queue = slices.DeleteFunc(m.queue, func(j *job) bool { // removes the jobs that begin
 		if j.due.After(now) {
@@ -288,12 +288,12 @@ func (m *machine) tick(now time.Time) {
 			return false
 		}
 		if j.reload && !j.reloadable() {
-			passed = append(passed, j.res)
+			dropped = append(dropped, j.res)
 			return true
 		}
 		j.began = now
 		j.run = j.order.Op
-		if !j.cleared {
+		if !j.oldStopped {
 			j.run = j.res.asRun(j.order)
 		}
 		j.before = j.res.runState
@@ -312,7 +312,7 @@ func (m *machine) tick(now time.Time) {
 		m.launch = append(m.launch, j)
 		return true
 	})
-	for _, r := range passed {
+	for _, r := range dropped {
 		m.forget(r)
 	}
 }
@@ -352,8 +352,8 @@ func (m *machine) next() (at time.Time, ok bool) {
 // done handles the result of a job. unleased says that the lease had ended by then. In that case a resource that was
 // just started is stopped again, and the result of a monitor is not reported.
 func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Time) {
-	if j.cutShort != "" && !succeeded(res) {
-		res = resources.Result{Status: resources.StatusError, Code: resources.ErrGeneric, Reason: "interrupted: " + j.cutShort}
+	if j.failReason != "" && !succeeded(res) {
+		res = resources.Result{Status: resources.StatusError, Code: resources.ErrGeneric, Reason: "interrupted: " + j.failReason}
 	}
 	activated := activatesHere(j.run.Action) && res.Status != resources.StatusCancelled
 	startedWithoutLease := activated && unleased && !m.spared(j.res.id)
@@ -404,7 +404,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 		r.seq = 0
 	}
 	if j.abandoned == "" && j.orderStillDue(r.role) { // queue the job again, now for the ordered operation
-		j.began, j.cleared = time.Time{}, true
+		j.began, j.oldStopped = time.Time{}, true
 		m.queue = slices.Insert(m.queue, 0, j)
 		m.touch(r)
 		return
@@ -444,13 +444,13 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 	}
 	// A spared resource keeps running without a lease, but the kernel guard may have blocked an address that it needs.
 	hitByLapse := j.lapsed && j.run.Action != resources.ActionStop && m.spared(j.res.id)
-	rep.Interrupted = res.Failed(j.run) && (hitByLapse || j.cutShort != "")
+	rep.Interrupted = res.Failed(j.run) && (hitByLapse || j.failReason != "")
 	rep.Unpromoted = j.res.unpromoted && res.Failed(j.run) && promotable(j.run)
 	if j.run.Action != j.order.Op.Action { // the stop that had to precede the order has failed
 		rep.Op = j.order.Op
 		rep.Result.Reason = "the resource is running on this node with different parameters and could not be stopped: " + res.Reason
 	}
-	renews := j.res.mustReport && !unleased // the first result after a daemon restart is reported even if unchanged
+	forceReport := j.res.mustReport && !unleased // the first result after a daemon restart is reported even if unchanged
 	mon := j.monitor
 	switch {
 	case j.reload:
@@ -464,11 +464,11 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 	case j.cause != "" && j.res.mayArrive() && j.res.role == RoleStopped:
 		return // a live migration may still arrive, so the DC must not hear that the resource is stopped
 	case j.adopting:
-		if j.res.role == was && res.Status == resources.StatusDone && !renews {
+		if j.res.role == was && res.Status == resources.StatusDone && !forceReport {
 			return
 		}
 	case mon != nil:
-		if mon.reported && (unleased || j.lapsed || sameResult(mon.last, res) && !renews) {
+		if mon.reported && (unleased || j.lapsed || sameResult(mon.last, res) && !forceReport) {
 			return
 		}
 		mon.reported, mon.last, mon.since = true, res, now

@@ -99,9 +99,9 @@ func unpromotedAfter(was bool, op resources.Op, res resources.Result) bool {
 	if code == resources.RunningPromoted || code == resources.FailedPromoted {
 		return false
 	}
-	lowers := op.Action == resources.ActionDemote || op.Action == resources.ActionStop || op.IsProbe() // these can establish it
+	provesRole := op.Action == resources.ActionDemote || op.Action == resources.ActionStop || op.IsProbe()
 	answered := code == resources.OK || code == resources.NotRunning && op.IsProbe()
-	return was || lowers && answered && res.Status == resources.StatusDone
+	return was || provesRole && answered && res.Status == resources.StatusDone
 }
 
 func roleAfterMonitor(was Role, op resources.Op, res resources.Result, done bool) Role {

@@ -10,8 +10,8 @@ import (
 const (
 	longestLine = 4096 // bytes; longer than any message that quotes no input
 	clippedEnd  = 150  // bytes kept at each end of a longer line, which say where the error is and what to do
-	maxErrors   = 50   // how many errors are shown of a list that exceeds maxErrors
-	firstErrors = 5    // that remain of a longer list
+	maxErrors   = 50   // more than a person makes in one file
+	firstErrors = 5    // how many errors are shown of a list that exceeds maxErrors
 )
 
 // Clipped shortens an overlong line by leaving out its middle.

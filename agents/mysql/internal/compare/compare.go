@@ -68,8 +68,8 @@ var errBehind = errors.New(`the replica is not keeping up with the primary; see 
 // comparison is the work on one replica.
 type comparison struct {
 	*Comparer
-	replica     string
-	here, there *session.Session // to the primary, and to the replica
+	replica                  string
+	primaryConn, replicaConn *session.Session // to the primary, and to the replica
 }
 
 // CompareAll compares each running replica with this instance, which must be the primary.
@@ -89,8 +89,8 @@ func (m *Comparer) CompareAll(ctx context.Context) (all []Comparison, err error)
 		if err := c.run(ctx, &found); err != nil {
 			found.Error = err.Error()
 		}
-		c.here.Close()
-		c.there.Close()
+		c.primaryConn.Close()
+		c.replicaConn.Close()
 		all = append(all, found)
 	}
 	return all, nil
@@ -136,7 +136,7 @@ func (c comparison) tablesOfBoth(ctx context.Context) ([]session.Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	tables, err := c.here.UserTables(ctx)
+	tables, err := c.primaryConn.UserTables(ctx)
 	ours := map[peerapi.TableName]bool{}
 	for _, t := range tables {
 		ours[peerapi.TableName{Schema: t.Schema, Name: t.Name}] = true
@@ -185,11 +185,11 @@ func (c comparison) sumsOf(ctx context.Context, t session.Table) (sums checksums
 func (c comparison) awaitReplica(ctx context.Context, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within+timing.QueryTimeout)
 	defer cancel()
-	target, err := c.here.Logged(ctx)
+	target, err := c.primaryConn.Logged(ctx)
 	if err != nil {
 		return err
 	}
-	if done, err := c.there.AwaitPosition(ctx, target, within); !done {
+	if done, err := c.replicaConn.AwaitPosition(ctx, target, within); !done {
 		return cmp.Or(err, fmt.Errorf("it has not caught up within %v", within))
 	}
 	return nil

@@ -32,13 +32,13 @@ var (
 	Unseal    = Phrase{"SET GLOBAL read_only=ON", "SET GLOBAL super_read_only=OFF"}
 
 	// Statements and settings for a replica.
-	ShowReplica  = Phrase{"SHOW SLAVE STATUS", "SHOW REPLICA STATUS"}
-	StartReplica = Phrase{"START SLAVE", "START REPLICA"}
-	StopReplica  = Phrase{"STOP SLAVE", "STOP REPLICA"}
-	ResetReplica = Phrase{"RESET SLAVE", "RESET REPLICA"}
-	Confirms     = Phrase{"rpl_semi_sync_slave_enabled", "rpl_semi_sync_replica_enabled"}              // makes it acknowledge transactions
-	Privileges   = Phrase{"REPLICATION SLAVE, SLAVE MONITOR", "REPLICATION SLAVE, REPLICATION CLIENT"} // of the replication account
-	ChangeSource = Phrase{
+	ShowReplica     = Phrase{"SHOW SLAVE STATUS", "SHOW REPLICA STATUS"}
+	StartReplica    = Phrase{"START SLAVE", "START REPLICA"}
+	StopReplica     = Phrase{"STOP SLAVE", "STOP REPLICA"}
+	ResetReplica    = Phrase{"RESET SLAVE", "RESET REPLICA"}
+	SemiSyncReplica = Phrase{"rpl_semi_sync_slave_enabled", "rpl_semi_sync_replica_enabled"}              // makes it acknowledge transactions
+	Privileges      = Phrase{"REPLICATION SLAVE, SLAVE MONITOR", "REPLICATION SLAVE, REPLICATION CLIENT"} // of the replication account
+	ChangeSource    = Phrase{
 		"CHANGE MASTER TO MASTER_HOST=%s, MASTER_PORT=%s, MASTER_USER=%s, MASTER_PASSWORD=%s, MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=2, MASTER_HEARTBEAT_PERIOD=1",
 		"CHANGE REPLICATION SOURCE TO SOURCE_HOST=%s, SOURCE_PORT=%s, SOURCE_USER=%s, SOURCE_PASSWORD=%s, SOURCE_AUTO_POSITION=1, SOURCE_CONNECT_RETRY=2, " +
 			"SOURCE_HEARTBEAT_PERIOD=1, SOURCE_RETRY_COUNT=1000000, GET_SOURCE_PUBLIC_KEY=1"}
@@ -59,13 +59,13 @@ var (
 	ColumnLag      = Phrase{"Seconds_Behind_Master", "Seconds_Behind_Source"}
 	ColumnReceived = Phrase{"Gtid_IO_Pos", "Retrieved_Gtid_Set"}
 	// ErrnoMissingPosition is a replica's I/O error when the primary does not have the transactions that it asks for next.
-	LostPlace = Phrase{"1236", "13114"}
+	ErrnoMissingPosition = Phrase{"1236", "13114"}
 
 	// Statements and settings for a primary.
-	ShowReplicas = Phrase{"SHOW SLAVE HOSTS", "SHOW REPLICAS"}
-	Waits        = Phrase{"rpl_semi_sync_master_enabled", "rpl_semi_sync_source_enabled"} // makes commits wait for a replica
-	StatementAge = Phrase{"time_ms / 1000", "time + MICROSECOND(NOW(6)) / 1000000"}       // in seconds, an upper bound
-	Counters     = Phrase{"Rpl_semi_sync_master_", "Rpl_semi_sync_source_"}
+	ShowReplicas         = Phrase{"SHOW SLAVE HOSTS", "SHOW REPLICAS"}
+	SemiSyncPrimary      = Phrase{"rpl_semi_sync_master_enabled", "rpl_semi_sync_source_enabled"} // makes commits wait for a replica
+	StatementAge         = Phrase{"time_ms / 1000", "time + MICROSECOND(NOW(6)) / 1000000"}       // in seconds, an upper bound
+	SemiSyncStatusPrefix = Phrase{"Rpl_semi_sync_master_", "Rpl_semi_sync_source_"}
 
 	// Scheduled events. A "parked" event is disabled because the server is a replica.
 	ParkEvent      = Phrase{"DISABLE ON SLAVE", "DISABLE ON REPLICA"}
@@ -73,8 +73,8 @@ var (
 	EventScheduler = Phrase{"OFF", "ON"}                                   // the server's default for event_scheduler
 
 	// ResetLog deletes the binary log. LogStartVariable sets the position at which the new log begins.
-	ResetLog  = Phrase{"RESET MASTER", "RESET BINARY LOGS AND GTIDS"}
-	LogBegins = Phrase{"gtid_binlog_state", "gtid_purged"}
+	ResetLog         = Phrase{"RESET MASTER", "RESET BINARY LOGS AND GTIDS"}
+	LogStartVariable = Phrase{"gtid_binlog_state", "gtid_purged"}
 
 	// SkipsInitConnect is the privilege of accounts for which init_connect is not run.
 	SkipsInitConnect = Phrase{"CONNECTION ADMIN", "CONNECTION_ADMIN"}

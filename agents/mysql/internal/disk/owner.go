@@ -49,8 +49,8 @@ func (owner Owner) MayChange(path string) bool {
 	})
 }
 
-// IsClosed reports whether the modes of path or its parents keep the user from reading it. It assumes that the user owns none.
-func (owner Owner) IsClosed(path string) bool {
+// CannotRead reports whether the modes of path or its parents keep the user from reading it. It assumes that the user owns none.
+func (owner Owner) CannotRead(path string) bool {
 	return slices.ContainsFunc(withParents(path), func(p string) bool {
 		info, err := os.Stat(p)
 		if err != nil {

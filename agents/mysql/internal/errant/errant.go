@@ -99,7 +99,7 @@ func (s *Cleaner) dropStrays(ctx context.Context, c *session.Session, count uint
 		}
 	}
 	defer func() {
-		if now.Keeps && (now.Applying || now.ApplyErrno == OutOfOrder) {
+		if now.KeepsBacklog && (now.Applying || now.ApplyErrno == OutOfOrder) {
 			err = errors.Join(err, c.Exec(ctx, dialect.StartReplica[c.Dialect]+" SQL_THREAD"))
 		}
 	}()
@@ -112,7 +112,7 @@ func (s *Cleaner) dropStrays(ctx context.Context, c *session.Session, count uint
 		return err
 	}
 	if err := c.Exec(ctx, dialect.ResetLog[c.Dialect],
-		"SET GLOBAL "+dialect.LogBegins[c.Dialect]+"="+session.Quote(found.without.String())); err != nil {
+		"SET GLOBAL "+dialect.LogStartVariable[c.Dialect]+"="+session.Quote(found.without.String())); err != nil {
 		return err
 	}
 	return s.Server.SetFlaw(before)
@@ -158,7 +158,7 @@ func (s *logScan) add(kind, info string) {
 		if s.inside {
 			s.count++
 		}
-	case !s.inside, s.harmful != "", slices.Contains(neutralEvents, kind), info == "BEGIN", info == "COMMIT": // irrelevant
+	case !s.inside, s.harmful != "", slices.Contains(neutralEvents, kind), info == "BEGIN", info == "COMMIT":
 	case kind == "Query" && changesNoData(info):
 		s.harmless = excerpt(info)
 	case kind == "Table_map":

@@ -63,7 +63,7 @@ func (n inspector) checkConnections(ctx context.Context) error {
 	defer c.Close()
 	full, err := c.Rows(ctx, "SHOW GLOBAL STATUS WHERE Variable_name = 'Threads_connected' AND Value > @@global.max_connections")
 	switch {
-	case err != nil && !session.IsCrowded(err):
+	case err != nil && !session.IsTooManyConnections(err):
 		return routinecheck.ErrUnknown
 	case err != nil, len(full) > 0:
 		return errors.New(`the server refuses new clients, because all its connections are in use; raise max_connections, or find their users with "SHOW PROCESSLIST"`)

@@ -197,7 +197,7 @@ func furthest(candidates []Instance, self string) (best Instance, found bool) {
 
 // proveComplete explains why best has every write that the last primary (node, with note last) acknowledged, or fails.
 func proveComplete(f Facts, candidates []Instance, best Instance, node string, last Note, known bool) (why string, err error) {
-	present := func(node string) bool {
+	isCandidate := func(node string) bool {
 		return slices.ContainsFunc(candidates, func(i Instance) bool { return i.Node == node })
 	}
 	switch {
@@ -207,30 +207,30 @@ func proveComplete(f Facts, candidates []Instance, best Instance, node string, l
 		return "", fmt.Errorf("the record of promotion %d is missing from the cluster's node attributes", best.Term)
 	case last.Role == RoleDemoted && Reach(best).Covers(last.At):
 		return fmt.Sprintf("%s was demoted cleanly at position %q", node, last.At), nil
-	case present(node):
+	case isCandidate(node):
 		return fmt.Sprintf("the last primary, %s, is among those instances", node), nil
 	case last.Role == RoleDemoted:
 		return "", fmt.Errorf("%s was demoted at position %q, but no available instance has reached that position", node, last.At)
 	case len(last.With) == 0:
 		return "", fmt.Errorf("the last primary, %s, is not available, and no replica was acknowledging that primary's transactions", node)
 	}
-	var in []string // members that are available and have StateIn
+	var caughtUp []string // members that are available and have StateIn
 	for _, m := range last.With {
 		switch state := StateOf(last, m, f.Notes); {
 		case state == "": // it never began to acknowledge, so no write depends on it
-		case state != StateIn && present(m.Node):
+		case state != StateIn && isCandidate(m.Node):
 			return "", fmt.Errorf("the replica on %s was restarted or had not caught up, or its replication was stopped, so it may lack the latest transactions of the last primary, %s", m.Node, node)
-		case !present(m.Node):
+		case !isCandidate(m.Node):
 			return "", fmt.Errorf("the replica on %s cannot provide its data at the moment, and no other replica is known to have the latest transactions of the last primary, %s", m.Node, node)
 		default:
-			in = append(in, m.Node)
+			caughtUp = append(caughtUp, m.Node)
 		}
 	}
-	if len(in) == 0 {
+	if len(caughtUp) == 0 {
 		return "", fmt.Errorf("the last primary, %s, is not available, and no replica had caught up with it", node)
 	}
-	slices.Sort(in)
-	return fmt.Sprintf("every write that %s acknowledged had first been received by %s", node, strings.Join(in, " or ")), nil
+	slices.Sort(caughtUp)
+	return fmt.Sprintf("every write that %s acknowledged had first been received by %s", node, strings.Join(caughtUp, " or ")), nil
 }
 
 func describe(candidates []Instance) string {

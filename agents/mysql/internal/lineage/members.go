@@ -47,22 +47,22 @@ func PlanMembers(note Note, s Sight) Plan {
 		return p
 	}
 	p.Note.With = slices.Clone(note.With)
-	stays := slices.DeleteFunc(slices.Clone(note.With), func(m Member) bool { // the members that have not resigned or stopped
+	remaining := slices.DeleteFunc(slices.Clone(note.With), func(m Member) bool { // the members that have not resigned or stopped
 		return StateOf(note, m, s.Notes) == StateOut || slices.Contains(s.Stopped, m.Node)
 	})
-	connected := slices.ContainsFunc(stays, func(m Member) bool { return slices.Contains(s.Connected, m.Node) })
+	connected := slices.ContainsFunc(remaining, func(m Member) bool { return slices.Contains(s.Connected, m.Node) })
 	cutOff := s.Waiting && (s.Confirming == 0 || !connected) // commits wait, but no remaining member can confirm them
 	switch {
-	case len(stays) < len(note.With) && (len(stays) == 0 || !s.Waiting):
-		p.Note.With = stays // no member is left, or commits have not been relying on any
-	case len(stays) < len(note.With) && !cutOff:
-		p.Note.With, p.Probe = stays, true // a confirmed test write proves that a remaining member has every write
+	case len(remaining) < len(note.With) && (len(remaining) == 0 || !s.Waiting):
+		p.Note.With = remaining // no member is left, or commits have not been relying on any
+	case len(remaining) < len(note.With) && !cutOff:
+		p.Note.With, p.Probe = remaining, true // a confirmed test write proves that a remaining member has every write
 		return p
 	}
 	for i := range p.Note.With {
 		p.Note.With[i].Leaving = cutOff
 	}
-	if len(stays) > 0 && cutOff {
+	if len(remaining) > 0 && cutOff {
 		return p // admit nobody until the unreachable members have resigned
 	}
 	for _, node := range s.Connected {
@@ -72,9 +72,9 @@ func PlanMembers(note Note, s Sight) Plan {
 		}
 	}
 	// Commits begin to wait only once a member has recorded that it confirms, since s.Confirming also counts dead connections.
-	begun := slices.ContainsFunc(stays, func(m Member) bool { return StateOf(note, m, s.Notes) != "" })
-	keepsWaiting := len(stays) > 0 && s.Waiting
-	beginsWaiting := begun && s.Confirming > 0 && !formerMemberConfirms(note, s)
+	memberConfirms := slices.ContainsFunc(remaining, func(m Member) bool { return StateOf(note, m, s.Notes) != "" })
+	keepsWaiting := len(remaining) > 0 && s.Waiting
+	beginsWaiting := memberConfirms && s.Confirming > 0 && !formerMemberConfirms(note, s)
 	p.Wait = keepsWaiting || beginsWaiting
 	return p
 }
@@ -82,10 +82,10 @@ func PlanMembers(note Note, s Sight) Plan {
 // formerMemberConfirms reports whether a dropped replica may still confirm. A commit could then return although no
 // member has it.
 func formerMemberConfirms(note Note, s Sight) bool {
-	for node, its := range s.Notes {
+	for node, replica := range s.Notes {
 		m, _ := note.Member(node)
-		confirms := its.Role == RoleReplica && note.Is(its.Term, its.Nonce) && its.State != StateOut
-		if confirms && its.Gen != m.Gen && !slices.Contains(s.Stopped, node) {
+		confirms := replica.Role == RoleReplica && note.Is(replica.Term, replica.Nonce) && replica.State != StateOut
+		if confirms && replica.Gen != m.Gen && !slices.Contains(s.Stopped, node) {
 			return true
 		}
 	}

@@ -79,8 +79,8 @@ func (n Note) Member(node string) (Member, bool) {
 
 // StateOf returns the state that a replica has recorded as member m of the primary with note n; "" if it has recorded none.
 func StateOf(n Note, m Member, notes map[string]Note) State {
-	if its := notes[m.Node]; its.Role == RoleReplica && n.Is(its.Term, its.Nonce) && its.Gen == m.Gen {
-		return its.State
+	if replica := notes[m.Node]; replica.Role == RoleReplica && n.Is(replica.Term, replica.Nonce) && replica.Gen == m.Gen {
+		return replica.State
 	}
 	return ""
 }

@@ -64,7 +64,7 @@ func (s Server) readTable(ctx context.Context) error {
 // markBusy wraps the errors that mean "too many connections" or "locked", so that they do not count as failures.
 func markBusy(err error) error {
 	switch {
-	case session.IsCrowded(err):
+	case session.IsTooManyConnections(err):
 		return hangcheck.NoRoom(fmt.Errorf(session.NoRoom, err))
 	case session.IsLockTimeout(err):
 		return hangcheck.TurnedAway(fmt.Errorf("another client, such as a backup, holds a lock (%w)", err))

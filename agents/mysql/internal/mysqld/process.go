@@ -140,7 +140,7 @@ func (s Server) await(ctx context.Context, p procfs.Process, from Output) error 
 	err = retry.Until(alive, timing.PollInterval, func(ctx context.Context) error {
 		p, _ := procfs.Find(p.PID) // read it again: a new process shows its options only after a while
 		switch _, err := s.Identify(ctx, p); {
-		case err == nil, session.IsCrowded(err) && s.CloneArgs == nil: // a single server with all connections taken is up
+		case err == nil, session.IsTooManyConnections(err) && s.CloneArgs == nil: // a single server with all connections taken is up
 			return nil
 		case errors.Is(err, errWrongServer):
 			return retry.Final(err)

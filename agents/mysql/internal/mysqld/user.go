@@ -109,7 +109,7 @@ func (f *optionFiles) add(path string) {
 		f.changeable = true
 		return
 	}
-	f.unreadable = f.unreadable || f.user.IsClosed(path)
+	f.unreadable = f.unreadable || f.user.CannotRead(path)
 	text, _ := os.ReadFile(path) // the server reports what it cannot read
 	included, _ := optionfile.ParseFile(string(text))
 	below, _ := filepath.Glob(filepath.Join(path, "*.cnf"))

@@ -107,7 +107,7 @@ func (f *fake) Close() error                                 { return nil }
 func (f *fake) silent() bool { return time.Now().Before(f.silentUntil) }
 
 func (f *fake) ExecContext(_ context.Context, statement string, _ []driver.NamedValue) (driver.Result, error) {
-	if on, is := strings.CutPrefix(statement, "SET GLOBAL "+dialect.Waits[dialect.MariaDB]+"="); is {
+	if on, is := strings.CutPrefix(statement, "SET GLOBAL "+dialect.SemiSyncPrimary[dialect.MariaDB]+"="); is {
 		f.waits = on == "true"
 		if !f.waits && f.members() != "" {
 			f.t.Errorf("commits stop waiting while the note has the members %s", f.members())
@@ -131,13 +131,13 @@ func (f *fake) QueryContext(_ context.Context, query string, _ []driver.NamedVal
 			counters["wait_sessions"] = 1
 		}
 		for name, n := range counters {
-			all = append(all, row{"Variable_name": dialect.Counters[dialect.MariaDB] + name, "Value": fmt.Sprint(n)})
+			all = append(all, row{"Variable_name": dialect.SemiSyncStatusPrefix[dialect.MariaDB] + name, "Value": fmt.Sprint(n)})
 		}
 	case query == dialect.ShowReplicas[dialect.MariaDB]:
 		for _, host := range f.hosts {
 			all = append(all, row{"Host": host})
 		}
-	case query == "SELECT @@global."+dialect.Waits[dialect.MariaDB]:
+	case query == "SELECT @@global."+dialect.SemiSyncPrimary[dialect.MariaDB]:
 		all = rows{{"value": map[bool]string{true: "ON", false: "OFF"}[f.waits]}}
 	case strings.Contains(query, "@@global.gtid_strict_mode"):
 		all = rows{{}}

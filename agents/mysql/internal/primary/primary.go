@@ -107,7 +107,7 @@ func (p *Primary) updateMembers(ctx context.Context, c *session.Session, note li
 		p.Log.Info("updated the list of replicas that acknowledge writes", "with", fmt.Sprint(plan.Note.With))
 	}
 	if plan.Wait != view.Waiting {
-		if err := c.SetSwitch(ctx, dialect.Waits, plan.Wait); err != nil {
+		if err := c.SetSwitch(ctx, dialect.SemiSyncPrimary, plan.Wait); err != nil {
 			return err
 		}
 	}
@@ -221,7 +221,7 @@ func (p *Primary) observeReplicas(
 		return s, err
 	}
 	s.Unsound = cmp.Or(set.Check(c.Dialect, optionfile.Always), lineage.Outsiders(notes[p.Node], s, hosts))
-	s.Waiting, err = c.IsOn(ctx, dialect.Waits)
+	s.Waiting, err = c.IsOn(ctx, dialect.SemiSyncPrimary)
 	return s, err
 }
 
@@ -239,5 +239,5 @@ func (p *Primary) ReleaseMembers(ctx context.Context) error {
 	}
 	c := p.Server.Connect()
 	defer c.Close()
-	return c.SetSwitch(ctx, dialect.Waits, false)
+	return c.SetSwitch(ctx, dialect.SemiSyncPrimary, false)
 }

@@ -24,7 +24,7 @@ var errBacklog = errors.New("this replica has not yet applied all the transactio
 // applyBacklog waits up to d until the backlog is applied. It starts the SQL thread, and disconnects clients that block it.
 func (o *Operation) applyBacklog(ctx context.Context, c *session.Session, d time.Duration) error {
 	now, err := c.Replication(ctx)
-	if err != nil || !now.Keeps {
+	if err != nil || !now.KeepsBacklog {
 		return err
 	}
 	if !now.Applying {
@@ -101,7 +101,8 @@ func (o *Operation) drain(ctx context.Context, c *session.Session, within time.D
 func inLongTransaction(ctx context.Context, c *session.Session, now session.Replication) bool {
 	if !now.Applying || now.Delay > 0 {
 		return false
-	} // check whether the position moves during a short wait
+	}
+	// A position that does not move during a short wait means that one transaction is taking long.
 	before, _ := c.Instance(ctx, "") // whatever fails here fails again in what follows
 	if done, _ := c.AwaitPosition(ctx, now.Received, timing.ShortWait/2); done {
 		return false

@@ -199,7 +199,7 @@ func (s *fakeServer) QueryContext(ctx context.Context, query string, args []driv
 		return rowOf(settings), nil
 	case has(OriginTable) && s.origin != nil:
 		return rowOf(s.origin), nil
-	case has(dialect.Confirms[dialect.MariaDB]):
+	case has(dialect.SemiSyncReplica[dialect.MariaDB]):
 		return valueOf(map[bool]string{true: "ON", false: "OFF"}[s.confirms]), nil
 	case has("information_schema.tables") && !s.empty:
 		return valueOf("1"), nil

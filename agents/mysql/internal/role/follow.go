@@ -91,7 +91,7 @@ func hasPrimary(self string, notes map[string]lineage.Note) bool {
 // needsSetup reports whether replication is broken. It is false if the source has refused this replica's position,
 // because a new attempt would clear that error.
 func needsSetup(now session.Replication) bool {
-	return !now.Refused && (!now.Fetching || !now.Applying || now.Denied)
+	return !now.PositionRefused && (!now.Fetching || !now.Applying || now.LoginDenied)
 }
 
 // replicateFrom makes this instance, whose note is own, a replica of from. It fails if their histories have diverged.
@@ -132,7 +132,7 @@ func (o *Operation) replicateFrom(
 		return err
 	}
 	if err := c.Exec(ctx, dialect.StopReplica[c.Dialect], dialect.ResetReplica[c.Dialect],
-		"SET GLOBAL "+dialect.Waits[c.Dialect]+"=OFF"); err != nil {
+		"SET GLOBAL "+dialect.SemiSyncPrimary[c.Dialect]+"=OFF"); err != nil {
 		return err
 	}
 	if c.Dialect == dialect.MariaDB { // MariaDB resumes from gtid_slave_pos, which lacks what it wrote as primary

@@ -37,8 +37,8 @@ func TestWhenReplicationIsSetUpAgain(t *testing.T) {
 	}{
 		{name: "it runs", now: state{Fetching: true, Connected: true, Applying: true}},
 		{name: "it is reconnecting", now: state{Fetching: true, Applying: true, FetchError: "no route"}},
-		{name: "error 1236 must not be cleared", now: state{Applying: true, Refused: true, FetchError: "1236"}},
-		{name: "an old password", now: state{Fetching: true, Applying: true, Denied: true, FetchError: "denied"},
+		{name: "error 1236 must not be cleared", now: state{Applying: true, PositionRefused: true, FetchError: "1236"}},
+		{name: "an old password", now: state{Fetching: true, Applying: true, LoginDenied: true, FetchError: "denied"},
 			broken: true},
 		{name: "a full disk", now: state{Fetching: true, ApplyError: "full", ApplyErrno: "1021"}, broken: true},
 		{name: "a duplicate key", now: state{Fetching: true, ApplyError: "duplicate", ApplyErrno: "1062"},

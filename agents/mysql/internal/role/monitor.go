@@ -69,7 +69,7 @@ func (o *Operation) resultIfAlive(
 	case session.IsDenied(err): // the server lives, and a restart would not let the agent in
 		notes, _, _ := o.attrs.Notes(ctx)
 		return resources.Result{Code: o.codeFromNotes(notes), Reason: fmt.Errorf(lockedOut, err).Error(), NeedsPerson: true}, true
-	case session.IsCrowded(err):
+	case session.IsTooManyConnections(err):
 		if code := o.codeWhileBusy(ctx); code != resources.ErrGeneric {
 			return resources.Result{Code: code, Reason: fmt.Errorf(session.NoRoom, err).Error()}, true
 		}

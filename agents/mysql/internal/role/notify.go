@@ -44,7 +44,7 @@ func (o *Operation) taskOfNotification() func(context.Context) error {
 	case after && operation == "promote":
 		return o.followSoon
 	case operation == "promote" && !named("demote"):
-		return o.prepareToBeAsked
+		return o.prepareAsSource
 	}
 	return nil
 }
@@ -58,8 +58,8 @@ func (o *Operation) followSoon(ctx context.Context) error {
 	return nofollow.Replace(o.files.monitorRequestFile(), nil, 0o600)
 }
 
-// prepareToBeAsked runs before another node's promotion, which may fetch from here. It removes or flags errant transactions.
-func (o *Operation) prepareToBeAsked(ctx context.Context) error {
+// prepareAsSource runs before another node's promotion, which may fetch from here. It removes or flags errant transactions.
+func (o *Operation) prepareAsSource(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*timing.ShortWait)
 	defer cancel()
 	o.peers.RefreshAccounts(ctx)

@@ -244,7 +244,7 @@ func (o *Operation) becomePrimary(
 	rand.Read(nonce) // never fails
 	note := lineage.Note{Role: lineage.RolePrimary, Term: v.Term, Nonce: hex.EncodeToString(nonce), At: self.Applied,
 		State: v.State}
-	if err := errors.Join(c.SetSwitch(ctx, dialect.Waits, false), c.SetSwitch(ctx, dialect.Confirms, false)); err != nil {
+	if err := errors.Join(c.SetSwitch(ctx, dialect.SemiSyncPrimary, false), c.SetSwitch(ctx, dialect.SemiSyncReplica, false)); err != nil {
 		return err
 	}
 	err = c.Exec(ctx, fmt.Sprintf("INSERT INTO %s VALUES (%d, %s, %s, %s)", session.TermTable, note.Term,

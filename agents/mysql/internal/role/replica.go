@@ -55,7 +55,7 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 	if f.now, err = awaitConnection(ctx, c, f.hasPrimary && notFollowing == nil); err != nil {
 		return err
 	}
-	if f.now.Refused {
+	if f.now.PositionRefused {
 		return o.cannotRejoin(ctx, fmt.Errorf("cannot rejoin as a replica: the primary does not have the transactions that %s needs next (%s)", o.attrs.String(), f.now.FetchError), node)
 	}
 	if f.self, err = o.peers.AskSelf(ctx, c); err != nil {
@@ -195,10 +195,10 @@ func (o *Operation) updateMembership(
 
 // setConfirming switches semi-synchronous confirmations on or off. A change takes effect only by reconnecting.
 func (o *Operation) setConfirming(ctx context.Context, c *session.Session, on bool) error {
-	if is, err := c.IsOn(ctx, dialect.Confirms); err != nil || is == on {
+	if is, err := c.IsOn(ctx, dialect.SemiSyncReplica); err != nil || is == on {
 		return err
 	}
-	if err := c.SetSwitch(ctx, dialect.Confirms, on); err != nil {
+	if err := c.SetSwitch(ctx, dialect.SemiSyncReplica, on); err != nil {
 		return err
 	}
 	if err := o.reconnect(ctx, c); err != nil {
@@ -216,7 +216,7 @@ func (o *Operation) reconnect(ctx context.Context, c *session.Session) error {
 	if err := c.Exec(ctx, dialect.StopReplica[c.Dialect]+" IO_THREAD"); err != nil {
 		return err
 	}
-	if now, _ := c.Replication(ctx); !now.Keeps {
+	if now, _ := c.Replication(ctx); !now.KeepsBacklog {
 		notes, _, err := o.attrs.Notes(ctx)
 		if err := cmp.Or(err, o.attrs.Resign(ctx, notes)); err != nil {
 			return err
@@ -240,7 +240,7 @@ func (o *Operation) catchUp(ctx context.Context, c *session.Session, addr string
 	defer p.Close()
 	ask, cancel := context.WithTimeout(ctx, timing.QueryTimeout)
 	defer cancel()
-	if waiting, err := p.IsOn(ask, dialect.Waits); !waiting {
+	if waiting, err := p.IsOn(ask, dialect.SemiSyncPrimary); !waiting {
 		return err
 	}
 	target, err := p.Logged(ask)

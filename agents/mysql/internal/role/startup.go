@@ -45,10 +45,10 @@ type startup struct {
 }
 
 const (
-	// promptStart is how long a start waits for its server before it may return early so that another can be promoted.
-	promptStart = 2 * time.Second
-	// yieldFor is how long a crashed primary delays its launch, so that a replica can be promoted first.
-	yieldFor = 10 * time.Second
+	// detachAfter is how long a start waits for its server before it may return early so that another can be promoted.
+	detachAfter = 2 * time.Second
+	// crashedPrimaryDelay is how long a crashed primary delays its launch, so that a replica can be promoted first.
+	crashedPrimaryDelay = 10 * time.Second
 )
 
 func (o *Operation) startupFile() string {
@@ -217,7 +217,7 @@ func (o *Operation) reasonToWait(ctx context.Context, st startup) error {
 	switch {
 	case known && o.server.DiskFull():
 		return ocferr.Lastingf("the server starts as soon as there is room")
-	case crashed && time.Since(st.Since) < yieldFor && o.server.LearnDialect(ctx) == nil &&
+	case crashed && time.Since(st.Since) < crashedPrimaryDelay && o.server.LearnDialect(ctx) == nil &&
 		o.peers.AnotherIsReady(ctx, notes, permanent):
 		return errors.New("the server starts as soon as a replica has taken over")
 	}
@@ -241,7 +241,7 @@ func (o *Operation) awaitRecovery(ctx context.Context, st startup) error {
 // nearly up. It never does before the first promotion, which has to compare all servers.
 func (o *Operation) awaitReasonToDetach(ctx context.Context) bool {
 	late := time.Now().Add(timing.Remaining(ctx) * 3 / 4)
-	for pause := promptStart; retry.Sleep(ctx, pause); pause = timing.ShortWait {
+	for pause := detachAfter; retry.Sleep(ctx, pause); pause = timing.ShortWait {
 		notes, permanent, _ := o.attrs.Notes(ctx)
 		_, _, hadPrimary := lineage.Latest(notes)
 		if hadPrimary && (time.Now().After(late) || o.peers.AnotherIsReady(ctx, notes, permanent)) {

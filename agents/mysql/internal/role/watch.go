@@ -112,7 +112,7 @@ func (o *Operation) sample(ctx context.Context) (s sample, err error) {
 	} else {
 		events = binlogevent.Digest(ctx, c)
 	}
-	confirming, err := c.IsOn(ctx, dialect.Confirms)
+	confirming, err := c.IsOn(ctx, dialect.SemiSyncReplica)
 	seeding, _ := o.seeder.Progress()
 	s.steadyState = steadyState{
 		source: now.Source, mark: o.server.Flaw(), events: events, seeding: seeding.String(), threads: threads.String(),

@@ -201,7 +201,7 @@ func (x swap) moveOutside(files []string, from, to string) error {
 // moveOwn moves and replaces only files of the server's user. That user could edit the plan, and have root move other files.
 func (x swap) moveOwn(root *os.Root, name, from, to string) error {
 	isForeign := func(info fs.FileInfo) bool {
-		return disk.OwnerOf(info).UID != x.owner.UID && !strings.HasPrefix(name, binlog.StampPrefix)
+		return disk.OwnerOf(info).UID != x.owner.UID && !strings.HasPrefix(name, binlog.LaunchIDPrefix)
 	}
 	source, target := filepath.Join(from, name), filepath.Join(to, name)
 	switch info, err := root.Lstat(source); {

@@ -51,7 +51,7 @@ func (c *Session) Instance(ctx context.Context, node string) (lineage.Instance, 
 	}
 	r, err := c.Replication(ctx)
 	i.Filter = r.Filter
-	if err == nil && r.Keeps {
+	if err == nil && r.KeepsBacklog {
 		i.Received = r.Received
 	}
 	return i, err

@@ -48,22 +48,22 @@ func Seconds(lag string) (int, bool) {
 
 // Replication is a server's state as a replica, from SHOW REPLICA STATUS.
 type Replication struct {
-	Configured bool          // a source is set; otherwise all other fields are zero
-	Source     string        // host:port
-	Fetching   bool          // the I/O thread runs: it is connected, or trying to connect
-	Connected  bool          // implies Fetching; stays true for some seconds after the source has died
-	Applying   bool          // the SQL thread runs
-	Received   gtid.Position // what has been fetched; valid only while KeepsBacklog is true
-	Keeps      bool          // transactions that are received but not applied will not be discarded
-	Lag        string        // in seconds; "" if unknown
-	Delay      int           // the configured replication delay, in seconds
-	Filter     string        // the first replication filter that is set, or ""
+	Configured   bool          // a source is set; otherwise all other fields are zero
+	Source       string        // host:port
+	Fetching     bool          // the I/O thread runs: it is connected, or trying to connect
+	Connected    bool          // implies Fetching; stays true for some seconds after the source has died
+	Applying     bool          // the SQL thread runs
+	Received     gtid.Position // what has been fetched; valid only while KeepsBacklog is true
+	KeepsBacklog bool          // transactions that are received but not applied will not be discarded
+	Lag          string        // in seconds; "" if unknown
+	Delay        int           // the configured replication delay, in seconds
+	Filter       string        // the first replication filter that is set, or ""
 
-	FetchError string // the last error of the I/O thread, or ""
-	Refused    bool   // the source does not have the transactions that the replica needs next
-	Denied     bool   // the source has rejected the password
-	ApplyError string // the last error of the SQL thread; it may quote a password, so shorten it before showing it
-	ApplyErrno string
+	FetchError      string // the last error of the I/O thread, or ""
+	PositionRefused bool   // the source does not have the transactions that the replica needs next
+	LoginDenied     bool   // the source has rejected the password
+	ApplyError      string // the last error of the SQL thread; it may quote a password, so shorten it before showing it
+	ApplyErrno      string
 }
 
 // Replication reads the state of the server's first replication channel.
@@ -79,10 +79,10 @@ func (c *Session) Replication(ctx context.Context) (r Replication, err error) {
 		Fetching: s[dialect.ColumnFetching[d]] != "No", Connected: s[dialect.ColumnFetching[d]] == "Yes",
 		Applying: s[dialect.ColumnApplying[d]] == "Yes",
 		Lag:      s[dialect.ColumnLag[d]], FetchError: s["Last_IO_Error"],
-		Refused: s["Last_IO_Errno"] == dialect.LostPlace[d], ApplyError: s["Last_SQL_Error"],
-		Denied: s["Last_IO_Errno"] == "1045", ApplyErrno: s["Last_SQL_Errno"],
+		PositionRefused: s["Last_IO_Errno"] == dialect.ErrnoMissingPosition[d], ApplyError: s["Last_SQL_Error"],
+		LoginDenied: s["Last_IO_Errno"] == "1045", ApplyErrno: s["Last_SQL_Errno"],
 	}
-	r.Keeps = r.Fetching || r.Applying || dialect.Traits[d].KeepsBacklog
+	r.KeepsBacklog = r.Fetching || r.Applying || dialect.Traits[d].KeepsBacklog
 	columns := optionfile.Settings{}
 	for column, value := range s {
 		columns.Set(column, value)
@@ -122,7 +122,7 @@ func (c Commits) Stuck(before Commits) bool {
 }
 
 func (c *Session) Commits(ctx context.Context) (Commits, error) {
-	prefix := dialect.Counters[c.Dialect]
+	prefix := dialect.SemiSyncStatusPrefix[c.Dialect]
 	rows, err := c.Rows(ctx, "SHOW GLOBAL STATUS LIKE "+Quote(prefix+"%"))
 	n := map[string]int{}
 	for _, row := range rows {

@@ -201,10 +201,10 @@ func IsMissing(err error) bool { return HasCode(err, 1049, 1146) }
 // IsLockTimeout reports whether a statement gave up waiting for locks.
 func IsLockTimeout(err error) bool { return HasCode(err, 1205) }
 
-// IsCrowded reports whether a login was refused because the server, or the account, has all the connections it may have.
-func IsCrowded(err error) bool { return HasCode(err, 1040, 1203, 1226) }
+// IsTooManyConnections reports whether a login was refused because the server, or the account, has all the connections it may have.
+func IsTooManyConnections(err error) bool { return HasCode(err, 1040, 1203, 1226) }
 
-// NoRoom is the format of the message for an error that [IsCrowded] recognises.
+// NoRoom is the format of the message for an error that [IsTooManyConnections] recognises.
 const NoRoom = "the server is running, but has no free connection for the agent (%w): raise max_connections. Also, do not let applications log in as an administrator, or they may take the connection reserved for administrators"
 
 // IsDenied reports whether a login was refused for its user or password, or because the account has expired or is
