@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"slices"
 
 	"github.com/spf13/pflag"
 
@@ -25,7 +24,7 @@ func doctorShows() *shell.Output {
 	return shell.ShowsJSONWith("local", lvsLocal, shell.Shows(lvsFindings, printFindings))
 }
 
-// lvsFindings diagnoses all nodes. It returns [exit.Unsatisfied] with the findings if one is a fault.
+// lvsFindings diagnoses all nodes. It returns [exit.Unsatisfied] with the findings if there are any.
 func lvsFindings(ctx context.Context, c *shell.Call) ([]doctor.Finding, error) {
 	client, err := c.Source.Client()
 	if err != nil {
@@ -36,7 +35,7 @@ func lvsFindings(ctx context.Context, c *shell.Call) ([]doctor.Finding, error) {
 		return nil, err
 	}
 	findings, err := doctor.Examine(ctx, doctor.Cluster(client), doctor.Directors(base.Root(), c.Now()))
-	if err == nil && slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Fault != doctor.NotTested }) {
+	if err == nil && len(findings) > 0 {
 		return findings, exit.With(exit.Unsatisfied, shell.ErrStatusOnly)
 	}
 	return findings, source.WithExitCode(err)

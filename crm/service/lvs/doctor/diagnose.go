@@ -34,7 +34,6 @@ const (
 	FINDropped    Fault = "fin-dropped"    // the director does not see connections end
 	SyncBlocked   Fault = "sync-blocked"   // the connection table does not reach a director
 	NodeUnknown   Fault = "node-unknown"   // the node could not be examined
-	NotTested     Fault = "not-tested"     // no test connections were made; this is a note, and no fault
 )
 
 // Finding is a load balancing fault found on a node, and how to fix it.
@@ -308,11 +307,9 @@ func (d *diagnosis) checkMasquerade(director, n *Facts, r RealServer, s Service)
 
 // checkTrials reports failed test connections. It runs only if no other finding explains them.
 func (d *diagnosis) checkTrials(director *Facts, s Service) {
-	if director.Limited && s.TCP {
-		d.report(NotTested, director.Node, "no test connections were made to "+s.Service+
-			", because they could trip this director's rate limit (such as ufw limit)",
-			"if clients fail, check that each director's firewall opens the port without a limit, and has the rules for LVS"+
-				director.commandsFor(s))
+	rateLimit := ""
+	if director.Limited {
+		rateLimit = "if this director's firewall limits the rate of connections to the port (ufw limit), open it without a limit; otherwise "
 	}
 	for i := range d.Nodes {
 		n := &d.Nodes[i]
@@ -328,13 +325,14 @@ func (d *diagnosis) checkTrials(director *Facts, s Service) {
 			case t.Failed > 0 && portIsOpen && s.masqueraded() != nil && s.FullNAT == nil:
 				d.report(NATReplies, director.Node, fmt.Sprintf("connections from %s to %s reach this director, but %d of %d fail (%s)",
 					n.Node, s.Service, t.Failed, t.Times, t.Error),
-					"check that the real servers' gateway is the director, and let each director's firewall forward their replies"+director.commandsFor(s))
+					rateLimit+"check that the real servers' gateway is the director, and let each director's firewall forward their replies"+
+						director.commandsFor(s))
 			case onlyTraced && !arrived:
 				d.report(PathDead, director.Node, fmt.Sprintf("a connection from %s to %s has not reached this director's table", n.Node, s.Service),
-					"open the port in this node's firewall")
+					rateLimit+"open the port in this node's firewall")
 			case t.Failed > 0:
 				d.report(PathDead, director.Node, fmt.Sprintf("out of %d connections from %s to %s, %d failed (%s), even though some real servers are passing their health checks", t.Times, n.Node, s.Service, t.Failed, t.Error),
-					"check the director for a firewall that closes the port, and the real servers for a firewall, a service that does not listen on the virtual address, or a missing route to the clients (ss -ltn, ip route get); to see which server does not answer, run crm lvs list -c on the director")
+					rateLimit+"check the director for a firewall that closes the port, and the real servers for a firewall, a service that does not listen on the virtual address, or a missing route to the clients (ss -ltn, ip route get); to see which server does not answer, run crm lvs list -c on the director")
 			}
 		}
 	}

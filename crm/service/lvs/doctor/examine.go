@@ -45,8 +45,7 @@ func Examine(ctx context.Context, ask Ask, directors []string) ([]Finding, error
 }
 
 // FollowUpQuestions returns the second round: who answers ARP for the virtual IPs, which routes lead to the real
-// servers and the internet, and whether each TCP service accepts connections. A director that limits connections gets
-// none, because it would then refuse this node's next ones, including those of crm health.
+// servers and the internet, and whether each TCP service accepts connections.
 func FollowUpQuestions(nodes []Facts) Questions {
 	var q Questions
 	q.Toward = append(q.Toward, externalAddrs...)
@@ -54,7 +53,7 @@ func FollowUpQuestions(nodes []Facts) Questions {
 		for _, s := range nodes[i].Services {
 			if s.Addr.IsValid() && nodes[i].isActiveDirector(s) {
 				q.VIPs, q.Toward = append(q.VIPs, s.Addr.Addr()), append(q.Toward, s.Addr.Addr())
-				if s.TCP && s.Addr.Port() != 0 && !nodes[i].Limited {
+				if s.TCP && s.Addr.Port() != 0 {
 					q.Connect = append(q.Connect, Trial{To: s.Addr, Times: 2 * len(s.Servers)})
 				}
 			}

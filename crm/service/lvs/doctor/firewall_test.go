@@ -31,7 +31,8 @@ func TestFirewallIsFoundByItsEffect(t *testing.T) {
 			"dir-1: nat-replies", "ufw route allow proto tcp from 10.0.0.12 port 80"},
 		"sync messages dropped by their sender": {dr, changes{func(s Site) { s.of("dir-2").Traced.Unsynced = true }},
 			"dir-2: sync-blocked", "the other directors' firewalls"},
-		"port closed": {masq, changes{unanswered, lost}, "dir-1: path-dead", "closes the port"},
+		"port limited": {dr, changes{unanswered, lost, func(s Site) { s.of("dir-1").Limited = true }}, "dir-1: path-dead", "ufw limit"},
+		"port closed":  {masq, changes{unanswered, lost}, "dir-1: path-dead", "closes the port"},
 		"port closed, and only a real server asks": {dr, changes{lost, func(s Site) { s.of("dir-2").Trials[0].Times = 0 }},
 			"dir-1: path-dead", "open the port"},
 		"sync port closed": {dr, changes{func(s Site) { s.of("dir-2").Traced.Unsynced = true }},
@@ -75,16 +76,11 @@ func TestDirectorOfAnEarlierReleaseIsNotChecked(t *testing.T) {
 	}
 }
 
-func TestNoConnectionsToADirectorThatLimitsThem(t *testing.T) {
-	found, err := Examine(t.Context(), func(_ context.Context, q Questions) ([]Facts, error) {
-		if q.Connect != nil {
-			t.Errorf("the doctor connects: %v", q.Connect)
-		}
-		s := healthy(table.Masquerade)
-		s.of("dir-1").Limited, s.of("dir-1").Traced = true, &TraceResult{Firewall: inspect.UFW}
-		return s.Nodes, nil
-	}, nil)
-	if err != nil || len(found) != 1 || found[0].Fault != NotTested || !strings.Contains(found[0].Remedy, "ufw route") {
-		t.Errorf("got %v, %v", found, err)
+// Many machines limit only SSH, so a limit must not keep the doctor from testing.
+func TestDirectorWithARateLimitIsTested(t *testing.T) {
+	s := healthy(table.Masquerade)
+	s.of("dir-1").Limited = true
+	if len(FollowUpQuestions(s.Nodes).Connect) == 0 {
+		t.Error("the doctor makes no connections")
 	}
 }
