@@ -1,5 +1,5 @@
-// Package activity computes what a node may be running, for the audit, the proof of a loss and health. A resource is
-// stopped there, may run, or may be promoted.
+// Package activity computes what a node may be running: each resource is stopped there, may run, or may be promoted. The safety
+// check of plans, the recovery from a node's loss and the health report use it.
 //
 // [command.History.Activity] reads what the node has recorded. This package adds what is not recorded: a resource that
 // has yet to be probed may be doing anything, unless the configuration exempts the node from that probe. The answer is
@@ -62,12 +62,12 @@ func (r *Reader) Promoted() (all []Instance) {
 	return slices.DeleteFunc(all, func(i Instance) bool { return i.Activity < command.MayBePromoted || i.Resource == nil })
 }
 
-// knownOff reports whether a node counts as off. One that left unmanaged resources running does too, until the
-// controller wants to start those elsewhere.
+// knownOff reports whether a node counts as off. A node that shut down and left unmanaged resources running also counts as off,
+// until the controller marks it as expected again because it wants to start those resources elsewhere.
 func knownOff(node *status.Node) bool {
 	record := command.ReadRecord(node.State)
-	claimed := record.Behind && record.Expected
-	return !node.Online && !node.Unclean && !node.Unproven && !claimed
+	mustBeRecovered := record.Behind && record.Expected
+	return !node.Online && !node.Unclean && !node.Unproven && !mustBeRecovered
 }
 
 // primitives returns the configured primitives that pass a test; of an anonymous clone, those of one instance.
@@ -83,8 +83,8 @@ func (r *Reader) primitives(wanted func(*status.Resource) bool) (all []*status.R
 	return all
 }
 
-// list returns the instances that may be active on a node: by the histories that concerns selects, and those of the
-// primitives that have yet to be probed there.
+// list returns the instances that may be active on a node. These are the ones whose operation history says so, among the
+// histories that concerns selects, and the given primitives that have not been probed on the node yet.
 func (r *Reader) list(node *status.Node, primitives []*status.Resource, concerns func(command.History) bool) []Instance {
 	var all []Instance
 	recorded := map[string]bool{}
@@ -108,7 +108,7 @@ func (r *Reader) list(node *status.Node, primitives []*status.Resource, concerns
 	return all
 }
 
-// configured is the primitive that a history is about; nil if there is none. It may have been cloned since, or uncloned.
+// configured returns the primitive for a history's ID, even if it was cloned or uncloned since; nil if it was deleted.
 func (r *Reader) configured(id string) *status.Resource {
 	base := status.BaseName(id)
 	for _, name := range []string{id, base, base + ":0"} {

@@ -2,10 +2,10 @@
 // status and the finished graph: no scores, constraints or groups. It checks each action against these rules, given the
 // actions that it waits for:
 //
-//   - Nothing starts, arrives or is promoted while as many copies as are allowed may be active, or promoted, elsewhere.
-//   - Nothing that runs once starts before its probes have answered.
-//   - No history is deleted of what may still run on that node.
-//   - Nothing is done to what is not managed, except that it is monitored.
+//   - No start, migration or promotion may exceed the allowed number of active, or promoted, copies of a resource.
+//   - A resource with a single instance does not start before its probes on the other nodes have answered.
+//   - A resource's history on a node is not deleted while the resource may still run there.
+//   - An unmanaged resource is only monitored.
 //
 // It does not judge whether a plan is good or complete. It believes the status, except that it asks crm/control/activity
 // what may be promoted. The package is pure.
@@ -100,7 +100,7 @@ func (a *auditor) startObjection(op operation) string {
 	return limitObjection(most, "active", held)
 }
 
-// limitObjection objects to one more copy if held, the places that have one, reaches the limit.
+// limitObjection objects to one more copy if the distinct entries of held, the existing copies, reach the limit most.
 func limitObjection(most int, state string, held []string) string {
 	if held = slices.Compact(slices.Sorted(slices.Values(held))); len(held) < most {
 		return ""
@@ -108,7 +108,7 @@ func limitObjection(most int, state string, held []string) string {
 	return fmt.Sprintf("the resource may already be %s on other nodes %v, and the limit is %d", state, held, most)
 }
 
-// Without is a graph without the actions that are objected to, and without all that waits for them.
+// Without returns a copy of a graph without the unsafe actions, and without every action that waits for one of them.
 func Without(g *transition.Graph, objections []Objection) *transition.Graph {
 	gone := map[transition.ActionID]bool{}
 	for _, o := range objections {
@@ -119,7 +119,9 @@ func Without(g *transition.Graph, objections []Objection) *transition.Graph {
 	for before := -1; before != len(less.Synapses); {
 		before = len(less.Synapses)
 		less.Synapses = slices.DeleteFunc(less.Synapses, func(s transition.Synapse) bool {
-			gone[s.Action.ID] = gone[s.Action.ID] || slices.ContainsFunc(s.Inputs, func(id transition.ActionID) bool { return gone[id] })
+			if slices.ContainsFunc(s.Inputs, func(id transition.ActionID) bool { return gone[id] }) {
+				gone[s.Action.ID] = true
+			}
 			return gone[s.Action.ID]
 		})
 	}

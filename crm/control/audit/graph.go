@@ -29,7 +29,7 @@ type auditor struct {
 	operations   []operation
 	operationsOf map[status.ResID][]operation
 	fencings     map[string]transition.ActionID // by the name of the node
-	// promoted are the instances that may be promoted, by primitive; nil until a promotion asks.
+	// promoted caches the instances that may be promoted, by the ID of their primitive; nil until it is needed.
 	promoted map[string][]activity.Instance
 }
 
@@ -63,13 +63,15 @@ func (a *auditor) copies(r *status.Resource) (all []*status.Resource) {
 	return all
 }
 
-// ended reports whether, before the operation by, a resource has run one of the tasks on a node, or that node is
-// fenced. A resource that needs no fencing ends with the loss of its node, unless the cluster waits for other proof.
+// ended reports whether resource r is sure to have ended on node n when the operation by begins: by waits for one of the tasks
+// there (a stop or demote), or for the node's fencing. A resource that needs no fencing counts as ended as soon as its node is
+// lost, unless the cluster still waits for other proof that the node has stopped (Unproven).
 func (a *auditor) ended(by operation, r *status.Resource, n status.NodeID, tasks ...resources.Action) bool {
 	node := &a.s.Nodes[n]
 	fencing, planned := a.fencings[node.Name]
-	givenUp := !r.NeedsFencing && (planned || (node.Unclean || !node.Online) && !node.Unproven)
-	if givenUp || planned && a.waitsFor(by, fencing) {
+	lost := (node.Unclean || !node.Online) && !node.Unproven
+	endsWithNode := !r.NeedsFencing && (planned || lost)
+	if endsWithNode || planned && a.waitsFor(by, fencing) {
 		return true
 	}
 	return slices.ContainsFunc(a.operationsOf[r.Index], func(op operation) bool { return op.node == n && op.is(tasks...) && a.waitsFor(by, op.ID) })

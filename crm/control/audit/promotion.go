@@ -16,7 +16,7 @@ import (
 type UncertainInstance struct {
 	activity.Instance
 	Promotion *transition.Action
-	// Resolvers are the actions of the graph that would end the uncertainty. The promotion waits for none.
+	// Resolvers are the planned actions, such as a probe, that would end the uncertainty. Promotion waits for none of them.
 	Resolvers []transition.ActionID
 }
 
@@ -96,7 +96,7 @@ func (a *auditor) candidatesFor(i activity.Instance) []*status.Resource {
 	return a.copies(i.Resource)
 }
 
-// counted reports whether the scheduler takes one of some copies for promoted on a node, or promotes it there.
+// counted reports whether the scheduler already counts one of the copies as promoted on a node, or plans to promote it there.
 func (a *auditor) counted(copies []*status.Resource, n status.NodeID) bool {
 	promotes := func(op operation) bool { return op.node == n && op.is(resources.ActionPromote) }
 	return slices.ContainsFunc(copies, func(c *status.Resource) bool {
@@ -104,7 +104,7 @@ func (a *auditor) counted(copies []*status.Resource, n status.NodeID) bool {
 	})
 }
 
-// resolvers are the actions after whose success none of some copies is promoted on a node.
+// resolvers returns the planned actions whose success would prove that none of the copies is promoted on a node.
 func (a *auditor) resolvers(copies []*status.Resource, node *status.Node) (all []transition.ActionID) {
 	if fencing, planned := a.fencings[node.Name]; planned {
 		return []transition.ActionID{fencing}

@@ -15,12 +15,11 @@ import (
 // Service is what its owner thinks of as one thing, such as a web site with its mirror, database and address. Get all
 // of them from [Read].
 type Service struct {
-	// Name is the name that its site was given. Otherwise it is the ID of its first group or, without one, of the first
-	// part that is no clone.
+	// Name is the name of its site, if any. Otherwise it is the ID of its first group, or of its first part that is no clone.
 	Name string
-	// Site is zero unless a template has set the service up.
+	// Site says which template ("crm template") has set the service up, and under which name. It is zero if none has.
 	Site Site
-	// Parts are in the order of the configuration. There is at least one.
+	// Parts are its top-level resources, in the order of the configuration. There is at least one.
 	Parts []Part
 
 	s *status.Status
@@ -92,8 +91,8 @@ func (v Service) Addresses(ev *status.Evaluator) (all []Address) {
 	return all
 }
 
-// Prepared returns the machines that are prepared for the service's site. It is nil unless the site stores data; for
-// any part, [Candidates] says where it may run.
+// Prepared returns the machines on which the service's template has been applied. Only templates that store data record this, so
+// it is nil for other services; use [Candidates] for those.
 func (v Service) Prepared() (nodes []string) {
 	if v.Site == (Site{}) {
 		return nil

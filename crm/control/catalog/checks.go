@@ -17,11 +17,11 @@ type Check struct {
 	// Resource is one of its instances.
 	Resource  *status.Resource
 	Attribute string // the node attribute that holds the result
-	// Primary says that it passes on one node by design.
+	// Primary is true if the check is meant to pass on only one node, such as the one with the primary database.
 	Primary bool
-	// Placed are the primitives that a rule keeps off the nodes on which it fails. There is at least one.
+	// Placed are the primitives that a location rule bans from the nodes where the check fails. There is at least one.
 	Placed []string
-	// Followers are the IDs of the top-level resources that contain those, or must run on the same node.
+	// Followers are the IDs of the top-level resources that contain the Placed primitives, or must run on the same node.
 	Followers []string
 
 	s *status.Status
@@ -64,7 +64,8 @@ func placedBy(s *status.Status, attribute string) (ids []string) {
 	return ids
 }
 
-// partsBeside returns the parts of the services that have some primitives, except for clones that serve on every node.
+// partsBeside returns the top-level resources of each service that contains one of the primitives. It leaves out plain clones,
+// which do not move, unless they contain such a primitive.
 func partsBeside(s *status.Status, primitives []string) (ids []string) {
 	hasOne := func(p Part) bool {
 		return slices.ContainsFunc(p.Primitives, func(r *status.Resource) bool {

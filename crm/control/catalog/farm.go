@@ -16,9 +16,9 @@ import (
 type Farm struct {
 	// Active has the files and the database; "" while no machine does.
 	Active string
-	// Webs and PHPs have that role, and run its server.
+	// Webs and PHPs are the machines that are assigned to run a web server, or PHP, and do run it.
 	Webs, PHPs []string
-	// Mounters have either role and are in service, but are not the active machine.
+	// Mounters are the working web and PHP machines other than Active. They use the files and the database over the network.
 	Mounters []string
 	// SharePorts are those at which the mounters reach the active machine.
 	SharePorts []uint16
@@ -71,13 +71,15 @@ func (f Farm) runs(n *status.Node, oneOf ...Resource) bool {
 	return false
 }
 
-// substituteRoles maps each resource that replaces one of the active machine's on other machines to the roles that need it.
+// substituteRoles lists the clones that stand in, on the other machines, for a resource of the active machine. For example,
+// FarmDatabase is a relay to the real database. Each maps to the roles of the machines that need it.
 var substituteRoles = map[Resource][]Attribute{
 	FarmFiles: {WebRole, PHPRole}, FarmDatabase: {WebRole, PHPRole}, FarmGate: {WebRole, PHPRole},
 	FarmWeb: {WebRole}, FarmPHP: {PHPRole}, RealServer: {WebRole},
 }
 
-// Spares reports whether a machine needs no instance of one of the farm's clones: it lacks the role, or runs the original.
+// Spares reports whether it is normal that a farm's clone does not run on a machine, because the machine lacks the role for it or
+// is the active one.
 func (f Farm) Spares(n *status.Node, primitive *status.Resource) bool {
 	if f.s == nil {
 		return false

@@ -55,7 +55,7 @@ func (g *grouping) join(a, b string) {
 	}
 }
 
-// claim gives a site those of its template's parts that exist, and that no other site has.
+// claim joins the parts that a template has created (members) into the service of its site. It skips parts of another site.
 func (g *grouping) claim(site Site, members []Resource) {
 	first := ""
 	for _, member := range members {
@@ -95,7 +95,7 @@ func (g *grouping) joinColocated(all []colocation) {
 	}
 }
 
-// adopt joins a clone with the service that uses it, if there is exactly one beside its own.
+// adopt adds a clone to the service of its users, the parts that depend on it, if they all belong to one other service.
 func (g *grouping) adopt(clone string, users []string) (joined bool) {
 	var others []string
 	for _, user := range users {

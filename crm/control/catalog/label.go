@@ -73,8 +73,8 @@ func qualified(name, detail string) string {
 	return name + " (" + detail + ")"
 }
 
-// Title is what a headline calls a resource: "mail (postfix)" for mail-unit-postfix, and "mail (data)" for mail-data.
-// Unless a site or a group gives the resource's service a name, it is the unit or else the ID.
+// Title returns a resource's name for headlines: "mail (postfix)" for mail-unit-postfix, and "mail (data)" for mail-data. If the
+// resource's service has neither a template's name nor a group, it returns [Index.UnitOrID].
 func (x Index) Title(id string) string {
 	v, found := x.Of(id)
 	if !found || !v.isNamed() {
@@ -83,7 +83,7 @@ func (x Index) Title(id string) string {
 	return qualified(v.Name, v.memberName(id))
 }
 
-// UnitOrID is what a sentence calls a resource: "nginx" for a template's resource service.
+// UnitOrID returns the name of the systemd unit that a resource runs, such as "nginx", or else the resource's ID.
 func (x Index) UnitOrID(id string) string {
 	if v, found := x.Of(id); found {
 		for _, r := range v.Primitives() {

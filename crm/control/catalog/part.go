@@ -47,8 +47,8 @@ func primitives(s *status.Status, r *status.Resource) (all []*status.Resource) {
 	return all
 }
 
-// Serving returns the sorted IDs of the primitives that do their work, and the nodes on which they do it. One that has
-// failed, or is starting, stopping or changing its role, does not count. In a promotable clone, only the promoted do.
+// Serving returns the sorted IDs of the part's working primitives, and their nodes. A primitive that has failed, or is starting,
+// stopping or changing its role, does not count. In a promotable clone, only promoted instances count.
 func (p Part) Serving() (members []string, nodes []status.NodeID) {
 	for _, r := range p.Primitives {
 		if !serves(r) || p.Promotable && r.Role != status.RolePromoted {

@@ -10,8 +10,8 @@ import (
 
 // This file filters problems and resources by service, for commands that are asked about only some services.
 
-// Scope is all that matters to some services. It leaves out only what is known to belong to unrelated ones, so it
-// covers nodes and fence devices. The zero value covers everything.
+// Scope is a filter that drops only what is known to belong to unrelated services. So nodes and fence devices always pass it. The
+// zero value passes everything.
 type Scope struct {
 	index   Index
 	related map[string]bool // by the name of a service
@@ -37,7 +37,7 @@ func ScopeOf(s *status.Status, ids ...string) Scope {
 	return scope
 }
 
-// NameServices sets the services of problems.
+// NameServices fills in the field Services of each problem, from the resources that the problem is about.
 func (x Index) NameServices(all []problem.Problem) {
 	for i, p := range all {
 		all[i].Services = nil

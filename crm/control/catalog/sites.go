@@ -12,7 +12,7 @@ import (
 // This file recognises the services that a template has set up ("sites"). No release has marked their resources, so
 // each is recognised by a combination of names that a hand-written configuration is unlikely to have.
 
-// members has, for each template, a resource of every part that a site may have.
+// members names, for each template, one resource from each top-level resource that the template may create.
 var members = map[Template][]Resource{
 	VIPTemplate:     {VIP, Server, ServerCheck},
 	LVSTemplate:     {VIP, Director},
@@ -20,7 +20,7 @@ var members = map[Template][]Resource{
 	LampTemplate:    {Database, Data, VIP, Mirror},
 }
 
-// farmMembers has the same for the parts that a farm adds.
+// farmMembers is the same for a farm: a web site of the template lamp-pair with extra web and PHP machines.
 var farmMembers = []Resource{ShareIP, ShareRoute, FarmFiles, FarmGate, FarmPHP, FarmWeb, RealServer, Director}
 
 func membersOf(s *status.Status, site Site) []Resource {
@@ -32,7 +32,7 @@ func membersOf(s *status.Status, site Site) []Resource {
 
 func isFarm(s *status.Status, site Site) bool { return site == Lamp && has(s, site, ShareIP) }
 
-// sitesIn returns the sites of a cluster. Those with the surer signs come first.
+// sitesIn returns the sites of a cluster. The most reliably recognised come first, so they win a resource that two claim.
 func sitesIn(s *status.Status) (sites []Site) {
 	sites = serviceSites(s)
 	if hasLampLayout(s) || hasLampMachines(s) {
@@ -113,8 +113,8 @@ func constraintIDs(s *status.Status) map[string]bool {
 	return ids
 }
 
-// Outdated reports whether the service is a site of lamp-pair from before the third edition, which is the first to record
-// its number. No package upgrade changes such a site's web server.
+// Outdated reports whether the service was set up by version 1 or 2 of the template lamp-pair, which did not record their version
+// yet. A package upgrade does not update the web server of such a site.
 func (v Service) Outdated() bool {
 	if v.Site != Lamp {
 		return false

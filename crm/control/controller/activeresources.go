@@ -56,7 +56,8 @@ func (c *Controller) sentTo(node string) (ids []string) {
 	return ids
 }
 
-// classifyResource describes one instance on a node. One that was deleted, or has another agent now, may share data.
+// classifyResource describes one instance on a node. If the resource was deleted, or its agent was changed, nothing is known
+// about what runs there, so it is assumed to share data.
 func classifyResource(view *effective.View, node command.NodeRecord, instance activity.Instance) activeResource {
 	id := instance.ID
 	history := node.History(id)
@@ -70,7 +71,7 @@ func classifyResource(view *effective.View, node command.NodeRecord, instance ac
 	if cloned && (clone.Unique || promoted || evicted) {
 		r.Within = nil // another node may take this instance's place, so it counts as if it were not cloned
 	}
-	holdsLocks := r.Agent().Type == "controld" // the others release the locks of a node that counts as stopped
+	holdsLocks := r.Agent().Type == "controld" // DLM: the other nodes release this node's locks once it counts as stopped
 	h := activeResource{id: id, unprobed: instance.Unprobed, sharesData: holdsLocks || risk.MayShareData(view, r)}
 	h.unpromoted = clone.Promotable && !promoted
 	h.replica = cloned && clone.Max > 1 && !clone.Unique && (h.unpromoted || !clone.Promotable)

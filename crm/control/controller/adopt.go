@@ -10,8 +10,8 @@ import (
 	"systole/resources"
 )
 
-// This file lets the DC wait for operations that a node is still running for an earlier DC, or from before a short
-// outage. The DC asks each node for them when it becomes ready, and must never order one of them a second time.
+// This file lets the coordinator (DC) wait for operations that a node is still running for an earlier DC, or from before a short
+// outage. The DC asks each node for them when the node joins, and must never order one of them a second time.
 
 // Unfinished is an ordered operation that a node has accepted, and that has no result yet.
 type Unfinished struct {
@@ -80,10 +80,9 @@ func (u Unfinished) action(id transition.ActionID, node string) *transition.Acti
 		}}
 }
 
-// cancelOldRecords cancels the pending records that earlier DCs wrote for a node, except for adopted operations. The
-// node has acknowledged this term, so it refuses their orders from now on. An operation that runs although the node did
-// not list it writes its own result, or the following probe finds its effect. If abandoned is true, the pending records
-// of this DC are cancelled too.
+// cancelOldRecords cancels the "pending" records that earlier DCs wrote for operations which the node has not reported as
+// running. If abandoned is true, it also cancels those of this DC. That is safe because the node has acknowledged this term, and
+// so refuses older orders. If an unreported operation does run, its own result or the next probe shows its effect.
 func (c *Controller) cancelOldRecords(node string, abandoned bool) {
 	for h := range c.record(node).Histories() {
 		for op := range h.Operations() {

@@ -29,7 +29,7 @@ func (c *Controller) cibChanged(e CIBChanged) {
 	c.confirmFenced()
 }
 
-// noteWritten keeps results until the CIB has caught up with them.
+// noteWritten keeps results that are in the raft log until the controller has seen a CIB that includes them.
 func (c *Controller) noteWritten(e Written) {
 	c.written = append(c.written, e)
 	for _, asked := range c.inquiries {
@@ -37,10 +37,13 @@ func (c *Controller) noteWritten(e Written) {
 	}
 }
 
-// confirmWritten ends the orders whose results are in the log but not in the CIB. The CIB has no record of notifications, and shows only a
-// resource's newest operation: a node whose lease has ended may have stopped by itself what it had just started.
+// confirmWritten ends the orders whose results are in the log but will never show in the CIB. The CIB does not record
+// notifications, and keeps only a resource's newest operation, so a stop can overwrite the result of the start before it.
 func (c *Controller) confirmWritten() {
-	for ; len(c.written) > 0 && (c.written[0].Index <= c.index || len(c.runs) == 0); c.written = c.written[1:] {
+	for ; len(c.written) > 0; c.written = c.written[1:] {
+		if c.written[0].Index > c.index && len(c.runs) > 0 { // a later CIB may still show these results
+			return
+		}
 		for _, result := range c.written[0].Results {
 			r, id := c.findAction(result.Key)
 			switch status := resources.Status(result.Status); {
@@ -62,7 +65,8 @@ func (c *Controller) confirmWritten() {
 // actions that have results, and records the changes from outside the cluster as origins.
 func (c *Controller) diffCIB(old, new *cib.CIB) (cause string) {
 	note := func(o origin, outside bool) {
-		if cause = cmp.Or(cause, o.text); outside {
+		cause = cmp.Or(cause, o.text)
+		if outside {
 			c.origins.add(o)
 		}
 	}
@@ -90,9 +94,10 @@ func (c *Controller) diffCIB(old, new *cib.CIB) (cause string) {
 			o := stateOrigin(was, is)
 			note(o, o.node != "")
 		}
-		// The history and the attributes of a node come and go with the node.
-		steady := !stateChanged && !slices.ContainsFunc(pendingChanges[NodeState](c), func(s NodeState) bool { return s.Node == node && (s.Clear || s.Forget) })
-		if what.text != "" { // before the fail count that goes with it
+		// When a node joins or leaves, its history and attributes change too. Those changes are no root causes of their own.
+		clearsNode := func(s NodeState) bool { return s.Node == node && (s.Clear || s.Forget) }
+		steady := !stateChanged && !slices.ContainsFunc(pendingChanges[NodeState](c), clearsNode)
+		if what.text != "" { // note a failed operation before the fail count that it has raised
 			note(what, outside && steady)
 		}
 		clearing := c.inFlight(node, transition.TaskClearFailCount) != nil
@@ -123,8 +128,8 @@ func (c *Controller) cancelLeaving(old *cib.CIB) {
 	}
 }
 
-// attributeChanged names the first transient attribute that differs. Fail counts that
-// disappear while the transition clears them do not count, and neither does what only directors read.
+// attributeChanged names the first transient attribute that differs. It ignores attributes that only load balancers read and, if
+// clearing is true, the removal of fail counts, which the transition itself has ordered.
 func attributeChanged(was, is command.NodeRecord, config *cib.Element, clearing bool) (name string, changed bool) {
 	if was.SameAttributes(is) {
 		return "", false
@@ -164,9 +169,9 @@ func mentions(e *cib.Element, value string) bool {
 // outside is true if that change is an origin (origin.go); such a change takes precedence over others.
 func (c *Controller) diffHistory(before, after command.NodeRecord) (first origin, outside bool) {
 	node := after.Name
-	note := func(o origin, is bool) {
-		if first.text == "" || is && !outside {
-			first, outside = o, is
+	note := func(o origin, isRootCause bool) {
+		if first.text == "" || isRootCause && !outside {
+			first, outside = o, isRootCause
 		}
 	}
 	for was, is := range command.ChangedHistories(before, after) {

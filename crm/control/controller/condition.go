@@ -35,7 +35,7 @@ func (c *Controller) hasUnleasedNode() bool {
 	return false
 }
 
-// avoidStalled records every start in a plan as missed by the nodes with stalled disks, so that others are preferred.
+// avoidStalled bans each resource that a plan starts from the nodes with stalled disks, unless no other node can run it.
 func (c *Controller) avoidStalled(p Plan) {
 	for name, m := range c.nodes {
 		if !m.condition.Stalled {

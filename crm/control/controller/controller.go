@@ -65,8 +65,8 @@ type Controller struct {
 	state       State
 	term        uint64   // the raft term in which this node is DC
 	uuid        string   // identifies this term in transition keys
-	apart       bool     // see [Elected]
-	auxiliaries []string // see [Elected]
+	apart       bool     // this node of a two-node cluster is cut off, and plans only for itself
+	auxiliaries []string // the non-voting nodes of a two-node cluster
 	cib         *cib.CIB // the newest CIB seen
 	index       uint64   // its index in the raft log
 	// nodes is what the DC has found out about each node in this term, by name.
@@ -84,7 +84,7 @@ type Controller struct {
 	recheck       time.Time // when to plan again even if nothing changes
 
 	waits             []interlock.Wait    // the actions that the newest plan has withheld
-	asideAt           time.Time           // when a slow clone instance may be set aside
+	asideAt           time.Time           // when a clone instance has been slow for so long that plans ignore it
 	dependencies      *interlock.Ties     // the relations between resources, cached
 	written           []Written           // results in the log that cib may not show yet
 	inquiries         map[string]*inquiry // unanswered questions about unfinished operations, by node
@@ -98,12 +98,12 @@ type Controller struct {
 	fenceAttempts  map[string]*fenceRetries // consecutive failures to fence, by node
 	misses         map[command.Ban]bool     // starts and probes that a node has not carried out
 	streaks        map[restartKey]streak    // restarts in quick succession
-	homes          map[string]string        // the node to which each quick resource should fail back
+	homes          map[string]string        // the node to which a resource should return after a short outage
 	awaitingProbes bool                     // a node had no history at the election, and no transition has completed
 	reprobed       map[string]bool          // migrations whose target was probed again, by transition key
 	watchdogWaits  []*watchdogWait
-	blocked        []string // what reportBlocked has reported already
-	faults         []string // what reportFaults has reported already
+	blocked        []string // the messages about blocked resources that were already reported
+	faults         []string // the scheduler faults that were already reported
 	quick          quickSet
 
 	now     time.Time // the time of the current Step
@@ -121,9 +121,8 @@ func New(node string, plan Planner, changes Describer) *Controller {
 	return &Controller{node: node, plan: plan, describeChange: changes}
 }
 
-// Step takes one event and returns what the caller must do, in this order. Now is
-// the wall clock time; the rules of the configuration are evaluated with it. It must have a monotonic reading,
-// as [time.Now] gives, because the wait for a watchdog is measured with it.
+// Step handles one event, and returns the effects that the caller must perform, in order. now is the wall clock time for the
+// configuration's rules. It needs a monotonic reading, as from [time.Now], because watchdog waits are measured with it.
 func (c *Controller) Step(e Event, now time.Time) []Effect {
 	c.effects, c.now = nil, now
 	if el, ok := e.(Elected); ok {
@@ -307,7 +306,7 @@ func (c *Controller) advance() {
 		if c.cause == "" || !c.mayPlan() {
 			break
 		}
-		c.driveRuns() // what only waits inside the DC ends with the abort
+		c.driveRuns() // first end the aborted actions that were never sent, such as paused restarts
 		c.makePlan()
 		c.driveRuns()
 	}
@@ -348,7 +347,7 @@ func (c *Controller) planDue() time.Time {
 
 // mayPlan reports whether to plan now. It is false while the CIB is known to be out of date, or the plan is not due.
 func (c *Controller) mayPlan() bool {
-	outdated := len(pendingChanges[NodeState](c))+len(pendingChanges[Pending](c))+len(pendingChanges[CancelPending](c))+len(pendingChanges[ForgetHistory](c)) > 0
+	outdated := isPending[NodeState](c) || isPending[Pending](c) || isPending[CancelPending](c) || isPending[ForgetHistory](c)
 	return !outdated && len(c.inquiries) == 0 && !c.hasUnleasedNode() && !c.now.Before(c.planDue())
 }
 
@@ -421,6 +420,8 @@ func pendingChanges[T Change](c *Controller) (changes []T) {
 	}
 	return changes
 }
+
+func isPending[T Change](c *Controller) bool { return len(pendingChanges[T](c)) > 0 }
 
 func (c *Controller) handleProposed(e Proposed) {
 	p, ok := c.proposals[e.ID]

@@ -76,7 +76,7 @@ type Order struct {
 	Transition int
 	Action     transition.ActionID
 	Key        transition.Key
-	// Losses is how often the node had been lost in this term. After one more loss the order must not be sent.
+	// Losses is how often the node had been lost in this term when the order was made. After a further loss, the order is void.
 	Losses int
 	// Shutdown asks the node to leave; there is no operation then.
 	Shutdown bool
@@ -92,8 +92,8 @@ type Inquire struct {
 // Recall drops the orders that a node has not accepted yet, because the node is gone.
 type Recall struct{ Node string }
 
-// Withdraw takes back the orders up to this transition that a node has not accepted yet: it has stopped or demoted a resource on its own
-// since they were planned. Each is answered with [OrderWithdrawn]. Orders that are right whatever runs, such as stops and notifications, stay.
+// Withdraw takes back the orders, up to this transition, that a node has not accepted yet, because the node has since stopped or
+// demoted a resource by itself. Each is answered with [OrderWithdrawn]. Stops and notifications are always safe, and stay.
 type Withdraw struct {
 	Node       string
 	Transition int
@@ -142,7 +142,7 @@ type LogLine struct {
 // where crm/service/events reports it on every node.
 type ReportEvent struct{ command.Told }
 
-// Level is how important a LogLine is. The numbers are those of log/slog.
+// Level is the severity of a LogLine. The numbers are those of log/slog.
 type Level int
 
 // The levels: Debug for what changes nothing, Info for decisions, Warn for what goes wrong and is being handled.

@@ -9,8 +9,8 @@ import (
 	"systole/resources"
 )
 
-// Entries turns a change into entries of the raft log, in the order in which they must be
-// committed. The caller fills in time, user, client and origin of stamp; Entries fills in the rest.
+// Entries turns a change into entries of the raft log, in the order in which they must be committed. stamp is a template for
+// them, in which the caller has set the time, user, client and origin.
 func Entries(ch Change, stamp command.Entry) []command.Entry {
 	e := stamp
 	switch ch := ch.(type) {

@@ -41,7 +41,7 @@ type CIBChanged struct {
 type NodeReady struct {
 	Node        string
 	Incarnation uint64 // identifies this run of the node's daemon; see [Boot]
-	// Promise is how the node behaves without a lease; its restart grant is the one that the node asks for.
+	// Promise says what the node stops when its lease ends, and how soon. Its Restart field requests time for a daemon restart.
 	Promise       lease.Record
 	QuorumWithout bool // the cluster keeps its quorum while this node is down
 }
@@ -62,7 +62,7 @@ type NodeCondition struct {
 	lease.Condition
 }
 
-// NodeSuspect reports that a node has been silent for detect-within. It may still return within its ride-out time.
+// NodeSuspect reports that a node has been silent for detect-within. It may still return within its ride-out, a grace period.
 type NodeSuspect struct{ Node string }
 
 // NodeLapsed reports that the lease of a suspect node has expired.
@@ -124,8 +124,8 @@ type FenceDone struct {
 	OK         bool
 	On         bool // the target was switched on (unfencing), not off
 	CalledOff  bool // the target was back before a device was used
-	// Run is the last known incarnation of the target's daemon when the fencing began. The fencing has
-	// ended every run of that boot, but no run of a later boot. 0 means that it has ended all of them.
+	// Run is the last known incarnation of the target's daemon when the fencing began. The fencing proves that this boot of the
+	// machine has ended, but says nothing about a later boot. 0 means that it covers every boot.
 	Run    uint64
 	Reason string
 	// By is the value for [command.Fencing.By].

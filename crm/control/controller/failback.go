@@ -14,12 +14,12 @@ import (
 	"systole/resources"
 )
 
-// This file keeps a short outage of one node from reshuffling resources. The scheduler balances resources without stickiness
-// by their number, so a virtual IP that leaves a silent node could push a database off a healthy one. So each such resource
-// gets a score of 1 for its present node while any node is suspect, or a new DC still waits for probes. A quick resource
-// (rideout.go) that had to move gets that score for its former node, its home, so that it fails back.
+// This file keeps a short outage of one node from reshuffling resources. The scheduler spreads resources without stickiness
+// evenly, so a virtual IP that leaves a silent node could push a database off a healthy one. To prevent that, each such resource
+// gets a score of 1 for its current node while any node is silent, or while a new coordinator waits for probes. A resource that
+// had to leave the silent node gets that score for its former node, its home, so that it moves back.
 
-// noteHomes records a node as the home of the quick resources that were stopped when its lease expired.
+// noteHomes records a node as the home of the resources that it stopped at once when its lease expired (its quick resources).
 func (c *Controller) noteHomes(r command.NodeRecord) {
 	if !r.Online || r.Promise.RideOut.Quick == 0 {
 		return
@@ -51,15 +51,15 @@ func (c *Controller) nodeRunning(id string) string {
 	return ""
 }
 
-// withBalanceKept adds those scores to the scheduler's input.
+// withBalanceKept returns the scheduler's input with the scores that keep resources on their current or home nodes.
 func (c *Controller) withBalanceKept(input *cib.CIB) *cib.CIB {
 	maps.DeleteFunc(c.homes, func(id, node string) bool { return c.nodeRunning(id) == node || !c.record(node).Online })
-	silence := false
+	anySilent := false
 	for r := range command.Records(c.cib) {
 		c.noteHomes(r)
-		silence = silence || c.stateOf(r.Name).ridesOut()
+		anySilent = anySilent || c.stateOf(r.Name).ridesOut()
 	}
-	if !silence && !c.awaitingProbes && len(c.homes) == 0 {
+	if !anySilent && !c.awaitingProbes && len(c.homes) == 0 {
 		return input
 	}
 	places := map[string]string{}
@@ -115,8 +115,8 @@ func (c *Controller) forgetHomes(p Plan) {
 	})
 }
 
-// delayFailback delays the next plan when a node returns, unless one of its quick resources runs nowhere. Neighbours
-// may ignore an announcement of an address that follows another too closely.
+// delayFailback delays the next plan when a node returns, unless one of its former resources runs nowhere. Hosts may ignore an
+// ARP announcement that comes too soon after the last one, so a virtual IP must not move back immediately.
 func (c *Controller) delayFailback(node string) {
 	records := slices.Collect(command.Records(c.cib))
 	moved := false

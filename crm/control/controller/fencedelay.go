@@ -85,7 +85,8 @@ func (c *Controller) handleHeartbeatReport(h HeartbeatReport) {
 			return true
 		}
 		was := p.stage
-		switch p.stage = c.nextFenceStage(p, h); {
+		p.stage = c.nextFenceStage(p, h)
+		switch {
 		case p.stage == readyToFence:
 			c.effects = append(c.effects, p.Fence)
 		case p.stage == awaitingTarget && was != awaitingTarget:
@@ -144,7 +145,7 @@ func (c *Controller) cancelPendingFence(node string) {
 // cancelFence ends the action that was to fence a node. That does not count as a failed attempt.
 func (c *Controller) cancelFence(r *run, node string, id transition.ActionID) {
 	c.logEvent(Info, "not fenced: the node is responding", "target", node)
-	if c.member(node).losses > 0 { // else it has just joined, and no fencing was announced to users
+	if c.member(node).losses > 0 { // a node that was never lost is just joining, and users heard of no fencing
 		c.report(command.Told{Kind: "fencing", Nodes: []string{node}, Text: "Node " + node + " is responding again, so it will not be fenced"})
 	}
 	c.requestPlan("node " + node + " answers")
@@ -173,15 +174,14 @@ func (c *Controller) lostWithin(d time.Duration, one, other string) bool {
 	return a != nil && b != nil && a.losses > 0 && b.losses > 0 && a.lostAt.Sub(b.lostAt).Abs() < d
 }
 
-// minority reports whether the DC hears less than a majority of the voters. The DC lease proves that a majority is alive, so
-// the fault is then the DC's own.
+// minority reports whether the DC hears less than a majority of the voters. It could not be DC unless a majority were alive, so
+// the fault is then in its own reception.
 func (h HeartbeatReport) minority(dc string) bool {
 	return !h.Voters.Met(func(voter string) bool { return voter == dc || h.hears(voter) })
 }
 
-// hears reports whether a node was heard in the last half of detect-within. It is half for this reason: if all datagrams stop,
-// the last beats of all nodes came at nearly the same time. When the first node has been silent for the whole detect-within, the
-// others must already count as silent here. A healthy node would have to lose four beats in a row for that.
+// hears reports whether a node was heard within half of the failure timeout, detect-within. If all datagrams stop at once, the
+// other nodes then already count as silent when the first one times out. A healthy node would have to lose four heartbeats.
 func (h HeartbeatReport) hears(node string) bool {
 	age, heard := h.Ages[node]
 	return heard && age < h.DetectWithin/2

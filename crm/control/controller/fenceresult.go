@@ -62,7 +62,7 @@ func (c *Controller) handleFenceDone(e FenceDone) {
 		facts = append(facts, "cause", why)
 	}
 	c.logEvent(Info, "fenced", facts...)
-	if !e.On && (e.Run == 0 || Boot(m.incarnation) <= Boot(e.Run)) {
+	if !e.On && (e.Run == 0 || Boot(m.incarnation) <= Boot(e.Run)) { // the node has not booted since it was switched off
 		if c.wasLost(e.Target) {
 			c.origins.add(loss(e.Target))
 		}
@@ -75,9 +75,8 @@ func (c *Controller) handleFenceDone(e FenceDone) {
 		}
 		return // the action is confirmed when the CIB shows it: confirmFenced
 	}
-	// The node was switched on, or it was back before the fence device answered. Its present boot is not the one that
-	// was ended.
-	if !e.On && c.record(e.Target).Attribute(transition.AttrUnfenced) != "" { // the device may have taken the disks from that boot too
+	// Either this was an unfencing, or the node has rebooted and rejoined before the fence device answered.
+	if !e.On && c.record(e.Target).Attribute(transition.AttrUnfenced) != "" { // it may have lost its disks, so unfence it again
 		c.propose(Attributes{e.Target, []cib.Attr{{Name: transition.AttrUnfenced, Value: "0"}}}, nil)
 	}
 	switch {
@@ -136,8 +135,8 @@ func (c *Controller) notFenced(r *run, id transition.ActionID) {
 	}
 }
 
-// failNotDue marks the fencings that are not due yet as failed, once nothing else of the transition may begin.
-// It waits for that because a failure ends the transition, and all other actions must be done first.
+// failNotDue fails the fencings whose retry pause is not over. A failure aborts the transition, so this waits until the
+// transition's other actions are done.
 func (c *Controller) failNotDue(r *run) {
 	if len(r.notDue) < r.Counts().InFlight && !r.aborted() {
 		return

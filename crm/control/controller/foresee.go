@@ -8,9 +8,9 @@ import (
 	"systole/crm/lease"
 )
 
-// Foresee predicts, for the failover forecast, what a DC would do about a silent node. verdict is the stage that the
-// loss has reached: NodeLapsed, NodeSilenced, or NodeProven, which also stands for a fencing. recorded is the CIB with
-// what the DC would write. input is what it would plan from; nil if no resource may start elsewhere yet.
+// Foresee predicts, for the failover forecast, what the coordinator (DC) would do about a silent node. verdict is how far the
+// loss has got: NodeLapsed (lease expired), NodeSilenced (virtual IPs blocked) or NodeProven (stopped or fenced). recorded is the
+// CIB after the DC's writes. input is the scheduler's input; nil if no resource may start elsewhere yet.
 func Foresee(doc *cib.CIB, node string, verdict lease.EventKind, now time.Time) (recorded, input *cib.CIB) {
 	states := map[lease.EventKind]memberState{lease.NodeLapsed: lapsed, lease.NodeSilenced: silenced, lease.NodeProven: fenced}
 	c := &Controller{cib: doc, now: now}

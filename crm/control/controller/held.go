@@ -10,9 +10,9 @@ import (
 	"systole/resources"
 )
 
-// This file delays starts after a node is declared lost before its ride-out time is over, for example because its fence
-// device wrongly reports "off". The plan starts resources with requires=quorum without waiting for the fencing. But
-// until the ride-out ends, the node keeps running all except its quick resources (rideout.go), and may return.
+// This file delays starts when a node is declared lost before its grace period (ride-out) is over, for example because its fence
+// device wrongly reports "off". The plan starts resources with requires=quorum without waiting for the fencing. But until the
+// ride-out ends, the node still runs them, except for the "quick" ones that it stops when its lease expires.
 
 // heldAction is a start or a promotion that waits until a lost node is fenced, or its ride-out ends.
 type heldAction struct {
@@ -21,7 +21,7 @@ type heldAction struct {
 	until  time.Time
 }
 
-// hold delays an action if a lost node may still be running its resource by right. It returns true if it has done so.
+// hold delays an action if a lost node is still allowed to run its resource, and reports whether it has delayed it.
 func (c *Controller) hold(of *run, a *transition.Action) bool {
 	activates := a.Task == string(resources.ActionStart) || a.Task == string(resources.ActionPromote)
 	if !activates || resources.Class(a.Resource.Class) == resources.ClassStonith {

@@ -10,8 +10,8 @@ import (
 // a plan later starts one on another node, the node that left first counts as lost: it is fenced, or the cluster waits
 // for other proof that the resource has stopped.
 
-// claimLeftBehind finds the first resource that a plan starts or promotes although it still runs on a node that has
-// left, and marks that node as claimed. Starts of clone instances do not count, because they may run on several nodes.
+// claimLeftBehind finds the first resource that a plan starts or promotes although it still runs on a node that has left. It
+// marks that node as claimed, so that it is treated as lost. Starts of clones do not count: they may run on several nodes.
 func (c *Controller) claimLeftBehind(g *transition.Graph) (node, resource string) {
 	for r := range command.Records(c.cib) {
 		if !r.Behind || r.Expected {

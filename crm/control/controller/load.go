@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// This file limits how many actions each node gets at the same time, so that busy nodes can still send their beats.
+// This file limits how many actions each node gets at the same time, so that busy nodes still send heartbeats in time.
 
 // Load is how busy a node's processors were lately.
 type Load struct {
@@ -30,7 +30,7 @@ const (
 	// DC and the other nodes little more than one.
 	busyBatch = 16
 	// extraJobInterval is how long a busy node waits for one more job although none has ended. Its operations may only
-	// be waiting; its answer to the new order reports its present load.
+	// be waiting; its answer to the new order reports its current load.
 	extraJobInterval = time.Second
 )
 
@@ -41,7 +41,7 @@ func (c *Controller) limitJobs(r *run) {
 	}
 	o := c.options()
 	threshold := percent(o.Text("load-threshold"))
-	own, _ := strconv.Atoi(o.Text("node-action-limit"))
+	configured, _ := strconv.Atoi(o.Text("node-action-limit"))
 	share := maxJobs
 	if m := c.nodes[c.node]; m != nil && m.load.Busy > threshold {
 		share = max(busyBatch, busyOrders*m.load.Processors/max(1, r.Working()))
@@ -52,8 +52,8 @@ func (c *Controller) limitJobs(r *run) {
 			jobs = min(jobs, busyJobs*m.load.Processors)
 		}
 		jobs = max(1, jobs) + int(c.now.Sub(m.loadAt)/extraJobInterval)
-		if own > 0 {
-			jobs = min(jobs, own)
+		if configured > 0 {
+			jobs = min(jobs, configured)
 		}
 		r.Bound(name, min(jobs, maxJobs))
 	}

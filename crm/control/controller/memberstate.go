@@ -13,7 +13,7 @@ const (
 	dismissed                     // it was ordered to shut down and is gone, whether or not it confirmed that
 	left                          // it has stopped everything by itself and reported that
 	claimed                       // it left unmanaged resources behind, and a plan wants to start one of them elsewhere
-	suspected                     // it does not answer, and the DC waits for its ride-out time
+	suspected                     // it does not answer, and the DC waits for a grace period, the ride-out
 	lapsed                        // it is suspected, and its lease has ended
 	lost                          // it does not answer or does not work, and may still run everything
 	silenced                      // it is lost, and its kernel guard (an nftables rule) blocks its virtual IPs
@@ -31,15 +31,15 @@ const (
 	isOrderedToLeave                    // the transition has reached its shutdown
 	stays                               // it withdraws its request to leave
 	leaves                              // [NodeLeft]
-	isClaimed                           // see leftbehind.go
+	isClaimed                           // a plan starts an unmanaged resource that it left running
 	isSuspected                         // [NodeSuspect]
 	lapses                              // [NodeLapsed]
 	isLost                              // [NodeLost]
 	isSilenced                          // [NodeSilenced]
 	silenceRefused                      // the log refused the record of the presumed stops, so those wait for proof too
 	isProven                            // [NodeProven]
-	isFenced                            // a successful [FenceDone] for its present boot
-	isExcused                           // see proof.go
+	isFenced                            // a successful [FenceDone] for its current boot
+	isExcused                           // the DC finds that it runs nothing that needs proof of a stop
 	eventCount                          // the number of events
 )
 

@@ -51,7 +51,7 @@ func (c *Controller) sentMigrations() (sent []sentMigration) {
 	return sent
 }
 
-// migrationPins returns bans that keep each sent guest on its target, for the plan that finishes the migration.
+// migrationPins returns bans that keep each half-migrated guest on its target node, so that the next plan finishes the move.
 func (c *Controller) migrationPins(sent []sentMigration) (bans []command.Ban) {
 	for _, s := range sent {
 		id, target := s.history.Resource(), s.MigrationTarget()
@@ -82,8 +82,8 @@ func (c *Controller) forgetStaleMigrations(sent []sentMigration) (found bool) {
 	return found
 }
 
-// reprobeAbandoned has the target probed if a plan gives a migration up. Such a plan may only start the guest there,
-// and its stop on the source deletes the last record that the guest was sent. It says whether there was such a migration.
+// reprobeAbandoned has the target probed if a plan gives up a half-finished migration, and reports whether there was one. The
+// guest may have arrived there, and the planned stop on the source would delete the last record that it was sent.
 func (c *Controller) reprobeAbandoned(sent []sentMigration, g *transition.Graph) (found bool) {
 	if len(sent) == 0 {
 		clear(c.reprobed)

@@ -25,8 +25,8 @@ func (c *Controller) forgetMisses(node string) {
 	maps.DeleteFunc(c.misses, func(b command.Ban, _ bool) bool { return b.Node == node })
 }
 
-// planAroundMisses makes a plan, and returns it with its input. If the usual plan repeats a missed start, it plans
-// again with a ban for each miss. It forgets the misses of a resource that would then have fewer instances.
+// planAroundMisses makes a plan, and returns it with its input. If the usual plan repeats a start that a node has missed, it
+// plans again with the resource banned from that node. It drops a ban that would leave the resource with fewer instances.
 func (c *Controller) planAroundMisses(frozen *cib.CIB) (Plan, *cib.CIB, error) {
 	usual, err := c.callPlanner(frozen)
 	if err == nil {
@@ -37,7 +37,8 @@ func (c *Controller) planAroundMisses(frozen *cib.CIB) (Plan, *cib.CIB, error) {
 		return usual, frozen, err
 	}
 	maps.DeleteFunc(c.misses, func(b command.Ban, _ bool) bool { return c.record(b.Node).History(b.Resource).Last().Running() })
-	for want := c.instanceGains(usual); c.repeatsMiss(usual); {
+	want := c.instanceGains(usual)
+	for c.repeatsMiss(usual) {
 		input := command.WithBans(frozen, slices.Collect(maps.Keys(c.misses)))
 		p, err := c.callPlanner(input)
 		if err != nil {

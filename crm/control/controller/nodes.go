@@ -71,7 +71,7 @@ func (c *Controller) nodeReady(e NodeReady) {
 	c.noteReboot(e)
 	returns := m.state.ridesOut()
 	rebooted := m.state.present() && Boot(m.incarnation) != Boot(e.Incarnation)
-	if rebooted { // before it was missed, so nothing has ended the actions of its earlier boot
+	if rebooted { // so fast that it never counted as lost, and its old actions are still awaited
 		c.abandonActions(e.Node)
 	}
 	if m.incarnation == 0 {
@@ -99,7 +99,8 @@ func (c *Controller) nodeLost(e NodeLost) {
 		m.countLoss(c.now)
 	}
 	m.suspect = false
-	m.lossCause, m.proofBy = cmp.Or(e.Fault, "it stopped answering at "+m.lostAt.UTC().Format(time.TimeOnly)+" UTC"), time.Time{}
+	m.lossCause = cmp.Or(e.Fault, "it stopped answering at "+m.lostAt.UTC().Format(time.TimeOnly)+" UTC")
+	m.proofBy = time.Time{}
 	if e.Proof > 0 {
 		m.proofBy = c.now.Add(e.Proof + time.Second - 1)
 	}
@@ -154,7 +155,7 @@ func (c *Controller) desiredState(name string) (NodeState, bool) {
 	}
 	s := NodeState{command.NodeUpdate{Node: name, NodeID: command.NodeID(c.cib, name), Fenced: m.lastFenced}}
 	cur := c.record(name)
-	// It shut down cleanly, after everything that is managed had stopped. The record shows if an earlier DC ordered that.
+	// orderly means that the node shut down cleanly, after its managed resources had stopped, under this DC or an earlier one.
 	orderly := m.state == dismissed || m.state == left || m.state == claimed || cur.Dismissed()
 	switch {
 	case m.state.present():
@@ -168,12 +169,12 @@ func (c *Controller) desiredState(name string) (NodeState, bool) {
 		s.Forget = !s.Clear && (!cur.Online || cur.Unproven) && cur.HasHistory()
 	case m.state == fenced, m.state == excused:
 		s.Clear = true
-	case (orderly || cur.Behind) && len(cur.MayRun()) > 0:
+	case (orderly || cur.Behind) && len(cur.MayRun()) > 0: // it left unmanaged resources running
 		s.Behind = true
 		if m.state == claimed || cur.Expected && cur.Behind {
 			s.Expected, s.Unproven = true, !c.fencingEnabled()
 		}
-	case !orderly && c.proofFor(name) == NoProof: // see skipProof
+	case !orderly && c.proofFor(name) == NoProof: // record the loss first; skipProof then excuses the node
 		s.Expected = true
 	case orderly, m.state == proven && !cur.Online && c.proofFor(name) == ByTimeout: // the loss is committed first, for [Intact]
 		s.Clear = true
@@ -186,9 +187,9 @@ func (c *Controller) desiredState(name string) (NodeState, bool) {
 	return s, true
 }
 
-// restartGrant returns the restart grant to commit for a node: a longer lease, under which its daemon can restart while
-// its resources run. The node gets it only if no other is restarting, the cluster keeps its quorum without it, and it
-// is not the DC. Otherwise it keeps what it has, and asks again.
+// restartGrant returns the restart grant to commit for a node: a longer lease, under which its daemon can restart while its
+// resources run. It is granted only if no other node is restarting, quorum survives without the node, and the node is not the DC.
+// Otherwise the node keeps its current grant, and asks again.
 func (c *Controller) restartGrant(cur command.NodeRecord, m *member) time.Duration {
 	asked, granted := m.promise.Restart, cur.Promise.Restart
 	if asked == 0 || asked == granted || m.quorumWithout && cur.Name != c.node && !c.othersAway(cur.Name) {

@@ -25,7 +25,7 @@ type origin struct {
 	found, foundOn string
 }
 
-// harmless reports whether a probe has found a resource running, and that a plan leaves it alone.
+// harmless reports whether the origin is only a probe that found a resource running, which the plan leaves alone.
 func (o origin) harmless(intents []transition.Intent) bool {
 	return o.found != "" && !slices.ContainsFunc(intents, func(i transition.Intent) bool {
 		return i.Resource == o.found || status.BaseName(i.Resource) == o.found && slices.Contains(i.Nodes, o.foundOn)
@@ -48,8 +48,10 @@ func (all *origins) add(o origin) {
 	if slices.Contains(all.list, o) {
 		return
 	}
-	if all.list = append(all.list, o); len(all.list) > maxOrigins {
-		all.list, all.planned = slices.Delete(all.list, 1, 2), max(all.planned-1, min(all.planned, 1))
+	all.list = append(all.list, o)
+	if len(all.list) > maxOrigins { // drop the second oldest
+		all.list = slices.Delete(all.list, 1, 2)
+		all.planned = max(all.planned-1, min(all.planned, 1))
 	}
 }
 
@@ -99,7 +101,7 @@ func (c *Controller) noteReboot(e NodeReady) {
 func (c *Controller) explainPlan(trigger string, intents []transition.Intent) (text string, nodes []string) {
 	c.origins.list = slices.DeleteFunc(c.origins.list, func(o origin) bool { return o.harmless(intents) })
 	for _, i := range intents {
-		// The loss may be older than all else: the cluster had no fence device then.
+		// The plan fences a node that was lost long ago, for example before a fence device was added. Name that loss first.
 		if i.Resource == "" && len(i.Nodes) == 1 && c.wasLost(i.Nodes[0]) && !slices.Contains(c.origins.list, loss(i.Nodes[0])) {
 			c.origins.list = slices.Insert(c.origins.list, 0, loss(i.Nodes[0]))
 		}
@@ -148,8 +150,8 @@ func attributeOrigin(r command.NodeRecord, name string) (o origin, outside bool)
 	return origin{text: fmt.Sprintf("attribute %s of node %s changed", name, r.Name)}, true
 }
 
-// resultOrigin describes a result that the running transition did not expect; outside is true for a root cause. A
-// result that an earlier transition expected is none.
+// resultOrigin describes a result that the running transition did not expect. outside is true if it is a root cause, such as a
+// failure, and false if it is only a late result of an earlier transition.
 func resultOrigin(r command.NodeRecord, resource string, op command.Operation) (o origin, outside bool) {
 	key, _ := transition.ParseKey(op.Key())
 	action, code, done := op.Action(), op.Code().Plain(), op.Status() == resources.StatusDone

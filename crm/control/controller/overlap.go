@@ -25,7 +25,7 @@ const (
 	maxSettleTime       = 5 * time.Second
 )
 
-// asideAfter is how long the instance of an independent clone may hold up the others.
+// asideAfter is how long a start or stop of one clone instance may delay the others, before plans ignore that instance.
 const asideAfter = time.Second
 
 // settleDeadline returns when the settle time of all running actions ends; zero if none is running.
@@ -85,8 +85,8 @@ func (c *Controller) setsAside(r *run, p transition.Pending) bool {
 	return true
 }
 
-// isExpendable reports whether an action works on an instance of an independent clone, no dependent of it may run on
-// that node, and another instance keeps running elsewhere.
+// isExpendable reports whether plans can ignore the clone instance that an action works on: the clone's instances are
+// independent, nothing on that node depends on this one, and another instance keeps running elsewhere.
 func (c *Controller) isExpendable(r *run, a *transition.Action) bool {
 	id := a.Resource.ID
 	clone := c.dependencies.IndependentClone(id)
@@ -113,7 +113,8 @@ func (c *Controller) withoutInstance(input *cib.CIB, a *transition.Action) *cib.
 	clone := c.dependencies.IndependentClone(a.Resource.ID)
 	stops := command.OwnEntry(command.KindResult, c.node, c.now)
 	for _, id := range division.PrimitivesIn(clone) {
-		input, _ = command.Apply(input, command.ForgetHistory(command.NodeID(input, a.Node), id, command.OwnEntry("", c.node, c.now))) // there may be none
+		forget := command.ForgetHistory(command.NodeID(input, a.Node), id, command.OwnEntry("", c.node, c.now))
+		input, _ = command.Apply(input, forget) // there may be no history
 		member, _ := c.dependencies.View.Resource(id)
 		stop := command.ResultOf(resources.Op{Instance: id, Agent: member.Agent(), Action: resources.ActionStop}, transition.Key{UUID: NoTransition}.String())
 		stop.Node = a.Node

@@ -14,8 +14,8 @@ import (
 // else has the address.
 const metaOwnerGone = "owner_gone"
 
-// ownerGone reports whether a start gets metaOwnerGone. It must be certain, and recent: if no node had the resource when this
-// transition was planned, a machine outside the cluster may have taken the address in the meantime.
+// ownerGone reports whether a start gets metaOwnerGone. No node may be running the resource, and one must have had it until just
+// now. If it has been stopped for longer, a machine outside the cluster may have taken the address.
 func (c *Controller) ownerGone(op resources.Op) bool {
 	if op.Action != resources.ActionStart || op.Meta["clone"] != "" {
 		return false
@@ -55,8 +55,7 @@ func (c *Controller) rememberOwned(node string) {
 	}
 }
 
-// forgetOwned deletes these notes after a transition that was planned with the proof. What that transition
-// did not start again has had no owner since.
+// forgetOwned deletes the notes of rememberOwned once the recovery from a loss is complete, because they are no longer recent.
 func (c *Controller) forgetOwned() {
 	for name, m := range c.nodes {
 		if c.record(name).Gone() {

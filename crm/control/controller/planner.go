@@ -23,7 +23,7 @@ func Scheduler() Planner {
 	var known status.Memory
 	return func(c *cib.CIB, now time.Time) (Plan, error) {
 		memory := known
-		known = status.Memory{} // a run that panics leaves nothing half done for the next
+		known = status.Memory{} // if the scheduler panics, the next run must not reuse its half-updated cache
 		r, waits := promotion.Schedule(memory.Unpack(c.Root(), now), scheduler.Options{Memory: &memory})
 		known = memory
 		awaitProbes(r.Graph, r.Status)
@@ -67,7 +67,8 @@ func (c *Controller) callPlanner(input *cib.CIB) (p Plan, err error) {
 // reportFaults reports the faults that the last plan did not have, and saves the input that shows them.
 func (c *Controller) reportFaults(faults []string, input *cib.CIB) {
 	added := slices.DeleteFunc(slices.Clone(faults), func(text string) bool { return slices.Contains(c.faults, text) })
-	if c.faults = faults; len(added) == 0 {
+	c.faults = faults
+	if len(added) == 0 {
 		return
 	}
 	c.transition++

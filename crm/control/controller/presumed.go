@@ -45,7 +45,7 @@ func Intact(doc *cib.CIB, nodes []string, now time.Time) []string {
 	})
 }
 
-// writePresumedStops proposes the records of those stops. All other resources, such as systemd units, may still be
+// writePresumedStops proposes the records of presumed stops. A silent node's other resources, such as systemd units, may still be
 // stopping, and must wait for proof.
 func (c *Controller) writePresumedStops() {
 	for _, name := range command.NodeNames(c.cib) {
@@ -76,8 +76,7 @@ func (c *Controller) releasedOn(name string) []string {
 	return nil
 }
 
-// silencedOn lists the resources of a lost node that the end of its lease has silenced, and that are not
-// recorded as stopped yet.
+// silencedOn lists the virtual IPs of a lost node that its kernel guard blocks, and that are not recorded as stopped yet.
 func silencedOn(r command.NodeRecord) (out []string) {
 	if !r.Unproven || r.Behind {
 		return nil

@@ -10,8 +10,8 @@ import (
 	"systole/resources"
 )
 
-// This file keeps a cleanup from disturbing healthy resources. A resource without history counts as stopped, so the plan starts it,
-// restarts its dependents, and may stop what it needs. Its probe may find it running, which aborts that plan.
+// This file keeps "crm resource cleanup" from disturbing healthy resources. A resource without history counts as stopped, so the
+// plan starts it and restarts its dependents. These actions must wait for its probe, which may find it running.
 
 // awaitProbes makes the stop or demotion of a healthy resource wait for the probes of every resource that starts before
 // it. Example: after a cleanup of a file system, the database on it is not stopped until the file system was probed.
@@ -62,9 +62,8 @@ func awaitProbes(g *transition.Graph, s *status.Status) {
 	}
 }
 
-// awaitNeighbours makes an action wait for the probes on its node of what it could harm there: a stop or a demotion for
-// those of its dependents, and a start or a promotion for those of what must not run beside it. The scheduler's graph
-// has only some of these waits. The graph must not be shared yet.
+// awaitNeighbours adds waits for probes on the same node. A stop or demotion waits for the probes of the resource's dependents. A
+// start or promotion waits for the probes of resources that must not run beside it. The graph must not be shared yet.
 func awaitNeighbours(g *transition.Graph, s *status.Status) {
 	type place struct{ resource, node string }
 	downs, ups := map[place][]*transition.Synapse{}, map[place][]*transition.Synapse{}
@@ -106,7 +105,7 @@ func awaitNeighbours(g *transition.Graph, s *status.Status) {
 	}
 }
 
-// await makes an action wait for a probe, unless it is among those that the probe itself waits for.
+// await makes an action wait for a probe, unless that would be a cycle. earlier has the actions that the probe waits for.
 func await(x *transition.Synapse, probe transition.ActionID, earlier map[transition.ActionID]bool) {
 	if !earlier[x.Action.ID] && !slices.Contains(x.Inputs, probe) {
 		x.Inputs = append(slices.Clip(x.Inputs), probe)

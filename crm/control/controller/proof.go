@@ -14,7 +14,7 @@ import (
 // This file decides which proof the DC needs before it treats a lost node's resources as stopped and starts them
 // elsewhere. That depends on the configuration, and on what the node may be running (activeresources.go).
 
-// Proof is what the DC of three or more voters waits for. An administrator's confirmation is always enough.
+// Proof is what the DC waits for in a cluster of three or more voters. An administrator's confirmation is always enough.
 type Proof uint8
 
 // The proofs.
@@ -31,7 +31,7 @@ const NeedsFencing = "needs-fencing"
 // WantsFencing reads [NeedsFencing] from a node's attributes.
 func WantsFencing(node effective.Attributes) bool { return effective.TruthOr(node[NeedsFencing], true) }
 
-// ProofFor says what the loss of a node would take now.
+// ProofFor returns the proof that would be needed if the node were lost now.
 func ProofFor(doc *cib.CIB, node string, now time.Time) Proof {
 	c := &Controller{cib: doc, now: now}
 	return c.findProof(node)
@@ -88,8 +88,8 @@ func (c *Controller) needingProof(r command.NodeRecord) []activeResource {
 	})
 }
 
-// NeedsProofFor lists the primitives because of which a node's loss would take a fencing or a confirmation, whatever
-// [NeedsFencing] says. It leaves out those whose probe has yet to answer.
+// NeedsProofFor lists the primitives that would make fencing or a confirmation necessary if the node were lost, even with
+// needs-fencing=false. It leaves out primitives that have not been probed there yet.
 func NeedsProofFor(doc *cib.CIB, node string, now time.Time) (ids []string) {
 	c := &Controller{cib: doc, now: now}
 	proof := c.findProof(node)

@@ -32,7 +32,7 @@ func (c *Controller) report(t command.Told) {
 // split into several events. A transition that only probes is not reported.
 func (c *Controller) reportDecision(intents []transition.Intent, nodes []string) {
 	intents = slices.DeleteFunc(slices.Clone(intents), func(i transition.Intent) bool {
-		return i.Blocked || i.Resource == "" && c.mayBeJoining(i.Nodes) // if it never comes, its fencing is reported
+		return i.Blocked || i.Resource == "" && c.mayBeJoining(i.Nodes) // such a fencing is reported only if it happens
 	})
 	if c.trigger == fenceRetry {
 		return
@@ -60,13 +60,13 @@ func (c *Controller) reportDecision(intents []transition.Intent, nodes []string)
 	}
 }
 
-// mayBeJoining reports whether nothing was ever heard of the nodes: a node is in the configuration before it first answers.
+// mayBeJoining reports whether none of the nodes has ever been seen. A new node is in the configuration before it first answers.
 func (c *Controller) mayBeJoining(nodes []string) bool {
 	return !slices.ContainsFunc(nodes, func(n string) bool { return c.record(n).Seen })
 }
 
-// reportBlocked reports once what needs an administrator. It reports nothing while the cluster waits for the proof that a lost
-// node is silent: most of what is blocked then goes on by itself.
+// reportBlocked reports, once each, the blocked resources that need an administrator. It reports nothing while a lost node is not
+// yet known to be stopped, because most resources are then only blocked until that is known.
 func (c *Controller) reportBlocked(intents []transition.Intent) {
 	for _, m := range c.nodes {
 		if m.state.unproven() {

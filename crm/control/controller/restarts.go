@@ -15,7 +15,7 @@ import (
 const (
 	// promptRestarts is the number of restarts without a pause. With migration-threshold=3, a failover is thus not delayed.
 	promptRestarts = 2
-	// The pause counts from one order to the next, so it overlaps with that of failure-retry.
+	// The pause doubles with each restart. It counts from the previous start, so it overlaps with the pause of failure-retry.
 	firstRestartPause, restartDoublings = time.Second, 4
 	// recoveredAfter is how long a resource must last, beyond its next pause, to be restarted at once again.
 	recoveredAfter = 10 * time.Second
@@ -56,7 +56,7 @@ func (c *Controller) pause(r *run, a *transition.Action) bool {
 	switch {
 	case failures == "": // it has never failed here, or was cleaned up
 		delete(c.streaks, key)
-	case failures == s.failures: // it is not started because of a failure of its own
+	case failures == s.failures: // no new failure: something else, such as a dependency, caused this restart
 	case c.now.Before(s.next()):
 		c.log(Info, "a resource keeps failing, so its restart is delayed", "rsc", key.resource, "node", key.node,
 			"pause", s.next().Sub(c.now).Round(time.Millisecond))

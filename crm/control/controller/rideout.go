@@ -17,7 +17,7 @@ import (
 // online. Only its quick resources move: those, such as virtual IPs, that it has promised to stop as soon as its lease
 // expires. No plan may touch the others (rule R4 in crm/lease/DESIGN.md).
 
-// nodeSuspect gives up the node's actions, so that they hold up no other plan.
+// nodeSuspect marks a node as suspect, and fails its running actions so that they do not delay other plans.
 func (c *Controller) nodeSuspect(node string) {
 	m := c.member(node)
 	m.apply(isSuspected)
@@ -91,7 +91,7 @@ func (c *Controller) promisedQuick(r command.NodeRecord) lease.Primitives {
 	return c.quick.ids
 }
 
-// quickOn lists what a node whose lease has ended has promised to stop at once, and is not recorded as stopped yet.
+// quickOn lists the quick resources of a node whose lease has ended that may now be recorded as stopped.
 func (c *Controller) quickOn(r command.NodeRecord) []string {
 	quick := c.promisedQuick(r)
 	fencing := c.fencingEnabled()
@@ -102,8 +102,8 @@ func (c *Controller) quickOn(r command.NodeRecord) []string {
 	})
 }
 
-// reprobeAfterRestart has a node probe its stopped resources if its daemon has restarted before this term. Nobody knows for how long
-// it was gone, and an administrator may have started them by hand meanwhile. Histories that say more than "stopped" stay.
+// reprobeAfterRestart has a node probe its stopped resources if its daemon restarted before this term, because an administrator
+// may have started them by hand meanwhile. It keeps histories that also record a failure or an expired lease.
 func (c *Controller) reprobeAfterRestart(e NodeReady) {
 	r := c.record(e.Node)
 	restarted := r.Incarnation != e.Incarnation && Boot(r.Incarnation) == Boot(e.Incarnation)

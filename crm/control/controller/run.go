@@ -39,8 +39,8 @@ func (c *Controller) driveRun(r *run) {
 	c.failNotDue(r)
 }
 
-// sendRecorded has orders recorded as pending, and then sends them. If a node was lost meanwhile, its orders are not sent.
-// Their records stay, as if the orders had been lost on their way, unless the node is back already.
+// sendRecorded commits "pending" records for the orders, and then sends them. If a node is lost in between, its orders are not
+// sent. Their records stay, as for orders that were lost in transit, or are cancelled if the node is already back.
 func (c *Controller) sendRecorded(r *run, orders []Order) {
 	c.propose(Pending{Orders: orders}, func(ok bool) {
 		for _, o := range orders {
@@ -63,7 +63,7 @@ var observingActions = []resources.Action{resources.ActionMonitor, resources.Act
 
 // start begins one action. If its order must first be recorded as pending, it returns the order and true.
 func (c *Controller) start(r *run, a *transition.Action) (o Order, record bool) {
-	// A plan takes a resource without history for stopped. If a probe finds it running, the plan ends before it has done anything.
+	// Report the decision only when it takes effect: a probe may still find a resource running, and abort the plan.
 	if a.Kind != transition.KindPseudo && !isProbe(a) {
 		c.reportDecision(r.unreported, r.causeNodes)
 		r.unreported = nil
@@ -79,7 +79,7 @@ func (c *Controller) start(r *run, a *transition.Action) (o Order, record bool) 
 	case c.apart && a.Node != c.node && onlyObserves:
 		c.confirm(r, a.ID, transition.Succeeded) // in a split pair, the peer must not hold up a restart here
 	case a.Task == transition.TaskCancel && c.stateOf(a.Node).ridesOut():
-		c.confirm(r, a.ID, transition.Succeeded) // its monitors go on
+		c.confirm(r, a.ID, transition.Succeeded) // the node is silent, so leave its monitors running
 	case c.hold(r, a), c.pause(r, a):
 	case c.takesOrders(r, cmp.Or(a.Router, a.Node), a):
 		if o = c.order(r, a); o.Op.Action.MayActivate() {
@@ -146,7 +146,7 @@ func (c *Controller) orderShutdown(r *run, a *transition.Action) (done bool) {
 		c.member(a.Node).apply(isOrderedToLeave)
 		o := c.order(r, a)
 		o.Shutdown = true
-		c.writeNodes() // expected=down before it goes
+		c.writeNodes() // record that the node is expected to go down before it does
 		c.send(r, o)
 	}
 	return true
@@ -220,7 +220,9 @@ func (c *Controller) cancelPending(o Order) {
 
 // handleCancelled ends an order that the node's own policy has cancelled.
 func (c *Controller) handleCancelled(r *run, id transition.ActionID, reason string) {
-	if o, sent := r.orders[id]; c.confirm(r, id, transition.ActionFailed) && sent {
+	o, sent := r.orders[id]
+	wasInFlight := c.confirm(r, id, transition.ActionFailed)
+	if wasInFlight && sent {
 		c.log(Warn, "a node did not carry out an action", "node", o.Node, "action", o.Op.Resource+" "+string(o.Op.Action), "reason", reason)
 		c.holdOff()
 		c.noteMissedOrder(o)

@@ -68,7 +68,7 @@ func (c *Controller) finish(r *run) {
 	case state == transition.Complete: // the plan expected these results; only a new fact needs another plan
 		c.cause = cmp.Or(c.cause, r.replanCause)
 		c.complete()
-	case state == transition.Stalled && len(c.runs) > 0: // on a limit, until an earlier action ends
+	case state == transition.Stalled && len(c.runs) > 0: // it has hit a job limit, and an earlier action's end will replan
 	case state == transition.Stalled:
 		r.level = Warn
 		c.cause, c.origins = "", origins{} // the same plan would stall again; wait for a new fact or the recheck
@@ -79,7 +79,8 @@ func (c *Controller) finish(r *run) {
 		c.logEvent(r.level, "transition ended", "transition", r.number, "state", state.String(),
 			"confirmed", counts.Confirmed, "failed", counts.Failed, "skipped", counts.Waiting)
 	}
-	if failsAgain := counts.Failed > 0 && c.cause == c.trigger && r.onlyMonitors(); failsAgain {
+	failsAgain := counts.Failed > 0 && c.cause == c.trigger && r.onlyMonitors()
+	if failsAgain {
 		c.holdOff()
 	}
 }
@@ -105,7 +106,7 @@ func (c *Controller) confirm(r *run, id transition.ActionID, out transition.Outc
 		c.requestPlan(actionText(a) + " did not succeed")
 	case r.superseded:
 		c.requestPlan(actionText(a) + " completed")
-	case a.Is(resources.ActionDemote) && !r.has(resources.ActionPromote): // a failure has kept this plan from promoting, and the next may
+	case a.Is(resources.ActionDemote) && !r.has(resources.ActionPromote): // the next plan may be able to promote
 		r.replanCause = "an instance was demoted"
 	case a.Is(resources.ActionMigrateFrom):
 		r.replanCause = migrationEnded

@@ -34,7 +34,7 @@ func (s Snapshot) Pending() (out []string) {
 	return out
 }
 
-// HeldBack returns for each action in flight the resources whose changes wait for it, within a transition or for a later one.
+// HeldBack maps each running action to the resources that must wait for it before they start, stop or change their role.
 func (s Snapshot) HeldBack() map[*transition.Action][]string {
 	held := map[*transition.Action][]string{}
 	for _, w := range slices.Concat(s.Waits, s.waitsInGraph()) {
@@ -60,7 +60,7 @@ func (s Snapshot) waitsInGraph() (waits []interlock.Wait) {
 			next[input] = append(next[input], synapse.Action.ID)
 		}
 	}
-	once := func(id transition.ActionID) []transition.ActionID {
+	once := func(id transition.ActionID) []transition.ActionID { // follows each action's successors only the first time
 		defer delete(next, id)
 		return next[id]
 	}
@@ -78,7 +78,7 @@ func (s Snapshot) waitsInGraph() (waits []interlock.Wait) {
 // Settled reports whether nothing is left to do for any CIB up to Index.
 func (s Snapshot) Settled() bool { return s.State == Idle }
 
-// Snapshot is the present state.
+// Snapshot returns the current state.
 func (c *Controller) Snapshot() Snapshot {
 	s := Snapshot{State: c.state, Term: c.term, Index: c.index, Transition: c.transition, Trigger: c.reason, Fencings: c.failedFencings()}
 	s.Suspects = c.suspectNodes()

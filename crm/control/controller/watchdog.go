@@ -40,8 +40,9 @@ func (c *Controller) finishWatchdogWaits() {
 			return false
 		}
 		wait, err := WatchdogWait(c.cib, s.Target, c.now)
-		wait -= min(s.unleased, lease.Stretch(c.record(s.Target).Promise.RideOut.Span))
-		if s.until = s.since.Add(wait); err == nil && c.now.Before(s.until) {
+		wait -= min(s.unleased, lease.Stretch(c.record(s.Target).Promise.RideOut.Span)) // part of the grace period has passed
+		s.until = s.since.Add(wait)
+		if err == nil && c.now.Before(s.until) {
 			c.log(Info, "waiting for the target's watchdog", "target", s.Target, "wait", wait)
 			return false
 		}
@@ -53,9 +54,9 @@ func (c *Controller) finishWatchdogWaits() {
 // ErrDeposed ends the wait for a watchdog: another DC may grant the node a lease.
 var ErrDeposed = errors.New("this node is no longer DC")
 
-// WatchdogWait is how long the DC must wait after its last grant until the target's watchdog has surely reset it. It is
-// stonith-watchdog-timeout, or twice the watchdog's own timeout if that is longer or the option is negative: the
-// daemon may have kept the watchdog quiet until its lease ended, and clocks differ. A restart grant and the ride-out add to it.
+// WatchdogWait returns how long after the target's last lease its watchdog has surely reset it. That is stonith-watchdog-timeout,
+// but at least twice the watchdog's own timeout, because the daemon may have fed the watchdog until its lease ended, and clocks
+// differ. Any time granted for a daemon restart, and the grace period (ride-out), are added.
 func WatchdogWait(c *cib.CIB, target string, now time.Time) (time.Duration, error) {
 	r := command.RecordOf(c, target)
 	text := options.Read(c.Configuration(), now).Text("stonith-watchdog-timeout")

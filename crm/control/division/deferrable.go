@@ -10,8 +10,8 @@ import (
 	"systole/resources"
 )
 
-// Deferrable returns the primitives that may keep running on a node without a lease, even if they start elsewhere too:
-// fence devices, clones without shared data, and the agents for which harmless is true, such as guarded addresses.
+// Deferrable returns the primitives whose stop can wait when a node loses its lease (its permission to run resources), because a
+// second copy does no harm: fence devices, clones without shared data, and agents for which harmless is true.
 func Deferrable(v *effective.View, harmless func(resources.AgentID) bool) lease.Primitives {
 	d := Dependencies{View: v}
 	ids := d.Where(func(r effective.Resource) bool {

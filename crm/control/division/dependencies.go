@@ -1,5 +1,5 @@
-// Package division divides the primitives into those that leave a silent node at once and those that stay. Nodes and the DC ask it,
-// and crm/control/pair builds on it. It is pure, and must read only the configuration, so that all nodes come to the same result.
+// Package division divides the primitives of a node that stops answering into those that move at once and those that wait for its
+// return. It is pure, and must read only the configuration, so that all nodes come to the same result.
 package division
 
 import (
@@ -60,7 +60,8 @@ func (e Edges) From(start IDs) IDs {
 // Dependencies are the relations among the primitives of a configuration.
 type Dependencies struct {
 	View *effective.View
-	// Prerequisites points to what a primitive depends on by an order, a group or a mandatory colocation; Dependents back.
+	// Prerequisites points to what a primitive depends on by an order, a group or a mandatory colocation. Dependents is the same
+	// graph reversed.
 	Prerequisites, Dependents Edges
 	Needs                     Edges // Prerequisites without optional orders
 	// Apart joins primitives that must not share a node, Serialized those that must not start or stop at the same time.
@@ -104,11 +105,11 @@ func (d Dependencies) readColocation(s *status.Status, b placement.Bond) {
 		return
 	}
 	d.Colocated.add(primaries, dependents)
-	onBoth := primary.Clone != nil && primary.Clone.Max > 1
+	onSeveralNodes := primary.Clone != nil && primary.Clone.Max > 1
 	if b.PrimaryRole == status.RolePromoted {
-		onBoth = onBoth && primary.Clone.PromotedMax > 1
+		onSeveralNodes = onSeveralNodes && primary.Clone.PromotedMax > 1
 	}
-	if !onBoth {
+	if !onSeveralNodes {
 		d.Anchored.add(primaries, dependents)
 	}
 }
@@ -141,8 +142,8 @@ func (d Dependencies) readOrder(o *model.Order) {
 		for _, name := range set.Members {
 			members = append(members, d.View.Named(name)...)
 		}
-		if within := kindOf(cmp.Or(set.Kind, o.Kind), o.Score); effective.TruthOr(set.Sequential, true) {
-			d.readSequence(members, within)
+		if effective.TruthOr(set.Sequential, true) {
+			d.readSequence(members, kindOf(cmp.Or(set.Kind, o.Kind), o.Score))
 		}
 		d.depend(PrimitivesIn(members...), PrimitivesIn(before...), kind)
 		before = members

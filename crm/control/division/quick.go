@@ -11,19 +11,20 @@ import (
 	"systole/resources"
 )
 
-// This file decides which resources of a silent node are quick: they move as soon as its lease ends, like a lone virtual
-// IP. The others, like a database and its address, wait for the ride-out, in case the node returns.
+// This file decides what happens to the resources of a node that stops answering. Its lease (its permission to run resources)
+// ends within seconds. "Quick" resources, such as a lone virtual IP, then move at once. The others, such as a database and its
+// address, stay for the ride-out: a grace period in which the node may return.
 
 // Layout is the kind of cluster, as far as it decides what may move without fencing.
 type Layout uint8
 
 const (
-	Majority Layout = iota
-	Pair
+	Majority Layout = iota // a majority of the voters has quorum
+	Pair                   // a two-node cluster
 )
 
-// RideOut returns the ride-out that a configuration asks for, with its quick resources. There is none if no machine would
-// be fenced, and nothing is costly to stop.
+// RideOut returns the configured length of the ride-out, and the quick resources. It returns no ride-out if waiting would save
+// nothing, because fencing is off and every resource is cheap to move.
 func RideOut(v *effective.View, layout Layout) lease.Reprieve {
 	d := Dependencies{View: v}
 	cheap := d.Where(func(r effective.Resource) bool { return !isDevice(r) && isCheap(v, r, layout) })
@@ -41,7 +42,7 @@ func RideOut(v *effective.View, layout Layout) lease.Reprieve {
 
 func isDevice(r effective.Resource) bool { return r.Agent().Class == resources.ClassStonith }
 
-// isCheap reports whether a primitive may start elsewhere as soon as its node's lease has ended.
+// isCheap reports whether a primitive, taken by itself, is safe to start elsewhere without fencing its old node.
 func isCheap(v *effective.View, r effective.Resource, layout Layout) bool {
 	o := v.Options()
 	switch {
@@ -56,7 +57,7 @@ func isCheap(v *effective.View, r effective.Resource, layout Layout) bool {
 	return kind == risk.None || kind == risk.Address
 }
 
-// holdsState is true of a database or a mount even if no other node writes its data.
+// holdsState reports whether a primitive may store data, shared or not. That is assumed of an unknown agent.
 func holdsState(v *effective.View, r effective.Resource) bool {
 	kind := risk.Agreed(v, r.Agent())
 	return kind == risk.Data || kind == risk.Unknown
@@ -66,17 +67,18 @@ func isOneOf(value string, choices ...string) bool {
 	return slices.Contains(choices, strings.ToLower(value))
 }
 
-// quick returns the cheap primitives whose move serves somebody, and restarts nothing costly.
+// quick returns the cheap primitives, except those that are tied to a costly one, which their move would restart, and those that
+// already run on other nodes too.
 func (d Dependencies) quick(cheap, costly IDs) IDs {
 	staying := d.tiedTo(costly)
 	return d.Where(func(r effective.Resource) bool { return cheap[r.ID] && !staying[r.ID] && !d.Replicated(r) })
 }
 
-// tiedTo adds to a set what its members depend on, and what must run beside them.
+// tiedTo returns the given primitives, all that they depend on, and all that must run on the same node as they do.
 func (d Dependencies) tiedTo(some IDs) IDs {
 	tied := maps.Clone(some)
-	for known := 0; known < len(tied); {
-		known = len(tied)
+	for sizeBefore := 0; sizeBefore < len(tied); { // until the set stops growing
+		sizeBefore = len(tied)
 		maps.Copy(tied, d.Prerequisites.From(tied))
 		maps.Copy(tied, d.Anchored.From(tied))
 	}

@@ -9,11 +9,11 @@ import (
 	"systole/crm/status"
 )
 
-// This file keeps the other services where they are. Without stickiness, the scheduler would answer one move with
-// another, to balance the nodes.
+// This file keeps the services that a drill (a test failover) does not test where they are. Without stickiness, the scheduler
+// would move them to balance the nodes. A pin is a location constraint that allows a service on only one node.
 
-// pinOthers adds pins to changed, a CIB that moves some services of s, for the other services that would move
-// needlessly. It adds no pin that would stop a service.
+// pinOthers takes changed, a CIB whose constraints move some services, and adds pins for the other services if any of them would
+// move too. It adds no pin that would stop a service.
 func pinOthers(s *status.Status, changed *cib.Element, moving Services) *cib.Element {
 	others := bystanders(s, moving)
 	if len(moving) == 0 || len(others) == 0 {

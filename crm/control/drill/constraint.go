@@ -12,7 +12,7 @@ import (
 // This file adds and removes the location constraints with which a drill, a test failover, moves services. A pin allows
 // a service on only one node, and a ban keeps it off one.
 
-// Pinned returns a CIB in which the drill's only constraints hold the services on their nodes.
+// Pinned returns a CIB that pins each service to its Node. The constraints of earlier drill steps are removed.
 func Pinned(root *cib.Element, services Services) *cib.Element {
 	return constrained(root, pins(services))
 }
@@ -22,7 +22,7 @@ func Moved(s *status.Status, services Services) *cib.Element {
 	return pinOthers(s, Pinned(s.Source, services), services)
 }
 
-// Emptied is [Moved] to the standby nodes of a round, and also bans all that still runs on the round's node.
+// Emptied returns a CIB that pins a round's services to their standby nodes, and bans everything else from the round's node.
 func Emptied(s *status.Status, r Round) *cib.Element {
 	all := pins(r.Away)
 	n, known := s.Node(r.Node)
@@ -67,7 +67,7 @@ func Constrains(root *cib.Element) bool {
 	return section != nil && section.IndexFunc(model.ByDrill) >= 0
 }
 
-// replaceIn removes the old children of a section that every configuration has, and appends new ones.
+// replaceIn edits the named section of the configuration: it removes the children that match old, and appends added.
 func replaceIn(root *cib.Element, name string, old func(*cib.Element) bool, added ...*cib.Element) *cib.Element {
 	configuration := root.Child("configuration")
 	section := configuration.Child(name)

@@ -20,7 +20,8 @@ import (
 	"systole/crm/status"
 )
 
-// Plan is what a drill will do.
+// Plan is what a drill will do. Note that a [Service] of this package is one top-level resource, such as a group, whereas a
+// [catalog.Service] is a whole application, which may consist of several of those.
 type Plan struct {
 	// Service is the name of the only [catalog.Service] that was asked for; empty for all.
 	Service string `json:",omitempty"`
@@ -29,10 +30,10 @@ type Plan struct {
 	Notes []string
 }
 
-// Round moves one [catalog.Service] away from its node, and back. One that fences moves all services of the node.
+// Round moves one application away from Node, and back. A round with Fence set moves everything, and also reboots Node.
 type Round struct {
 	Node string
-	// Home and Away have the same services in the same order: where they run, and on their standbys.
+	// Home and Away list the same services in the same order: Home with their current nodes, Away with their standby nodes.
 	Home, Away Services
 	Fence      bool
 }
@@ -41,7 +42,7 @@ type Round struct {
 type Options struct {
 	Service string // a name for [Choose]; empty for all services
 	Fence   bool   // also test the fence devices
-	Node    string // runs the drill, so it is not fenced
+	Node    string // the node that runs the drill, which therefore cannot be fenced
 }
 
 // Make plans a drill. If none is possible, the error says why.
@@ -51,22 +52,22 @@ func Make(root *cib.Element, now time.Time, o Options) (Plan, error) {
 	p.primaries = catalog.PrimaryChecks(s)
 	p.index = catalog.NewIndex(s)
 	p.anchors = division.Read(s.Evaluator().View).Anchored.Reversed()
-	idle := "no service runs on exactly one node"
+	whyNothingMoves := "no service runs on exactly one node"
 	if o.Service != "" {
 		chosen, err := Choose(p.index, o.Service)
 		if err != nil {
 			return Plan{}, err
 		}
 		p.Service = chosen.Name
-		idle = chosen.Name + " is not running, or runs on several nodes"
+		whyNothingMoves = chosen.Name + " is not running, or runs on several nodes"
 	}
 	for _, n := range s.NodesByName {
-		if err := p.rounds(&s.Nodes[n]); err != nil {
+		if err := p.planRounds(&s.Nodes[n]); err != nil {
 			return Plan{}, err
 		}
 	}
 	if p.Rounds == nil {
-		return Plan{}, errors.New("there is nothing to move: " + cmp.Or(strings.Join(p.Notes, "; "), idle))
+		return Plan{}, errors.New("there is nothing to move: " + cmp.Or(strings.Join(p.Notes, "; "), whyNothingMoves))
 	}
 	if o.Fence && !slices.ContainsFunc(p.Rounds, func(r Round) bool { return r.Fence }) {
 		return Plan{}, errors.New(strings.Join(p.Notes, "; "))
@@ -102,17 +103,17 @@ func (p *planner) note(format string, args ...any) {
 	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
 }
 
-// rounds plans the rounds of one node. Its services move together, for a fencing, only after each has passed alone.
-func (p *planner) rounds(n *status.Node) error {
+// planRounds adds the rounds of one node to the plan: one for each application, and then the optional fencing round.
+func (p *planner) planRounds(n *status.Node) error {
 	movable := p.movable(n)
 	var rounds []Round
-	for left := movable; len(left) > 0; {
-		r, err := p.round(n, p.movingTogether(left[0]))
+	for unplanned := movable; len(unplanned) > 0; {
+		r, err := p.simulateRound(n, p.movingTogether(unplanned[0]))
 		if err != nil {
 			return err
 		}
 		rounds = append(rounds, r)
-		left = left[1:].where(func(v Service) bool { return !r.Home.has(v) })
+		unplanned = unplanned[1:].where(func(v Service) bool { return !r.Home.has(v) })
 	}
 	if p.options.Fence && rounds != nil {
 		var err error
@@ -145,14 +146,15 @@ func (p *planner) movable(n *status.Node) (all Services) {
 	return all
 }
 
-// movingTogether returns what leaves a node in one round: the parts of a service, and of those that it must run beside.
+// movingTogether returns the services that leave a node in the same round as first: those of its application, and those of any
+// application that it is colocated with.
 func (p *planner) movingTogether(first Service) Services {
 	own := division.IDs{}
-	whole, _ := p.index.Of(first.ID)
-	for _, r := range whole.Primitives() {
+	application, _ := p.index.Of(first.ID)
+	for _, r := range application.Primitives() {
 		own[r.BaseID] = true
 	}
-	names := map[string]bool{whole.Name: true}
+	names := map[string]bool{application.Name: true}
 	for id := range p.anchors.From(own) {
 		names[p.index.NameOf(id)] = true
 	}
@@ -162,8 +164,8 @@ func (p *planner) movingTogether(first Service) Services {
 	})
 }
 
-// round simulates a ban of some services from their node, and returns what moves.
-func (p *planner) round(n *status.Node, leaving Services) (Round, error) {
+// simulateRound bans some services from their node in a simulation, and returns a round with everything that moves.
+func (p *planner) simulateRound(n *status.Node, leaving Services) (Round, error) {
 	var bans []*cib.Element
 	for _, v := range leaving {
 		bans = append(bans, ban(v))
@@ -171,7 +173,8 @@ func (p *planner) round(n *status.Node, leaving Services) (Round, error) {
 	names := strings.Join(p.index.NamesOf(leaving.IDs()), ", ")
 	r := Round{Node: n.Name}
 	after := Running(simulateToIdle(constrained(p.s.Source, bans), p.s.Now))
-	if away := after.where(leaving.has); len(away) == len(leaving) {
+	away := after.where(leaving.has)
+	if len(away) == len(leaving) { // all have found a node; simulate again with the constraints of the real drill
 		after = Running(simulateToIdle(Moved(p.s, away), p.s.Now))
 	}
 	for _, home := range p.all {
@@ -190,13 +193,14 @@ func (p *planner) round(n *status.Node, leaving Services) (Round, error) {
 	return r, nil
 }
 
-// withFencing ends the rounds of a node with one that fences it, or notes why there can be none.
+// withFencing returns the rounds of a node with a last round that fences it, or adds a note on why that is impossible. A single
+// round becomes the fencing round itself. After several rounds, an extra one moves all services at once.
 func (p *planner) withFencing(n *status.Node, rounds []Round, movable Services) (_ []Round, err error) {
 	var before []Round
 	last := rounds[0]
 	if len(rounds) > 1 {
 		before = rounds
-		if last, err = p.round(n, movable); err != nil {
+		if last, err = p.simulateRound(n, movable); err != nil {
 			return nil, err
 		}
 	}

@@ -89,13 +89,13 @@ func (r Record) Into(root *cib.Element, results Results) *cib.Element {
 	return replaceIn(Pinned(root, nil), "crm_config", isRecord, set)
 }
 
-// clearedName begins the name of the property that has [Cleared].
+// clearedName is the prefix of the properties that [Cleared] reads. The address follows it.
 const clearedName = "drill-cleared-"
 
 // Cleared returns the warnings about a virtual IP's standby nodes that drills have disproved, separated by "; ".
 func Cleared(root *cib.Element, address string) string { return recorded(root)[clearedName+address] }
 
-// Clear returns a CIB in which a warning is added to [Cleared]. The CIB must have a record.
+// Clear returns a CIB that records one more warning about an address as disproved. The CIB must have a drill record.
 func Clear(root *cib.Element, address, suspicion string) *cib.Element {
 	name, set := clearedName+address, cib.FindID(root, RecordID)
 	others := slices.DeleteFunc(slices.Collect(set.Each("nvpair")), func(e *cib.Element) bool { return e.Get("name") == name })

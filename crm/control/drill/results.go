@@ -25,7 +25,7 @@ type Result struct {
 // Results maps the ID of a [Service] to its result. One that has never been drilled has none.
 type Results map[string]Result
 
-// resultName begins the name of the property that has a result.
+// resultName returns the prefix of a result's property, such as "drill-passed-". The service's ID follows it.
 func resultName(state State) string { return "drill-" + string(state) + "-" }
 
 // ResultsIn reads the results of the services that are still configured.
@@ -49,7 +49,7 @@ func ResultsIn(s *status.Status) Results {
 	return all
 }
 
-// legacyResults returns the results of a record from release 1.2.0 or earlier. One that names no service counts for all.
+// legacyResults converts a record from release 1.2.0 or earlier. If the record names no service, it applies to all of them.
 func (r Record) legacyResults(s *status.Status) Results {
 	all := Results{}
 	if r.State != Passed && r.State != Failed {
@@ -94,7 +94,7 @@ func (all Results) properties() (pairs []*cib.Element) {
 	return pairs
 }
 
-// Basis says in a sentence what the failover forecast of some services, given by their IDs, is based on.
+// Basis returns a sentence for users on which drills, if any, back the failover forecast of the services with these IDs.
 func (all Results) Basis(names catalog.Index, ids []string) string {
 	var days, untested []string
 	for _, id := range ids {

@@ -10,7 +10,7 @@ import (
 
 // This file has the unit that a drill (a test failover) moves, and reads from the status where each one runs.
 
-// Service is a [catalog.Part] that runs, or is promoted, on exactly one node.
+// Service is a top-level resource, such as a group, that runs or is promoted on exactly one node.
 type Service struct {
 	ID, Node string
 	Promoted bool
@@ -31,7 +31,7 @@ func isManaged(p catalog.Part) bool {
 	return !slices.ContainsFunc(p.Primitives, func(r *status.Resource) bool { return !r.Managed })
 }
 
-// Services is a list of services.
+// Services is a list in which two services count as the same if their IDs and members are equal, on whatever node.
 type Services []Service
 
 // IDs returns the IDs of the services.
@@ -62,7 +62,7 @@ func Running(s *status.Status) (all Services) {
 	return all
 }
 
-// Missing returns those that do not run completely on their nodes.
+// Missing returns the services that, in the status s, do not run on their Node with exactly their Members.
 func (all Services) Missing(s *status.Status) (missing Services) {
 	running := Running(s)
 	for _, v := range all {

@@ -21,7 +21,7 @@ type Device struct {
 	Params map[string]string
 	// Nodes may run it, the preferred one first.
 	Nodes []string `json:"-"`
-	// BannedFrom are the nodes that it is banned from by constraints about no other resource.
+	// BannedFrom are the nodes that a constraint bans this device from. Constraints that also cover other resources do not count.
 	BannedFrom []string `json:"Banned"`
 
 	corrected bool // Params include a [Correction]
@@ -29,7 +29,7 @@ type Device struct {
 	storage   bool // it only cuts its target off from shared disks
 }
 
-// Knows says whether a device can fence a target by its configuration.
+// Knows is the configuration's answer to whether a device can fence a target.
 type Knows uint8
 
 // The answers. Those that begin with Ask mean that the device must be queried.
@@ -56,7 +56,8 @@ func (d Device) Knows(target string) Knows {
 	case "dynamic-list":
 		return AskList
 	case "static-list":
-		if _, ok := d.mapped("pcmk_host_map", target); ok || slices.ContainsFunc(list, func(name string) bool { return sameNode(name, target, d.exact) }) {
+		_, inMap := d.mapped("pcmk_host_map", target)
+		if inMap || slices.ContainsFunc(list, func(name string) bool { return sameNode(name, target, d.exact) }) {
 			return Yes
 		}
 		return No
@@ -149,10 +150,8 @@ func (d Device) Limit() int {
 	return max(1, n)
 }
 
-// Delay is how long to wait before the device is used on the target:
-// pcmk_delay_base, for all or by node ("a:1s;b:5s"), and a share of what is
-// left up to pcmk_delay_max. The share is drawn from [0, 1) by the caller: two
-// nodes that fence each other must not draw the same.
+// Delay returns the wait before the device is used on the target: pcmk_delay_base, which may differ by node ("a:1s;b:5s"), plus
+// the fraction share, in [0, 1), of the rest up to pcmk_delay_max. Two nodes that fence each other need different shares.
 func (d Device) Delay(target string, share float64) time.Duration {
 	base := d.Params["pcmk_delay_base"]
 	if strings.ContainsAny(base, ":=") {

@@ -21,7 +21,7 @@ type Call struct {
 	// Target is the node, Port the device's name for it; empty for list and monitor.
 	Target, Port string
 	Timeout      time.Duration
-	// Reason is that of the request. Earlier releases refuse a field that they do not know, so it travels apart.
+	// Reason is why the fencing was requested. It is sent separately, because earlier releases refuse unknown JSON fields.
 	Reason string `json:"-"`
 
 	partOf string   // the action whose timeout applies, if that is not Action
@@ -43,7 +43,7 @@ type Request struct {
 	Timeout time.Duration
 	// Delay is added before the first device.
 	Delay time.Duration
-	// Share in [0, 1) draws the random part of pcmk_delay_max.
+	// Share is a random fraction in [0, 1) that selects the random part of the delay; see [Device.Delay].
 	Share float64
 	// Correction must name its device, if it has any parameters.
 	Correction Correction
@@ -51,9 +51,9 @@ type Request struct {
 	Reason string
 	// Purpose is Requested, or zero for an automatic fencing.
 	Purpose Purpose
-	// Turn is nil unless the target may be fencing this node.
+	// Turn waits for this node's time slot in a two-node cluster. It is nil unless the target may be fencing this node too.
 	Turn PairTurn
-	// Recheck is asked after the delays, until a device has acted. It may wait, and its error calls the fencing off. nil goes ahead.
+	// Recheck, if set, is called after each delay until a device has succeeded. It may block. An error cancels the fencing.
 	Recheck func(context.Context) error
 }
 
@@ -125,13 +125,14 @@ type fencing struct {
 func (f *fencing) unfence(ctx context.Context) (used bool, _ error) {
 	for _, own := range f.setup.storage {
 		ways := f.setup.variants(own.ID)
-		if !slices.ContainsFunc(ways, func(d Device) bool {
+		servesTarget := func(d Device) bool {
 			if f.setup.Topology {
 				return d.Knows(f.Target) != No
 			}
 			able, _ := f.canFence(ctx, d)
 			return able
-		}) {
+		}
+		if !slices.ContainsFunc(ways, servesTarget) {
 			continue
 		}
 		anywhere := own
@@ -164,11 +165,17 @@ func (f *fencing) metadata(ctx context.Context, d Device) (*resources.Metadata, 
 
 // canFence reports whether a device can fence the target. If that cannot be determined, the error says what to configure.
 func (f *fencing) canFence(ctx context.Context, d Device) (bool, error) {
-	knows := d.Knows(f.Target)
-	if knows == AskAgent {
+	switch d.Knows(f.Target) {
+	case Yes:
+		return true, nil
+	case AskList:
+		return f.listsTarget(ctx, d), nil
+	case AskStatus:
+		return f.reportsStatus(ctx, d, f.Target, d.Port(f.Target)), nil
+	case AskAgent:
 		return f.canFenceByAgent(ctx, d)
 	}
-	return knows == Yes || knows == AskList && f.listsTarget(ctx, d) || knows == AskStatus && f.reportsStatus(ctx, d, f.Target, d.Port(f.Target)), nil
+	return false, nil
 }
 
 // canFenceByAgent is canFence for a device without pcmk_host_list, pcmk_host_map and pcmk_host_check. The agent's "list"
@@ -220,14 +227,15 @@ func (f *fencing) reportsStatus(ctx context.Context, d Device, target, port stri
 	return onOrOff(f.query(ctx, "status", Call{Device: d, Target: target, Port: port}, onOrOff))
 }
 
-// query puts a question to a device, again until the result is an answer. The tries share one timeout: a device that hangs must not
-// delay the next device by a multiple of it.
+// query runs a read-only action, such as "status", and retries until isAnswer accepts the result. All tries share one timeout, so
+// that a hanging device does not delay the next device by several timeouts.
 func (f *fencing) query(ctx context.Context, question string, c Call, isAnswer func(resources.Result) bool) (res resources.Result) {
 	c.Action, c.Timeout = c.Device.Action(question), c.Device.Timeout(question, f.Timeout)
 	for range c.Device.Tries(question) {
 		began := time.Now()
 		res, _ = f.run(ctx, c)
-		if c.Timeout -= time.Since(began); isAnswer(res) || c.Timeout <= 0 || ctx.Err() != nil {
+		c.Timeout -= time.Since(began)
+		if isAnswer(res) || c.Timeout <= 0 || ctx.Err() != nil {
 			break
 		}
 	}

@@ -49,8 +49,8 @@ func (d Device) totalDelay(target string, share float64) time.Duration {
 	return d.Delay(target, share) + interval(d.Params["delay"])
 }
 
-// PairMeans reports how well the two nodes of a pair could fence each other now, and lists those that no working device
-// can power off. It serves forecasts for users; no decision depends on it.
+// PairMeans reports how well the nodes of a two-node cluster could fence each other now, and lists the nodes that no working
+// device can power off. It is only shown to users; no decision depends on it.
 func PairMeans(st *status.Status, v *effective.View) (means pair.Means, unfenceable []string) {
 	if st.LacksFencing() {
 		return pair.NoDevice, nil
@@ -65,10 +65,11 @@ func PairMeans(st *status.Status, v *effective.View) (means pair.Means, unfencea
 	for _, node := range nodes {
 		s := Read(v, node, nodes)
 		usable := slices.DeleteFunc(slices.Clone(s.ByPower().Devices), func(d Device) bool { return len(d.Nodes) == 0 || !s.Topology && d.Knows(node) == No })
+		works := func(d Device) bool { return !hasFailedEverywhere(st, d.ID) && !s.misreports(d, node) }
 		switch {
 		case !s.CutsPower() || len(usable) == 0:
 			means, unfenceable = pair.NoProof, append(unfenceable, node)
-		case !slices.ContainsFunc(usable, func(d Device) bool { return !hasFailedEverywhere(st, d.ID) && !s.misreports(d, node) }):
+		case !slices.ContainsFunc(usable, works):
 			means, unfenceable = max(means, pair.FailedDevice), append(unfenceable, node)
 		}
 	}

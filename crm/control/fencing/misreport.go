@@ -38,8 +38,8 @@ func (s Setup) misreports(d Device, target string) bool {
 	return slices.ContainsFunc(s.attributes, func(node effective.Attributes) bool { return node[name] == value })
 }
 
-// discredited returns a device that keeps a level from being proof, or "". A level may have a device for each host of a virtual
-// machine. All but one of those report it as off, and are right.
+// discredited returns the ID of a device in a topology level that has misreported the target, or "". Hypervisors are excused
+// while another one in the level has not: a virtual machine runs on one host, and the others rightly report it as off.
 func (s Setup) discredited(l Level, target string) string {
 	var devices []Device
 	for _, id := range l.Devices {

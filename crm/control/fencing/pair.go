@@ -56,7 +56,7 @@ func (s Setup) pairDevices(target string) (all []Device) {
 	return all
 }
 
-// Suffices reports whether a call is meant to cut its target's power, and needs no other device for that.
+// Suffices reports whether a call is an "off" or "reboot" that fences its target by itself, without a second device.
 func (s Setup) Suffices(c Call) bool {
 	ways := s.variants(c.Device.ID)
 	alone := !s.Topology || slices.ContainsFunc(s.Levels, func(l Level) bool { return slices.Equal(l.Devices, []string{c.Device.ID}) })
@@ -72,8 +72,8 @@ func (c Call) ReportTimeout() time.Duration {
 	return 15 * time.Second
 }
 
-// HasFenced reports whether the result of a call that [Setup.Suffices] proves the fencing, as [Fence] would judge it.
-// It is for a node that has run the device for a DC that is the target.
+// HasFenced reports whether the result of a call that [Setup.Suffices] proves that the target is fenced. It is needed when the
+// coordinator (DC) has had itself fenced: the node that ran the device must then judge the result, as [Fence] would.
 func HasFenced(ctx context.Context, c Call, res resources.Result, run Runner) bool {
 	f := fencing{Request: Request{Target: c.Target, Timeout: c.Timeout}, run: run}
 	return ok(res) && (c.Action == c.Device.Action("reboot") || !f.stillOn(ctx, c.Device))

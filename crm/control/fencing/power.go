@@ -7,8 +7,8 @@ import (
 	"systole/resources"
 )
 
-// SeenOff reports whether the devices show a node as powered off: all devices of one level or, without levels, any that
-// can fence it. That is a reason to fence the node at once, and never a proof.
+// SeenOff reports whether the fence devices show a node as powered off: all devices of one topology level or, without levels, any
+// device that can fence it. The caller may then fence the node without waiting, but must not skip the fencing.
 func SeenOff(ctx context.Context, s Setup, target string, run Runner) bool {
 	watching := func(ctx context.Context, c Call) (resources.Result, string) { return run(ctx, c.For(Watching)) }
 	f := fencing{Request: Request{Target: target}, setup: s, run: watching}
@@ -20,8 +20,8 @@ func SeenOff(ctx context.Context, s Setup, target string, run Runner) bool {
 		return onOrOff(res) && !ok(res)
 	}
 	if s.Topology {
-		mayFeed := func(device string) bool { return !slices.ContainsFunc(s.variants(device), reportsOff) }
-		return slices.ContainsFunc(s.Levels, func(l Level) bool { return !slices.ContainsFunc(l.Devices, mayFeed) })
+		maySupplyPower := func(device string) bool { return !slices.ContainsFunc(s.variants(device), reportsOff) }
+		return slices.ContainsFunc(s.Levels, func(l Level) bool { return !slices.ContainsFunc(l.Devices, maySupplyPower) })
 	}
 	return slices.ContainsFunc(s.Devices, func(d Device) bool {
 		able, _ := f.canFence(ctx, d)

@@ -77,7 +77,7 @@ func (r *restorer) restore(on Call) {
 	r.queue.Post(job)
 }
 
-// forget drops what is left of an earlier reboot by the same device.
+// forget drops the pending "on" of an earlier reboot by the same device, and any record that the target has stayed off.
 func (r *restorer) forget(c Call) {
 	r.change(func() {
 		r.pending = slices.DeleteFunc(r.pending, c.sameOutlet)
@@ -89,7 +89,7 @@ func (c Call) sameOutlet(job *restoration) bool {
 	return job.Device.ID == c.Device.ID && job.Target == c.Target
 }
 
-// excludes reports whether a restoration must not run beside the call.
+// excludes reports whether a restoration must wait for the call: both use one outlet, or a device that takes one call at a time.
 func (c Call) excludes(job *restoration) bool {
 	return c.sameOutlet(job) || job.Device.ID == c.Device.ID && c.Device.Limit() == 1
 }

@@ -16,7 +16,8 @@ func (d Device) isSBD() bool { return d.Agent == resources.FenceSBD }
 // paramBoot travels among the parameters, because earlier releases refuse a field that they do not know.
 const paramBoot = "pcmk_target_boot"
 
-// WithBoot adds the target's boot number to a call of sbd, which then counts only disks that this boot has marked (rule B3).
+// WithBoot adds the number of the target's current boot to a call of sbd. The agent then counts only the disks that the target
+// has marked since that boot.
 func (c Call) WithBoot(bootOf func(node string) uint64) Call {
 	if !c.Device.isSBD() || c.Target == "" {
 		return c
@@ -44,7 +45,7 @@ func SBDDisks(v *effective.View, node string) (devices []string) {
 // sbdOverhead is for reading the disks and writing the message; sbd allows 3 s for one access.
 const sbdOverhead = 5 * time.Second
 
-// checkMsgwait compares the timeouts with the wait that a successful status has printed.
+// checkMsgwait returns an error if a fencing would time out before sbd's msgwait, which the status action prints, is over.
 func (d Device) checkMsgwait(status resources.Result, clusterTimeout time.Duration) error {
 	msgwait, _ := time.ParseDuration(string(status.Stdout)) // a monitor prints none
 	needed := interval(d.Params["delay"]) + msgwait + sbdOverhead

@@ -105,14 +105,15 @@ func deviceVariants(v *effective.View, r effective.Resource, d Device, bans []ef
 	return out
 }
 
-// StartedFirst puts first, among the entries of each device, one for a node where the device is started. Its monitor has
-// tested only those parameters.
+// StartedFirst reorders the variants of each device in Devices, so that the first is one for a node where the device is started.
+// Only that variant's parameters have been tested by the device's monitor.
 func (s Setup) StartedFirst(started func(device, node string) bool) {
 	for rest := s.Devices; len(rest) > 0; {
 		ways := rest[:len(s.variants(rest[0].ID))]
-		if i := slices.IndexFunc(ways, func(d Device) bool {
+		isStarted := func(d Device) bool {
 			return slices.ContainsFunc(d.Nodes, func(node string) bool { return started(d.ID, node) })
-		}); i > 0 {
+		}
+		if i := slices.IndexFunc(ways, isStarted); i > 0 {
 			ways[0], ways[i] = ways[i], ways[0]
 		}
 		rest = rest[len(ways):]
@@ -127,7 +128,7 @@ func (s Setup) Storage() string {
 	return s.storage[0].ID
 }
 
-// ByPower returns the setup without the devices or levels that only cut off disks. In a pair, those are no proof.
+// ByPower returns the setup without the devices or levels that only cut off disks. A two-node cluster must cut the power.
 func (s Setup) ByPower() Setup {
 	byPower := func(id string) bool { return !s.variants(id)[0].storage }
 	if s.Topology {

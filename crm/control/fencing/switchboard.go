@@ -7,8 +7,8 @@ import (
 	"systole/resources"
 )
 
-// This file turns a reboot into an "off", which is the proof, and an "on" that nobody waits for. That happens on the node that runs the
-// device, because the DC may be the target.
+// This file splits a reboot into an "off", which completes the fencing, and an "on" that runs in the background. The node that
+// runs the device does this, not the coordinator (DC), because the coordinator may be the target.
 
 // Switchboard runs the fence agents of one node. Make it with [NewSwitchboard], keep its Run going, and pass each call
 // to [Switchboard.Use]. Problems lists the machines that have stayed off. It is safe for concurrent use.
@@ -33,7 +33,8 @@ func (s *Switchboard) Use(ctx context.Context, c Call) resources.Result {
 	if !c.isFencing() {
 		return s.agent(ctx, c)
 	}
-	defer s.reserveDevice(c)()
+	release := s.reserveDevice(c)
+	defer release()
 	isPlainReboot := c.Action == "reboot" && c.Device.Params["pcmk_reboot_action"] == ""
 	if isPlainReboot && c.Device.switchesPower() {
 		return s.reboot(ctx, c)
@@ -70,7 +71,8 @@ func (s *Switchboard) reboot(ctx context.Context, c Call) resources.Result {
 	}
 	off, on := c, c.as("on")
 	var divisible bool
-	if off.Action, on.Action, divisible = c.Device.rebootSteps(agent); !divisible {
+	off.Action, on.Action, divisible = c.Device.rebootSteps(agent)
+	if !divisible {
 		return s.runInTurn(ctx, c)
 	}
 	off.partOf = c.Action

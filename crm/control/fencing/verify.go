@@ -13,8 +13,8 @@ import (
 
 // This file tests whether the devices could fence a running node. It only queries them, and never switches anything.
 
-// Verify returns the fault of one of the setup's devices for a target. Each question may take the timeout.
-// That the device does not know the target is a fault only if no other device does.
+// Verify returns an error if device d could not fence the target. timeout applies to each query. It is no error that d does not
+// know the target, as long as another device does.
 func Verify(ctx context.Context, s Setup, d Device, target string, timeout time.Duration, run Runner) error {
 	f := fencing{Request: Request{Target: target, Timeout: timeout}, setup: s, run: run}
 	if d.Params["pcmk_status_retries"] == "" { // a login may fail only twice, and the next check needs the second try
@@ -60,7 +60,7 @@ func (f *fencing) verify(ctx context.Context, d Device) (able bool, _ error) {
 	}
 	able = f.setup.Topology
 	if !able {
-		able, _ = f.canFence(ctx, d) // Verify has the same advice
+		able, _ = f.canFence(ctx, d) // if no device is able, Verify returns its own error
 	}
 	knowsPower := agent.Offers(d.Action("status")) && !d.storage && !slices.Contains(nonPowerAgents, d.Agent)
 	var res resources.Result

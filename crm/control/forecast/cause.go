@@ -17,7 +17,7 @@ import (
 	"systole/resources"
 )
 
-// This file explains why a service would not fail over. It only names the cause, and never changes the verdict to ready.
+// This file finds the reason why a service would not fail over, after a simulation of its node's loss has shown that.
 
 // search holds the data that the simulated losses of all nodes share.
 type search struct {
@@ -89,7 +89,8 @@ func (l *loss) whyUnconfirmed(s *Service) Cause {
 	return Cause{Reason: Unconfirmed, Subject: unknown}
 }
 
-// whyUnplaced returns the cause for a service that would not start even with proof. It examines prerequisites first.
+// whyUnplaced returns the cause for a service that would not start even if its node were known to be off. It examines the
+// resources that the service needs before the service's own.
 func (l *loss) whyUnplaced(s *Service) Cause {
 	missing := l.confirmed.lacking(slices.Concat(s.Needs, s.Resources))
 	var found Cause
@@ -132,7 +133,7 @@ func (l *loss) placementBlocker(primitive string) Cause {
 	return first
 }
 
-// refusals are the answers of an agent that cannot work on a node, whatever the fail count.
+// refusals are the exit codes after which a resource is not tried on that node again, whatever its fail count.
 var refusals = []resources.Code{resources.ErrArgs, resources.ErrPerm, resources.ErrInstalled}
 
 // nodeBlocker returns why a node that the constraints allow would not take a resource; zero if it would.
@@ -157,7 +158,7 @@ func (l *loss) nodeBlocker(r *status.Resource, n *status.Node) Cause {
 	return Cause{}
 }
 
-// promotionBlocker blames the promotion if a promoted primitive has a node that could otherwise take it.
+// promotionBlocker returns NotPromotable if a promoted primitive has another usable node: only the promotion can be the cause.
 func (l *loss) promotionBlocker(primitive string) Cause {
 	r := l.running[primitive]
 	for _, n := range l.candidates(l.allowed, r) {
@@ -187,7 +188,7 @@ type constraints struct {
 
 func constraintsOf(s *status.Status) constraints { return constraints{placement.Eligible(s), s} }
 
-// candidates returns the other nodes on which a resource may have its present role.
+// candidates returns the other nodes on which a resource may have its current role.
 func (l *loss) candidates(k constraints, r *status.Resource) (nodes []*status.Node) {
 	same, ok := k.s.Resource(r.ID)
 	if !ok {

@@ -23,17 +23,17 @@ type Facts struct {
 	Status *status.Status
 	// Devices is fencing.Ways. With nil, any fencing is assumed to succeed.
 	Devices Devices
-	// Timing is that of the DC; zero for the default.
+	// Timing has the lease durations that the coordinator (DC) uses; zero for the default.
 	Timing lease.Timing
-	// Voters is nil for a file. Then the configuration says who votes and what the nodes promise, and two
-	// voters are a pair.
+	// Voters are the nodes that count for quorum. It is nil if the CIB comes from a file and not from a running cluster. Then the
+	// voters are derived from the configuration, and two voters are taken to be a pair (a two-node cluster).
 	Voters quorum.Voters
-	// Auxiliaries are those of the running cluster.
+	// Auxiliaries are the extra nodes of a running pair, which run resources but do not vote.
 	Auxiliaries []string
 	// Pair is set on a machine of a running pair.
 	Pair *pair.Report
 
-	configOnly bool // report waits although no daemon has recorded how long its stops take
+	configOnly bool // report failover times even though no daemon has recorded its stop timeouts
 }
 
 // apart reports whether this node is in a pair that waits because its machines have lost contact.
@@ -116,7 +116,8 @@ func (c *Cluster) bothArmed() bool {
 // assumedWatchdog is the timeout assumed for a watchdog that is known only from the option have-watchdog.
 const assumedWatchdog = 5 * time.Second
 
-// assumePromises fills in, for a CIB file, how each node would behave without a lease under this configuration.
+// assumePromises adds to a CIB from a file what each daemon would record when it joins: its promise of what it will stop, and how
+// soon, if it loses contact with the cluster.
 func (c *Cluster) assumePromises() {
 	if c.paired() {
 		online := slices.DeleteFunc(c.Pair(), func(node string) bool { return !slices.Contains(c.online, node) })

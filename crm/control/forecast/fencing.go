@@ -48,7 +48,7 @@ func (c *Cluster) fenceOutlook(target string, survivors []string) fenceOutlook {
 	return f
 }
 
-// unusable reports whether no survivor may run a device, or that it has failed on all of them and has not recovered.
+// unusable reports whether no surviving node can use a device: none may run it, or it is still failed on all that may.
 func (c *Cluster) unusable(d Device) bool {
 	return !slices.ContainsFunc(d.Nodes, func(name string) bool {
 		node, _ := c.s.Node(name)

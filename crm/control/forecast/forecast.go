@@ -52,7 +52,7 @@ type Service struct {
 // Whole is the name of the service that this is, or is part of.
 func (s Service) Whole() string { return cmp.Or(s.PartOf, s.Name) }
 
-// Wholes merges the forecasts of a service's parts on each node. The worst verdict wins, and then the longest wait.
+// Wholes returns one forecast for each whole service and node: that of the part with the worst verdict, then the longest wait.
 func Wholes(parts []Service) (all []Service) {
 	type key struct{ name, node string }
 	index := map[key]int{}

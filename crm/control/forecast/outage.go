@@ -11,7 +11,7 @@ import (
 
 // This file finds the nodes that the services cannot do without, after a crash or after a clean shutdown.
 
-// vital returns the nodes without each of which there would be no quorum, if that stops the services of the others.
+// vital returns the nodes whose loss alone would cost the cluster its quorum, and thereby stop all services.
 func (c *Cluster) vital() (nodes []string) {
 	if len(c.members) < 2 || !c.stopsWithoutQuorum() {
 		return nil
@@ -29,8 +29,8 @@ func (c *Cluster) stopsWithoutQuorum() bool {
 	return !c.s.Options.Maintenance && !slices.Contains(keeps, c.s.Options.NoQuorum)
 }
 
-// Losses names in sentences the nodes whose loss would stop services that are meant to go on; "" if there are none.
-// With names, it is only about those services.
+// Losses returns sentences such as "Losing a would now stop web."; "" if no node's loss would stop a service that should fail
+// over. If names are given, only those services are considered.
 func (f Forecast) Losses(names ...string) string {
 	var sentences, nodes []string
 	if f.Vital != nil {
@@ -148,7 +148,7 @@ func (c *Cluster) vacated(nodes []string) *status.Status {
 	return status.Unpack(doc.Root(), c.s.Now)
 }
 
-// lacking returns the top-level resources that work now, and have a primitive without a provider.
+// lacking returns the top-level resources that work now, but have a primitive that runs on no node according to left.
 func (c *Cluster) lacking(left providers) (names []string) {
 	for i := range c.s.Resources {
 		r := &c.s.Resources[i]

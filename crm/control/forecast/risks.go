@@ -34,8 +34,8 @@ func (f Forecast) Given(open []problem.Problem) Forecast {
 	return f
 }
 
-// Without marks the services as unchecked whose failover relies on a check that did not finish. An empty resource
-// stands for all checks of the node, and an empty node for all nodes.
+// Without returns the forecast given that the check of a resource on a node did not finish: the services that rely on the check
+// become Unchecked. An empty resource stands for all checks of the node, and an empty node for all nodes.
 func (f Forecast) Without(resource, node string) Forecast {
 	f.Services = slices.Clone(f.Services)
 	for i := range f.Services {
@@ -70,7 +70,7 @@ func (s Service) fencesWith(device string) bool {
 	})
 }
 
-// Endangers reports whether a problem puts the failover at risk. One without a known target may go to any other node.
+// Endangers reports whether a problem puts the service's failover at risk. If To is empty, any other node may be the target.
 func (s Service) Endangers(p problem.Problem) bool {
 	return slices.ContainsFunc(append([]string{""}, p.Nodes...), func(node string) bool {
 		to := s

@@ -15,7 +15,8 @@ import (
 
 // This file builds the forecast: it lists the services that depend on one node, and simulates the loss of each such node.
 
-// Make returns the forecast from the CIB alone; see [Forecast.Given]. It is empty where the CIB is outdated: without quorum, and in a pair that is apart.
+// Make returns the forecast from the CIB alone; [Forecast.Given] adds the open problems. The forecast is empty if the CIB may be
+// outdated: without quorum, or in a two-node cluster whose nodes have lost contact.
 func Make(f Facts) Forecast {
 	if f.apart() || !f.Status.Quorum {
 		return Forecast{}
@@ -52,7 +53,7 @@ func Make(f Facts) Forecast {
 	return Forecast{Services: all, Vital: vital, Until: c.until}
 }
 
-// The largest cluster whose losses are played. A plan takes time in proportion to resources times nodes, and each node needs a few.
+// These limit the size of a cluster that is simulated. Planning costs resources times nodes, and is repeated for each node.
 const (
 	maxResources = 200
 	maxWork      = 5000
@@ -123,7 +124,8 @@ type loss struct {
 	*search
 	timeline
 	node string
-	// reached is what runs after each stage, confirmed what runs with proof. Both are nil if the cluster is too large.
+	// reached is what runs after each stage of the timeline. confirmed is what runs once the node is known to be off, if need be
+	// by an administrator's confirmation. Both are nil if the cluster is too large to simulate.
 	reached   []providers
 	confirmed providers
 }
@@ -151,7 +153,7 @@ func (x *search) simulateLoss(node string) *loss {
 	return l
 }
 
-// automatic is what runs in the end if nobody helps.
+// automatic returns what runs after the last stage, without any help from an administrator.
 func (l *loss) automatic() providers {
 	if len(l.reached) == 0 {
 		return nil

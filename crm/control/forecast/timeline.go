@@ -16,8 +16,8 @@ import (
 	"systole/crm/status"
 )
 
-// This file simulates the loss of a node as a timeline of stages, such as "its lease expires" and "it is fenced". At
-// each stage, it records what the daemon would record, and runs the scheduler until nothing is left to do.
+// This file simulates the loss of a node as a timeline of stages, such as "its lease expires" and "it is fenced". At each stage,
+// it writes to a copy of the CIB what the coordinator (DC) would write, and runs the scheduler until it is idle.
 
 // timeline is the sequence of what the cluster does by itself after the loss of a node.
 type timeline struct {
@@ -29,7 +29,7 @@ type timeline struct {
 type stage struct {
 	after time.Duration // the time since the failure
 	ways  []Way         // set if it is a fencing by a device
-	// enter returns the CIB with what the DC records, and the CIB that it plans from; nil if nothing may start yet.
+	// enter returns the CIB with the DC's new records, and the CIB that the scheduler gets. input is nil if nothing may start.
 	enter func(*cib.CIB) (recorded, input *cib.CIB)
 }
 

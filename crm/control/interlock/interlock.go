@@ -15,14 +15,15 @@ import (
 // Running is an action that has begun and has no result yet.
 type Running struct {
 	*transition.Action
-	Aside      bool // the plan was made without this instance of a clone
+	Aside      bool // it acts on an independent clone instance, which the new plan has left out
 	Unanswered bool // it is a start or a promotion on a node that has fallen silent
 }
 
 // Wait is a withheld action, and the running one that is the cause.
 type Wait struct{ Action, For *transition.Action }
 
-// Withhold returns the part of a graph that may be carried out beside some running actions. The waits have no pseudo-actions.
+// Withhold returns the part of a graph that is safe to carry out while the given actions are running, and a Wait for each action
+// that it has removed, except for pseudo-actions.
 func (t *Ties) Withhold(g *transition.Graph, running []Running, isLost func(node string) bool) (*transition.Graph, []Wait) {
 	s := newFilter(t, g, isLost)
 	for _, r := range running {
@@ -63,7 +64,7 @@ type filter struct {
 
 	cause    *transition.Action                         // the running action that is being examined
 	withheld map[transition.ActionID]*transition.Action // maps each withheld action to its cause
-	// The holds that are in force, and those that were passed on to dependents and to prerequisites.
+	// held has the holds in force. passedDown and passedUp have those already applied to dependents, and to prerequisites.
 	held, passedDown, passedUp map[hold]bool
 }
 
@@ -165,7 +166,7 @@ func (s *filter) withholdOn(node string, such func(*transition.Action) bool) {
 	}
 }
 
-// takeOut withholds an action and, by rules I7 and I10, its successors. It calls then for each.
+// takeOut withholds an action and all that wait for it, and calls then for each. Fencing a lost node is too urgent to withhold.
 func (s *filter) takeOut(a *transition.Action, then func(*transition.Action)) {
 	if s.withheld[a.ID] != nil {
 		return
@@ -173,7 +174,8 @@ func (s *filter) takeOut(a *transition.Action, then func(*transition.Action)) {
 	s.withheld[a.ID] = s.cause
 	then(a)
 	for _, next := range s.successors[a.ID] {
-		if urgent := next.Fences() && s.isLost(next.Node); !urgent {
+		urgent := next.Fences() && s.isLost(next.Node)
+		if !urgent {
 			s.takeOut(next, then)
 		}
 	}

@@ -35,7 +35,8 @@ func (t *Ties) cloneMembers(id string) []string {
 	return []string{id}
 }
 
-// IndependentClone returns the clone of a primitive if its instances may be set aside (rule I11); else nil.
+// IndependentClone returns the clone of a primitive if its instances do not affect each other, so that a plan can leave out one
+// that is busy. Otherwise it returns nil.
 func (t *Ties) IndependentClone(id string) *model.Resource {
 	r, configured := t.View.Resource(id)
 	if !configured || !t.Replicated(r) {

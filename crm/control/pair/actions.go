@@ -1,25 +1,27 @@
 package pair
 
-// This file maps each state to the actions that crm/node/pairloop must carry out, and decides how a meeting ends.
+// This file maps each state of a two-node cluster's machine to the actions that crm/node/pairloop must carry out. It also decides
+// how a meeting ends: the negotiation in which two machines that were cut off resume sharing one raft log.
 //
-// A machine is armed once it knows that it has every committed change. Only an armed machine may fence its peer.
+// A machine is armed once it knows that it has every committed change. Only an armed machine may fence its peer. A dirty one has
+// started or stopped resources on a branch, a private copy of the CIB, so that the shared log does not know it.
 
 // Actions says what must be in effect now. crm/node/pairloop keeps a job running for as long as its field is set.
 type Actions struct {
-	// Arm asks for the armed mark on disk. Ignore makes the beats promise no-quorum-policy=ignore.
-	Arm, Ignore  bool
+	Arm          bool  // record on disk that the machine is armed
+	Ignore       bool  // announce no-quorum-policy=ignore: resources keep running without the peer
 	Hold         Reach // which resources stop if the daemon dies, and so no longer renews its own lease
 	Withhold     bool  // send the peer no log entries yet (rule P12)
 	Survey       bool  // probe the network, to decide on a takeover
-	Precheck     bool  // probe it in advance, while the two are together
+	Precheck     bool  // probe the network in advance, while the peer is in contact
 	Ping         bool  // ping the tie-breakers; see [Ping]
 	Beacon       bool  // broadcast [Decision.Beacon]
 	Fence        bool  // make one attempt to fence the peer; clearing the field cancels it
 	AskPower     bool  // ask the fence devices for the [Power] state
 	Meet         bool  // negotiate the rejoin with the peer
 	CheckRevoked bool  // test whether the peer has revoked this node's certificate
-	Forget       bool  // have the log forget this machine's history, which clears the dirty mark (rule P9)
-	Force        bool  // kill what is given up and still runs (rule P20)
+	Forget       bool  // delete this machine's resource history from the CIB, so that it is probed and no longer dirty
+	Force        bool  // kill the resources that the peer is about to take over, if they still run
 	StopAll      bool  // stop all resources here
 	Discard      bool  // delete this machine's log
 }
@@ -83,7 +85,7 @@ const (
 	StayApart // on a branch, from which it can fence (rule P19)
 )
 
-// Settle decides from the heartbeats that the two have exchanged. duplicates is true if something runs on both.
+// Settle decides the next step of a meeting from the exchanged heartbeats. duplicates is true if a resource runs on both.
 func (n Names) Settle(mine, theirs Heartbeat, duplicates bool) Settlement {
 	peer := theirs.stateFor(mine.History)
 	peerIsUndecided := peer.Disconnected() && peer != Meeting

@@ -56,7 +56,7 @@ func (all Amendments) with(a Amendment) Amendments {
 	return all
 }
 
-// Amend adds the difference between before and after to all, or returns why a branch refuses that change.
+// Amend returns all plus the amendments that turn the CIB before into after. It fails if the change needs the peer.
 func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now time.Time) (Amendments, error) {
 	if !cib.Equal(s.withoutAmendable(before.Configuration()), s.withoutAmendable(after.Configuration())) || !cib.Equal(before.Status(), after.Status()) {
 		return nil, ErrNeedsPeer
@@ -148,8 +148,8 @@ func (s Scope) withoutAmendable(e *cib.Element) *cib.Element {
 	return e.WithChildren(kept...)
 }
 
-// Resume adds to Own the instances that an earlier branch owned, so that they can be started again after a daemon restart.
-// It adds none if the machine is not armed, and none that the peer may have taken over.
+// Resume adds to s.Own the instances that this machine owned before its daemon restarted, so that it may start them again. It
+// adds none that the peer may have taken over, and none unless the machine is armed (has every committed change).
 func (s Scope) Resume(earlier map[string]bool, v *effective.View, f Facts) Scope {
 	s.Own = maps.Clone(s.Own)
 	for instance, promoted := range earlier {
@@ -160,7 +160,7 @@ func (s Scope) Resume(earlier map[string]bool, v *effective.View, f Facts) Scope
 	return s
 }
 
-// RefuseAttribute returns why a machine that waits must not change a transient node attribute; nil if it may.
+// RefuseAttribute returns an error if a transient node attribute must not be changed while the peer is out of contact.
 func RefuseAttribute(node, name, value string, configured Reach) error {
 	switch {
 	case name == "terminate" && value != "":

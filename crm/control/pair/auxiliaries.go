@@ -72,7 +72,7 @@ func Machines(members, auxiliaries []string) []string {
 	return rest
 }
 
-// MachinesIn returns the two nodes that a configuration makes a pair, or nil. It is for tools: daemons go by raft.
+// MachinesIn returns the two nodes of a configuration's pair, or nil. It is for tools; daemons use raft's list of voters.
 func MachinesIn(root *cib.Element, now time.Time) []string {
 	doc, err := cib.FromRoot(root)
 	if err != nil {

@@ -56,13 +56,13 @@ func Spares(placements []Placement, virtual []string) map[string]string {
 // Exposure is a cable that carries all links and a virtual IP, while another virtual IP has a different one.
 // The zero value is none.
 type Exposure struct {
-	// Cable is its device, Lost the virtual IP on it, and Kept the other one.
+	// Cable is the cable's device. Lost is the virtual IP that a cut would disconnect, and Kept one on another cable.
 	Cable, Lost, Kept string
 	Own, Peers        string // this machine's and the peer's address on the network of Kept; "" if unknown
 	Deaf              bool   // this machine has asked the peer for a test beacon, and none has arrived
 }
 
-// Expose returns the Exposure of a machine, given the cable of each cluster link and the devices of its virtual IPs.
+// Expose finds the weak spot of a machine, if any, given the cable of each cluster link and the devices of its virtual IPs.
 func Expose(links []string, placements []Placement) Exposure {
 	cables := slices.Compact(slices.Clone(links))
 	if len(cables) != 1 || cables[0] == "" {

@@ -20,9 +20,9 @@ type Responder struct {
 // Probe is the result of asking the network who has one virtual IP.
 type Probe struct {
 	ID, IP string // the resource's id, and its address
-	// Here and Peers say which machine runs it. Unchecked says that it has duplicate_check=off.
+	// Here: it runs on this machine. Peers: it runs on the peer. Unchecked: it has duplicate_check=off.
 	Here, Peers, Unchecked bool
-	// Used says that either machine has run it since the two parted, InBeacon that the peer's beacon says it does.
+	// Used: either machine has run it since contact was lost. InBeacon: the peer's broadcasts say that the peer runs it.
 	Used, InBeacon bool
 	Asked          bool // false if the request could not be sent
 	Responders     []Responder
@@ -107,8 +107,8 @@ func (g Segment) withProxy(ip, mac string) Segment {
 	return g
 }
 
-// mayBePeer reports whether a MAC address may be the peer's. An unknown one may if a mistake would cost data, or if the
-// peer's list is not current.
+// mayBePeer reports whether a MAC address may be the peer's. An unknown address is assumed to be the peer's if a wrong guess
+// could corrupt data, or if our list of the peer's addresses may be outdated.
 func (g Segment) mayBePeer(p Probe, mac string, reach Reach) bool {
 	switch {
 	case g.isPeer(mac):

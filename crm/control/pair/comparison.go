@@ -13,7 +13,7 @@ import (
 // node a carries both the cluster link and the web address, and is cut. The beacons of b, on a second network, say that b
 // still has the web network. So a stops its addresses, and b takes over.
 
-// concession reports whether this machine has given up its addresses since the two parted.
+// concession says whether this machine has given its addresses up to the peer since contact was lost.
 type concession uint8
 
 const (
@@ -25,10 +25,10 @@ const (
 // comparison compares this machine's networks with those in the peer's beacons. Call update at each step.
 type comparison struct {
 	lacks      AddressSet // the addresses whose network was down at the last step
-	restored   countdown  // until a network that is back counts: the peer's may be about to return too
+	restored   countdown  // delays trusting a network that has returned, because the peer's may be about to return too
 	listening  countdown  // until the peer's first beacon has had time to come
 	peerBetter countdown  // runs while a beacon that showed better networks still counts
-	needed     countdown  // the same, for one that also showed that the peer could rescue an address
+	needed     countdown  // like peerBetter, but only if the peer could also serve an address that we cannot
 
 	concession concession
 	vacant     time.Duration // for how long nobody has answered for the addresses that were given up
@@ -91,7 +91,8 @@ func (c *comparison) countVacancy(elapsed time.Duration, vacant bool) time.Durat
 // listens reports whether fencing must wait, because a network was just lost and the peer's beacon may still come.
 func (c *comparison) listens() bool { return !c.listening.over() }
 
-// beacon returns the beacon to send. A machine that has taken data is ready although its own hold pins it.
+// beacon returns the broadcast to send. It says Ready if this machine could take the peer's addresses. Settings.Pinned is ignored
+// once this machine has taken data over, because its own DRBD constraint then sets that flag.
 func (c *comparison) beacon(dataWaitOver bool, o Observation, f Facts) Beacon {
 	takes := f.Takeover == Addresses || (f.Armed && (f.Takeover == Everything || f.Fencing))
 	free := (!o.Settings.Pinned || dataWaitOver) && !f.GivesWay

@@ -12,13 +12,13 @@ import (
 	"systole/resources"
 )
 
-// This file computes how long a takeover of data without proof waits: it splits the option takeover-deadline into failure
-// detection, ride-out and the time for stops (rule P20), and describes the result to users.
+// This file computes how long a machine waits before it takes over data without proof that its peer is off. It splits the option
+// takeover-deadline into failure detection, the ride-out (a grace period for the peer's return) and the peer's stops.
 
 // Budget is the split of takeover-deadline. The zero value stands for no deadline.
 type Budget struct {
 	Wait            time.Duration // from the last heartbeat to the takeover: the deadline, unless that is too short
-	RideOut, GiveUp time.Duration // the option ride-out, as far as it fits, and the rest, which is for stops
+	RideOut, GiveUp time.Duration // the option ride-out, shortened to fit; the remaining time, in which the peer stops
 }
 
 // leastForStops lets quick stops end in good order, and leaves a second to unmount and demote after a kill.
@@ -36,8 +36,8 @@ func ReadBudget(t lease.Timing, o options.Options) Budget {
 	return divide(t, deadline, o.RideOut())
 }
 
-// FromDeadtime is for importers. With takeover-deadline set to Wait and ride-out to RideOut, a pair with the default
-// detect-within takes over when Heartbeat did, or as soon after that as it can.
+// FromDeadtime converts the deadtime of an imported Linux-HA Heartbeat configuration. With takeover-deadline set to Wait and
+// ride-out to RideOut, a pair takes over as soon as Heartbeat did, or as close to that as it can.
 func FromDeadtime(deadtime time.Duration) Budget { return divide(lease.Default(), deadtime, deadtime) }
 
 // divide splits a deadline. It is the inverse of [takeover.dataWait], which begins detect-within after the last heartbeat.
@@ -82,7 +82,7 @@ func DescribeWait(v *effective.View) string {
 	return begins + fmt.Sprintf("%v (takeover-deadline)", budget.Wait)
 }
 
-// stopTimeouts estimates the give-up bound of a machine that runs everything.
+// stopTimeouts estimates how long a machine that runs everything may need to stop the resources that must not run twice.
 func stopTimeouts(v *effective.View) (sum time.Duration) {
 	for _, r := range v.Resources() {
 		kind := risk.Of(r.Agent())

@@ -16,11 +16,12 @@ import (
 // reads a clock, and is not safe for concurrent use.
 type Detector struct {
 	timing      lease.Timing
-	own         Stamp  // of the last heartbeat sent
-	floor       Stamp  // of the first heartbeat since this machine last resigned
+	own         Stamp  // the number of the last heartbeat sent
+	floor       Stamp  // the number of the first heartbeat since this machine last offered to give up its vote
 	outlived    uint64 // see [ContactState.Outlived]
-	beforeGrant uint64 // the peer's last incarnation that was heard without a restart grant
-	// sentRanks has each rank that may be the last one that the peer has received, with the last heartbeat that had it.
+	beforeGrant uint64 // the last run of the peer's daemon that was heard while no restart was announced
+	// sentRanks has the ranks (which decide who fences first) that the peer may currently believe this machine to have. Each maps
+	// to the last heartbeat that carried it.
 	sentRanks       map[Rank]Stamp
 	awaited, echoed sentHeartbeat // the heartbeat whose echo is awaited, and the last such one that was echoed
 
@@ -28,7 +29,7 @@ type Detector struct {
 	heartbeatAt time.Duration // when Last came; before the first, when the detector was made
 	mutualUntil time.Duration // until when the peer is known to have heard this machine
 	trafficAt   time.Duration // when another datagram last came
-	legacySince time.Duration // since when a run of the peer has sent datagrams, but no heartbeat; 0 if none has
+	legacySince time.Duration // since when the peer has sent other datagrams but no heartbeat, as old releases do; or 0
 }
 
 // sentHeartbeat says when a heartbeat was sent. The zero value is no heartbeat.
@@ -40,7 +41,7 @@ type sentHeartbeat struct {
 // noEcho is the value of [ContactState.EchoAge] before the first echo.
 const noEcho time.Duration = math.MaxInt64
 
-// NewDetector makes the detector of a run. The peer counts as heard at its start.
+// NewDetector returns a detector for which the peer was just heard. incarnation numbers this run of the daemon.
 func NewDetector(t lease.Timing, incarnation uint64, now time.Duration) Detector {
 	return Detector{timing: t, own: Stamp{Incarnation: incarnation}, floor: Stamp{incarnation, 1}, sentRanks: map[Rank]Stamp{}, heartbeatAt: now, mutualUntil: now}
 }
@@ -111,8 +112,8 @@ func (d *Detector) NoteTraffic(now time.Duration, incarnation uint64) {
 	}
 }
 
-// Resume lets the peer's silence count from now on if this machine has not been listening since its last decision: it was in no pair, or it
-// was held up, and the peer's heartbeats may be waiting to be read.
+// Resume restarts the peer's timeout if this machine has not been listening since its last decision: either it was in no pair, or
+// it was paused, and the peer's heartbeats may still be waiting in the socket.
 func (d *Detector) Resume(now, elapsed time.Duration, last Decision) {
 	heldUp := last.State == Together && elapsed > d.timing.Beat+d.timing.DetectWithin/4
 	if heldUp || last.Facts.VoteRole == NoPair {
@@ -142,7 +143,7 @@ type ContactState struct {
 	Order    Order
 }
 
-// ContactState returns the state at this moment. grace is the peer's restart grant, or 0.
+// ContactState returns the current state. grace is the peer's restart grant: extra time for an announced daemon restart, or 0.
 func (d *Detector) ContactState(now, grace time.Duration, n Names) ContactState {
 	if grace == 0 {
 		d.beforeGrant = d.Last.Incarnation

@@ -1,6 +1,8 @@
 package pair
 
-// This file defines Facts, the input of the state transitions in state.go, and the conditions that those test.
+// This file defines Facts, the input of a two-node cluster's state transitions (state.go), and the conditions that those test. A
+// branch is the private copy of the CIB that a machine uses while cut off. The ride-out is a grace period for the peer's return.
+// A tie-breaker is a third host that a machine pings to test its own network. DESIGN.md numbers the rules.
 
 // VoteRole says who votes, according to the newest raft configuration in this machine's log.
 type VoteRole uint8
@@ -22,7 +24,7 @@ const (
 	InTouch         // each hears the other
 )
 
-// MeetResult is the outcome of the last attempt, in the present state, to negotiate a rejoin with the peer.
+// MeetResult is the outcome of the last attempt, in the current state, to negotiate a rejoin with the peer.
 type MeetResult uint8
 
 const (
@@ -54,8 +56,8 @@ type Facts struct {
 	Revoked      bool  // the peer has removed this machine from the cluster
 	Compared     bool  // the histories of the two logs have been compared
 	Superseded   bool  // this machine's log has lost that comparison (rules P10 and P12)
-	Fenced       bool  // a fence device has ended the peer's newest known boot
-	Confirmed    bool  // an administrator has done so, or confirms that the peer is off
+	Fenced       bool  // a fence device has switched the peer off, and it has not booted since
+	Confirmed    bool  // an administrator has fenced the peer, or confirms that it is off
 	MeetResult   MeetResult
 
 	// Fencing and Takeover are the cluster's options, as far as maintenance leaves them in force.
@@ -73,7 +75,7 @@ type Facts struct {
 	Limit               Limit // how far the ride-out delays what it takes or gives up (rule P17)
 	Stops, PeerStops    Stops // stops after a lease's end, which delay a rejoin (rule P19); the peer's count only while it is heard
 	DiskStalls          bool  // a hanging disk write is being tolerated (rule P18)
-	// RidingOut: the peer may still return in time, so nobody is alerted. Unnoticed: it just has, without any alert.
+	// RidingOut: the peer may still return in time, so nobody is alerted. Unnoticed: it has just returned without any alert.
 	RidingOut, Unnoticed bool
 
 	DisabledRule Rule // for tests
@@ -85,7 +87,7 @@ func (f Facts) peerIs(s State) bool { return f.Contact != Silent && f.Peer == s 
 // peerLeads reports whether the peer is heard to be the only voter.
 func (f Facts) peerLeads() bool { return f.Contact != Silent && f.Peer.leads() }
 
-// peerIsAbsent reports whether the peer is silent, or in no pair: it has an empty store, or other company.
+// peerIsAbsent reports whether the peer is silent, or is in no pair because its store was wiped or its members changed.
 func (f Facts) peerIsAbsent() bool { return f.Contact == Silent || f.Peer == Unpaired }
 
 // peerServesElsewhere reports whether the peer runs services in a cluster that is not this pair.
@@ -97,7 +99,8 @@ func (f Facts) PeerMissing() bool { return f.Idle && f.peerIsAbsent() }
 // cutOff reports whether this machine reaches neither its peer nor a tie-breaker.
 func (f Facts) cutOff() bool { return f.Contact != InTouch && f.TieBreaker == Unanswered }
 
-// resigns reports whether the vote is to be given up. A dirty machine keeps it, because a peer that is alone plans from the log as it is (rule P9).
+// resigns reports whether this machine gives up its vote because it shuts down. A dirty machine keeps the vote, or the peer would
+// go on alone with a log that does not say what runs here (rule P9).
 func (f Facts) resigns() bool { return f.Leaving && !f.Dirty }
 
 // PeerHasWithdrawn reports whether the peer has stopped everything, and will give up its log.
@@ -161,7 +164,7 @@ func (f Facts) sharedLogState() State {
 	return Newcomer
 }
 
-// Rule names a safety rule that a test takes away, to see that it is missed. Nothing else may use one.
+// Rule names a safety rule that a test disables, to prove that the rule is needed. Production code always uses AllRules.
 type Rule uint8
 
 const (

@@ -9,7 +9,7 @@ import (
 // This file turns many short outages of one machine into a failover (rule P23). The healthy machine adds them up, and sets
 // PeerFlaps in its heartbeats. The flapping one then withdraws: it acts as if its network had stayed down.
 
-// flapping is a machine's account of those absences of its peer that have cost clients the service.
+// flapping adds up the peer's absences during which clients lost the service.
 type flapping struct {
 	now      time.Duration // the sum of all steps, as a clock
 	peerBoot uint64
@@ -17,7 +17,7 @@ type flapping struct {
 	absence  absence
 }
 
-// absence describes the present loss of contact. It is zero while the two are in touch.
+// absence describes the current loss of contact. It is zero while the two are in touch.
 type absence struct {
 	lasted time.Duration
 	// vacant: nobody answered for the peer's addresses. connected, disconnected: this machine's network worked, or failed.
@@ -65,8 +65,8 @@ func (a absence) isPeersFault(o Observation) bool {
 	return a.connected && !a.disconnected && (a.vacant || admitted)
 }
 
-// mustWithdraw reports whether this machine must withdraw because the peer says that it flaps. It need not if it says the
-// same of the peer, or if nothing would fail over.
+// mustWithdraw reports whether this machine must withdraw because the peer reports it as flapping. It stays if each machine
+// blames the other, or if no resource would fail over.
 func (o Observation) mustWithdraw(own Assessments) bool {
 	blamed := o.Contact == InTouch && !o.Excused && o.PeerHeartbeat.PeerFlaps && !own.PeerFlaps
 	failsOver := (o.Settings.Fencing || o.Settings.Takeover > Nothing) && !o.Settings.Pinned

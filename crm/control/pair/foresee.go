@@ -12,7 +12,7 @@ import (
 // Side describes one machine before the failure.
 type Side struct {
 	Name    string
-	Promise lease.Record    // its give-up bound and ride-out, as the log has them
+	Promise lease.Record    // how long it keeps resources without its peer, and how long it needs to stop them
 	Runs    Rank            // how much it runs
 	Own     map[string]bool // its active instances; true for promoted ones
 }
@@ -34,7 +34,7 @@ func (r Report) BothArmed() bool { return r.State == Together && r.Facts.peerIs(
 
 // Foresee predicts what the survivor does, if its network works and no fence device reports the peer as off.
 func Foresee(t lease.Timing, s Settings, survivor, dead Side) Prediction {
-	p := foresee(t, afterDeath(s, survivor, dead, false), survivor.Own)
+	p := foresee(t, afterDeath(s, survivor, dead, false), survivor.Own) // with a single cluster link
 	if s.Fencing { // a second link changes the order of the turns
 		p.Fences = max(p.Fences, foresee(t, afterDeath(s, survivor, dead, true), survivor.Own).Fences)
 	}
@@ -75,7 +75,7 @@ func foresee(t lease.Timing, o Observation, own map[string]bool) (p Prediction) 
 			p.Scopes = append(p.Scopes, ScopeChange{After: o.EchoAge, Scope: next})
 		}
 		scope = next
-		if scope.PeersQuick != 0 { // an address that it has taken is no sign of death any more
+		if scope.PeersQuick != 0 { // the survivor now runs the peer's addresses, so they are no longer unanswered
 			o.Survey.Vacant = false
 		}
 		widest := scope.Takes == o.Settings.Takeover && !scope.OnlyQuick

@@ -16,7 +16,7 @@ func (s Stamp) before(other Stamp) bool {
 	return cmp.Or(cmp.Compare(s.Incarnation, other.Incarnation), cmp.Compare(s.Seq, other.Seq)) < 0
 }
 
-// Heartbeat is what a machine sends its peer in each beat interval.
+// Heartbeat is what a machine sends its peer at a fixed interval. On the wire it is a [Head], a [Tail] and [Assessments].
 type Heartbeat struct {
 	Stamp
 	State State
@@ -27,7 +27,7 @@ type Heartbeat struct {
 	History              History
 	Stops                Stops
 	Assessments
-	Since  uint64        // when the sender last went alone, in Unix nanoseconds; only release 1.0.0 goes by it
+	Since  uint64        // when the sender last became the only voter, in Unix nanoseconds; only for release 1.0.0
 	Echo   Stamp         // the newest heartbeat that the sender has received and acted on
 	Deaf   time.Duration // how long ago it received that
 	Legacy bool          // the sender runs release 1.0.0, which sends only the [Head]
@@ -54,8 +54,8 @@ type Tail struct {
 	Stops                                        Stops
 }
 
-// Assessments are the last part of a heartbeat. They travel only in datagrams, because earlier releases refuse a meeting
-// request with an unknown field.
+// Assessments are the sender's opinions about the network. They are left out of the heartbeats that are exchanged over TCP for a
+// rejoin, because earlier releases refuse unknown fields there.
 type Assessments struct {
 	Reachability Reachability
 	PeerFlaps    bool // the receiver's absences have added up to a failure (rule P23)
@@ -65,7 +65,7 @@ type Assessments struct {
 func (p Heartbeat) Split() (Head, Tail) {
 	head := Head{p.Stamp, p.State, p.Weight, p.Dirty, p.Since, p.Echo, p.Deaf}
 	switch p.State {
-	case Listening, Inviting:
+	case Listening, Inviting: // release 1.0.0 gets the closest state that it knows
 		head.State = Alone
 	case Removed:
 		head.State = Overruled
@@ -79,7 +79,7 @@ func (h Head) Join(tail *Tail) Heartbeat {
 	if p.Legacy {
 		tail = &Tail{State: h.State, Busy: true}
 	}
-	if tail.State < states { // a later release has more
+	if tail.State < states { // ignore a state that only a later release knows
 		p.State = tail.State
 	}
 	p.Rank = Rank{h.Weight, tail.HasAddress, tail.HasThirdHost, max(0, tail.RideOut)}

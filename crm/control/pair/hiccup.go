@@ -6,8 +6,8 @@ import (
 	"systole/crm/lease"
 )
 
-// This file decides how a loss of contact is reported: as one event if it ends within the ride-out and nothing has moved,
-// and otherwise by alerts. No other decision depends on it.
+// This file decides how a loss of contact is reported. If it ends within the ride-out (the grace period for the peer's return)
+// and no resource has moved, it is a single event. Otherwise it raises alerts. No other decision depends on this.
 
 // Hiccup is a loss of contact that has ended within the ride-out.
 type Hiccup struct {
@@ -15,10 +15,10 @@ type Hiccup struct {
 	Mutual          bool // the peer has noticed it too; one that was paused has not
 }
 
-// parting tracks the time since the two were last together.
+// parting tracks one interruption of normal operation, from the loss of contact until the machines have rejoined.
 type parting struct {
-	lasted, silence    time.Duration // the time since then, and the part of it without contact
-	mutual             bool          // the peer has been heard on a branch too
+	lasted, silence    time.Duration // its whole length, and the part without contact
+	mutual             bool          // the peer has reported that it lost contact too
 	quiet, peerAlerted bool          // this machine has raised no alert; the peer has raised one
 }
 
@@ -41,7 +41,7 @@ func (p *parting) update(elapsed time.Duration, was State, moved bool, o Observa
 	mayMeet := (d.State.Apart() || d.State == Meeting) && p.lasted < span+t.Patience
 	if was == Meeting && d.State == Together {
 		d.Facts.Unnoticed = p.quiet && !p.peerAlerted
-		reports := o.lower() || !p.mutual
+		reports := o.lower() || !p.mutual // if both have noticed, only the machine with the lower name reports it
 		if inTime && reports {
 			d.Hiccup = Hiccup{Length: p.silence, RideOut: span, Mutual: p.mutual}
 		}

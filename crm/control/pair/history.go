@@ -5,18 +5,19 @@ import (
 	"time"
 )
 
-// This file decides which machine must discard its log when the two logs have diverged: both went on alone, or one was
-// restored from a snapshot (rules P10 and P12). Both machines must come to the same result.
+// This file decides which machine must discard its raft log when the two logs have diverged, because each made itself the only
+// voter, or one was restored from a snapshot (rules P10 and P12). Both machines must come to the same result.
 
-// History is what a machine says about its log, and about the proof with which it last went alone.
+// History describes a machine's log, and the proof that its peer was off with which it last made itself the only voter.
 type History struct {
 	Shared uint64        // the last log index that it knows to have been on both disks
 	Fork   uint64        // the last index before it became the only voter; 0 if it is not, or does not know yet
-	Waited time.Duration // how long after the two parted it got the proof
-	Fresh  bool          // it got the proof in its present boot
+	Waited time.Duration // how long after the loss of contact it got the proof
+	Fresh  bool          // it got the proof in its current boot
 }
 
-// afterABoot is History.Waited for a machine that was not armed: its proof is later than any that its peer got while it was.
+// afterABoot is History.Waited for a machine that has not synchronized with its peer since booting. Its proof is newer than any
+// that the peer got before that boot, and the newer proof wins.
 const afterABoot = 100 * 365 * 24 * time.Hour
 
 // restored reports whether a machine is alone with a log that lacks entries which its disk once had.

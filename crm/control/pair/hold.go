@@ -53,7 +53,7 @@ func hasHold(configuration *cib.Element) bool {
 	return false
 }
 
-// Holds are those that a branch has taken.
+// Holds are the holds that a machine has accepted while cut off from its peer.
 type Holds []Hold
 
 // splitHolds returns the holds that name a node, and the configuration without them.
@@ -109,8 +109,8 @@ func (h Hold) concerns(v *effective.View, some ids) bool {
 	return configured && slices.ContainsFunc(division.PrimitivesIn(clone.Resource), func(id string) bool { return some[id] })
 }
 
-// Replay returns the cib element of a view with the holds. runs is what is active here now, as in [Scope.Own]. A hold replaces
-// that of the peer only if the clone is promoted here. One of a clone that has been deleted is dropped.
+// Replay returns the view's CIB with the holds added. runs is what is active here now, as in [Scope.Own]. A hold replaces the
+// peer's hold only if the clone is promoted here. A hold for a deleted clone is dropped.
 func (all Holds) Replay(v *effective.View, runs map[string]bool) *cib.Element {
 	root := v.Config.Source
 	_, promoted := Scope{Own: runs}.primitives(v)

@@ -29,8 +29,8 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 		s.Takes, s.Vacancy = Nothing, Vacancy{}
 		givenUp = d.Where(func(r effective.Resource) bool { return Everything.Covers(d.View, r) })
 	}
-	hidden := s.remoteDependents(c, d)   // hidden is deleted from the CIB
-	stranded := d.Colocated.From(hidden) // must run beside something hidden
+	hidden := s.remoteDependents(c, d)   // the scheduler will not see these at all
+	stranded := d.Colocated.From(hidden) // these need a hidden resource on their node, so they must not start
 	maps.Copy(hidden, s.localConflicts(c, d, givenUp))
 
 	startable := s.withVacated(d, d.covered(s.Takes))
@@ -70,7 +70,7 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 	return input
 }
 
-// otherNodes returns the peer and the auxiliaries. None of them takes orders from a branch.
+// otherNodes returns the peer and the auxiliaries (extra nodes without a vote). A cut-off machine controls none of them.
 func (s Scope) otherNodes(c *cib.CIB) []string {
 	auxiliaries := slices.DeleteFunc(command.NodeNames(c), func(node string) bool { return node == s.Self || node == s.Peer })
 	return append([]string{s.Peer}, auxiliaries...)
@@ -91,8 +91,8 @@ func (s Scope) remoteDependents(c *cib.CIB, d dependencies) ids {
 	})
 }
 
-// localConflicts returns what to hide so that a resource that stays does not stop with a prerequisite that is given up. The
-// scheduler first sees only the prerequisite, until that has stopped, and from then on only the resource.
+// localConflicts returns what to hide if a resource that stays here depends on one that this machine gives up. The scheduler
+// would stop both. So the dependent is hidden until the prerequisite has stopped, and after that the prerequisite is hidden.
 func (s Scope) localConflicts(c *cib.CIB, d dependencies, givenUp ids) ids {
 	own, _ := s.primitives(d.View)
 	dependents := d.Dependents.From(givenUp)
@@ -113,13 +113,13 @@ func (s Scope) localConflicts(c *cib.CIB, d dependencies, givenUp ids) ids {
 // mayHide reports whether r may be hidden. A fence device may not: without one the scheduler does nothing.
 func mayHide(r effective.Resource) bool { return r.Agent().Class != resources.ClassStonith }
 
-// Released returns a test of whether all that is given up has stopped. [Scope.Input] changes at that moment, so it needs a new plan.
+// Released returns a function that reports whether every given-up resource has stopped. The caller must then plan again.
 func (s Scope) Released(v *effective.View) func(*cib.CIB) bool {
 	givenUp := s.givenUp(readDependencies(v))
 	return func(c *cib.CIB) bool { return !s.stillRuns(c, v, givenUp) }
 }
 
-// stillRuns reports whether one of some primitives may be running here. One of its own that has not been probed yet may.
+// stillRuns reports whether any of the primitives may be running here. That includes one in s.Own that is not probed yet.
 func (s Scope) stillRuns(c *cib.CIB, v *effective.View, some ids) bool {
 	unsure, _ := s.primitives(v)
 	for h := range command.RecordOf(c, s.Self).Histories() {

@@ -6,8 +6,9 @@ import (
 	"systole/crm/lease"
 )
 
-// This file has the step function of the pair: Observation -> Facts -> State -> Decision. It owns all timers, and calls the
-// helpers in the other files. A branch is the private copy of the CIB that a machine uses while its peer is gone.
+// This file has the step function of a two-node cluster: Observation -> Facts -> State -> Decision. It owns all timers. A branch
+// is the private copy of the CIB that a machine uses while its peer is gone. The ride-out is the grace period for the peer's
+// return. The machines fence each other only in alternating time slots, their turns. See [Facts] for armed and dirty.
 
 // Observation is what a machine sees at one moment. It holds no conclusions.
 type Observation struct {
@@ -29,7 +30,7 @@ type Observation struct {
 	Held                 bool          // the daemon renews the lease itself
 	Unspared             bool          // something still runs that the end of the lease must stop
 	StopFailed           bool          // such a stop has failed
-	Promise, PeerPromise lease.Record  // each machine's policy, give-up bound and ride-out in the log
+	Promise, PeerPromise lease.Record  // from the log: when each machine stops its resources, and how long that takes
 	Runs                 Rank          // what runs here
 	Leaving              bool          // the daemon is shutting down
 	ForceAfter           time.Duration // the time that takeover-deadline leaves for orderly stops; 0 without it
@@ -78,7 +79,7 @@ type Decision struct {
 	RideOutCap   RideOutCap    // limits the ride-out of the lease of [Actions.Hold]
 	Hiccup       Hiccup        // a short outage to report now, unless its length is 0
 	Announce     bool          // send gratuitous ARP for this machine's addresses
-	Waited       time.Duration // History.Waited if the machine goes alone now
+	Waited       time.Duration // History.Waited if the machine becomes the only voter now
 	Shared       uint64        // the new History.Shared
 	Beacon       Beacon        // to broadcast, if [Actions.Beacon] is set
 	Heartbeat    Heartbeat     // to send, once [Detector.Next] has numbered it
@@ -107,8 +108,8 @@ type Machine struct {
 
 	state    State
 	peer     State         // the peer's state as last heard
-	rank     Rank          // frozen when the two part
-	peerBoot uint64        // the peer's boot when the two parted
+	rank     Rank          // decides who fences first; frozen when contact is lost
+	peerBoot uint64        // the peer's boot number when contact was lost
 	compared bool          // see Facts.Compared
 	parted   time.Duration // for how long it has been disconnected
 
@@ -120,7 +121,7 @@ type Machine struct {
 	applied     uint64        // the log index when it last worked
 	ordered     countdown     // runs while the peer's silence may be due to a fencing that was ordered
 	withdrawal  countdown     // runs while this machine has withdrawn for flapping (rule P23)
-	reunion     countdown     // runs just after a meeting, when an old echo does not indicate a pause
+	reunion     countdown     // runs just after a rejoin, when an old echo does not indicate a pause
 
 	disk         diskStall
 	stops        peerStops

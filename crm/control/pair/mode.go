@@ -12,15 +12,16 @@ type Mode struct {
 	Prolongs       bool   // the peer cannot be the only voter, so this node may prolong auxiliaries' leases (rule A2)
 	Disconnected   bool   // the node's raft is cut off from the peer, and it follows no other DC
 	Scope          *Scope // what it may run while it is the DC of a branch; nil otherwise
-	Waits          bool   // it waits for its peer, or for proof that the peer is off
+	Waits          bool   // the node waits for its peer, or for proof that the peer is off
 	RidingOut      bool   // the peer may be back in a moment, so nobody is alerted yet
 	RefusesChanges bool   // the configuration cannot be changed while it waits
-	// Needed is the peer if the log does not work without it. Resigned is the peer if it has given its vote back.
+	// Needed names the peer if the log cannot commit without it. Resigned names it if it has given up its vote. Else they are "".
 	Needed, Resigned string
 	Report           Report // for status and alerts
 }
 
-// Mode returns the mode that follows from a decision. The dirty marks are passed in because they may be newer.
+// Mode returns the mode that follows from a decision. dirty and peerDirty say that a machine has run operations that the shared
+// log lacks. They are parameters because they may have changed since the decision.
 func (d Decision) Mode(report Report, scope *Scope, dirty, peerDirty bool) Mode {
 	s := d.State
 	r := Mode{
@@ -48,7 +49,7 @@ func (d Decision) Mode(report Report, scope *Scope, dirty, peerDirty bool) Mode 
 // Needs reports whether a node is [Mode.Needed].
 func (r Mode) Needs(node string) bool { return node != "" && node == r.Needed }
 
-// ResignationIsOver reports whether the peer has taken the vote of a machine that leaves, or cannot take it.
+// ResignationIsOver reports whether a machine that shuts down may exit: the peer has removed its vote, or is unable to.
 func (d Decision) ResignationIsOver() bool {
 	f := d.Facts
 	bothLeave := d.State == Resigned && f.Peer == Resigned

@@ -9,9 +9,9 @@ import (
 	"systole/resources"
 )
 
-// This file decides when a machine fences its peer. After a cut link both want to, so they take alternating turns
+// This file decides when a machine fences its peer. After a cut link both want to, so they take alternating time slots, or turns
 // (turns.go), and never switch each other off (rules P13, P15 and P16). The heavier machine, which runs more, normally goes
-// first. The turns begin when the ride-out is over.
+// first. The turns begin after the ride-out, the grace period for the peer's return.
 
 // Names are those of a machine and its peer.
 type Names struct{ Self, Peer string }
@@ -82,8 +82,8 @@ func (o Observation) peerSeemsDead() bool {
 // Power is what the fence devices have reported since the peer fell silent. It is no proof.
 type Power struct{ PeerOff, SelfOn bool }
 
-// early reports whether the peer may be fenced during the ride-out, of which left remains (rule P16). It must be silent,
-// and either reported as off or already being fenced on an order.
+// early reports whether the peer may be fenced before the ride-out ends, in the time left (rule P16). The peer must be silent,
+// and either a device reports it as off, or its fencing had been ordered before contact was lost.
 func (t turns) early(left time.Duration, ordered bool, o Observation) bool {
 	peerSilent := o.Contact == Silent && o.Survey.Addresses == Unanswered && !o.Survey.NoCarrier
 	credible := o.Power.PeerOff && (o.Order.Opens || o.Power.SelfOn)
@@ -126,8 +126,8 @@ type race struct {
 	fencing   bool          // an attempt is running
 	turn      time.Duration // [Decision.TurnLasts]
 	unopposed bool          // the peer is known to fence nobody
-	// heardBriefly says that a silent peer was heard again. If it falls silent before it says that it has heard the answer, nobody knows whether it
-	// was in touch, and counts the turns from then.
+	// heardBriefly says that a silent peer was heard again, but has not confirmed that it hears us. If it then falls silent, it
+	// may or may not have restarted its turns, so their order is uncertain.
 	heardBriefly bool
 	noticedLate  bool          // this machine has noticed the loss of contact much later than its peer
 	longestStep  time.Duration // the longest time between two steps since the two have been in touch again
@@ -142,7 +142,7 @@ type race struct {
 // newRace returns a race that begins with a hold-off only if the two are in touch.
 func newRace() race { return race{contact: OneWay} }
 
-// noticesWithin is how soon after the last contact a machine must miss its peer for their turns to agree. An echo takes some beats.
+// noticesWithin returns how soon a machine must notice the loss of contact for both machines' timetables to agree.
 func (o Observation) noticesWithin(t lease.Timing) time.Duration {
 	return o.missedAfter(t) + t.Heartbeat + o.Settings.turns(t).opening
 }
@@ -160,8 +160,8 @@ func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing
 		oldEcho := o.EchoAge != noEcho && o.EchoAge > o.noticesWithin(timing)
 		wasAwake := r.justMet || (r.lost && r.longestStep <= t.opening) // a brief contact brings no fresh echo
 		r.lost = true
-		stoodStill := span > 0 && oldEcho && !wasAwake
-		r.noticedLate = stoodStill || o.LeftoverGrant
+		wasPaused := span > 0 && oldEcho && !wasAwake
+		r.noticedLate = wasPaused || o.LeftoverGrant
 	}
 	if !r.lost {
 		span = 0

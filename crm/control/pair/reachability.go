@@ -13,12 +13,12 @@ import (
 type Reachability uint8
 
 const (
-	Unrated Reachability = iota // by a release before 1.2.0
+	Unrated Reachability = iota // sent by releases before 1.2.0
 	Unreachable
 	Reachable
 )
 
-// reachabilityMeter adds up recent time with and without a network, so that its return at the last moment decides nothing.
+// reachabilityMeter weighs recent time with a network against time without, so that a last-moment recovery does not count.
 type reachabilityMeter struct {
 	balance  time.Duration // positive if the network has mostly worked
 	received uint64        // the packet counter at the last step
@@ -29,15 +29,15 @@ type reachabilityMeter struct {
 func (m *reachabilityMeter) update(elapsed time.Duration, s State, gaveUp bool, o Observation, t lease.Timing) Reachability {
 	m.traffic.run(elapsed, m.received > 0 && o.Survey.Received > m.received, t.Patience)
 	m.received = o.Survey.Received
-	stoodStill := elapsed > t.DetectWithin
+	wasPaused := elapsed > t.DetectWithin
 	switch {
 	case !s.Disconnected(), o.Settings.Takeover == Nothing:
 		*m = reachabilityMeter{}
 	case gaveUp:
 		m.balance = -t.Patience
-	case stoodStill:
+	case wasPaused:
 		m.balance -= elapsed
-	case o.Contact == InTouch, o.Survey.Claimed, !o.Survey.done():
+	case o.Contact == InTouch, o.Survey.Claimed, !o.Survey.done(): // leave the balance as it is
 	case m.connected(o.Survey):
 		m.balance += elapsed
 	default:

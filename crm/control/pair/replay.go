@@ -12,7 +12,7 @@ import (
 // This file applies the changes that a machine accepted without its peer (amendment.go) to another version of the
 // configuration: that of the shared log when the peer is back, or the private copy after a daemon restart.
 
-// Replay returns a cib element with the amendments of a node. Those of a resource that has been deleted are dropped.
+// Replay returns the CIB root with a node's amendments applied. Amendments of a deleted resource are dropped.
 func (all Amendments) Replay(root *cib.Element, node string, now time.Time) *cib.Element {
 	configuration := root.Child("configuration")
 	for _, a := range all {
@@ -46,8 +46,8 @@ func (r replay) apply(e *cib.Element) *cib.Element {
 	return e
 }
 
-// setValue sets or deletes the attribute of a resource or node. It uses an existing attribute set if nothing else refers to
-// that and the value takes effect there, and otherwise adds a set.
+// setValue sets or deletes the attribute of a resource or node. It reuses an attribute set if no id-ref points to the set and no
+// other set would override the value. Otherwise it adds a set.
 func (r replay) setValue(owner *cib.Element, tag string) *cib.Element {
 	editable := func(set *cib.Element) bool {
 		return set.Name() == tag && isPlainSet(set) && (r.Value == "" || !r.shared(set))

@@ -21,8 +21,8 @@ type Report struct {
 	Own         string        // a tie-breaker that is an address of this machine; "" if none is
 	Proxied     string        // the virtual IPs that a proxy answers for, as one text
 	Exposure    Exposure      // what one cable would cut off
-	Means       Means         // only for the text about the next failure
-	Maintenance bool          // likewise: the cluster is in maintenance
+	Means       Means         // whether fencing would work at the next failure
+	Maintenance bool          // the cluster is in maintenance mode
 	PeerAnswers bool          // the peer's daemon runs although the pair is apart, so a confirmation would be refused
 	Uncovered   bool          // two-node-takeover does not cover all resources
 }
@@ -139,7 +139,7 @@ func (r Report) ByItself() bool {
 // WholeSeconds rounds a wait up.
 func WholeSeconds(d time.Duration) time.Duration { return (d + time.Second - 1).Truncate(time.Second) }
 
-// whoStops is the sentence of a meeting that waits for stops (rule P19); "" at other times.
+// whoStops returns the format of the sentence for a rejoin that waits until a machine has stopped resources; otherwise "".
 func (r Report) whoStops() string {
 	f := r.Facts
 	const failed = " is back, but could not stop a resource. Unless the cluster fences that node, stop the resource by hand or reboot the machine."
@@ -162,7 +162,7 @@ func (r Report) whoStops() string {
 // confirmAdvice is the format of the advice to confirm that the peer is off.
 const confirmAdvice = `make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s`
 
-// orIfAlive returns advice that ends in a confirmation, unless the peer answers.
+// orIfAlive returns the advice to confirm that the peer is off. If the peer still answers, it advises a network repair instead.
 func (r Report) orIfAlive(advice string) string {
 	if r.PeerAnswers {
 		return "%[2]s is still running, so repair the connection: " +
@@ -323,7 +323,7 @@ func (s Settings) Outlook(m Means) string {
 	return fails + "the other takes over " + takes[s.Takeover] + "; " + s.Takeover.Price() + "."
 }
 
-// Price says what it costs to take this much without proof.
+// Price describes, for users, the drawback of this value of two-node-takeover.
 func (r Reach) Price() string {
 	return [...]string{
 		Nothing:    "without a fence device, an administrator must confirm each failure",

@@ -6,13 +6,12 @@ package pair
 type Reunions struct {
 	// All counts the times when the two have come together, or the peer was proven off after they had parted.
 	All uint64
-	// Splits counts those before which the peer was heard to have gone on by itself. The return of this machine after
-	// a reboot is none.
+	// Splits counts the reunions before which both machines had been acting independently. A return after a reboot is no split.
 	Splits uint64
 
-	acted     bool // this daemon has been together with its peer, apart or alone
+	acted     bool // this daemon has finished starting: it has worked with its peer or without it
 	absent    bool // they have not been together since the last reunion
-	parted    bool // this machine has been on a branch since then
+	parted    bool // this machine has worked while cut off from its peer since then
 	peerActed bool // the peer has been heard to act on its own since then
 }
 

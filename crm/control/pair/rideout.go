@@ -14,15 +14,15 @@ func (o Observation) missedAfter(t lease.Timing) time.Duration {
 	return max(t.DetectWithin, lease.Stretch(o.PeerPromise.Restart))
 }
 
-// peerMayCount reports whether a peer with a restart grant may already be timing a takeover of data. Its new daemon cannot
-// know for how long this machine honours the grant.
+// peerMayCount reports whether a peer that has announced a daemon restart may already be counting down to a takeover of data.
+// This machine excuses the peer's silence for a while, but the peer's new daemon cannot know for how long.
 func (o Observation) peerMayCount() bool {
 	tieBreakerWorks := len(o.Settings.TieBreakers) > 0 && !o.PeerHeartbeat.NoTieBreaker
 	return o.Excused && o.Settings.Takeover == Everything && tieBreakerWorks
 }
 
-// ownRideOutLeft returns how much longer a machine that gives up may keep the resources that are not quick. It goes by the
-// shorter of the two ride-outs, because its own promise may not have reached the peer.
+// ownRideOutLeft returns how much longer a machine that must give up its resources may keep the costly ones. It uses the shorter
+// of the two machines' ride-outs, because the peer may not have learned this machine's yet.
 func (o Observation) ownRideOutLeft(t lease.Timing) time.Duration {
 	span := min(o.Promise.RideOut.Span, o.PeerHeartbeat.RideOut)
 	if span == 0 {
@@ -65,7 +65,7 @@ type diskStall struct {
 	lasted   time.Duration
 }
 
-// tolerated advances by one step, and reports whether a stall is the reason for a stuck log, and is still waited for.
+// tolerated advances by one step, and reports whether the log is stuck because of a hanging disk that may still recover.
 func (s *diskStall) tolerated(elapsed time.Duration, logWorks bool, o Observation, t lease.Timing) bool {
 	hangs := o.eitherDiskHangs(t)
 	s.recovery.run(elapsed, hangs, t.Patience)

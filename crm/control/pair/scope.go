@@ -23,7 +23,7 @@ import (
 type Scope struct {
 	Self, Peer     string
 	Own            map[string]bool // the instances that were active here when the branch began; true for promoted ones
-	Takes, GivesUp Reach           // what it may start besides; what it must stop although it is its own
+	Takes, GivesUp Reach           // what it may start in addition to Own; what it must stop although it is in Own
 	Contested      bool            // another host answers for one of its addresses, so it gives up all that GivesUp covers
 	Vacancy        Vacancy         // free addresses that it may run whatever Takes and GivesUp say (rule P25)
 	Limit
@@ -34,13 +34,13 @@ func (s Scope) Equal(other Scope) bool {
 	return sameReach && s.Vacancy == other.Vacancy && s.Limit == other.Limit && maps.Equal(s.Own, other.Own)
 }
 
-// Limit narrows what a machine takes or gives up during the ride-out.
+// Limit narrows what a machine takes or gives up during the ride-out, the grace period for the peer's return.
 type Limit struct {
 	OnlyQuick  bool   // only the quick resources, which have no ride-out, change machines
 	PeersQuick uint64 // the digest of the peer's quick resources; if this machine's differ, it takes none
 }
 
-// limited deletes from some the primitives that must wait for the end of the ride-out, and returns it.
+// limited removes from the set the primitives that must wait for the end of the ride-out, and returns the set.
 func (s Scope) limited(v *effective.View, some ids) ids {
 	if !s.OnlyQuick {
 		return some
@@ -139,8 +139,8 @@ func (s Scope) Take(c *cib.CIB, now time.Time) command.Entry {
 	return stops
 }
 
-// TakeAgain is [Scope.Take] at the beginning of a later branch, for what is promoted here already. The log may still have the peer
-// promoted, and the scheduler would demote this machine until the wait is over once more. The scope stays as it is.
+// TakeAgain is [Scope.Take] for the resources that are already promoted here when contact is lost a second time. The shared log
+// may still show them as promoted on the peer, and the scheduler would then demote them here.
 func (s Scope) TakeAgain(c *cib.CIB, takeover Reach, now time.Time) command.Entry {
 	v := effective.Read(c.Root(), now)
 	_, promoted := s.primitives(v)
@@ -163,7 +163,7 @@ func (s Scope) givenUp(d dependencies) ids {
 	return s.limited(d.View, all)
 }
 
-// primitives returns those of which an instance is this machine's own, and those of which it had a promoted one.
+// primitives returns the primitives that have an instance in s.Own, and the subset whose instance was promoted.
 func (s Scope) primitives(v *effective.View) (own, promoted ids) {
 	own, promoted = ids{}, ids{}
 	for instance, was := range s.Own {

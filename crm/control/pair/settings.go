@@ -60,7 +60,7 @@ func Read(o options.Options) Settings {
 	return s
 }
 
-// Configure returns the settings that are in force. In maintenance of the cluster nobody is fenced.
+// Configure is [Read] adjusted for the nodes' current state. For example, maintenance mode disables fencing and takeovers.
 func Configure(root *cib.Element, now time.Time) Settings {
 	configuration := root.Child("configuration")
 	o := options.Read(configuration, now)
@@ -90,7 +90,7 @@ func hasSBD(e *cib.Element) bool {
 	return slices.ContainsFunc(e.Children(), hasSBD)
 }
 
-// withNodeInMaintenance lets neither machine take or give up anything without proof, because one of them stops and starts nothing.
+// withNodeInMaintenance disables takeovers without proof, because a node in maintenance would not stop its resources.
 func (s Settings) withNodeInMaintenance() Settings {
 	s.Takeover = Nothing
 	return s

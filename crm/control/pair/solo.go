@@ -7,8 +7,8 @@ import (
 )
 
 // This file lets a machine that serves without its peer survive a short network outage (rule P22). With
-// two-node-takeover=everything it would give up its data as soon as no tie-breaker answers. Instead it gets a ride-out,
-// which counts from the last answered ping.
+// two-node-takeover=everything it would stop its data resources as soon as no tie-breaker (a third host) answers its pings.
+// Instead it gets a grace period, the ride-out, which counts from the last answered ping.
 
 // Ping is the newest ping that a tie-breaker has answered. The zero value is none.
 type Ping struct {
@@ -26,8 +26,8 @@ type soloRideOut struct {
 	active bool          // the machine may keep its data
 }
 
-// update advances by one step. Answers renew the ride-out only once they have lasted so long that a living peer has found
-// the addresses in use. If the network returns in time, the ride-out stays active until then.
+// update advances by one step. The ride-out is renewed only after the pings have been answered for long enough that a living peer
+// has seen our addresses in use. If the network returns in time, the ride-out stays active until that renewal.
 func (r *soloRideOut) update(elapsed time.Duration, was State, o Observation, f Facts, t lease.Timing) {
 	span := min(o.Promise.RideOut.Span, o.PeerPromise.RideOut.Span)
 	if span == 0 || !was.needsSoloRideOut(f) {

@@ -13,14 +13,14 @@ import (
 // This file lists the resources that keep running when a machine's daemon hangs or dies. The others are stopped at the end
 // of its lease, because the peer may take them over.
 
-// Taker is the peer, as far as it may take resources without proof.
+// Taker describes the peer, and which resources it may take over without proof that this machine is off.
 type Taker struct {
 	Name   string
 	Reach  Reach
 	Legacy bool // it runs release 1.0.0, which takes resources whatever depends on them
 }
 
-// Spared returns what the end of the lease leaves running: all that an isolated machine would keep too.
+// Spared returns the resources that keep running when this machine's lease ends: those that the peer would not take over.
 func (t Taker) Spared(v *effective.View) lease.Spared {
 	ceded := readDependencies(v).ceded(t.Reach, t.Name)
 	var kept []string

@@ -3,8 +3,8 @@
 // or reads a clock. DESIGN.md has the rules P1 to P25 and A1 to A7.
 package pair
 
-// This file has the states and their transitions, as pure functions of Facts. Apart from its peer, a machine is DC of a
-// branch: a private copy of the CIB that is thrown away later.
+// This file has the states and their transitions, as pure functions of Facts. While cut off from its peer, a machine schedules
+// resources by itself on a branch: a private copy of the CIB that is discarded later. See [Facts] for armed and dirty.
 
 // State is a machine's relation to its peer. The numbers are sent in heartbeats, so they must not change.
 type State uint8
@@ -20,7 +20,7 @@ const (
 	Meeting                  // in touch again: stops what runs on both
 	Proven                   // has proof that the peer is off, and is making itself the only voter
 	Alone                    // is the only voter
-	Resigning                // is shutting down, and disarms
+	Resigning                // is shutting down, and gives up its right to fence
 	Resigned                 // has announced that the peer may go on without it
 	Overruled                // its log has lost against the peer's: stops everything, and joins again
 	Listening                // has booted as the only voter: checks whether the peer has taken over since
@@ -54,7 +54,8 @@ func (s State) leads() bool { return s == Alone || s == Inviting }
 // evicted reports whether it must run nothing.
 func (s State) evicted() bool { return s == Overruled || s == Removed }
 
-// initial is the state in which a daemon starts. The only voter is armed if its proof is of this boot (rule P11).
+// initial returns the state in which a daemon starts. An only voter is still armed if just its daemon has restarted. After a
+// reboot, it must first check whether the peer has taken over (rule P11).
 func initial(role VoteRole, armed bool) State {
 	switch {
 	case role != OnlyVoter:
@@ -109,7 +110,7 @@ func (s State) sharing(f Facts) State {
 		return Waiting
 	case f.Armed && (peerHasMovedOn || eitherStops):
 		return Meeting
-	case runsUnrecorded && (!inTouch || f.Peer == Alone): // the invitation is over
+	case runsUnrecorded && (!inTouch || f.Peer == Alone): // the peer no longer waits to hear what runs here
 		return Meeting
 	case !f.Armed && f.Idle && f.MayTake():
 		return Provisional

@@ -38,8 +38,8 @@ type peerStops struct {
 	meeting countdown // the two may need this long to meet afterwards
 }
 
-// tolerated advances by one step, and reports whether fencing should still wait for the peer's stops. The limit is longer
-// than the give-up bound, which leaves out harmless resources. A stop that hangs usually times out before.
+// tolerated advances by one step, and reports whether fencing should still wait for the peer's stops. It waits longer than the
+// peer's promised stop time (GiveUp), because that time leaves out harmless resources.
 func (s *peerStops) tolerated(elapsed time.Duration, o Observation, t lease.Timing) bool {
 	reported := o.Contact == InTouch && o.PeerHeartbeat.Stops != NoStops
 	s.meeting.run(elapsed, reported, t.Patience)

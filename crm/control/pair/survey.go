@@ -16,8 +16,8 @@ const (
 
 // Survey is the outcome of one round of probes. It is zero before the first.
 type Survey struct {
-	// TieBreaker is about pings. Neighbour is about ARP, for a tie-breaker or router on the network of the cluster's addresses.
-	// Both are Unasked if there is no such host.
+	// TieBreaker is the result of pinging the configured third hosts. Neighbour is the result of ARP requests to a tie-breaker or
+	// router on the network of the virtual IPs. Each is Unasked if there is no such host.
 	TieBreaker, Neighbour Answer
 	NoCarrier             bool       // this machine's link to that network is down
 	Addresses             Answer     // whether the peer may be answering for a virtual IP that does not run here
@@ -28,7 +28,7 @@ type Survey struct {
 	Masked                bool       // the peer may not recognise this machine by any of its addresses
 	Received              uint64     // the uplinks' count of incoming packets
 	Lacks, Holds          AddressSet // the addresses whose network this machine has lost, and those that it runs
-	Movable               AddressSet // those that the peer would take if this machine gave way; see [Taker.Movable]
+	Movable               AddressSet // the addresses that the peer would take if this machine stopped them; see [Taker.Movable]
 }
 
 func (s Survey) done() bool { return s.Addresses != Unasked }

@@ -6,21 +6,22 @@ import (
 	"systole/crm/lease"
 )
 
-// This file has the timers of a takeover without proof. A machine that is cut off must have stopped a resource before its
-// peer starts it, so the taker waits for the ride-out and the stops (rules P7, P14, P17 and P20).
+// This file has the timers of a takeover without proof that the peer is off. A machine that is cut off must have stopped a
+// resource before its peer starts it. So the taker waits for the ride-out (a grace period, which cheap "quick" resources skip)
+// and for the stops (rules P7, P14, P17 and P20).
 
 // takeover has those timers. [Machine.Step] calls its methods once in each step.
 type takeover struct {
-	tieBreaker    countdown // runs until its answers count again: the cable may be back, and the peer not heard yet
-	neighbour     countdown // likewise
-	carrier       countdown // likewise
+	tieBreaker    countdown // delays trusting a third host's answers after an outage, so that the peer can be heard first
+	neighbour     countdown // the same for a router's answers
+	carrier       countdown // the same for the link's carrier
 	answeredSince bool      // a tie-breaker has answered since the peer fell silent
 
 	claim    countdown // runs until it releases an address that another host answers for too
 	announce countdown // runs until it announces its addresses again meanwhile
 
 	allowed      time.Duration // for how long Facts.MayTake has been true
-	ceded        time.Duration // the give-up bound of what it has left to the peer, until a DC knows of that
+	ceded        time.Duration // the extra time that the peer needs to stop resources which we had given up to it
 	dataWaitOver bool          // it may take data
 
 	out      time.Duration // for how long the peer has been out

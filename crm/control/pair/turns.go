@@ -27,8 +27,8 @@ func (s Settings) turns(t lease.Timing) turns {
 
 func (t turns) round() time.Duration { return t.own + t.peers }
 
-// extensions yields what each round adds to both turns: 0, 1, 3, 7… times the first round. With such multiples, attempts
-// begin only when a peer with release 1.1.0 expects them.
+// extensions yields the extra length of both turns in each round: 0, 1, 3, 7… times the first round. These multiples keep the
+// start of each turn where release 1.1.0, whose rounds do not grow, expects it.
 func (t turns) extensions() iter.Seq[time.Duration] {
 	usable := min(t.own, t.peers) - t.opening
 	return func(yield func(time.Duration) bool) {
@@ -60,7 +60,7 @@ func (t turns) open(phase time.Duration, o Order) bool {
 	return 0 <= phase && phase < t.opening
 }
 
-// left is for how much longer this machine's agents may run at a moment of the cycle; 0 outside its turns.
+// left returns how much longer this machine's fence agents may run at a phase; 0 outside its turns.
 func (t turns) left(phase time.Duration, o Order) time.Duration {
 	for extra := range t.extensions() {
 		begins := t.peers + extra

@@ -60,7 +60,8 @@ func (v *vacancyTimer) update(elapsed time.Duration, was State, o Observation, f
 	if v.seen != o.Survey.Vacancy || !f.peerIsOut() || !connected {
 		v.seen, v.lasted = o.Survey.Vacancy, 0
 	}
-	if vacant := v.accepted.Vacant.Union(v.seen.Vacant); v.lasted == wait && vacant != "" {
+	vacant := v.accepted.Vacant.Union(v.seen.Vacant)
+	if v.lasted == wait && vacant != "" {
 		v.accepted = Vacancy{vacant, v.seen.Occupied}
 	}
 	return v.accepted
@@ -72,8 +73,8 @@ func (s State) takesVacant(takeover Reach) bool {
 	return s == Newcomer || s == Waiting || (s == Yielded && takeover == Addresses)
 }
 
-// vacated returns what a node takes in a vacancy: all that it would take with Addresses, except for what is tied to an
-// occupied address. It takes nothing unless that leaves a vacant address.
+// vacated returns the primitives that a node may take with the vacant addresses: those that two-node-takeover=addresses moves,
+// minus those connected to an occupied address by dependencies. It returns nil if no vacant address remains.
 func (d dependencies) vacated(v Vacancy, taker string) ids {
 	if v.Vacant == "" {
 		return nil

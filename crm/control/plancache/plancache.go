@@ -83,7 +83,8 @@ func After(root *cib.Element, at time.Time, p controller.Plan) IdlePlan {
 // Valid reports whether the cached plan is still valid: the CIB is the [Same], no time-based rule is due, and the clock
 // was not set back.
 func (r IdlePlan) Valid(root *cib.Element, now time.Time) bool {
-	return r.root != nil && !now.Before(r.at) && (r.plan.RecheckBy.IsZero() || now.Before(r.plan.RecheckBy)) && Same(r.root, root)
+	ruleIsDue := !r.plan.RecheckBy.IsZero() && !now.Before(r.plan.RecheckBy)
+	return r.root != nil && !now.Before(r.at) && !ruleIsDue && Same(r.root, root)
 }
 
 // Planner wraps a planner, and calls it only when the cached plan is no longer valid.

@@ -1,8 +1,8 @@
-// Package promotion plans for a running cluster, in which nothing is promoted beside an instance that may be promoted.
+// Package promotion wraps the scheduler so that it never promotes a clone instance while another one may still be promoted.
 //
-// The scheduler decides as Pacemaker does. It takes an instance for unpromoted after a failed demote, and for stopped
-// while it has no history. So [Schedule] makes each promotion wait for the probe, stop or fencing that ends such a
-// uncertainty. If the plan has none, it plans again without that promotion, so nothing is demoted or notified in vain.
+// Like Pacemaker's, the scheduler assumes that an instance is unpromoted after a failed demote, and stopped while it has no
+// history. So [Schedule] makes each promotion wait for the probe, stop or fencing that would confirm the assumption. If the plan
+// has no such action, it plans again without that promotion, so that nothing is demoted or notified in vain.
 //
 // The controller, health, explain and the forecast call it; crm_simulate does not. The package is pure.
 package promotion

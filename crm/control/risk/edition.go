@@ -18,7 +18,7 @@ const (
 	Newest Edition = 2 // raise it with the first change to the kinds after a release
 )
 
-// Common returns the newest edition that every node knows which has ever joined.
+// Common returns the newest edition that is known to all nodes that have ever joined the cluster.
 func Common(root *cib.Element) Edition {
 	common := Newest
 	for r := range command.RecordsIn(root) {
@@ -29,7 +29,7 @@ func Common(root *cib.Element) Edition {
 	return common
 }
 
-// Agreed is the kind of an agent in the [Common] edition. Whatever two nodes must decide alike goes by it.
+// Agreed returns the kind of an agent in the [Common] edition. Use it for any decision on which two nodes must agree.
 func Agreed(v *effective.View, id resources.AgentID) Kind {
 	kind := Newest.kindOf(id)
 	for e := first; e < Newest; e++ {

@@ -89,8 +89,7 @@ func plainName(id resources.AgentID) string {
 	return name
 }
 
-// Waiver is the cluster property by which somebody accepts [Unfenced.Data]. Its value is the
-// day on which that was decided, such as 2026-12-18.
+// Waiver is the cluster property by which an administrator accepts the risk to [Unfenced.Data]. Its value is a date: 2026-12-18.
 const Waiver = "accept-unfenced-data"
 
 // Unfenced lists the data that two nodes could write at once, because a silent node is not fenced. The zero value says that
@@ -106,7 +105,8 @@ type Unfenced struct {
 // FindUnfenced returns the unfenced data of a configuration.
 func FindUnfenced(conf *cib.Element, now time.Time) (u Unfenced) {
 	set := options.Read(conf, now)
-	if u.Everything = strings.EqualFold(set.Text("two-node-takeover"), "everything"); set.Fencing() && !u.Everything {
+	u.Everything = strings.EqualFold(set.Text("two-node-takeover"), "everything")
+	if set.Fencing() && !u.Everything {
 		return u
 	}
 	u.Waits = !u.Everything && set.UnfencedTakeover() == options.TakeoverOnConfirmation
@@ -167,7 +167,7 @@ func shared(v *effective.View, r effective.Resource, nodes []effective.Attribute
 	if !cloned || clone.Promotable {
 		return true
 	}
-	// An instance has data of its own only if it never moves, because each node that may run one has one.
+	// A clone's instances have private data only if they never move, that is, if every allowed node has its own instance.
 	bans, allowed := v.Bans(r, nodes), 0
 	for _, on := range nodes {
 		if !cib.True(on["witness"]) && !slices.ContainsFunc(bans, func(b effective.Ban) bool { return b.Node == on["#uname"] }) {

@@ -41,7 +41,8 @@ func Check(before, after *cib.Element) error {
 		if !usesEnvironment(r) {
 			continue
 		}
-		if is := environmentOf(v, r); is.checkGrowth(nil, r.ID) != nil {
+		is := environmentOf(v, r)
+		if is.checkGrowth(nil, r.ID) != nil { // it is too large; find out whether it was before
 			if old == nil {
 				old = effective.Read(before, time.Time{})
 			}
