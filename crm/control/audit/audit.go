@@ -73,16 +73,16 @@ func (a *auditor) startObjection(op operation) string {
 	if op.is(resources.ActionStart) && op.rsc.ActiveOn(op.node) && !a.ended(op, op.rsc, op.node, resources.ActionStop) {
 		return "" // it repeats a start that is under way
 	}
-	copies, most := []*status.Resource{op.rsc}, 1
+	copies, limit := []*status.Resource{op.rsc}, 1
 	if whole := &a.s.Resources[a.s.Whole(op.rsc.Index)]; whole != op.rsc {
-		copies, most = a.copies(op.rsc), whole.Clone.Max
+		copies, limit = a.copies(op.rsc), whole.Clone.Max
 	}
-	var held []string
+	var holders []string
 	for _, c := range copies {
 		for _, n := range c.Active {
 			handedOver := c == op.rsc && a.s.NameOf(n) == op.Meta("migrate_source")
 			if n != op.node && !handedOver && !a.ended(op, c, n, resources.ActionStop) {
-				held = append(held, a.s.NameOf(n))
+				holders = append(holders, a.s.NameOf(n))
 			}
 		}
 		for _, other := range a.operationsOf[c.Index] {
@@ -91,21 +91,21 @@ func (a *auditor) startObjection(op operation) string {
 			switch {
 			case other.node == op.node || sameMigration:
 			case other.is(resources.ActionStart, resources.ActionMigrateFrom):
-				held = append(held, other.Node)
+				holders = append(holders, other.Node)
 			case isProbe && len(copies) == 1 && !c.IsActive() && !a.waitsFor(op, other.ID):
 				return "the action does not wait for the probe on " + other.Node
 			}
 		}
 	}
-	return limitObjection(most, "active", held)
+	return limitObjection(limit, "active", holders)
 }
 
 // limitObjection objects to one more copy if the distinct entries of held, the existing copies, reach the limit most.
-func limitObjection(most int, state string, held []string) string {
-	if held = slices.Compact(slices.Sorted(slices.Values(held))); len(held) < most {
+func limitObjection(limit int, state string, holders []string) string {
+	if holders = slices.Compact(slices.Sorted(slices.Values(holders))); len(holders) < limit {
 		return ""
 	}
-	return fmt.Sprintf("the resource may already be %s on other nodes %v, and the limit is %d", state, held, most)
+	return fmt.Sprintf("the resource may already be %s on other nodes %v, and the limit is %d", state, holders, limit)
 }
 
 // Without returns a copy of a graph without the unsafe actions, and without every action that waits for one of them.
@@ -114,16 +114,16 @@ func Without(g *transition.Graph, objections []Objection) *transition.Graph {
 	for _, o := range objections {
 		gone[o.Action] = true
 	}
-	less := *g
-	less.Synapses = slices.Clone(g.Synapses)
-	for before := -1; before != len(less.Synapses); {
-		before = len(less.Synapses)
-		less.Synapses = slices.DeleteFunc(less.Synapses, func(s transition.Synapse) bool {
+	safe := *g
+	safe.Synapses = slices.Clone(g.Synapses)
+	for before := -1; before != len(safe.Synapses); {
+		before = len(safe.Synapses)
+		safe.Synapses = slices.DeleteFunc(safe.Synapses, func(s transition.Synapse) bool {
 			if slices.ContainsFunc(s.Inputs, func(id transition.ActionID) bool { return gone[id] }) {
 				gone[s.Action.ID] = true
 			}
 			return gone[s.Action.ID]
 		})
 	}
-	return &less
+	return &safe
 }

@@ -40,23 +40,23 @@ func (a *auditor) promotionObjection(op operation, uncertain []UncertainInstance
 	if clone == nil {
 		return "it is not promotable"
 	}
-	var held []string
+	var holders []string
 	for _, c := range a.copies(op.rsc) {
 		for _, n := range c.Active {
 			if c.Role == status.RolePromoted && !a.ended(op, c, n, resources.ActionDemote, resources.ActionStop) {
-				held = append(held, c.ID+" on "+a.s.NameOf(n))
+				holders = append(holders, c.ID+" on "+a.s.NameOf(n))
 			}
 		}
 		for _, other := range a.operationsOf[c.Index] {
 			if other.is(resources.ActionPromote) && other.ID != op.ID {
-				held = append(held, c.ID+" on "+other.Node)
+				holders = append(holders, c.ID+" on "+other.Node)
 			}
 		}
 	}
 	for _, d := range uncertain {
-		held = append(held, d.ID+" on "+d.Node.Name)
+		holders = append(holders, d.ID+" on "+d.Node.Name)
 	}
-	return limitObjection(clone.PromotedMax, "promoted", held)
+	return limitObjection(clone.PromotedMax, "promoted", holders)
 }
 
 func (a *auditor) promotedAlready(op operation) bool {

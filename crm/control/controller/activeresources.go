@@ -36,14 +36,14 @@ func (c *Controller) activeResources(r command.NodeRecord) (all []activeResource
 			all = append(all, classifyResource(view, r, instance))
 		}
 	}
-	for _, id := range c.sentTo(r.Name) {
+	for _, id := range c.migratedTo(r.Name) {
 		all = append(all, classifyResource(view, r, activity.Instance{ID: id, Activity: command.MayRun}))
 	}
 	return all
 }
 
-// sentTo lists what a live migration, even a failed one, may have brought to a node. Only the history of the source shows that.
-func (c *Controller) sentTo(node string) (ids []string) {
+// migratedTo lists what a live migration, even a failed one, may have brought to a node. Only the history of the source shows that.
+func (c *Controller) migratedTo(node string) (ids []string) {
 	for source := range command.Records(c.cib) {
 		for h := range source.Histories() {
 			for op := range h.Operations() {

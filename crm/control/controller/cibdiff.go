@@ -96,14 +96,14 @@ func (c *Controller) diffCIB(old, new *cib.CIB) (cause string) {
 		}
 		// When a node joins or leaves, its history and attributes change too. Those changes are no root causes of their own.
 		clearsNode := func(s NodeState) bool { return s.Node == node && (s.Clear || s.Forget) }
-		steady := !stateChanged && !slices.ContainsFunc(pendingChanges[NodeState](c), clearsNode)
+		nodeUnchanged := !stateChanged && !slices.ContainsFunc(pendingChanges[NodeState](c), clearsNode)
 		if what.text != "" { // note a failed operation before the fail count that it has raised
-			note(what, outside && steady)
+			note(what, outside && nodeUnchanged)
 		}
 		clearing := c.inFlight(node, transition.TaskClearFailCount) != nil
 		if name, changed := attributeChanged(was, is, new.Configuration(), clearing); changed {
 			o, outside := attributeOrigin(is, name)
-			note(o, outside && steady)
+			note(o, outside && nodeUnchanged)
 		}
 	}
 	if old.Status().Child("tickets") != new.Status().Child("tickets") {
@@ -113,7 +113,7 @@ func (c *Controller) diffCIB(old, new *cib.CIB) (cause string) {
 }
 
 // expectedDown reports whether the node is down, or going down, because the DC fenced it or ordered it to leave.
-func (c *Controller) expectedDown(node string) bool { return c.stateOf(node).takenDown() }
+func (c *Controller) expectedDown(node string) bool { return c.stateOf(node).isExpectedDown() }
 
 // cancelLeaving cancels the shutdown of nodes that have withdrawn their request to leave.
 func (c *Controller) cancelLeaving(old *cib.CIB) {

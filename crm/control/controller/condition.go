@@ -28,7 +28,7 @@ func (c *Controller) nodeCondition(e NodeCondition) {
 // as pending, and block the resource until there is proof that the node has stopped.
 func (c *Controller) hasUnleasedNode() bool {
 	for _, m := range c.nodes {
-		if m.condition.Unleased && m.state.present() {
+		if m.condition.Unleased && m.state.isOnline() {
 			return true
 		}
 	}

@@ -84,7 +84,7 @@ type Controller struct {
 	recheck       time.Time // when to plan again even if nothing changes
 
 	waits             []interlock.Wait    // the actions that the newest plan has withheld
-	asideAt           time.Time           // when a clone instance has been slow for so long that plans ignore it
+	slowInstanceAt    time.Time           // when a clone instance has been slow for so long that plans ignore it
 	dependencies      *interlock.Ties     // the relations between resources, cached
 	written           []Written           // results in the log that cib may not show yet
 	inquiries         map[string]*inquiry // unanswered questions about unfinished operations, by node
@@ -206,7 +206,7 @@ func (c *Controller) Wake() (at time.Time) {
 		}
 	default:
 		_, at = c.pendingReplan()
-		at = earliest(earliest(at, c.asideAt), earliest(c.recheck, c.nextFenceAt()))
+		at = earliest(earliest(at, c.slowInstanceAt), earliest(c.recheck, c.nextFenceAt()))
 	}
 	for _, r := range c.runs {
 		deadline, _ := r.Deadline()
@@ -331,7 +331,7 @@ func (c *Controller) timeForPlan() string {
 		return fenceRetry
 	case c.reached(at):
 		return replanCause
-	case c.reached(c.asideAt):
+	case c.reached(c.slowInstanceAt):
 		return "an instance of a clone is slow"
 	}
 	return ""
@@ -363,7 +363,7 @@ func (c *Controller) makePlan() {
 		r.superseded = true
 	}
 	pins := c.migrationPins(sent)
-	p, input, err := c.planDuringActions(command.WithPins(c.withBalanceKept(c.withSuspectsFrozen()), pins))
+	p, input, err := c.planDuringActions(command.WithPins(c.withStablePlacement(c.withSuspectsFrozen()), pins))
 	if err != nil {
 		c.log(Warn, "the scheduler could not compute a transition", "cause", trigger, "err", err)
 		c.recheck = c.now.Add(holdOff)
@@ -378,7 +378,7 @@ func (c *Controller) makePlan() {
 	if p.RecheckBy.After(c.now) {
 		c.recheck = earliest(c.recheck, p.RecheckBy)
 	}
-	if node, rsc := c.claimLeftBehind(p.Graph); node != "" {
+	if node, rsc := c.markLeftBehindAsLost(p.Graph); node != "" {
 		c.log(Warn, "a node left the cluster with an unmanaged resource still running on it; treating the node as lost", "node", node, "rsc", rsc)
 		c.requestPlanFor(origin{text: rsc + " runs on " + node + ", which has left the cluster", node: node})
 		c.writeNodes()

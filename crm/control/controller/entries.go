@@ -11,21 +11,21 @@ import (
 
 // Entries turns a change into entries of the raft log, in the order in which they must be committed. stamp is a template for
 // them, in which the caller has set the time, user, client and origin.
-func Entries(ch Change, stamp command.Entry) []command.Entry {
-	e := stamp
+func Entries(ch Change, template command.Entry) []command.Entry {
+	e := template
 	switch ch := ch.(type) {
 	case NodeState:
-		return ch.Entries(stamp)
+		return ch.Entries(template)
 	case Pending:
 		e.Kind = command.KindResult
 		for _, o := range ch.Orders {
-			e.Results = append(e.Results, pendingResult(o, stamp))
+			e.Results = append(e.Results, pendingResult(o, template))
 		}
 	case Silenced:
 		e.Kind = command.KindResult
 		for _, r := range ch.Resources {
 			e.Results = append(e.Results, command.Result{Node: ch.Node, Call: -1, Resource: r, Operation: string(resources.ActionStop),
-				Key: transition.Key{UUID: NoTransition}.String(), Reason: silencedReason, LastChange: stamp.Time})
+				Key: transition.Key{UUID: NoTransition}.String(), Reason: silencedReason, LastChange: template.Time})
 		}
 	case CancelPending:
 		e.Kind = command.KindResult
@@ -35,7 +35,7 @@ func Entries(ch Change, stamp command.Entry) []command.Entry {
 		e.Kind = command.KindCleanup
 		e.Cleanup = &command.Cleanup{Node: ch.Node, Resource: ch.Resource, FailuresOnly: true}
 	case ForgetHistory:
-		return []command.Entry{command.ForgetHistory(ch.NodeID, ch.Resource, stamp)}
+		return []command.Entry{command.ForgetHistory(ch.NodeID, ch.Resource, template)}
 	case Attributes:
 		e.Kind, e.Attrs = command.KindAttrs, &command.Attrs{Node: ch.Node}
 		for _, a := range ch.Values {
@@ -52,11 +52,11 @@ func Entries(ch Change, stamp command.Entry) []command.Entry {
 }
 
 // pendingResult is the "pending" record of an operation that is about to be ordered.
-func pendingResult(o Order, stamp command.Entry) command.Result {
+func pendingResult(o Order, template command.Entry) command.Result {
 	r := command.ResultOf(o.Op, o.Key.String())
 	r.Node, r.Call = o.Op.Node, -1
 	r.Status, r.RC = int(resources.StatusPending), int(resources.CodeNone)
-	r.LastChange = stamp.Time
+	r.LastChange = template.Time
 	r.Extra = command.MigrationEnds(o.Op)
 	return r
 }

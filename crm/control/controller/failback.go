@@ -51,29 +51,29 @@ func (c *Controller) nodeRunning(id string) string {
 	return ""
 }
 
-// withBalanceKept returns the scheduler's input with the scores that keep resources on their current or home nodes.
-func (c *Controller) withBalanceKept(input *cib.CIB) *cib.CIB {
+// withStablePlacement returns the scheduler's input with the scores that keep resources on their current or home nodes.
+func (c *Controller) withStablePlacement(input *cib.CIB) *cib.CIB {
 	maps.DeleteFunc(c.homes, func(id, node string) bool { return c.nodeRunning(id) == node || !c.record(node).Online })
 	anySilent := false
 	for r := range command.Records(c.cib) {
 		c.noteHomes(r)
-		anySilent = anySilent || c.stateOf(r.Name).ridesOut()
+		anySilent = anySilent || c.stateOf(r.Name).isSuspect()
 	}
 	if !anySilent && !c.awaitingProbes && len(c.homes) == 0 {
 		return input
 	}
-	places := map[string]string{}
+	preferredNodes := map[string]string{}
 	for _, id := range withoutStickiness(effective.Read(c.cib.Root(), c.now)) {
-		place := c.homes[id]
-		if !c.stateOf(place).present() {
-			place = c.nodeRunning(id)
+		node := c.homes[id]
+		if !c.stateOf(node).isOnline() {
+			node = c.nodeRunning(id)
 		}
-		if place != "" {
-			places[id] = place
+		if node != "" {
+			preferredNodes[id] = node
 		}
 	}
-	c.awaitingProbes = c.awaitingProbes && len(places) > 0
-	return command.WithPreferences(input, places)
+	c.awaitingProbes = c.awaitingProbes && len(preferredNodes) > 0
+	return command.WithPreferences(input, preferredNodes)
 }
 
 // hasUnknownNode reports whether some node has no history at all, so that the scheduler assumes that it runs nothing.
@@ -111,7 +111,7 @@ func (c *Controller) forgetHomes(p Plan) {
 		goesBack := slices.ContainsFunc(p.Graph.Synapses, func(s transition.Synapse) bool {
 			return s.Action.Node == node && s.Action.Resource != nil && s.Action.Resource.ID == id
 		})
-		return c.stateOf(node).present() && !goesBack
+		return c.stateOf(node).isOnline() && !goesBack
 	})
 }
 

@@ -56,7 +56,7 @@ func (c *Controller) startFencing(r *run, a *transition.Action) {
 	f.ForSilence = !c.record(a.Node).Online
 	c.pendingFences = append(c.pendingFences, &pendingFence{Fence: f, run: r, since: c.now})
 	c.heartbeatReportAt = c.now
-	if m.state.present() {
+	if m.state.isOnline() {
 		c.cancelPendingFence(a.Node) // it is back, and the CIB does not show that yet
 	}
 }

@@ -43,7 +43,7 @@ func (c *Controller) handleFenceDone(e FenceDone) {
 	if !e.OK {
 		c.fenceFailed(e)
 		if awaited {
-			c.notFenced(r, e.Action)
+			c.failFenceAction(r, e.Action)
 		}
 		return
 	}
@@ -66,7 +66,7 @@ func (c *Controller) handleFenceDone(e FenceDone) {
 		if c.wasLost(e.Target) {
 			c.origins.add(loss(e.Target))
 		}
-		frozen := m.state.ridesOut() // it was suspect, so the plan has not moved its resources
+		frozen := m.state.isSuspect() // it was suspect, so the plan has not moved its resources
 		m.apply(isFenced)
 		c.rememberOwned(e.Target)
 		c.abandonActions(e.Target)
@@ -81,7 +81,7 @@ func (c *Controller) handleFenceDone(e FenceDone) {
 	}
 	switch {
 	case !awaited:
-	case e.On && m.state.present():
+	case e.On && m.state.isOnline():
 		a := r.Action(e.Action)
 		c.proposeAction(r, a, Attributes{e.Target, a.Unfenced(c.now)})
 	default:
@@ -125,9 +125,9 @@ func (c *Controller) failedFencings() map[string]problem.Attempts {
 	return all
 }
 
-// notFenced marks a fencing as failed, which aborts its transition. A new plan follows at once only if other work must
+// failFenceAction marks a fencing as failed, which aborts its transition. A new plan follows at once only if other work must
 // go on.
-func (c *Controller) notFenced(r *run, id transition.ActionID) {
+func (c *Controller) failFenceAction(r *run, id transition.ActionID) {
 	r.fenceFailed = true
 	r.Confirm(id, transition.ActionFailed)
 	if r.superseded || r.Counts().InFlight > len(r.notDue) {
@@ -142,7 +142,7 @@ func (c *Controller) failNotDue(r *run) {
 		return
 	}
 	for _, id := range r.notDue {
-		c.notFenced(r, id)
+		c.failFenceAction(r, id)
 	}
 	r.notDue = nil
 }
@@ -187,7 +187,7 @@ func (c *Controller) fenceCause(node string) string {
 	switch m := c.member(node); {
 	case r.FenceRequest() != "": // the fencing itself can make the node fall silent before the device has answered
 		return r.FenceRequest()
-	case m.state.unproven() || m.state == proven:
+	case m.state.mayStillRun() || m.state == proven:
 		return m.lossCause
 	case !r.Exists():
 		return "it has not joined since the cluster was started"

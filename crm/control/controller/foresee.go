@@ -24,7 +24,7 @@ func Foresee(doc *cib.CIB, node string, verdict lease.EventKind, now time.Time) 
 	if known {
 		record(state)
 	}
-	released := c.releasedOn(node)
+	released := c.presumedStoppedOn(node)
 	switch {
 	case len(released) > 0:
 		record(Silenced{Node: node, Resources: released})

@@ -21,8 +21,8 @@ type heldAction struct {
 	until  time.Time
 }
 
-// hold delays an action if a lost node is still allowed to run its resource, and reports whether it has delayed it.
-func (c *Controller) hold(of *run, a *transition.Action) bool {
+// holdForLostNode delays an action if a lost node is still allowed to run its resource, and reports whether it has delayed it.
+func (c *Controller) holdForLostNode(of *run, a *transition.Action) bool {
 	activates := a.Task == string(resources.ActionStart) || a.Task == string(resources.ActionPromote)
 	if !activates || resources.Class(a.Resource.Class) == resources.ClassStonith {
 		return false
@@ -40,8 +40,8 @@ func (c *Controller) hold(of *run, a *transition.Action) bool {
 	return false
 }
 
-// release ends a wait that is over, and returns true if so. The next plan repeats the action if it is still needed.
-func (c *Controller) release(r *run, h heldAction) bool {
+// endHold ends a wait that is over, and returns true if so. The next plan repeats the action if it is still needed.
+func (c *Controller) endHold(r *run, h heldAction) bool {
 	if c.stateOf(h.node) == lost && c.now.Before(h.until) {
 		return false
 	}

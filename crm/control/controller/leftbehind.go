@@ -10,9 +10,9 @@ import (
 // a plan later starts one on another node, the node that left first counts as lost: it is fenced, or the cluster waits
 // for other proof that the resource has stopped.
 
-// claimLeftBehind finds the first resource that a plan starts or promotes although it still runs on a node that has left. It
+// markLeftBehindAsLost finds the first resource that a plan starts or promotes although it still runs on a node that has left. It
 // marks that node as claimed, so that it is treated as lost. Starts of clones do not count: they may run on several nodes.
-func (c *Controller) claimLeftBehind(g *transition.Graph) (node, resource string) {
+func (c *Controller) markLeftBehindAsLost(g *transition.Graph) (node, resource string) {
 	for r := range command.Records(c.cib) {
 		if !r.Behind || r.Expected {
 			continue

@@ -68,17 +68,17 @@ func (l memberState) after(e memberEvent) memberState {
 	return l
 }
 
-// present reports whether the member takes orders.
-func (l memberState) present() bool { return l == ready || l == leaving }
+// isOnline reports whether the member takes orders.
+func (l memberState) isOnline() bool { return l == ready || l == leaving }
 
-// ridesOut reports whether the member is silent, and not lost yet.
-func (l memberState) ridesOut() bool { return l == suspected || l == lapsed }
+// isSuspect reports whether the member is silent, and not lost yet.
+func (l memberState) isSuspect() bool { return l == suspected || l == lapsed }
 
-// unproven reports whether the member is lost and may still run something.
-func (l memberState) unproven() bool { return l == lost || l == silenced }
+// mayStillRun reports whether the member is lost and may still run something.
+func (l memberState) mayStillRun() bool { return l == lost || l == silenced }
 
-// takenDown reports whether the DC expects the node to go down, so that its going offline needs no new plan.
-func (l memberState) takenDown() bool {
+// isExpectedDown reports whether the DC expects the node to go down, so that its going offline needs no new plan.
+func (l memberState) isExpectedDown() bool {
 	return l == leaving || l == dismissed || l == fenced || l == excused
 }
 

@@ -39,7 +39,7 @@ type sentMigration struct {
 
 func (c *Controller) sentMigrations() (sent []sentMigration) {
 	for r := range command.Records(c.cib) {
-		if !r.Online || !c.stateOf(r.Name).present() {
+		if !r.Online || !c.stateOf(r.Name).isOnline() {
 			continue
 		}
 		for h := range r.Histories() {
@@ -57,7 +57,7 @@ func (c *Controller) migrationPins(sent []sentMigration) (bans []command.Ban) {
 		id, target := s.history.Resource(), s.MigrationTarget()
 		view := effective.Read(c.cib.Root(), c.now)
 		guest, configured := view.Resource(id)
-		if _, cloned := view.Cloned(guest); !configured || cloned || !c.stateOf(target).present() {
+		if _, cloned := view.Cloned(guest); !configured || cloned || !c.stateOf(target).isOnline() {
 			continue
 		}
 		for _, node := range command.NodeNames(c.cib) {

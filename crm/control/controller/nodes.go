@@ -30,8 +30,8 @@ type member struct {
 	lossCause string      // the symptom of the last loss, for users
 	proofBy   time.Time   // when that loss will be proven; zero if waiting does not prove it
 	proof     cachedProof // caches proofFor
-	// ran is what a lost node may have been running; see owner.go.
-	ran map[string]bool
+	// ranBeforeLoss is what a lost node may have been running; see owner.go.
+	ranBeforeLoss map[string]bool
 
 	fenceCause string // why the node is being fenced
 	lastFenced command.Fencing
@@ -65,12 +65,12 @@ func (c *Controller) member(node string) *member {
 // nodeReady handles a node that joins or returns. It has the node probed wherever the CIB may be out of date.
 func (c *Controller) nodeReady(e NodeReady) {
 	m := c.member(e.Node)
-	if m.state.unproven() || m.state == proven || m.state == fenced || m.state == excused {
+	if m.state.mayStillRun() || m.state == proven || m.state == fenced || m.state == excused {
 		c.logEvent(Info, "node is back", "node", e.Node)
 	}
 	c.noteReboot(e)
-	returns := m.state.ridesOut()
-	rebooted := m.state.present() && Boot(m.incarnation) != Boot(e.Incarnation)
+	returns := m.state.isSuspect()
+	rebooted := m.state.isOnline() && Boot(m.incarnation) != Boot(e.Incarnation)
 	if rebooted { // so fast that it never counted as lost, and its old actions are still awaited
 		c.abandonActions(e.Node)
 	}
@@ -79,7 +79,7 @@ func (c *Controller) nodeReady(e NodeReady) {
 	}
 	m.apply(joins)
 	m.suspect = false
-	m.incarnation, m.promise, m.quorumWithout, m.ran = e.Incarnation, e.Promise, e.QuorumWithout, nil
+	m.incarnation, m.promise, m.quorumWithout, m.ranBeforeLoss = e.Incarnation, e.Promise, e.QuorumWithout, nil
 	delete(c.fenceAttempts, e.Node)
 	c.forgetMisses(e.Node)
 	c.cancelPendingFence(e.Node)
@@ -114,7 +114,7 @@ func (c *Controller) nodeLost(e NodeLost) {
 	if c.wasLost(e.Node) {
 		c.requestPlanFor(loss(e.Node))
 		c.urgent = true
-	} else if !m.state.takenDown() {
+	} else if !m.state.isExpectedDown() {
 		c.requestPlan("node " + e.Node + " does not answer")
 	}
 }
@@ -126,7 +126,7 @@ func (c *Controller) nodeLeft(node string) {
 	c.logEvent(Info, "node left", "node", node)
 	c.cancelPendingFence(node)
 	c.abandonActions(node)
-	if !m.state.takenDown() {
+	if !m.state.isExpectedDown() {
 		c.requestPlanFor(origin{text: "node " + node + " left", node: node})
 	}
 }
@@ -150,7 +150,7 @@ func (c *Controller) abandonActions(node string) {
 // desiredState returns the state that the CIB should show for a node; false if the DC has no verdict on it now.
 func (c *Controller) desiredState(name string) (NodeState, bool) {
 	m := c.nodes[name]
-	if c.stateOf(name) == unheard || m.state.ridesOut() {
+	if c.stateOf(name) == unheard || m.state.isSuspect() {
 		return NodeState{}, false
 	}
 	s := NodeState{command.NodeUpdate{Node: name, NodeID: command.NodeID(c.cib, name), Fenced: m.lastFenced}}
@@ -158,7 +158,7 @@ func (c *Controller) desiredState(name string) (NodeState, bool) {
 	// orderly means that the node shut down cleanly, after its managed resources had stopped, under this DC or an earlier one.
 	orderly := m.state == dismissed || m.state == left || m.state == claimed || cur.Dismissed()
 	switch {
-	case m.state.present():
+	case m.state.isOnline():
 		s.Online, s.Expected = true, m.state == ready
 		s.Incarnation, s.Promise = m.incarnation, m.promise
 		s.Promise.Restart = c.restartGrant(cur, m)
@@ -174,7 +174,7 @@ func (c *Controller) desiredState(name string) (NodeState, bool) {
 		if m.state == claimed || cur.Expected && cur.Behind {
 			s.Expected, s.Unproven = true, !c.fencingEnabled()
 		}
-	case !orderly && c.proofFor(name) == NoProof: // record the loss first; skipProof then excuses the node
+	case !orderly && c.proofFor(name) == NoProof: // record the loss first; excuseIfHarmless then excuses the node
 		s.Expected = true
 	case orderly, m.state == proven && !cur.Online && c.proofFor(name) == ByTimeout: // the loss is committed first, for [Intact]
 		s.Clear = true
@@ -192,14 +192,14 @@ func (c *Controller) desiredState(name string) (NodeState, bool) {
 // Otherwise the node keeps its current grant, and asks again.
 func (c *Controller) restartGrant(cur command.NodeRecord, m *member) time.Duration {
 	asked, granted := m.promise.Restart, cur.Promise.Restart
-	if asked == 0 || asked == granted || m.quorumWithout && cur.Name != c.node && !c.othersAway(cur.Name) {
+	if asked == 0 || asked == granted || m.quorumWithout && cur.Name != c.node && !c.otherNodeRestarting(cur.Name) {
 		return asked
 	}
 	return granted
 }
 
-// othersAway reports whether a node other than this one has a restart grant, or is about to.
-func (c *Controller) othersAway(node string) bool {
+// otherNodeRestarting reports whether a node other than this one has a restart grant, or is about to.
+func (c *Controller) otherNodeRestarting(node string) bool {
 	for _, s := range pendingChanges[NodeState](c) {
 		if s.Node != node && s.Promise.Restart > 0 {
 			return true
@@ -224,7 +224,7 @@ const RestartBits = 16
 // writeNodes proposes the node states that the CIB does not show yet, each once.
 func (c *Controller) writeNodes() {
 	for _, name := range command.NodeNames(c.cib) {
-		c.skipProof(name)
+		c.excuseIfHarmless(name)
 		s, ok := c.desiredState(name)
 		if !ok || c.record(name).Shows(s.NodeUpdate) || c.proposing(s) {
 			continue
@@ -276,15 +276,15 @@ func (c *Controller) waitingFor(now time.Time) []string {
 	return out
 }
 
-// unprovenSoon describes the silent nodes that the DC is waiting for, until they return or their loss is proven by a
+// awaitedSilentNodes describes the silent nodes that the DC is waiting for, until they return or their loss is proven by a
 // timeout. Until then the cluster is not settled, although there is nothing to do.
-func (c *Controller) unprovenSoon() []string {
+func (c *Controller) awaitedSilentNodes() []string {
 	var out []string
 	for name, m := range c.nodes {
-		if m.state.unproven() && !m.proofBy.IsZero() && c.proofFor(name) == ByTimeout {
+		if m.state.mayStillRun() && !m.proofBy.IsZero() && c.proofFor(name) == ByTimeout {
 			out = append(out, name+": lost, and may still be running resources")
 		}
-		if m.state.ridesOut() {
+		if m.state.isSuspect() {
 			out = append(out, name+": not responding, but may return within ride-out")
 		}
 	}

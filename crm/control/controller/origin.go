@@ -117,7 +117,7 @@ func (c *Controller) explainPlan(trigger string, intents []transition.Intent) (t
 // wasLost reports whether a node that the cluster had counted on is lost, and not fenced yet.
 func (c *Controller) wasLost(node string) bool {
 	l, r := c.stateOf(node), c.record(node)
-	return (l.unproven() || l == proven) && r.Seen && !r.Gone()
+	return (l.mayStillRun() || l == proven) && r.Seen && !r.Gone()
 }
 
 // stateOrigin describes a change of a node's state. The result names a node only if the change is a root cause.

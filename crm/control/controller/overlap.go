@@ -25,8 +25,8 @@ const (
 	maxSettleTime       = 5 * time.Second
 )
 
-// asideAfter is how long a start or stop of one clone instance may delay the others, before plans ignore that instance.
-const asideAfter = time.Second
+// slowInstanceAfter is how long a start or stop of one clone instance may delay the others, before plans ignore that instance.
+const slowInstanceAfter = time.Second
 
 // settleDeadline returns when the settle time of all running actions ends; zero if none is running.
 func (c *Controller) settleDeadline() (at time.Time) {
@@ -39,14 +39,14 @@ func (c *Controller) settleDeadline() (at time.Time) {
 
 // planDuringActions makes a plan without the actions that must wait for running ones. It also returns its input.
 func (c *Controller) planDuringActions(input *cib.CIB) (Plan, *cib.CIB, error) {
-	c.waits, c.asideAt = nil, time.Time{}
+	c.waits, c.slowInstanceAt = nil, time.Time{}
 	running := c.unansweredStarts()
 	if len(c.runs) == 0 && len(running) == 0 {
 		return c.planAroundMisses(input)
 	}
 	c.refreshDependencies()
 	for r, p := range c.running() {
-		aside := c.setsAside(r, p)
+		aside := c.ignoresSlowInstance(r, p)
 		if aside {
 			input = c.withoutInstance(input, p.Action)
 		}
@@ -72,14 +72,14 @@ func (c *Controller) refreshDependencies() {
 	}
 }
 
-// setsAside reports whether the plan should ignore the clone instance that a slow start or stop works on (rule I11). If
+// ignoresSlowInstance reports whether the plan should ignore the clone instance that a slow start or stop works on (rule I11). If
 // the action is not slow yet, it schedules another plan for the time when it will be.
-func (c *Controller) setsAside(r *run, p transition.Pending) bool {
+func (c *Controller) ignoresSlowInstance(r *run, p transition.Pending) bool {
 	if !p.Action.Is(resources.ActionStart, resources.ActionStop) || !c.isExpendable(r, p.Action) {
 		return false
 	}
-	if at := p.Since.Add(asideAfter); c.now.Before(at) {
-		c.asideAt = earliest(c.asideAt, at)
+	if at := p.Since.Add(slowInstanceAfter); c.now.Before(at) {
+		c.slowInstanceAt = earliest(c.slowInstanceAt, at)
 		return false
 	}
 	return true

@@ -20,14 +20,14 @@ func (c *Controller) ownerGone(op resources.Op) bool {
 	if op.Action != resources.ActionStart || op.Meta["clone"] != "" {
 		return false
 	}
-	had := false
+	hadOwner := false
 	for n := range command.ClusterNodes(c.cib) {
 		name := n.Get("uname")
 		r := c.record(name)
 		last := r.History(op.Instance).Last()
 		switch {
 		case r.Gone():
-			had = had || c.nodes[name] != nil && c.nodes[name].ran[op.Instance]
+			hadOwner = hadOwner || c.nodes[name] != nil && c.nodes[name].ranBeforeLoss[op.Instance]
 		case !last.Exists() && command.IsWitness(n):
 		case r.History(op.Instance).Activity(false) > command.Stopped:
 			return false
@@ -37,21 +37,21 @@ func (c *Controller) ownerGone(op resources.Op) bool {
 			m := c.nodes[name]
 			justStopped := ours && last.Action() == resources.ActionStop
 			leaseExpired := m != nil && (m.state == lapsed || m.state == silenced || m.state == proven)
-			had = had || justStopped || leaseExpired && m.ran[op.Instance]
+			hadOwner = hadOwner || justStopped || leaseExpired && m.ranBeforeLoss[op.Instance]
 		}
 	}
-	return had
+	return hadOwner
 }
 
 // rememberOwned notes what a lost node may have been running, because its history is deleted as soon as there is proof.
 func (c *Controller) rememberOwned(node string) {
 	m := c.member(node)
-	if m.ran != nil {
+	if m.ranBeforeLoss != nil {
 		return
 	}
-	m.ran = map[string]bool{}
+	m.ranBeforeLoss = map[string]bool{}
 	for _, id := range c.record(node).MayRun() {
-		m.ran[id] = true
+		m.ranBeforeLoss[id] = true
 	}
 }
 
@@ -59,7 +59,7 @@ func (c *Controller) rememberOwned(node string) {
 func (c *Controller) forgetOwned() {
 	for name, m := range c.nodes {
 		if c.record(name).Gone() {
-			m.ran = nil
+			m.ranBeforeLoss = nil
 		}
 	}
 }

@@ -27,7 +27,7 @@ func Scheduler() Planner {
 		r, waits := promotion.Schedule(memory.Unpack(c.Root(), now), scheduler.Options{Memory: &memory})
 		known = memory
 		awaitProbes(r.Graph, r.Status)
-		awaitNeighbours(r.Graph, r.Status)
+		awaitSameNodeProbes(r.Graph, r.Status)
 		p := Plan{Graph: r.Graph, RecheckBy: r.RecheckBy, Intents: r.Intents(), MayRetry: r.Placement.Status().MayRetry()}
 		for _, w := range waits {
 			if w.Withheld {

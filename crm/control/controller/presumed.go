@@ -49,7 +49,7 @@ func Intact(doc *cib.CIB, nodes []string, now time.Time) []string {
 // stopping, and must wait for proof.
 func (c *Controller) writePresumedStops() {
 	for _, name := range command.NodeNames(c.cib) {
-		ids := c.releasedOn(name)
+		ids := c.presumedStoppedOn(name)
 		if len(ids) == 0 || slices.ContainsFunc(pendingChanges[Silenced](c), func(s Silenced) bool { return s.Node == name }) {
 			continue
 		}
@@ -58,15 +58,15 @@ func (c *Controller) writePresumedStops() {
 			switch {
 			case !ok:
 				m.apply(silenceRefused)
-			case m.state.present():
+			case m.state.isOnline():
 				c.reprobePresumedStops(name)
 			}
 		})
 	}
 }
 
-// releasedOn lists the resources of a silent node that may be recorded as stopped now, so that they can start elsewhere.
-func (c *Controller) releasedOn(name string) []string {
+// presumedStoppedOn lists the resources of a silent node that may be recorded as stopped now, so that they can start elsewhere.
+func (c *Controller) presumedStoppedOn(name string) []string {
 	switch state := c.stateOf(name); {
 	case state == lapsed:
 		return c.quickOn(c.record(name))

@@ -62,9 +62,9 @@ func awaitProbes(g *transition.Graph, s *status.Status) {
 	}
 }
 
-// awaitNeighbours adds waits for probes on the same node. A stop or demotion waits for the probes of the resource's dependents. A
+// awaitSameNodeProbes adds waits for probes on the same node. A stop or demotion waits for the probes of the resource's dependents. A
 // start or promotion waits for the probes of resources that must not run beside it. The graph must not be shared yet.
-func awaitNeighbours(g *transition.Graph, s *status.Status) {
+func awaitSameNodeProbes(g *transition.Graph, s *status.Status) {
 	type place struct{ resource, node string }
 	downs, ups := map[place][]*transition.Synapse{}, map[place][]*transition.Synapse{}
 	changing := map[string]bool{} // by node

@@ -110,11 +110,11 @@ func (c *Controller) nodeTimedOut(node string) {
 	}
 }
 
-// skipProof marks a lost node that needs no proof as excused. It waits until the loss is recorded in the CIB, because
+// excuseIfHarmless marks a lost node that needs no proof as excused. It waits until the loss is recorded in the CIB, because
 // users would otherwise read that the node was shut down.
-func (c *Controller) skipProof(node string) {
+func (c *Controller) excuseIfHarmless(node string) {
 	l := c.stateOf(node)
-	missing := l.unproven() || l == proven
+	missing := l.mayStillRun() || l == proven
 	if missing && !c.record(node).Online && c.proofFor(node) == NoProof {
 		c.member(node).apply(isExcused)
 	}

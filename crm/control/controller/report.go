@@ -69,7 +69,7 @@ func (c *Controller) mayBeJoining(nodes []string) bool {
 // yet known to be stopped, because most resources are then only blocked until that is known.
 func (c *Controller) reportBlocked(intents []transition.Intent) {
 	for _, m := range c.nodes {
-		if m.state.unproven() {
+		if m.state.mayStillRun() {
 			return
 		}
 	}

@@ -45,8 +45,8 @@ type pausedAction struct {
 	until  time.Time
 }
 
-// pause delays an action if it is a restart that comes too soon. It returns true if it has done so.
-func (c *Controller) pause(r *run, a *transition.Action) bool {
+// pauseRestart delays an action if it is a restart that comes too soon. It returns true if it has done so.
+func (c *Controller) pauseRestart(r *run, a *transition.Action) bool {
 	if !a.Is(resources.ActionStart, resources.ActionPromote) {
 		return false
 	}
@@ -68,8 +68,8 @@ func (c *Controller) pause(r *run, a *transition.Action) bool {
 	return false
 }
 
-// resume ends a pause that is over or whose transition is aborted, and returns true if so. The next plan repeats the action.
-func (c *Controller) resume(r *run, p pausedAction) bool {
+// endPause ends a pause that is over or whose transition is aborted, and returns true if so. The next plan repeats the action.
+func (c *Controller) endPause(r *run, p pausedAction) bool {
 	if c.now.Before(p.until) && !r.aborted() {
 		return false
 	}

@@ -33,7 +33,7 @@ func (c *Controller) nodeSuspect(node string) {
 
 func (c *Controller) suspectNodes() (names []string) {
 	for name, m := range c.nodes {
-		if m.state.ridesOut() {
+		if m.state.isSuspect() {
 			names = append(names, name)
 		}
 	}

@@ -34,8 +34,8 @@ func (c *Controller) driveRun(r *run) {
 		}
 	}
 	r.shutdowns = slices.DeleteFunc(r.shutdowns, func(a *transition.Action) bool { return c.orderShutdown(r, a) })
-	r.held = slices.DeleteFunc(r.held, func(h heldAction) bool { return c.release(r, h) })
-	r.paused = slices.DeleteFunc(r.paused, func(p pausedAction) bool { return c.resume(r, p) })
+	r.held = slices.DeleteFunc(r.held, func(h heldAction) bool { return c.endHold(r, h) })
+	r.paused = slices.DeleteFunc(r.paused, func(p pausedAction) bool { return c.endPause(r, p) })
 	c.failNotDue(r)
 }
 
@@ -46,7 +46,7 @@ func (c *Controller) sendRecorded(r *run, orders []Order) {
 		for _, o := range orders {
 			m := c.member(o.Node)
 			switch {
-			case ok && m.state.present() && m.losses != o.Losses:
+			case ok && m.state.isOnline() && m.losses != o.Losses:
 				c.cancelPending(o)
 			case !r.Awaits(o.Action):
 			case ok:
@@ -78,10 +78,10 @@ func (c *Controller) start(r *run, a *transition.Action) (o Order, record bool) 
 		c.proposeAction(r, a, ForgetHistory{NodeID: a.NodeID, Node: a.Node, Resource: a.Resource.ID})
 	case c.apart && a.Node != c.node && onlyObserves:
 		c.confirm(r, a.ID, transition.Succeeded) // in a split pair, the peer must not hold up a restart here
-	case a.Task == transition.TaskCancel && c.stateOf(a.Node).ridesOut():
+	case a.Task == transition.TaskCancel && c.stateOf(a.Node).isSuspect():
 		c.confirm(r, a.ID, transition.Succeeded) // the node is silent, so leave its monitors running
-	case c.hold(r, a), c.pause(r, a):
-	case c.takesOrders(r, cmp.Or(a.Router, a.Node), a):
+	case c.holdForLostNode(r, a), c.pauseRestart(r, a):
+	case c.requireOnline(r, cmp.Or(a.Router, a.Node), a):
 		if o = c.order(r, a); o.Op.Action.MayActivate() {
 			return o, true
 		}
@@ -93,9 +93,9 @@ func (c *Controller) start(r *run, a *transition.Action) (o Order, record bool) 
 	return Order{}, false
 }
 
-// takesOrders reports whether a node is there to carry out an action. If it is not, the action fails.
-func (c *Controller) takesOrders(r *run, node string, a *transition.Action) bool {
-	present := c.stateOf(node).present()
+// requireOnline reports whether a node is there to carry out an action. If it is not, the action fails.
+func (c *Controller) requireOnline(r *run, node string, a *transition.Action) bool {
+	present := c.stateOf(node).isOnline()
 	if !present {
 		c.holdOff()
 		c.confirm(r, a.ID, transition.ActionFailed)
@@ -137,7 +137,7 @@ func (c *Controller) startCluster(r *run, a *transition.Action) {
 func (c *Controller) orderShutdown(r *run, a *transition.Action) (done bool) {
 	probes := func(p transition.Pending) bool { return p.Action.Node == a.Node && isProbe(p.Action) }
 	switch {
-	case !r.Awaits(a.ID) || !c.takesOrders(r, a.Node, a):
+	case !r.Awaits(a.ID) || !c.requireOnline(r, a.Node, a):
 	case slices.ContainsFunc(r.InFlight(), probes):
 		return false
 	case r.aborted() || c.cause != "":

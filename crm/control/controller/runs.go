@@ -97,12 +97,12 @@ func (c *Controller) complete() {
 func (c *Controller) holdOff() { c.planNotBefore = c.now.Add(holdOff) }
 
 // confirm notes the outcome of an action, if it is in flight. A failure needs a new plan.
-func (c *Controller) confirm(r *run, id transition.ActionID, out transition.Outcome) (inFlight bool) {
-	if !r.Confirm(id, out) {
+func (c *Controller) confirm(r *run, id transition.ActionID, outcome transition.Outcome) (inFlight bool) {
+	if !r.Confirm(id, outcome) {
 		return false
 	}
 	switch a := r.Action(id); {
-	case out != transition.Succeeded:
+	case outcome != transition.Succeeded:
 		c.requestPlan(actionText(a) + " did not succeed")
 	case r.superseded:
 		c.requestPlan(actionText(a) + " completed")

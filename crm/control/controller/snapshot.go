@@ -93,7 +93,7 @@ func (c *Controller) Snapshot() Snapshot {
 	case c.cause != "" || len(c.proposals) > 0:
 		s.State = Running // a plan is about to be made
 	default:
-		if s.Waiting = c.unprovenSoon(); s.Waiting != nil {
+		if s.Waiting = c.awaitedSilentNodes(); s.Waiting != nil {
 			s.State = Waiting
 		}
 	}

@@ -26,7 +26,7 @@ type watchdogWait struct {
 
 func (c *Controller) awaitWatchdog(e LeaseWithheld) {
 	w := &watchdogWait{LeaseWithheld: e, since: c.now}
-	if c.stateOf(e.Target).unproven() {
+	if c.stateOf(e.Target).mayStillRun() {
 		w.unleased = c.now.Sub(c.nodes[e.Target].lostAt)
 	}
 	c.watchdogWaits = append(c.watchdogWaits, w)

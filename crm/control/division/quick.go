@@ -29,15 +29,15 @@ func RideOut(v *effective.View, layout Layout) lease.Reprieve {
 	d := Dependencies{View: v}
 	cheap := d.Where(func(r effective.Resource) bool { return !isDevice(r) && isCheap(v, r, layout) })
 	costly := d.Where(func(r effective.Resource) bool { return !isDevice(r) && !cheap[r.ID] })
-	span := v.Options().RideOut()
+	length := v.Options().RideOut()
 	switch {
-	case span == 0, len(costly) == 0 && !v.Options().Fencing():
+	case length == 0, len(costly) == 0 && !v.Options().Fencing():
 		return lease.Reprieve{}
 	case len(cheap) == 0:
-		return lease.Reprieve{Span: span}
+		return lease.Reprieve{Span: length}
 	}
 	quick := Read(v).quick(cheap, costly)
-	return lease.Reprieve{Span: span, Quick: lease.PrimitivesOf(slices.Collect(maps.Keys(quick))...)}
+	return lease.Reprieve{Span: length, Quick: lease.PrimitivesOf(slices.Collect(maps.Keys(quick))...)}
 }
 
 func isDevice(r effective.Resource) bool { return r.Agent().Class == resources.ClassStonith }
@@ -75,8 +75,8 @@ func (d Dependencies) quick(cheap, costly IDs) IDs {
 }
 
 // tiedTo returns the given primitives, all that they depend on, and all that must run on the same node as they do.
-func (d Dependencies) tiedTo(some IDs) IDs {
-	tied := maps.Clone(some)
+func (d Dependencies) tiedTo(primitives IDs) IDs {
+	tied := maps.Clone(primitives)
 	for sizeBefore := 0; sizeBefore < len(tied); { // until the set stops growing
 		sizeBefore = len(tied)
 		maps.Copy(tied, d.Prerequisites.From(tied))

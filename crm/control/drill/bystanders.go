@@ -19,20 +19,20 @@ func pinOthers(s *status.Status, changed *cib.Element, moving Services) *cib.Ele
 	if len(moving) == 0 || len(others) == 0 {
 		return changed
 	}
-	unhindered := Running(simulateToIdle(changed, s.Now))
-	if !slices.ContainsFunc(others, unhindered.hasElsewhere) {
+	withoutPins := Running(simulateToIdle(changed, s.Now))
+	if !slices.ContainsFunc(others, withoutPins.hasElsewhere) {
 		return changed
 	}
 	stopsNothing := func(root *cib.Element) bool {
 		after := Running(simulateToIdle(root, s.Now))
-		return !slices.ContainsFunc(unhindered, func(v Service) bool { return !after.has(v) })
+		return !slices.ContainsFunc(withoutPins, func(v Service) bool { return !after.has(v) })
 	}
-	if held := alsoPinned(changed, others...); stopsNothing(held) {
-		return held
+	if pinned := alsoPinned(changed, others...); stopsNothing(pinned) {
+		return pinned
 	}
 	for _, v := range others {
-		if held := alsoPinned(changed, v); stopsNothing(held) {
-			changed = held
+		if pinned := alsoPinned(changed, v); stopsNothing(pinned) {
+			changed = pinned
 		}
 	}
 	return changed

@@ -122,7 +122,7 @@ func (p *planner) planRounds(n *status.Node) error {
 		}
 	}
 	for _, r := range rounds {
-		if err := p.tryReturn(r); err != nil {
+		if err := p.checkReturn(r); err != nil {
 			return err
 		}
 	}
@@ -137,7 +137,7 @@ func (p *planner) movable(n *status.Node) (all Services) {
 		if v.Node != n.Name || !chosen {
 			continue
 		}
-		if reason := p.whyFixed(v, n); reason != "" {
+		if reason := p.whyImmovable(v, n); reason != "" {
 			p.note("%s stays on %s, because %s", v.ID, n.Name, reason)
 			continue
 		}
@@ -160,7 +160,7 @@ func (p *planner) movingTogether(first Service) Services {
 	}
 	home, _ := p.s.Node(first.Node)
 	return p.all.where(func(v Service) bool {
-		return v.Node == first.Node && names[p.index.NameOf(v.ID)] && p.whyFixed(v, home) == ""
+		return v.Node == first.Node && names[p.index.NameOf(v.ID)] && p.whyImmovable(v, home) == ""
 	})
 }
 
@@ -226,8 +226,8 @@ func (p *planner) empties(n *status.Node, r Round) bool {
 	return !unmanaged && !stays && !arrives
 }
 
-// tryReturn simulates a whole round, so that no service is moved that could not return.
-func (p *planner) tryReturn(r Round) error {
+// checkReturn simulates a whole round, so that no service is moved that could not return.
+func (p *planner) checkReturn(r Round) error {
 	now := p.s.Now
 	away := simulateToIdle(Moved(p.s, r.Away), now)
 	if r.Fence {
@@ -240,8 +240,8 @@ func (p *planner) tryReturn(r Round) error {
 	return nil
 }
 
-// whyFixed says why the configuration keeps a service on its node; "" if it does not.
-func (p *planner) whyFixed(v Service, home *status.Node) string {
+// whyImmovable says why the configuration keeps a service on its node; "" if it does not.
+func (p *planner) whyImmovable(v Service, home *status.Node) string {
 	part := v.part(p.s)
 	if !isManaged(part) {
 		return "it is not managed"

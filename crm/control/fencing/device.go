@@ -24,9 +24,9 @@ type Device struct {
 	// BannedFrom are the nodes that a constraint bans this device from. Constraints that also cover other resources do not count.
 	BannedFrom []string `json:"Banned"`
 
-	corrected bool // Params include a [Correction]
-	exact     bool // node names are compared case-sensitively
-	storage   bool // it only cuts its target off from shared disks
+	corrected     bool // Params include a [Correction]
+	caseSensitive bool // node names are compared case-sensitively
+	storage       bool // it only cuts its target off from shared disks
 }
 
 // Knows is the configuration's answer to whether a device can fence a target.
@@ -57,7 +57,7 @@ func (d Device) Knows(target string) Knows {
 		return AskList
 	case "static-list":
 		_, inMap := d.mapped("pcmk_host_map", target)
-		if inMap || slices.ContainsFunc(list, func(name string) bool { return sameNode(name, target, d.exact) }) {
+		if inMap || slices.ContainsFunc(list, func(name string) bool { return sameNode(name, target, d.caseSensitive) }) {
 			return Yes
 		}
 		return No
@@ -78,7 +78,7 @@ func (d Device) Port(target string) string {
 func (d Device) mapped(param, target string) (value string, ok bool) {
 	entries := hostMap(d.Params[param])
 	for _, name := range append([]string{target}, slices.Sorted(maps.Keys(entries))...) {
-		if value, ok := entries[name]; ok && sameNode(name, target, d.exact) {
+		if value, ok := entries[name]; ok && sameNode(name, target, d.caseSensitive) {
 			return value, true
 		}
 	}
@@ -128,8 +128,8 @@ func (d Device) Action(action string) string {
 }
 
 // Timeout returns the timeout of an action, such as pcmk_reboot_timeout; whole is the request's default.
-func (d Device) Timeout(action string, whole time.Duration) time.Duration {
-	return cmp.Or(interval(d.Params["pcmk_"+action+"_timeout"]), max(0, whole), DefaultTimeout)
+func (d Device) Timeout(action string, requestTimeout time.Duration) time.Duration {
+	return cmp.Or(interval(d.Params["pcmk_"+action+"_timeout"]), max(0, requestTimeout), DefaultTimeout)
 }
 
 // Tries is how often an action is tried (pcmk_reboot_retries…), at least once.

@@ -73,12 +73,12 @@ func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string
 			return f.delegate, nil
 		}
 	}
-	var problems, unsure []error
+	var failures, queryErrors []error
 	for _, l := range s.Levels {
 		if err = f.useLevel(ctx, l); err == nil {
 			return f.delegate, nil
 		}
-		problems = append(problems, err)
+		failures = append(failures, err)
 	}
 	for _, d := range s.Devices {
 		if s.Topology || f.cancelled != nil {
@@ -86,27 +86,27 @@ func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string
 		}
 		able, err := f.canFence(ctx, d)
 		if err != nil {
-			unsure = append(unsure, fmt.Errorf("device %s: %w", d.ID, err))
+			queryErrors = append(queryErrors, fmt.Errorf("device %s: %w", d.ID, err))
 		}
 		if !able {
 			continue
 		}
 		if f.Action != "on" && s.misreports(d, f.Target) {
-			problems = append(problems, f.refuse(ctx, d.ID))
+			failures = append(failures, f.refuse(ctx, d.ID))
 			continue
 		}
 		if err = f.useDevice(ctx, d, f.Action); err == nil {
 			return f.delegate, nil
 		}
-		problems = append(problems, err)
+		failures = append(failures, err)
 	}
 	if f.cancelled != nil {
 		return "", f.cancelled
 	}
-	if problems == nil {
-		problems = append(unsure, ErrNoDevice)
+	if failures == nil {
+		failures = append(queryErrors, ErrNoDevice)
 	}
-	return "", fmt.Errorf("cannot fence %s: %w", r.Target, errors.Join(problems...))
+	return "", fmt.Errorf("cannot fence %s: %w", r.Target, errors.Join(failures...))
 }
 
 // fencing is one request under way.
@@ -286,8 +286,8 @@ func (f *fencing) mayRestore(ctx context.Context, off Call) bool {
 // useNamedDevice uses a device by its ID. If its parameters depend on the node, it prefers those that know the target.
 func (f *fencing) useNamedDevice(ctx context.Context, id, action string) (err error) {
 	ways := f.setup.variants(id)
-	if knowing := slices.DeleteFunc(slices.Clone(ways), func(d Device) bool { return d.Knows(f.Target) == No }); len(knowing) > 0 {
-		ways = knowing
+	if suitable := slices.DeleteFunc(slices.Clone(ways), func(d Device) bool { return d.Knows(f.Target) == No }); len(suitable) > 0 {
+		ways = suitable
 	}
 	err = fmt.Errorf("device %s is not configured", id)
 	for _, d := range ways {

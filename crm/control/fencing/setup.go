@@ -60,7 +60,7 @@ func readFor(v *effective.View, target string, online []string) Setup {
 	for _, r := range v.Resources() {
 		if r.Agent().Class == resources.ClassStonith && effective.TargetRole(v.Meta(r)) != effective.RoleStopped {
 			storage := v.Meta(r)["provides"] == "unfencing" || r.Type == "fence_scsi" || r.Type == "fence_mpath"
-			d := Device{ID: r.ID, Agent: r.Type, exact: exact, storage: storage}
+			d := Device{ID: r.ID, Agent: r.Type, caseSensitive: exact, storage: storage}
 			s.Devices = append(s.Devices, deviceVariants(v, r, d, v.Bans(r, nodes), runners)...)
 			if storage {
 				d.Params, d.Nodes = v.Params(r, v.Node(target)), []string{target}

@@ -92,7 +92,7 @@ func (l *loss) whyUnconfirmed(s *Service) Cause {
 // whyUnplaced returns the cause for a service that would not start even if its node were known to be off. It examines the
 // resources that the service needs before the service's own.
 func (l *loss) whyUnplaced(s *Service) Cause {
-	missing := l.confirmed.lacking(slices.Concat(s.Needs, s.Resources))
+	missing := l.confirmed.notRunning(slices.Concat(s.Needs, s.Resources))
 	var found Cause
 	for _, why := range []func(string) Cause{l.placementBlocker, l.promotionBlocker, l.antiColocated} {
 		for _, id := range missing {
@@ -204,8 +204,8 @@ func (l *loss) candidates(k constraints, r *status.Resource) (nodes []*status.No
 
 // variant describes a modified CIB, with which whyNotAllowed tests what keeps a resource off the other nodes.
 type variant struct {
-	lifted int    // how many of the temporary constraints are removed
-	like   string // the node whose transient attributes all nodes get; "" for none
+	lifted         int    // how many of the temporary constraints are removed
+	attributesFrom string // the node whose transient attributes all nodes get; "" for none
 }
 
 // whyNotAllowed finds out why constraints allow no other node. It removes the temporary ones, such as a "crm resource
@@ -225,7 +225,7 @@ func (l *loss) whyNotAllowed(r *status.Resource) Cause {
 			return Cause{Reason: Banned, Subject: ban.ID()}
 		}
 	}
-	nodes := l.candidates(l.constraintsFor(variant{lifted: len(bans), like: l.node}), r)
+	nodes := l.candidates(l.constraintsFor(variant{lifted: len(bans), attributesFrom: l.node}), r)
 	top := l.s.Resources[l.s.Top(r.Index)].ID
 	if len(nodes) > 0 {
 		return cmp.Or(l.nodeBlocker(r, nodes[0]), Cause{Reason: Attribute, Subject: top, Node: nodes[0].Name})
@@ -252,7 +252,7 @@ func (x *search) constraintsFor(v variant) constraints {
 		return known
 	}
 	var changes []command.AttrChange
-	for name, value := range command.RecordOf(x.doc, v.like).Attributes() {
+	for name, value := range command.RecordOf(x.doc, v.attributesFrom).Attributes() {
 		changes = append(changes, command.AttrChange{Name: name, Value: value})
 	}
 	doc := x.doc

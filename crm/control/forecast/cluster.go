@@ -136,11 +136,11 @@ func (c *Cluster) assumePromisesOf(nodes []string, layout division.Layout, budge
 		u.Promise.Policy = c.configuredPolicy()
 		u.Promise.RideOut = rideOut
 		u.Promise.GiveUp = cmp.Or(budget.GiveUp, r.Promise.GiveUp)
-		stamp := command.OwnEntry(command.KindNode, node, c.s.Now)
-		c.doc = applied(c.doc, u.Entries(stamp)...)
+		entry := command.OwnEntry(command.KindNode, node, c.s.Now)
+		c.doc = applied(c.doc, u.Entries(entry)...)
 		if r.Incarnation == 0 && c.view.Options().Truth("have-watchdog") {
-			stamp.Node = command.SetWatchdog(node, assumedWatchdog)
-			c.doc = applied(c.doc, stamp)
+			entry.Node = command.SetWatchdog(node, assumedWatchdog)
+			c.doc = applied(c.doc, entry)
 		}
 	}
 }

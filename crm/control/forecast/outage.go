@@ -103,15 +103,15 @@ func Depart(f Facts, how Departure, nodes ...string) Outage {
 	switch quorate := c.quorateAfter(how, nodes); {
 	case hasDC && !quorate && c.stopsWithoutQuorum():
 		o.NoQuorum = true
-		o.Services = c.lacking(providers{})
+		o.Services = c.stoppedServices(providers{})
 		return o
 	case !hasDC, !quorate: // nothing moves
 	case !canSimulate(len(c.s.Resources), len(c.members)):
 		return Outage{}
 	default:
-		after = c.vacated(nodes)
+		after = c.afterStandby(nodes)
 	}
-	o.Services = c.lacking(providersIn(after, nodes...))
+	o.Services = c.stoppedServices(providersIn(after, nodes...))
 	return o
 }
 
@@ -138,8 +138,8 @@ func (c *Cluster) quorateAfter(how Departure, nodes []string) bool {
 	return voters.Met(func(voter string) bool { return slices.Contains(staying, voter) })
 }
 
-// vacated returns the cluster as it comes to rest when some nodes have given everything up.
-func (c *Cluster) vacated(nodes []string) *status.Status {
+// afterStandby returns the cluster as it comes to rest when some nodes have given everything up.
+func (c *Cluster) afterStandby(nodes []string) *status.Status {
 	doc := c.doc
 	for _, node := range nodes {
 		doc = withAttributes(doc, node, c.s.Now, command.AttrChange{Name: "standby", Value: "on"})
@@ -148,8 +148,8 @@ func (c *Cluster) vacated(nodes []string) *status.Status {
 	return status.Unpack(doc.Root(), c.s.Now)
 }
 
-// lacking returns the top-level resources that work now, but have a primitive that runs on no node according to left.
-func (c *Cluster) lacking(left providers) (names []string) {
+// stoppedServices returns the top-level resources that work now, but have a primitive that runs on no node according to left.
+func (c *Cluster) stoppedServices(left providers) (names []string) {
 	for i := range c.s.Resources {
 		r := &c.s.Resources[i]
 		name := c.s.Resources[c.s.Top(r.Index)].ID

@@ -29,7 +29,7 @@ func Make(f Facts) Forecast {
 	}
 	all := c.services()
 	var vital []string
-	if c.lacking(providers{}) != nil {
+	if c.stoppedServices(providers{}) != nil {
 		vital = c.vital()
 	}
 	if len(all) == 0 {
@@ -98,16 +98,16 @@ func provides(s *status.Status, r *status.Resource) bool {
 func (c *Cluster) services() (all []Service) {
 	type key struct{ name, node string }
 	index := map[key]int{}
-	present := providersIn(c.s)
+	running := providersIn(c.s)
 	for i := range c.s.Resources {
 		r := &c.s.Resources[i]
 		top := &c.s.Resources[c.s.Top(r.Index)]
-		nodes := present[r.BaseID]
+		nodes := running[r.BaseID]
 		replicated := len(nodes) != 1 || r.Supplements() || (top.Bundle != nil && len(top.Bundle.Replicas) > 1)
 		if !provides(c.s, r) || replicated || c.s.IsDisabled(r.Index) || c.s.Options.StopAll || !slices.Contains(c.online, nodes[0]) {
 			continue
 		}
-		delete(present, r.BaseID)
+		delete(running, r.BaseID)
 		k := key{top.ID, nodes[0]}
 		if _, ok := index[k]; !ok {
 			index[k] = len(all)
@@ -161,8 +161,8 @@ func (l *loss) automatic() providers {
 	return l.reached[len(l.reached)-1]
 }
 
-// lacking returns those of some primitives that run nowhere.
-func (p providers) lacking(primitives []string) (missing []string) {
+// notRunning returns those of some primitives that run nowhere.
+func (p providers) notRunning(primitives []string) (missing []string) {
 	for _, id := range primitives {
 		if len(p[id]) == 0 {
 			missing = append(missing, id)
@@ -178,13 +178,13 @@ func (l *loss) forecastService(s *Service) {
 		return
 	}
 	s.Needs = reachableFrom(l.dependencies.Prerequisites, s.Resources)
-	s.Stuck = l.automatic().lacking(s.Resources)
+	s.Stuck = l.automatic().notRunning(s.Resources)
 	switch {
 	case l.inMaintenance():
 		s.Cause = Cause{Reason: Maintenance, Node: l.node}
 	case len(s.Stuck) == 0:
 		l.markReady(s)
-	case len(l.confirmed.lacking(s.Resources)) == 0:
+	case len(l.confirmed.notRunning(s.Resources)) == 0:
 		s.To = l.confirmed[s.Resources[0]][0]
 		s.Cause = l.whyUnconfirmed(s)
 	default:
@@ -201,7 +201,7 @@ func (l *loss) inMaintenance() bool {
 // markReady fills in the target, and the wait until the first stage from which the whole service runs.
 func (l *loss) markReady(s *Service) {
 	first := len(l.reached) - 1
-	for first > 0 && len(l.reached[first-1].lacking(s.Resources)) == 0 {
+	for first > 0 && len(l.reached[first-1].notRunning(s.Resources)) == 0 {
 		first--
 	}
 	s.To = l.automatic()[s.Resources[0]][0]

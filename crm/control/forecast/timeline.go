@@ -190,7 +190,7 @@ func (c *Cluster) simulateStage(doc *cib.CIB, st stage) *cib.CIB {
 			return recorded
 		}
 		plan, _ := promotion.Schedule(status.Unpack(input.Root(), c.s.Now), scheduler.Options{})
-		c.expire(plan.RecheckBy)
+		c.noteExpiry(plan.RecheckBy)
 		round := simulate.Round{Execution: simulate.Execute(recorded.Root(), plan.Graph, simulate.ExecuteOptions{At: c.s.Now})}
 		if round.Idle() {
 			return recorded
@@ -200,7 +200,7 @@ func (c *Cluster) simulateStage(doc *cib.CIB, st stage) *cib.CIB {
 	return doc
 }
 
-func (c *Cluster) expire(at time.Time) {
+func (c *Cluster) noteExpiry(at time.Time) {
 	if !at.IsZero() && (c.until.IsZero() || at.Before(c.until)) {
 		c.until = at
 	}

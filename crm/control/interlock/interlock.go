@@ -30,18 +30,18 @@ func (t *Ties) Withhold(g *transition.Graph, running []Running, isLost func(node
 		s.cause = r.Action
 		switch {
 		case r.Resource == nil:
-			s.besideNodeAction(r.Action)
+			s.guardNodeAction(r.Action)
 		case r.Unanswered:
-			s.besideUnanswered(r.Action)
+			s.guardUnanswered(r.Action)
 		default:
-			s.besideOperation(r)
+			s.guardOperation(r)
 		}
 	}
 	for _, r := range running {
 		s.cause = r.Action
-		s.adoptFencing(r.Action)
+		s.skipDuplicateFencing(r.Action)
 	}
-	return s.rest(g)
+	return s.remainingGraph(g)
 }
 
 // anywhere stands for every node.
@@ -92,9 +92,9 @@ func newFilter(t *Ties, g *transition.Graph, isLost func(string) bool) *filter {
 
 func primitiveOf(a *transition.Action) string { return status.BaseName(a.Resource.ID) }
 
-// besideOperation withholds what conflicts with a running operation: actions on the same resource, starts of its
+// guardOperation withholds what conflicts with a running operation: actions on the same resource, starts of its
 // dependents, stops of its prerequisites, and the shutdown of its node (rules I1 to I6).
-func (s *filter) besideOperation(r Running) {
+func (s *filter) guardOperation(r Running) {
 	id := primitiveOf(r.Action)
 	for _, node := range r.Nodes() {
 		s.hold(hold{id, node, anyEffect})
@@ -113,19 +113,19 @@ func (s *filter) besideOperation(r Running) {
 	for other := range s.Serialized.From(division.IDs{id: true}) {
 		s.hold(hold{other, anywhere, up | down})
 	}
-	takesUnknownRoom := r.Aside || len(r.Nodes()) > 1
+	usesUnplannedCapacity := r.Aside || len(r.Nodes()) > 1
 	for _, node := range r.Nodes() {
 		s.holdPrerequisites(hold{id, node, up})
 		s.holdAll(s.Apart[id], node, up)
-		if takesUnknownRoom {
+		if usesUnplannedCapacity {
 			s.holdAll(s.consumers, node, up)
 		}
 	}
 }
 
-// besideUnanswered withholds the starts of what depends on an unanswered start or promotion (rule I12). After the start
+// guardUnanswered withholds the starts of what depends on an unanswered start or promotion (rule I12). After the start
 // of a clone instance, that applies only on its node.
-func (s *filter) besideUnanswered(a *transition.Action) {
+func (s *filter) guardUnanswered(a *transition.Action) {
 	id, reach := primitiveOf(a), anywhere
 	if r, configured := s.View.Resource(id); configured && a.Is(resources.ActionStart) {
 		if _, cloned := s.View.Cloned(r); cloned {
@@ -135,9 +135,9 @@ func (s *filter) besideUnanswered(a *transition.Action) {
 	s.holdDependents(hold{id, reach, up})
 }
 
-// besideNodeAction withholds actions on a node that is being fenced, unfenced or shut down (rule I9). The node may be
+// guardNodeAction withholds actions on a node that is being fenced, unfenced or shut down (rule I9). The node may be
 // back before its fence device has answered.
-func (s *filter) besideNodeAction(r *transition.Action) {
+func (s *filter) guardNodeAction(r *transition.Action) {
 	s.withholdOn(r.Node, func(a *transition.Action) bool {
 		if r.Unfences() {
 			return a.Unfences()
@@ -146,28 +146,28 @@ func (s *filter) besideNodeAction(r *transition.Action) {
 	})
 }
 
-// adoptFencing withholds a second fencing of the same node, and what waits for it (rule I9). All else goes on.
-func (s *filter) adoptFencing(r *transition.Action) {
+// skipDuplicateFencing withholds a second fencing of the same node, and what waits for it (rule I9). All else goes on.
+func (s *filter) skipDuplicateFencing(r *transition.Action) {
 	if !r.Fences() {
 		return
 	}
 	for _, a := range s.onNode[r.Node] {
 		if a.Fences() {
-			s.takeOut(a, func(*transition.Action) {})
+			s.withholdWithSuccessors(a, func(*transition.Action) {})
 		}
 	}
 }
 
-func (s *filter) withholdOn(node string, such func(*transition.Action) bool) {
+func (s *filter) withholdOn(node string, matches func(*transition.Action) bool) {
 	for _, a := range s.onNode[node] {
-		if such(a) {
-			s.takeOut(a, s.besideWithheld)
+		if matches(a) {
+			s.withholdWithSuccessors(a, s.guardWithheld)
 		}
 	}
 }
 
-// takeOut withholds an action and all that wait for it, and calls then for each. Fencing a lost node is too urgent to withhold.
-func (s *filter) takeOut(a *transition.Action, then func(*transition.Action)) {
+// withholdWithSuccessors withholds an action and all that wait for it, and calls then for each. Fencing a lost node is too urgent to withhold.
+func (s *filter) withholdWithSuccessors(a *transition.Action, then func(*transition.Action)) {
 	if s.withheld[a.ID] != nil {
 		return
 	}
@@ -176,13 +176,13 @@ func (s *filter) takeOut(a *transition.Action, then func(*transition.Action)) {
 	for _, next := range s.successors[a.ID] {
 		urgent := next.Fences() && s.isLost(next.Node)
 		if !urgent {
-			s.takeOut(next, then)
+			s.withholdWithSuccessors(next, then)
 		}
 	}
 }
 
-// besideWithheld withholds what must not overtake a withheld start or stop of a resource (rule I8).
-func (s *filter) besideWithheld(a *transition.Action) {
+// guardWithheld withholds what must not overtake a withheld start or stop of a resource (rule I8).
+func (s *filter) guardWithheld(a *transition.Action) {
 	if a.Kind != transition.KindResource || effectOf(a)&(up|down) == 0 {
 		return
 	}
@@ -210,7 +210,7 @@ func (s *filter) hold(h hold) {
 	for _, a := range s.ofResource[h.id] {
 		there := h.node == anywhere || slices.Contains(a.Nodes(), h.node)
 		if there && effectOf(a)&h.effects != 0 {
-			s.takeOut(a, s.besideWithheld)
+			s.withholdWithSuccessors(a, s.guardWithheld)
 		}
 	}
 }
@@ -221,37 +221,37 @@ func (s *filter) holdAll(ids []string, node string, effects effect) {
 	}
 }
 
-func (s *filter) holdDependents(of hold)    { s.passOn(of, s.Dependents, s.passedDown) }
-func (s *filter) holdPrerequisites(of hold) { s.passOn(of, s.Needs, s.passedUp) }
+func (s *filter) holdDependents(of hold)    { s.propagate(of, s.Dependents, s.passedDown) }
+func (s *filter) holdPrerequisites(of hold) { s.propagate(of, s.Needs, s.passedUp) }
 
-// passOn applies a hold to all primitives that the edges lead to, directly or not.
-func (s *filter) passOn(h hold, edges division.Edges, passed map[hold]bool) {
+// propagate applies a hold to all primitives that the edges lead to, directly or not.
+func (s *filter) propagate(h hold, edges division.Edges, passed map[hold]bool) {
 	if passed[h] {
 		return
 	}
 	passed[h] = true
 	for _, h.id = range edges[h.id] {
 		s.hold(h)
-		s.passOn(h, edges, passed)
+		s.propagate(h, edges, passed)
 	}
 }
 
-// rest is the graph without what is withheld. It is empty if only pseudo-actions are left.
-func (s *filter) rest(g *transition.Graph) (_ *transition.Graph, waits []Wait) {
-	less := *g
-	less.Synapses = nil
+// remainingGraph is the graph without what is withheld. It is empty if only pseudo-actions are left.
+func (s *filter) remainingGraph(g *transition.Graph) (_ *transition.Graph, waits []Wait) {
+	remaining := *g
+	remaining.Synapses = nil
 	isWithheld := func(id transition.ActionID) bool { return s.withheld[id] != nil }
 	for _, synapse := range g.Synapses {
 		switch a := synapse.Action; {
 		case !isWithheld(a.ID):
 			synapse.Inputs = slices.DeleteFunc(slices.Clone(synapse.Inputs), isWithheld)
-			less.Synapses = append(less.Synapses, synapse)
+			remaining.Synapses = append(remaining.Synapses, synapse)
 		case a.Kind != transition.KindPseudo:
 			waits = append(waits, Wait{a, s.withheld[a.ID]})
 		}
 	}
-	if !slices.ContainsFunc(less.Synapses, func(s transition.Synapse) bool { return s.Action.Kind != transition.KindPseudo }) {
-		less.Synapses = nil
+	if !slices.ContainsFunc(remaining.Synapses, func(s transition.Synapse) bool { return s.Action.Kind != transition.KindPseudo }) {
+		remaining.Synapses = nil
 	}
-	return &less, waits
+	return &remaining, waits
 }

@@ -32,19 +32,19 @@ func (s State) Actions(f Facts) Actions {
 	aboutToArm := s == Newcomer && f.VoteRole == Voter
 	bootsAlone := s == Newcomer && f.PeerMissing() && f.Takeover > Nothing
 	d := Actions{
-		Arm:          s.arms(f),
-		Ignore:       f.Armed || outsideTheLog || aboutToArm || s.leads(),
-		Withhold:     s == Listening || (s.leads() && !f.Compared),
+		Arm:          s.shouldBeArmed(f),
+		Ignore:       f.Armed || outsideTheLog || aboutToArm || s.isOnlyVoter(),
+		Withhold:     s == Listening || (s.isOnlyVoter() && !f.Compared),
 		Survey:       s.Apart() || s == Listening || bootsAlone || f.PeerMayCount,
 		Ping:         s.needsSoloRideOut(f),
 		Beacon:       f.Survey.done() && (bootsAlone || (s.Apart() && s != Isolated)),
 		Precheck:     s == Together,
 		Fence:        s.mayFence(f) && f.Due,
 		Meet:         (s.Apart() || s == Meeting) && f.Contact == InTouch,
-		CheckRevoked: s != Unpaired && !s.evicted() && f.peerIsAbsent(),
+		CheckRevoked: s != Unpaired && !s.mustStopAll() && f.peerIsAbsent(),
 		Forget:       f.Dirty && !s.Disconnected(),
-		StopAll:      s.evicted(),
-		Discard:      s == Overruled && !f.Busy && f.peerLeads(),
+		StopAll:      s.mustStopAll(),
+		Discard:      s == Overruled && !f.Busy && f.peerIsOnlyVoter(),
 	}
 	if s == Together || outsideTheLog {
 		d.Hold = f.Takeover
@@ -58,8 +58,8 @@ func (s State) mayFence(f Facts) bool {
 	return s.Apart() && f.Fencing && armed && !f.cutOff()
 }
 
-// arms reports whether the machine should be armed in this state (rules P2 and P5).
-func (s State) arms(f Facts) bool {
+// shouldBeArmed reports whether the machine should be armed in this state (rules P2 and P5).
+func (s State) shouldBeArmed(f Facts) bool {
 	switch s {
 	case Unpaired, Resigning, Resigned, Overruled, Removed:
 		return f.Armed && f.DisabledRule == DisarmFirst
@@ -69,7 +69,7 @@ func (s State) arms(f Facts) bool {
 		peerStays := (f.Current && !f.Peer.Sole()) || f.DisabledRule == ArmOnEcho
 		return f.VoteRole == Voter && f.Covered && f.Contact == InTouch && peerStays
 	case Meeting:
-		return f.Armed && !f.peerLeads()
+		return f.Armed && !f.peerIsOnlyVoter()
 	}
 	return f.Armed
 }
@@ -90,7 +90,7 @@ func (n Names) Settle(mine, theirs Heartbeat, duplicates bool) Settlement {
 	peer := theirs.stateFor(mine.History)
 	peerIsUndecided := peer.Disconnected() && peer != Meeting
 	switch {
-	case theirs.Stops != NoStops && mine.Stops == NoStops && !peer.leads():
+	case theirs.Stops != NoStops && mine.Stops == NoStops && !peer.isOnlyVoter():
 		return StayApart
 	case mine.State.Apart() && peer == Together && duplicates: // the peer was paused, and will meet once it hears of this branch
 		return StayApart

@@ -67,13 +67,13 @@ func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now
 			return nil, fmt.Errorf("with two-node-takeover=%s, both nodes must know whether this resource is managed", takeover)
 		}
 	}
-	made := s.differences(was.View, is.View)
-	if len(made) == 0 {
+	changes := s.differences(was.View, is.View)
+	if len(changes) == 0 {
 		return nil, ErrNeedsPeer
 	}
-	for _, a := range made {
+	for _, a := range changes {
 		if a.Resource != "" && all.index(a) < 0 { // an accepted amendment can always be changed again
-			if err := s.checkEffective(is, a, made); err != nil {
+			if err := s.checkEffective(is, a, changes); err != nil {
 				return nil, err
 			}
 		}
@@ -84,9 +84,11 @@ func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now
 
 // checkEffective returns an error if the amended resource is neither this machine's own nor one that it takes over. A
 // member of a group or clone that gets the same amendment always passes.
-func (s Scope) checkEffective(d dependencies, a Amendment, made Amendments) error {
+func (s Scope) checkEffective(d dependencies, a Amendment, changes Amendments) error {
 	r, _ := d.View.Resource(a.Resource)
-	if slices.ContainsFunc(r.Within, func(outer *model.Resource) bool { return made.index(Amendment{Resource: outer.ID, Name: a.Name}) >= 0 }) {
+	if slices.ContainsFunc(r.Within, func(outer *model.Resource) bool {
+		return changes.index(Amendment{Resource: outer.ID, Name: a.Name}) >= 0
+	}) {
 		return nil
 	}
 	here, promoted := s.primitives(d.View)
@@ -103,16 +105,16 @@ func (s Scope) checkEffective(d dependencies, a Amendment, made Amendments) erro
 }
 
 // differences returns the amendments that turn was into is. Both must have the same resources.
-func (s Scope) differences(was, is *effective.View) (made Amendments) {
+func (s Scope) differences(was, is *effective.View) (changes Amendments) {
 	for _, r := range is.Resources() {
 		old, _ := was.Resource(r.ID)
 		before, after := was.Values(old.Source, "meta_attributes"), is.Values(r.Source, "meta_attributes")
 		for _, name := range amendableMeta {
-			made = append(made, Amendment{Resource: r.ID, Name: name, Was: before[name], Value: after[name]})
+			changes = append(changes, Amendment{Resource: r.ID, Name: name, Was: before[name], Value: after[name]})
 		}
 	}
-	made = append(made, Amendment{Name: standby, Was: s.configuredStandby(was), Value: s.configuredStandby(is)})
-	return slices.DeleteFunc(made, func(a Amendment) bool { return a.Was == a.Value })
+	changes = append(changes, Amendment{Name: standby, Was: s.configuredStandby(was), Value: s.configuredStandby(is)})
+	return slices.DeleteFunc(changes, func(a Amendment) bool { return a.Was == a.Value })
 }
 
 func (s Scope) configuredStandby(v *effective.View) string {

@@ -24,8 +24,8 @@ type Placement struct {
 	Cabling
 }
 
-// spare returns an address of the machine itself on the device, preferably in the same subnet; "" if there is none.
-func (p Placement) spare(virtual []netip.Addr) (found string) {
+// ownAddress returns an address of the machine itself on the device, preferably in the same subnet; "" if there is none.
+func (p Placement) ownAddress(virtual []netip.Addr) (found string) {
 	ip, _ := netip.ParseAddr(p.IP) // no subnet contains an invalid one
 	for _, own := range p.Own {
 		switch {
@@ -48,7 +48,7 @@ func Spares(placements []Placement, virtual []string) map[string]string {
 	}
 	spares := map[string]string{}
 	for _, p := range placements {
-		spares[p.IP] = p.spare(ips)
+		spares[p.IP] = p.ownAddress(ips)
 	}
 	return spares
 }
@@ -94,7 +94,7 @@ func (r Report) Blocker(v *effective.View) Blocker {
 		return NoBlocker
 	case !s.Fencing && s.Takeover == Nothing:
 		return NeedsProof
-	case !s.Fencing && tied(v, s.Takeover):
+	case !s.Fencing && addressNeedsProof(v, s.Takeover):
 		return Tied
 	case r.Exposure.Deaf:
 		return NoBeacons
@@ -102,9 +102,9 @@ func (r Report) Blocker(v *effective.View) Blocker {
 	return NoBlocker
 }
 
-// tied reports whether an enabled address, or a resource that depends on one, cannot move without proof. It ignores bans
+// addressNeedsProof reports whether an enabled address, or a resource that depends on one, cannot move without proof. It ignores bans
 // and maintenance, because a second link would not overcome them.
-func tied(v *effective.View, reach Reach) bool {
+func addressNeedsProof(v *effective.View, reach Reach) bool {
 	d := readDependencies(v)
 	enabled := ids{}
 	for _, r := range v.Resources() {
@@ -114,5 +114,5 @@ func tied(v *effective.View, reach Reach) bool {
 		}
 	}
 	const anyNode = ""
-	return d.wouldStrand(enabled, d.movable(reach, anyNode))
+	return d.leavesAddressBehind(enabled, d.movable(reach, anyNode))
 }

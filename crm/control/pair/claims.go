@@ -72,11 +72,11 @@ func (g Segment) WithPeerInfo(peer NetInfo) Segment {
 // and after the probe. proxied is true if a proxy has answered.
 func (g Segment) Learn(p Probe) (_ Segment, proxied bool) {
 	for _, s := range p.Responders {
-		third := !g.isPeer(s.MAC) && !slices.Contains(g.Own, s.MAC) && (p.Here || g.Current)
-		if third {
+		isThirdHost := !g.isPeer(s.MAC) && !slices.Contains(g.Own, s.MAC) && (p.Here || g.Current)
+		if isThirdHost {
 			g = g.withProxy(p.IP, s.MAC)
 		}
-		proxied = proxied || third || s.Relayed
+		proxied = proxied || isThirdHost || s.Relayed
 	}
 	return g, proxied
 }

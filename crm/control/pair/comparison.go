@@ -24,11 +24,11 @@ const (
 
 // comparison compares this machine's networks with those in the peer's beacons. Call update at each step.
 type comparison struct {
-	lacks      AddressSet // the addresses whose network was down at the last step
-	restored   countdown  // delays trusting a network that has returned, because the peer's may be about to return too
-	listening  countdown  // until the peer's first beacon has had time to come
-	peerBetter countdown  // runs while a beacon that showed better networks still counts
-	needed     countdown  // like peerBetter, but only if the peer could also serve an address that we cannot
+	lacks          AddressSet // the addresses whose network was down at the last step
+	restored       countdown  // delays trusting a network that has returned, because the peer's may be about to return too
+	listening      countdown  // until the peer's first beacon has had time to come
+	peerBetter     countdown  // runs while a beacon that showed better networks still counts
+	peerCouldServe countdown  // like peerBetter, but only if the peer could also serve an address that we cannot
 
 	concession concession
 	vacant     time.Duration // for how long nobody has answered for the addresses that were given up
@@ -48,10 +48,10 @@ func (c *comparison) update(elapsed, dataWait time.Duration, was State, o Observ
 	better := f.Contact != InTouch && peer.recent() && peer.Ready && peer.betterThan(s.Lacks)
 	rescued := s.Lacks & s.Movable &^ peer.Lacks &^ peer.Holds
 	c.peerBetter.run(elapsed, better, t.Patience)
-	c.needed.run(elapsed, better && rescued != 0, t.Patience)
+	c.peerCouldServe.run(elapsed, better && rescued != 0, t.Patience)
 
 	switch {
-	case c.concession == notConceded && was.Apart() && !c.needed.over():
+	case c.concession == notConceded && was.Apart() && !c.peerCouldServe.over():
 		c.concession = conceded
 		c.vacant = 0
 	case c.concession == conceded && f.Takeover == Everything:
@@ -65,7 +65,7 @@ func (c *comparison) update(elapsed, dataWait time.Duration, was State, o Observ
 
 // awaitData ends the concession once the peer has been gone for so long that it would have stopped the data.
 func (c *comparison) awaitData(elapsed time.Duration, peerGone bool, wait time.Duration) {
-	if c.countVacancy(elapsed, peerGone) >= wait && c.needed.over() {
+	if c.countVacancy(elapsed, peerGone) >= wait && c.peerCouldServe.over() {
 		c.concession = notConceded
 	}
 }
@@ -73,7 +73,7 @@ func (c *comparison) awaitData(elapsed time.Duration, peerGone bool, wait time.D
 // awaitAddresses ends the concession when its reason has gone, or when the peer has not taken the addresses in time.
 func (c *comparison) awaitAddresses(elapsed time.Duration, vacant bool, wait time.Duration) {
 	switch {
-	case c.needed.over():
+	case c.peerCouldServe.over():
 		c.concession = notConceded
 	case c.countVacancy(elapsed, vacant) >= wait:
 		c.concession = concessionUnused
@@ -114,14 +114,14 @@ func (t Taker) Movable(v *effective.View, running division.IDs) division.IDs {
 	banned := d.Where(func(r effective.Resource) bool { return len(v.Bans(r, taker)) > 0 })
 	withBanned, within := d.Colocated.From(banned), d.movable(t.Reach, t.Name)
 	movable := d.Where(func(r effective.Resource) bool { return within[r.ID] && !banned[r.ID] && !withBanned[r.ID] })
-	if d.wouldStrand(running, movable) {
+	if d.leavesAddressBehind(running, movable) {
 		return nil
 	}
 	return movable
 }
 
-// wouldStrand reports whether a running address, or a running resource that depends on one, is not movable.
-func (d dependencies) wouldStrand(running, movable ids) bool {
+// leavesAddressBehind reports whether a running address, or a running resource that depends on one, is not movable.
+func (d dependencies) leavesAddressBehind(running, movable ids) bool {
 	addresses := d.Where(func(r effective.Resource) bool {
 		_, cloned := d.View.Cloned(r)
 		return running[r.ID] && !cloned && risk.Of(r.Agent()) == risk.Address

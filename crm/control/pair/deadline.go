@@ -21,8 +21,8 @@ type Budget struct {
 	RideOut, GiveUp time.Duration // the option ride-out, shortened to fit; the remaining time, in which the peer stops
 }
 
-// leastForStops lets quick stops end in good order, and leaves a second to unmount and demote after a kill.
-const leastForStops = 2 * time.Second
+// minStopTime lets quick stops end in good order, and leaves a second to unmount and demote after a kill.
+const minStopTime = 2 * time.Second
 
 // rideOutGrain keeps a shortened ride-out readable.
 const rideOutGrain = 100 * time.Millisecond
@@ -33,17 +33,19 @@ func ReadBudget(t lease.Timing, o options.Options) Budget {
 	if deadline <= 0 {
 		return Budget{}
 	}
-	return divide(t, deadline, o.RideOut())
+	return splitDeadline(t, deadline, o.RideOut())
 }
 
 // FromDeadtime converts the deadtime of an imported Linux-HA Heartbeat configuration. With takeover-deadline set to Wait and
 // ride-out to RideOut, a pair takes over as soon as Heartbeat did, or as close to that as it can.
-func FromDeadtime(deadtime time.Duration) Budget { return divide(lease.Default(), deadtime, deadtime) }
+func FromDeadtime(deadtime time.Duration) Budget {
+	return splitDeadline(lease.Default(), deadtime, deadtime)
+}
 
-// divide splits a deadline. It is the inverse of [takeover.dataWait], which begins detect-within after the last heartbeat.
-func divide(t lease.Timing, deadline, rideOut time.Duration) (b Budget) {
+// splitDeadline splits a deadline. It is the inverse of [takeover.dataWait], which begins detect-within after the last heartbeat.
+func splitDeadline(t lease.Timing, deadline, rideOut time.Duration) (b Budget) {
 	detection := 2 * t.DetectWithin
-	shortest := detection + t.DetectWithin + leastForStops
+	shortest := detection + t.DetectWithin + minStopTime
 	b.Wait = max(deadline, shortest)
 	fits := (b.Wait - shortest) / 11 * 9 // the inverse of lease.Stretch
 	b.RideOut = min(rideOut, fits.Truncate(rideOutGrain))

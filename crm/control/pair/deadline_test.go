@@ -17,11 +17,11 @@ func TestDataIsTakenAtTheDeadline(t *testing.T) {
 		{6 * s, 10 * s, 10 * s, 20 * s},
 	} {
 		timing, _ := lease.Derive(c.detectWithin)
-		b := divide(timing, c.deadline, c.rideOut)
+		b := splitDeadline(timing, c.deadline, c.rideOut)
 		promise := lease.Record{GiveUp: b.GiveUp, RideOut: b.Shorten(lease.Reprieve{Span: c.rideOut}).Record()}
 		scopes := Foresee(timing, Settings{Takeover: Everything, Delay: defaultDelay}, Side{Name: "a", Promise: promise}, Side{Name: "b", Promise: promise}).Scopes
 		got := scopes[len(scopes)-1].After
-		if WholeSeconds(got) != c.want || b.Wait != c.want || b.GiveUp < leastForStops+c.detectWithin {
+		if WholeSeconds(got) != c.want || b.Wait != c.want || b.GiveUp < minStopTime+c.detectWithin {
 			t.Errorf("%+v: after %v, with %+v", c, got, b)
 		}
 	}
@@ -30,7 +30,7 @@ func TestDataIsTakenAtTheDeadline(t *testing.T) {
 func TestFromDeadtime(t *testing.T) {
 	for _, deadtime := range []time.Duration{time.Millisecond, 2 * time.Second, 10 * time.Second, 2 * time.Minute} {
 		b := FromDeadtime(deadtime)
-		if b.Wait < deadtime || b.Wait > deadtime+5*time.Second || divide(lease.Default(), b.Wait, b.RideOut) != b {
+		if b.Wait < deadtime || b.Wait > deadtime+5*time.Second || splitDeadline(lease.Default(), b.Wait, b.RideOut) != b {
 			t.Errorf("%v: %+v", deadtime, b)
 		}
 	}

@@ -15,11 +15,11 @@ import (
 // [Detector.NoteTraffic]. Before each [Machine.Step], call [Detector.Resume] and then [Detector.ContactState]. It never
 // reads a clock, and is not safe for concurrent use.
 type Detector struct {
-	timing      lease.Timing
-	own         Stamp  // the number of the last heartbeat sent
-	floor       Stamp  // the number of the first heartbeat since this machine last offered to give up its vote
-	outlived    uint64 // see [ContactState.Outlived]
-	beforeGrant uint64 // the last run of the peer's daemon that was heard while no restart was announced
+	timing              lease.Timing
+	lastSent            Stamp  // the number of the last heartbeat sent
+	firstSinceResigning Stamp  // the number of the first heartbeat since this machine last offered to give up its vote
+	outlived            uint64 // see [ContactState.Outlived]
+	beforeGrant         uint64 // the last run of the peer's daemon that was heard while no restart was announced
 	// sentRanks has the ranks (which decide who fences first) that the peer may currently believe this machine to have. Each maps
 	// to the last heartbeat that carried it.
 	sentRanks       map[Rank]Stamp
@@ -43,31 +43,31 @@ const noEcho time.Duration = math.MaxInt64
 
 // NewDetector returns a detector for which the peer was just heard. incarnation numbers this run of the daemon.
 func NewDetector(t lease.Timing, incarnation uint64, now time.Duration) Detector {
-	return Detector{timing: t, own: Stamp{Incarnation: incarnation}, floor: Stamp{incarnation, 1}, sentRanks: map[Rank]Stamp{}, heartbeatAt: now, mutualUntil: now}
+	return Detector{timing: t, lastSent: Stamp{Incarnation: incarnation}, firstSinceResigning: Stamp{incarnation, 1}, sentRanks: map[Rank]Stamp{}, heartbeatAt: now, mutualUntil: now}
 }
 
 // Forget drops all that was heard, because another machine has become the peer. The stamps of two machines cannot be compared.
 func (d *Detector) Forget(now time.Duration) {
-	fresh := NewDetector(d.timing, d.own.Incarnation, now)
-	fresh.own = d.own
-	fresh.floor = d.floor
+	fresh := NewDetector(d.timing, d.lastSent.Incarnation, now)
+	fresh.lastSent = d.lastSent
+	fresh.firstSinceResigning = d.firstSinceResigning
 	*d = fresh
 }
 
 // Next gives an outgoing heartbeat its sequence number, and remembers it.
 func (d *Detector) Next(now time.Duration, p Heartbeat) Heartbeat {
-	d.own.Seq++
+	d.lastSent.Seq++
 	if p.State == Resigned {
-		d.floor.Seq = d.own.Seq + 1
+		d.firstSinceResigning.Seq = d.lastSent.Seq + 1
 	}
-	d.sentRanks[p.Rank] = d.own
+	d.sentRanks[p.Rank] = d.lastSent
 	switch {
 	case p.State == Isolated: // the peer takes over although it hears this one
 		d.awaited = sentHeartbeat{}
 	case d.awaited.Seq == 0:
-		d.awaited = sentHeartbeat{d.own, now}
+		d.awaited = sentHeartbeat{d.lastSent, now}
 	}
-	p.Stamp, p.Deaf = d.own, now-d.heartbeatAt
+	p.Stamp, p.Deaf = d.lastSent, now-d.heartbeatAt
 	return p
 }
 
@@ -81,12 +81,12 @@ func (d *Detector) Receive(now time.Duration, p Heartbeat) {
 	if p.Echo != (Stamp{}) || p.Seq == 1 { // a daemon that has just started has heard nothing yet
 		d.mutualUntil = max(d.mutualUntil, now-max(0, p.Deaf-2*d.timing.Beat))
 	}
-	if p.Echo.Incarnation > d.own.Incarnation {
+	if p.Echo.Incarnation > d.lastSent.Incarnation {
 		d.outlived = p.Echo.Incarnation
 	}
-	if d.own.before(p.Echo) { // this machine was restored from a snapshot: skip ahead, or the peer ignores it
-		d.own = p.Echo
-		d.floor = Stamp{d.own.Incarnation, d.own.Seq + 1}
+	if d.lastSent.before(p.Echo) { // this machine was restored from a snapshot: skip ahead, or the peer ignores it
+		d.lastSent = p.Echo
+		d.firstSinceResigning = Stamp{d.lastSent.Incarnation, d.lastSent.Seq + 1}
 	}
 	if d.awaited.Seq > 0 && !p.Echo.before(d.awaited.Stamp) {
 		d.echoed = d.awaited
@@ -152,7 +152,7 @@ func (d *Detector) ContactState(now, grace time.Duration, n Names) ContactState 
 	h := ContactState{
 		Lasts:         max(d.mutualUntil, d.legacySince) + span - now,
 		PeerHeartbeat: d.Last,
-		Current:       !d.Last.Echo.before(d.floor),
+		Current:       !d.Last.Echo.before(d.firstSinceResigning),
 		PeerTooOld:    d.legacySince > 0 && d.trafficAt-d.legacySince > d.timing.DetectWithin*3/4,
 		Outlived:      d.outlived,
 		Order:         d.order(n),
@@ -189,7 +189,7 @@ func (d *Detector) order(n Names) (order Order) {
 			other.RideOut = 0
 		}
 		if !first && other != order {
-			return Order{Unsure: true, Opens: n.lower(), RideOut: longest}
+			return Order{Unsure: true, Opens: n.hasLowerName(), RideOut: longest}
 		}
 		order, first = other, false
 	}

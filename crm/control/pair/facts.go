@@ -84,8 +84,8 @@ type Facts struct {
 // peerIs reports whether the peer is heard to be in a state.
 func (f Facts) peerIs(s State) bool { return f.Contact != Silent && f.Peer == s }
 
-// peerLeads reports whether the peer is heard to be the only voter.
-func (f Facts) peerLeads() bool { return f.Contact != Silent && f.Peer.leads() }
+// peerIsOnlyVoter reports whether the peer is heard to be the only voter.
+func (f Facts) peerIsOnlyVoter() bool { return f.Contact != Silent && f.Peer.isOnlyVoter() }
 
 // peerIsAbsent reports whether the peer is silent, or is in no pair because its store was wiped or its members changed.
 func (f Facts) peerIsAbsent() bool { return f.Contact == Silent || f.Peer == Unpaired }
@@ -106,8 +106,8 @@ func (f Facts) resigns() bool { return f.Leaving && !f.Dirty }
 // PeerHasWithdrawn reports whether the peer has stopped everything, and will give up its log.
 func (f Facts) PeerHasWithdrawn() bool { return f.peerIs(Overruled) && f.Current && !f.PeerBusy }
 
-// proven reports whether there is proof, which this machine may accept, that the peer runs nothing (rules P2 and P3).
-func (f Facts) proven() bool {
+// peerProvenOff reports whether there is proof, which this machine may accept, that the peer runs nothing (rules P2 and P3).
+func (f Facts) peerProvenOff() bool {
 	if f.Confirmed || f.PeerHasWithdrawn() {
 		return true
 	}

@@ -35,7 +35,7 @@ func (r Report) BothArmed() bool { return r.State == Together && r.Facts.peerIs(
 // Foresee predicts what the survivor does, if its network works and no fence device reports the peer as off.
 func Foresee(t lease.Timing, s Settings, survivor, dead Side) Prediction {
 	p := foresee(t, afterDeath(s, survivor, dead, false), survivor.Own) // with a single cluster link
-	if s.Fencing { // a second link changes the order of the turns
+	if s.Fencing {                                                      // a second link changes the order of the turns
 		p.Fences = max(p.Fences, foresee(t, afterDeath(s, survivor, dead, true), survivor.Own).Fences)
 	}
 	return p
@@ -68,7 +68,7 @@ func foresee(t lease.Timing, o Observation, own map[string]bool) (p Prediction) 
 	m := Machine{timing: &t, state: Together, race: newRace()}
 	scope := Scope{Self: o.Self, Peer: o.Peer, Own: own}
 	var step time.Duration
-	for o.EchoAge = o.missedAfter(t); o.EchoAge < horizon; o.EchoAge += step {
+	for o.EchoAge = o.contactTimeout(t); o.EchoAge < horizon; o.EchoAge += step {
 		d := m.Step(step, o)
 		next := d.State.Scope(scope, d.Facts, d.DataWaitOver)
 		if next.Takes != scope.Takes || next.Limit != scope.Limit {

@@ -15,18 +15,18 @@ type Hiccup struct {
 	Mutual          bool // the peer has noticed it too; one that was paused has not
 }
 
-// parting tracks one interruption of normal operation, from the loss of contact until the machines have rejoined.
-type parting struct {
+// outage tracks one interruption of normal operation, from the loss of contact until the machines have rejoined.
+type outage struct {
 	lasted, silence    time.Duration // its whole length, and the part without contact
 	mutual             bool          // the peer has reported that it lost contact too
 	quiet, peerAlerted bool          // this machine has raised no alert; the peer has raised one
 }
 
 // update sets Facts.RidingOut, Facts.Unnoticed and Decision.Hiccup. moved is true if a resource has changed machines.
-func (p *parting) update(elapsed time.Duration, was State, moved bool, o Observation, d *Decision, t lease.Timing) {
+func (p *outage) update(elapsed time.Duration, was State, moved bool, o Observation, d *Decision, t lease.Timing) {
 	span := o.Order.RideOut
 	if !was.Disconnected() {
-		*p = parting{quiet: was == Together && d.State.Disconnected() && !d.Facts.Stuck}
+		*p = outage{quiet: was == Together && d.State.Disconnected() && !d.Facts.Stuck}
 		elapsed = 0
 	}
 	p.lasted += elapsed
@@ -41,7 +41,7 @@ func (p *parting) update(elapsed time.Duration, was State, moved bool, o Observa
 	mayMeet := (d.State.Apart() || d.State == Meeting) && p.lasted < span+t.Patience
 	if was == Meeting && d.State == Together {
 		d.Facts.Unnoticed = p.quiet && !p.peerAlerted
-		reports := o.lower() || !p.mutual // if both have noticed, only the machine with the lower name reports it
+		reports := o.hasLowerName() || !p.mutual // if both have noticed, only the machine with the lower name reports it
 		if inTime && reports {
 			d.Hiccup = Hiccup{Length: p.silence, RideOut: span, Mutual: p.mutual}
 		}

@@ -25,7 +25,7 @@ func (h History) restored(peer History) bool { return h.Fork != 0 && h.Fork < pe
 
 // stateFor returns the sender's state, but Listening for a restored sender that is about to be overruled.
 func (p Heartbeat) stateFor(own History) State {
-	if p.State.leads() && p.History.restored(own) {
+	if p.State.isOnlyVoter() && p.History.restored(own) {
 		return Listening
 	}
 	return p.State
@@ -35,9 +35,9 @@ func (p Heartbeat) stateFor(own History) State {
 func (o Observation) superseded(mine Heartbeat) bool {
 	theirs := o.PeerHeartbeat
 	lostEntries := o.Armed && o.VoteRole == Voter && o.LastIndex < theirs.History.Shared
-	bothAlone := o.VoteRole == OnlyVoter && (theirs.State.leads() || theirs.State == Listening)
+	bothAlone := o.VoteRole == OnlyVoter && (theirs.State.isOnlyVoter() || theirs.State == Listening)
 	switch {
-	case o.Contact == Silent, theirs.State.evicted():
+	case o.Contact == Silent, theirs.State.mustStopAll():
 		return false
 	case o.Outlived != 0, lostEntries, mine.History.restored(theirs.History):
 		return true
@@ -47,8 +47,8 @@ func (o Observation) superseded(mine Heartbeat) bool {
 		return cmp.Or(cmp.Compare(theirs.Since, mine.Since), cmp.Compare(o.Self, o.Peer)) > 0
 	case mine.History.Fork == 0, theirs.History.Fork == 0:
 		return false
-	case mine.State.leads() != theirs.State.leads():
-		return theirs.State.leads()
+	case mine.State.isOnlyVoter() != theirs.State.isOnlyVoter():
+		return theirs.State.isOnlyVoter()
 	case mine.History.Fresh != theirs.History.Fresh:
 		return theirs.History.Fresh
 	}

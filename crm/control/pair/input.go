@@ -52,13 +52,13 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 	configuration := withSection(c.Configuration(), withMeta(c.Section("resources"), meta))
 	configuration = leaveOut(withSection(configuration, constraints), hidden)
 
-	stamp := command.OwnEntry("", s.Self, now)
-	entries := forget(c, d.View, s.Self, hidden, stamp)
+	template := command.OwnEntry("", s.Self, now)
+	entries := forget(c, d.View, s.Self, hidden, template)
 	for _, node := range s.otherNodes(c) {
-		entries = append(entries, freeze(c, node, stamp)...)
+		entries = append(entries, freeze(c, node, template)...)
 		// Without this, a resource that is given up would be in maintenance with that node, and never stop here.
-		entries = append(entries, forget(c, d.View, node, givenUp, stamp)...)
-		entries = append(entries, forget(c, d.View, node, hidden, stamp)...)
+		entries = append(entries, forget(c, d.View, node, givenUp, template)...)
+		entries = append(entries, forget(c, d.View, node, hidden, template)...)
 	}
 	for _, e := range entries {
 		c, _ = command.Apply(c, e) // errors are harmless: Scope.Allows checks every operation
@@ -121,15 +121,15 @@ func (s Scope) Released(v *effective.View) func(*cib.CIB) bool {
 
 // stillRuns reports whether any of the primitives may be running here. That includes one in s.Own that is not probed yet.
 func (s Scope) stillRuns(c *cib.CIB, v *effective.View, some ids) bool {
-	unsure, _ := s.primitives(v)
+	unprobed, _ := s.primitives(v)
 	for h := range command.RecordOf(c, s.Self).Histories() {
 		if r, ok := v.Resource(h.Resource()); ok && h.Last().Exists() {
-			delete(unsure, r.ID)
+			delete(unprobed, r.ID)
 		}
 	}
 	running := mayRun(c, v, s.Self)
 	for id := range some {
-		if running[id] || unsure[id] {
+		if running[id] || unprobed[id] {
 			return true
 		}
 	}
@@ -147,25 +147,25 @@ func mayRun(c *cib.CIB, v *effective.View, node string) ids {
 }
 
 // freeze returns the entries that put a node online and into maintenance.
-func freeze(c *cib.CIB, node string, stamp command.Entry) []command.Entry {
+func freeze(c *cib.CIB, node string, template command.Entry) []command.Entry {
 	record := command.RecordOf(c, node)
 	if record.Silent() {
 		return nil
 	}
-	frozen := stamp
+	frozen := template
 	frozen.Kind = command.KindAttrs
 	frozen.Attrs = &command.Attrs{Node: node, Changes: []command.AttrChange{
 		{Name: "maintenance", Value: "true"}, {Name: "shutdown", Delete: true}, {Name: "terminate", Delete: true}}}
 	online := command.NodeUpdate{Node: node, NodeID: record.ID, Standing: command.Standing{Online: true, Expected: true}}
-	return append([]command.Entry{frozen}, online.Entries(stamp)...)
+	return append([]command.Entry{frozen}, online.Entries(template)...)
 }
 
 // forget returns the entries that delete the histories of some primitives on a node.
-func forget(c *cib.CIB, v *effective.View, node string, some ids, stamp command.Entry) (entries []command.Entry) {
+func forget(c *cib.CIB, v *effective.View, node string, some ids, template command.Entry) (entries []command.Entry) {
 	record := command.RecordOf(c, node)
 	for h := range record.Histories() {
 		if r, ok := v.Resource(h.Resource()); ok && some[r.ID] {
-			entries = append(entries, command.ForgetHistory(record.ID, h.Resource(), stamp))
+			entries = append(entries, command.ForgetHistory(record.ID, h.Resource(), template))
 		}
 	}
 	return entries

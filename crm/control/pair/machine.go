@@ -106,26 +106,26 @@ type Machine struct {
 	timing       *lease.Timing
 	disabledRule Rule
 
-	state    State
-	peer     State         // the peer's state as last heard
-	rank     Rank          // decides who fences first; frozen when contact is lost
-	peerBoot uint64        // the peer's boot number when contact was lost
-	compared bool          // see Facts.Compared
-	parted   time.Duration // for how long it has been disconnected
+	state           State
+	peer            State         // the peer's state as last heard
+	rank            Rank          // decides who fences first; frozen when contact is lost
+	peerBoot        uint64        // the peer's boot number when contact was lost
+	compared        bool          // see Facts.Compared
+	disconnectedFor time.Duration // for how long it has been disconnected
 
-	boot        countdown     // runs while the peer may still be booting
-	invitation  countdown     // runs while the peer may still report what it runs
-	branchLease countdown     // runs while a lease may be left over from a branch
-	firstLease  countdown     // runs after the dirty mark is cleared, until a DC can have granted a lease
-	stalled     time.Duration // for how long the shared log has not worked
-	applied     uint64        // the log index when it last worked
-	ordered     countdown     // runs while the peer's silence may be due to a fencing that was ordered
-	withdrawal  countdown     // runs while this machine has withdrawn for flapping (rule P23)
-	reunion     countdown     // runs just after a rejoin, when an old echo does not indicate a pause
+	boot           countdown     // runs while the peer may still be booting
+	peerReportWait countdown     // runs while the peer may still report what it runs
+	branchLease    countdown     // runs while a lease may be left over from a branch
+	firstLease     countdown     // runs after the dirty mark is cleared, until a DC can have granted a lease
+	stalled        time.Duration // for how long the shared log has not worked
+	applied        uint64        // the log index when it last worked
+	orderedFencing countdown     // runs while the peer's silence may be due to a fencing that was ordered
+	withdrawal     countdown     // runs while this machine has withdrawn for flapping (rule P23)
+	reunion        countdown     // runs just after a rejoin, when an old echo does not indicate a pause
 
 	disk         diskStall
 	stops        peerStops
-	parting      parting
+	outage       outage
 	takeover     takeover
 	vacancy      vacancyTimer
 	soloRideOut  soloRideOut
@@ -167,7 +167,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 		Fencing: o.Settings.Fencing, Takeover: o.Settings.Takeover, Stops: o.stops(), DisabledRule: m.disabledRule,
 	}
 	m.updateFlapping(elapsed, o, &f)
-	f.PeerMayCount = o.peerMayCount()
+	f.PeerMayCount = o.peerMayBeCountingDown()
 	grantIsVoid := f.PeerMayCount && o.Survey.TieBreaker == Unanswered
 	if grantIsVoid || f.Withdrawn {
 		o.Contact = Silent
@@ -182,7 +182,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	f.Vacancy = m.vacancy.update(elapsed, was, o, f, *m.timing)
 	m.state = was.After(f)
 	dataWaitOver := m.takeover.waitForData(elapsed, m.state, f, o, *m.timing)
-	m.reunion.run(elapsed, was == Meeting && m.state == Together, max(0, o.noticesWithin(*m.timing)-elapsed))
+	m.reunion.run(elapsed, was == Meeting && m.state == Together, max(0, o.noticeDeadline(*m.timing)-elapsed))
 
 	// Then the fencing turns. Their inputs are copied while the two share a log, and stay frozen once they have parted.
 	if !was.Disconnected() {
@@ -190,12 +190,12 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 		m.rank.HasThirdHost = o.Settings.hasThirdHost(o.Links > 1 && o.Precheck.Neighbour == Answered)
 		m.rank.RideOut = o.Promise.RideOut.Span
 		m.peerBoot = o.PeerBoot
-		m.ordered.run(elapsed, o.DeviceBusy, 2*m.timing.DetectWithin)
+		m.orderedFencing.run(elapsed, o.DeviceBusy, 2*m.timing.DetectWithin)
 		m.race = newRace()
-		m.race.ordered = !m.ordered.over()
-		m.parted, elapsed = 0, 0
+		m.race.ordered = !m.orderedFencing.over()
+		m.disconnectedFor, elapsed = 0, 0
 	}
-	m.parted += elapsed
+	m.disconnectedFor += elapsed
 	peerHasRebooted := o.PeerBoot > m.peerBoot // then it is not armed, so it takes no turns
 	if peerHasRebooted {
 		o.Order.RideOut = 0
@@ -209,16 +209,16 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	f.Due = m.race.step(elapsed, m.state.mayFence(f) && !mustNotFence, o.forFencing(f), *m.timing)
 
 	// Last the decision, with what the timers add to the actions of the state.
-	d := Decision{State: m.state, Facts: f, Actions: m.state.Actions(f), DataWaitOver: dataWaitOver, Waited: m.parted, Shared: o.History.Shared, Heartbeat: m.heartbeat(o)}
+	d := Decision{State: m.state, Facts: f, Actions: m.state.Actions(f), DataWaitOver: dataWaitOver, Waited: m.disconnectedFor, Shared: o.History.Shared, Heartbeat: m.heartbeat(o)}
 	d.FenceWithin = o.Settings.turns(*m.timing).opening
 	d.TurnLasts = m.race.turn
 	d.Beacon = m.comparison.beacon(dataWaitOver, o, f)
 	d.Actions.AskPower = m.race.ridingOut && m.state.mayFence(f) && f.Contact == Silent && !f.Due
-	d.Actions.Force = m.takeover.forces(elapsed, o, *m.timing)
+	d.Actions.Force = m.takeover.mustKill(elapsed, o, *m.timing)
 	d.TakesIn = m.takeover.takesIn(m.state, f, o, *m.timing)
 	d.RideOutCap = m.state.rideOutCap(m.soloRideOut, o, *m.timing)
 	moved := f.Limit.OnlyQuick && o.Promise.RideOut.Quick != 0 && o.Runs.Weight != m.rank.Weight
-	m.parting.update(elapsed, was, moved, o, &d, *m.timing)
+	m.outage.update(elapsed, was, moved, o, &d, *m.timing)
 	d.Heartbeat.RidingOut = d.Facts.RidingOut
 	if !f.Armed {
 		d.Waited = afterABoot
@@ -227,7 +227,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 		d.Shared = max(d.Shared, o.Applied)
 	}
 	peerHasStopped := f.Peer != m.peer && (m.peer == Meeting || m.peer == Overruled)
-	d.Announce = peerHasStopped || m.takeover.reclaims(elapsed, o, *m.timing)
+	d.Announce = peerHasStopped || m.takeover.shouldAnnounce(elapsed, o, *m.timing)
 	m.peer = f.Peer
 	return d
 }
@@ -270,9 +270,9 @@ func (m *Machine) updatePeer(elapsed time.Duration, o Observation, f *Facts) {
 	f.Compared = m.compared
 	f.Superseded = o.superseded(m.heartbeat(o))
 
-	m.invitation.run(elapsed, m.state == Listening, m.timing.Patience)
+	m.peerReportWait.run(elapsed, m.state == Listening, m.timing.Patience)
 	unrecorded := f.Peer.Disconnected() || o.PeerHeartbeat.Dirty
-	f.PeerReturns = o.Contact != Silent && unrecorded && !m.invitation.over()
+	f.PeerReturns = o.Contact != Silent && unrecorded && !m.peerReportWait.over()
 
 	if o.PeerBoot <= o.Proof.Boot || m.disabledRule == VoidProof {
 		f.Fenced = o.Proof.From == Device

@@ -33,11 +33,11 @@ func (d Decision) Mode(report Report, scope *Scope, dirty, peerDirty bool) Mode 
 		Disconnected:   s.Disconnected(),
 		Scope:          scope,
 		Waits:          s != Unpaired && Waits(report.Shown()),
-		RefusesChanges: s.Apart() || s.evicted() || (s == Listening && d.Facts.PeerMissing()),
+		RefusesChanges: s.Apart() || s.mustStopAll() || (s == Listening && d.Facts.PeerMissing()),
 		RidingOut:      d.Facts.RidingOut,
 		Report:         report,
 	}
-	if d.Facts.VoteRole != NoPair && !s.leads() {
+	if d.Facts.VoteRole != NoPair && !s.isOnlyVoter() {
 		r.Needed = report.Peer
 	}
 	if d.Facts.peerIs(Resigned) {
@@ -53,6 +53,6 @@ func (r Mode) Needs(node string) bool { return node != "" && node == r.Needed }
 func (d Decision) ResignationIsOver() bool {
 	f := d.Facts
 	bothLeave := d.State == Resigned && f.Peer == Resigned
-	peerCanTakeIt := f.Contact == InTouch && !f.PeerTooOld && !d.State.Disconnected() && !f.Peer.evicted() && !bothLeave
+	peerCanTakeIt := f.Contact == InTouch && !f.PeerTooOld && !d.State.Disconnected() && !f.Peer.mustStopAll() && !bothLeave
 	return f.Leaving && (f.VoteRole != Voter || !peerCanTakeIt)
 }

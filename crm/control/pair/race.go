@@ -16,13 +16,13 @@ import (
 // Names are those of a machine and its peer.
 type Names struct{ Self, Peer string }
 
-func (n Names) lower() bool { return n.Self < n.Peer }
+func (n Names) hasLowerName() bool { return n.Self < n.Peer }
 
 // Weight is how much a machine runs.
 type Weight struct{ Promoted, Active uint32 }
 
-// heavier reports whether this machine is the one to survive a partition.
-func (n Names) heavier(own, theirs Weight) bool {
+// runsMore reports whether this machine is the one to survive a partition.
+func (n Names) runsMore(own, theirs Weight) bool {
 	return cmp.Or(cmp.Compare(own.Promoted, theirs.Promoted), cmp.Compare(own.Active, theirs.Active), cmp.Compare(n.Peer, n.Self)) > 0
 }
 
@@ -57,7 +57,7 @@ type Order struct {
 // order returns this machine's place. The lighter one gets the first turn only if it could detect that the other is dead.
 func (n Names) order(own, theirs Rank) Order {
 	rideOut := max(own.RideOut, theirs.RideOut)
-	if n.heavier(own.Weight, theirs.Weight) {
+	if n.runsMore(own.Weight, theirs.Weight) {
 		return Order{Heavier: true, Opens: !own.HasAddress || !theirs.HasThirdHost, RideOut: rideOut}
 	}
 	return Order{Opens: theirs.HasAddress && own.HasThirdHost, RideOut: rideOut}
@@ -82,25 +82,25 @@ func (o Observation) peerSeemsDead() bool {
 // Power is what the fence devices have reported since the peer fell silent. It is no proof.
 type Power struct{ PeerOff, SelfOn bool }
 
-// early reports whether the peer may be fenced before the ride-out ends, in the time left (rule P16). The peer must be silent,
+// mayFenceEarly reports whether the peer may be fenced before the ride-out ends, in the time left (rule P16). The peer must be silent,
 // and either a device reports it as off, or its fencing had been ordered before contact was lost.
-func (t turns) early(left time.Duration, ordered bool, o Observation) bool {
+func (t turns) mayFenceEarly(left time.Duration, ordered bool, o Observation) bool {
 	peerSilent := o.Contact == Silent && o.Survey.Addresses == Unanswered && !o.Survey.NoCarrier
 	credible := o.Power.PeerOff && (o.Order.Opens || o.Power.SelfOn)
-	endsInTime := o.Order.Opens || left > t.own-t.opening
+	endsInTime := o.Order.Opens || left > t.ownLength-t.opening
 	return peerSilent && !o.Order.Unsure && endsInTime && (credible || ordered)
 }
 
 // unsureRounds is how many rounds a machine sits out if it is unsure of the order: more than any other wait.
 const unsureRounds = 3
 
-// headStart is how long this machine leaves the fencing to its peer.
-func (t turns) headStart(o Observation) (wait time.Duration) {
+// peersHeadStart is how long this machine leaves the fencing to its peer.
+func (t turns) peersHeadStart(o Observation) (wait time.Duration) {
 	if o.Order.Unsure {
 		return unsureRounds * t.round()
 	}
 	if !o.Order.Heavier && !o.peerSeemsDead() {
-		wait += t.peers
+		wait += t.peerLength
 	}
 	if o.Survey.NoCarrier {
 		wait += t.round()
@@ -116,16 +116,16 @@ const (
 
 // race is a machine's state in the fencing turns, from when the two part until they share a log again.
 type race struct {
-	contact   Contact       // at the last step
-	noCarrier bool          // at the last step
-	phase     time.Duration // the position in the cycle of turns
-	allowed   time.Duration // for how long nothing has barred the fencing
-	holdOff   countdown     // bars fencing after contact or the carrier returns, so that the two can meet
-	pause     countdown     // between two attempts
-	lastPause time.Duration
-	fencing   bool          // an attempt is running
-	turn      time.Duration // [Decision.TurnLasts]
-	unopposed bool          // the peer is known to fence nobody
+	contact     Contact       // at the last step
+	noCarrier   bool          // at the last step
+	phase       time.Duration // the position in the cycle of turns
+	unbarredFor time.Duration // for how long nothing has barred the fencing
+	holdOff     countdown     // bars fencing after contact or the carrier returns, so that the two can meet
+	pause       countdown     // between two attempts
+	lastPause   time.Duration
+	fencing     bool          // an attempt is running
+	turn        time.Duration // [Decision.TurnLasts]
+	unopposed   bool          // the peer is known to fence nobody
 	// heardBriefly says that a silent peer was heard again, but has not confirmed that it hears us. If it then falls silent, it
 	// may or may not have restarted its turns, so their order is uncertain.
 	heardBriefly bool
@@ -133,18 +133,18 @@ type race struct {
 	longestStep  time.Duration // the longest time between two steps since the two have been in touch again
 	justMet      bool          // the peer was in touch a moment ago, even if the newest echo is older
 
-	lost        bool          // contact was lost at some time; two that part for another reason have no ride-out
-	rideOutUsed time.Duration // how much of the ride-out has passed
-	ridingOut   bool          // the ride-out is not over
-	ordered     bool          // the peer was being fenced on an order when the two parted
+	contactWasLost bool          // contact was lost at some time; two that part for another reason have no ride-out
+	rideOutUsed    time.Duration // how much of the ride-out has passed
+	ridingOut      bool          // the ride-out is not over
+	ordered        bool          // the peer was being fenced on an order when the two parted
 }
 
 // newRace returns a race that begins with a hold-off only if the two are in touch.
 func newRace() race { return race{contact: OneWay} }
 
-// noticesWithin returns how soon a machine must notice the loss of contact for both machines' timetables to agree.
-func (o Observation) noticesWithin(t lease.Timing) time.Duration {
-	return o.missedAfter(t) + t.Heartbeat + o.Settings.turns(t).opening
+// noticeDeadline returns how soon a machine must notice the loss of contact for both machines' timetables to agree.
+func (o Observation) noticeDeadline(t lease.Timing) time.Duration {
+	return o.contactTimeout(t) + t.Heartbeat + o.Settings.turns(t).opening
 }
 
 // advance adds elapsed to the timers. It returns what is left of the ride-out, and the position in the cycle.
@@ -155,20 +155,20 @@ func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing
 	if r.contact != InTouch {
 		r.longestStep = 0
 	}
-	if o.Contact != InTouch && (r.contact == InTouch || !r.lost) { // the peer notices that at the same time
-		r.phase, r.allowed, r.rideOutUsed, elapsed = 0, 0, 0, 0
-		oldEcho := o.EchoAge != noEcho && o.EchoAge > o.noticesWithin(timing)
-		wasAwake := r.justMet || (r.lost && r.longestStep <= t.opening) // a brief contact brings no fresh echo
-		r.lost = true
+	if o.Contact != InTouch && (r.contact == InTouch || !r.contactWasLost) { // the peer notices that at the same time
+		r.phase, r.unbarredFor, r.rideOutUsed, elapsed = 0, 0, 0, 0
+		oldEcho := o.EchoAge != noEcho && o.EchoAge > o.noticeDeadline(timing)
+		wasAwake := r.justMet || (r.contactWasLost && r.longestStep <= t.opening) // a brief contact brings no fresh echo
+		r.contactWasLost = true
 		wasPaused := span > 0 && oldEcho && !wasAwake
 		r.noticedLate = wasPaused || o.LeftoverGrant
 	}
-	if !r.lost {
+	if !r.contactWasLost {
 		span = 0
 	}
 	waited := min(elapsed, max(0, span-r.rideOutUsed))
 	r.rideOutUsed += waited
-	r.allowed = min(r.allowed+elapsed-waited, unsureRounds*t.round())
+	r.unbarredFor = min(r.unbarredFor+elapsed-waited, unsureRounds*t.round())
 	r.phase = (r.phase + elapsed) % t.cycle()
 	if o.Order.Unsure { // the peer may be unsure too, and go by another ride-out
 		return span - r.rideOutUsed, r.phase
@@ -202,10 +202,10 @@ func (r *race) step(elapsed time.Duration, may bool, o Observation, timing lease
 	ready := o.Survey.done() && r.pause.over() && !o.DeviceBusy
 	switch {
 	case !may, !r.holdOff.over():
-		r.fencing, r.allowed = false, 0
+		r.fencing, r.unbarredFor = false, 0
 	case r.ridingOut:
-		r.fencing = r.fencing || (ready && t.early(left, r.ordered, o))
-	case ready && r.turn > 0 && r.allowed >= t.headStart(o) && t.open(phase, o.Order):
+		r.fencing = r.fencing || (ready && t.mayFenceEarly(left, r.ordered, o))
+	case ready && r.turn > 0 && r.unbarredFor >= t.peersHeadStart(o) && t.open(phase, o.Order):
 		r.fencing = true
 	}
 	return r.fencing
@@ -217,9 +217,9 @@ func (r *race) turnLasts(t turns, untilFirst, phase time.Duration, o Observation
 	case r.unopposed:
 		return horizon
 	case r.ridingOut:
-		return t.leftEarly(untilFirst, o.Order)
+		return t.remainingBeforeFirstTurn(untilFirst, o.Order)
 	case o.Survey.NoCarrier: // it serves nobody, so it must not be the first to have time for a slow device
-		return min(t.left(phase, o.Order), t.short().left(phase%t.round(), o.Order))
+		return min(t.remainingInTurn(phase, o.Order), t.withoutExtensions().remainingInTurn(phase%t.round(), o.Order))
 	}
-	return t.left(phase, o.Order)
+	return t.remainingInTurn(phase, o.Order)
 }

@@ -61,7 +61,7 @@ func (m reachabilityMeter) connected(s Survey) bool {
 // keepsItsCopy reports whether this machine, and not its peer, keeps what runs on both.
 func (n Names) keepsItsCopy(mine, theirs Heartbeat) bool {
 	if theirs.Reachability == Unrated || theirs.Reachability == mine.Reachability {
-		return n.heavier(mine.Weight, theirs.Weight)
+		return n.runsMore(mine.Weight, theirs.Weight)
 	}
 	return mine.Reachability == Reachable
 }

@@ -139,8 +139,8 @@ func (r Report) ByItself() bool {
 // WholeSeconds rounds a wait up.
 func WholeSeconds(d time.Duration) time.Duration { return (d + time.Second - 1).Truncate(time.Second) }
 
-// whoStops returns the format of the sentence for a rejoin that waits until a machine has stopped resources; otherwise "".
-func (r Report) whoStops() string {
+// stoppingSentence returns the format of the sentence for a rejoin that waits until a machine has stopped resources; otherwise "".
+func (r Report) stoppingSentence() string {
 	f := r.Facts
 	const failed = " is back, but could not stop a resource. Unless the cluster fences that node, stop the resource by hand or reboot the machine."
 	const stopping = " is back, and is stopping the resources that its peer was allowed to take over. Normal operation resumes after that."
@@ -162,8 +162,8 @@ func (r Report) whoStops() string {
 // confirmAdvice is the format of the advice to confirm that the peer is off.
 const confirmAdvice = `make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s`
 
-// orIfAlive returns the advice to confirm that the peer is off. If the peer still answers, it advises a network repair instead.
-func (r Report) orIfAlive(advice string) string {
+// confirmOrRepairAdvice returns the advice to confirm that the peer is off. If the peer still answers, it advises a network repair instead.
+func (r Report) confirmOrRepairAdvice(advice string) string {
 	if r.PeerAnswers {
 		return "%[2]s is still running, so repair the connection: " +
 			"open the cluster's port (7737 by default) for TCP and UDP in the firewalls on %[1]s and %[2]s, and check the addresses of both."
@@ -173,15 +173,15 @@ func (r Report) orIfAlive(advice string) string {
 
 // nextStep is the format of what happens next while the pair waits, or what a person can do.
 func (r Report) nextStep() string {
-	resolve := r.orIfAlive(`To resolve this, bring %[2]s back, or make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s.`)
+	resolve := r.confirmOrRepairAdvice(`To resolve this, bring %[2]s back, or make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s.`)
 	switch {
 	case r.Failure != "":
 		return "Fencing has failed (%[3]s) and is being retried. " + resolve
 	case r.State.mayFence(r.Facts):
-		return "%[1]s will fence %[2]s. " + r.orIfAlive("If the fence device has lost power too, "+confirmAdvice+".")
+		return "%[1]s will fence %[2]s. " + r.confirmOrRepairAdvice("If the fence device has lost power too, "+confirmAdvice+".")
 	case r.Facts.Fencing:
 		return `To resolve this, bring %[2]s back, or run "stonith_admin --reboot %[2]s" on %[1]s. ` +
-			r.orIfAlive("If fencing fails, "+confirmAdvice+".")
+			r.confirmOrRepairAdvice("If fencing fails, "+confirmAdvice+".")
 	}
 	return resolve
 }
@@ -211,8 +211,8 @@ func (r Report) Sentence() string {
 		text = "%[1]s is running alone, and accepts configuration changes. If it fails before %[2]s is back, all services go down."
 	case f.Withdrawn:
 		text = "%[1]s has broken off contact so that %[2]s takes over, because %[1]s keeps dropping off the network. Check its cable, switch port and host."
-	case r.whoStops() != "":
-		text = r.whoStops()
+	case r.stoppingSentence() != "":
+		text = r.stoppingSentence()
 	case s == Yielded && f.GivesWay:
 		text = "%[1]s has lost contact with %[2]s, and the network of a virtual IP. It has stopped " +
 			takes[f.Takeover] + ", so that %[2]s can take over. Check the cables of %[1]s first. " + next
@@ -221,13 +221,13 @@ func (r Report) Sentence() string {
 			text = "%[2]s may still return within ride-out. "
 		}
 		text += "%[1]s takes over everything in " + r.TakesIn.String() + ", unless %[2]s responds. Until then, %[2]s has time to stop its resources. " +
-			r.orIfAlive("To take over sooner, "+confirmAdvice+".")
+			r.confirmOrRepairAdvice("To take over sooner, "+confirmAdvice+".")
 		if r.Failure != "" {
 			text += " Fencing has failed (%[3]s) and is being retried."
 		}
 	case s.Apart() && f.RidingOut:
 		text = "%[1]s has lost contact with %[2]s, which may still return within ride-out. %[1]s refuses configuration changes. " +
-			r.orIfAlive(`If %[2]s has died, make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s, unless the cluster fences it.`)
+			r.confirmOrRepairAdvice(`If %[2]s has died, make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s, unless the cluster fences it.`)
 	case s == Provisional:
 		text = "%[1]s is running alone, and has no proof that %[2]s is off. %[1]s takes over " + takes[s.Scope(Scope{}, f, true).Takes] + ", and refuses configuration changes. " + next
 	case s == Resigning || s == Resigned:
@@ -246,7 +246,7 @@ func (r Report) Sentence() string {
 		if f.Fencing {
 			advice += `fence %[2]s by running "stonith_admin --reboot %[2]s" on %[1]s. If fencing fails, `
 		}
-		text += r.orIfAlive(advice + confirmAdvice + ".")
+		text += r.confirmOrRepairAdvice(advice + confirmAdvice + ".")
 	case s == Yielded && f.Takeover > Nothing:
 		text = "%[1]s has lost contact with %[2]s, and has stopped " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between the two nodes first. " + next
 	case !f.Armed:

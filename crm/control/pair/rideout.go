@@ -9,14 +9,14 @@ import (
 // This file has a pair's timers for the option ride-out: the grace period in which a silent peer or a hanging disk may
 // recover before costly resources move (rules P17 and P18). Quick resources, such as a lone virtual IP, do not wait.
 
-// missedAfter returns how long the peer may be silent before contact counts as lost.
-func (o Observation) missedAfter(t lease.Timing) time.Duration {
+// contactTimeout returns how long the peer may be silent before contact counts as lost.
+func (o Observation) contactTimeout(t lease.Timing) time.Duration {
 	return max(t.DetectWithin, lease.Stretch(o.PeerPromise.Restart))
 }
 
-// peerMayCount reports whether a peer that has announced a daemon restart may already be counting down to a takeover of data.
+// peerMayBeCountingDown reports whether a peer that has announced a daemon restart may already be counting down to a takeover of data.
 // This machine excuses the peer's silence for a while, but the peer's new daemon cannot know for how long.
-func (o Observation) peerMayCount() bool {
+func (o Observation) peerMayBeCountingDown() bool {
 	tieBreakerWorks := len(o.Settings.TieBreakers) > 0 && !o.PeerHeartbeat.NoTieBreaker
 	return o.Excused && o.Settings.Takeover == Everything && tieBreakerWorks
 }
@@ -44,7 +44,7 @@ type RideOutCap struct {
 
 // rideOutCap returns the cap of a machine that gives up its data, or has yet to find out whether it must.
 func (s State) rideOutCap(solo soloRideOut, o Observation, t lease.Timing) RideOutCap {
-	missed := o.EchoAge > o.missedAfter(t) || o.peerMayCount()
+	missed := o.EchoAge > o.contactTimeout(t) || o.peerMayBeCountingDown()
 	undecided := missed && !o.Survey.done()
 	in := o.ownRideOutLeft(t)
 	switch {

@@ -240,7 +240,7 @@ func (s *site) observe(i int) Observation {
 	}
 	o.Order = o.order(me.sent.Rank, o.PeerHeartbeat.Rank)
 	if acknowledged := s.hosts[1-i].heard; acknowledged.Seq > 0 && o.Order != o.order(acknowledged.Rank, o.PeerHeartbeat.Rank) {
-		o.Order = Order{Unsure: true, Opens: o.lower(), RideOut: o.Order.RideOut}
+		o.Order = Order{Unsure: true, Opens: o.hasLowerName(), RideOut: o.Order.RideOut}
 	}
 	o.Runs.HasAddress = me.runs[address]
 	for _, runs := range me.runs {
@@ -286,8 +286,8 @@ func (s *site) work(i int) {
 		o, was := s.observe(i), s.state(i)
 		d := me.machine.Step(elapsed, o)
 		again = d.State != was || d.Actions.Survey != me.actions.Survey || (d.Actions.AskPower && !me.actions.AskPower)
-		me.machine.parted = 0 // they would grow for ever
-		me.machine.parting = parting{}
+		me.machine.disconnectedFor = 0 // they would grow for ever
+		me.machine.outage = outage{}
 		me.machine.flapping = flapping{}
 		d.Heartbeat.RidingOut = false
 		me.machine.stalled = min(me.machine.stalled, coarse.Patience+tick)
@@ -407,7 +407,7 @@ func (s *site) runDevices() {
 // replicate is what raft does if machine i leads.
 func (s *site) replicate(i int) {
 	me, peer := &s.hosts[i], &s.hosts[1-i]
-	if s.shared() || s.state(i).leads() {
+	if s.shared() || s.state(i).isOnlyVoter() {
 		me.dirty = false
 	}
 	switch {

@@ -42,17 +42,17 @@ func (s State) givesUp() bool { return s == Isolated || s == Yielded }
 
 // Disconnected reports whether its raft must be cut off from the peer.
 func (s State) Disconnected() bool {
-	return s.Apart() || s == Meeting || s == Proven || s == Listening || s.evicted()
+	return s.Apart() || s == Meeting || s == Proven || s == Listening || s.mustStopAll()
 }
 
 // Sole reports whether it goes on, or is about to go on, as the only voter.
-func (s State) Sole() bool { return s == Proven || s.leads() }
+func (s State) Sole() bool { return s == Proven || s.isOnlyVoter() }
 
-// leads reports whether its log is the one that the peer must follow.
-func (s State) leads() bool { return s == Alone || s == Inviting }
+// isOnlyVoter reports whether its log is the one that the peer must follow.
+func (s State) isOnlyVoter() bool { return s == Alone || s == Inviting }
 
-// evicted reports whether it must run nothing.
-func (s State) evicted() bool { return s == Overruled || s == Removed }
+// mustStopAll reports whether it must run nothing.
+func (s State) mustStopAll() bool { return s == Overruled || s == Removed }
 
 // initial returns the state in which a daemon starts. An only voter is still armed if just its daemon has restarted. After a
 // reboot, it must first check whether the peer has taken over (rule P11).
@@ -81,7 +81,7 @@ func (s State) After(f Facts) State {
 		return s.onlyVoter(f)
 	case s == Proven, s == Resigned && f.Leaving:
 		return s
-	case f.proven():
+	case f.peerProvenOff():
 		return Proven
 	case f.PeerTooOld:
 		return Unpaired
@@ -96,7 +96,7 @@ func (s State) After(f Facts) State {
 // sharing returns the next state of a machine on the shared log.
 func (s State) sharing(f Facts) State {
 	inTouch := f.Contact == InTouch
-	peerHasMovedOn := f.Peer.Apart() || f.Peer.leads()
+	peerHasMovedOn := f.Peer.Apart() || f.Peer.isOnlyVoter()
 	eitherStops := f.Stops != NoStops || f.PeerStops != NoStops
 	runsUnrecorded := f.Dirty && f.Busy
 	switch {
@@ -140,7 +140,7 @@ func meeting(f Facts) State {
 	switch {
 	case f.Contact != InTouch || f.MeetResult == Unreached:
 		return Waiting
-	case f.MeetResult != Settled, f.Armed && f.Peer.leads():
+	case f.MeetResult != Settled, f.Armed && f.Peer.isOnlyVoter():
 		return Meeting
 	}
 	return f.sharedLogState()

@@ -20,13 +20,13 @@ type takeover struct {
 	claim    countdown // runs until it releases an address that another host answers for too
 	announce countdown // runs until it announces its addresses again meanwhile
 
-	allowed      time.Duration // for how long Facts.MayTake has been true
-	ceded        time.Duration // the extra time that the peer needs to stop resources which we had given up to it
-	dataWaitOver bool          // it may take data
+	mayTakeFor    time.Duration // for how long Facts.MayTake has been true
+	extraStopTime time.Duration // the extra time that the peer needs to stop resources which we had given up to it
+	dataWaitOver  bool          // it may take data
 
-	out      time.Duration // for how long the peer has been out
-	takesAll bool          // the ride-out is over, so it takes more than the quick resources
-	cedesAll bool          // the ride-out is over, so it gives up more than the quick resources
+	peerOutFor time.Duration // for how long the peer has been out
+	takesAll   bool          // the ride-out is over, so it takes more than the quick resources
+	cedesAll   bool          // the ride-out is over, so it gives up more than the quick resources
 
 	stopping bool      // cedesAll was true at the last step, with a takeover-deadline
 	force    countdown // runs until it kills what has not stopped
@@ -39,7 +39,7 @@ func claimWait(t lease.Timing) time.Duration { return 5 * t.DetectWithin }
 func (k *takeover) updateNetwork(elapsed time.Duration, o Observation, f *Facts, t lease.Timing) {
 	s := o.Survey
 	if !s.done() {
-		*k = takeover{ceded: k.ceded, out: k.out}
+		*k = takeover{extraStopTime: k.extraStopTime, peerOutFor: k.peerOutFor}
 	}
 	k.tieBreaker.run(elapsed, s.TieBreaker == Unanswered || f.Withdrawn, t.Patience)
 	k.neighbour.run(elapsed, s.Neighbour == Unanswered, t.Patience)
@@ -63,7 +63,7 @@ func (k *takeover) updateNetwork(elapsed time.Duration, o Observation, f *Facts,
 // the higher name does so first. One that has taken data, and could serve it, waits longest.
 func (k *takeover) losesConflict(elapsed time.Duration, r Reachability, o Observation, t lease.Timing) bool {
 	var wait time.Duration
-	if o.lower() {
+	if o.hasLowerName() {
 		wait += claimWait(t)
 	}
 	tookData := k.dataWaitOver && o.Settings.Takeover == Everything
@@ -87,9 +87,9 @@ func (k *takeover) spared(o Observation) bool {
 	return false
 }
 
-// reclaims reports whether it is time to announce addresses that the other claimant should give up.
-func (k *takeover) reclaims(elapsed time.Duration, o Observation, t lease.Timing) bool {
-	due := o.Survey.Claimed && o.lower() && k.announce.over()
+// shouldAnnounce reports whether it is time to announce addresses that the other claimant should give up.
+func (k *takeover) shouldAnnounce(elapsed time.Duration, o Observation, t lease.Timing) bool {
+	due := o.Survey.Claimed && o.hasLowerName() && k.announce.over()
 	k.announce.run(elapsed, due, t.DetectWithin/2)
 	return due
 }
@@ -98,21 +98,21 @@ func (k *takeover) reclaims(elapsed time.Duration, o Observation, t lease.Timing
 func (k *takeover) waitForData(elapsed time.Duration, s State, f Facts, o Observation, t lease.Timing) bool {
 	switch {
 	case f.Covered:
-		k.ceded = 0
+		k.extraStopTime = 0
 	case s.givesUp():
-		k.ceded = max(k.ceded, o.Promise.GiveUp)
+		k.extraStopTime = max(k.extraStopTime, o.Promise.GiveUp)
 	}
 	bound := k.dataWait(o, t)
-	k.allowed = min(k.allowed+elapsed, bound)
+	k.mayTakeFor = min(k.mayTakeFor+elapsed, bound)
 	if !s.Apart() || !f.MayTake() {
-		k.allowed = 0
+		k.mayTakeFor = 0
 	}
-	k.dataWaitOver = s == Provisional && (k.dataWaitOver || k.allowed == bound)
+	k.dataWaitOver = s == Provisional && (k.dataWaitOver || k.mayTakeFor == bound)
 	return k.dataWaitOver
 }
 
 func (k *takeover) dataWait(o Observation, t lease.Timing) time.Duration {
-	return t.DetectWithin + o.peerRideOut() + o.PeerPromise.GiveUp + k.ceded
+	return t.DetectWithin + o.peerRideOut() + o.PeerPromise.GiveUp + k.extraStopTime
 }
 
 // takesIn is [Decision.TakesIn].
@@ -121,11 +121,11 @@ func (k *takeover) takesIn(s State, f Facts, o Observation, t lease.Timing) time
 	if !counting || k.dataWaitOver {
 		return 0
 	}
-	return k.dataWait(o, t) - k.allowed
+	return k.dataWait(o, t) - k.mayTakeFor
 }
 
-// forces reports whether it is time to kill what has not stopped, so that takeover-deadline is kept (rule P20).
-func (k *takeover) forces(elapsed time.Duration, o Observation, t lease.Timing) bool {
+// mustKill reports whether it is time to kill what has not stopped, so that takeover-deadline is kept (rule P20).
+func (k *takeover) mustKill(elapsed time.Duration, o Observation, t lease.Timing) bool {
 	if !k.cedesAll || o.ForceAfter == 0 || o.Settings.Takeover != Everything {
 		k.stopping, k.force = false, 0
 		return false
@@ -139,12 +139,12 @@ func (k *takeover) forces(elapsed time.Duration, o Observation, t lease.Timing) 
 // limit restricts what is taken or given up to the quick resources until the ride-out is over (rule P17). A machine that
 // has booted alone is not restricted: it has had a wait of its own, and takes no data.
 func (k *takeover) limit(elapsed time.Duration, s State, f Facts, o Observation, t lease.Timing) Limit {
-	k.out = min(k.out+elapsed, o.peerRideOut())
+	k.peerOutFor = min(k.peerOutFor+elapsed, o.peerRideOut())
 	if !s.Apart() || !f.peerIsOut() || f.Takeover == Nothing {
-		k.out = 0
+		k.peerOutFor = 0
 	}
 	takes := s == Provisional || (s == Waiting && f.Vacancy.Vacant != "")
-	k.takesAll = takes && (k.takesAll || k.out == o.peerRideOut() || !f.Armed)
+	k.takesAll = takes && (k.takesAll || k.peerOutFor == o.peerRideOut() || !f.Armed)
 	k.cedesAll = s.givesUp() && (k.cedesAll || o.ownRideOutLeft(t) == 0)
 	switch {
 	case takes && !k.takesAll:

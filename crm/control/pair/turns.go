@@ -14,7 +14,7 @@ import (
 // turns are the times of the first round, in which each machine has one turn. The turns of later rounds are longer, until a device
 // has its whole timeout. Then the cycle begins again.
 type turns struct {
-	own, peers time.Duration // the length of this machine's turn, and of the peer's
+	ownLength, peerLength time.Duration // the length of this machine's turn, and of the peer's
 	// opening is the first part of a turn, in which an attempt may begin. An equal part at its end lets a command take effect.
 	opening time.Duration
 	timeout time.Duration // the longest that a fence device may need
@@ -22,15 +22,15 @@ type turns struct {
 
 func (s Settings) turns(t lease.Timing) turns {
 	delay := max(s.Delay, time.Second, t.Heartbeat) // the opening must last for some steps
-	return turns{own: delay + s.DeviceDelay, peers: delay + s.PeerDeviceDelay, opening: delay / 3, timeout: s.DeviceTimeout}
+	return turns{ownLength: delay + s.DeviceDelay, peerLength: delay + s.PeerDeviceDelay, opening: delay / 3, timeout: s.DeviceTimeout}
 }
 
-func (t turns) round() time.Duration { return t.own + t.peers }
+func (t turns) round() time.Duration { return t.ownLength + t.peerLength }
 
 // extensions yields the extra length of both turns in each round: 0, 1, 3, 7… times the first round. These multiples keep the
 // start of each turn where release 1.1.0, whose rounds do not grow, expects it.
 func (t turns) extensions() iter.Seq[time.Duration] {
-	usable := min(t.own, t.peers) - t.opening
+	usable := min(t.ownLength, t.peerLength) - t.opening
 	return func(yield func(time.Duration) bool) {
 		extra := time.Duration(0)
 		for yield(extra) && usable+extra < min(t.timeout, horizon) {
@@ -55,19 +55,19 @@ func (t turns) shifted(phase, by time.Duration) time.Duration {
 func (t turns) open(phase time.Duration, o Order) bool {
 	phase %= t.round()
 	if !o.Opens {
-		phase -= t.peers
+		phase -= t.peerLength
 	}
 	return 0 <= phase && phase < t.opening
 }
 
-// left returns how much longer this machine's fence agents may run at a phase; 0 outside its turns.
-func (t turns) left(phase time.Duration, o Order) time.Duration {
+// remainingInTurn returns how much longer this machine's fence agents may run at a phase; 0 outside its turns.
+func (t turns) remainingInTurn(phase time.Duration, o Order) time.Duration {
 	for extra := range t.extensions() {
-		begins := t.peers + extra
+		begins := t.peerLength + extra
 		if o.Opens {
 			begins = 0
 		}
-		ends := begins + t.own + extra - t.opening
+		ends := begins + t.ownLength + extra - t.opening
 		if begins <= phase && phase < ends {
 			return ends - phase
 		}
@@ -76,16 +76,16 @@ func (t turns) left(phase time.Duration, o Order) time.Duration {
 	return 0
 }
 
-// leftEarly returns for how long an attempt may run that begins untilFirst before the first turn (rule P16).
-func (t turns) leftEarly(untilFirst time.Duration, o Order) time.Duration {
+// remainingBeforeFirstTurn returns for how long an attempt may run that begins untilFirst before the first turn (rule P16).
+func (t turns) remainingBeforeFirstTurn(untilFirst time.Duration, o Order) time.Duration {
 	if o.Opens {
-		return untilFirst + t.left(0, o)
+		return untilFirst + t.remainingInTurn(0, o)
 	}
 	return max(0, untilFirst-t.opening)
 }
 
-// short returns the timetable without longer rounds.
-func (t turns) short() turns {
+// withoutExtensions returns the timetable without longer rounds.
+func (t turns) withoutExtensions() turns {
 	t.timeout = 0
 	return t
 }

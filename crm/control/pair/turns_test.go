@@ -9,13 +9,13 @@ import (
 func TestTurnsNeverOverlap(t *testing.T) {
 	const s = time.Second
 	for _, delays := range [][2]time.Duration{{5 * s, 5 * s}, {12 * s, 5 * s}, {5 * s, 9 * s}} {
-		first := turns{own: delays[0], peers: delays[1], opening: 2 * s, timeout: time.Minute}
-		second := turns{own: delays[1], peers: delays[0], opening: 2 * s, timeout: time.Minute}
+		first := turns{ownLength: delays[0], peerLength: delays[1], opening: 2 * s, timeout: time.Minute}
+		second := turns{ownLength: delays[1], peerLength: delays[0], opening: 2 * s, timeout: time.Minute}
 		var longest [2]time.Duration
 		for phase := time.Duration(0); phase < first.cycle(); phase += s / 2 {
 			later := (phase + first.opening) % second.cycle()
-			now := [2]time.Duration{first.left(phase, Order{Opens: true}), second.left(phase, Order{})}
-			soon := [2]time.Duration{first.left(later, Order{Opens: true}), second.left(later, Order{})}
+			now := [2]time.Duration{first.remainingInTurn(phase, Order{Opens: true}), second.remainingInTurn(phase, Order{})}
+			soon := [2]time.Duration{first.remainingInTurn(later, Order{Opens: true}), second.remainingInTurn(later, Order{})}
 			for i := range 2 {
 				longest[i] = max(longest[i], now[i])
 				if now[i] > 0 && now[1-i]+soon[1-i] > 0 {

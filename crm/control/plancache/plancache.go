@@ -88,16 +88,16 @@ func (r IdlePlan) Valid(root *cib.Element, now time.Time) bool {
 }
 
 // Planner wraps a planner, and calls it only when the cached plan is no longer valid.
-func Planner(ask controller.Planner) controller.Planner {
-	var rest IdlePlan
+func Planner(plan controller.Planner) controller.Planner {
+	var cached IdlePlan
 	return func(c *cib.CIB, now time.Time) (controller.Plan, error) {
-		if rest.Valid(c.Root(), now) {
-			return rest.plan, nil
+		if cached.Valid(c.Root(), now) {
+			return cached.plan, nil
 		}
-		p, err := ask(c, now)
-		rest = IdlePlan{}
+		p, err := plan(c, now)
+		cached = IdlePlan{}
 		if err == nil {
-			rest = After(c.Root(), now, p)
+			cached = After(c.Root(), now, p)
 		}
 		return p, err
 	}

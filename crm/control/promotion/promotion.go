@@ -44,8 +44,8 @@ func Schedule(s *status.Status, options scheduler.Options) (*scheduler.Result, [
 	banned := map[command.Ban]bool{}
 	for {
 		plan := scheduler.ScheduleStatus(s, options)
-		awaited, open := awaitResolvers(plan)
-		withheld := withhold(plan, open, banned)
+		awaited, unresolved := awaitResolvers(plan)
+		withheld := withhold(plan, unresolved, banned)
 		if withheld == nil || err != nil { // the controller's audit leaves out what is still unsafe
 			return plan, appendWaits(waits, awaited, false)
 		}
@@ -67,7 +67,7 @@ func appendWaits(waits []Wait, uncertain []audit.UncertainInstance, withheld boo
 
 // awaitResolvers makes each promotion, and the notifications that announce it, wait for an action that resolves each
 // uncertain instance. It returns the instances for which there is such an action, and the others.
-func awaitResolvers(plan *scheduler.Result) (awaited, open []audit.UncertainInstance) {
+func awaitResolvers(plan *scheduler.Result) (awaited, unresolved []audit.UncertainInstance) {
 	g := plan.Graph
 	if !slices.ContainsFunc(g.Synapses, func(s transition.Synapse) bool { return s.Action.Is(resources.ActionPromote) }) {
 		return nil, nil
@@ -75,7 +75,7 @@ func awaitResolvers(plan *scheduler.Result) (awaited, open []audit.UncertainInst
 	for _, d := range audit.UncertainInstances(plan.Status, g) {
 		i := slices.IndexFunc(d.Resolvers, func(id transition.ActionID) bool { return !prerequisites(g, id)[d.Promotion.ID] })
 		if i < 0 {
-			open = append(open, d)
+			unresolved = append(unresolved, d)
 			continue
 		}
 		awaited = append(awaited, d)
@@ -87,7 +87,7 @@ func awaitResolvers(plan *scheduler.Result) (awaited, open []audit.UncertainInst
 			}
 		}
 	}
-	return awaited, open
+	return awaited, unresolved
 }
 
 func announces(a, promotion *transition.Action) bool {
@@ -116,8 +116,8 @@ func prerequisites(g *transition.Graph, id transition.ActionID) map[transition.A
 // withhold adds bans for the next attempt, and returns the instances that are the reason; nil if the plan is safe. It
 // bans one promotion of each clone, because promoted-max may leave room for the others. The uncertain instance is
 // banned too, or it would be promoted instead. Each attempt has more bans than the last, so the attempts end.
-func withhold(plan *scheduler.Result, open []audit.UncertainInstance, banned map[command.Ban]bool) []audit.UncertainInstance {
-	if len(open) == 0 {
+func withhold(plan *scheduler.Result, unresolved []audit.UncertainInstance, banned map[command.Ban]bool) []audit.UncertainInstance {
+	if len(unresolved) == 0 {
 		return nil
 	}
 	s := plan.Status
@@ -127,7 +127,7 @@ func withhold(plan *scheduler.Result, open []audit.UncertainInstance, banned map
 	}
 	var reasons []audit.UncertainInstance
 	chosen := map[string]*transition.Action{} // by clone
-	for _, d := range slices.Backward(open) {
+	for _, d := range slices.Backward(unresolved) {
 		clone := outermost(s, d.Resource).ID
 		promotion, uncertain := command.Ban{Resource: clone, Node: d.Promotion.Node}, command.Ban{Resource: clone, Node: d.Node.Name}
 		if chosen[clone] == nil && unsafe[d.Promotion.ID] && !banned[promotion] {
