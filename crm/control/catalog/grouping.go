@@ -117,7 +117,7 @@ type colocation struct {
 	promoted bool
 }
 
-// colocations returns the mandatory ones, between configured resources.
+// colocations returns the mandatory colocations between configured resources, as pairs.
 func colocations(s *status.Status) (all []colocation) {
 	view := effective.Of(s.Config, s.Now)
 	for _, constraint := range s.Config.Constraints {

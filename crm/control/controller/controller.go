@@ -55,8 +55,8 @@ const holdOff = time.Second
 
 // Controller is the DC's state machine. Make it with [New]; it does nothing before the event [Elected].
 //
-// Pass each event to [Controller.Step], and perform the effects in their order. Then ask [Controller.Wake] when the next [Tick] is due.
-// It never blocks or reads a clock, and belongs to one goroutine.
+// Pass each event to [Controller.Step], and perform the effects in their order. Then ask [Controller.Wake] when the next [Tick]
+// is due. It never blocks or reads a clock, and belongs to one goroutine.
 type Controller struct {
 	node           string // this node's name
 	plan           Planner
@@ -438,7 +438,6 @@ func (c *Controller) handleProposed(e Proposed) {
 	}
 }
 
-// record is what the CIB says about a node.
 func (c *Controller) record(node string) command.NodeRecord { return command.RecordOf(c.cib, node) }
 
 // fencingEnabled reports whether the cluster uses fencing. Then only fencing proves that a lost node runs nothing.
@@ -446,7 +445,6 @@ func (c *Controller) fencingEnabled() bool { return c.options().Fencing() }
 
 func (c *Controller) options() options.Options { return options.Read(c.cib.Configuration(), c.now) }
 
-// log has the driver write a line to the log.
 func (c *Controller) log(level Level, message string, facts ...any) {
 	c.effects = append(c.effects, LogLine{Level: level, Message: message, Facts: facts})
 }

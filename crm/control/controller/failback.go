@@ -41,7 +41,6 @@ func stoppedUnordered(op command.Operation) bool {
 	return key.UUID == NoTransition
 }
 
-// nodeRunning returns a node on which a primitive runs, or "".
 func (c *Controller) nodeRunning(id string) string {
 	for r := range command.Records(c.cib) {
 		if r.History(id).Last().Running() {

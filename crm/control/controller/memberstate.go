@@ -23,7 +23,6 @@ const (
 	stateCount                    // the number of states
 )
 
-// memberEvent is something that happens to a member.
 type memberEvent uint8
 
 const (
@@ -60,7 +59,6 @@ var transitions = [stateCount]map[memberEvent]memberState{
 	excused:   {joins: ready, isFenced: fenced},
 }
 
-// after is the state that follows an event.
 func (l memberState) after(e memberEvent) memberState {
 	if next, listed := transitions[l][e]; listed {
 		return next
@@ -74,7 +72,6 @@ func (l memberState) isOnline() bool { return l == ready || l == leaving }
 // isSuspect reports whether the member is silent, and not lost yet.
 func (l memberState) isSuspect() bool { return l == suspected || l == lapsed }
 
-// mayStillRun reports whether the member is lost and may still run something.
 func (l memberState) mayStillRun() bool { return l == lost || l == silenced }
 
 // isExpectedDown reports whether the DC expects the node to go down, so that its going offline needs no new plan.

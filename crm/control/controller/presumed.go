@@ -16,7 +16,6 @@ import (
 // NoTransition is the UUID in the keys of results that do not belong to a transition.
 const NoTransition = "00000000-0000-0000-0000-000000000000"
 
-// silencedReason is the reason that users see for a presumed stop.
 const silencedReason = "the node's lease has expired, so the resource is no longer active there"
 
 // isPresumedStop reports whether a DC has recorded a stop in the node's absence. No transition has ordered such a stop, and it

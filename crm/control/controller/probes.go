@@ -62,8 +62,9 @@ func awaitProbes(g *transition.Graph, s *status.Status) {
 	}
 }
 
-// awaitSameNodeProbes adds waits for probes on the same node. A stop or demotion waits for the probes of the resource's dependents. A
-// start or promotion waits for the probes of resources that must not run beside it. The graph must not be shared yet.
+// awaitSameNodeProbes adds waits for probes on the same node. A stop or demotion waits for the probes of the resource's
+// dependents. A start or promotion waits for the probes of resources that must not run beside it. The graph must not be shared
+// yet.
 func awaitSameNodeProbes(g *transition.Graph, s *status.Status) {
 	type place struct{ resource, node string }
 	downs, ups := map[place][]*transition.Synapse{}, map[place][]*transition.Synapse{}
@@ -112,7 +113,6 @@ func await(x *transition.Synapse, probe transition.ActionID, earlier map[transit
 	}
 }
 
-// synapseIndex has the synapses of a graph by their actions.
 type synapseIndex map[transition.ActionID]*transition.Synapse
 
 func indexed(g *transition.Graph) synapseIndex {

@@ -39,7 +39,6 @@ func (s streak) next() time.Time {
 	return s.last.Add(firstRestartPause << min(s.length-promptRestarts, restartDoublings))
 }
 
-// pausedAction is a restart that waits.
 type pausedAction struct {
 	action *transition.Action
 	until  time.Time

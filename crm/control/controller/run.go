@@ -169,7 +169,6 @@ func (c *Controller) send(r *run, o Order) {
 	c.effects = append(c.effects, o)
 }
 
-// order makes the order for an action.
 func (c *Controller) order(r *run, a *transition.Action) Order {
 	node := cmp.Or(a.Router, a.Node)
 	o := Order{Node: node, Term: c.term, Transition: r.number, Action: a.ID, Losses: c.member(node).losses, Op: a.Op(),
@@ -198,7 +197,6 @@ func (c *Controller) handleWithdrawn(e OrderWithdrawn) {
 	}
 }
 
-// findOrder finds an order that is in flight.
 func (c *Controller) findOrder(number int, id transition.ActionID) (r *run, o Order, ok bool) {
 	if r = c.findRun(number); r != nil && r.Awaits(id) {
 		o, ok = r.orders[id]

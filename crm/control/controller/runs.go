@@ -93,7 +93,6 @@ func (c *Controller) complete() {
 	c.origins.completed(c.cause != "" || len(c.waits) > 0)
 }
 
-// holdOff delays the next plan.
 func (c *Controller) holdOff() { c.planNotBefore = c.now.Add(holdOff) }
 
 // confirm notes the outcome of an action, if it is in flight. A failure needs a new plan.
@@ -163,7 +162,6 @@ func (c *Controller) running() iter.Seq2[*run, transition.Pending] {
 	}
 }
 
-// inFlightAction is an action in flight.
 type inFlightAction struct {
 	*transition.Action
 	run *run

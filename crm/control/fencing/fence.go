@@ -154,7 +154,6 @@ func (f *fencing) unfence(ctx context.Context) (used bool, _ error) {
 	return used, nil
 }
 
-// metadata asks a device's agent for its metadata.
 func (f *fencing) metadata(ctx context.Context, d Device) (*resources.Metadata, error) {
 	res, _ := f.run(ctx, Call{Device: d, Action: actionMetadata, Timeout: d.Timeout(actionMetadata, f.Timeout)})
 	if !ok(res) {
@@ -216,7 +215,6 @@ func (f *fencing) distinguishesTargets(ctx context.Context, d Device) bool {
 	return true
 }
 
-// listsTarget reports whether the device has the target in its list.
 func (f *fencing) listsTarget(ctx context.Context, d Device) bool {
 	res := f.query(ctx, "list", Call{Device: d}, ok)
 	return ok(res) && slices.Contains(names(string(res.Stdout)), d.Port(f.Target))

@@ -13,8 +13,8 @@ import (
 	"systole/resources"
 )
 
-// Setup is what the configuration offers for fencing one target. Get it from [Read], narrow it with [Setup.ByPower] in a pair, and pass
-// it to [Fence].
+// Setup is what the configuration offers for fencing one target. Get it from [Read], narrow it with [Setup.ByPower] in a pair,
+// and pass it to [Fence].
 type Setup struct {
 	// Devices are those that are not disabled, in document order. A device whose parameters depend on the node that runs it
 	// appears once for each set of values.

@@ -31,9 +31,9 @@ type Service struct {
 	Node string `json:"node"`
 	// Resources are the IDs of its primitives.
 	Resources []string `json:"resources"`
-	// Verdict is one of "ready", "at-risk" (the failover would be attempted, but may fail), "manual" (it needs a confirmation, as configured),
-	// "follows" (it goes wherever another program puts the primary),
-	// "stays" (the service is not meant to fail over), "blocked" (it is meant to, but would not) or "unknown".
+	// Verdict is one of "ready", "at-risk" (the failover would be attempted, but may fail), "manual" (it needs a confirmation, as
+	// configured), "follows" (it goes wherever another program puts the primary), "stays" (the service is not meant to fail
+	// over), "blocked" (it is meant to, but would not) or "unknown".
 	Verdict Verdict `json:"verdict"`
 	// To is the node that would take over, if necessary after a confirmation.
 	To string `json:"to,omitempty"`

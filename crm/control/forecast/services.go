@@ -161,7 +161,6 @@ func (l *loss) automatic() providers {
 	return l.reached[len(l.reached)-1]
 }
 
-// notRunning returns those of some primitives that run nowhere.
 func (p providers) notRunning(primitives []string) (missing []string) {
 	for _, id := range primitives {
 		if len(p[id]) == 0 {
@@ -171,7 +170,6 @@ func (p providers) notRunning(primitives []string) (missing []string) {
 	return missing
 }
 
-// forecastService completes the forecast of a service.
 func (l *loss) forecastService(s *Service) {
 	if !l.simulates {
 		l.estimate(s)

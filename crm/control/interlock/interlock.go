@@ -166,7 +166,7 @@ func (s *filter) withholdOn(node string, matches func(*transition.Action) bool) 
 	}
 }
 
-// withholdWithSuccessors withholds an action and all that wait for it, and calls then for each. Fencing a lost node is too urgent to withhold.
+// withholdWithSuccessors calls then for each action that it withholds. It stops at the fencing of a lost node, which is urgent.
 func (s *filter) withholdWithSuccessors(a *transition.Action, then func(*transition.Action)) {
 	if s.withheld[a.ID] != nil {
 		return

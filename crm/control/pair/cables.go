@@ -102,8 +102,8 @@ func (r Report) Blocker(v *effective.View) Blocker {
 	return NoBlocker
 }
 
-// addressNeedsProof reports whether an enabled address, or a resource that depends on one, cannot move without proof. It ignores bans
-// and maintenance, because a second link would not overcome them.
+// addressNeedsProof reports whether an enabled address, or a resource that depends on one, cannot move without proof. It ignores
+// bans and maintenance, because a second link would not overcome them.
 func addressNeedsProof(v *effective.View, reach Reach) bool {
 	d := readDependencies(v)
 	enabled := ids{}

@@ -84,7 +84,6 @@ type Facts struct {
 // peerIs reports whether the peer is heard to be in a state.
 func (f Facts) peerIs(s State) bool { return f.Contact != Silent && f.Peer == s }
 
-// peerIsOnlyVoter reports whether the peer is heard to be the only voter.
 func (f Facts) peerIsOnlyVoter() bool { return f.Contact != Silent && f.Peer.isOnlyVoter() }
 
 // peerIsAbsent reports whether the peer is silent, or is in no pair because its store was wiped or its members changed.

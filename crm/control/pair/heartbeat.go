@@ -73,7 +73,7 @@ func (p Heartbeat) Split() (Head, Tail) {
 	return head, Tail{p.State, p.HasAddress, p.HasThirdHost, p.Busy, p.NoTieBreaker, p.History, p.RideOut, p.DiskHangs, p.RidingOut, p.Stops}
 }
 
-// Join undoes [Heartbeat.Split]. tail is nil if none has come.
+// Join undoes [Heartbeat.Split]. tail is nil for a heartbeat of release 1.0.0.
 func (h Head) Join(tail *Tail) Heartbeat {
 	p := Heartbeat{Stamp: h.Stamp, State: h.State, Dirty: h.Dirty, Since: h.Since, Echo: h.Echo, Deaf: h.Deaf, Legacy: tail == nil}
 	if p.Legacy {

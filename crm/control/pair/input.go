@@ -110,7 +110,7 @@ func (s Scope) localConflicts(c *cib.CIB, d dependencies, givenUp ids) ids {
 	})
 }
 
-// mayHide reports whether r may be hidden. A fence device may not: without one the scheduler does nothing.
+// mayHide is false for a fence device, because the scheduler plans nothing without one.
 func mayHide(r effective.Resource) bool { return r.Agent().Class != resources.ClassStonith }
 
 // Released returns a function that reports whether every given-up resource has stopped. The caller must then plan again.

@@ -98,8 +98,9 @@ func (c *countdown) run(elapsed time.Duration, restart bool, span time.Duration)
 
 func (c countdown) over() bool { return c == 0 }
 
-// Machine is the state machine of one half of a pair. Make it with [Start], and send [Machine.StartupHeartbeat] until the log has been read. From
-// then on, call [Machine.Step] at least once in each beat interval, carry out the decision's [Actions], and send its heartbeat.
+// Machine is the state machine of one half of a pair. Make it with [Start], and send [Machine.StartupHeartbeat] until the log has
+// been read. From then on, call [Machine.Step] at least once in each beat interval, carry out the decision's [Actions], and send
+// its heartbeat.
 //
 // It never acts or reads a clock, and belongs to one goroutine. Copies of it are independent, and can be compared.
 type Machine struct {

@@ -82,8 +82,8 @@ func (o Observation) peerSeemsDead() bool {
 // Power is what the fence devices have reported since the peer fell silent. It is no proof.
 type Power struct{ PeerOff, SelfOn bool }
 
-// mayFenceEarly reports whether the peer may be fenced before the ride-out ends, in the time left (rule P16). The peer must be silent,
-// and either a device reports it as off, or its fencing had been ordered before contact was lost.
+// mayFenceEarly reports whether the peer may be fenced before the ride-out ends, in the time left (rule P16). The peer must be
+// silent, and either a device reports it as off, or its fencing had been ordered before contact was lost.
 func (t turns) mayFenceEarly(left time.Duration, ordered bool, o Observation) bool {
 	peerSilent := o.Contact == Silent && o.Survey.Addresses == Unanswered && !o.Survey.NoCarrier
 	credible := o.Power.PeerOff && (o.Order.Opens || o.Power.SelfOn)

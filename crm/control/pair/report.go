@@ -139,7 +139,7 @@ func (r Report) ByItself() bool {
 // WholeSeconds rounds a wait up.
 func WholeSeconds(d time.Duration) time.Duration { return (d + time.Second - 1).Truncate(time.Second) }
 
-// stoppingSentence returns the format of the sentence for a rejoin that waits until a machine has stopped resources; otherwise "".
+// stoppingSentence returns the format for a rejoin that waits until a machine has stopped resources; otherwise "".
 func (r Report) stoppingSentence() string {
 	f := r.Facts
 	const failed = " is back, but could not stop a resource. Unless the cluster fences that node, stop the resource by hand or reboot the machine."
@@ -159,10 +159,9 @@ func (r Report) stoppingSentence() string {
 	return ""
 }
 
-// confirmAdvice is the format of the advice to confirm that the peer is off.
 const confirmAdvice = `make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s`
 
-// confirmOrRepairAdvice returns the advice to confirm that the peer is off. If the peer still answers, it advises a network repair instead.
+// confirmOrRepairAdvice returns the given advice to confirm that the peer is off, or advises a repair if the peer answers.
 func (r Report) confirmOrRepairAdvice(advice string) string {
 	if r.PeerAnswers {
 		return "%[2]s is still running, so repair the connection: " +

@@ -14,8 +14,8 @@ func (o Observation) contactTimeout(t lease.Timing) time.Duration {
 	return max(t.DetectWithin, lease.Stretch(o.PeerPromise.Restart))
 }
 
-// peerMayBeCountingDown reports whether a peer that has announced a daemon restart may already be counting down to a takeover of data.
-// This machine excuses the peer's silence for a while, but the peer's new daemon cannot know for how long.
+// peerMayBeCountingDown reports whether a peer that has announced a daemon restart may already be counting down to a takeover of
+// data. This machine excuses the peer's silence for a while, but the peer's new daemon cannot know for how long.
 func (o Observation) peerMayBeCountingDown() bool {
 	tieBreakerWorks := len(o.Settings.TieBreakers) > 0 && !o.PeerHeartbeat.NoTieBreaker
 	return o.Excused && o.Settings.Takeover == Everything && tieBreakerWorks

@@ -1,6 +1,6 @@
-// Package pair decides what a machine does in a cluster of two: when it waits for its peer, fences it, goes on alone, and how
-// the two meet again. crm/node/pairloop hands each [Observation] to [Machine.Step] and carries out the [Decision]. Nothing here has a side effect
-// or reads a clock. DESIGN.md has the rules P1 to P25 and A1 to A7.
+// Package pair decides what a machine does in a cluster of two: when it waits for its peer, fences it, goes on alone, and how the
+// two meet again. crm/node/pairloop hands each [Observation] to [Machine.Step] and carries out the [Decision]. Nothing here has a
+// side effect or reads a clock. DESIGN.md has the rules P1 to P25 and A1 to A7.
 package pair
 
 // This file has the states and their transitions, as pure functions of Facts. While cut off from its peer, a machine schedules
@@ -37,7 +37,7 @@ func (s State) String() string {
 // Apart reports whether the machine is the DC of a branch.
 func (s State) Apart() bool { return s == Waiting || s == Isolated || s == Yielded || s == Provisional }
 
-// givesUp reports whether it must stop what the peer may take.
+// givesUp reports whether the machine must stop the resources that the peer may take over.
 func (s State) givesUp() bool { return s == Isolated || s == Yielded }
 
 // Disconnected reports whether its raft must be cut off from the peer.
@@ -48,10 +48,9 @@ func (s State) Disconnected() bool {
 // Sole reports whether it goes on, or is about to go on, as the only voter.
 func (s State) Sole() bool { return s == Proven || s.isOnlyVoter() }
 
-// isOnlyVoter reports whether its log is the one that the peer must follow.
+// isOnlyVoter reports whether the machine is the only voter, so that the peer must follow its log.
 func (s State) isOnlyVoter() bool { return s == Alone || s == Inviting }
 
-// mustStopAll reports whether it must run nothing.
 func (s State) mustStopAll() bool { return s == Overruled || s == Removed }
 
 // initial returns the state in which a daemon starts. An only voter is still armed if just its daemon has restarted. After a

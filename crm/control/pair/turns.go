@@ -11,8 +11,8 @@ import (
 // and it never gives a moment to both. With a delay of 6 s, the first may begin an attempt in seconds 0 to 2, and its agent
 // is killed at 4. The second has 6 to 8, and 10. Two turns are a round; a phase is a time within the cycle of rounds.
 
-// turns are the times of the first round, in which each machine has one turn. The turns of later rounds are longer, until a device
-// has its whole timeout. Then the cycle begins again.
+// turns are the times of the first round, in which each machine has one turn. The turns of later rounds are longer, until a
+// device has its whole timeout. Then the cycle begins again.
 type turns struct {
 	ownLength, peerLength time.Duration // the length of this machine's turn, and of the peer's
 	// opening is the first part of a turn, in which an attempt may begin. An equal part at its end lets a command take effect.
@@ -84,7 +84,6 @@ func (t turns) remainingBeforeFirstTurn(untilFirst time.Duration, o Order) time.
 	return max(0, untilFirst-t.opening)
 }
 
-// withoutExtensions returns the timetable without longer rounds.
 func (t turns) withoutExtensions() turns {
 	t.timeout = 0
 	return t

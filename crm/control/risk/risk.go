@@ -139,8 +139,8 @@ func MayShareData(v *effective.View, r effective.Resource) bool {
 	return r.Agent().Class != resources.ClassStonith && mayWrite && shared(v, r, v.Nodes())
 }
 
-// DeclaredUnshared reports whether a primitive has shared-data=false. That counts only for an agent of the kind [Unknown], because
-// a file system may inherit it from its group.
+// DeclaredUnshared reports whether a primitive has shared-data=false. That counts only for an agent of the kind [Unknown],
+// because a file system may inherit it from its group.
 func DeclaredUnshared(v *effective.View, r effective.Resource) bool {
 	shares, valid := cib.ParseBool(v.Meta(r)["shared-data"])
 	return valid && !shares
