@@ -8,7 +8,7 @@ import (
 
 // This file maps the ID of a resource to the service that it belongs to.
 
-// Index has the services of a cluster. Get it from [NewIndex]; the zero value knows none.
+// Index finds the service, such as a web site, that a resource belongs to. Get it from [NewIndex]; the zero value is empty.
 type Index struct {
 	// Services are those of [Read].
 	Services []Service

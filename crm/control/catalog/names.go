@@ -100,7 +100,7 @@ const (
 	WordPress Resource = "wordpress"
 )
 
-// The resources that a farm adds, as far as the daemon knows them.
+// The resources of a farm, which is lamp-pair with extra web and PHP machines. Only those that the daemon needs are listed.
 const (
 	ShareIP      Resource = "share-ip"
 	ShareRoute   Resource = "share-route"

@@ -150,7 +150,7 @@ func (c *Controller) failNotDue(r *run) {
 // attemptDue reports whether the next attempt to fence the target may begin now.
 func (c *Controller) attemptDue(target string) bool {
 	a := c.fenceAttempts[target]
-	return a == nil || a.failures < c.options().Count("stonith-max-attempts") && !c.now.Before(a.again)
+	return a == nil || (a.failures < c.options().Count("stonith-max-attempts") && !c.now.Before(a.again))
 }
 
 // nextFenceAt is when the next attempt is due; zero when none is.

@@ -10,8 +10,8 @@ import (
 	"systole/crm/status"
 )
 
-// This file records presumed stops. Some resources of a silent node are harmless once its lease has expired, such as
-// virtual IPs that its kernel guard blocks. The DC records those as stopped, so that they start elsewhere early.
+// This file records presumed stops. Some resources of a silent node are harmless once its lease has expired, such as virtual IPs
+// that its kernel guard (an nftables rule) blocks. The coordinator (DC) records them as stopped, so that they move early.
 
 // NoTransition is the UUID in the keys of results that do not belong to a transition.
 const NoTransition = "00000000-0000-0000-0000-000000000000"

@@ -11,7 +11,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file decides which proof the DC needs before it treats a lost node's resources as stopped and starts them
+// This file decides which proof the coordinator (DC) needs before it treats a lost node's resources as stopped, and starts them
 // elsewhere. That depends on the configuration, and on what the node may be running (activeresources.go).
 
 // Proof is what the DC waits for in a cluster of three or more voters. An administrator's confirmation is always enough.

@@ -13,9 +13,9 @@ import (
 	"systole/resources"
 )
 
-// This file handles a suspect node: one that is silent, but may return within its ride-out time. The CIB still shows it
-// online. Only its quick resources move: those, such as virtual IPs, that it has promised to stop as soon as its lease
-// expires. No plan may touch the others (rule R4 in crm/lease/DESIGN.md).
+// This file handles a suspect node: one that is silent, but may return within a grace period, the ride-out. The CIB still shows
+// it online. Only its quick resources move: those, such as virtual IPs, that it has promised to stop as soon as its lease (its
+// permission to run resources) expires. No plan may touch the others (rule R4 in crm/lease/DESIGN.md).
 
 // nodeSuspect marks a node as suspect, and fails its running actions so that they do not delay other plans.
 func (c *Controller) nodeSuspect(node string) {

@@ -14,8 +14,8 @@ import (
 	"systole/crm/options"
 )
 
-// This file decides when a node that gets no more leases has surely been reset by its own watchdog. It relies only on what that
-// node has written into its record, never on the option have-watchdog.
+// This file decides when a node that gets no more leases from the coordinator (DC) has surely been reset by its own watchdog. It
+// relies only on what that node has written into the CIB, never on the option have-watchdog.
 
 // watchdogWait is the DC's wait for the watchdog of one node.
 type watchdogWait struct {

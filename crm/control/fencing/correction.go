@@ -13,7 +13,7 @@ import (
 
 // This file lets an administrator override parameters of a device for one fencing, such as a BMC's changed password.
 
-// Correction has the parameters that count instead of the configured ones. The zero value changes nothing.
+// Correction has parameters that override the configured ones. The zero value changes nothing.
 type Correction struct {
 	// Device may be empty if only one device can fence the target.
 	Device string
@@ -33,7 +33,7 @@ func (c Correction) values() map[string]string {
 	return all
 }
 
-// synonyms are the present and former names of common parameters. An agent that gets both may use either.
+// synonyms are the current and former names of common parameters. An agent that gets both may use either.
 var synonyms = [][]string{{"password", "passwd"}, {"username", "login"}, {"ip", "ipaddr"}, {"plug", "port"}}
 
 // DeviceIn returns the ID of the device to correct. It refuses to guess, so that no password goes to a wrong device.

@@ -20,8 +20,7 @@ const (
 	Failed  = "failed"
 )
 
-// Cancelled is the outcome of a fencing that was called off before a device had answered. Its text says why. Like every
-// error, it proves nothing about the target.
+// Cancelled is the error of a fencing that was called off before a device had answered. It proves nothing about the target.
 type Cancelled string
 
 func (c Cancelled) Error() string { return string(c) }

@@ -15,7 +15,7 @@ const (
 	AskedCheck   Purpose = "asked-check"   // a standby check that a user has asked for
 )
 
-// paramPurpose travels among the parameters, because earlier releases refuse a field that they do not know.
+// paramPurpose carries the purpose as a device parameter, because earlier releases refuse unknown JSON fields.
 const paramPurpose = "pcmk_purpose"
 
 // For returns the call with a purpose.
@@ -38,7 +38,7 @@ func (d Device) with(name, value string) Device {
 	return d
 }
 
-// as returns another action on the same target, in the device's own word and with that action's timeout.
+// as returns the call with another action, using the device's name and timeout for that action.
 func (c Call) as(action string) Call {
 	c.Action = c.Device.Action(action)
 	c.Timeout = c.Device.Timeout(action, c.Timeout)

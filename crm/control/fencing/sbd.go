@@ -13,7 +13,7 @@ import (
 
 func (d Device) isSBD() bool { return d.Agent == resources.FenceSBD }
 
-// paramBoot travels among the parameters, because earlier releases refuse a field that they do not know.
+// paramBoot carries the boot number as a device parameter, because earlier releases refuse unknown JSON fields.
 const paramBoot = "pcmk_target_boot"
 
 // WithBoot adds the number of the target's current boot to a call of sbd. The agent then counts only the disks that the target

@@ -12,7 +12,7 @@ import (
 // Shared is the part of a [History] that nodes send each other. It is never proof that a node is off.
 type Shared struct {
 	Successes []Event
-	// Forgotten has, for each target, the completion of the newest event that was cleaned up.
+	// Forgotten has, for each target, the time up to which an administrator has cleaned up its events.
 	Forgotten map[string]time.Time
 }
 

@@ -19,7 +19,7 @@ type Condition struct {
 	// Status is one of "true", "false", "unknown" (a check has not finished, or its result has expired) or "not-checked"
 	// (there is nothing that the cluster could ask).
 	Status ConditionStatus `json:"status"`
-	// Evidence is what was seen, or why nothing was.
+	// Evidence is a sentence on what was observed, or why nothing could be observed.
 	Evidence string `json:"evidence"`
 	// Node is the node that saw the evidence. It is absent for evidence from the CIB.
 	Node string `json:"node,omitempty"`

@@ -55,13 +55,13 @@ func withoutServices(v *effective.View) *cib.Element {
 	return configuration.ReplaceChild(slices.Index(configuration.Children(), section), section.WithChildren(kept...))
 }
 
-// Configured returns the forecast for the time when everything has started; empty for a large configuration. Its waits
-// do not include the stop timeouts.
+// Configured returns the forecast for a configuration once all its resources have started. It is empty if the configuration is
+// too large to simulate. Its failover times do not include stop timeouts.
 func Configured(v *effective.View, devices Devices) Forecast {
 	if !canSimulate(len(v.Resources()), len(v.Config.Nodes)) {
 		return Forecast{}
 	}
-	var scores []command.AttrChange
+	var scores []command.AttrChange // promotion scores, which no agent sets in a simulation
 	for _, id := range division.PrimitivesIn(v.Config.Resources...) {
 		scores = append(scores, command.AttrChange{Name: "master-" + id, Value: "1"})
 	}

@@ -8,8 +8,8 @@ import (
 	"systole/resources"
 )
 
-// This file handles services that follow a primary which another program chooses. That may be any node, so the
-// simulation lets the check for the primary pass everywhere. What still blocks the service is a real cause.
+// This file handles services that follow a primary database which another program chooses. Any node may become the primary, so
+// the simulation lets the "is primary" check pass everywhere. Whatever still blocks the service is a real cause.
 
 // withAnyPrimary returns the cluster in which some checks pass on all nodes that have a result.
 func withAnyPrimary(s *status.Status, checks []catalog.Check) *status.Status {

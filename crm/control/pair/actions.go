@@ -92,17 +92,17 @@ func (n Names) Settle(mine, theirs Heartbeat, duplicates bool) Settlement {
 	switch {
 	case theirs.Stops != NoStops && mine.Stops == NoStops && !peer.isOnlyVoter():
 		return StayApart
-	case mine.State.Apart() && peer == Together && duplicates: // the peer was paused, and will meet once it hears of this branch
+	case mine.State.Apart() && peer == Together && duplicates: // the peer was paused, and has yet to notice that we were cut off
 		return StayApart
 	case mine.State != Meeting, peerIsUndecided:
 		return AskAgain
-	case peer == Alone:
+	case peer == Alone: // the peer has planned as if this machine were off
 		return StopEverything
 	case mine.Stops != NoStops:
 		return AskAgain
 	case !duplicates:
 		return ShareTheLog
-	case peer == Meeting && n.keepsItsCopy(mine, theirs):
+	case peer == Meeting && n.keepsItsCopy(mine, theirs): // wait until the peer has stopped its copies
 		return AskAgain
 	}
 	return StopDuplicates

@@ -63,7 +63,7 @@ func (c *comparison) update(elapsed, dataWait time.Duration, was State, o Observ
 	f.GivesWay = c.concession == conceded
 }
 
-// awaitData ends the concession once the peer has been gone for so long that it would have stopped the data.
+// awaitData ends the concession once the peer has been gone for so long that it must have stopped any data that it took.
 func (c *comparison) awaitData(elapsed time.Duration, peerGone bool, wait time.Duration) {
 	if c.countVacancy(elapsed, peerGone) >= wait && c.peerCouldServe.over() {
 		c.concession = notConceded

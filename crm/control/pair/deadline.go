@@ -47,7 +47,7 @@ func splitDeadline(t lease.Timing, deadline, rideOut time.Duration) (b Budget) {
 	detection := 2 * t.DetectWithin
 	shortest := detection + t.DetectWithin + minStopTime
 	b.Wait = max(deadline, shortest)
-	fits := (b.Wait - shortest) / 11 * 9 // the inverse of lease.Stretch
+	fits := (b.Wait - shortest) / 11 * 9 // undoes lease.Stretch, the 11/9 margin for clock drift
 	b.RideOut = min(rideOut, fits.Truncate(rideOutGrain))
 	b.GiveUp = (b.Wait - detection - lease.Stretch(b.RideOut)).Truncate(time.Millisecond)
 	return b

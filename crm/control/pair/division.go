@@ -32,7 +32,7 @@ func (d dependencies) covered(reach Reach) ids {
 	return d.Where(func(r effective.Resource) bool { return !busy[r.ID] && reach.Covers(d.View, r) })
 }
 
-// busyData returns the data that cannot be stopped, because something that cannot leave its machine uses it.
+// busyData returns the data resources that cannot be stopped, because a resource that cannot leave its machine uses them.
 // Example: db-disk, if postgres is unmanaged.
 func (d dependencies) busyData() (busy ids) {
 	// immobile is what cannot leave. It begins as postgres, and gains db-disk and then db-ip, until nothing is added.

@@ -17,7 +17,7 @@ type flapping struct {
 	absence  absence
 }
 
-// absence describes the current loss of contact. It is zero while the two are in touch.
+// absence describes the current loss of contact. It is zero while the two machines hear each other.
 type absence struct {
 	lasted time.Duration
 	// vacant: nobody answered for the peer's addresses. connected, disconnected: this machine's network worked, or failed.
@@ -42,7 +42,7 @@ func (a *flapping) update(elapsed time.Duration, o Observation, f Facts, t lease
 	}
 	began := a.now - a.absence.lasted
 	excessive := a.absences.With(began, began, span).Excessive(span)
-	if excessive && a.absence.lasted > t.DetectWithin+2*span { // it has withdrawn, and gets a fresh start when it returns
+	if excessive && a.absence.lasted > t.DetectWithin+2*span { // the peer has withdrawn, and starts with a clean record
 		a.absences = lease.Absences{}
 	}
 	return excessive

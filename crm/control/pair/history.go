@@ -39,17 +39,17 @@ func (o Observation) superseded(mine Heartbeat) bool {
 	switch {
 	case o.Contact == Silent, theirs.State.mustStopAll():
 		return false
-	case o.Outlived != 0, lostEntries, mine.History.restored(theirs.History):
+	case o.Outlived != 0, lostEntries, mine.History.restored(theirs.History): // this machine was restored from a snapshot
 		return true
-	case !bothAlone, theirs.History.restored(mine.History):
+	case !bothAlone, theirs.History.restored(mine.History): // no conflict, or the peer is the one that was restored
 		return false
 	case theirs.Legacy: // release 1.0.0 goes by the time of day, and both must agree
 		return cmp.Or(cmp.Compare(theirs.Since, mine.Since), cmp.Compare(o.Self, o.Peer)) > 0
-	case mine.History.Fork == 0, theirs.History.Fork == 0:
+	case mine.History.Fork == 0, theirs.History.Fork == 0: // a machine has yet to read its log
 		return false
 	case mine.State.isOnlyVoter() != theirs.State.isOnlyVoter():
 		return theirs.State.isOnlyVoter()
-	case mine.History.Fresh != theirs.History.Fresh:
+	case mine.History.Fresh != theirs.History.Fresh: // the newer proof wins, here and below
 		return theirs.History.Fresh
 	}
 	return cmp.Or(cmp.Compare(theirs.History.Waited, mine.History.Waited), cmp.Compare(o.Self, o.Peer)) > 0

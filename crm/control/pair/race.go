@@ -26,7 +26,7 @@ func (n Names) runsMore(own, theirs Weight) bool {
 	return cmp.Or(cmp.Compare(own.Promoted, theirs.Promoted), cmp.Compare(own.Active, theirs.Active), cmp.Compare(n.Peer, n.Self)) > 0
 }
 
-// Rank is everything about a machine that the order of the turns depends on. It is frozen when the two part.
+// Rank is everything about a machine that the order of the turns depends on. It is frozen when contact is lost.
 type Rank struct {
 	Weight
 	HasAddress, HasThirdHost bool          // it holds a virtual IP; it has a tie-breaker or router to test its network with
@@ -114,7 +114,7 @@ const (
 	longestPause  = 16 * time.Second
 )
 
-// race is a machine's state in the fencing turns, from when the two part until they share a log again.
+// race is a machine's state in the fencing turns, from the loss of contact until the two machines share a log again.
 type race struct {
 	contact     Contact       // at the last step
 	noCarrier   bool          // at the last step
@@ -133,10 +133,10 @@ type race struct {
 	longestStep  time.Duration // the longest time between two steps since the two have been in touch again
 	justMet      bool          // the peer was in touch a moment ago, even if the newest echo is older
 
-	contactWasLost bool          // contact was lost at some time; two that part for another reason have no ride-out
+	contactWasLost bool          // false if the log failed although heartbeats pass; then there is no ride-out
 	rideOutUsed    time.Duration // how much of the ride-out has passed
 	ridingOut      bool          // the ride-out is not over
-	ordered        bool          // the peer was being fenced on an order when the two parted
+	ordered        bool          // a requested fencing of the peer was running when contact was lost
 }
 
 // newRace returns a race that begins with a hold-off only if the two are in touch.

@@ -22,7 +22,7 @@ func PingEvery(t lease.Timing) time.Duration { return min(t.DetectWithin, time.S
 // soloRideOut is the ride-out of a machine whose peer is out. Call update at each step, and then read active.
 type soloRideOut struct {
 	steady time.Duration // for how long the pings have been answered without a gap
-	left   countdown     // of the ride-out
+	left   countdown     // the remaining ride-out
 	active bool          // the machine may keep its data
 }
 

@@ -107,11 +107,11 @@ func (s State) sharing(f Facts) State {
 		return Resigned
 	case f.Armed && (!inTouch || f.Stuck):
 		return Waiting
-	case f.Armed && (peerHasMovedOn || eitherStops):
+	case f.Armed && (peerHasMovedOn || eitherStops): // for example, this machine was paused while its peer took over
 		return Meeting
 	case runsUnrecorded && (!inTouch || f.Peer == Alone): // the peer no longer waits to hear what runs here
 		return Meeting
-	case !f.Armed && f.Idle && f.MayTake():
+	case !f.Armed && f.Idle && f.MayTake(): // it has booted, and its peer has not appeared
 		return Provisional
 	case !f.Armed && f.Idle && f.Vacancy.Vacant != "":
 		return Waiting

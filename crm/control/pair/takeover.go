@@ -130,14 +130,14 @@ func (k *takeover) mustKill(elapsed time.Duration, o Observation, t lease.Timing
 		k.stopping, k.force = false, 0
 		return false
 	}
-	late := max(0, t.DetectWithin-o.Promise.RideOut.Span) // it has taken that long to find out
+	late := max(0, t.DetectWithin-o.Promise.RideOut.Span) // noticing the outage has already used up this much time
 	k.force.run(elapsed, !k.stopping, max(0, o.ForceAfter-late))
 	k.stopping = true
 	return k.force.over() || o.EchoAge == noEcho // an earlier run of the daemon may have used up the time
 }
 
-// limit restricts what is taken or given up to the quick resources until the ride-out is over (rule P17). A machine that
-// has booted alone is not restricted: it has had a wait of its own, and takes no data.
+// limit restricts what is taken or given up to the quick resources until the ride-out is over (rule P17). A machine that has
+// booted without its peer is not restricted, because it has already waited at boot, and takes no data.
 func (k *takeover) limit(elapsed time.Duration, s State, f Facts, o Observation, t lease.Timing) Limit {
 	k.peerOutFor = min(k.peerOutFor+elapsed, o.peerRideOut())
 	if !s.Apart() || !f.peerIsOut() || f.Takeover == Nothing {

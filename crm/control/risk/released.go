@@ -18,7 +18,7 @@ type editionTable struct {
 	servers  names    // servers, whose units also match with a packager's suffix
 }
 
-// names lists the names of each kind.
+// names lists agent names, indexed by [Kind].
 type names [Data + 1][]string
 
 var released = []editionTable{

@@ -14,7 +14,7 @@ import (
 
 // This file finds a configuration mistake: a virtual IP that fails over between databases that do not share their data.
 
-// AcceptSeparate is the meta attribute by which somebody accepts what [SeparateDatabases] finds.
+// AcceptSeparate is the meta attribute by which an administrator silences the warning about [SeparateDatabases].
 const AcceptSeparate = "accept-separate-data"
 
 // IsDatabase reports whether a unit, an init script or a program has the name of a well-known database server.
