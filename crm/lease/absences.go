@@ -2,10 +2,10 @@ package lease
 
 import "time"
 
-// Absences detects a flapping node: it adds up the time without contact, and lets that sum decay (rule W7).
+// Absences detects a flapping node, one that keeps losing contact but returns within the grace period (the ride-out) each time.
+// It adds up the time without contact, and lets that sum decay (rule W7).
 //
-// Keep the result of [Absences.With] when an absence has ended. While one lasts, ask With(lastContact, now,
-// rideOut).Excessive(rideOut) and keep nothing. The zero value has no absences.
+// When an absence ends, store the result of [Absences.With]. During one, call With and Excessive without storing the result.
 type Absences struct {
 	sum   time.Duration // the sum when the last absence ended
 	ended time.Duration // when that was

@@ -8,7 +8,7 @@ import (
 
 // This file turns the broken rules of check.go into advice for people.
 
-// Two rules have nothing to do with detect-within.
+// These two rules cannot be satisfied by changing detect-within.
 const (
 	ruleGiveUp = "I8"
 	ruleVoters = "I11"
@@ -19,7 +19,7 @@ func Smallest(m Measured) time.Duration {
 	return firstPassing(MinDetectWithin, m, func(v Violation) bool { return !v.Warning })
 }
 
-// firstPassing returns the smallest detect-within, from the given one upwards, without a violation that matters; or 0.
+// firstPassing returns the smallest detect-within >= from that causes no violation for which matters is true; 0 if there is none.
 func firstPassing(from time.Duration, m Measured, matters func(Violation) bool) time.Duration {
 	for d := from; ; d += max(10*time.Millisecond, (d / 50).Truncate(100*time.Millisecond)) {
 		t, err := Derive(d)

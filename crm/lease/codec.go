@@ -22,16 +22,15 @@ const (
 	kindRenewed byte = 'R'
 )
 
-// Five fields were added later: Renew.Lease, Renewed.Lease, Renewed.Since, Beat.Unanswered and Beat.Unreached. Each travels in an
-// extra Renewed message without names, just before the message that it belongs to. Older releases read this extra message as an
-// answer to somebody else and ignore it. Record.RideOut, Grant.RidesOut and the fields about disks travel in the same way, but after their message.
+// Older releases reject unknown kinds and extra bytes, but ignore a Renewed without names. So each field that was added later
+// travels in such an extra Renewed. For Renew.Lease, Renewed.Lease, Renewed.Since, Beat.Unanswered and Beat.Unreached it precedes
+// the message that the field belongs to. For Record.RideOut, Grant.RidesOut and the fields about disks it follows that message.
 
 // maxName is the longest node name in a message; host names have at most 255 bytes. So
 // a message has at most 600 bytes, and two of them always fit into transport.MaxDatagram.
 const maxName = 255
 
-// Encode writes messages into one datagram. Names longer than 255 bytes are cut: no node
-// of a cluster can have one.
+// Encode writes messages into one datagram. Names longer than 255 bytes are cut: no node of a cluster can have one.
 func Encode(messages ...Message) []byte {
 	w := append(make(writer, 0, 160), wireVersion) // enough for usual names
 	for _, m := range messages {
@@ -113,8 +112,7 @@ func (w *writer) message(m Message) {
 	}
 }
 
-// Decode reads what Encode wrote. An unknown version or kind, a truncated message and
-// extra bytes are errors.
+// Decode reads what Encode wrote. An unknown version or kind, a truncated message and extra bytes are errors.
 func Decode(b []byte) ([]Message, error) {
 	if len(b) < 2 {
 		return nil, fmt.Errorf("lease message of %d bytes is too short", len(b))
@@ -224,7 +222,7 @@ func withDisk(m Message, writable time.Duration) (_ Message, fits bool) {
 	return m, false
 }
 
-// appendOrMerge adds a message to a list, or to the last message if it is that one's rideOutExtra or diskExtra.
+// appendOrMerge appends m to messages. If m is a rideOutExtra or diskExtra for the last message, it merges m into that instead.
 func appendOrMerge(messages []Message, m Message) []Message {
 	extra, _ := m.(Renewed)
 	end := len(messages) - 1

@@ -6,7 +6,7 @@ import "time"
 
 // Condition has the reasons not to start a resource on a node that is otherwise ready.
 type Condition struct {
-	Unleased bool // its lease is ending; within detect-within it is missed, or gets leases again
+	Unleased bool // its lease is about to end, or it does not hear the DC
 	Stalled  bool // a write to its disk hangs
 }
 

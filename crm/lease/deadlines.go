@@ -2,8 +2,9 @@ package lease
 
 import "time"
 
-// This file computes when the [Detector] moves a silent node to its next state (rules N3, N4, R4 and R5): suspect (missed),
-// lapsed (its lease is over), lost (the ride-out too), silenced (its addresses are down), timed out (all has stopped).
+// This file computes when the [Detector] moves a silent node to its next state (rules N3, N4, R4 and R5): suspect (its beats are
+// missing), lapsed (its lease is over), lost (the ride-out, a grace period after the lease, is over too), silenced (its virtual
+// IPs are down), timed out (all its resources have stopped). Quick resources are those that may move as soon as it has lapsed.
 
 // deadline is the moment at which a node that stays silent enters a state.
 type deadline struct {
@@ -16,13 +17,12 @@ type deadline struct {
 func (d *Detector) nextDeadline(name string, n *trackedNode) (deadline, bool) {
 	if n.gone {
 		return deadline{}, false
-		// Proves is true of a policy under which the node stops its resources by itself.
 	}
 	suspectAt, leaseEnd := d.silence(name, n)
 	lostAt := d.lostAt(n, suspectAt)
 	lapsedAt := leaseEnd + d.timing.GiveUp
 	hasQuick := n.record.RideOut.Quick != 0 && n.record.Policy.Proves()
-	if hasQuick && n.verdict == Broken && !d.fencing { // once the node is lost, they would wait for the whole ride-out
+	if hasQuick && n.verdict == Broken && !d.fencing { // report lapsed before lost, or the quick resources would wait for the ride-out
 		lostAt = max(lostAt, lapsedAt+1)
 	}
 	silencedAt := d.policyDue(name, n) + d.timing.GiveUp
@@ -47,10 +47,10 @@ func (d *Detector) nextDeadline(name string, n *trackedNode) (deadline, bool) {
 	return deadline{}, false
 }
 
-// silence returns when a node that stays silent is missed, and when its lease has surely ended.
+// silence returns when a node that stays silent becomes suspect, and when its lease has surely ended.
 func (d *Detector) silence(name string, n *trackedNode) (suspectAt, leaseEnd time.Duration) {
 	longest := d.longest(n)
-	if name == d.former && n.beat.Seq == 0 {
+	if name == d.former && n.beat.Seq == 0 { // the former DC, which has not been heard in this term
 		end := d.elected + d.timing.FormerDC
 		if longest > d.timing.NodeLease { // FormerDC is too short for a DC that granted longer leases
 			end = d.elected + Stretch(longest)
@@ -59,8 +59,8 @@ func (d *Detector) silence(name string, n *trackedNode) (suspectAt, leaseEnd tim
 			end = min(end, d.answered+Stretch(longest))
 		}
 		if d.fencing {
-			// Fencing does not wait for the end of a lease. The voters that elected this node had not
-			// heard the former DC for the time P, so P of the time D had already passed at the election.
+			// Fencing need not wait for the end of a lease. The voters had not heard the former DC for Timing.Promise when they elected
+			// this node, so that part of detect-within had already passed.
 			return d.elected + d.timing.DetectWithin - d.timing.Promise, end
 		}
 		return end + d.timing.GiveUp, end
@@ -75,7 +75,7 @@ func (d *Detector) silence(name string, n *trackedNode) (suspectAt, leaseEnd tim
 	return suspectAt, max(suspectAt, n.restartEnded+Stretch(max(longest, restart)))
 }
 
-// lostAt returns when the DC stops waiting for a node. No proof depends on it.
+// lostAt returns when the DC stops waiting for a node's return. It affects only timing: safety depends on policyDue.
 func (d *Detector) lostAt(n *trackedNode, suspectAt time.Duration) time.Duration {
 	if n.writtenOff || n.seenOff || n.verdict == Broken {
 		return suspectAt
@@ -89,12 +89,12 @@ func (d *Detector) policyDue(name string, n *trackedNode) time.Duration {
 	return leaseEnd + Stretch(n.record.RideOut.Span)
 }
 
-// giveUp is the node's give-up bound. A longer one counts as soon as a beat reports it.
+// giveUp returns how long the node needs to stop its resources. A longer time counts as soon as a beat reports it.
 func (d *Detector) giveUp(n *trackedNode) time.Duration {
 	return max(d.timing.GiveUp, n.record.GiveUp, n.beat.Record.GiveUp)
 }
 
-// WriteOff sets whether a node is lost as soon as it is missed: it was lost before this term, is leaving, or is to be fenced anyway.
+// WriteOff sets whether a silent node is lost without a ride-out: it was lost before, is leaving, or is to be fenced anyway.
 func (d *Detector) WriteOff(node string, off bool) {
 	if n := d.nodes[node]; n != nil {
 		n.writtenOff = off
@@ -129,7 +129,7 @@ func (d *Detector) takeStoppingBeat(now time.Duration, b Beat, n *trackedNode, v
 	return nil, false
 }
 
-// Presence reports whether a node that is about to be fenced for its silence is still lost.
+// Presence is the state of a node that is about to be fenced for its silence.
 type Presence byte
 
 const (

@@ -13,12 +13,12 @@ const (
 	// NodeReady: the node sends beats and has acknowledged the DC's term (rule D4). The event comes again
 	// after a loss and for every new incarnation.
 	NodeReady EventKind = iota + 1
-	// NodeLost: the DC has received no sign of life for the time D, or for the time of a restart grant, and then for its ride-out. The node may still run
-	// its services.
+	// NodeLost: the node has been silent for detect-within (or for its restart grant), and then for its ride-out, the grace period
+	// in which it keeps its costly resources. The node may still run its services.
 	NodeLost
-	// NodeProven: the node's lease and the give-up bound are over, so everything that may run only
-	// once is silent there (rules N3 and N4). It never comes if the node's policy lets services go on. The caller
-	// decides whether that is enough, so the detector waits for nothing: the node's next beat makes it ready.
+	// NodeProven: the node's lease and its give-up bound (the time it needs to stop its resources) are over, so nothing that may
+	// run only once is active there (rules N3 and N4). It never comes if the node's policy lets services go on. The node's next
+	// beat makes it ready again.
 	NodeProven
 	// NodeSilenced: the node's lease and the DC's own give-up bound (Timing.GiveUp) are over, so the addresses
 	// that the node's kernel guard silences are silent. It comes before NodeProven if the node's own bound is longer.
@@ -30,7 +30,7 @@ const (
 	NodeRecord
 	// NodeSuspect: the node would be lost, but the DC waits for it (rule R4). NodeReady or NodeLost follows.
 	NodeSuspect
-	// NodeLapsed: the lease of a suspect node is over, so its quick resources may start elsewhere.
+	// NodeLapsed: the lease of a suspect node is over, so its quick resources, such as virtual IPs, may start elsewhere.
 	NodeLapsed
 )
 
@@ -48,8 +48,8 @@ type Event struct {
 	Proof       time.Duration // time until NodeProven, for NodeLost; 0 when NodeProven will not come
 }
 
-// Detector finds out for the DC which nodes are ready, lost or proved silent (rules N3, N4 and D4 in DESIGN.md), and
-// answers their beats. crm/node feeds it with beats and the time. Each term needs a new Detector.
+// Detector finds out for the DC which nodes are ready, lost or proved silent (rules N3, N4 and D4 in DESIGN.md), and answers
+// their beats (lease requests). crm/node feeds it with beats and the time. Each term needs a new Detector.
 type Detector struct {
 	timing        Timing
 	dc            string // this node
@@ -79,7 +79,7 @@ type trackedNode struct {
 	restartEnded        time.Duration // when a restart grant last ended, or the start of the term
 	beat                Beat          // the newest beat; its Seq is 0 before the first
 	fencedRun           uint64        // the last incarnation that was ended by fencing
-	ended               uint64        // the newest incarnation that was heard before that
+	ended               uint64        // the newest incarnation that had been heard when it was fenced
 	state               nodeState
 	acknowledged        bool     // a beat has acknowledged the term; until then a beat may be older than an earlier DC's grant
 	verdict             Standing // of Health
@@ -121,10 +121,9 @@ func (d *Detector) Earlier(lease time.Duration) { d.earlier = lease }
 // So the lease of the former DC's own services began before it.
 func (d *Detector) Answered(at time.Duration) { d.answered, d.answeredKnown = at, true }
 
-// Expect sets what the CIB says about a node. Call it at the start and whenever the CIB changes. r is the
-// node's committed record. gone means that the node runs nothing: it has left, or it is proved silent.
-// Nobody waits for such a node, and it gets no lease. When it comes back ([NodeReady]), the DC must
-// first commit that it is there and call Expect again.
+// Expect sets what the CIB says about a node. Call it at the start and whenever the CIB changes. r is the node's committed
+// record. gone means that the node runs nothing: it has left, or it is proved silent. Nobody waits for such a node, and it gets
+// no lease. When it comes back ([NodeReady]), the DC must first commit that it is there and call Expect again.
 func (d *Detector) Expect(node string, r Record, gone bool) {
 	n := d.nodes[node]
 	if n == nil {
@@ -182,8 +181,8 @@ func (d *Detector) Ignores(node string, incarnation uint64) bool {
 	return n != nil && (incarnation <= n.fencedRun || incarnation < n.beat.Incarnation)
 }
 
-// Idle records that a check after the last fencing has found this run of a node's daemon running nothing, so its beats are
-// no late ones. They count again if the node is gone, unless this very run was fenced (rule W4).
+// Idle records that a check has found an ignored run of a node's daemon alive and running nothing, so its beats are not
+// stragglers. They count again if the CIB has the node as gone, unless this very run was fenced (rule W4).
 func (d *Detector) Idle(node string, incarnation uint64) {
 	if n := d.nodes[node]; d.Ignores(node, incarnation) && n.gone && incarnation != n.ended {
 		n.fencedRun, n.beat = min(n.fencedRun, incarnation-1), Beat{}
@@ -197,10 +196,9 @@ func (d *Detector) Stands(node string, s Standing) {
 	}
 }
 
-// Beat takes a received beat, also the DC's own. valid says whether the DC lease is valid now. If ok is true, the
-// caller must send the answer at once: a Grant, or a Hello to a node that has not acknowledged the term.
-// A node whose beats do not show that it hears this DC counts as silent, from its first beat on (rule W1). It gets a Hello
-// instead of a Grant, so that it can show whether it hears the DC again. A broken node counts as silent too (rule W2).
+// Beat handles a received beat, also the DC's own. valid says whether the DC lease is valid now. If ok is true, the caller must
+// send the answer at once: a Grant, or a Hello to a node that does not show that it hears this DC. Such a node counts as silent
+// (rule W1), and so does a node that [Health] has found broken (rule W2).
 func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, ok bool) {
 	n := d.nodes[b.Node]
 	if n == nil || b.Incarnation <= n.fencedRun || !newer(b, n.beat) {
@@ -210,7 +208,8 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 		return d.takeStoppingBeat(now, b, n, valid)
 	}
 	b.Record.Restart = min(max(b.Record.Restart, 0), MaxRestart)
-	acknowledged, first := n.acknowledged || b.Term >= d.term, n.beat.Seq == 0
+	acknowledged := n.acknowledged || b.Term >= d.term
+	first := n.beat.Seq == 0
 	returnsGrant := b.Record.Restart < n.record.Restart && (!n.acknowledged || b.Record.Restart < n.beat.Record.Restart)
 	if acknowledged && returnsGrant {
 		n.restartEnded = now
@@ -286,9 +285,8 @@ func (d *Detector) longest(n *trackedNode) time.Duration {
 	return max(d.timing.NodeLease, n.record.Lease, d.earlier)
 }
 
-// ensureCommitted reports whether the node's record is committed. If not, it asks for that with
-// NodeRecord, and repeats it after a while. A node that only asks for a restart grant goes on getting
-// its usual leases until the DC has committed the grant, because the DC may delay that for long.
+// ensureCommitted reports whether the CIB has the record of the node's newest beat. If not, it emits NodeRecord, and repeats that
+// after a while. A pending request for a restart grant counts as committed, because the DC may delay it for long.
 func (d *Detector) ensureCommitted(now time.Duration, n *trackedNode) bool {
 	r := n.beat.Record
 	settled := !n.committing || onlyLongerRestart(n.asked, n.record)
@@ -308,8 +306,8 @@ func (d *Detector) ensureCommitted(now time.Duration, n *trackedNode) bool {
 	return settled && onlyLongerRestart(r, n.record)
 }
 
-// onlyLongerRestart reports whether a record differs from the committed one only by a longer restart grant. It is safe if that is
-// committed at this moment: the DC would only notice a loss later.
+// onlyLongerRestart reports whether a record differs from the committed one only by a longer restart grant. Such a record may be
+// committed at any moment without harm: the DC would only notice a loss later.
 func onlyLongerRestart(r, committed Record) bool {
 	same := r
 	same.Restart = committed.Restart

@@ -2,7 +2,7 @@
 // the voters ([Voter]), the DC's own lease ([Leader]), the detector of lost nodes ([Detector]), the judge of their work
 // ([Health]) and the lease of each node ([NodeLease]).
 //
-// The caller passes the present time to each method; this package never reads a clock, starts a goroutine
+// The caller passes the current time to each method; this package never reads a clock, starts a goroutine
 // or takes a lock. A time is a [time.Duration] on the [Clock] of the node. It must never be compared with a
 // time of another node. Only one goroutine at a time may use a value: crm/consensus/store uses [Voter] and [Leader]
 // under the lock of its gate, crm/node uses [Detector] and [NodeLease].
@@ -12,7 +12,7 @@ package lease
 
 import "time"
 
-// Clock returns the present time. It must go on whenever this node can act, also across a suspend, and nobody may
+// Clock returns the current time. It must go on whenever this node can act, also across a suspend, and nobody may
 // set it: CLOCK_BOOTTIME in the daemon, virtual time with a wrong rate in the simulation.
 type Clock func() time.Duration
 

@@ -6,7 +6,8 @@ import (
 	"systole/crm/quorum"
 )
 
-// This file decides when a node that keeps returning within its ride-out has failed all the same (rule W7 in DESIGN.md).
+// This file detects flapping: a node that keeps losing contact, but returns within the grace period (the ride-out) each time, is
+// eventually treated as failed (rule W7 in DESIGN.md).
 
 // steadyFor is how long a flapping node must stay in contact before it gets leases again. With the default ride-out, absences
 // that are further apart do not add up.
@@ -31,8 +32,8 @@ func (h *Health) noteContact(n *nodeHealth, at time.Duration) {
 	n.contact = max(n.contact, at)
 }
 
-// absentUntil returns a node's absences with the time since the last contact, and whether that is an absence. It is none
-// if the node has announced it, or as long as it may be the fault of this leader or of the whole network.
+// absentUntil reports whether the time since the last contact counts as an absence, and returns the sum with it included. It does
+// not count if the node has announced it, or if it may be the fault of this leader or of the whole network.
 func (h *Health) absentUntil(n *nodeHealth, at time.Duration) (Absences, bool) {
 	from := max(n.contact, h.cutOff)
 	announced := n.beat.Leaving || n.beat.Record.Restart > 0

@@ -2,8 +2,8 @@ package lease
 
 import "time"
 
-// Foresee predicts the detector's events if a node with this record falls silent for good. Event.Silent has the time of
-// each. For a DC they come from its successor, which is elected within detect-within (rule I12).
+// Foresee predicts the detector's events, with their times in Event.Silent, if a node with this record falls silent for good. If
+// the node is the DC, its successor produces them, which is elected within detect-within (rule I12).
 func Foresee(t Timing, r Record, fencing, isDC bool) (events []Event) {
 	const node = "silent"
 	d := NewDetector(t, "dc", 1, 0, "")

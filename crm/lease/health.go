@@ -6,8 +6,8 @@ import (
 	"systole/crm/quorum"
 )
 
-// This file lets the leader find nodes that send beats but do no work, as with a full disk or blocked TCP, and notice when
-// it should step down itself (rules W1 to W5). Its verdicts only withhold leases: safety never depends on them.
+// This file lets the leader find nodes that send beats (lease requests) but do no work, as with a full disk or blocked TCP, and
+// notice when it should step down itself (rules W1 to W5). It only withholds leases, so safety never depends on it.
 
 // Trouble is the kind of fault that keeps a responding node from working.
 type Trouble byte
@@ -43,8 +43,8 @@ type Replication struct {
 	Complete bool          // it has had the whole log, and nothing has failed since
 }
 
-// Health judges the work of all nodes for the leader of one term. The caller passes on every beat, makes the checks that
-// [Health.Due] asks for, and calls [Health.Observe] and [Health.Judge] once in each beat interval.
+// Health judges the work of all nodes for the leader of one term. The caller passes on every beat, makes the checks (tests of TCP
+// in both directions) that [Health.Due] asks for, and calls [Health.Observe] and [Health.Judge] once per beat interval.
 type Health struct {
 	timing    Timing
 	self      string
@@ -68,7 +68,7 @@ type nodeHealth struct {
 	beatAt  time.Duration // when that came
 	acked   time.Duration // when a beat last showed that the node hears this leader
 	heard   time.Duration // when any datagram last came
-	back    time.Duration // since when datagrams have come without a gap of D
+	back    time.Duration // since when datagrams have come without a gap of detect-within
 	stalled time.Duration // when a beat last reported that its disk stalls
 	ignored bool          // the detector ignores that beat
 	broken  bool          // see Broken
@@ -78,8 +78,8 @@ type nodeHealth struct {
 	checking bool          // a check is running
 	began    time.Duration // of the newest check
 	passed   time.Duration // when the newest check that was passed began
-	failing  time.Duration // when the first check since then began; 0 without one
-	found    Trouble       // by the last check that has ended
+	failing  time.Duration // when the first check after that one began; 0 without one
+	found    Trouble       // the result of the last check that has ended
 }
 
 // NewHealth makes the Health of a term in which the node self was elected at the given time.
@@ -122,7 +122,8 @@ func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 	if b.Stalled {
 		n.stalled = now
 	}
-	n.beat, n.beatAt, n.ignored, n.again = b, now, ignored, n.again || b.Unreached || ignored
+	n.beat, n.beatAt, n.ignored = b, now, ignored
+	n.again = n.again || b.Unreached || ignored
 }
 
 // Observe notes what the store knows about another node.
@@ -148,8 +149,8 @@ func (h *Health) Suspect(node string) { h.node(node).again = true }
 // Distrust invalidates all checks of a node that have begun so far.
 func (h *Health) Distrust(now time.Duration, node string) { h.node(node).wanted = now + 1 }
 
-// Due reports whether the caller must begin a check of the node now. It must end the check within [Timing.CheckWithin], and
-// then call [Health.Checked]. There are none in the first D of a term, when a failover may be under way.
+// Due reports whether the caller must begin a check of the node now. It must end the check within [Timing.CheckWithin], and then
+// call [Health.Checked]. No check is due for detect-within after the election, when a failover may be under way.
 func (h *Health) Due(now time.Duration, node string) bool {
 	n := h.node(node)
 	wanted := n.began < n.wanted
@@ -166,7 +167,7 @@ func (h *Health) Due(now time.Duration, node string) bool {
 
 func (h *Health) termIsNew(now time.Duration) bool { return now-h.elected < h.timing.DetectWithin }
 
-// Checked notes what a check has found. It returns true if the node has passed, and the check is not void.
+// Checked records the result of a check. It returns true if the node has passed, and no later check has been requested since.
 func (h *Health) Checked(node string, found Trouble) bool {
 	n := h.node(node)
 	n.checking, n.found = false, found
@@ -186,7 +187,7 @@ func (h *Health) faultyFor(now time.Duration, n *nodeHealth) (span time.Duration
 	return span
 }
 
-// logOverdueSince returns since when a node has owed an answer to the log, not counting a reported disk stall; or 0.
+// logOverdueSince returns since when a node has not acknowledged log entries, or 0. A reported disk stall is excused.
 func (h *Health) logOverdueSince(n *nodeHealth) time.Duration {
 	if n.Stuck == 0 || n.Refuses {
 		return n.Stuck
@@ -212,8 +213,8 @@ func (h *Health) follows(now time.Duration, n *nodeHealth) bool {
 	return !n.Refuses && h.recent(now, max(n.Renewed, n.Streamed))
 }
 
-// couldVote reports whether a voter could help to elect another leader. One that has missed the election cannot follow until a stream
-// has reached it, so its beats count too.
+// couldVote reports whether a voter could help to elect another leader. A voter that has missed the election cannot follow until
+// a TCP connection has reached it, so its beats count too.
 func (h *Health) couldVote(now time.Duration, n *nodeHealth) bool {
 	deaf := h.termAcked && !h.recent(now, n.acked)
 	stores := !n.Refuses && !n.beat.Stalled
@@ -253,7 +254,7 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 			suspicion = max(suspicion, n.failing, n.back)
 		}
 	}
-	for _, n := range h.nodes {
+	for _, n := range h.nodes { // check the other nodes too, to see whether the fault is this leader's
 		n.again = n.again || n.began < suspicion
 	}
 
@@ -286,7 +287,7 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 	return why
 }
 
-// Standing is the present verdict about a node.
+// Standing is the current verdict about a node.
 func (h *Health) Standing(now time.Duration, node string) Standing {
 	switch n := h.node(node); {
 	case n.broken, n.flapping:

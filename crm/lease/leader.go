@@ -65,20 +65,19 @@ func (l *Leader) Former(term uint64, voters []string) (time.Duration, bool) {
 	return times[majority-1], true
 }
 
-// Seen ends the lease for good if the term is newer: this node has voted in it or has heard of it.
+// Seen records that this node has voted in a term or heard of it. A newer term ends the lease for good.
 func (l *Leader) Seen(term uint64) {
 	if term > l.term {
 		l.void = true
 	}
 }
 
-// Release gives the DC lease back, for good in this term (rule D3), and with it this node's promise to itself:
-// the end of its term is committed, so no other node relies on that promise.
+// Release gives up the DC lease for the rest of this term (rule D3). It also frees this node's own vote (see [Leader.Bound]): the
+// end of the term is committed, so no other node relies on that vote being withheld.
 func (l *Leader) Release() { l.void, l.counts = true, false }
 
-// Bound is until when this node, as a voter, must not vote for another candidate. Its own services have a lease that
-// began with the requests counted here. The next DC assumes that every voter that answered them, also
-// this node, has then helped nobody else for the time P.
+// Bound returns until when this node, as a voter, must not vote for another candidate. The next DC assumes that every voter
+// behind this node's last lease, including this node itself, has withheld its vote for Timing.Promise since that lease began.
 func (l *Leader) Bound(promise time.Duration) time.Duration {
 	if !l.counts {
 		return math.MinInt64
@@ -94,9 +93,9 @@ func (l *Leader) count(sent time.Duration) time.Duration {
 	return sent + l.length
 }
 
-// End returns when the lease of the term ends or has ended, and whether there was one. It begins when the newest
-// requests were sent that a majority has answered, and lasts L. voters is the latest configuration, committed
-// or not. This node itself counts as answering now, so the lease of a single voter never ends.
+// End returns when the lease of the term ends or has ended, and whether there was one. It begins when the newest requests were
+// sent that a majority has answered, and lasts Timing.DCLease. voters is the latest configuration, committed or not. This node
+// itself counts as answering now, so the lease of a single voter never ends.
 func (l *Leader) End(now time.Duration, term uint64, voters []string) (time.Duration, bool) {
 	if !slices.Contains(voters, l.self) || term < l.term || term == l.term && l.void {
 		return 0, false

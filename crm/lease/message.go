@@ -9,7 +9,7 @@ import "time"
 type Record struct {
 	// Policy is what the node does when its lease ends.
 	Policy Policy
-	// GiveUp is the node's own give-up bound; 0 means Timing.GiveUp.
+	// GiveUp is how long the node needs to stop its resources after its lease has ended; 0 means Timing.GiveUp.
 	GiveUp time.Duration
 	// Restart is the restart grant that the node asks for: a longer lease, because it is about to restart
 	// its daemon and cannot renew its lease meanwhile. 0 is none, MaxRestart the longest.
@@ -17,7 +17,7 @@ type Record struct {
 	// Lease is the longest lease that any DC may have granted this node, without restart grants. The DC
 	// fills it in. 0 means that the last lease came from an older release, which does not record it.
 	Lease   time.Duration
-	RideOut RideOut // delays the policy
+	RideOut RideOut // the grace period between the end of the lease and the policy
 }
 
 // MaxRestart is the longest restart grant. While a node has one, the cluster does not notice that it has died.
@@ -48,7 +48,7 @@ type Grant struct {
 	Node        string        // whose beat this answers
 	Incarnation uint64        // of that beat
 	Seq         uint64        // of that beat
-	Length      time.Duration // how long the lease lasts, from when the beat was sent: N, or a committed restart grant
+	Length      time.Duration // counted from when the beat was sent: Timing.NodeLease, or a committed restart grant
 	Interim     bool          // the record in the beat is not committed yet: the node must not take up its policy
 	RidesOut    bool          // the DC has read the record's RideOut, which an earlier release does not
 }
@@ -77,7 +77,7 @@ type Renewed struct {
 	Term     uint64
 	Sent     time.Duration // of the Renew
 	Commit   uint64        // commit index of the voter's raft; 0 when it does not follow this leader yet
-	Lease    time.Duration // of the Renew: the promise lasts long enough for this lease; 0 from older releases
+	Lease    time.Duration // copied from the Renew: the promise lasts long enough for this lease; 0 from older releases
 	Since    time.Duration // how long ago the voter last answered an older leader; 0 when it does not say
 	Writable time.Duration // answers Renew.Stalled: for how long the voter's test writes have been quick
 }

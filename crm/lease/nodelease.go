@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// ErrNoLease means that this node must not run any services now: the DC has not
-// answered for a whole lease.
+// ErrNoLease means that this node must not run any services now: the DC has not answered for a whole lease.
 var ErrNoLease = errors.New("this node's lease has expired: the DC has not answered its heartbeats")
 
 // ErrStale refuses an order that was on its way for too long. In the meantime the DC may have counted this node as lost and
@@ -55,8 +54,7 @@ type sentBeat struct {
 	restart time.Duration // the shortest restart grant asked for in this beat and all later ones
 }
 
-// maxSentBeats is how many unanswered beats are kept. An answer to an older beat would
-// only grant a lease that has nearly ended.
+// maxSentBeats is how many unanswered beats are kept. An answer to an older beat would only grant a lease that has nearly ended.
 const maxSentBeats = 64
 
 // NewNodeLease starts without a lease. incarnation must be larger than in every earlier run of this node's
@@ -70,12 +68,13 @@ func NewNodeLease(t Timing, node string, incarnation uint64, r Record) *NodeLeas
 	return n
 }
 
-// Adopt takes over the lease of an earlier run of this daemon, which it finds in a file that a reboot deletes: when it
-// ends, its usual length (0 from an older release, which means N) and the policy. That is safe, because no DC
-// can rely on anything that this node has not promised in a beat. The first beat cuts a restart grant to the usual length.
+// Adopt takes over the lease of an earlier run of this daemon since the last boot: its end, its usual length (0 from an older
+// release, which means Timing.NodeLease) and its policy. That is safe, because no DC can rely on anything that this node has not
+// promised in a beat. The first beat cuts a restart grant to the usual length.
 func (n *NodeLease) Adopt(end, usual time.Duration, act Policy) {
 	n.end = end
-	if n.usual = n.timing.NodeLease; usual > 0 {
+	n.usual = n.timing.NodeLease
+	if usual > 0 {
 		n.usual = min(usual, n.usual)
 	}
 	if act != NoPolicy {
@@ -95,9 +94,9 @@ func (n *NodeLease) Promise(r Record) {
 	n.promise = r
 }
 
-// Beat makes the next beat. Send it at once, because the lease that it asks for begins now. If the present lease is
-// longer than what the beat asks for, it is cut, because the DC may rely on that as soon as it has the
-// beat. In that case set the kernel guard to Remaining before you send the beat.
+// Beat makes the next lease request. Send it at once, because the requested lease begins now. A current lease that is longer than
+// the requested one is cut, because the DC may rely on that as soon as it has the beat. In that case, pass Remaining to the
+// kernel guard (which silences the virtual IPs) before you send the beat.
 func (n *NodeLease) Beat(now time.Duration, applied uint64) Beat {
 	n.seq++
 	if len(n.asked) == maxSentBeats {
@@ -140,9 +139,11 @@ func (n *NodeLease) Granted(now time.Duration, g Grant) bool {
 	length := min(g.Length, n.timing.NodeLease)
 	if !answered.asks {
 		n.usual = length
-	} else if length = g.Length; !n.timing.rules.lateGrants {
+	} else if n.timing.rules.lateGrants {
+		length = g.Length
+	} else {
 		// A later beat may have asked for a shorter lease, and the DC may already rely on that.
-		length = min(length, max(n.usual, answered.restart))
+		length = min(g.Length, max(n.usual, answered.restart))
 	}
 	if g.Seq >= n.askedSince && !g.Interim {
 		n.policy = n.promise.Policy
@@ -175,9 +176,9 @@ func (n *NodeLease) Acknowledge(dc string, term uint64) {
 	}
 }
 
-// Lead is called on the DC itself whenever its DC lease was renewed; end is when that lease ends. From then on this node's
-// right to run services depends on the DC lease only, not on a lease from an earlier DC. It begins at the same
-// moment as the DC lease and lasts N. Before N is recorded in the CIB for this node, it ends with the DC lease.
+// Lead is called on the DC itself whenever its DC lease was renewed; end is when that lease ends. From then on the node lease
+// follows the DC lease: it begins at the same moment, and lasts Timing.NodeLease. Until that length is recorded in the CIB for
+// this node, it ends with the DC lease.
 func (n *NodeLease) Lead(term uint64, end time.Duration) {
 	n.Acknowledge(n.node, term)
 	n.isDC, n.dcEnd = true, end
@@ -212,7 +213,7 @@ func (n *NodeLease) Order(now time.Duration, term, beat uint64) error {
 		return ErrNoLease
 	}
 	b := n.recent[beat%maxSentBeats]
-	overtaken := beat < n.ordered // this shows its age even if the clock has stood still
+	overtaken := beat < n.ordered // a newer order came first, so this one is old even if the clock has stood still
 	fresh := beat > 0 && b.seq == beat && now < b.sent+n.granted() && !overtaken
 	if beat == 0 && n.isDC || fresh {
 		n.ordered = beat

@@ -39,10 +39,9 @@ func ParsePolicy(s string) (Policy, error) {
 	return NoPolicy, fmt.Errorf("no-quorum-policy %q is not valid: use stop, suicide, demote, freeze or ignore", s)
 }
 
-// Proves reports whether a node with this policy is surely silent once its lease and the give-up bound are over. With
-// the other policies it keeps services running, so the end of its lease proves nothing.
+// Proves reports whether a node with this policy stops all its resources when its lease ends. Only then does waiting long enough
+// prove that a lost node runs nothing.
 func (p Policy) Proves() bool { return p == PolicyStop || p == PolicySuicide }
 
-// Keeps reports whether a node with this policy goes on running everything when its lease ends. Then its kernel guard
-// must not silence anything either.
+// Keeps reports whether a node with this policy goes on running everything when its lease ends, including its virtual IPs.
 func (p Policy) Keeps() bool { return p == PolicyFreeze || p == PolicyIgnore }

@@ -14,7 +14,7 @@ func Prolong(b Beat, t Timing) Grant {
 // Prolongs reports whether the grant was made by [Prolong].
 func (g Grant) Prolongs() bool { return g.DC == "" }
 
-// prolong lets a lease last longer, by no more than a DC has granted. It confirms nothing, and is no sign of a DC.
+// prolong extends the lease by at most the length of a DC's grant. Unlike such a grant, it does not confirm the node's promises.
 func (n *NodeLease) prolong(now time.Duration, answered sentBeat, g Grant) bool {
 	end := answered.sent + min(g.Length, n.usual)
 	staysEnded := n.end == 0 || n.end <= now && g.Interim

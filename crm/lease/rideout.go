@@ -75,8 +75,8 @@ type request struct {
 	since  uint64 // the first beat that carries it
 }
 
-// Request sets the ride-out that the next beats ask for, and says whether that is a change. Where it is stricter than the
-// one in force, it binds the node at once. The rest comes with a grant that says that it is committed (rule R2).
+// Request sets the ride-out that the next beats ask for, and reports whether that is a change. A shorter span or a further quick
+// resource applies at once. Any relaxation applies only after a grant has confirmed that it is committed (rule R2).
 func (n *NodeLease) Request(r Reprieve) (changed bool) {
 	if n.request.record.Supported && n.request.Reprieve == r {
 		return false

@@ -47,12 +47,11 @@ const (
 // proportionalUpTo is the detect-within up to which all times grow in proportion; see derive.
 const proportionalUpTo = 500 * time.Millisecond
 
-// GuardGiveUp is the give-up bound of a node if the kernel guard silences everything that may run
-// only once: how late the guard may act, and one late wake-up.
+// GuardGiveUp is the give-up bound of a node that runs only what the kernel guard silences at the end of the lease, such as
+// virtual IPs. It allows for a late guard and one late wake-up.
 const GuardGiveUp = 30 * time.Millisecond
 
-// guardGrain is how late the kernel guard itself may act: one jiffy of the slowest
-// usual kernel (100 Hz).
+// guardGrain is how late the kernel guard itself may act: one jiffy of the slowest usual kernel (100 Hz).
 const guardGrain = 10 * time.Millisecond
 
 // The smallest Slot is minSlot or D/slotShare, whichever is longer. Machines with a long
@@ -62,11 +61,10 @@ const (
 	slotShare = 25
 )
 
-// Derive computes all times from detect-within; Slot and GiveUp get their smallest values. A lost DC must be replaced
-// before the leases that it granted end, otherwise every healthy node stops its services. So HB must be well
-// below N (rule I12). On the other hand HB must be longer than the usual delays of a machine (I4, I6); these do not
-// grow with detect-within, so for a long one HB is a smaller part of N. Fewer beats would save processor time on an idle
-// machine, but leave slow ones less room in I4.
+// Derive computes all times from detect-within; Slot and GiveUp get their smallest values. A lost DC must be replaced before the
+// leases that it granted end, or every healthy node stops its services. So Heartbeat must be well below NodeLease (rule I12). It
+// must also exceed the usual delays of a machine (I4, I6). Those do not grow with detect-within, so Heartbeat grows more slowly
+// above proportionalUpTo.
 func Derive(d time.Duration) (Timing, error) {
 	if d < MinDetectWithin || d > MaxDetectWithin {
 		return Timing{}, fmt.Errorf("detect-within %v is not valid: choose a value from %v to %v; the default is %v",
@@ -101,7 +99,7 @@ const busyAllowance = 5 * time.Second
 // StallPatience replaces the timeout Patience for a node whose disk stalls. A SAN may need that long to change paths.
 const StallPatience = time.Minute
 
-// Turn returns how long a candidate waits before an election if some others are ahead of it: a slot for each, and one in
+// Turn returns how long a candidate waits before an election if before others are ahead of it: one slot for each, and one in
 // which a late leader can still be heard. The first candidate waits less if the election, which takes about a slot, would
 // otherwise outlast the leases of healthy nodes.
 func (t Timing) Turn(before int) time.Duration {
@@ -115,9 +113,8 @@ func (t Timing) Turn(before int) time.Duration {
 // CheckWithin is how long a check of a node may take; see [Health.Due].
 func (t Timing) CheckWithin() time.Duration { return t.Patience / 2 }
 
-// PromiseFor is how long a voter must be bound to a leader with a DC lease of the given length (rule I1). If the leader has
-// the same detect-within as the voter, the result is the voter's own P; the added nanosecond makes up for
-// rounding in Derive.
+// PromiseFor is how long a voter must be bound to a leader with a DC lease of the given length (rule I1). If the leader has the
+// same detect-within as the voter, the result is the voter's own P; the added nanosecond makes up for rounding in Derive.
 func PromiseFor(dcLease time.Duration) time.Duration { return Stretch(dcLease + Grain + 1) }
 
 // LongestDCLease is the length of the DC lease with the longest detect-within.

@@ -12,11 +12,11 @@ import (
 // Peers are named by raft id. The zero value is not usable; see [NewVoter].
 type Voter struct {
 	leader   string        // the leader that has the promise, "" for nobody
-	term     uint64        // of the promise
-	length   time.Duration // of the promise
+	term     uint64        // the term of the promise
+	length   time.Duration // how long the promise lasts
 	until    time.Duration // this voter helps no other candidate before this time
-	last     time.Duration // when it last answered any leader; its start, before the first
-	older    time.Duration // the same, of leaders before this one
+	last     time.Duration // when it last answered any leader; before the first answer, when it started
+	older    time.Duration // when it last answered a leader of an earlier term
 	floor    uint64        // raft has reached this term; leaders of lower terms get no answer
 	votes    []uint64      // terms of vote requests that raft is deciding on
 	released uint64        // no promise may be renewed in this term, because its leader is handing over
@@ -29,9 +29,8 @@ func NewVoter(longest time.Duration, stored uint64, now time.Duration) *Voter {
 	return &Voter{floor: stored, until: now + longest, last: now}
 }
 
-// Heard must be called before a heartbeat or an append of a leader is answered. If it returns true, this voter has
-// promised itself to the leader for the time promise (see [PromiseFor]). If it returns false, the
-// answer must not be a success (rule V1).
+// Heard must be called before a heartbeat or an append of a leader is answered. If it returns true, this voter has promised
+// itself to the leader for the time promise (see [PromiseFor]). If it returns false, the answer must not be a success (rule V1).
 //
 // An earlier promise to another leader ends with this: the leader of a newer term was elected only after the lease
 // of the earlier one had ended.
@@ -49,8 +48,7 @@ func (v *Voter) Heard(now time.Duration, leader string, term uint64, promise tim
 	return true
 }
 
-// Answered is when this voter last answered a leader of an earlier term, at the latest. Once it has answered
-// the leader of this term, or leads itself, it answers no earlier leader any more.
+// Answered returns the latest time at which this voter may have answered a leader of a term before the given one.
 func (v *Voter) Answered(term uint64) time.Duration {
 	if v.term == term {
 		return v.older
@@ -58,10 +56,9 @@ func (v *Voter) Answered(term uint64) time.Duration {
 	return v.last
 }
 
-// Vote must be called before raft gets a RequestVote, and before raft sends one for this node itself. False means
-// that this voter is bound to another leader, or that the term is over; then raft must not see the
-// request (rule V2). After true this voter answers no leader of a lower term, and the caller must call
-// [Voter.Settle] when raft has decided.
+// Vote must be called before raft gets a RequestVote, and before raft sends one for this node itself. False means that this voter
+// is bound to another leader, or that the term is over; then raft must not see the request (rule V2). After true this voter
+// answers no leader of a lower term, and the caller must call [Voter.Settle] when raft has decided.
 func (v *Voter) Vote(now time.Duration, candidate string, term uint64) bool {
 	if term < v.Floor() || !v.MayCampaign(now, candidate) {
 		return false

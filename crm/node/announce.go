@@ -34,9 +34,9 @@ const (
 type responsibility uint8
 
 const (
-	following responsibility = iota // nothing else
-	leading                         // all that is in the CIB
-	cutOff                          // that it has no quorum, or has lost the other machine of its pair, and its own outages
+	following responsibility = iota // not the DC: no further problems
+	leading                         // the DC: all problems that follow from the CIB
+	cutOff                          // without quorum, or waiting for the peer of a pair: that fact, and the outages on this node
 )
 
 func (l *problemMonitor) responsibility() responsibility {
@@ -65,28 +65,28 @@ func (l *problemMonitor) run(ctx context.Context) {
 	var last, timing verdict
 	var absent []string
 	down := lastOutages{}
-	for w := following; wake.Next(ctx, announceEvery); {
+	for role := following; wake.Next(ctx, announceEvery); {
 		select {
 		case <-journalGrown:
 			journalGrown = l.inherit()
 		default:
 		}
 		l.view.liveness.poll(ctx, l.lost())
-		if l.view.permit.RidesOut() || l.mode().RidingOut { // a hiccup wakes nobody
+		if l.view.permit.RidesOut() || l.mode().RidingOut { // raise no alert for a loss of contact that may still end in time
 			continue
 		}
-		if now := l.responsibility(); now != w {
-			l.change(w, now)
-			w, last = now, verdict{}
+		if now := l.responsibility(); now != role {
+			l.change(role, now)
+			role, last = now, verdict{}
 		}
-		if now := l.absent(w); !slices.Equal(now, absent) {
+		if now := l.absent(role); !slices.Equal(now, absent) {
 			absent = now
 			l.answerFor(absent)
 		}
 		l.noteQuorum(ctx)
 		l.noteServing(ctx)
 		l.noteClock(ctx)
-		last = l.evaluate(w, last)
+		last = l.evaluate(role, last)
 		if time.Since(timing.at) >= judgeEvery {
 			timing.found = l.slow()
 			timing.at = time.Now()
@@ -95,14 +95,15 @@ func (l *problemMonitor) run(ctx context.Context) {
 		unanswered := l.notYetServing(ctx, down, found)
 		l.mu.Lock()
 		l.book.Prolong(slices.Concat(found, unanswered), time.Now())
-		changes := l.book.Step(slices.DeleteFunc(slices.Clone(found), func(p problem.Problem) bool { return inCIB(p) && w != leading }), time.Now())
+		leftToDC := func(p problem.Problem) bool { return inCIB(p) && role != leading }
+		changes := l.book.Step(slices.DeleteFunc(slices.Clone(found), leftToDC), time.Now())
 		l.mu.Unlock()
 		if changes != nil {
 			l.history.events.CatchUp()
 			before := l.withServices(l.history.events.OpenProblems())
 			l.notifier.Announce(incident.Update{At: time.Now(), Before: before, Changed: changes, Open: l.shown(found)})
 		}
-		l.history.announce(ctx, changes, w != cutOff)
+		l.history.announce(ctx, changes, role != cutOff)
 	}
 }
 
@@ -121,12 +122,12 @@ func (l *problemMonitor) lost() (nodes []string) {
 
 func inCIB(p problem.Problem) bool { return p.SeenBy == "" }
 
-// change hands the problems in the CIB from one DC to the next.
+// change takes over the open problems in the CIB when this node becomes DC, and drops them when it stops being DC.
 func (l *problemMonitor) change(from, to responsibility) {
-	switch leading {
-	case to:
+	switch {
+	case to == leading:
 		l.takeOver(inCIB)
-	case from:
+	case from == leading:
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.book.Forget(inCIB)
@@ -142,16 +143,16 @@ func (l *problemMonitor) inherit() <-chan struct{} {
 }
 
 // absent returns the offline nodes, if this one is DC. It announces the end of their outages, because they cannot.
-func (l *problemMonitor) absent(w responsibility) (nodes []string) {
+func (l *problemMonitor) absent(role responsibility) (nodes []string) {
 	for r := range command.Records(l.cib()) {
-		if w == leading && !r.Online && r.Name != l.name {
+		if role == leading && !r.Online && r.Name != l.name {
 			nodes = append(nodes, r.Name)
 		}
 	}
 	return nodes
 }
 
-// answerFor takes over the outages that absent nodes have announced, and gives back those of the others.
+// answerFor takes over the critical problems that the absent nodes have announced, and drops those of nodes that are back.
 func (l *problemMonitor) answerFor(absent []string) {
 	l.mu.Lock()
 	l.book.Forget(func(p problem.Problem) bool { return !inCIB(p) && p.SeenBy != l.name })
@@ -169,7 +170,7 @@ func (l *problemMonitor) takeOver(mine func(problem.Problem) bool) {
 	l.book.Adopt(open)
 }
 
-// noteQuorum records whether there is quorum and, if there is no DC of the shared log, which nodes are silent.
+// noteQuorum records whether there is quorum. If no DC is recording which nodes are silent, it also probes the nodes itself.
 func (l *problemMonitor) noteQuorum(ctx context.Context) {
 	var silent []string
 	quorate := l.view.local.hasQuorum()
@@ -185,9 +186,9 @@ func (l *problemMonitor) noteQuorum(ctx context.Context) {
 }
 
 // evaluate finds the problems in the CIB. It returns last if that is still valid.
-func (l *problemMonitor) evaluate(w responsibility, last verdict) verdict {
+func (l *problemMonitor) evaluate(role responsibility, last verdict) verdict {
 	l.mu.Lock()
-	idle := w == following && !l.book.AwaitsRepair()
+	idle := role == following && !l.book.AwaitsRepair()
 	l.mu.Unlock()
 	if idle {
 		return verdict{}
@@ -204,7 +205,7 @@ func (l *problemMonitor) evaluate(w responsibility, last verdict) verdict {
 	}) {
 		holds = judgeWorkEvery
 	}
-	unchanged := w != cutOff && v.of == last.of && v.plan == last.plan && slices.Equal(v.alive, last.alive) && age < holds
+	unchanged := role != cutOff && v.of == last.of && v.plan == last.plan && slices.Equal(v.alive, last.alive) && age < holds
 	if unchanged || age < min(restFactor*last.took, longestRest) {
 		return last
 	}

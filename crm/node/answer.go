@@ -9,8 +9,8 @@ import (
 	"systole/crm/lease"
 )
 
-// This file is the part of the heartbeater that handles incoming datagrams: beats, lease grants and the voters' promises.
-// It runs under the heartbeater's lock, and must never wait.
+// This file is the part of the heartbeater that handles incoming datagrams: the nodes' beats (lease requests), the DC's grants,
+// and the voters' promises not to elect another leader. It runs under the heartbeater's lock, and must never wait.
 
 // reply is the DC's answer to a node's beat.
 type reply struct {
@@ -65,7 +65,7 @@ func senderOf(m lease.Message) string {
 	return ""
 }
 
-// fromDC reports whether only a DC sends a message. The only voter has no DC but itself.
+// fromDC reports whether m is a kind of message that only a DC sends. A cluster's only voter ignores those: it is the DC itself.
 func fromDC(m lease.Message) bool {
 	switch m.(type) {
 	case lease.Grant, lease.Hello:
@@ -103,7 +103,7 @@ func (h *heartbeater) take(m lease.Message) {
 	}
 }
 
-// learnAnswered passes to the detector when the former DC lost its lease, if enough voters have reported when they last answered it.
+// learnAnswered passes to the detector when a majority last answered the former DC. That can shorten the wait for its lease.
 func (h *heartbeater) learnAnswered() {
 	if h.detector == nil {
 		return
@@ -127,7 +127,7 @@ func (h *heartbeater) promiseTo(m lease.Renew) {
 		h.send(from, lease.Encode(promise))
 		return
 	}
-	h.contact = h.clock() // if its grants are late, beats to all nodes would only add to its work
+	h.contact = h.clock() // count the DC as heard: if its grants are late, beats to all nodes would only add to its work
 	h.next.Set(h.permit.Pace() * 3 / 2)
 	h.send(from, lease.Encode(promise, h.nextBeat()))
 }

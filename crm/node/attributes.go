@@ -19,8 +19,8 @@ import (
 	"systole/crm/node/attrs"
 )
 
-// attributes reads and writes transient attributes. What is not in the CIB, because it is private or dampened, is kept by the
-// node that the attribute belongs to. The others ask that node, so all see the same, and the values go away with their node.
+// attributes reads and writes transient node attributes. Private values, and dampened ones whose write is delayed, are not in the
+// CIB. The node that the attribute belongs to keeps them. The other nodes ask that owner, so all see the same values.
 type attributes struct {
 	name   string
 	timing lease.Timing
@@ -81,7 +81,7 @@ type attrRequest struct {
 	Has     bool
 }
 
-// attrOutcome has the change that the asking node must commit itself, so that the history has its user's name, or an error.
+// attrOutcome is the owner's answer: an error text, or a change for the asking node to commit under the name of its user.
 type attrOutcome struct {
 	Commit  *attrs.Change
 	Invalid string
@@ -109,8 +109,8 @@ func (a *attributes) uncommitted() []attrs.Change {
 	return a.table.All()
 }
 
-// askOwner sends a request to another node, and says whether it has answered. This node stands in for one that is offline,
-// silent or of an older release. It waits no longer than it takes to find a node lost.
+// askOwner sends a request to the node that owns an attribute. It returns false if the owner is this node, is offline, runs an
+// older release, or does not answer within detect-within. The caller then uses this node's own table.
 func (a *attributes) askOwner(ctx context.Context, node, path string, in, out any) bool {
 	if node == a.name || !command.RecordOf(a.cib(), node).Online || !slices.Contains(a.gateway.members(), node) {
 		return false
@@ -123,7 +123,7 @@ func (a *attributes) askOwner(ctx context.Context, node, path string, in, out an
 // uncommittedElsewhere asks one other node, or all, for their private and waiting values.
 func (a *attributes) uncommittedElsewhere(ctx context.Context, node string) []attrs.Change {
 	if api.PeerFrom(ctx).Node != "" {
-		return nil // that node asks the others itself
+		return nil // the request was forwarded by another node, which asks the owners itself
 	}
 	owners := []string{node}
 	if node == "" {
@@ -149,7 +149,7 @@ func (a *attributes) attrEntry(ctx context.Context, c attrs.Change) command.Entr
 		e = a.gateway.userEntry(ctx, command.KindAttrs, "attrd")
 	}
 	e.Attrs = &command.Attrs{Node: c.Node, Changes: []command.AttrChange{ch}}
-	if c.Name == "terminate" { // for the event of the fencing, which comes later
+	if c.Name == "terminate" { // this requests a fencing: remember the user for the fencing's event
 		e.Attrs.Changes = append(e.Attrs.Changes, command.AttrChange{Name: command.AttrTerminateBy, Value: e.User, Delete: ch.Delete})
 	}
 	return e
@@ -206,8 +206,8 @@ func (a *attributes) Attrs(ctx context.Context, node, name string) ([]api.Attr, 
 	return out, nil
 }
 
-// committedAttrs returns transient attributes in the CIB, at least those that were asked for. If this node's copy of the CIB
-// does not have yet what its users wrote, it asks the DC.
+// committedAttrs returns transient attributes from the CIB, at least those that were asked for. If this node's copy of the CIB
+// still lacks a write that was made through this node, it asks the DC.
 func (a *attributes) committedAttrs(ctx context.Context, node, name string) map[attrs.Key]string {
 	s := a.store.Snapshot()
 	if s.Index >= a.gateway.knownIndex.Load() {
@@ -236,9 +236,8 @@ func attributesOf(c *cib.CIB) map[attrs.Key]string {
 	return found
 }
 
-// SetAttribute sets a transient attribute of this node, or removes it when value is "". The agents inside the daemon use it
-// as scripts use crm_attribute. With a delay the attribute is written later, or not at all if it gets another
-// value before.
+// SetAttribute sets a transient attribute of this node, or removes it when value is "". The agents inside the daemon use it as
+// scripts use crm_attribute. With a delay the attribute is written later, or not at all if it gets another value before.
 func (n *Node) SetAttribute(ctx context.Context, name, value string, delay time.Duration) error {
 	n.checks.latest.Store(name, value)
 	dampen := api.FromDuration(delay)

@@ -32,7 +32,8 @@ type intactNodes struct {
 	names []string
 }
 
-// mayResume reports whether an auxiliary may go on after a gap in its lease. Only a branch is sure to have the whole log.
+// mayResume reports whether an auxiliary may get its lease back after it has ended: no DC may have moved its resources. That is
+// known only on a branch, the private copy of the CIB that a machine builds from its whole log when it loses its peer.
 func (h *heartbeater) mayResume(auxiliary string) bool {
 	snap := h.store.Snapshot()
 	if !snap.Apart {

@@ -9,8 +9,8 @@ import (
 	"systole/crm/lease"
 )
 
-// This file lets other parts read what the DC knows from the nodes' beats. The heartbeater publishes it atomically, so no
-// lock is needed.
+// This file lets other parts read what the DC knows from the nodes' beats (their periodic lease requests). The heartbeater
+// publishes it atomically, so no lock is needed.
 
 // beatInfo is what the DC knows about a node from its beats.
 type beatInfo struct {
@@ -36,7 +36,7 @@ func (h *beatInfos) all() map[string]beatInfo {
 	return nil
 }
 
-// ages returns the time since each node's last sign of life. A beat from a node that is deaf or broken does not count.
+// ages returns the time since each node's last sign of life. Beats of a node that is broken or does not hear the DC do not count.
 func (h *beatInfos) ages() map[string]time.Duration {
 	ages := map[string]time.Duration{}
 	for name, of := range h.all() {
@@ -45,7 +45,7 @@ func (h *beatInfos) ages() map[string]time.Duration {
 	return ages
 }
 
-// survey asks some nodes for a beat, and returns what the DC hears now.
+// survey asks some nodes for a beat, and returns the current beat ages. The controller checks them before fencing.
 func (h *heartbeater) survey(ask []string) controller.HeartbeatReport {
 	for _, node := range ask {
 		h.send(node, lease.Encode(lease.Hello{DC: h.name, Term: h.store.DC().Term})) // if it is lost, the next survey repeats it

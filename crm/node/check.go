@@ -56,7 +56,7 @@ func newChecker(f transport.Fabric, incarnation uint64, idle func(context.Contex
 	return &checker{fabric: f, incarnation: incarnation, idle: idle, open: map[string]map[*time.Time]bool{}, failed: map[string]bool{}}
 }
 
-// begin notes a request to a node; end must be called with its outcome.
+// begin records the start of a request to a node. Call end with the outcome; a request that is cancelled early is no failure.
 func (c *checker) begin(node string) (end func(error)) {
 	began := time.Now()
 	c.mu.Lock()
@@ -94,7 +94,8 @@ func (c *checker) suspects(node string) bool {
 	return c.failed[node]
 }
 
-// unreached reports whether requests to the DC fail or are slow. A failure with an earlier DC counts until one succeeds.
+// unreached reports whether requests to the DC fail or are slow. After a change of DC, the last failure counts until a request
+// succeeds.
 func (c *checker) unreached(dc string) bool {
 	c.mu.Lock()
 	last := c.last
@@ -115,7 +116,7 @@ func (w watchedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// check sends full-sized packets to a node and back, over a new stream in each direction: a firewall may spare the open ones.
+// check sends full-sized packets to a node and back. It uses new connections, because a firewall may block only those.
 func (c *checker) check(ctx context.Context, node string, within time.Duration) (checkMessage, lease.Trouble) {
 	a, err := c.exchange(ctx, node, within, checkMessage{Within: within * 3 / 4})
 	switch {
@@ -127,7 +128,7 @@ func (c *checker) check(ctx context.Context, node string, within time.Duration) 
 	return a, lease.NoTrouble
 }
 
-// exchange sends one checkMessage over a new stream. An HTTP error, as from an older release, counts as success.
+// exchange sends one checkMessage over a new connection. An HTTP error, as from an older release, still shows that TCP works.
 func (c *checker) exchange(ctx context.Context, node string, within time.Duration, m checkMessage) (a checkMessage, err error) {
 	end := c.begin(node)
 	defer func() { end(err) }()

@@ -40,7 +40,7 @@ func resultAttribute(op resources.Op) string {
 	return ""
 }
 
-// writeBefore commits the latest values of the attributes that a batch of results makes outdated.
+// writeBefore runs before a batch of results is committed. It commits the latest values of the attributes that outdatedBy names.
 func (c *checkResults) writeBefore(ctx context.Context, batch []executor.Report) error {
 	names := c.outdatedBy(batch)
 	if len(names) == 0 {
@@ -58,7 +58,7 @@ func (c *checkResults) writeBefore(ctx context.Context, batch []executor.Report)
 	return c.write(ctx, changes)
 }
 
-// outdatedBy returns the attributes of the checks that have stopped, and after the end of the lease of all checks.
+// outdatedBy returns the attributes of the checks that a batch has stopped. If the lease's end caused a stop, it adds all checks.
 func (c *checkResults) outdatedBy(batch []executor.Report) []string {
 	names, leaseEnded := map[string]bool{}, false
 	for _, r := range batch {
@@ -70,7 +70,8 @@ func (c *checkResults) outdatedBy(batch []executor.Report) []string {
 	if leaseEnded {
 		for _, a := range c.active() {
 			name := resultAttribute(a.Op)
-			// An attribute without a value is deleted. For the other agents, that could stop more than an address.
+			// Without a known value the attribute is deleted. That is safe only for CheckAgent; others may control more than an
+			// address.
 			if _, known := c.latest.Load(name); known || a.Op.Agent.Type == resources.CheckAgent {
 				names[name] = true
 			}

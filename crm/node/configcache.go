@@ -22,10 +22,10 @@ import (
 type configCache struct {
 	mu       sync.Mutex // guards the rest: a view belongs to one goroutine at a time
 	view     *effective.View
-	root     *cib.Element             // of the last call
+	root     *cib.Element             // the CIB of the last call
 	edition  risk.Edition             // of the view
 	stops    map[string]time.Duration // the answers of stopTimeout so far, by instance
-	managed  map[string]bool          // those of isManaged
+	managed  map[string]bool          // the answers of isManaged
 	rideOuts map[division.Layout]lease.Reprieve
 }
 
@@ -42,7 +42,7 @@ func (k *configCache) with(c *cib.CIB, use func(*effective.View)) {
 	use(k.view)
 }
 
-// followEdition discards the view when the cluster's edition of the agent kinds (crm/control/risk) has changed.
+// followEdition discards the view when the cluster changes to another version (edition) of the agent tables in crm/control/risk.
 func (k *configCache) followEdition(root *cib.Element) {
 	if root == k.root {
 		return
@@ -130,7 +130,7 @@ func (k *configCache) operation(c *cib.CIB, op resources.Op) (_ resources.Op, ok
 	return op, ok
 }
 
-// rideOut is the ride-out that the configuration asks for.
+// rideOut returns the configured ride-out: how long resources keep running after the node's lease has ended.
 func (k *configCache) rideOut(c *cib.CIB, layout division.Layout) (r lease.Reprieve) {
 	k.with(c, func(v *effective.View) {
 		if _, ok := k.rideOuts[layout]; !ok {

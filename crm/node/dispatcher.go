@@ -17,10 +17,10 @@ import (
 	"systole/resources"
 )
 
-// This file sends the DC's orders to the nodes, and repeats them until they are accepted. All orders that wait for a node
-// go in one message, so that their results come together too: a log entry costs more than a quick operation.
+// This file sends the DC's orders, such as "start web", to the nodes, and repeats them until they are accepted. The orders for a
+// node are batched, so that their results share a log entry: a commit takes longer than a quick operation.
 
-// dispatcher delivers the orders of the present term. Only the driver's goroutine calls begin, order, withdraw and recall.
+// dispatcher delivers the orders of the current term. Only the driver's goroutine calls begin, order, withdraw and recall.
 type dispatcher struct {
 	name string
 	cib  func() *cib.CIB
@@ -28,12 +28,12 @@ type dispatcher struct {
 	rpc    caller
 	heard  *beatInfos
 	config *configCache
-	here   func(context.Context, []orderMessage) ordersAnswer // takes the orders for this node
+	here   func(context.Context, []orderMessage) ordersAnswer // delivers the orders for this node, without the network
 	post   func(controller.Event)                             // to the driver
 
-	term    context.Context
+	term    context.Context   // ends when this node is no longer DC
 	routes  map[string]*route // by node
-	sending chan struct{}     // has one item for each message with orders that is on its way
+	sending chan struct{}     // a semaphore that limits the requests in flight
 	loads   sync.Map          // node → reportedLoad
 	wait    sync.WaitGroup
 }
@@ -45,7 +45,7 @@ type route struct {
 	validFrom atomic.Int64 // the orders of earlier transitions are withdrawn
 }
 
-// withdraws reports whether an order must not be sent any more. One that may have arrived cannot be taken back.
+// withdraws reports whether an order is withdrawn and must not be sent. An order that may have arrived cannot be withdrawn.
 func (r *route) withdraws(p *pendingOrder) bool {
 	outdated := int64(p.Transition) < r.validFrom.Load()
 	return outdated && p.dependsOnWhatRuns() && !p.unanswered
@@ -63,22 +63,22 @@ func (m orderMessage) dependsOnWhatRuns() bool {
 // pendingOrder is an order that a node has neither accepted nor refused for good.
 type pendingOrder struct {
 	orderMessage
-	losses     int       // how often the node had been lost when the order was planned; see relyOn
+	losses     int       // how often the node had been lost when the order was planned; see attachBeat
 	deadline   time.Time // set with the first attempt
 	unanswered bool      // an attempt had no answer, so the node may have the order
 }
 
-// An order is repeated for orderRetryFor if the node refuses it for the moment. A node that has just come gets its
-// first lease one beat later, and an overloaded node accepts orders again when it has written its results.
+// A temporary refusal is retried every orderRetry, for orderRetryFor. For example, a node that has just joined gets its first
+// lease one beat later, and an overloaded node accepts orders again when it has written its results.
 const (
 	orderRetry     = 20 * time.Millisecond
 	orderRetryFor  = 5 * time.Second
 	orderTimeout   = 5 * time.Second // for one attempt; a node answers at once or not at all
-	ordersTogether = 64
-	ordersAtOnce   = 8 // messages on their way, to all nodes: the DC must also answer beats
+	ordersTogether = 64              // orders in one request
+	ordersAtOnce   = 8               // requests in flight to all nodes together: the DC must have time left to answer beats
 )
 
-// begin begins a term. All deliveries end with it.
+// begin starts a term as DC. All deliveries end when term is cancelled.
 func (c *dispatcher) begin(term context.Context) { c.term, c.routes = term, map[string]*route{} }
 
 // recall stops sending orders to a node that is gone.
@@ -89,7 +89,7 @@ func (c *dispatcher) recall(node string) {
 	}
 }
 
-// withdraw stops sending a node the orders of a plan that its own stops have made wrong.
+// withdraw cancels a node's unsent orders up to a transition. They are outdated: the node has stopped resources by itself.
 func (c *dispatcher) withdraw(w controller.Withdraw) {
 	c.routeTo(w.Node).validFrom.Store(int64(w.Transition) + 1)
 }
@@ -152,7 +152,7 @@ func (c *dispatcher) dropWithdrawn(r *route, orders []*pendingOrder) (valid []*p
 	return valid
 }
 
-// send makes one attempt, and returns what must be sent again.
+// send makes one attempt to deliver orders, reports final refusals to the controller, and returns the orders to send again.
 func (c *dispatcher) send(ctx context.Context, node string, orders []*pendingOrder) (again []*pendingOrder) {
 	select {
 	case c.sending <- struct{}{}:
@@ -168,8 +168,10 @@ func (c *dispatcher) send(ctx context.Context, node string, orders []*pendingOrd
 		if p.deadline.IsZero() {
 			p.deadline = time.Now().Add(orderRetryFor)
 		}
-		switch r := refusals[i]; {
-		case r != nil && (!r.Later || time.Now().After(p.deadline)):
+		r := refusals[i]
+		refusedForGood := r != nil && (!r.Later || time.Now().After(p.deadline))
+		switch {
+		case refusedForGood:
 			c.post(controller.OrderRefused{Transition: p.Transition, Action: transition.ActionID(p.Action), Reason: r.Reason})
 		case r != nil:
 			again = append(again, p)
@@ -181,15 +183,17 @@ func (c *dispatcher) send(ctx context.Context, node string, orders []*pendingOrd
 	return again
 }
 
-// attempt returns for each order why it was refused. Such an order had no effect. After an error this is not known of the others;
-// sending them again does no harm, because the executor recognizes the key.
+// attempt sends orders once, and returns a refusal or nil for each. A refused order had no effect. After an error, the other
+// orders may or may not have arrived. Sending them again is safe, because the executor recognizes an order by its key.
 func (c *dispatcher) attempt(ctx context.Context, node string, orders []*pendingOrder) ([]*refusal, error) {
 	refusals := make([]*refusal, len(orders))
-	var valid []int
+	var valid []int // for each message, its index in orders
 	var messages []orderMessage
 	for i, p := range orders {
-		if refusals[i] = c.relyOn(&p.orderMessage, node, p.losses); refusals[i] == nil {
-			valid, messages = append(valid, i), append(messages, p.orderMessage)
+		refusals[i] = c.attachBeat(&p.orderMessage, node, p.losses)
+		if refusals[i] == nil {
+			valid = append(valid, i)
+			messages = append(messages, p.orderMessage)
 		}
 	}
 	if len(messages) == 0 {
@@ -206,9 +210,9 @@ func (c *dispatcher) attempt(ctx context.Context, node string, orders []*pending
 	return refusals, nil
 }
 
-// relyOn puts the node's newest beat into an order. It refuses if the node was lost since the order was planned, even
-// if the node is back: such an order must not be sent any more.
-func (c *dispatcher) relyOn(m *orderMessage, node string, losses int) *refusal {
+// attachBeat puts the number of the node's newest beat (lease request) into an order, so that the node can reject the order if it
+// arrives late. It refuses if the node was lost after the order was planned: the resource may have moved since.
+func (c *dispatcher) attachBeat(m *orderMessage, node string, losses int) *refusal {
 	if node == c.name {
 		return nil
 	}
@@ -232,9 +236,11 @@ func (c *dispatcher) sendOrders(ctx context.Context, node string, messages []ord
 	}
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
-	if err := c.rpc.call(ctx, node, pathOrders, messages, &a); err == nil && len(a.Refused) != len(messages) {
+	err = c.rpc.call(ctx, node, pathOrders, messages, &a)
+	if err == nil && len(a.Refused) != len(messages) {
 		return a, errors.New(node + " did not acknowledge all the actions sent to it")
-	} else if !errors.Is(err, errUnknownRequest) {
+	}
+	if !errors.Is(err, errUnknownRequest) {
 		return a, err
 	}
 	a.Refused = make([]*refusal, len(messages))
@@ -250,7 +256,10 @@ func (c *dispatcher) sendOrders(ctx context.Context, node string, messages []ord
 func (c *dispatcher) noteLoad(node string, l controller.Load) {
 	now := time.Now()
 	old, _ := c.loads.Load(node)
-	if was, reported := old.(reportedLoad); l.Processors == 0 || reported && was.Load == l && now.Sub(was.at) < loadRepeat {
+	last, reported := old.(reportedLoad)
+	unknown := l.Processors == 0
+	justReported := reported && last.Load == l && now.Sub(last.at) < loadRepeat
+	if unknown || justReported {
 		return
 	}
 	c.loads.Store(node, reportedLoad{l, now})
@@ -263,6 +272,5 @@ type reportedLoad struct {
 	at time.Time
 }
 
-// loadRepeat is how long the same load is not repeated. The controller gives a busy node more to do if it has
-// heard nothing for a second.
+// loadRepeat is how often an unchanged load is reported again. After a second without a report, the controller gives a node more work.
 const loadRepeat = 500 * time.Millisecond

@@ -28,7 +28,7 @@ type documents struct {
 	gateway *gateway
 	config  *configCache
 	local   localView
-	amend   func(context.Context, command.Entry) (command.Reply, error) // changes a branch
+	amend   func(context.Context, command.Entry) (command.Reply, error) // changes the CIB while the peer of a pair is lost
 }
 
 // CIB implements api.Backend. Unless local is true, it fetches the DC's copy: that is faster than waiting until this
@@ -47,7 +47,7 @@ func (d *documents) CIB(ctx context.Context, local bool) (api.CIBReply, error) {
 	})
 }
 
-// large reports whether the histories in a CIB take more than about a megabyte.
+// large reports whether the operation histories in a CIB take more than about a megabyte.
 func large(c *cib.CIB) bool {
 	histories := 0
 	for r := range command.Records(c) {
@@ -75,7 +75,7 @@ func (d *documents) Configuration(ctx context.Context) (api.CIBReply, error) {
 		func(ctx context.Context, dc *api.Client) (api.CIBReply, error) { return dc.Configuration(ctx) })
 }
 
-// fresh returns a part of the CIB with every change that is committed by now.
+// fresh returns a part of the CIB with every committed change. The DC extracts it with part; other nodes ask the DC with there.
 func (d *documents) fresh(ctx context.Context, part func(*cib.CIB) *cib.Element, there func(context.Context, *api.Client) (api.CIBReply, error)) (api.CIBReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, dcWait)
 	defer cancel()
@@ -89,7 +89,7 @@ func (d *documents) fresh(ctx context.Context, part func(*cib.CIB) *cib.Element,
 			}
 			return cibReply(s, part(s.CIB), true), nil
 		}, there)
-		return err == nil || api.PeerFrom(ctx).Node != ""
+		return err == nil || api.PeerFrom(ctx).Node != "" // a node that has forwarded the request retries it itself
 	})
 	if err != nil && waitsAlone(d.mode()) {
 		return r, refusedApart(errors.New("cannot read the CIB (crm status and cibadmin -l -Q show this node's own copy)"), d.mode())

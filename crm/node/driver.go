@@ -39,15 +39,15 @@ type driver struct {
 
 	snapshot atomic.Pointer[controller.Snapshot] // for the other parts
 
-	// term is the context of the present term as DC. When it is cancelled, every order and fencing
+	// term is the context of the current term as DC. When it is cancelled, every order and fencing
 	// under way ends. wait waits for them.
 	term  context.Context
 	end   context.CancelCauseFunc
 	wait  sync.WaitGroup
-	apart bool // it is the DC of a branch
-	// proposals of the present term, in order.
+	apart bool // this node is DC only of a branch: its private copy of the CIB while the peer of a pair is lost
+	// proposals of the current term, in order.
 	proposals *wake.Queue[controller.Propose]
-	// watches ends the questions about the power of each suspect node.
+	// watches cancels, by node, the polling of a silent node's fence device for its power state.
 	watches map[string]context.CancelFunc
 }
 
@@ -127,7 +127,7 @@ const branchEnded = "the branch has ended"
 
 // step hands one event to the controller and carries out its effects, in order.
 func (d *driver) step(e controller.Event) {
-	if d.end != nil && d.apart && !d.store.DC().Apart { // the heartbeater says so too, but the log's CIB may come first
+	if d.end != nil && d.apart && !d.store.DC().Apart { // do not wait for the heartbeater's Deposed: the shared CIB may arrive first
 		d.endTerm(branchEnded)
 		d.step(controller.Deposed{Cause: branchEnded})
 		if _, elected := e.(controller.Elected); elected {
@@ -153,7 +153,7 @@ func (d *driver) step(e controller.Event) {
 		case controller.WatchPower:
 			d.watchPower(f.Node)
 		case controller.RequestHeartbeatReport:
-			defer func() { d.step(d.survey(f.Ask)) }()
+			defer func() { d.step(d.survey(f.Ask)) }() // after the remaining effects, to keep their order
 		case controller.WatchdogDone:
 			f.Caller.(chan error) <- f.Err
 		case controller.SaveInput:
@@ -194,7 +194,8 @@ func (d *driver) fence(f controller.Fence) {
 			r.Recheck = func(ctx context.Context) error { return d.fences.heartbeater.stillLost(ctx, f.Target) }
 		}
 		done, _ := d.fences.fenceNode(ctx, r, ownClient, f.Reason)
-		if done.Transition, done.Action = f.Transition, f.ID; term.Err() == nil {
+		done.Transition, done.Action = f.Transition, f.ID
+		if term.Err() == nil {
 			d.events.Post(done)
 		}
 	})
@@ -212,7 +213,7 @@ func (d *driver) publish() {
 func (d *driver) commit(term context.Context, as controller.Elected, proposals *wake.Queue[controller.Propose]) {
 	for batch := range proposals.Batches(term) {
 		for len(batch) > 0 {
-			p, ids := together(batch)
+			p, ids := mergeProposals(batch)
 			batch = batch[len(ids):]
 			done := controller.Proposed{OK: true}
 			for _, e := range controller.Entries(p.Change, d.gateway.entry("")) {
@@ -225,7 +226,7 @@ func (d *driver) commit(term context.Context, as controller.Elected, proposals *
 					break
 				}
 			}
-			if !done.OK && as.Apart { // a branch answers at once, and refuses for as long as the disk does
+			if !done.OK && as.Apart { // a branch fails at once while the disk fails, so pause to avoid a busy loop
 				wake.Sleep(term, d.timing.DetectWithin)
 			}
 			if term.Err() != nil {
@@ -238,9 +239,9 @@ func (d *driver) commit(term context.Context, as controller.Elected, proposals *
 	}
 }
 
-// together joins the first proposal with those behind it that can be in the same log entry. Only operations that
-// are about to be ordered can. So many of them need only one commit.
-func together(batch []controller.Propose) (p controller.Propose, ids []int) {
+// mergeProposals merges the leading proposals that record pending operations, so that they need only one commit. Any other
+// proposal is returned alone. ids lists the proposals that p covers.
+func mergeProposals(batch []controller.Propose) (p controller.Propose, ids []int) {
 	p, ids = batch[0], []int{batch[0].ID}
 	pending, ok := p.Change.(controller.Pending)
 	if !ok {
@@ -258,7 +259,7 @@ func together(batch []controller.Propose) (p controller.Propose, ids []int) {
 	return p, ids
 }
 
-// madeAlready reports whether a change was refused only because it was made already.
+// madeAlready reports whether a change was refused only because what it deletes or updates no longer exists.
 func madeAlready(ch controller.Change, err error) bool {
 	switch ch.(type) {
 	case controller.ForgetHistory, controller.ForgetFailures, controller.NodeState:

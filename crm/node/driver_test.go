@@ -14,11 +14,11 @@ func TestPendingRecordsShareACommit(t *testing.T) {
 		return controller.Propose{ID: id, Change: controller.Pending{Orders: []controller.Order{{Node: node}}}}
 	}
 	batch := []controller.Propose{pending(1, "a"), pending(2, "b"), {ID: 3, Change: controller.NewDC{}}, pending(4, "c")}
-	p, ids := together(batch)
+	p, ids := mergeProposals(batch)
 	if orders := p.Change.(controller.Pending).Orders; !slices.Equal(ids, []int{1, 2}) || len(orders) != 2 || orders[1].Node != "b" {
 		t.Errorf("first entry: proposals %v, orders %v", ids, orders)
 	}
-	if _, ids := together(batch[2:]); !slices.Equal(ids, []int{3}) {
+	if _, ids := mergeProposals(batch[2:]); !slices.Equal(ids, []int{3}) {
 		t.Errorf("second entry: proposals %v, want only who is DC", ids)
 	}
 }

@@ -14,14 +14,14 @@ import (
 // This file records in the CIB which version (edition) of the agent tables in crm/control/risk this release has, and
 // deletes the record of a node that was downgraded. The cluster goes by the oldest edition, so that all nodes agree.
 
-// renewsWithin is how long a node that has joined may take to record its edition, before it counts as downgraded.
+// renewsWithin is how long a restarted node may take to record its edition again. After that it counts as downgraded.
 const renewsWithin = 10 * time.Second
 
 // editions is the state of keepEditions.
 type editions struct {
 	name        string
 	incarnation uint64
-	stale       map[string]time.Time // by node: since when its record has been that of an earlier run
+	stale       map[string]time.Time // by node: since when its record has been left over from an earlier run of its daemon
 }
 
 // keepEditions corrects the records whenever the CIB changes, until ctx is done.

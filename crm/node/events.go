@@ -29,9 +29,9 @@ type history struct {
 	events  *events.Recorder
 	gateway *gateway
 	pending *wake.Queue[command.Told]
-	// late are announcements of problems that only this node's journal has so far. Only the problem monitor's goroutine uses them.
+	// late are problem announcements that are only in this node's journal, not yet in the log. Only the problem monitor uses them.
 	late []command.Told
-	// handled has the IDs of the problems that this run has announced or taken over as its own. The same goroutine uses it.
+	// handled has the IDs of the problems that this run of the daemon has announced or adopted. Only the problem monitor uses it.
 	handled map[string]bool
 }
 
@@ -80,15 +80,16 @@ func (h *history) announce(ctx context.Context, changes []problem.Problem, quora
 	}
 }
 
-// takeOver returns the open problems for which mine is true. It queues this node's own for the log once more, because an
-// earlier run of the daemon may have announced them without quorum.
+// takeOver returns the open problems for which mine is true. Those that this node has seen itself are queued for the log again,
+// because an earlier run of the daemon may have announced them without quorum.
 func (h *history) takeOver(mine func(problem.Problem) bool) (open []problem.Problem) {
 	h.events.CatchUp()
 	for _, t := range h.events.Unresolved() {
 		if !mine(*t.Problem) {
 			continue
 		}
-		if open = append(open, *t.Problem); t.Problem.SeenBy == h.name {
+		open = append(open, *t.Problem)
+		if t.Problem.SeenBy == h.name {
 			h.late = append(h.late, t)
 			h.handled[t.Problem.ID()] = true
 		}

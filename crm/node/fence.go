@@ -23,8 +23,8 @@ import (
 	"systole/resources"
 )
 
-// This file carries out a fencing: it runs the fence device here or on another node, or else waits for the target's
-// watchdog. The target itself runs a device only to get its disks back.
+// This file carries out a fencing: it runs the fence device here or on another node, or else waits for the target's watchdog. In
+// a two-node cluster (a pair), a success is also the proof that lets the survivor take over; see [proofs].
 
 // byWatchdog appears in the fencing history in place of the node that did it, if the target's own watchdog did.
 const byWatchdog = "watchdog"
@@ -32,7 +32,7 @@ const byWatchdog = "watchdog"
 // ownClient is the client of the fencings that the cluster itself has begun.
 const ownClient = alerts.OwnClient
 
-// fences is the node's part in fencing. On every node it runs devices; on the DC it also keeps the history and the devices' turns.
+// fences carries out fencings. Every node runs devices; the DC also keeps the history and limits concurrent device calls.
 type fences struct {
 	name      string
 	timing    lease.Timing
@@ -60,8 +60,7 @@ type fences struct {
 	limiter fencing.Limiter
 }
 
-// lastRun returns the highest incarnation that the present boot of a node can have. Fencing ends the boot, with every
-// run of the daemon in it.
+// lastRun returns the highest incarnation (run of the daemon) that a node can reach without a reboot. Fencing ends all such runs.
 func (f *fences) lastRun(node string) uint64 {
 	run := command.RecordOf(f.cib(), node).Incarnation
 	if h, ok := f.heartbeater.heard.all()[node]; ok {
@@ -70,10 +69,10 @@ func (f *fences) lastRun(node string) uint64 {
 	return run | (1<<controller.RestartBits - 1)
 }
 
-// fenceNode fences a node, notes the result in the history and returns it for the controller. The target is down only if
-// it is OK. Then late beats from before the fencing are ignored.
+// fenceNode fences a node, records the result in the history, and returns it for the controller. The target is down only if
+// done.OK is true; its late beats are then ignored. delegate is the node that ran the device.
 func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reason string) (done controller.FenceDone, delegate string) {
-	if client == ownClient && r.Action != "on" { // a pair fences a silent peer, even one that is silent because it is being fenced on request
+	if client == ownClient && r.Action != "on" { // the target may be silent because a user had it fenced: keep that reason
 		reason = cmp.Or(command.RecordOf(f.cib(), r.Target).FenceRequest(), reason)
 	}
 	if client != ownClient || askedByUser(command.RecordOf(f.cib(), r.Target)) {
@@ -87,15 +86,15 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	prove := f.proofs.BeginFencing(r.Target, sourceOf(client))
 	defer func() { prove(proof) }()
 	boot, heard := f.proofs.Heard(r.Target)
-	heard = heard && !f.mode().Disconnected // the two part a moment before the last heartbeat is too old
+	heard = heard && !f.mode().Disconnected // a pair disconnects a moment before the peer's last heartbeat expires
 	delegate, err := f.byDevices(ctx, f.lastKnown(), r)
-	if errors.Is(err, fencing.ErrNoDevice) && r.Recheck != nil { // before the watchdog too
+	if errors.Is(err, fencing.ErrNoDevice) && r.Recheck != nil { // check that the target is still lost before using its watchdog
 		err = cmp.Or(r.Recheck(ctx), err)
 	}
 	done.CalledOff = errors.Is(err, errBack)
 	switch {
 	case done.On:
-	case err == nil: // only a device: a watchdog does not reset a machine that has stopped everything
+	case err == nil: // only a device gives proof: a watchdog does not reset a machine that has stopped everything
 		f.heartbeater.fenced(r.Target, done.Run)
 		proof = &command.Fencing{At: time.Now(), Cause: r.Reason, By: done.By}
 	case errors.Is(err, fencing.ErrNoDevice) && f.mode().Needs(r.Target):
@@ -113,7 +112,8 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 			Text: fmt.Sprintf("Fencing of %s (%s) was cancelled: %v", r.Target, r.Action, err)})
 	}
 	end(delegate, err, time.Now())
-	if done.OK = err == nil; !done.OK {
+	done.OK = err == nil
+	if !done.OK {
 		done.Reason = err.Error()
 		if ctx.Err() == nil && !done.CalledOff {
 			f.alert(alerts.NotFenced(e, err, time.Now())) // the log has only successful fencings, and this node must report the others
@@ -141,10 +141,10 @@ func (f *fences) whyCancelled(ctx context.Context, target string, boot uint64, h
 	return fencing.Cancelled(why + " before the fence device answered")
 }
 
-// writeDeferredEvents writes the events of cancelled fencings and of hiccups. Each waits for a DC, because there is usually none at that moment.
+// writeDeferredEvents commits the events that arose while there was no DC, such as a cancelled fencing or a short outage.
 func (f *fences) writeDeferredEvents(ctx context.Context) {
 	for batch := range f.deferredEvents.Batches(ctx) {
-		deadline := f.clock() + f.timing.Patience // an event on a branch would stay on this node
+		deadline := f.clock() + f.timing.Patience // wait for the peer: an event written without it would stay on this node
 		wake.Until(ctx, f.timing.Beat, func() bool { return !f.mode().Disconnected || f.clock() > deadline })
 		e := f.gateway.entry(command.KindTold)
 		e.Ignorable, e.Told = true, batch
@@ -165,15 +165,16 @@ func (f *fences) fenceByWatchdog(ctx context.Context, target string) error {
 		return fmt.Errorf("the next DC will fence %s by watchdog", target)
 	}
 	if _, err := controller.WatchdogWait(f.cib(), target, time.Now()); err != nil {
-		return err // before the target misses a lease for nothing
+		return err // fail early, so that the target does not lose its lease for nothing
 	}
 	term := f.store.DC().Term
-	defer f.heartbeater.withhold(target)()
+	release := f.heartbeater.withhold(target)
+	defer release()
 	done := make(chan error, 1)
 	f.post(controller.LeaseWithheld{Target: target, Caller: done})
 	select {
 	case err := <-done:
-		if err == nil && f.store.LeaseEnd(term) <= f.clock() { // after a pause the controller may not know that yet
+		if err == nil && f.store.LeaseEnd(term) <= f.clock() { // this node was paused, and is no longer DC
 			return controller.ErrDeposed
 		}
 		return err
@@ -229,7 +230,7 @@ func (f *fences) run(ctx context.Context, call fencing.Call) (resources.Result, 
 // because nobody else will learn of the success.
 func (f *fences) forDC(ctx context.Context, call fencing.Call) resources.Result {
 	if !f.mode().Needs(call.Target) || !f.setup(f.cib(), call.Target).Suffices(call) {
-		return f.here(ctx, call)
+		return f.runLocally(ctx, call)
 	}
 	ctx, release := f.proofs.Outlast(ctx, call.Target)
 	defer release()
@@ -241,13 +242,13 @@ func (f *fences) forDC(ctx context.Context, call fencing.Call) resources.Result 
 		prove(nil)
 		return res
 	}
-	f.history.Begin(e)(f.name, nil, time.Now())
+	f.addToHistory(e, f.name, nil)
 	prove(&command.Fencing{At: time.Now(), Cause: reason, By: alerts.By(e)})
 	return res
 }
 
-// here runs a device on this node.
-func (f *fences) here(ctx context.Context, call fencing.Call) resources.Result {
+// runLocally runs a device on this node.
+func (f *fences) runLocally(ctx context.Context, call fencing.Call) resources.Result {
 	if f.fencer == nil {
 		return resources.Result{Status: resources.StatusNotInstalled, Reason: "this node cannot run fence devices"}
 	}

@@ -15,7 +15,9 @@ import (
 	"systole/crm/service/alerts"
 )
 
-// This file answers the API's requests about fencing. The DC answers them; other nodes pass them on.
+// This file answers the API's requests about fencing. Normally the DC answers them, and other nodes forward them to it. A
+// two-node cluster (a pair) has no DC after losing a node, so the surviving machine answers itself. A successful fencing is its
+// proof that the peer is off, and it then takes over: it continues as the only raft voter.
 
 // Fence fences a node and returns when that is done or has failed.
 func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent, error) {
@@ -28,23 +30,24 @@ func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 			Message: "a device can be corrected for one fencing only while a pair waits for that node: change the device's configuration instead"}
 	}
 	return ask(ctx, f.gateway, func() (api.FenceEvent, error) {
-		if e, ok := f.tolerated(r); ok {
+		if e, ok := f.recentFencing(r); ok {
 			return e, nil
 		}
 		return f.fenceOnRequest(ctx, r, fencing.Correction{})
 	}, func(ctx context.Context, dc *api.Client) (api.FenceEvent, error) { return dc.Fence(ctx, r) })
 }
 
-// awaitsProof reports whether a node is the peer of a pair that waits, so there is no other DC to ask.
+// awaitsProof reports whether node is the lost peer of this machine, which cannot take over until the peer is proven off.
 func (f *fences) awaitsProof(node string) bool {
-	r := f.mode()
+	mode := f.mode()
 	_, heard := f.proofs.Heard(node)
-	return r.Waits && r.Needs(node) && (r.Scope != nil || !heard)
+	runsWithoutPeer := mode.Scope != nil
+	return mode.Waits && mode.Needs(node) && (runsWithoutPeer || !heard)
 }
 
-// fencePeer returns when this machine has gone alone.
+// fencePeer fences the lost peer of a pair, and returns when this machine has taken over.
 func (f *fences) fencePeer(ctx context.Context, r api.FenceRequest) (api.FenceEvent, error) {
-	if e, ok := f.tolerated(r); ok {
+	if e, ok := f.recentFencing(r); ok {
 		return e, nil
 	}
 	correction, err := f.correction(ctx, r)
@@ -76,8 +79,8 @@ func (f *fences) correction(ctx context.Context, r api.FenceRequest) (c fencing.
 	return c, nil
 }
 
-// tolerated finds a fencing that is recent enough for stonith_admin --tolerance. The target may be running again since.
-func (f *fences) tolerated(r api.FenceRequest) (api.FenceEvent, bool) {
+// recentFencing implements stonith_admin --tolerance: it finds a successful fencing that is recent enough to skip the request.
+func (f *fences) recentFencing(r api.FenceRequest) (api.FenceEvent, bool) {
 	for _, e := range f.history.List(r.Target) {
 		if r.Tolerance > 0 && e.State == fencing.Success && e.Action == r.Action && time.Since(e.Completed) <= r.Tolerance.Duration() {
 			return e, true
@@ -103,33 +106,34 @@ func (f *fences) fenceOnRequest(ctx context.Context, r api.FenceRequest, correct
 		Client: user, Origin: f.name, Reason: r.Reason, Completed: time.Now()}, nil
 }
 
-// ConfirmFence notes that, according to an administrator, a node is off. This is the only way to prove it without a
-// fence device. Both the node that is asked and the DC try the target, because only one of them may reach it.
+// ConfirmFence records an administrator's statement that a node is off. It refuses if the node still responds. Both the node that
+// receives the request and the DC probe the target, because a network fault may hide the target from one of them.
 func (f *fences) ConfirmFence(ctx context.Context, target string) error {
-	answers := &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is still responding, so it is not down: power it off first, then confirm again", target)}
+	stillUp := &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is still responding, so it is not down: power it off first, then confirm again", target)}
 	isOther := target != f.name && f.gateway.fabric.Peer(target).Addr() != ""
-	if isOther && f.liveness.answersNow(ctx, target) { // first, because the node may come back in that time
-		return answers
+	if isOther && f.liveness.answersNow(ctx, target) { // this takes seconds, so the state is read only afterwards
+		return stillUp
 	}
-	if ctx.Err() != nil { // the node was not tried for long enough
+	if ctx.Err() != nil { // the probe was cut short, so the target's silence proves nothing
 		return failed(context.Cause(ctx))
 	}
 	e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name, Reason: command.ConfirmedByHand, Requested: time.Now()}
 	confirmed := fmt.Sprintf("confirmed that node %s is off", target)
-	if f.mode().Needs(target) { // there is no DC to ask
+	if f.mode().Needs(target) { // the target is the peer in a pair: there is no DC, so this machine takes over
 		if _, heard := f.proofs.Heard(target); heard {
-			return answers
+			return stillUp
 		}
-		f.proofs.BeginFencing(target, sourceOf(e.Client))(&command.Fencing{At: e.Requested, Cause: e.Reason, By: alerts.By(e)})
+		submitProof := f.proofs.BeginFencing(target, sourceOf(e.Client))
+		submitProof(&command.Fencing{At: e.Requested, Cause: e.Reason, By: alerts.By(e)})
 		err := f.proofs.AwaitAlone(ctx)
-		f.history.Begin(e)("a human", err, time.Now())
+		f.addToHistory(e, "a human", err)
 		if err == nil {
 			f.note(ctx, target, false, confirmed)
 		}
 		return failed(err)
 	}
-	if r := f.mode(); target == f.name && r.Needed != "" {
-		return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is this machine; the node that does not respond is %s: make sure that it is off, then confirm %[2]s", target, r.Needed)}
+	if peer := f.mode().Needed; target == f.name && peer != "" {
+		return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is this machine; the node that does not respond is %s: make sure that it is off, then confirm %[2]s", target, peer)}
 	}
 	if waiting := refuseWaiting(f.mode()); waiting != nil && !slices.Contains(command.NodeNames(f.cib()), target) {
 		return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not the other node of this pair. %v", target, waiting)}
@@ -139,9 +143,9 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 			return struct{}{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not in this cluster", target)}
 		}
 		if !f.heartbeater.misses(target) {
-			return struct{}{}, answers
+			return struct{}{}, stillUp
 		}
-		f.history.Begin(e)("a human", nil, time.Now())
+		f.addToHistory(e, "a human", nil)
 		f.note(ctx, target, false, confirmed)
 		f.heartbeater.fenced(target, f.lastRun(target))
 		f.post(controller.FenceDone{Target: target, OK: true, Reason: e.Reason, By: alerts.By(e)})
@@ -152,14 +156,20 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 	return err
 }
 
-// note writes into the cluster's history what the user of a request did. target may be empty.
+// addToHistory adds a finished fencing to the fencing history. delegate is who carried it out.
+func (f *fences) addToHistory(e fencing.Event, delegate string, err error) {
+	end := f.history.Begin(e)
+	end(delegate, err, time.Now())
+}
+
+// note records an event that says what the user of a request did. target may be empty.
 func (f *fences) note(ctx context.Context, target string, warning bool, did string) {
 	p := api.PeerFrom(ctx)
 	t := command.Told{Kind: string(api.EventFencing), Time: time.Now(), Warning: warning, User: p.User, Text: p.Called() + " " + did}
 	if target != "" {
 		t.Nodes = []string{target}
 	}
-	if waitsAlone(f.mode()) { // this queue waits for a DC, or else logs the event
+	if waitsAlone(f.mode()) { // there is no DC to write the event, so queue it until there is one
 		f.deferredEvents.Post(t)
 		return
 	}
@@ -188,7 +198,7 @@ func (f *fences) ForgetFenceHistory(ctx context.Context, target string) error {
 	return err
 }
 
-// FenceDevices lists the devices that may be able to fence a target; all without one.
+// FenceDevices lists the devices that may be able to fence target, or all devices if target is "".
 func (f *fences) FenceDevices(_ context.Context, target string) ([]api.FenceDevice, error) {
 	c := f.lastKnown()
 	setup := f.setup(c, target)

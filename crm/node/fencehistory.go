@@ -17,18 +17,18 @@ import (
 // This file keeps successful fencings on record: when the target reboots before the agent has finished, and, by copying the
 // fencing history to all nodes, when the DC changes.
 
-// runToCompletion runs a device once. If the peer of a pair reboots so quickly that its return cancels ctx, the agent still
-// gets time to finish, and its success is recorded as an event. That is no proof about the new boot (rule P3).
+// runToCompletion runs a device once. The peer of a pair may reboot so quickly that its return cancels ctx while the agent still
+// runs. The agent then gets time to finish, and its success is recorded as an event, but not as proof that the peer is off.
 func (f *fences) runToCompletion(ctx context.Context, call fencing.Call) resources.Result {
 	boot, running := f.proofs.Heard(call.Target)
 	if !running || call.Action != call.Device.Action("reboot") || ctx.Err() != nil {
-		return f.here(ctx, call)
+		return f.runLocally(ctx, call)
 	}
 	rebooted := func() bool {
 		newest, _ := f.proofs.Heard(call.Target)
 		return newest > boot
 	}
-	life, release := f.proofs.Outlast(context.WithoutCancel(ctx), call.Target) // it ends with the daemon
+	life, release := f.proofs.Outlast(context.WithoutCancel(ctx), call.Target) // for the peer, only the daemon's end cancels life
 	defer release()
 	lasting, cancel := context.WithCancelCause(life)
 	defer cancel(nil)
@@ -41,7 +41,7 @@ func (f *fences) runToCompletion(ctx context.Context, call fencing.Call) resourc
 		cancel(context.Cause(ctx))
 	})
 	defer stop()
-	res := f.here(lasting, call)
+	res := f.runLocally(lasting, call)
 	if rebooted() && fencing.HasFenced(ctx, call, res, f.run) {
 		f.deferredEvents.Post(command.Told{Kind: string(api.EventFencing), Time: time.Now(), Nodes: []string{call.Target},
 			Text: fmt.Sprintf("Node %s was fenced (reboot) by %s, and is already back", call.Target, call.Device.ID)})

@@ -27,7 +27,7 @@ func (f *fences) answers(ctx context.Context, node string, within time.Duration)
 	return f.peers.call(ctx, node, "/rpc/done", struct{}{}, nil) == nil // every release answers it
 }
 
-// refute reports whether a node that a device has just reported as off is running, and records that misreport.
+// refute is called when a device reports a node as off. If the node still answers, it records the false report and returns true.
 func (f *fences) refute(ctx context.Context, call fencing.Call) bool {
 	if !f.stillAnswers(ctx, call.Target) {
 		return false
@@ -61,10 +61,10 @@ func (f *fences) stayedOff() []problem.Problem {
 	})
 }
 
-// askPowerEvery is the pause between two questions to the fence device of a suspect node.
+// askPowerEvery is the interval at which the fence device of a silent node is asked for the power state.
 const askPowerEvery = time.Second
 
-// watchPower ends the wait for a suspect node as soon as its fence device says that it is off.
+// watchPower polls the fence device of a silent node. If the node is off, the DC stops waiting for it to return.
 func (f *fences) watchPower(ctx context.Context, node string) {
 	if f.awaitOff(ctx, node) {
 		f.heartbeater.do(func() {

@@ -36,7 +36,7 @@ type forecastBasis struct {
 	auxiliaries           int
 }
 
-// get returns the forecast for f. It may return an outdated one up to the given age, unless that shows a blocked failover.
+// get returns the forecast for f. It may return an outdated one that is younger than age and shows no blocked failover.
 func (k *forecaster) get(f forecast.Facts, age time.Duration) (_ forecast.Forecast, outdated bool) {
 	s := f.Status
 	basis := forecastBasis{configuration: s.Source.Child("configuration"), status: s.Source.Child("status"), quorum: s.Quorum}
@@ -83,7 +83,7 @@ func (n *Node) Outage() (o forecast.Outage) {
 	return forecast.Depart(f, forecast.ShutDown, n.name)
 }
 
-// judgeOnce is judge, but reuses a result for the same CIB from a moment ago.
+// judgeOnce returns the problems and the forecast for a CIB. It reuses a result for the same CIB from a moment ago.
 func (l *problemMonitor) judgeOnce(c *cib.CIB) judgement {
 	v := l.recent.Load()
 	if v != nil && v.of == c && !v.outdated && time.Since(v.at) < announceEvery {

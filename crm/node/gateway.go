@@ -98,14 +98,14 @@ func (g *gateway) members() []string {
 	return out
 }
 
-// pinTries is how often an entry that depends on the present CIB is made again because another change came
-// first. It is enough for that many nodes that join at once.
+// pinTries limits the retries of an entry that is pinned to one CIB version and loses a race with another change. It allows for
+// that many nodes joining at once.
 const pinTries = 20
 
 type proposeFunc func(context.Context, command.Entry) (command.Reply, error)
 
-// commit adapts an entry to the running cluster ([command.Live]) and commits it. The leader does that adapting. Other nodes
-// adapt the entry too, in case the leader runs an older release that does not.
+// commit adapts an entry to the running cluster ([command.Live]) and commits it. If the result depends on the current CIB, the
+// leader pins it to that version, and retries after a conflict. Followers adapt it too, because an older leader does not.
 func (g *gateway) commit(ctx context.Context, e command.Entry, propose proposeFunc) (command.Reply, command.Entry, error) {
 	for range pinTries {
 		c := g.cib()
@@ -131,15 +131,17 @@ func (g *gateway) commit(ctx context.Context, e command.Entry, propose proposeFu
 
 // noteIndex records that this node has reported everything up to index as committed, so that later reads include it.
 func (g *gateway) noteIndex(index uint64) {
-	if g.store.DC().Leader == g.name { // it has applied that, and the index of a branch is not one of the log
+	if g.store.DC().Leader == g.name { // a leader has applied it already, and its index may be from a private copy of the CIB
 		return
 	}
-	for known := g.knownIndex.Load(); index > known && !g.knownIndex.CompareAndSwap(known, index); known = g.knownIndex.Load() {
+	known := g.knownIndex.Load()
+	for index > known && !g.knownIndex.CompareAndSwap(known, index) {
+		known = g.knownIndex.Load()
 	}
 }
 
-// caughtUp returns this node's copy of the CIB, with everything that it has reported as committed. If it takes
-// too long to get that, it returns the copy as it is.
+// caughtUp returns this node's copy of the CIB once it has every change that was committed through this node, so that users read
+// their own writes. After detect-within it returns the copy as it is.
 func (g *gateway) caughtUp(ctx context.Context) store.Snapshot {
 	s := g.store.Snapshot()
 	known := g.knownIndex.Load()
@@ -202,12 +204,14 @@ func (g *gateway) proposeHere(ctx context.Context, e command.Entry) proposal {
 func (g *gateway) proposeUntilDone(ctx context.Context, e command.Entry) (proposal, error) {
 	var p proposal
 	var err error
-	if !wake.Until(ctx, dcRetry, func() (answered bool) {
-		if p, err = g.propose(ctx, e); err != nil && ctx.Err() == nil {
+	done := wake.Until(ctx, dcRetry, func() (answered bool) {
+		p, err = g.propose(ctx, e)
+		if err != nil && ctx.Err() == nil {
 			g.log.Debug("an entry cannot be written to the replicated log yet", "kind", e.Kind, "err", err)
 		}
 		return err == nil
-	}) {
+	})
+	if !done {
 		return p, fmt.Errorf("%w (%w)", context.Cause(ctx), err)
 	}
 	return p, p.Reply.Err()
@@ -225,8 +229,7 @@ type leader struct {
 	*api.Client
 }
 
-// dc returns the client for the DC; nil when this node is the DC. Its connections stay open
-// until another node leads.
+// dc returns the client for the DC; nil when this node is the DC. Its connections stay open until another node leads.
 func (g *gateway) dc() (*leader, error) {
 	d := g.store.DC()
 	switch {
@@ -251,8 +254,8 @@ func (g *gateway) client(role, node string) *api.Client {
 	return api.NewClientDialer(role+" "+node, func(ctx context.Context) (net.Conn, error) { return g.fabric.Dial(ctx, node, transport.ProtoAPI) })
 }
 
-// ask calls here if this node is the DC, otherwise there. A request that another node has passed on is not passed
-// on again.
+// ask has the DC answer a request: it calls here if this node is the DC, and otherwise there, with a client for the DC. A request
+// is forwarded only once.
 func ask[T any](ctx context.Context, g *gateway, here func() (T, error), there func(context.Context, *api.Client) (T, error)) (T, error) {
 	var none T
 	dc, err := g.dc()
@@ -291,7 +294,8 @@ func (g *gateway) readIndexWithin(ctx context.Context, wait time.Duration) (inde
 	wake.Until(ctx, dcRetry, func() (answered bool) {
 		index, err = g.store.ReadIndex(ctx)
 		if away, ok := errors.AsType[*store.NotLeaderError](err); ok {
-			if err = errNoDC; away.Leader != "" && away.Leader != g.name {
+			err = errNoDC
+			if away.Leader != "" && away.Leader != g.name {
 				err = g.callLeader(ctx, away.Leader, "/rpc/index", struct{}{}, &index)
 			}
 		}

@@ -87,7 +87,7 @@ func (b *bound) budget(c *cib.CIB) pair.Budget {
 	return pair.ReadBudget(b.timing, optionsOf(c))
 }
 
-// covers reports whether the bound in the CIB covers the stop of what an order may activate; if not, it is asked for.
+// covers reports whether the give-up bound in the CIB allows for stopping what op may start. If not, it requests a longer bound.
 func (b *bound) covers(op resources.Op) bool {
 	if optionsOf(b.cib()).Fencing() || b.enforcer.Covers(op, time.Now().Add(orderRetryFor), b.facts) {
 		return true
@@ -109,7 +109,7 @@ func (b *bound) requestRideOut() {
 		layout = division.Pair
 	}
 	var rideOut lease.Reprieve
-	// The DC is about to give such a node up. A ride-out after that would only delay the failover.
+	// The DC will soon declare a node with a failed disk lost. A ride-out after that would only delay the failover.
 	diskFailed := b.store.RefusesLog() || b.store.StalledAlone() > lease.StallPatience-3*sampleInterval
 	spent := diskFailed && layout == division.Majority
 	if command.AllRideOut(snap.CIB) && !spent {
@@ -119,7 +119,7 @@ func (b *bound) requestRideOut() {
 	b.permit.Defer(b.deferrable(snap.CIB), snap.Logged)
 }
 
-// deferrable returns the resources whose stop may wait for a DC. Only an auxiliary of a pair has any.
+// deferrable returns the resources whose stop may wait for a DC. Only an auxiliary (a node without a vote beside a pair) has any.
 func (b *bound) deferrable(c *cib.CIB) (ids lease.Primitives) {
 	if b.store.IsAuxiliary(b.name) && len(b.store.Voters()) <= pairSize {
 		b.config.with(c, func(v *effective.View) { ids = division.Deferrable(v, b.harmless) })
@@ -127,7 +127,8 @@ func (b *bound) deferrable(c *cib.CIB) (ids lease.Primitives) {
 	return ids
 }
 
-// LinkTimeout returns how long an address's link may be down before that is a failure: the ride-out if data is tied to it.
+// LinkTimeout returns how long the link of a virtual IP may be down before that is a failure: the ride-out if moving the address
+// would also move data, such as a database, and otherwise 0.
 func (n *Node) LinkTimeout(resource string) (span time.Duration) {
 	n.intake.config.with(n.lastKnown(), func(v *effective.View) {
 		if division.TiedToData(v)[resource] {

@@ -23,8 +23,8 @@ import (
 	"systole/crm/options"
 )
 
-// heartbeater sends and answers beats: it keeps this node's lease alive, and, while this node is DC, the leases of the others.
-// The DC also finds lost nodes here. Nothing in this file may ever wait, because a late beat can cost a node its services.
+// heartbeater sends and answers beats, the datagrams with which each node asks the DC to renew its lease (its right to run
+// resources). The DC also finds lost nodes here. Nothing in this file may wait: a late beat can cost a node its services.
 //
 // Three goroutines do its work, under its lock: the Fabric's reader, the alarm, and run. Handing the work to one goroutine
 // would be simpler, but waking that dozens of times a second costs more than the work.
@@ -43,13 +43,13 @@ type heartbeater struct {
 	rules       rules
 	fabric      transport.Fabric
 	loaded      func(context.Context) bool // waits until the executor knows what runs here
-	bound       func() time.Duration       // the give-up bound; it may take long
+	bound       func() time.Duration       // the give-up bound: how long this node needs to stop its resources; slow
 	unmanaged   func() bool                // nothing that runs here is managed; it may take long
 	post        func(controller.Event)
 	changed     func() // called when the CIB has changed
 	recordEvent func(command.Told)
 
-	requestRideOut func()                // it may take long
+	requestRideOut func()                // updates the delay between the end of the lease and those stops; slow
 	flushGuard     func(context.Context) // see Config.FlushGuard
 
 	next    leaseholder.Alarm // for this node's next beat
@@ -66,7 +66,7 @@ type heartbeater struct {
 
 	mu            sync.Mutex // protects the fields below
 	beating       bool       // between the beginning and the end of run
-	keepsGrant    bool       // a new daemon has a restart grant, and cannot do without it yet
+	keepsGrant    bool       // the daemon has restarted, and still needs the long lease that covered the restart
 	snap          store.Snapshot
 	options       options.Options // of snap
 	rideOut       time.Duration   // of snap
@@ -78,7 +78,7 @@ type heartbeater struct {
 	contact       time.Duration   // on Clock, when the DC was last heard
 	granted       granted         // this node's last lease
 	leasedUntil   time.Duration   // on Clock, the end of the DC lease when the detector was last asked
-	intact        intactNodes     // of the branch
+	intact        intactNodes     // cache of mayResume
 	replies       []reply         // to the beats that are being read
 	giveUp        time.Duration   // the bound to promise
 	onlyUnmanaged bool            // the last answer of unmanaged
@@ -128,7 +128,7 @@ func (h *heartbeater) run(ctx context.Context) {
 			now := time.Now()
 			h.meter.woke(now.Sub(last), sampleInterval)
 			last = now
-			h.doWithBound(h.promise) // the number of votes may have changed, or an order has not come again
+			h.doWithBound(h.promise) // the bound shrinks when the voters change or an ordered start never comes
 		case <-h.nextDC():
 			h.do(h.follow)
 		case <-snap:
@@ -137,12 +137,12 @@ func (h *heartbeater) run(ctx context.Context) {
 		case <-h.beatNow: // a promise changed: send it to the DC now
 			h.doWithBound(func() { h.promise(); h.beat() })
 		case <-h.recheck.C:
-			h.do(func() {})
+			h.do(func() {}) // only check for lost nodes
 		}
 	}
 }
 
-// begin reads the present state and sends the first beat.
+// begin reads the current state and sends the first beat.
 func (h *heartbeater) begin() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -166,24 +166,24 @@ func (h *heartbeater) end() {
 	h.next.Close()
 }
 
-// do calls something under the lock, then checks for lost nodes.
-func (h *heartbeater) do(something func()) {
+// do calls action under the lock, then checks for lost nodes.
+func (h *heartbeater) do(action func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.beating {
 		return
 	}
-	something()
+	action()
 	h.detect()
 }
 
 // doWithBound is do after updating the give-up bound and the ride-out. Those are slow, so it computes them without the lock.
-func (h *heartbeater) doWithBound(something func()) {
+func (h *heartbeater) doWithBound(action func()) {
 	h.requestRideOut()
 	giveUp, handsOff := h.bound(), h.unmanaged()
 	h.do(func() {
 		h.giveUp, h.onlyUnmanaged = giveUp, handsOff
-		something()
+		action()
 	})
 }
 
@@ -223,7 +223,7 @@ func (h *heartbeater) applyCIB() {
 	}
 	h.detector.Fencing(h.options.Fencing())
 	for _, name := range h.nodes {
-		if h.dc.Apart && name != h.name {
+		if h.dc.Apart && name != h.name { // a machine of a pair that has lost its peer is DC only for itself
 			continue
 		}
 		r := command.RecordOf(h.snap.CIB, name)
@@ -293,7 +293,8 @@ func (h *heartbeater) beat() {
 	}
 	msg := lease.Encode(b)
 	dc, _ := h.permit.DC()
-	if leader := h.dc.Leader; dc != "" && dc != h.name && h.answered() && (leader == "" || leader == dc) {
+	raftAgrees := h.dc.Leader == "" || h.dc.Leader == dc
+	if dc != "" && dc != h.name && h.answered() && raftAgrees {
 		h.send(dc, msg)
 		return
 	}
@@ -335,7 +336,7 @@ func (h *heartbeater) withhold(node string) (release func()) {
 	return func() { count(-1) }
 }
 
-// follow checks in the store whether this node is DC, and begins, continues or ends its term.
+// follow reads from the store whether this node is DC, and begins, continues or ends its term as DC accordingly.
 func (h *heartbeater) follow() {
 	elected := h.dc.Elected
 	h.dc = h.store.DC()
@@ -403,18 +404,17 @@ func (h *heartbeater) beginTerm(now time.Duration) {
 	h.workers.Go(h.markTerm)
 }
 
-// markTerm writes a mark into the log, once for each term as DC. It says that this node's own services depend on its DC
-// lease. So the next DC need not wait longer than that lease.
+// markTerm records in the log, once per term, that this node's resources now depend on its DC lease. If this node is lost, the
+// next DC then needs to wait only for the end of that lease.
 func (h *heartbeater) markTerm() {
 	if err := h.store.MarkDC(h.life); err != nil && h.life.Err() == nil {
 		h.log.Debug("this DC could not record itself in the replicated log: if this node is lost, the next DC will wait longer before it takes over", "err", err)
 	}
 }
 
-// detect asks the detector for events, for example lost nodes, and hands them to the controller. It must be called only after
-// all received beats were read: a DC that was held up must not take healthy nodes for lost.
-// It sets the timer only for what happens before the next tick. Otherwise the timer would have to be moved at every
-// beat, which costs more than the beat.
+// detect asks the detector for events, for example lost nodes, and hands them to the controller. It must be called only after all
+// received beats were read: a DC that was held up must not take healthy nodes for lost. It sets the timer only for what happens
+// before the next tick. Otherwise the timer would have to be moved at every beat, which costs more than the beat.
 func (h *heartbeater) detect() {
 	if h.detector == nil {
 		return
@@ -436,7 +436,7 @@ func (h *heartbeater) detect() {
 	}
 }
 
-// publishHeard makes the present state of all nodes visible to the API and to the voter manager.
+// publishHeard makes the current state of all nodes visible to the API and to the voter manager.
 func (h *heartbeater) publishHeard(now time.Duration) {
 	out := make(map[string]beatInfo, len(h.nodes))
 	for _, name := range h.nodes {
@@ -464,7 +464,7 @@ func (h *heartbeater) event(e lease.Event) controller.Event {
 	case lease.NodeLost:
 		h.log.Debug("a node has not answered", "node", e.Node, "silent", e.Silent)
 		fault, _ := h.fault(e.Node)
-		if fault != "" { // the status forgets it after the repair
+		if fault != "" { // log it, because the status shows it only until the repair
 			h.log.Warn("a node is not working properly", "node", e.Node, "reason", fault)
 		}
 		return controller.NodeLost{Node: e.Node, Fault: fault, Proof: e.Proof}

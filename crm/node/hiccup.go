@@ -12,13 +12,13 @@ import (
 	"systole/crm/service/events"
 )
 
-// This file handles a node that is silent, or whose disk stalls, but that recovers within the ride-out. Such a hiccup
-// cancels a pending fencing, and is recorded as an event.
+// This file handles hiccups: a node is silent, or its disk stalls, but it recovers within the ride-out (the grace period after
+// its lease has ended). A hiccup cancels a pending fencing, and is recorded as an event.
 
-// errBack calls off a fencing for silence.
+// errBack cancels the fencing of a silent node that has responded again.
 const errBack = fencing.Cancelled("the node responded again before the fence device was used")
 
-// stillLost waits while a lost node is stopping its resources, and returns errBack if it is lost no longer.
+// stillLost returns nil if a node is still lost, and errBack if it has returned. It waits while the node is stopping.
 func (h *heartbeater) stillLost(ctx context.Context, node string) error {
 	for {
 		presence := lease.Absent
@@ -68,8 +68,8 @@ func hiccup(node string, length, rideOut time.Duration) command.Told {
 		Text: fmt.Sprintf("Node %s was out of contact for %.1f s and returned in time (ride-out is %v)", node, length.Seconds(), rideOut)}
 }
 
-// toleratesStalls reports whether a stalled disk is waited for. A daemon learns the options only from the log, and cannot take that
-// while its disk stalls. So until then it asks to be waited for as a follower, and the DC decides.
+// toleratesStalls reports whether this node asks the others to wait while its disk stalls. A daemon whose disk stalls right after
+// a boot cannot read the options from the log. It then asks them to wait unless it is the leader, and the DC decides.
 func (h *heartbeater) toleratesStalls() bool {
 	if h.snap.Index == 0 {
 		return h.dc.Elected == 0

@@ -106,7 +106,7 @@ func (h *host) Stop(cause string) { h.departure.stop(cause) }
 func (h *host) Admit(ctx context.Context, e cluster.Entrant) error {
 	unchanged := store.Server{ID: e.RaftID, Node: e.Name, Addr: e.Addr, Auxiliary: h.store.IsAuxiliary(e.Name)}
 	if slices.Contains(h.store.Servers(), unchanged) {
-		return nil // a member without a vote asks whether it still is one
+		return nil // already a member: nodes without a vote repeat the request to check that
 	}
 	if err := h.refuseThird(ctx, e); err != nil {
 		return err
@@ -114,7 +114,7 @@ func (h *host) Admit(ctx context.Context, e cluster.Entrant) error {
 	return h.enrol(ctx, e)
 }
 
-// enrol adds a node first to the CIB, so that it is known when its first beat comes, then to raft.
+// enrol adds a node first to the CIB, so that the DC knows it when it asks for a lease, and then to raft.
 func (h *host) enrol(ctx context.Context, e cluster.Entrant) error {
 	if err := h.configure(ctx, e); err != nil {
 		return err
@@ -162,7 +162,8 @@ func (h *host) configure(ctx context.Context, e cluster.Entrant) error {
 func (h *host) markWitness(ctx context.Context) {
 	for wake.Next(ctx, voterInterval) {
 		for e := range h.cib().Section("nodes").Each("node") {
-			if e.Get("uname") == h.name && command.IsWitness(e) != h.witness && (h.witness || command.MadeWitness(e)) {
+			differs := e.Get("uname") == h.name && command.IsWitness(e) != h.witness
+			if differs && (h.witness || command.MadeWitness(e)) {
 				_ = h.configure(ctx, cluster.Entrant{Name: h.name, Witness: h.witness}) // tried again in the next round
 			}
 		}

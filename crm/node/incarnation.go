@@ -5,10 +5,10 @@ import (
 	"systole/crm/node/leaseholder"
 )
 
-// nextIncarnation returns the number of this run of the daemon. It is always higher than all earlier ones, even if the clock
-// was set back. The upper bits name the boot, the lower [controller.RestartBits] count the runs in it. A run takes
-// over the running resources of an earlier one only if both belong to the same boot. The boot is named by its time in
-// milliseconds, because a virtual machine may boot twice in a second. outlived is a run that only another node remembers.
+// nextIncarnation returns the number of this run of the daemon. It is higher than all earlier ones, even if the clock was set
+// back. The upper bits identify the boot by its time in milliseconds, and the lower [controller.RestartBits] count the runs
+// within that boot. A run adopts the running resources of an earlier run only within the same boot. outlived is the newest run
+// that this machine forgot when it was restored from a snapshot, or 0.
 func (n *Node) nextIncarnation(kept leaseholder.Saved, sameBoot bool, outlived uint64) (uint64, error) {
 	recorded := max(n.record().Incarnation, outlived)
 	if sameBoot && kept.Incarnation >= recorded {

@@ -17,15 +17,15 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// This file checks a third node from both machines of a pair before it is admitted. The two-node rules end as soon as
-// raft has a third server, so that server must be able to vote at once.
+// This file has both machines of a two-node cluster (a pair) check a third node before it is admitted. The two-node rules end as
+// soon as raft has a third server, so that server must be able to vote at once.
 
 const (
 	pathVet  = "/rpc/vet"  // the DC asks the other machine to check an entrant
 	pathDisk = "/rpc/disk" // asks an entrant whether its disk takes writes
 )
 
-// blockerLasts is how long a blocker is shown after it was last found. An entrant that runs asks again every second.
+// blockerLasts is how long the status shows a blocker (the reason why a node cannot join). A joining node retries every second.
 const blockerLasts = time.Minute
 
 // joinChecker tests the network and the disk of a joining node (the entrant), and remembers why it must wait.
@@ -35,7 +35,7 @@ type joinChecker struct {
 	store  joinCheckerStore
 
 	fabric transport.Fabric
-	// These are not the heartbeater's: a failure with an entrant is no reason to suspect this node's own network.
+	// These are separate from the heartbeater's, so that a broken entrant does not make this node suspect its own network.
 	peers   caller
 	checker *checker
 
@@ -54,7 +54,7 @@ type vetRequest struct {
 	Blocker string          `json:"obstacle,omitempty"`
 }
 
-// vet returns what keeps an entrant from working with this node or with its peer; "" if nothing does. known is a blocker that needs no check.
+// vet checks an entrant from this node and from its peer, and returns the blocker, or "". A known blocker skips the checks.
 func (v *joinChecker) vet(ctx context.Context, e cluster.Entrant, peer, known string) string {
 	found := known
 	if found == "" {

@@ -21,8 +21,8 @@ import (
 	"systole/resources/executor"
 )
 
-// This file shuts a node down in good order: the DC moves its resources away, it gives up its vote and the DC role, and its
-// last beats say that it leaves. No wait here may outlast the nodes that could end it.
+// This file shuts a node down in good order: the DC moves its resources away, the node gives up its vote and the DC role, and its
+// last beats (lease requests) say that it leaves. Every wait here must end when the nodes that it waits for are gone.
 
 const (
 	// A node that leaves reports what it waits for after firstReminder, and then at intervals of nextReminder.
@@ -72,15 +72,14 @@ type departure struct {
 	stage     atomic.Int32
 	restart   atomic.Int64  // the restart grant that this node asks for, in nanoseconds
 	ordered   chan struct{} // the DC has moved everything away and orders this node to leave
-	dismissed chan struct{} // the same, although this node has not asked
+	dismissed chan struct{} // the DC orders this node to leave, although it has not asked to
 }
 
 func (d *departure) at(s stage) bool { return stage(d.stage.Load()) == s }
 func (d *departure) enter(s stage)   { d.stage.Store(int32(s)) }
 
-// Leave takes this node out of the cluster in good order: the DC moves its resources to other nodes, then the node
-// announces that it leaves. Without a DC it stops everything itself. The caller must cancel Run's context
-// afterwards.
+// Leave takes this node out of the cluster in good order: the DC moves its resources to other nodes, then the node announces that
+// it leaves. Without a DC it stops everything itself. The caller must cancel Run's context afterwards.
 func (d *departure) Leave(ctx context.Context) error {
 	d.exec.Loaded(ctx) // before that, nothing seems to run here
 	escalation := optionsOf(d.cib()).Span("shutdown-escalation")
@@ -91,7 +90,8 @@ func (d *departure) Leave(ctx context.Context) error {
 	}
 	quiet := d.remind(bounded)
 	_, err := d.drain(bounded, func() bool { return d.idleWithoutLease() || d.abandoned() })
-	if quiet(); err != nil {
+	quiet()
+	if err != nil {
 		d.log.Warn("this node is now stopping its resources itself", "cause", err)
 		return d.stopAlone(context.WithoutCancel(ctx))
 	}
@@ -105,8 +105,8 @@ func (d *departure) Leave(ctx context.Context) error {
 	return d.announceLeaving(ctx)
 }
 
-// resign gives this machine's vote to its peer, in a pair. A DC hands over first, or its lease would end while the peer
-// waits out its promise. Call it only after the stops: the DC takes the silence of a machine without a vote for proof.
+// resign gives this machine's vote to its peer, in a two-node cluster. A DC hands its role over first; otherwise its lease would
+// end before the peer may lead. Call it only after the stops: the DC assumes that a silent machine without a vote runs nothing.
 func (d *departure) resign(ctx context.Context) {
 	if d.mode().SparesOne {
 		d.handOver(ctx)
@@ -191,7 +191,7 @@ func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), e
 		d.handOver(ctx)
 	}
 	d.log.Info("leaving: asking the DC to move all resources to other nodes")
-	heard, end := unless(ctx, noDC)
+	heard, end := cancelWhen(ctx, noDC)
 	defer end()
 	return stay, d.awaitOrder(heard)
 }
@@ -204,7 +204,8 @@ func (d *departure) awaitOrder(ctx context.Context) error {
 		if _, stands := attributesOf(s.CIB)[attrs.Key{Node: d.name, Name: "shutdown"}]; !stands || !asked {
 			asking, cancel := context.WithTimeoutCause(ctx, 10*d.timing.DetectWithin, errNoDC)
 			err := d.gateway.askToShutDown(asking, d.name)
-			if cancel(); err != nil {
+			cancel()
+			if err != nil {
 				return err
 			}
 		}
@@ -213,7 +214,7 @@ func (d *departure) awaitOrder(ctx context.Context) error {
 			wake.Nudge(d.ordered) // another request to leave may wait for the same order
 			return nil
 		case <-s.Next:
-			wake.Sleep(ctx, leavePoll) // a DC that takes the node for gone deletes the request at once, each time
+			wake.Sleep(ctx, leavePoll) // avoid a busy loop with a DC that counts this node as gone and deletes each request
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -232,8 +233,8 @@ func (d *departure) abandoned() bool {
 	return d.clock() >= d.permit.End()+2*span && time.Since(d.started) >= 10*span
 }
 
-// unless returns a context that ends with errNoDC as soon as gone says so.
-func unless(ctx context.Context, gone func() bool) (context.Context, func()) {
+// cancelWhen returns a context that is cancelled with errNoDC as soon as gone returns true.
+func cancelWhen(ctx context.Context, gone func() bool) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
 		wake.Until(ctx, leavePoll, gone)
@@ -246,7 +247,7 @@ func unless(ctx context.Context, gone func() bool) (context.Context, func()) {
 func (d *departure) deliverResults(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*d.timing.DetectWithin)
 	defer cancel()
-	ctx, end := unless(ctx, func() bool { return d.permit.Remaining() == 0 && d.store.DC().Leader == "" })
+	ctx, end := cancelWhen(ctx, func() bool { return d.permit.Remaining() == 0 && d.store.DC().Leader == "" })
 	defer end()
 	if err := d.exec.Settled(ctx); err != nil {
 		d.log.Warn("the results of some operations may not be recorded", "err", err)

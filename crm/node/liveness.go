@@ -19,7 +19,7 @@ const (
 	confirmRetry   = 200 * time.Millisecond
 )
 
-// liveness tries lost nodes on all their links. It is safe for concurrent use.
+// liveness probes lost nodes on all their links. It is safe for concurrent use.
 type liveness struct {
 	fabric       transport.Fabric
 	detectWithin time.Duration
@@ -35,7 +35,7 @@ func (l *liveness) answersNow(ctx context.Context, node string) bool {
 	return wake.Until(ctx, confirmRetry, func() bool { return transport.Alive(ctx, l.fabric, node, began) })
 }
 
-// try reports whether a node answers at once, or was heard lately. That is enough for advice.
+// try reports whether a node answers at once, or was heard lately. That is enough for status texts, but not for a confirmation.
 func (l *liveness) try(ctx context.Context, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, announceEvery)
 	defer cancel()
@@ -43,7 +43,7 @@ func (l *liveness) try(ctx context.Context, node string) bool {
 	return transport.Alive(ctx, l.fabric, node, lately)
 }
 
-// poll tries some nodes once. All others count as silent afterwards.
+// poll probes the given nodes once, and replaces the result of the last poll.
 func (l *liveness) poll(ctx context.Context, nodes []string) {
 	alive := api.FromAll(nodes, func(node string) bool { return l.try(ctx, node) })
 	var found []string

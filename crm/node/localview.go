@@ -39,7 +39,8 @@ func (s localView) auxiliaries() (names []string) {
 	return names
 }
 
-// pairWithoutDC returns the two machines of the pair if this node is an auxiliary whose lease they prolong without a DC.
+// pairWithoutDC returns the two voters of a two-node cluster if they have no DC, but still extend the lease of this node, which
+// is an auxiliary (a node without a vote). Otherwise it returns nil.
 func (s localView) pairWithoutDC() []string {
 	if !s.store.IsAuxiliary(s.name) {
 		return nil
@@ -81,7 +82,7 @@ func (s localView) unheard() func(node string) bool {
 	}
 }
 
-// unreported returns an entry with the stops and demotions on this node that the CIB lacks. It is never committed.
+// unreported returns a log entry with the stops and demotions on this node that the CIB lacks. It is only for display.
 func (s localView) unreported(c *cib.CIB) command.Entry {
 	roles := map[string]executor.Role{}
 	for _, a := range s.answering() {

@@ -16,8 +16,8 @@ import (
 // fencingShownFor is how long the status shows a fencing and its cause.
 const fencingShownFor = 24 * time.Hour
 
-// lossWarnings returns sentences about lost nodes: which resources wait for the proof that the node is silent, and until when,
-// and why a node was fenced.
+// lossWarnings returns sentences about lost nodes: which resources cannot move until the node has surely stopped them, and why a
+// node was fenced. answering lists the lost nodes whose daemons still respond.
 func lossWarnings(c *cib.CIB, now time.Time, answering []string) []string {
 	var out []string
 	for r := range command.Records(c) {

@@ -93,11 +93,12 @@ type Config struct {
 	Guard leaseholder.Guard
 	// FlushGuard returns when the kernel has Guard's last renewal; nil means that it always has.
 	FlushGuard func(context.Context)
-	// Wire lets a machine of a pair ask its networks; nil means that it cannot.
+	// Wire lets a machine of a two-node cluster probe its networks with ARP and ping; nil means that it cannot.
 	Wire Wire
 	// Watchdog is the timeout of this machine's watchdog; 0 without one.
 	Watchdog time.Duration
-	// AllowWatchdog sets how much of the ride-out may be added to that timeout. A shorter span must hold when it returns nil. May be nil.
+	// AllowWatchdog sets how much of the ride-out (the grace period after the lease) may be added to that timeout. May be nil. When
+	// it returns nil, a reduction must be in effect.
 	AllowWatchdog func(time.Duration) error
 	// Suicide resets this machine at once (no-quorum-policy=suicide). With nil, all resources are stopped instead.
 	Suicide func(reason string)
@@ -108,7 +109,7 @@ type Config struct {
 	Right leaseholder.Store
 	// Kill ends by force what a resource's stop has not ended in time, as executor.Config has it.
 	Kill func(ctx context.Context, op resources.Op) error
-	// Deputy keeps a note for whoever calls [RunDeputy] if this process dies; nil means that there is nobody.
+	// Deputy stores the stop deadline for the process that calls [RunDeputy] if the daemon dies; nil if there is no such process.
 	Deputy leaseholder.Note
 	// Outlived finds operations that still run after the daemon was killed; see executor.Config.
 	Outlived func(prefix string) map[string]func(context.Context) error
@@ -316,8 +317,7 @@ func (n *Node) Announced() []problem.Problem { return n.api.history.events.OpenP
 // BeatAges says how long ago this node heard each other one; it is empty while this node is not the DC.
 func (n *Node) BeatAges() map[string]time.Duration { return n.heartbeater.heard.ages() }
 
-// Backend returns what answers the API, for callers in the same process. Their context must say who asks
-// ([api.WithPeer]).
+// Backend returns what answers the API, for callers in the same process. Their context must say who asks ([api.WithPeer]).
 func (n *Node) Backend() api.Backend { return n.api }
 
 // Host returns what crm/service/cluster needs of this node to add, remove and show nodes.

@@ -25,8 +25,8 @@ import (
 	"systole/resources/executor"
 )
 
-// This file accepts the DC's orders, such as "start web", and hands them to the executor. It refuses an order that is
-// stale, comes from a former DC, or needs something that the cluster has not recorded yet.
+// This file accepts the DC's orders, such as "start web", and hands them to the executor. It refuses an order that is stale,
+// comes from a former DC, or must wait until the CIB has this node's watchdog timeout or stop time.
 
 // intake is the only way to this node's executor for what the DC, another node or a user wants done.
 type intake struct {
@@ -93,7 +93,7 @@ func (in *intake) takeOrder(r *http.Request, m orderMessage) (int, any) {
 	}
 }
 
-// forged says in a sentence that an order does not come from the node in whose name it is; "" if all do.
+// forged returns an error text if an order names a DC other than the node that sent the request, and otherwise "".
 func forged(r *http.Request, messages ...orderMessage) string {
 	peer := transport.RequestPeer(r)
 	for _, m := range messages {
@@ -104,8 +104,8 @@ func forged(r *http.Request, messages ...orderMessage) string {
 	return ""
 }
 
-// acceptAll accepts or refuses orders that came together: those for the same resource in their order, the others at the same time, so that
-// the executor saves its state once for all.
+// acceptAll accepts or refuses a batch of orders. Orders for the same resource are handled in sequence, and different resources
+// concurrently, so that the executor saves its state once for all of them.
 func (in *intake) acceptAll(ctx context.Context, messages []orderMessage) ordersAnswer {
 	a := ordersAnswer{Refused: make([]*refusal, len(messages))}
 	byResource := map[string][]int{}
@@ -159,7 +159,7 @@ func (in *intake) accept(ctx context.Context, m orderMessage) *refusal {
 	return refusalOf(in.exec.Execute(ctx, executor.Order{Op: m.Op, Key: m.Key, Own: in.config.opParamNames(in.cib(), m.Op), StopTimeout: m.StopTimeout, StartDelay: m.StartDelay}))
 }
 
-// outOfScope refuses what a machine of a pair must not do without its peer.
+// outOfScope refuses, in a two-node cluster that has lost contact, another DC's orders and resources that the peer may run.
 func (in *intake) outOfScope(m orderMessage) (refused *refusal) {
 	r := in.mode()
 	scope := r.Scope
@@ -206,7 +206,7 @@ func refusalOf(err error) *refusal {
 	return &refusal{Reason: err.Error(), Later: slices.ContainsFunc(passing, func(e error) bool { return errors.Is(err, e) })}
 }
 
-// Force implements api.Backend.
+// Force implements api.Backend. It runs one action of an agent on this node for a user, without the DC.
 func (in *intake) Force(ctx context.Context, r api.ForceRequest) (api.ForceReply, error) {
 	op := resources.Op{Resource: "force", Instance: "force", Action: resources.Action(r.Action), Params: r.Params,
 		Timeout: r.Timeout.Duration(), CheckLevel: r.Level, Node: in.name, Meta: map[string]string{}}

@@ -46,7 +46,7 @@ func TestLateOrderIsRefused(t *testing.T) {
 		dc := c.dc()
 		late := orderMessage{DC: dc.name, Term: dc.Store().DC().Term, Incarnation: n.incarnation, Key: "1:1:0:late",
 			Op: resources.Op{Instance: "r1", Resource: "r1", Node: n.name, Action: resources.ActionStart, Agent: resources.AgentID{Class: "ocf", Provider: "test", Type: "Toy"}}}
-		if r := dc.driver.dispatcher.relyOn(&late, n.name, 0); r != nil {
+		if r := dc.driver.dispatcher.attachBeat(&late, n.name, 0); r != nil {
 			t.Fatal(r)
 		}
 		c.net.Isolate(n.addr())
@@ -56,7 +56,7 @@ func TestLateOrderIsRefused(t *testing.T) {
 		if r := n.intake.accept(t.Context(), late); r == nil {
 			t.Error("the late order is taken")
 		}
-		if r := dc.driver.dispatcher.relyOn(&late, n.name, 0); r == nil {
+		if r := dc.driver.dispatcher.attachBeat(&late, n.name, 0); r == nil {
 			t.Error("an order planned before the loss is renewed after it")
 		}
 		time.Sleep(time.Second)

@@ -153,7 +153,7 @@ func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled a
 		timeout = time.Hour
 	}
 	until := time.Now().Add(timeout)
-	maxWait := dcWait + optionsOf(o.cib()).RideOut() + 2*o.timing.DetectWithin // a hiccup, and the election after it
+	maxWait := dcWait + optionsOf(o.cib()).RideOut() + 2*o.timing.DetectWithin // covers a short outage of the DC, and the election after it
 	// A short timeout is no reason to report a lost quorum.
 	firstWait := max(dcWait, min(timeout, maxWait))
 	index, err := o.gateway.readIndexWithin(ctx, firstWait)
@@ -178,15 +178,15 @@ func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled a
 	return settled, err
 }
 
-// timeLeft is always positive, because Settle waits for an hour if its timeout is not.
+// timeLeft returns the time until a deadline, but at least 1 ns, because Settle takes a timeout of 0 to mean an hour.
 func timeLeft(until time.Time) time.Duration {
 	return max(time.Until(until), time.Nanosecond)
 }
 
 // settled runs on the DC. It waits until nothing is left to do for the CIB at the index, or until this node is no longer DC.
 func (o *overview) settled(ctx context.Context, index uint64, timeout time.Duration) (api.Settled, error) {
-	ctx, leading := o.gateway.whileLeading(ctx, o.name)
-	defer leading()
+	ctx, cancel := o.gateway.whileLeading(ctx, o.name)
+	defer cancel()
 	late := time.After(timeout)
 	for {
 		next := o.changed.Wait()

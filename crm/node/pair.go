@@ -53,7 +53,7 @@ type vote interface {
 	Stay()
 }
 
-// proofs is what fences calls around each fencing.
+// proofs is what fences calls around each fencing, so that [pairloop.Loop] gets the proof that the peer is off.
 type proofs interface {
 	BeginFencing(node string, from pair.Source) (end func(*command.Fencing))
 	Outlast(ctx context.Context, node string) (_ context.Context, release func())
@@ -61,7 +61,7 @@ type proofs interface {
 	AwaitAlone(context.Context) error
 }
 
-// sourceOf returns the kind of proof that a client's fencing gives. A user's counts as a confirmation.
+// sourceOf returns the kind of proof that a fencing gives. One that a user asked for counts as a confirmation.
 func sourceOf(client string) pair.Source {
 	if client == ownClient {
 		return pair.Device
@@ -137,7 +137,7 @@ func (n *Node) reportPairHiccup(peer string, h pair.Hiccup) {
 	n.api.fences.deferredEvents.Post(event)
 }
 
-// missPeer notifies the controller of a branch that the peer is lost, once that is no hiccup any more.
+// missPeer reports the silent peer to the controller as lost, once the grace period for its return (the ride-out) is over.
 func (h *heartbeater) missPeer() {
 	r := h.mode()
 	if !r.RidingOut && r.Scope != nil {
@@ -175,7 +175,7 @@ func (n *Node) reportPair(ctx context.Context) {
 	}
 }
 
-// takeMeeting answers the peer's request to meet.
+// takeMeeting answers the peer's request to compare what runs on both machines, before they share a log again.
 func (n *Node) takeMeeting(r *http.Request, theirs pairloop.Side) (int, any) {
 	mine, err := n.pairLoop.Answer(r.Context(), transport.RequestPeer(r), theirs)
 	if err != nil {
@@ -209,7 +209,7 @@ func (o *overview) describePair(s *api.Status) {
 	s.Faults = append(s.Faults, o.discarded()...)
 }
 
-// withOutlook completes a report. What the next failure would do depends on more of the configuration than the pair's decisions do.
+// withOutlook adds to the report of a healthy pair what matters for the next failure: maintenance, fencing, takeover.
 func withOutlook(r pair.Report, c *cib.CIB) pair.Report {
 	if r.Shown() != pair.ShownTogether {
 		return r
@@ -223,7 +223,7 @@ func withOutlook(r pair.Report, c *cib.CIB) pair.Report {
 	return r
 }
 
-// discarded are sentences about configurations that this machine has given up.
+// discarded returns a sentence for each configuration that this machine has discarded in favour of its peer's.
 func (o *overview) discarded() (all []string) {
 	for _, path := range o.store.Discarded() {
 		all = append(all, o.name+" discarded its configuration, because the two nodes ran independently or "+o.name+" was restored from a snapshot. A copy is saved in "+path+

@@ -11,8 +11,8 @@ import (
 	"systole/crm/lease"
 )
 
-// This file is the part of the heartbeater that checks, while this node leads, whether the others take its log and its
-// orders. lease.Health decides. It runs under the heartbeater's lock, and must never wait.
+// This file is the part of the heartbeater that checks, while this node is the leader, whether the other nodes accept its log
+// entries and its orders. lease.Health decides. It runs under the heartbeater's lock, and must never wait.
 
 // checkHealth hands what is known about all nodes to lease.Health and acts on its verdicts. That begins with the election: a
 // leader that cannot commit never becomes DC, and must still step down.
@@ -46,12 +46,12 @@ func (h *heartbeater) checkHealth() {
 	if h.detector == nil {
 		return
 	}
-	for _, name := range peers { // a flapping node is judged while it sends no beats
+	for _, name := range peers { // also for silent nodes: a node is found to be flapping during an absence
 		h.detector.Stands(name, h.health.Standing(now, name))
 	}
 }
 
-// check begins a check of a node.
+// check tests the TCP path to a node in the background. A fenced node that passes it and runs nothing may be heard again.
 func (h *heartbeater) check(node string) {
 	health := h.health
 	h.workers.Go(func() {
@@ -73,7 +73,7 @@ func (h *heartbeater) updateHealth(now time.Duration, b lease.Beat) {
 	if h.detector == nil {
 		return
 	}
-	if h.expected[b.Node].gone { // it need not wait for the next round
+	if h.expected[b.Node].gone { // a returning node should not have to wait for the next checkHealth
 		h.health.Observe(b.Node, h.store.Replication(h.term, b.Node))
 		h.health.Gone(b.Node)
 	}

@@ -34,8 +34,8 @@ type probation struct {
 
 // attempt is the progress of one joining node.
 type attempt struct {
-	admitted bool      // by this daemon
-	term     uint64    // in which it is watched; 0 if it is not
+	admitted bool      // this run of the daemon has admitted the node
+	term     uint64    // the term in which its progress is watched; 0 if it is not
 	applied  uint64    // its log index
 	advanced time.Time // when that last grew
 	backoff  time.Duration
@@ -84,7 +84,7 @@ func (h *host) refuseThird(ctx context.Context, e cluster.Entrant) error {
 	return nil
 }
 
-// keepPair takes out the new servers that make no progress towards the third vote. Only the DC calls it.
+// keepPair removes new servers that make no progress towards the third vote, so that the cluster is a pair again.
 func (h *host) keepPair(ctx context.Context, heard map[string]beatInfo) {
 	servers := store.Principals(h.store.Servers())
 	lacksThirdVote := len(servers) > pairSize && len(h.store.Voters()) == pairSize && h.voters.want > pairSize
@@ -98,7 +98,7 @@ func (h *host) keepPair(ctx context.Context, heard map[string]beatInfo) {
 	}
 }
 
-// stalls notes how far a node has got, and says whether it has stood still for too long.
+// stalls records how much of the log a joining node has applied, and reports whether it has made no progress for too long.
 func (h *host) stalls(node string, applied uint64) bool {
 	a := h.probation.of(node)
 	term := h.store.DC().Term

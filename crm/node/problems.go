@@ -65,7 +65,7 @@ func (l *problemMonitor) Problems(ctx context.Context) ([]problem.Problem, error
 	return l.shown(slices.Concat(found, l.localProblems(), l.slow(), l.stillOff(ctx))), nil
 }
 
-// stillOff finds the nodes that have not returned with the others. The CIB has them online until their ride-out ends.
+// stillOff finds, after a restart of the whole cluster, the nodes that have not returned. The CIB still has them online.
 func (l *problemMonitor) stillOff(ctx context.Context) (all []problem.Problem) {
 	if time.Since(l.started) > startsWithin || !l.view.local.hasQuorum() || l.store.DC().Apart {
 		return nil
@@ -119,7 +119,7 @@ type judgement struct {
 	outdated bool // the forecast is that of an earlier CIB
 }
 
-// judge finds the problems in a CIB. That runs the scheduler, whose panic must not end the daemon.
+// judge finds the problems in a CIB, reusing a forecast up to forecastAge old. A panic of the scheduler becomes a problem.
 func (l *problemMonitor) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 	defer func() {
 		if panicked := recover(); panicked != nil {
@@ -163,10 +163,10 @@ func (l *problemMonitor) localProblems() []problem.Problem {
 	if r := l.mode(); r.Paired {
 		all = append(all, l.fault(forecast.TieBreakerSubject, "Node "+l.name+" has no usable tie-breaker", r.Report.Warnings()...)...)
 	}
-	if l.store.DC().Active { // the peer knows the same
+	if l.store.DC().Active { // the peer has the same warnings, so only the DC reports them
 		all = append(all, l.fault("new node", "A new node cannot join the cluster", v.joinChecker.warnings()...)...)
 	}
-	for _, name := range command.NodeNames(l.cib()) { // the DC answers no beats of a node that waits to join
+	for _, name := range command.NodeNames(l.cib()) { // nodes that send beats but do not work; only the leader knows of them
 		n := api.NodeStatus{Name: name}
 		if v.heartbeater.describe(&n); n.Trouble != "" {
 			all = append(all, l.fault(name, "Node "+name+" is responding, but is not working properly", n.Trouble)...)
@@ -191,7 +191,7 @@ func (l *problemMonitor) badDisk() []problem.Problem {
 	return found
 }
 
-// addressLost returns a problem if this machine lacks its cluster address and has lost contact. Behind NAT it never has it.
+// addressLost returns a problem if this machine lacks its cluster address and has lost contact. Behind NAT, the lack is normal.
 func (l *problemMonitor) addressLost() []problem.Problem {
 	l.mu.Lock()
 	unanswered := l.silent != nil

@@ -13,7 +13,7 @@ import (
 // cib returns this node's copy of the CIB.
 func (n *Node) cib() *cib.CIB { return n.store.Snapshot().CIB }
 
-// lastKnown returns the newest CIB that this node has. A daemon that starts without a majority has applied nothing of its log.
+// lastKnown returns the newest CIB that this node has. It includes log entries that raft has not applied for lack of a majority.
 func (n *Node) lastKnown() *cib.CIB {
 	known := n.known(n.store.Snapshot())
 	if known.Index == 0 {
@@ -24,13 +24,13 @@ func (n *Node) lastKnown() *cib.CIB {
 	return known.CIB
 }
 
-// record returns what that copy says about this node.
+// record returns this node's record in its copy of the CIB.
 func (n *Node) record() command.NodeRecord { return command.RecordOf(n.cib(), n.name) }
 
 // optionsOf returns the cluster's options as they are now.
 func optionsOf(c *cib.CIB) options.Options { return options.Read(c.Configuration(), time.Now()) }
 
-// rideOutOf returns the option ride-out, or 0 while some node does not know it.
+// rideOutOf returns the option ride-out (the grace period after a lease ends), or 0 while some node's release lacks it.
 func rideOutOf(c *cib.CIB) time.Duration {
 	if !command.AllRideOut(c) {
 		return 0

@@ -18,7 +18,7 @@ const servesWithin = 40 * time.Second
 // lastOutages has the time at which each service was last found to be down.
 type lastOutages map[string]time.Time
 
-// notYetServing returns an outage for each service that runs again, but has not been seen to serve yet.
+// notYetServing returns an outage for each service that runs again, but has not answered a check yet. It also updates down.
 func (l *problemMonitor) notYetServing(ctx context.Context, down lastOutages, found []problem.Problem) (all []problem.Problem) {
 	l.mu.Lock()
 	announced := l.book.AwaitsRepair()

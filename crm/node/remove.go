@@ -16,13 +16,13 @@ import (
 
 // This file prepares the removal of a node from the cluster: nothing may run there any more.
 
-// proofWait is how long a removal waits for the proof that a lost node is silent, in addition to the node's give-up
-// bound. A working fence device has answered by then.
+// proofWait is how long a removal waits for the proof that a lost node runs nothing, in addition to proofDue. A working fence
+// device has answered by then.
 const proofWait = 10 * time.Second
 
-// Silence implements cluster.Host. If the node is online, the DC first moves its resources to other nodes. If it is not,
-// Silence waits for the proof that it is silent, because it may only be cut off and still run everything. The
-// node gets no lease until release is called, so nothing can start there again.
+// Silence implements cluster.Host. It returns when a node is known to run nothing. An online node is shut down first. An offline
+// node may only be cut off, so Silence waits until it is fenced or has surely stopped. The node gets no lease until release is
+// called, so nothing can start there again.
 func (h *host) Silence(ctx context.Context, name string) (release func(), err error) {
 	asked := false
 	var lost time.Time
@@ -30,7 +30,7 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 		s := h.store.Snapshot()
 		online := h.responds(command.RecordOf(s.CIB, name))
 		switch {
-		case !h.store.DC().Active && asked && h.mode().Paired: // the peer's resignation begins a new term
+		case !h.store.DC().Active && asked && h.mode().Paired: // keep waiting: the peer gives up its vote, which causes a short election
 		case !h.store.DC().Active || h.store.DC().Apart:
 			return nil, &api.Error{Code: api.CodeNoDC, Message: "this node is no longer the DC: try again"}
 		case command.RecordOf(s.CIB, name).Silent():
@@ -57,7 +57,7 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 			lost = time.Time{}
 		case lost.IsZero():
 			lost = time.Now()
-		case time.Since(lost) < proofWait+proofDue(s.CIB, name):
+		case time.Since(lost) < proofWait+proofDue(s.CIB, name): // keep waiting for the proof
 		case h.liveness.answered(name):
 			return nil, &api.Error{Code: api.CodeUnsafe,
 				Message: fmt.Sprintf("node %s was not removed, because it is still running: power it off, then try again", name)}
@@ -90,7 +90,7 @@ func refuseUnmanaged(c *cib.CIB, name string) error {
 	return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is running unmanaged resources (%s), which the cluster would not stop: first return them to cluster control (crm resource manage, or crm maintenance off)", name, strings.Join(unmanaged, ", "))}
 }
 
-// proofDue is how long the DC waits for a silent node: until it is lost, or until the wait itself is proof.
+// proofDue returns how long the DC waits for a silent node: its grace period and, without fencing, the time it needs to stop.
 func proofDue(c *cib.CIB, name string) time.Duration {
 	r := command.RecordOf(c, name).Promise
 	if optionsOf(c).Fencing() || !r.Policy.Proves() {

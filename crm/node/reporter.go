@@ -35,7 +35,7 @@ type reporter struct {
 	unmanaged  *unmanaged
 	harmless   func(resources.AgentID) bool
 
-	secrets map[string][]string // by resource, the newest last; only report uses it
+	secrets map[string][]string // the secret values seen so far, by resource, the newest last
 }
 
 // report is called by the executor with new results and returns when they are in the log. If it fails, the executor keeps
@@ -84,7 +84,8 @@ func (rp *reporter) reportEnd(ctx context.Context, r executor.Report) {
 	if r.Op.Interval == 0 && r.Result.Status == resources.StatusCancelled {
 		reason = cmp.Or(r.Result.Reason, "cancelled")
 	}
-	if err != nil || reason == "" && r.Op.Action != resources.ActionNotify || rp.store.DC().Active {
+	leavesRecord := reason == "" && r.Op.Action != resources.ActionNotify
+	if err != nil || leavesRecord || rp.store.DC().Active {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)

@@ -23,10 +23,10 @@ import (
 
 // Resource writes one log entry for each node and primitive that the request concerns.
 func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.ResourceReply, error) {
-	if r.Node == "" && d.mode().Scope != nil { // the peer cannot be probed
+	if r.Node == "" && d.mode().Scope != nil { // a two-node cluster has lost its peer, which therefore cannot be probed
 		r.Node = d.name
 	}
-	if starting := !slices.Contains(command.NodeNames(d.cib()), d.name); starting { // its copy has no nodes to clean up yet
+	if !slices.Contains(command.NodeNames(d.cib()), d.name) { // the daemon has just started, and its copy of the CIB is empty
 		if _, err := d.upToDate(ctx); err != nil {
 			return api.ResourceReply{}, err
 		}
@@ -51,9 +51,10 @@ func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.Re
 		for _, target := range targets {
 			e := d.gateway.userEntry(ctx, command.KindCleanup, "crm_resource")
 			if r.Verb != api.ResourceFail {
+				// The history may be the only record of a live migration, so clean up the other end of the migration first.
 				for _, first := range command.Doubtful(d.cib(), node, target) {
 					e.Cleanup = &first
-					if _, err := d.gateway.write(ctx, e); err != nil { // a reply that refuses it leaves that history, which is safe too
+					if _, err := d.gateway.write(ctx, e); err != nil { // if the CIB refuses, that history stays, which is safe too
 						return reply, err
 					}
 				}
@@ -116,9 +117,8 @@ func wholeResource(v *effective.View, id string) (out []string) {
 	return out
 }
 
-// failedByHand makes the record of a failed monitor, because somebody declares that the resource has failed
-// (crm_resource --fail). Its number must be higher than that of all recorded operations, and lower than that of the
-// recovery.
+// failedByHand makes the record of a failed monitor, because somebody declares that the resource has failed (crm_resource
+// --fail). Its number must be higher than that of all recorded operations, and lower than that of the recovery.
 func failedByHand(c *cib.CIB, node, resource string, agent resources.AgentID) command.Result {
 	last := 0
 	for op := range command.RecordOf(c, node).History(resource).Operations() {

@@ -14,8 +14,8 @@ import (
 
 // This file prepares a restart of the daemon alone: the node stays in the cluster, and its resources go on running.
 
-// grantWait is how long to wait for a restart grant. All nodes may ask at once and get theirs one after the
-// other; each is down for seconds.
+// grantWait is how long to wait for a restart grant: a lease that is long enough to cover the restart. All nodes may ask at once,
+// and then get theirs one after the other.
 const grantWait = 10 * time.Minute
 
 // Restart prepares a restart of the daemon during which its resources go on running. It waits for running operations, asks the DC for a restart grant that
@@ -49,7 +49,8 @@ func (d *departure) obtainGrant(ctx context.Context, pause time.Duration) error 
 		d.log.Info("restarting without the DC's permission: this node is the only voter, so no other node could start its resources")
 		return nil
 	}
-	for follows := time.Now(); d.permit.Remaining() <= pause-pause/8; {
+	lastAsked := time.Now()
+	for d.permit.Remaining() <= pause-pause/8 { // a part of the lease has passed when the grant arrives
 		switch voters := d.store.Voters(); {
 		case d.vote.Pause(pause), d.store.OnlyVoter(), d.nothingToLose():
 			d.log.Info("restarting without the DC's permission: no DC is responding to this node")
@@ -61,11 +62,11 @@ func (d *departure) obtainGrant(ctx context.Context, pause time.Duration) error 
 			}
 		case d.store.DC().Active: // the DC cannot grant itself a restart, and its own request would keep the others waiting
 			d.askFor(0)
-			if time.Since(follows) > 2*d.timing.Beat && d.othersStay() { // the last DC may have handed over to ask for one
+			if time.Since(lastAsked) > 2*d.timing.Beat && d.othersStay() { // let a former DC ask first: it may have handed over to restart
 				d.handOver(ctx)
 			}
 		default:
-			follows = time.Now()
+			lastAsked = time.Now()
 			d.askFor(pause)
 		}
 		if !wake.Sleep(ctx, d.timing.Beat/2) {
@@ -93,11 +94,12 @@ func (d *departure) askFor(pause time.Duration) {
 
 // nothingToLose reports whether a restart needs no grant: the lease ended long ago, and nothing is left to stop.
 func (d *departure) nothingToLose() bool {
-	if d.permit.Deferring() && len(d.exec.Active()) > 0 { // the deputy would stop them
+	if d.permit.Deferring() && len(d.exec.Active()) > 0 { // without the daemon, its deputy process would stop these resources
 		return false
 	}
 	span := d.timing.DetectWithin
-	return d.clock() >= d.permit.End()+d.permit.RideOut()+span && time.Since(d.started) >= span && (len(d.exec.Unspared()) == 0 || !d.permit.Policy().Proves())
+	endedLongAgo := d.clock() >= d.permit.End()+d.permit.RideOut()+span && time.Since(d.started) >= span
+	return endedLongAgo && (len(d.exec.Unspared()) == 0 || !d.permit.Policy().Proves())
 }
 
 // RestartBlocker says what a restart is waiting for, as far as this node knows.
@@ -134,9 +136,9 @@ func (d *departure) othersStay() bool {
 	return true
 }
 
-// returnRestartGrant lets a new daemon send its first beat, which gives the restart grant back. The DC may rely on that beat
-// at once. So the kernel must have the shorter lease before, and the peer must have a heartbeat: beats alone look like a release
-// without pairs.
+// returnRestartGrant sends the first beat of a restarted daemon, which gives the long lease back. The DC may rely on that at
+// once, so the kernel guard must get the shorter lease first. In a two-node cluster the peer must first get a pair heartbeat, or
+// it would conclude that this node runs a release without two-node support.
 func (h *heartbeater) returnRestartGrant(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, h.permit.Remaining()-h.timing.NodeLease)
 	defer cancel()

@@ -66,7 +66,7 @@ func (v manualStarts) run(ctx context.Context) {
 	}
 }
 
-// pausing returns a probe for each unit or init script that waits for its retry on this node. Nobody starts other resources by hand.
+// pausing returns a probe for each unit or init script that waits for its retry on this node. Only those are started by hand.
 func (v manualStarts) pausing(c *cib.CIB) (probes []resources.Op) {
 	failed := v.failedUnits(c)
 	if len(failed) == 0 {

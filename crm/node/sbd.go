@@ -18,7 +18,7 @@ func (n *Node) SBDDisks() (devices []string) {
 	return devices
 }
 
-// newestBoot returns the newest boot of a node that the log, a beat or a heartbeat has reported.
+// newestBoot returns the number of a node's newest known boot, from the CIB, its lease requests, or its pair heartbeats.
 func (f *fences) newestBoot(node string) uint64 {
 	recorded := command.RecordOf(f.lastKnown(), node).Incarnation
 	fromHeartbeat, _ := f.proofs.Heard(node)

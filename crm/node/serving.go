@@ -16,7 +16,7 @@ import (
 
 const pathServing = "/rpc/serving"
 
-// answering lists the active resources of this node, without the addresses that are silent until it has a lease again.
+// answering lists the active resources of this node, except virtual IPs that the kernel has silenced because the lease has ended.
 func (s localView) answering() []*executor.Active {
 	if !s.permit.Deferring() {
 		return s.exec.Active()
@@ -38,7 +38,7 @@ func (s localView) serving() (ids []string) {
 // takeServing answers POST /rpc/serving.
 func (s localView) takeServing(*http.Request, struct{}) (int, any) { return http.StatusOK, s.serving() }
 
-// noteServing asks the auxiliaries and a peer that still answers what they serve, if the CIB cannot know.
+// noteServing asks the auxiliaries, and a peer that still answers, what they run. It does so only while the CIB is outdated.
 func (l *problemMonitor) noteServing(ctx context.Context) {
 	var nodes []string
 	if l.store.DC().Apart || l.view.local.pairWithoutDC() != nil {

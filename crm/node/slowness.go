@@ -15,7 +15,7 @@ import (
 // judgeSpeedEvery is how often the measurements are compared with detect-within.
 const judgeSpeedEvery = 5 * time.Second
 
-// reportSlowness does that until ctx is done.
+// reportSlowness logs one warning if this machine is too slow for detect-within, and records long disk stalls, until ctx is done.
 func (o *overview) reportSlowness(ctx context.Context) {
 	tick := time.NewTicker(judgeSpeedEvery)
 	defer tick.Stop()

@@ -42,7 +42,7 @@ type heartbeaterStore interface {
 	MissesLeap(term uint64) bool
 }
 
-// driverStore takes an entry only in the term in which it was decided.
+// driverStore commits an entry only if the term in which the DC decided on it is still the current one.
 type driverStore interface {
 	replica
 	ProposeAs(ctx context.Context, term uint64, apart bool, e command.Entry) (command.Reply, error)
@@ -54,7 +54,7 @@ type proposer interface {
 	Propose(context.Context, command.Entry) (command.Reply, error)
 }
 
-// gatewayStore also says how far the log is committed.
+// gatewayStore commits entries, and reads the commit index.
 type gatewayStore interface {
 	proposer
 	ReadIndex(context.Context) (uint64, error)
@@ -117,7 +117,7 @@ type diskReport interface {
 	Discarded() []string
 }
 
-// joinCheckerStore tries a write to that disk.
+// joinCheckerStore tests whether the log's disk accepts writes.
 type joinCheckerStore interface {
 	replica
 	DiskWarnings() []string

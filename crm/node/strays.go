@@ -30,7 +30,7 @@ type strays struct {
 // with a DC of an older release, "cibadmin --erase" also deletes the status. So this node probes what is missing. It
 // first waits a moment, because results and probes may still be on their way.
 func (s strays) run(ctx context.Context) {
-	var missing []string
+	var missing []string // found in the previous round; only what is found twice in a row is probed
 	for {
 		next := s.store.Snapshot().Next
 		var again []string
@@ -48,7 +48,8 @@ func (s strays) run(ctx context.Context) {
 				s.log.Debug("cannot start the probe yet", "rsc", a.ID, "err", err)
 			}
 		}
-		if missing = again; len(missing) == 0 {
+		missing = again
+		if len(missing) == 0 {
 			select {
 			case <-next:
 			case <-ctx.Done():

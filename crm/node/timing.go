@@ -24,7 +24,7 @@ type meter struct {
 	// A rare pause of the whole machine seldom shows in lag, but it does between two beats.
 	last   time.Duration // when the newest beat was sent
 	pause  time.Duration // the longest delay of a beat since the last sample
-	pauses samples       // the same, of earlier samples
+	pauses samples       // the earlier values of pause
 }
 
 // samples keeps the last measurements.
@@ -61,7 +61,7 @@ func (m *meter) woke(gap, period time.Duration) {
 	m.pause = 0
 }
 
-// beat notes that a beat was sent; one is due every so often.
+// beat records that a beat was sent, and how late it was. every is the intended interval between beats.
 func (m *meter) beat(seq uint64, now, every time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -100,10 +100,10 @@ func (m *meter) usual() lease.Measured {
 // measured returns the measurements for lease.Check.
 func (o *overview) measured() lease.Measured {
 	o.heartbeater.meter.mu.Lock()
-	r, w, pause := o.heartbeater.meter.rtt.quantile(0.99), o.heartbeater.meter.lag.quantile(0.999), o.heartbeater.meter.pauses.quantile(1)
+	rtt, lag, pause := o.heartbeater.meter.rtt.quantile(0.99), o.heartbeater.meter.lag.quantile(0.999), o.heartbeater.meter.pauses.quantile(1)
 	o.heartbeater.meter.mu.Unlock()
 	s := o.store.Stats()
-	m := lease.Measured{RTT: r, Fsync: s.FsyncP99, WakeLag: w, Pause: pause, Apply: s.ApplyMax, Fencing: optionsOf(o.cib()).Fencing()}
+	m := lease.Measured{RTT: rtt, Fsync: s.FsyncP99, WakeLag: lag, Pause: pause, Apply: s.ApplyMax, Fencing: optionsOf(o.cib()).Fencing()}
 	m.RideOut = o.permit.RideOut()
 	m.Voters = len(o.store.Voters())
 	for _, v := range o.store.Servers() { // a node that has just joined gets its vote in a moment

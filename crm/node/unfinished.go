@@ -10,11 +10,11 @@ import (
 	"systole/resources/executor"
 )
 
-// This file lets a DC ask which operations a node is still running on earlier orders, before it plans.
+// This file lets a DC ask a node which operations it is still running, for example on a former DC's orders, before it plans.
 
 const pathUnfinished = "/rpc/unfinished"
 
-// unfinishedWithin is short, because the DC makes no plan meanwhile. Without an answer it probes instead.
+// unfinishedWithin is the request's timeout. It is short, because the DC cannot plan meanwhile. Without an answer, it probes.
 const unfinishedWithin = time.Second
 
 // inquirer sends that request for the DC, and answers it on each node.

@@ -42,16 +42,17 @@ func (u *unmanaged) only(active []*executor.Active) (only bool) {
 	return only
 }
 
-// stoppedByLease reports whether a result shows an unmanaged instance that the lease's end has stopped. Call it in order.
-func (u *unmanaged) stoppedByLease(instance string, r executor.Report) (so bool) {
+// stoppedByLease reports whether a result shows an unmanaged instance that was stopped because the lease ended. It keeps state,
+// so call it for every result, in order.
+func (u *unmanaged) stoppedByLease(instance string, r executor.Report) (byLease bool) {
 	switch {
 	case r.Cause == leaseholder.LeaseEnded && r.Op.Action == resources.ActionStop:
-		u.stopped[instance], so = true, true
+		u.stopped[instance], byLease = true, true
 	case r.Op.IsProbe() || r.Op.Action.MayActivate():
-		so = u.stopped[instance] && r.Result.Code == resources.NotRunning
+		byLease = u.stopped[instance] && r.Result.Code == resources.NotRunning
 		delete(u.stopped, instance)
 	}
-	return so && !u.config.isManaged(u.cib(), instance)
+	return byLease && !u.config.isManaged(u.cib(), instance)
 }
 
 // warnings name the unmanaged resources that the end of a lease has stopped, and that nobody has started since.

@@ -32,7 +32,7 @@ type voterManager struct {
 	cib    func() *cib.CIB
 	mode   func() pair.Mode
 
-	want     int // voters
+	want     int // how many nodes should vote
 	rules    rules
 	removing sync.Map // the nodes that must not get a vote, by name
 }
@@ -83,7 +83,8 @@ func (e *voterManager) make(ctx context.Context, change store.MemberChange) erro
 	return e.store.Demote(ctx, change.ID)
 }
 
-// voteless lists the nodes that are to be auxiliaries. None becomes one while a node runs a release that would not form a pair beside it.
+// voteless lists the nodes that should be auxiliaries: nodes without a vote beside a two-node cluster. While some node runs a
+// release without auxiliaries, no new ones are made.
 func (e *voterManager) voteless(c *cib.CIB) []string {
 	if optionsOf(c).VotingNodes() == options.AllNodesVote {
 		return nil
@@ -95,13 +96,13 @@ func (e *voterManager) voteless(c *cib.CIB) []string {
 	return names
 }
 
-// follows reports whether a node has stored the whole log and hears the DC. Beats prove neither, and in a young cluster even an empty log is not far behind.
+// follows reports whether a node has stored the whole log and hears the DC, so that it can be given a vote.
 func (e *voterManager) follows(node string) bool {
 	if !e.store.Replication(e.store.DC().Term, node).Complete {
 		return false
 	}
 	isPeer := len(store.Principals(e.store.Servers())) == pairSize && !e.store.IsAuxiliary(node)
-	return isPeer || command.RecordOf(e.cib(), node).Online // a pair copes with a peer that does not hear
+	return isPeer || command.RecordOf(e.cib(), node).Online // a two-node cluster can handle a peer that does not hear
 }
 
 // next returns the change that is due, given how the peers answer and what the CIB says about them.
@@ -115,8 +116,9 @@ func (e *voterManager) next(peers map[string]store.Peer) (store.MemberChange, bo
 			continue
 		}
 		r := command.RecordOf(c, name)
-		if p.DC = name == dc; voters.Has(name) {
-			p.Leaving = r.Online && leaves(r) && !command.IsWitness(node) && !e.rules.keepsVote // a witness was placed for its vote, and would not get it back
+		p.DC = name == dc
+		if voters.Has(name) {
+			p.Leaving = r.Online && leaves(r) && !command.IsWitness(node) && !e.rules.keepsVote // a witness exists only to vote
 		} else {
 			_, removing := e.removing.Load(name)
 			p.Leaving = removing || leaves(r) || e.mode().Resigned == name

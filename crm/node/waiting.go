@@ -11,8 +11,8 @@ import (
 	"systole/crm/exit"
 )
 
-// This file handles configuration changes while a machine of a pair waits for its peer. It accepts the few that concern
-// only its own resources, and refuses the others with an explanation.
+// This file handles configuration changes while a machine of a two-node cluster has lost its peer and cannot commit to the log.
+// It accepts the few changes that concern only its own resources, and refuses the others with an explanation.
 
 // waitsAlone reports whether the machine has no DC and does not hear its peer, as after a boot alone.
 func waitsAlone(r pair.Mode) bool { return r.Waits && r.Scope == nil && r.Report.Facts.PeerMissing() }
@@ -35,7 +35,7 @@ func (d *documents) proposeApart(ctx context.Context, e command.Entry, r pair.Mo
 	return out, nil
 }
 
-// refusedApart adds to the reason for a refusal where the pair stands, and what does work.
+// refusedApart returns the error for a refused change: the reason, the state of the pair, and the commands that still work.
 func refusedApart(why error, r pair.Mode) error {
 	text := r.Report.Sentence()
 	if !errors.Is(why, pair.ErrNeedsPeer) {
@@ -51,7 +51,7 @@ func refusedApart(why error, r pair.Mode) error {
 	return &api.Error{Code: api.CodeQuorum, Message: text}
 }
 
-// refuseAttribute returns an error if a branch must not take a transient attribute.
+// refuseAttribute returns an error if a transient attribute must not be changed while the peer is lost.
 func (a *attributes) refuseAttribute(u api.AttrUpdate) error {
 	r := a.mode()
 	if r.Scope == nil {

@@ -28,20 +28,18 @@ type watchdog struct {
 	gateway *gateway
 }
 
-// recorded reports whether this node's watchdog is at least as quick as the CIB says. Otherwise nothing may be started
-// here.
+// recorded reports whether this node's watchdog is at least as quick as the CIB says. Otherwise nothing may be started here.
 func (w *watchdog) recorded() bool {
 	recorded := w.record().Watchdog
 	return recorded == 0 || w.timeout > 0 && w.timeout <= recorded
 }
 
-// run keeps the timeout of this node's watchdog in the CIB. On the DC it also keeps the option have-watchdog up to
-// date.
+// run keeps the timeout of this node's watchdog in the CIB. On the DC it also keeps the option have-watchdog up to date.
 func (w *watchdog) run(ctx context.Context) {
 	for {
 		s, dc := w.store.Snapshot(), w.store.DC()
 		rideOut := w.rideOut(s.CIB)
-		// The record grows before the device's timeout does, and shrinks after it.
+		// The DC must never wait too briefly, so raise the CIB's value before the device's timeout, and lower it afterwards.
 		if err := w.allow(min(rideOut, command.RecordOf(s.CIB, w.name).WatchdogRideOut)); err != nil {
 			w.log.Debug("the watchdog's timeout could not be shortened yet", "err", err)
 			if !wake.Sleep(ctx, voterInterval) {
@@ -75,7 +73,7 @@ func (w *watchdog) run(ctx context.Context) {
 	}
 }
 
-// rideOut is how much the watchdog should add to its timeout.
+// rideOut returns how much the watchdog should add to its timeout: the cluster's grace period for a silent node.
 func (w *watchdog) rideOut(c *cib.CIB) time.Duration {
 	if w.timeout == 0 {
 		return 0

@@ -67,7 +67,7 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	kept.Held = marks.Armed && kept.Policy == lease.PolicyStop // an armed machine has promised ignore
+	kept.Held = marks.Armed && kept.Policy == lease.PolicyStop // in a pair, the daemon had granted that lease to itself
 	n.permit = leaseholder.New(cfg.permit(), n.incarnation, division.EndPolicy(optionsOf(n.cib()), false), kept)
 	if t := n.alerts; t != nil {
 		t.Node, t.Cluster, t.Deliver, t.Log = cfg.Name, cfg.Cluster, cfg.Alerts, cfg.Log
@@ -128,7 +128,8 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 
 	// Running resources.
 	e := cfg.executor()
-	e.Incarnation, e.Fresh = strconv.FormatUint(n.incarnation, 10), n.incarnation&(1<<controller.RestartBits-1) == 0
+	e.Incarnation = strconv.FormatUint(n.incarnation, 10)
+	e.Fresh = n.incarnation&(1<<controller.RestartBits-1) == 0 // the first run of the daemon since the boot
 	n.checks = &checkResults{name: n.name, gateway: n.gateway, active: func() []*executor.Active { return n.exec.Active() }}
 	reporter := &reporter{name: n.name, log: n.log, store: n.store, cib: n.cib, checks: n.checks,
 		gateway: n.gateway, paramCache: params, unmanaged: unmanaged, harmless: cfg.harmless, secrets: map[string][]string{}}

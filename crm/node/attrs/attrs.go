@@ -25,7 +25,7 @@ type Update struct {
 	Dampen     *time.Duration // the new delay for writes; nil keeps the old one
 	DampenOnly bool           // change only the delay, and ignore Value
 	Private    bool           // never write the attribute into the CIB
-	// User asks for it; "" is the daemon. It is not in the JSON, because older releases refuse unknown fields.
+	// User is who asked for the update; "" is the daemon. It is not in the JSON, because older releases refuse unknown fields.
 	User string `json:"-"`
 }
 
@@ -38,8 +38,7 @@ type Change struct {
 	User string `json:"-"`
 }
 
-// Table holds what is dampened, private, or known of dampening. The zero value
-// is ready. Not safe for concurrent use.
+// Table holds the private values, the values whose write is delayed, and the delays. It is not safe for concurrent use.
 type Table struct {
 	known map[Key]*entry
 }
@@ -50,7 +49,7 @@ type entry struct {
 	value   *string // the private value, or the newest one that waits to be written
 	set     string
 	user    string
-	waiting bool
+	waiting bool // value must be written at due
 	due     time.Time
 }
 
@@ -76,7 +75,7 @@ func (t *Table) Apply(u Update, current string, has bool, now time.Time) (c Chan
 		return Change{}, false, nil
 	}
 	if e.private || e.waiting {
-		current, has = "", e.value != nil
+		current, has = "", e.value != nil // the table's value is newer than the CIB's
 		if has {
 			current = *e.value
 		}

@@ -10,8 +10,8 @@ import (
 	"systole/agents/netquery"
 )
 
-// Cable returns the device with the one cable that a device depends on, through any VLANs, bridges and bonds.
-// It is "" if there are several, or if the device is unknown.
+// Cable returns the physical device that carries a device's traffic, through any VLANs, bridges and bonds: "eth0" for "eth0.10".
+// It returns "" if there are several, or if the device is unknown.
 func Cable(device string) string {
 	link, err := netlink.LinkByName(device)
 	if err != nil {
@@ -40,6 +40,7 @@ func isStacked(link netlink.Link) bool {
 	return slices.Contains([]string{"vlan", "macvlan", "ipvlan"}, link.Type()) && link.Attrs().NetNsID < 0
 }
 
+// cableAmong is Cable for a given list of devices.
 func cableAmong(all []netlink.Link, device string) string {
 	i := slices.IndexFunc(all, func(l netlink.Link) bool { return l.Attrs().Name == device })
 	if i < 0 {

@@ -1,5 +1,5 @@
-// Package ethernet is a pair's access to the local networks below IP: it broadcasts and receives the frames that carry
-// beacons, and says which cable a device depends on. It changes nothing on the machine.
+// Package ethernet gives a two-node cluster access to its networks below IP: it sends and receives the broadcasts (beacons) by
+// which the machines find each other without a cluster link, and says which cable a device depends on. It changes nothing.
 package ethernet
 
 import (
@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// etherType is the first that IEEE 802 reserves for local use, in the byte order of a socket address.
+// etherType is the first EtherType that IEEE 802 reserves for local use, in the byte order of a socket address.
 var etherType = binary.NativeEndian.Uint16([]byte{0x88, 0xb5})
 
 const macLength = 6
@@ -45,8 +45,8 @@ func Broadcast(device string, payload []byte) error {
 	return unix.Sendto(fd, payload, 0, &to)
 }
 
-// Listen calls take with each such frame from any device until ctx ends. The payload may have been padded, and is valid
-// only during the call.
+// Listen calls take with each frame of our EtherType from any device, until ctx ends. The payload may have been padded, and is
+// valid only during the call.
 func Listen(ctx context.Context, take func(mac string, payload []byte)) error {
 	fd, err := open(etherType)
 	if err != nil {

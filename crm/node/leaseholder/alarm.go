@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Alarm is a timer for the beats and for the end of the lease. It rings once after Set and must then be set again. The daemon (cmd/systoled) uses a
-// timer of the kernel, which needs less CPU time than one of the Go runtime.
+// Alarm is a one-shot timer, used for lease renewals and for the end of the lease. The daemon (cmd/systoled) uses a timer of the
+// kernel, which needs less CPU time than one of the Go runtime.
 type Alarm interface {
 	// Set makes it ring after d. An earlier setting is dropped.
 	Set(d time.Duration)

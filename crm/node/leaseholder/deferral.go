@@ -6,18 +6,18 @@ import (
 	"systole/crm/lease"
 )
 
-// This file lets an auxiliary (a node without a vote beside a pair) keep harmless resources running after its lease has
-// ended, until it hears a DC: only a DC could start them again (rule A6 in crm/control/pair/DESIGN.md). It must never let a
-// DC's grant open the kernel guard before those stops.
+// This file lets an auxiliary (a node without a vote beside a two-node cluster) keep harmless resources running after its lease
+// has ended, because without a DC nobody could start them again (rule A6 in crm/control/pair/DESIGN.md). When the node hears a
+// DC, it must stop them before its virtual IPs may answer again: that DC may have started them elsewhere.
 
 // deferral is what may keep running after the end of the lease.
 type deferral struct {
 	resources lease.Primitives // empty on other nodes
-	ended     bool             // the stops are due as usual, until there is a lease again
+	ended     bool             // the deferral is over, so the stops are due; reset with the next lease
 }
 
-// Defer takes the resources whose stop may be deferred from the CIB at the index. Like [Permit.Request], it changes nothing
-// without a lease, or before the node has caught up.
+// Defer sets the resources whose stop may be deferred, as read from the CIB at the given log index. It does nothing without a
+// lease, or if a newer CIB has been read before.
 func (r *Permit) Defer(resources lease.Primitives, index uint64) {
 	r.change(func() {
 		if index >= r.index && !r.expired() && resources != r.deferral.resources {
@@ -53,8 +53,8 @@ func (r *Permit) endDeferral() {
 	})
 }
 
-// deferStops reports whether all stops can still be deferred. If a resource is due that cannot wait, it ends the deferral,
-// because that stop may need the others to stop first.
+// deferStops reports whether all stops can still be deferred. If any resource must stop now, it ends the deferral for all of
+// them, because the others may have to stop before that resource.
 func (k *Enforcer) deferStops(ctx context.Context) bool {
 	if !k.permit.Deferring() {
 		return false

@@ -12,9 +12,8 @@ import (
 // This file is the deputy: a second process that stops the node's resources at the end of the lease if the daemon has died,
 // and no other has been started.
 
-// Note stores one value for the deputy and the next run of the daemon: how long stops may take before they are killed,
-// encoded as an allowance, or [LeaveAlone]. It is relative to the executor's record, so a start need not update it. It must
-// be 0 after a reboot, and never wait.
+// Note stores one value for the deputy and the next run of the daemon: how long stops may take before the resources are killed
+// (an [allowance]), or [LeaveAlone]. It must be 0 after a reboot, and its methods must never block.
 type Note interface {
 	Load() (less time.Duration)
 	Save(less time.Duration)
@@ -31,17 +30,17 @@ func RunDeputy(ctx context.Context, cfg Config, e executor.Config) error {
 		return nil
 	}
 	due := kept.End + kept.RideOut.Span
-	first := due
-	if kept.RideOut.Quick != "" {
-		first = kept.End
+	firstStop := due
+	if kept.RideOut.Quick != "" { // quick resources, such as virtual IPs, stop without the grace period (the ride-out)
+		firstStop = kept.End
 	}
-	if !waitInCharge(ctx, cfg, kept, first) {
+	if !waitInCharge(ctx, cfg, kept, firstStop) {
 		return context.Cause(ctx)
 	}
 	r := New(cfg, kept.Incarnation, kept.Policy, kept)
 	e.Incarnation, e.Lease = strconv.FormatUint(kept.Incarnation, 10), r
 	e.Spared = r.Spares
-	e.Sink = func(ctx context.Context, _ []executor.Report) error {
+	e.Sink = func(ctx context.Context, _ []executor.Report) error { // never succeeds, so the executor keeps the results
 		<-ctx.Done()
 		return context.Cause(ctx)
 	}
@@ -76,8 +75,8 @@ func RunDeputy(ctx context.Context, cfg Config, e executor.Config) error {
 	return <-ended
 }
 
-// waitInCharge sleeps until moment. It returns false if ctx ends, or if a daemon has renewed the lease: one of an earlier
-// release does not kill the deputy.
+// waitInCharge sleeps until moment, and reports whether the deputy must still act. It returns false if ctx ends, or if a new
+// daemon has renewed the lease: a daemon of an earlier release does not kill the deputy when it starts.
 func waitInCharge(ctx context.Context, cfg Config, kept Saved, moment time.Duration) bool {
 	for left := moment - cfg.Clock(); left > 0; left = moment - cfg.Clock() {
 		if !wake.Sleep(ctx, min(left, pollInterval)) {
@@ -91,8 +90,8 @@ func waitInCharge(ctx context.Context, cfg Config, kept Saved, moment time.Durat
 	return true
 }
 
-// awaitSpared waits until each spared resource has been without an operation once. The end of the executor would kill a
-// start or a stop that the daemon has left behind.
+// awaitSpared waits for the operations of the resources that keep running. Ending the executor earlier would kill a start or a
+// stop that the daemon has left behind.
 func (k *Enforcer) awaitSpared(ctx context.Context) {
 	idle := map[string]bool{}
 	for busy := true; busy && wake.Sleep(ctx, pollInterval); {

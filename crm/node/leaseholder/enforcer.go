@@ -21,9 +21,9 @@ type Enforcer struct {
 	bound  bound
 
 	// Run's goroutine owns these.
-	done          lease.Policy  // what has been carried out since the lease ended
-	since         time.Duration // the end of the ride-out that done refers to
-	limit         time.Duration // the instant at which force is used; 0 for none
+	done          lease.Policy  // the policy that has been applied since the lease ended
+	since         time.Duration // the end of the ride-out (the grace period after the lease) that done refers to
+	limit         time.Duration // when resources that have not stopped are killed; 0 for never
 	deferredUntil time.Duration // when the stops were last deferred; their time counts from then
 }
 
@@ -70,7 +70,7 @@ func (k *Enforcer) reconcile(ctx context.Context) time.Duration {
 		k.cfg.Ending.Set(left)
 		return time.Hour
 	}
-	if s.end == 0 {
+	if s.end == 0 { // there has been no lease yet
 		return time.Hour
 	}
 	if k.deferStops(ctx) {
@@ -79,11 +79,12 @@ func (k *Enforcer) reconcile(ctx context.Context) time.Duration {
 	if k.cfg.Clock() < s.rideOutEnd {
 		return k.stopQuick(ctx)
 	}
-	if k.since != s.rideOutEnd || k.done.Proves() && len(k.exec.Unspared()) > 0 { // a live migration may arrive late
+	// Apply the policy again if another lease has ended since, or if a live migration has arrived after the stops.
+	if k.since != s.rideOutEnd || k.done.Proves() && len(k.exec.Unspared()) > 0 {
 		k.done = lease.NoPolicy
 	}
 	if !k.permit.fulfils(k.done, s.policy) {
-		if !k.permit.settle(lease.NoPolicy) {
+		if !k.permit.settle(lease.NoPolicy) { // a new lease has just arrived
 			return 0
 		}
 		if !k.applyPolicy(ctx, s) {
@@ -100,8 +101,8 @@ func (k *Enforcer) reconcile(ctx context.Context) time.Duration {
 	return 0
 }
 
-// policyRetry is after how long the policy is tried again if it could not be carried out. Until it has succeeded, the
-// node asks for no new lease: a service that may still run here must not become active again.
+// policyRetry is the pause before a failed policy is applied again. Until it has succeeded, the node asks for no new lease: a
+// service that may still run here must not become active again.
 const policyRetry = 5 * time.Second
 
 // pause returns the time until the next attempt: policyRetry, or less if the kill is due sooner.
@@ -140,8 +141,8 @@ func (k *Enforcer) applyPolicy(ctx context.Context, s permitState) bool {
 // LeaseEnded is the cause in the executor's reports of what the enforcer has stopped.
 const LeaseEnded = "the node lease ended"
 
-// stop stops or demotes what runs here. What is left when the time is over is killed, and then stopped once more to clean
-// up, because without fencing another node starts it soon.
+// stop stops or demotes the resources on this node. Those that exceed their time are killed, and then stopped once more to clean
+// up, because without fencing another node starts them soon.
 func (k *Enforcer) stop(ctx context.Context, due time.Duration, demote bool) error {
 	all := k.exec.StopUnspared
 	if demote {
@@ -170,9 +171,8 @@ func (k *Enforcer) stop(ctx context.Context, due time.Duration, demote bool) err
 	return all(ctx, LeaseEnded)
 }
 
-// delivered waits a moment for the results of all operations up to the end of the lease to be in the cluster's log. When a node comes
-// back, the DC deletes its history and probes everything. If an old result came after that, the resource would seem to
-// be active on two nodes.
+// delivered waits briefly for the results of all operations to be in the cluster's log, and reports whether they are. When a node
+// returns, the DC deletes its history and probes everything. A late result would then make a resource seem active twice.
 func (k *Enforcer) delivered(ctx context.Context) bool {
 	if k.done.Keeps() {
 		return true // nothing was stopped, so old results are still true

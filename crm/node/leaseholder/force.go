@@ -9,8 +9,8 @@ import (
 // This file computes when resources that have not stopped are killed, and kills them on request, so that the option
 // takeover-deadline of a pair is kept (rule P20 in crm/control/pair/DESIGN.md).
 
-// allowance encodes how long stops may take before they are killed. A value of 5 s means 5 s less than their timeouts give
-// them. A value below [LeaveAlone] is a fixed limit: -5 s means 5 s at most. Release 1.0.0 reads that as 0.
+// allowance encodes how long stops may take before the resources are killed. A positive value is a deduction: 5 s means 5 s less
+// than the stop timeouts allow. A value below [LeaveAlone] is a fixed limit: -5 s means 5 s at most.
 type allowance time.Duration
 
 func fixedAllowance(span time.Duration) allowance { return allowance(-max(span, time.Millisecond)) }
@@ -25,7 +25,7 @@ func (a allowance) fixed() time.Duration {
 
 func (a allowance) deduction() time.Duration { return max(0, time.Duration(a)) }
 
-// of returns the time for stops whose timeouts would give them grace.
+// of returns how long stops may take under this allowance, if their timeouts alone would allow grace.
 func (a allowance) of(grace time.Duration) time.Duration {
 	if a.fixed() > 0 {
 		return min(grace, a.fixed())
@@ -33,7 +33,7 @@ func (a allowance) of(grace time.Duration) time.Duration {
 	return max(0, grace-a.deduction())
 }
 
-// stricter returns an allowance that keeps two promises at once, of which one or both are fixed.
+// stricter returns an allowance that satisfies both a and other. At least one of the two must be a fixed limit.
 func (a allowance) stricter(other allowance, grace time.Duration) allowance {
 	if a.fixed() == 0 {
 		a, other = other, a
@@ -49,10 +49,10 @@ func (a allowance) stricter(other allowance, grace time.Duration) allowance {
 
 func (k *Enforcer) allowance() allowance { return allowance(k.bound.allowance.Load()) }
 
-// ForceAfter is the time that a fixed bound leaves for stops in good order; 0 if the bound is not fixed.
+// ForceAfter returns how long stops may take before the kill if takeover-deadline sets a fixed limit, and otherwise 0.
 func (k *Enforcer) ForceAfter() time.Duration { return k.allowance().fixed() }
 
-// Force kills and stops everything that is not spared, although the lease has not ended.
+// Force kills and stops all resources, except those that may keep running ([Permit.Spares]), although the lease has not ended.
 func (k *Enforcer) Force(ctx context.Context) error {
 	k.permit.forcing.Add(1)
 	defer k.permit.forcing.Add(-1)

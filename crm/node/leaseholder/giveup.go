@@ -17,13 +17,13 @@ import (
 
 // Facts is what this node's copy of the CIB says about its bound.
 type Facts struct {
-	// Recorded is the bound on record. Current says that the record is of this run of the daemon; an older one may be long out of date.
+	// Recorded is the bound in the CIB. Current is false if an earlier run of the daemon recorded it, so it may be out of date.
 	Recorded    time.Duration
 	Current     bool
 	StopTimeout func(resources.Op) time.Duration // the configured timeout of a resource's stop; 0 if unknown
 	Alone       bool                             // nobody waits for this node's stops: it has left in good order, or no other node can be DC
 	Fixed       time.Duration                    // the bound that takeover-deadline asks for, whatever runs; 0 for none
-	Apart       bool                             // the copy is a branch, which the peer of a pair does not see
+	Apart       bool                             // the copy is private: this machine of a two-node cluster has lost its peer
 }
 
 // bound is the promised give-up bound, with the ordered starts that it must cover too.
@@ -34,15 +34,15 @@ type bound struct {
 	allowance atomic.Int64
 }
 
-// ordered is a resource that an order wants to activate. It counts until the executor has it, or until the DC
-// would no longer repeat the order. So orders that come together count each other.
+// ordered is a resource that the DC has ordered to start. Its stop timeout counts towards the bound until the executor has it, or
+// until the DC stops repeating the order. Thus the bound covers all the orders of a batch together.
 type ordered struct {
 	op    resources.Op
 	until time.Time
 }
 
-// GiveUp returns the bound to promise. It first saves the matching time for the kill, so that the deputy would keep the
-// bound too. facts is called under a lock.
+// GiveUp returns the bound to promise. It first saves the matching time for the kill, so that the deputy (the process that stops
+// the resources if the daemon dies) would keep the bound too. facts is called under a lock.
 func (k *Enforcer) GiveUp(facts func() Facts) time.Duration {
 	b := &k.bound
 	b.mu.Lock()
@@ -56,7 +56,7 @@ func (k *Enforcer) GiveUp(facts func() Facts) time.Duration {
 	}
 	earlier := k.allowance()
 	peerKnows := f.Current && !f.Apart && f.Recorded == b.promised
-	if !peerKnows && (earlier.fixed() > 0 || next.fixed() > 0) {
+	if !peerKnows && (earlier.fixed() > 0 || next.fixed() > 0) { // the peer may rely on either bound
 		next = next.stricter(earlier, k.grace(running, nil))
 	}
 	b.allowance.Store(int64(next))
@@ -77,21 +77,23 @@ func (k *Enforcer) promiseFixed(f Facts) allowance {
 	return fixedAllowance(f.Fixed / 2)
 }
 
-// promiseTimeouts promises the sum of the stop timeouts. The caller holds the bound's lock.
+// promiseTimeouts promises the sum of the stop timeouts. It returns by how much the stops must be cut short, because the DC
+// relies on a shorter bound or a timeout was lowered. The caller holds the bound's lock.
 func (k *Enforcer) promiseTimeouts(running []*executor.Active, f Facts) allowance {
 	least := k.cfg.Timing.GiveUp
 	active, all := k.stops(running, f)
 	relied := k.bound.promise(f.Recorded, least+active, least+roundUp(all))
 	less := k.allowance().deduction() // as long as the DC may rely on what an earlier run has promised
 	if f.Current {
-		relied, less = min(relied, f.Recorded), 0
+		relied = min(relied, f.Recorded)
+		less = 0
 	}
 	inTime := min(k.grace(running, f.StopTimeout), forStops(max(0, relied-least)))
 	return allowance(max(less, k.grace(running, nil)-inTime))
 }
 
-// promise switches to the wanted bound, and returns the bound that is promised now. While an earlier change is not
-// committed it waits, because the node could not know what the CIB will say next, unless active resources need more.
+// promise switches to the wanted bound, and returns the bound that is promised now. While an earlier promise is not committed
+// yet, it keeps that promise, so that the CIB's next value is known. The exception is when the active resources need more.
 func (b *bound) promise(recorded, active, wanted time.Duration) time.Duration {
 	if recorded == b.promised || active > b.promised {
 		b.promised = wanted
@@ -123,8 +125,8 @@ func (k *Enforcer) Covers(op resources.Op, until time.Time, facts func() Facts) 
 	return b.covers(f.Recorded, k.cfg.Timing.GiveUp+all)
 }
 
-// stops returns the sum of the stop timeouts of the harmful resources: of those that are active, and of those and the
-// ordered ones. The caller holds the bound's lock.
+// stops sums the stop timeouts of the resources that are not harmless. active covers those that are active, and all adds those
+// that are ordered to start. The caller holds the bound's lock.
 func (k *Enforcer) stops(running []*executor.Active, f Facts) (active, all time.Duration) {
 	now := time.Now()
 	maps.DeleteFunc(k.bound.ordered, func(_ string, o ordered) bool { return now.After(o.until) })
@@ -141,9 +143,9 @@ func (k *Enforcer) stops(running []*executor.Active, f Facts) (active, all time.
 	return active, all
 }
 
-// grace is how long the stops of these resources may take after the end of the lease before force is used; 0 if none of them can hurt.
-// It goes by the executor's record, or by the configured timeout where that is given and shorter. It does not depend on
-// whether the cluster fences: somebody may turn fencing off while this node is cut off.
+// grace returns how long the stops of these resources may take before the kill; 0 if all are harmless. It uses the executor's
+// stop timeouts, or the configured ones where those are shorter. It applies even with fencing, because somebody may turn fencing
+// off while this node is cut off.
 func (k *Enforcer) grace(running []*executor.Active, configured func(resources.Op) time.Duration) time.Duration {
 	var sum time.Duration
 	for _, a := range running {

@@ -72,8 +72,8 @@ type Saved struct {
 	Deferrable lease.Primitives // the resources of an auxiliary whose stop waits for a DC
 }
 
-// Permit is this node's right to run resources: its lease, and the ride-out that follows it. Make one with [New] for each run of the
-// daemon.
+// Permit is this node's right to run resources: its lease, and the ride-out, a grace period after the lease in which only the
+// quick resources (such as virtual IPs) stop. Make one with [New] for each run of the daemon.
 //
 // Set what the node promises with [Permit.Promise] and [Permit.Request], send each [Permit.Beat] to the DC, and pass the answer to
 // [Permit.Granted]. Ask [Permit.Order] before acting on an order. A Permit never stops a resource; its [Enforcer] does. It is safe for
@@ -88,20 +88,20 @@ type Permit struct {
 
 	mu            sync.Mutex
 	lease         *lease.NodeLease
-	done          lease.Policy  // what has been carried out since the lease ended; NoPolicy for nothing
+	done          lease.Policy  // the policy that has been applied since the lease ended; NoPolicy for none
 	index         uint64        // of the CIB that promises were read from last
 	promised      lease.Policy  // what the beats say
-	policyIndex   uint64        // of the first CIB with that policy, ride-out and deferral
+	policyIndex   uint64        // log index of the first CIB with that policy, ride-out and deferral
 	heldBack      time.Duration // since when a new policy waits for a lease; 0 if none does
 	stricter      time.Duration // when the policy last changed without a lease
-	ticked        time.Duration // the end at the last tick
+	ticked        time.Duration // the end of the lease at the last Tick
 	held          time.Duration // until when the daemon itself holds the permit; 0 if it does not (see Hold)
 	spared        lease.Spared  // see Spare
-	rideOutCap    time.Duration // see RideOutCap
-	guardReleased bool          // see Rest
+	rideOutCap    time.Duration // see CapRideOut
+	guardReleased bool          // see ReleaseGuard
 	lapse         lapse
 	deferral      deferral
-	quickDone     time.Duration // the last end whose quick resources have stopped
+	quickDone     time.Duration // the last end of a lease after which the quick resources have stopped
 }
 
 // New makes the permit of one run of the daemon, which promises the policy until it knows better. kept is what an earlier run
@@ -177,7 +177,7 @@ func (r *Permit) Remaining() time.Duration {
 	return max(0, r.state().end-now)
 }
 
-// Granting reports whether this node has a lease from a DC, and which policy the DC has on record for it at most.
+// Granting reports whether this node has a lease from a DC, and returns the policy that the DC may rely on.
 func (r *Permit) Granting() (bool, lease.Policy) {
 	now := r.cfg.Clock()
 	r.mu.Lock()
@@ -185,20 +185,21 @@ func (r *Permit) Granting() (bool, lease.Policy) {
 	return r.lease.Remaining(now) > 0, r.lease.Policy()
 }
 
-// Hold lets the daemon extend the permit by itself, until span from now; 0 ends that. It is for a machine of a pair whose
-// peer may take over without proof: if the daemon hangs or dies, everything that is not spared stops.
+// Hold lets the daemon extend the permit by itself, until span from now; 0 ends that. A machine of a two-node cluster uses it if
+// its peer may take over without fencing: if the daemon hangs or dies, the permit ends and the resources stop.
 func (r *Permit) Hold(span time.Duration) {
 	r.change(func() {
-		if r.held = 0; span > 0 {
+		r.held = 0
+		if span > 0 {
 			r.held = r.cfg.Clock() + span
 		}
 	})
 }
 
-// CapRideOut ends the ride-out of a held permit at a moment on the clock, or with the permit if that lasts longer. 0 lifts it.
+// CapRideOut makes the ride-out after [Permit.Hold] end by the given time, but not before the permit ends. 0 removes the cap.
 func (r *Permit) CapRideOut(at time.Duration) { r.change(func() { r.rideOutCap = at }) }
 
-// Spare sets what the end of a held permit leaves alone. It has no effect after that end, nor on a lease that a DC relies on.
+// Spare sets the resources that keep running when [Permit.Hold] runs out. It has no effect after that, nor on a lease from a DC.
 func (r *Permit) Spare(s lease.Spared) {
 	r.change(func() {
 		if !r.expired() {
@@ -245,7 +246,7 @@ func (r *Permit) Beat(applied uint64) lease.Beat {
 	return b
 }
 
-// Order reports whether an order of the term may be acted on, and acknowledges the term.
+// Order acknowledges the term of an order from the DC, and returns an error if the order must not be carried out.
 func (r *Permit) Order(dc string, term, beat uint64) error {
 	now := r.cfg.Clock()
 	r.mu.Lock()
@@ -293,8 +294,8 @@ func (r *Permit) Promise(p lease.Record, index uint64) {
 	}
 }
 
-// holdsBack reports whether a new policy must wait. Without a lease, a stricter one stops what runs here. But a node that
-// learns of it has just got its network back, and will most likely have a lease in a moment. Until then it keeps its old promise.
+// holdsBack reports whether a new, stricter policy must wait. Without a lease it would stop the resources at once. But a node
+// that reads such a change has just got its network back, and will most likely have a lease in a moment.
 func (r *Permit) holdsBack(policy lease.Policy) bool {
 	if r.lease.End() == 0 || r.lease.Remaining(r.cfg.Clock()) > 0 || !policy.Proves() || r.lease.Policy().Proves() {
 		return false
@@ -316,8 +317,8 @@ func (r *Permit) DC() (name string, term uint64) {
 	return r.lease.DC()
 }
 
-// Granted takes the answer to a beat. Until the quick resources have stopped it relaxes no promise: a policy that
-// keeps resources would open the guard.
+// Granted handles the DC's answer to a beat. While the quick resources still have to stop, the grant counts as interim and cannot
+// relax the policy: a policy that keeps resources running would let the virtual IPs answer again too early.
 func (r *Permit) Granted(g lease.Grant) {
 	r.change(func() {
 		if r.deferring() && !g.Prolongs() { // the DC may have started the resources elsewhere
@@ -334,7 +335,7 @@ func (r *Permit) Lead(term uint64, end time.Duration) {
 	r.change(func() { r.lease.Lead(term, end) })
 }
 
-// Follow ends Lead. It is not refused to a node that must settle: it lengthens nothing.
+// Follow ends Lead. Unlike other changes it is allowed while [Permit.MustSettle] is true, because it never extends the lease.
 func (r *Permit) Follow() {
 	r.mu.Lock()
 	r.lease.Follow()
@@ -359,14 +360,15 @@ func (r *Permit) change(f func()) {
 		r.done, r.heldBack = lease.NoPolicy, 0
 		r.deferral.ended = false
 	}
-	if 0 < before.end && before.end <= now && now < after.end {
+	hadEnded := before.end <= now
+	if before.end > 0 && hadEnded && now < after.end {
 		r.lapses.Add(1)
 	}
 	r.mu.Unlock()
 	if after != before {
 		r.publish(after)
 	}
-	if after.end < before.end || before.end <= now && after != before {
+	if after.end < before.end || hadEnded && after != before {
 		r.wake()
 	}
 }
@@ -424,7 +426,7 @@ func (r *Permit) state() permitState {
 	}
 	rideOut := r.lease.Reprieve()
 	if r.held > 0 && r.rideOutCap > 0 {
-		rideOut.Span = min(rideOut.Span, max(r.rideOutCap-end, lease.Grain)) // with 0, a lapse would stop more than the quick resources
+		rideOut.Span = min(rideOut.Span, max(r.rideOutCap-end, lease.Grain)) // a span of 0 would stop all resources at once
 	}
 	over := end + rideOut.Span
 	if r.lapse.end > 0 {
@@ -449,7 +451,7 @@ func (r *Permit) publish(s permitState) {
 		kept.End = s.due
 		kept.RideOut = lease.Reprieve{}
 	}
-	_ = r.cfg.Store.Save(kept) // losing the record costs adoption of the lease after a crash, nothing else
+	_ = r.cfg.Store.Save(kept) // after an error, the next daemon merely cannot adopt the lease
 }
 
 // renew sets the guard to what remains of the lease at this moment, so that a late grant cannot lengthen it.

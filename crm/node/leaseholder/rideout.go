@@ -7,10 +7,11 @@ import (
 	"systole/crm/lease"
 )
 
-// This file handles the ride-out: the grace period between the end of the lease and the moment at which the policy is due.
-// Only the quick resources stop then, and the permit must not return before they have (rule R3 in crm/lease/DESIGN.md).
+// This file handles the ride-out: the grace period between the end of the lease and the moment at which no-quorum-policy is due.
+// Only the quick resources, such as virtual IPs, stop during it, because the DC may already move them. The permit must not become
+// valid again before they have stopped (rule R3 in crm/lease/DESIGN.md).
 
-// lapse is an end of the lease whose quick resources have not stopped yet. Grants meanwhile only delay the policy.
+// lapse is an end of the lease after which the quick resources have not stopped yet. A new grant then only postpones the policy.
 type lapse struct {
 	end   time.Duration // 0 for none
 	quick lease.Primitives
@@ -69,7 +70,7 @@ func (r *Permit) Request(rideOut lease.Reprieve, index uint64) {
 	})
 }
 
-// RideOut is the span that is in force.
+// RideOut returns the length of the ride-out that is in force.
 func (r *Permit) RideOut() time.Duration { return r.snapshot().rideOut.Span }
 
 // RidesOut reports whether the lease has ended, and the policy is not due yet.

@@ -10,20 +10,21 @@ import (
 	"systole/crm/control/pair"
 )
 
-// This file has the jobs that end the shared log of a pair: this machine becomes the only raft voter, or it stops its
-// resources and discards its log, because the peer has gone on without it.
+// This file has the jobs that end the shared log of a two-node cluster. Either this machine "goes alone", which means that it
+// becomes the only raft voter, or it stops its resources and discards its log, because the peer has done so first.
 
-// goAlone takes the peer's vote away. If the peer has only resigned, the records of what it left running stay.
+// goAlone makes this machine the only voter. If the peer was fenced or has stopped everything, it also clears the peer's resource
+// history. If the peer has only given up its vote, its resources may still run, so the history stays.
 func (p *Loop) goAlone(ctx context.Context, peer string, d pair.Decision, fenced command.Fencing) {
 	var entries []command.Entry
-	switch stamp := p.entry(""); {
+	switch template := p.entry(""); {
 	case d.Facts.Fenced || d.Facts.Confirmed:
-		lost := command.NodeUpdate{Node: peer, Standing: command.Standing{Expected: true}} // or the events would say that it has left
-		entries = append(lost.Entries(stamp), command.NodeUpdate{Node: peer, Clear: true, Fenced: fenced}.Entries(stamp)...)
+		lost := command.NodeUpdate{Node: peer, Standing: command.Standing{Expected: true}} // first as lost; otherwise the events would say that it has left
+		entries = append(lost.Entries(template), command.NodeUpdate{Node: peer, Clear: true, Fenced: fenced}.Entries(template)...)
 	case !p.cfg.Store.AwaitPromiseExpiry(ctx): // the peer may have been elected since: wait until this voter's promise has run out
 		return
 	case d.Facts.PeerHasWithdrawn():
-		entries = command.NodeUpdate{Node: peer, Clear: true}.Entries(stamp)
+		entries = command.NodeUpdate{Node: peer, Clear: true}.Entries(template)
 	}
 	p.retry(ctx, "continuing without "+peer, func() error {
 		if err := p.markProof(d.Waited, time.Now()); err != nil {
@@ -49,7 +50,7 @@ func (p *Loop) stopAll(ctx context.Context) {
 	})
 }
 
-// discard deletes the log (rules P10 and P12). The daemon's next incarnation must be higher than outlived.
+// discard deletes the log (rules P10 and P12). It saves outlived, a run number that the daemon's next run must exceed.
 func (p *Loop) discard(ctx context.Context, outlived uint64) {
 	p.retry(ctx, "discarding this machine's log", func() error {
 		if err := errors.Join(p.cfg.Store.SetNote(noteShared, 0), p.cfg.Store.SetNote(noteOutlived, outlived)); err != nil {

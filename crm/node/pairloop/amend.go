@@ -22,12 +22,12 @@ import (
 
 const noteAmended = "amended"
 
-// amended is the form of those changes on disk. The zero value says that there are none.
+// amended is the form of those changes on disk. The zero value means that there are none.
 type amended struct {
 	Boot       uint64          `json:"boot"`
 	Amendments pair.Amendments `json:"amendments"`
 	Holds      pair.Holds      `json:"holds,omitempty"`
-	Own        map[string]bool `json:"own"` // pair.Scope.Own of the branch
+	Own        map[string]bool `json:"own"` // the instances that this machine ran when it lost its peer
 }
 
 func readAmended(s *store.Store, boot uint64) (amended, error) {
@@ -63,7 +63,7 @@ func (p *Loop) amended() amended {
 	return p.marks.amended
 }
 
-// Amend makes a user's change of the configuration on the branch, if [pair.Scope.Amend] or [pair.Scope.Grant] allows it.
+// Amend applies a user's change to the branch (this machine's private copy of the CIB), if the [pair.Scope] allows it.
 func (p *Loop) Amend(ctx context.Context, e command.Entry) (command.Reply, error) {
 	select {
 	case p.amending <- struct{}{}:
@@ -92,7 +92,7 @@ func (p *Loop) Amend(ctx context.Context, e command.Entry) (command.Reply, error
 		return command.Reply{}, err
 	}
 	reply, err = p.cfg.Store.Amend(e)
-	if err != nil || reply.Code != exit.OK {
+	if err != nil || reply.Code != exit.OK { // undo the change on disk
 		if err := p.saveAmended(earlier); err != nil {
 			return command.Reply{}, err
 		}
@@ -117,7 +117,7 @@ func (p *Loop) commitAmendments(ctx context.Context) error {
 	p.amending <- struct{}{}
 	defer func() { <-p.amending }()
 	a := p.amended()
-	if a.Boot == 0 || ctx.Err() != nil { // another branch may have begun
+	if a.Boot == 0 || ctx.Err() != nil { // there are no changes, or the peer was lost again
 		return context.Cause(ctx)
 	}
 	c, _, err := p.cfg.Store.Tail()

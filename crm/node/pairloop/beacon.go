@@ -14,7 +14,7 @@ import (
 // This file sends and receives beacons: Ethernet broadcasts by which two machines without a cluster link compare their
 // networks, so that the better connected one gets the virtual IPs (rule P24).
 
-// beaconConfig is what sending and receiving beacons needs. Each survey or precheck renews it.
+// beaconConfig is what sending and receiving beacons needs. Each probe of the network (wire.go) renews it.
 type beaconConfig struct {
 	own, peers pair.SenderID
 	devices    []string // those to send on
@@ -71,7 +71,7 @@ func (at attachments) lacksAndHolds() (lacks, holds pair.AddressSet) {
 	return lacks, holds
 }
 
-// movable returns the addresses that the peer could take. It reads the log: a branch may lack the peer's attributes.
+// movable returns the addresses that the peer could take over. It reads the shared log, which has the peer's attributes.
 func (p *Loop) movable(addresses []address, taker pair.Taker) (set pair.AddressSet) {
 	c, _, err := p.cfg.Store.Tail()
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 	"systole/crm/model"
 )
 
-// This file manages the branch: the in-memory copy of the CIB of which a machine is DC while its peer is gone. It begins
-// the branch, limits what may run on it (rule P6), and throws it away. A machine whose branch has taken results is dirty
-// until the shared log has forgotten its history, so that the next DC probes it (rule P9).
+// This file manages the branch: a private, in-memory copy of the CIB on which a machine acts as DC while it has lost its peer.
+// The branch's scope limits what may run on it (rule P6). The branch is thrown away later, so its results never reach the shared
+// log. The machine is then "dirty" until its outdated history is deleted from the log, which makes the DC probe it (rule P9).
 
 // readTail reads the whole log once, because a daemon that starts without its peer has applied none of it.
 func (p *Loop) readTail(ctx context.Context) {
@@ -26,7 +26,7 @@ func (p *Loop) readTail(ctx context.Context) {
 	})
 }
 
-// keepBranch begins the branch if there is none, and gives it the scope of the state.
+// keepBranch begins the branch if there is none, and updates its scope for the new decision.
 func (p *Loop) keepBranch(d pair.Decision, n findings, peer string) {
 	was := p.scope // only the loop changes it
 	if was == nil {
@@ -47,7 +47,7 @@ func (p *Loop) keepBranch(d pair.Decision, n findings, peer string) {
 	p.jobs.ensure("take", true, func(ctx context.Context) { p.take(ctx, scope) })
 }
 
-// beginBranch returns the first scope; nil if the log cannot be read.
+// beginBranch builds the branch from the log and from what earlier branches have saved. It returns nil after an error.
 func (p *Loop) beginBranch(f pair.Facts, n findings, peer string) *pair.Scope {
 	c, index := n.tail, n.tailAt
 	if p.cfg.Store.LastIndex() != index || p.cfg.Store.Snapshot().Index > 0 {
@@ -102,7 +102,7 @@ func (p *Loop) markDirty() error {
 	return err
 }
 
-// take records as stopped what this machine takes from its peer, and has the controller plan for a new scope.
+// take records the resources that a new scope takes over as stopped on the peer, and triggers a new plan.
 func (p *Loop) take(ctx context.Context, scope pair.Scope) {
 	p.retry(ctx, "taking over from "+scope.Peer, func() error {
 		stops := scope.Take(p.cfg.Store.Snapshot().CIB, time.Now())
@@ -119,7 +119,7 @@ func (p *Loop) take(ctx context.Context, scope pair.Scope) {
 	}
 }
 
-// interruptGivenUp ends the starts and promotions of what is given up, because the peer waits only for as long as the stops may take.
+// interruptGivenUp interrupts the starts and promotions of resources that go to the peer, which does not wait for those.
 func (p *Loop) interruptGivenUp(ctx context.Context, scope pair.Scope) {
 	view := effective.Read(p.cfg.Store.Snapshot().CIB.Root(), time.Now())
 	for _, a := range p.cfg.Executor.Active() {
@@ -129,7 +129,7 @@ func (p *Loop) interruptGivenUp(ctx context.Context, scope pair.Scope) {
 	}
 }
 
-// planAfterRelease has the controller plan again when all that is given up has stopped.
+// planAfterRelease triggers a new plan when all resources that go to the peer have stopped.
 func (p *Loop) planAfterRelease(ctx context.Context, scope pair.Scope) {
 	snap := p.cfg.Store.Snapshot()
 	released := scope.Released(effective.Read(snap.CIB.Root(), time.Now()))
@@ -143,7 +143,7 @@ func (p *Loop) planAfterRelease(ctx context.Context, scope pair.Scope) {
 	p.cfg.Post(controller.Reconsider{Cause: "the resources that " + scope.Peer + " may take over have stopped"})
 }
 
-// force ends what the scheduler has not stopped in time (rule P20).
+// force kills the resources that the scheduler has not stopped in time (rule P20).
 func (p *Loop) force(ctx context.Context) {
 	p.retry(ctx, "stopping the resources before takeover-deadline", func() error { return p.cfg.Enforcer.Force(ctx) })
 }
@@ -157,7 +157,7 @@ func (p *Loop) endBranch() {
 	p.change(func() { p.scope = nil })
 }
 
-// changes returns the attribute changes from one record to another. It sets no fail counts: they go with the history.
+// changes returns the attribute changes from one record to another. It sets no fail counts, which are deleted with the history.
 func changes(from, to command.NodeRecord) (all []command.AttrChange) {
 	before, after := maps.Collect(from.Attributes()), maps.Collect(to.Attributes())
 	for name := range before {
@@ -173,9 +173,9 @@ func changes(from, to command.NodeRecord) (all []command.AttrChange) {
 	return all
 }
 
-// forgetEntries returns the entries that delete this machine's history. If the log has the machine as lost, or as gone
-// although it runs something, they first mark it online: no DC does that while it is dirty, the history of a lost node
-// cannot be deleted, and the DC would not wait for the probes of one that has left.
+// forgetEntries returns the entries that delete this machine's history. If the log wrongly has the machine as offline, they first
+// mark it online, which no DC does for a dirty machine. Otherwise a lost node's history could not be deleted, and the DC would
+// not wait for the probes of a node that has left.
 func (p *Loop) forgetEntries(c *cib.CIB) (entries []command.Entry) {
 	id := command.NodeID(c, p.cfg.Name)
 	r := command.RecordOf(c, p.cfg.Name)

@@ -9,21 +9,21 @@ import (
 	"systole/crm/effective"
 )
 
-// This file checks, while the two are together, whether one cable carries both the cluster link and a virtual IP. If so, it
-// tests whether the peer's beacons arrive over another network. The result is only used for warnings.
+// This file checks, while both machines are in contact, whether one cable carries both the cluster link and a virtual IP. If so,
+// it tests whether the peer's beacons (Ethernet broadcasts) arrive over another network. The result is only used for warnings.
 
 // cables is what checkCables has found.
 type cables struct {
 	exposure pair.Exposure
 	spares   map[string]string // see pair.NetInfo.Spares
 	heard    pair.SenderID     // the sender of the last beacon; a change of the addresses needs another test
-	unheard  int               // how many checks in a row have wanted a beacon
+	unheard  int               // how many checks in a row have waited for a test beacon in vain
 }
 
 // maxMissedBeacons is how many checks may pass without the test beacon, because the peer answers at its own pace.
 const maxMissedBeacons = 4
 
-// checkCables updates p.cables, and sends a test beacon if the peer has asked for one. Each precheck calls it.
+// checkCables updates p.cables, and sends a test beacon if the peer has asked for one. It runs every few seconds.
 func (p *Loop) checkCables(ctx context.Context, peer string, at attachments) {
 	s := at.beaconConfig(p.cfg.Name, peer)
 	var links []string
@@ -47,7 +47,7 @@ func (p *Loop) checkCables(ctx context.Context, peer string, at attachments) {
 	}
 }
 
-// linkCables returns the cable of each link. One that leaves the local networks is taken to follow the default route.
+// linkCables returns the cable of each cluster link. A link to a remote network is assumed to follow the default route.
 func (p *Loop) linkCables(peer string, defaultRoute pair.Attachment) (all []string) {
 	for _, link := range p.cfg.Fabric.Peer(peer).Links {
 		far, _ := netip.ParseAddrPort(link.Addr) // no device leads to an invalid one
@@ -70,7 +70,7 @@ func (p *Loop) placements(at attachments) (all []pair.Placement) {
 	return all
 }
 
-// exposure returns [pair.Report.Exposure]. The caller holds p.mu.
+// exposure describes the shared cable for the status; see [pair.Report.Exposure]. The caller holds p.mu.
 func (p *Loop) exposure() pair.Exposure {
 	e := p.cables.exposure
 	e.Own, e.Peers = p.cables.spares[e.Kept], p.learned.peerInfo.Spares[e.Kept]

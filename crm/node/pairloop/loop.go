@@ -1,6 +1,6 @@
-// Package pairloop runs the two-node protocol on one machine. It observes for crm/control/pair, which makes every decision,
-// and carries out the actions: it sends heartbeats, fences the peer, goes on alone, and rejoins. Without its peer it works
-// on a branch, a private copy of the CIB. crm/node runs it on every node; it sleeps outside a pair.
+// Package pairloop runs the two-node protocol on one machine. It observes for crm/control/pair, which makes every decision, and
+// carries out the actions: it sends heartbeats, fences the peer, continues as the only raft voter, and rejoins. Until the peer is
+// proven off, it works on a branch, a private copy of the CIB. It runs on every node, but sleeps outside a pair.
 //
 // The loop must never wait for the disk or the network, because a late heartbeat may get this machine fenced. Whatever
 // takes time runs as a job (jobs.go).
@@ -42,7 +42,7 @@ type Config struct {
 	Wire        Wire
 	Marks       Marks
 
-	// Call sends a request to another node, and fails unless a log could pass too. Commit proposes an entry until the log has it.
+	// Call tests TCP in both directions, then sends a request to another node. Commit proposes an entry until the log has it.
 	Call   func(ctx context.Context, node, path string, in, out any) error
 	Commit func(context.Context, command.Entry) error
 	// Query is Call without the test of the connection.
@@ -69,8 +69,8 @@ type Config struct {
 type Loop struct {
 	cfg      Config
 	wakeup   chan struct{}      // wakes the loop
-	writing  chan struct{}      // taken while the mark Dirty changes; not a mutex, because the disk may hang
-	amending chan struct{}      // likewise for the amendments; taken before writing
+	writing  chan struct{}      // a lock for changing Marks.Dirty; not a mutex, because the disk may hang
+	amending chan struct{}      // a lock for the configuration changes on a branch; taken before writing
 	stepDone wake.Bell          // rings after each step
 	arming   wake.Bell          // rings when Actions.Arm changes
 	end      context.CancelFunc // cancels all jobs
@@ -103,7 +103,7 @@ type findings struct {
 	revoked    bool // the peer has refused this machine's certificate
 	meetResult pair.MeetResult
 	survey     pair.Survey
-	pinged     time.Duration // see keepPinging; 0 for never
+	pinged     time.Duration // when the newest answered ping was sent; 0 for never
 	lastBeacon receivedBeacon
 	power      pair.Power
 	tail       *cib.CIB // the CIB after the whole log, as it was at the start
@@ -129,8 +129,8 @@ type loopState struct {
 	machine  pair.Machine
 	jobs     jobs
 	stepped  time.Duration        // when the last step was made
-	carried  []command.AttrChange // what the last branch has changed
-	dormant  map[string]bool      // what an earlier branch owned, until this one resumes it
+	carried  []command.AttrChange // the attribute changes of the last branch, until the log has them
+	dormant  map[string]bool      // the instances that an earlier branch could run, until this one may too
 	settings settings
 	sparing  sparing
 }
@@ -161,7 +161,8 @@ func (p *Loop) Run(ctx context.Context) {
 	defer timer.Stop()
 	for {
 		timer.Reset(cmp.Or(p.step(), time.Hour))
-		if p.stepDone.Ring(); !p.sleep(ctx, timer.C) {
+		p.stepDone.Ring()
+		if !p.sleep(ctx, timer.C) {
 			return
 		}
 	}
@@ -186,8 +187,8 @@ func (p *Loop) sleep(ctx context.Context, timer <-chan time.Time) bool {
 	}
 }
 
-// Tick is called for each beat of the node. A pair at rest makes its step then, so that its heartbeat leaves with the beat.
-// A timer of its own would wake both machines once more. It never waits.
+// Tick is called whenever the node sends a lease request (a beat). A healthy pair makes its step then, so that the heartbeat is
+// sent together with the beat. A separate timer would wake both machines once more. It never waits.
 func (p *Loop) Tick() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -235,7 +236,8 @@ func (p *Loop) Receive(from string, payload []byte) (taken bool) {
 	return true
 }
 
-// answerEvery is after how many heartbeats of the peer this machine sends one early: the peer's timeout may be shorter.
+// answerEvery is how many heartbeats of the peer may go unanswered before this machine sends one early: the peer's timeout may be
+// shorter.
 const answerEvery = 3
 
 // receive passes a heartbeat of the peer to the detector, and wakes the loop if it needs a quick reaction.
@@ -266,7 +268,7 @@ func (p *Loop) setPeer(peer string) {
 	}
 }
 
-// NoteTraffic notes another datagram of a node. incarnation is that of a beat, else 0. It never waits.
+// NoteTraffic records any other datagram from a node as a sign of life. incarnation is 0 unless it is a beat. It never waits.
 func (p *Loop) NoteTraffic(from string, incarnation uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -362,7 +364,7 @@ func (p *Loop) entry(kind command.Kind) command.Entry {
 	return command.OwnEntry(kind, p.cfg.Name, time.Now())
 }
 
-// Reunions returns how often the peer has stopped acting on its own in this run of the daemon.
+// Reunions returns how often the two machines have rejoined in this run of the daemon.
 func (p *Loop) Reunions() pair.Reunions {
 	p.mu.Lock()
 	defer p.mu.Unlock()

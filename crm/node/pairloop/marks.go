@@ -11,7 +11,7 @@ import (
 )
 
 // This file saves the pair's state for the next run of the daemon, as named values ("notes") in the store. A flag that must
-// not outlast a reboot is saved as the number of the present boot.
+// not outlast a reboot is saved as the number of the current boot.
 
 // These are the names of the notes. Other releases read them too.
 const (
@@ -19,7 +19,7 @@ const (
 	noteDirty      = "dirty"    // the boot for which Marks.Dirty holds
 	noteAloneSince = "alone"    // Marks.AloneSince
 	noteWaited     = "waited"   // History.Waited
-	noteProven     = "proven"   // the boot in which this machine got its proof; History.Fresh if that is the present one
+	noteProven     = "proven"   // the boot in which this machine learned that its peer was off; see History.Fresh
 	noteShared     = "shared"   // History.Shared
 	noteOutlived   = "outlived" // see [Outlived]
 	noteWriteTest  = "probe"    // only shows that the disk takes writes
@@ -27,10 +27,11 @@ const (
 
 // Marks are what earlier runs of the daemon have saved. Read them with [ReadMarks], and pass them to [New].
 type Marks struct {
-	// Armed says that this machine may fence its peer (rule P2). It is true from the decision until the disk says otherwise.
+	// Armed means that this machine may fence its peer (rule P2). It is set at once, but cleared only after the disk has the
+	// change.
 	Armed      bool
 	Dirty      bool   // it has run things that the shared log lacks (rule P9)
-	AloneSince uint64 // when this machine last went alone, in Unix nanoseconds
+	AloneSince uint64 // when this machine last became the only raft voter, in Unix nanoseconds
 	pair.History
 
 	amended amended         // the configuration changes that were made without the peer
@@ -62,7 +63,7 @@ func ReadMarks(s *store.Store, incarnation uint64) (m Marks, err error) {
 // Outlived returns the newest incarnation that was lost when this machine was restored from a snapshot, or 0.
 func Outlived(s *store.Store) (uint64, error) { return s.Note(noteOutlived) }
 
-// markProof saves when this machine got its proof. That decides which log wins if both machines have gone alone.
+// markProof saves when this machine learned that its peer was off. That decides which log wins if both have taken over.
 func (p *Loop) markProof(waited time.Duration, now time.Time) error {
 	since := uint64(now.UnixNano())
 	p.change(func() {
@@ -72,7 +73,7 @@ func (p *Loop) markProof(waited time.Duration, now time.Time) error {
 	return errors.Join(p.cfg.Store.SetNote(noteAloneSince, since), p.cfg.Store.SetNote(noteWaited, uint64(waited)), p.markForBoot(noteProven, true))
 }
 
-// keepShared saves History.Shared when the two have come together, and after each change of the configuration.
+// keepShared saves the log index that both machines have (History.Shared): at once, and after each change of the configuration.
 func (p *Loop) keepShared(ctx context.Context) {
 	for ctx.Err() == nil {
 		snap := p.cfg.Store.Snapshot()
@@ -98,7 +99,10 @@ func (p *Loop) markForBoot(name string, on bool) error {
 
 // keepArmed writes the armed mark to disk, and again whenever Actions.Arm changes.
 func (p *Loop) keepArmed(ctx context.Context) {
-	for wanted := true; p.retry(ctx, "saving the pair's state to disk", func() error { return p.markForBoot(noteArmed, wanted) }); wanted = !wanted {
+	for wanted := true; ; wanted = !wanted {
+		if !p.retry(ctx, "saving the pair's state to disk", func() error { return p.markForBoot(noteArmed, wanted) }) {
+			return
+		}
 		p.change(func() { p.marks.Armed = wanted || p.decision.Actions.Arm })
 		if !p.awaitAt(ctx, &p.arming, func() bool { return p.decision.Actions.Arm != wanted }) {
 			return

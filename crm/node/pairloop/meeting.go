@@ -49,7 +49,7 @@ func (p *Loop) side() (Side, error) {
 	return s, err
 }
 
-// silenced reports whether a resource is an address that the end of the lease is removing. The peer's copy is the only one that answers.
+// silenced reports whether a resource is a virtual IP that no longer answers and is being removed, because the lease has ended.
 func (p *Loop) silenced(a *executor.Active) bool {
 	r := p.cfg.Permit
 	ended := r.MustSettle() || r.MustStopQuick()
@@ -93,7 +93,7 @@ func (p *Loop) Answer(ctx context.Context, from string, theirs Side) (Side, erro
 	return p.side()
 }
 
-// checkRevoked dials an absent peer until that refuses this machine's certificate, which means that it was removed.
+// checkRevoked dials an absent peer repeatedly. If the peer refuses the certificate, this machine was removed from the cluster.
 func (p *Loop) checkRevoked(ctx context.Context, peer string) {
 	refused := func() bool {
 		asking, cancel := context.WithTimeout(ctx, p.cfg.Timing.CheckWithin())
@@ -143,12 +143,12 @@ func (p *Loop) meetOnce(ctx context.Context, n pair.Names) pair.MeetResult {
 			twice = append(twice, a.ID)
 		}
 	}
-	own, its := mine.heartbeat(), theirs.heartbeat()
+	own, peers := mine.heartbeat(), theirs.heartbeat()
 	p.mu.Lock()
 	own.Assessments = p.sent.Assessments
-	its.Assessments = p.detector.Last.Assessments
+	peers.Assessments = p.detector.Last.Assessments
 	p.mu.Unlock()
-	switch n.Settle(own, its, len(twice) > 0 && p.cfg.DisabledRule != pair.SettleFirst) {
+	switch n.Settle(own, peers, len(twice) > 0 && p.cfg.DisabledRule != pair.SettleFirst) {
 	case pair.ShareTheLog:
 		return pair.Settled
 	case pair.StayApart:
@@ -163,7 +163,8 @@ func (p *Loop) meetOnce(ctx context.Context, n pair.Names) pair.MeetResult {
 	return pair.Unsettled
 }
 
-// withUsers returns some instances and those that use their data, in the order in which they must stop. The peer may have started only part of a site.
+// withUsers returns the given instances and those that use their data, in stop order. For example, if only a file system runs
+// twice, the database on it must stop too.
 func (p *Loop) withUsers(instances []string) []*executor.Active {
 	v := effective.Read(p.Known(p.cfg.Store.Snapshot()).CIB.Root(), time.Now())
 	users := pair.UsersOf(v, instances)

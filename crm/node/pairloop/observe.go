@@ -21,7 +21,7 @@ func (p *Loop) observe() (o pair.Observation, n findings, elapsed time.Duration)
 	elapsed = now - p.stepped
 	p.stepped = now
 
-	p.mu.Lock() // no heartbeat is received meanwhile, so none is newer than the log that it is compared with
+	p.mu.Lock() // blocks new heartbeats, so that none is newer than the log state read here
 	role, peer := voteRoleOf(p.cfg.Store)
 	if peer != "" {
 		p.setPeer(peer)
@@ -92,7 +92,7 @@ type settings struct {
 	devices *cib.Element // the configuration from which the fence devices' delays were read
 }
 
-// settingsOf returns the options in c. It reads the fence devices, which is slow, only once the two have parted.
+// settingsOf returns the pair's options in c. Reading the fence devices is slow, so it does that only after contact is lost.
 func (p *Loop) settingsOf(c *cib.CIB, n pair.Names) pair.Settings {
 	s, now := &p.settings, time.Now()
 	expired := !s.Until.IsZero() && !now.Before(s.Until)

@@ -33,7 +33,7 @@ func (p *Loop) owns(record command.NodeRecord) map[string]bool {
 
 const noteOwned = "owned"
 
-// owned is the list on disk. It is written before the dirty mark, and is valid while that is set: no DC moves anything then.
+// owned is the list on disk. It is written before [Marks.Dirty], and valid while that is set: no DC moves any resource then.
 type owned struct {
 	Boot uint64          `json:"boot"`
 	Own  map[string]bool `json:"own"`
@@ -54,7 +54,7 @@ func readOwned(s *store.Store, boot uint64) (map[string]bool, error) {
 	return note.Own, nil
 }
 
-// saveOwned saves the list of the present branch, or an empty one if there is no branch.
+// saveOwned saves the list that is in force without the peer, or an empty list if there is none.
 func (p *Loop) saveOwned() error {
 	note := owned{Boot: controller.Boot(p.cfg.Incarnation)}
 	if scope := p.Mode().Scope; scope != nil {

@@ -33,8 +33,8 @@ func (p *Loop) BeginFencing(node string, from pair.Source) (end func(*command.Fe
 	}
 }
 
-// Outlast returns a context for fencing a node that outlives ctx, because the peer's death ends the DC's term and its
-// connections before the device has answered. It ends only if the peer is heard after that, or is no longer needed.
+// Outlast returns a context for fencing a node. For the peer it outlives ctx, because the peer's death ends the DC's term before
+// the device has answered. After ctx has ended, it ends when the peer is heard again or this machine has taken over.
 func (p *Loop) Outlast(ctx context.Context, node string) (_ context.Context, release func()) {
 	if !p.Mode().Needs(node) {
 		return ctx, func() {}
@@ -44,7 +44,8 @@ func (p *Loop) Outlast(ctx context.Context, node string) (_ context.Context, rel
 		drained := p.cfg.Clock() + p.cfg.Timing.Beat // its last heartbeat may be on its way
 		p.await(lasting, func() bool {
 			now := p.cfg.Clock()
-			return now-p.detector.Silence(now) > drained || p.decision.State.Sole()
+			lastHeard := now - p.detector.Silence(now)
+			return lastHeard > drained || p.decision.State.Sole()
 		})
 		cancel(context.Cause(ctx))
 	})
@@ -74,7 +75,7 @@ func (p *Loop) peerIsHeard() bool {
 	return p.detector.Silence(p.cfg.Clock()) < p.cfg.Timing.DetectWithin
 }
 
-// AwaitAlone returns when this machine has gone alone with the proof that it has just been given.
+// AwaitAlone waits until this machine has taken over as the only raft voter. Call it after a successful fencing of the peer.
 func (p *Loop) AwaitAlone(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.Patience)
 	defer cancel()
@@ -86,7 +87,7 @@ func (p *Loop) AwaitAlone(ctx context.Context) error {
 		"see the daemon's log for the reason", r.Peer, r.State)
 }
 
-// fence makes one attempt to fence the peer, unless a test write fails: this machine could then not go on alone.
+// fence makes one attempt to fence the peer. It first tests the disk, because a machine that cannot write could not take over.
 func (p *Loop) fence(ctx context.Context, peer string, within time.Duration) {
 	reason := p.fenceReason()
 	deadline := p.cfg.Clock() + within
@@ -109,7 +110,7 @@ func (p *Loop) fence(ctx context.Context, peer string, within time.Duration) {
 	})
 }
 
-// Turn waits for this machine's turn to fence, and returns a context that ends with it (rule P13).
+// Turn waits for this machine's turn to fence, and returns a context that ends with it. Turns prevent mutual fencing (rule P13).
 func (p *Loop) Turn(ctx context.Context) (context.Context, context.CancelFunc) {
 	p.await(ctx, func() bool { return p.turnEnds > p.cfg.Clock() })
 	turn, end := context.WithCancel(ctx)
@@ -138,7 +139,7 @@ func (p *Loop) fenceReason() string {
 	return "it stopped answering at " + time.Now().Add(-p.silence()).UTC().Format(time.TimeOnly) + " UTC"
 }
 
-// askPower asks the devices about the peer, and then about this machine (rule P16).
+// askPower polls the fence devices until they report the peer as off, then asks them whether this machine is on (rule P16).
 func (p *Loop) askPower(ctx context.Context, peer string) {
 	if !p.cfg.AwaitOff(ctx, peer) {
 		return

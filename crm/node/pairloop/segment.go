@@ -13,8 +13,9 @@ import (
 	"systole/resources/executor"
 )
 
-// This file learns the peer's MAC addresses, and those of routers that answer ARP for the virtual IPs, while the two are
-// together. After a failure, only an answer that may be the peer's blocks a takeover. The result is saved on disk.
+// This file learns the peer's MAC addresses, and those of proxies (routers that answer ARP for the virtual IPs), while both
+// machines are in contact. After a failure, only an ARP answer that may be the peer's blocks a takeover. The result is saved on
+// disk.
 
 // PathNetInfo is the URL path of the request for the peer's [pair.NetInfo]. Release 1.0.0 does not know it.
 const PathNetInfo = "/rpc/pair/card"
@@ -53,7 +54,7 @@ func (p *Loop) fetchNetInfo(ctx context.Context, peer string) (c pair.NetInfo, e
 	return c, err
 }
 
-// loadSegment reads what earlier runs have learned. Without it every answer counts, which is safe.
+// loadSegment reads what earlier runs have learned. If that fails, every ARP answer blocks a takeover, which is safe.
 func (p *Loop) loadSegment() {
 	text, err := p.cfg.Store.TextNote(noteSegment)
 	if err == nil && len(text) > 0 {
@@ -125,8 +126,8 @@ func (p *Loop) refreshNetInfo(ctx context.Context, peer string) pair.NetInfo {
 	return theirs
 }
 
-// followNetInfo fetches the peer's NetInfo after each change of the CIB. An address may have started on a new device, whose
-// answers would otherwise pass for a proxy's.
+// followNetInfo fetches the peer's NetInfo after each change of the CIB. An address may have started on a new device of the peer,
+// whose MAC address would otherwise be mistaken for that of a proxy.
 func (p *Loop) followNetInfo(ctx context.Context, peer string) {
 	for {
 		changed := p.cfg.Store.Snapshot().Next

@@ -14,14 +14,14 @@ import (
 // This file keeps crm/node/leaseholder informed of the resources that may go on running if the daemon hangs or dies,
 // because the peer would not take them. A job computes the list, since that takes too long for the loop.
 
-// sparing is everything that the list depends on, except for the date.
+// sparing is the cache key of the list: all its inputs, except for the date.
 type sparing struct {
 	pair.Taker
 	configuration *cib.Element
 	edition       risk.Edition
 }
 
-// keepSpared passes the newest list on, and has it computed again if the taker or the configuration has changed.
+// keepSpared passes the newest list to the permit. It restarts the job if the inputs of the list have changed.
 func (p *Loop) keepSpared(taker pair.Taker, c *cib.CIB) {
 	question := sparing{taker, c.Configuration(), risk.Common(c.Root())}
 	p.mu.Lock()

@@ -30,7 +30,7 @@ func (p *Loop) step() time.Duration {
 	p.carryOut(d, o, n)
 	p.keepSpared(pair.Taker{Name: o.Peer, Reach: d.Actions.Hold, Legacy: o.PeerHeartbeat.Legacy}, n.newestCIB(p.cfg.Store.Snapshot()))
 
-	peerExpectsOne := o.PeerHeartbeat.State != pair.Unpaired && p.silence() < p.cfg.Timing.Beat // it has not heard of a third node yet
+	peerExpectsOne := o.PeerHeartbeat.State != pair.Unpaired && p.silence() < p.cfg.Timing.Beat // a third node has joined, but the peer does not know that yet
 	if (paired || peerExpectsOne) && !d.Facts.Withdrawn {
 		p.sendHeartbeat(o.Peer, d.Heartbeat)
 	}
@@ -43,7 +43,7 @@ func (p *Loop) step() time.Duration {
 	switch {
 	case d.State != before.State:
 		p.cfg.Log.Info("the pair's state has changed", "from", before.State.String(), "to", d.State.String(), "peer", o.Peer)
-		return 1
+		return time.Nanosecond // the next step follows at once
 	case !paired && !o.Armed && !o.Dirty:
 		return 0
 	case atRest(d):
@@ -56,7 +56,7 @@ func (p *Loop) step() time.Duration {
 	return p.cfg.Timing.Beat
 }
 
-// atRest reports whether [Loop.Tick] sets the pace of the steps.
+// atRest reports whether the pair is healthy. [Loop.Tick] then triggers the steps.
 func atRest(d pair.Decision) bool { return d.State == pair.Together && d.Facts.Contact == pair.InTouch }
 
 // sendStartupHeartbeat shows the peer that this daemon lives before it can decide, and keeps a self-granted lease alive.
@@ -71,7 +71,7 @@ func (p *Loop) sendStartupHeartbeat(o pair.Observation) {
 	p.sendHeartbeat(o.Peer, p.machine.StartupHeartbeat(o))
 }
 
-// applyTransition updates the store for a new decision. The order matters: a branch may exist only while raft is cut off.
+// applyTransition updates the store for a new decision. The private copy of the CIB (the branch) must end before raft reconnects.
 func (p *Loop) applyTransition(was, is pair.Decision) {
 	if was.State.Apart() && !is.State.Apart() {
 		p.endBranch()
@@ -130,7 +130,7 @@ func (p *Loop) carryOut(d pair.Decision, o pair.Observation, n findings) {
 	if d.State.Apart() {
 		p.keepBranch(d, n, o.Peer)
 	} else if !o.Dirty && !d.State.Disconnected() {
-		p.carried = nil // the log has them
+		p.carried = nil // the log now has the attribute changes that were made without the peer
 	}
 	actions, carried := d.Actions, p.carried
 	p.jobs.ensure("marks", o.Armed || actions.Arm, p.keepArmed)

@@ -16,8 +16,9 @@ import (
 	"systole/resources/executor"
 )
 
-// This file probes the network. While the peer is silent, a survey finds out whether a tie-breaker answers, and who has the
-// virtual IPs (rule P7). While the two are together, a precheck tests the tie-breakers and routers.
+// This file probes the network. While the peer is silent, a "survey" finds out whether a tie-breaker (a configured host, such as
+// the router) answers, and who has the virtual IPs (rule P7). While both machines are in contact, a "precheck" tests the same
+// hosts.
 
 // Wire is this machine's view of its networks. params are those of an IPaddr2 resource.
 type Wire interface {
@@ -50,7 +51,7 @@ type Wire interface {
 type address struct {
 	id          string
 	params      map[string]string
-	here, peers bool // it is active on this machine; the CIB has it on the peer
+	here, peers bool // here: it is active on this machine; peers: the CIB has it on the peer
 	recorded    bool // the CIB has it on either machine
 }
 
@@ -73,7 +74,7 @@ func (p *Loop) addresses(peer string) (all []address) {
 	return all
 }
 
-// onAuxiliaries lists the resources that may run on auxiliaries. An answer for one of them says nothing about the peer.
+// onAuxiliaries lists the resources that may be running on nodes without a vote. An answer for those says nothing about the peer.
 func (p *Loop) onAuxiliaries(c *cib.CIB) (ids []string) {
 	for _, s := range p.cfg.Store.Servers() {
 		if s.Auxiliary {
@@ -122,7 +123,7 @@ func (p *Loop) keepSurveying(ctx context.Context, peer string, settings pair.Set
 	}
 }
 
-// firstGrace is how long the first survey waits for a neighbour: no longer than for a vacant address.
+// firstGrace is how long the first survey waits for a neighbour's ARP answer. It is short, so that it does not delay a takeover.
 const firstGrace = 20 * time.Millisecond
 
 // attachments is how this machine is connected to the networks of the cluster's addresses.
@@ -199,7 +200,7 @@ func (p *Loop) lastPrecheck() (s pair.Survey) {
 	return s
 }
 
-// precheck finds out before a failure whether a tie-breaker answers. It reports a silence of two checks in a row, and an address of this machine.
+// precheck repeatedly tests the tie-breakers, for a warning if all are silent twice in a row, or if one is this machine itself.
 func (p *Loop) precheck(ctx context.Context) {
 	var missed []string // those that were silent at the last check
 	for {
@@ -247,13 +248,15 @@ func (p *Loop) ping(ctx context.Context, hosts []string) pair.Answer {
 	var all sync.WaitGroup
 	for i := range pings * len(hosts) {
 		all.Go(func() {
-			if wake.Sleep(ctx, span*time.Duration(i/len(hosts))/pings) && p.cfg.Wire.Ping(ctx, hosts[i%len(hosts)]) {
+			round, host := i/len(hosts), hosts[i%len(hosts)] // the rounds are spread evenly over span
+			if wake.Sleep(ctx, span*time.Duration(round)/pings) && p.cfg.Wire.Ping(ctx, host) {
 				wake.Nudge(answered)
 				cancel()
 			}
 		})
 	}
-	if all.Wait(); len(answered) > 0 {
+	all.Wait()
+	if len(answered) > 0 {
 		return pair.Answered
 	}
 	return pair.Unanswered
@@ -281,7 +284,7 @@ func (p *Loop) keepPinging(ctx context.Context, hosts []string) {
 // askAtOnce is how many addresses are asked for at the same time.
 const askAtOnce = 64
 
-// ask probes all addresses, and pings those whose answer would not count otherwise.
+// ask probes all addresses with ARP. Where the ARP answer alone does not show that the address is in use, it also pings it.
 func (p *Loop) ask(ctx context.Context, addresses []address, g pair.Segment, reach pair.Reach) (probes []pair.Probe) {
 	for some := range slices.Chunk(addresses, askAtOnce) {
 		found := make([]pair.Probe, len(some))
@@ -289,7 +292,7 @@ func (p *Loop) ask(ctx context.Context, addresses []address, g pair.Segment, rea
 		for i, a := range some {
 			all.Go(func() {
 				probe := p.probe(ctx, a, true)
-				if g.NeedsPing(probe, reach) && !p.cfg.Wire.Has(probe.IP) { // a real server has it on its loopback device
+				if g.NeedsPing(probe, reach) && !p.cfg.Wire.Has(probe.IP) { // a load balancer's backend has the address on lo
 					ctx, cancel := context.WithTimeout(ctx, addressPingWait)
 					defer cancel()
 					probe.Pinged = p.ping(ctx, []string{probe.IP}) == pair.Answered

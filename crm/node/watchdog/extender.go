@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file lengthens the watchdog's timeout by the ride-out, so that a pause which the cluster tolerates causes no reset.
+// This file lengthens the watchdog's timeout by the ride-out (the cluster's grace period for a silent node), so that a pause
+// which the cluster tolerates causes no reset.
 
 // adjustable is a device whose timeout can be changed while it is armed.
 type adjustable interface {
@@ -18,8 +19,8 @@ type adjustable interface {
 	setTimeout(time.Duration) error
 }
 
-// Extender is a Device that adds the rest of the ride-out to its timeout at each feed. So the reset comes one [Device.Timeout] after the
-// node's policy is due, at the latest. It adds nothing before [Extender.Allow], and is safe for concurrent use.
+// Extender is a Device that adds the rest of the ride-out to its timeout at each feed, so a reset comes at most one
+// [Device.Timeout] after the ride-out. It adds nothing before [Extender.Allow], and is safe for concurrent use.
 type Extender struct {
 	Device
 	Rest func() time.Duration // returns how much of the ride-out is left
@@ -44,7 +45,7 @@ func (e *Extender) Allow(most time.Duration) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.allowed = most
-	if e.added-time.Since(e.fed) <= most { // a feed would only put the reset off
+	if e.added-time.Since(e.fed) <= most { // the reset is already near enough, and a feed would postpone it
 		return nil
 	}
 	return e.feed()
@@ -59,7 +60,7 @@ func (e *Extender) feed() error {
 	return err
 }
 
-// add gives the device its usual timeout and the span, or as much of that as the driver takes.
+// add sets the device's timeout to the usual one plus span. If the driver refuses, it tries again with one second less.
 func (e *Extender) add(span time.Duration) error {
 	if e.refused > 0 {
 		span = min(span, e.refused-time.Second)

@@ -1,11 +1,8 @@
-// Package watchdog feeds a hardware or software watchdog while this node is allowed
-// to run its resources. When the daemon hangs, is killed, or is not sure that everything
-// has stopped after its lease, the machine is reset: that is what
-// stonith-watchdog-timeout counts on.
+// Package watchdog feeds a hardware or software watchdog while this node is allowed to run its resources. If the daemon hangs, is
+// killed, or cannot stop everything after its lease has ended, the machine is reset. stonith-watchdog-timeout relies on that.
 //
-// Nothing here opens a device that was not configured by name. One goroutine,
-// [Watchdog.Run], feeds the device. Source of the interface: the kernel's
-// Documentation/watchdog/watchdog-api.rst.
+// Only a device that was configured by name is opened. One goroutine, [Watchdog.Run], feeds it. The interface is described in the
+// kernel's Documentation/watchdog/watchdog-api.rst.
 package watchdog
 
 import (
@@ -24,8 +21,7 @@ import (
 type Device interface {
 	// Feed puts the reset off by a whole timeout.
 	Feed() error
-	// Disarm ends the watch; the machine is not reset. A driver with nowayout
-	// ignores it without an error; see [MayStayArmed].
+	// Disarm stops the watchdog. A driver with nowayout ignores that without an error; see [MayStayArmed].
 	Disarm() error
 	// Timeout is how long after the last Feed the machine is reset.
 	Timeout() time.Duration
@@ -110,8 +106,7 @@ type file struct {
 	timeout time.Duration
 }
 
-// Open opens a device and asks for a timeout; the driver may give another one,
-// which Timeout then returns. Opening arms the watchdog.
+// Open opens and thereby arms a device, and asks for a timeout. The driver may choose another one, which Timeout returns.
 func Open(path string, timeout time.Duration) (Device, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
@@ -129,7 +124,7 @@ func Open(path string, timeout time.Duration) (Device, error) {
 	return d, nil
 }
 
-// set asks for a timeout in whole seconds. A driver that has only its own is left with it.
+// set asks for a timeout, rounded up to whole seconds. It is no error if the driver's timeout is fixed.
 func (d *file) set(timeout time.Duration) error {
 	seconds := int32(max(1, (timeout+time.Second-1)/time.Second))
 	err := d.ioctl(unix.WDIOC_SETTIMEOUT, &seconds)
