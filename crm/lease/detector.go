@@ -72,7 +72,7 @@ type trackedNode struct {
 	gone       bool          // the CIB says that the node runs nothing: it gets no lease, and nobody waits for it
 	committing bool          // a new record is being committed
 	asked      Record        // that new record
-	since      time.Duration // when it was last asked for
+	askedAt    time.Duration // when it was last asked for
 
 	last                time.Duration // when the last sign of life was received, or the start of the term
 	readyAt             time.Duration // when a beat last found the node ready; 0 for never
@@ -297,10 +297,10 @@ func (d *Detector) ensureCommitted(now time.Duration, n *trackedNode) bool {
 		}
 		return true
 	}
-	again := now-n.since >= d.timing.NodeLease/2
+	retryDue := now-n.askedAt >= d.timing.NodeLease/2
 	notRequested := !n.committing || r != n.asked
-	if r != n.record && (notRequested || again) || n.committing && again {
-		n.asked, n.committing, n.since = r, true, now
+	if r != n.record && (notRequested || retryDue) || n.committing && retryDue {
+		n.asked, n.committing, n.askedAt = r, true, now
 		d.emit(NodeRecord, n)
 	}
 	return settled && onlyLongerRestart(r, n.record)

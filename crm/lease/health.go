@@ -46,13 +46,13 @@ type Replication struct {
 // Health judges the work of all nodes for the leader of one term. The caller passes on every beat, makes the checks (tests of TCP
 // in both directions) that [Health.Due] asks for, and calls [Health.Observe] and [Health.Judge] once per beat interval.
 type Health struct {
-	timing    Timing
-	self      string
-	term      uint64
-	elected   time.Duration
-	nodes     map[string]*nodeHealth
-	unfit     time.Duration // since when the leader has had a reason to step down; 0 without one
-	termAcked bool          // a beat has acknowledged the term; before that, every node seems deaf
+	timing     Timing
+	self       string
+	term       uint64
+	elected    time.Duration
+	nodes      map[string]*nodeHealth
+	unfitSince time.Duration // since when the leader has had a reason to step down; 0 without one
+	termAcked  bool          // a beat has acknowledged the term; before that, every node seems deaf
 
 	stalled    bool          // the leader's own disk stalls
 	unwritable time.Duration // when there was last no majority that could write
@@ -64,22 +64,22 @@ type Health struct {
 type nodeHealth struct {
 	Replication
 	flapState
-	beat    Beat          // the last one received
-	beatAt  time.Duration // when that came
-	acked   time.Duration // when a beat last showed that the node hears this leader
-	heard   time.Duration // when any datagram last came
-	back    time.Duration // since when datagrams have come without a gap of detect-within
-	stalled time.Duration // when a beat last reported that its disk stalls
-	ignored bool          // the detector ignores that beat
-	broken  bool          // see Broken
+	beat           Beat          // the last one received
+	beatAt         time.Duration // when that came
+	acked          time.Duration // when a beat last showed that the node hears this leader
+	heard          time.Duration // when any datagram last came
+	reachableSince time.Duration // since when datagrams have come without a gap of detect-within
+	stalled        time.Duration // when a beat last reported that its disk stalls
+	ignored        bool          // the detector ignores that beat
+	broken         bool          // see Broken
 
-	wanted   time.Duration // the node must pass a check that begins at this time or later
-	again    bool          // a request has failed, so another check is due
-	checking bool          // a check is running
-	began    time.Duration // of the newest check
-	passed   time.Duration // when the newest check that was passed began
-	failing  time.Duration // when the first check after that one began; 0 without one
-	found    Trouble       // the result of the last check that has ended
+	checkRequiredAt  time.Duration // the node must pass a check that begins at this time or later
+	recheck          bool          // a request has failed, so another check is due
+	checking         bool          // a check is running
+	checkBegan       time.Duration // of the newest check
+	passedCheckBegan time.Duration // when the newest check that was passed began
+	failingSince     time.Duration // when the first check after that one began; 0 without one
+	found            Trouble       // the result of the last check that has ended
 }
 
 // NewHealth makes the Health of a term in which the node self was elected at the given time.
@@ -111,7 +111,7 @@ func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 		h.noteContact(n, now)
 	}
 	if b.Incarnation != n.beat.Incarnation {
-		n.wanted = now
+		n.checkRequiredAt = now
 	}
 	if hearsLeader || !h.recent(now, n.beatAt) {
 		n.acked = now
@@ -123,7 +123,7 @@ func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 		n.stalled = now
 	}
 	n.beat, n.beatAt, n.ignored = b, now, ignored
-	n.again = n.again || b.Unreached || ignored
+	n.recheck = n.recheck || b.Unreached || ignored
 }
 
 // Observe notes what the store knows about another node.
@@ -136,7 +136,7 @@ func (h *Health) Observe(node string, r Replication) {
 
 func (h *Health) noteDatagram(n *nodeHealth, at time.Duration) {
 	if at > 0 && !h.recent(at, n.heard) {
-		n.back, n.wanted = at, max(n.wanted, at)
+		n.reachableSince, n.checkRequiredAt = at, max(n.checkRequiredAt, at)
 	}
 	n.heard = max(n.heard, at)
 }
@@ -144,23 +144,23 @@ func (h *Health) noteDatagram(n *nodeHealth, at time.Duration) {
 func (h *Health) recent(now, at time.Duration) bool { return at > 0 && now-at < h.timing.DetectWithin }
 
 // Suspect requests another check of a node, because a request to it has failed or is slow.
-func (h *Health) Suspect(node string) { h.node(node).again = true }
+func (h *Health) Suspect(node string) { h.node(node).recheck = true }
 
 // Distrust invalidates all checks of a node that have begun so far.
-func (h *Health) Distrust(now time.Duration, node string) { h.node(node).wanted = now + 1 }
+func (h *Health) Distrust(now time.Duration, node string) { h.node(node).checkRequiredAt = now + 1 }
 
 // Due reports whether the caller must begin a check of the node now. It must end the check within [Timing.CheckWithin], and then
 // call [Health.Checked]. No check is due for detect-within after the election, when a failover may be under way.
 func (h *Health) Due(now time.Duration, node string) bool {
 	n := h.node(node)
-	wanted := n.began < n.wanted
-	repeat := (n.again || n.failing > 0) && now-n.began >= h.timing.Patience/4
-	if n.checking || h.termIsNew(now) || !h.recent(now, n.heard) || now < n.wanted || !wanted && !repeat {
+	wanted := n.checkBegan < n.checkRequiredAt
+	repeat := (n.recheck || n.failingSince > 0) && now-n.checkBegan >= h.timing.Patience/4
+	if n.checking || h.termIsNew(now) || !h.recent(now, n.heard) || now < n.checkRequiredAt || !wanted && !repeat {
 		return false
 	}
-	n.checking, n.again, n.began = true, false, now
-	if n.failing == 0 {
-		n.failing = now
+	n.checking, n.recheck, n.checkBegan = true, false, now
+	if n.failingSince == 0 {
+		n.failingSince = now
 	}
 	return true
 }
@@ -172,16 +172,16 @@ func (h *Health) Checked(node string, found Trouble) bool {
 	n := h.node(node)
 	n.checking, n.found = false, found
 	if found == NoTrouble {
-		n.passed, n.failing = n.began, 0
+		n.passedCheckBegan, n.failingSince = n.checkBegan, 0
 	}
-	return found == NoTrouble && n.passed >= n.wanted
+	return found == NoTrouble && n.passedCheckBegan >= n.checkRequiredAt
 }
 
 // faultyFor returns for how long a node has failed its checks, or not taken the log, while it was heard.
 func (h *Health) faultyFor(now time.Duration, n *nodeHealth) (span time.Duration) {
-	for _, since := range []time.Duration{n.failing, h.logOverdueSince(n)} {
+	for _, since := range []time.Duration{n.failingSince, h.logOverdueSince(n)} {
 		if since > 0 && h.recent(now, n.heard) {
-			span = max(span, now-max(since, n.back))
+			span = max(span, now-max(since, n.reachableSince))
 		}
 	}
 	return span
@@ -192,7 +192,7 @@ func (h *Health) logOverdueSince(n *nodeHealth) time.Duration {
 	if n.Stuck == 0 || n.Refuses {
 		return n.Stuck
 	}
-	limit := max(n.Stuck, n.back, h.unwritable) + StallPatience - h.timing.Patience
+	limit := max(n.Stuck, n.reachableSince, h.unwritable) + StallPatience - h.timing.Patience
 	return max(n.Stuck, min(n.stalled, limit))
 }
 
@@ -239,29 +239,31 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 		h.unwritable = now
 	}
 	timeout := h.timing.Patience
-	flows := func(name string) bool { return h.faultyFor(now, h.node(name)) < timeout/2 } // no lasting fault
-	works := func(name string) bool { return name == h.self || h.recent(now, h.node(name).Renewed) && flows(name) }
-	sound := voters.Met(works) // a majority works, so faults are not this leader's own
+	noLastingFault := func(name string) bool { return h.faultyFor(now, h.node(name)) < timeout/2 } // no lasting fault
+	works := func(name string) bool {
+		return name == h.self || h.recent(now, h.node(name).Renewed) && noLastingFault(name)
+	}
+	majorityWorks := voters.Met(works) // a majority works, so faults are not this leader's own
 	h.judgeFlapping(now, voters, works)
 	var suspicion time.Duration // the newest beginning of a fault that may be this leader's own
 	for _, n := range h.nodes {
 		switch faultyFor := h.faultyFor(now, n); {
 		case n.broken:
-			n.broken = !n.Complete || n.passed < n.wanted || n.found != NoTrouble
-		case faultyFor >= timeout && sound && !h.timing.rules.neverBroken:
-			n.broken, n.wanted = true, now
-		case faultyFor > 0 && n.failing > 0 && now-n.failing >= timeout/4:
-			suspicion = max(suspicion, n.failing, n.back)
+			n.broken = !n.Complete || n.passedCheckBegan < n.checkRequiredAt || n.found != NoTrouble
+		case faultyFor >= timeout && majorityWorks && !h.timing.rules.neverBroken:
+			n.broken, n.checkRequiredAt = true, now
+		case faultyFor > 0 && n.failingSince > 0 && now-n.failingSince >= timeout/4:
+			suspicion = max(suspicion, n.failingSince, n.reachableSince)
 		}
 	}
 	for _, n := range h.nodes { // check the other nodes too, to see whether the fault is this leader's
-		n.again = n.again || n.began < suspicion
+		n.recheck = n.recheck || n.checkBegan < suspicion
 	}
 
 	// The leader should step down only if the others could do better without it.
 	follows := func(name string) bool { return name != h.self && h.follows(now, h.node(name)) }
 	couldVote := func(name string) bool { return name != h.self && h.couldVote(now, h.node(name)) }
-	streams := func(name string) bool { return name == h.self || follows(name) && flows(name) }
+	tcpWorks := func(name string) bool { return name == h.self || follows(name) && noLastingFault(name) }
 	couldLead := false
 	for _, name := range voters {
 		couldLead = couldLead || name != h.self && works(name) && h.recent(now, h.node(name).beatAt) && h.writes(now, name)
@@ -269,19 +271,19 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 	var why Resignation
 	var after time.Duration
 	switch {
-	case !sound && voters.Met(follows) && voters.Met(streams):
+	case !majorityWorks && voters.Met(follows) && voters.Met(tcpWorks):
 		why, after = HearsNoMajority, h.timing.DetectWithin
-	case !sound && voters.Met(couldVote):
+	case !majorityWorks && voters.Met(couldVote):
 		why, after = ReachesNoMajority, timeout/2
 	case unleased && couldLead:
 		why, after = HasNoLease, timeout
 	}
 	if why == "" {
-		h.unfit = 0
-	} else if h.unfit == 0 {
-		h.unfit = now
+		h.unfitSince = 0
+	} else if h.unfitSince == 0 {
+		h.unfitSince = now
 	}
-	if now-h.unfit < after || h.timing.rules.neverStepsDown {
+	if now-h.unfitSince < after || h.timing.rules.neverStepsDown {
 		return ""
 	}
 	return why
@@ -292,7 +294,7 @@ func (h *Health) Standing(now time.Duration, node string) Standing {
 	switch n := h.node(node); {
 	case n.broken, n.flapping:
 		return Broken
-	case n.Complete && n.found == NoTrouble && (n.passed >= n.wanted || h.termIsNew(now) && !n.beat.Unreached):
+	case n.Complete && n.found == NoTrouble && (n.passedCheckBegan >= n.checkRequiredAt || h.termIsNew(now) && !n.beat.Unreached):
 		return Working
 	}
 	return Untried
@@ -318,7 +320,7 @@ func (h *Health) Trouble(now time.Duration, node string) (Trouble, time.Duration
 		return NoTrouble, 0
 	case n.found != NoTrouble:
 		return n.found, faultyFor
-	case n.failing > 0 && now-n.failing >= h.timing.Patience/4:
+	case n.failingSince > 0 && now-n.failingSince >= h.timing.Patience/4:
 		return NoStreams, faultyFor
 	case n.Refuses:
 		return LogRefused, faultyFor

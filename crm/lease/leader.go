@@ -17,9 +17,9 @@ type Leader struct {
 	void   bool                     // the lease of this term has ended for good
 	sent   map[string]time.Duration // by voter: when the newest request that it answered was sent
 	older  map[string]time.Duration // when each voter last answered an older leader, at the latest
-	// counted is the latest beginning of a lease that this node had, in any term; valid if counts is true.
-	counted time.Duration
-	counts  bool
+	// lastLeaseStart is the latest beginning of a lease that this node had, in any term; valid if counts is true.
+	lastLeaseStart time.Duration
+	hadLease       bool
 }
 
 // NewLeader makes the Leader of the node with the raft id self; it has no lease yet.
@@ -74,21 +74,21 @@ func (l *Leader) Seen(term uint64) {
 
 // Release gives up the DC lease for the rest of this term (rule D3). It also frees this node's own vote (see [Leader.Bound]): the
 // end of the term is committed, so no other node relies on that vote being withheld.
-func (l *Leader) Release() { l.void, l.counts = true, false }
+func (l *Leader) Release() { l.void, l.hadLease = true, false }
 
 // Bound returns until when this node, as a voter, must not vote for another candidate. The next DC assumes that every voter
 // behind this node's last lease, including this node itself, has withheld its vote for Timing.Promise since that lease began.
 func (l *Leader) Bound(promise time.Duration) time.Duration {
-	if !l.counts {
+	if !l.hadLease {
 		return math.MinInt64
 	}
-	return l.counted + promise
+	return l.lastLeaseStart + promise
 }
 
 // count notes the beginning of a lease and returns its end.
 func (l *Leader) count(sent time.Duration) time.Duration {
-	if !l.counts || sent > l.counted {
-		l.counted, l.counts = sent, true
+	if !l.hadLease || sent > l.lastLeaseStart {
+		l.lastLeaseStart, l.hadLease = sent, true
 	}
 	return sent + l.length
 }

@@ -21,10 +21,10 @@ import (
 const (
 	// announceEvery is the interval of the loop. A round in which nothing has changed costs next to nothing.
 	announceEvery = 500 * time.Millisecond
-	// judgeEvery is how often the DC evaluates an unchanged CIB again, because rules and failure-timeout depend on the
-	// time. While a start or recovery is under way, judgeWorkEvery applies.
-	judgeEvery     = 30 * time.Second
-	judgeWorkEvery = 3 * time.Second
+	// reevaluateEvery is how often the DC evaluates an unchanged CIB again, because rules and failure-timeout depend on the
+	// time. While a start or recovery is under way, reevaluateBusyEvery applies.
+	reevaluateEvery     = 30 * time.Second
+	reevaluateBusyEvery = 3 * time.Second
 	// After an evaluation the monitor rests restFactor times as long as that took, but longestRest at most.
 	restFactor  = 20
 	longestRest = 10 * time.Second
@@ -49,9 +49,9 @@ func (l *problemMonitor) responsibility() responsibility {
 	return following
 }
 
-// verdict is the cached result of one evaluation, with the inputs that it depends on.
-type verdict struct {
-	judgement
+// cachedEvaluation is the cached result of one evaluation, with the inputs that it depends on.
+type cachedEvaluation struct {
+	evaluation
 	of    *cib.CIB
 	plan  *controller.Snapshot
 	alive []string // the lost nodes that answered
@@ -61,14 +61,14 @@ type verdict struct {
 
 // run announces problems until ctx is done.
 func (l *problemMonitor) run(ctx context.Context) {
-	journalGrown := l.inherit()
-	var last, timing verdict
+	journalGrown := l.adoptFromEarlierRun()
+	var last, timing cachedEvaluation
 	var absent []string
 	down := lastOutages{}
 	for role := following; wake.Next(ctx, announceEvery); {
 		select {
 		case <-journalGrown:
-			journalGrown = l.inherit()
+			journalGrown = l.adoptFromEarlierRun()
 		default:
 		}
 		l.view.liveness.poll(ctx, l.lost())
@@ -76,18 +76,18 @@ func (l *problemMonitor) run(ctx context.Context) {
 			continue
 		}
 		if now := l.responsibility(); now != role {
-			l.change(role, now)
-			role, last = now, verdict{}
+			l.changeResponsibility(role, now)
+			role, last = now, cachedEvaluation{}
 		}
 		if now := l.absent(role); !slices.Equal(now, absent) {
 			absent = now
-			l.answerFor(absent)
+			l.adoptAbsentProblems(absent)
 		}
 		l.noteQuorum(ctx)
 		l.noteServing(ctx)
 		l.noteClock(ctx)
 		last = l.evaluate(role, last)
-		if time.Since(timing.at) >= judgeEvery {
+		if time.Since(timing.at) >= reevaluateEvery {
 			timing.found = l.slow()
 			timing.at = time.Now()
 		}
@@ -122,8 +122,8 @@ func (l *problemMonitor) lost() (nodes []string) {
 
 func inCIB(p problem.Problem) bool { return p.SeenBy == "" }
 
-// change takes over the open problems in the CIB when this node becomes DC, and drops them when it stops being DC.
-func (l *problemMonitor) change(from, to responsibility) {
+// changeResponsibility takes over the open problems in the CIB when this node becomes DC, and drops them when it stops being DC.
+func (l *problemMonitor) changeResponsibility(from, to responsibility) {
 	switch {
 	case to == leading:
 		l.takeOver(inCIB)
@@ -134,9 +134,9 @@ func (l *problemMonitor) change(from, to responsibility) {
 	}
 }
 
-// inherit adopts the open problems that an earlier run of the daemon has announced. After a power cut or with a full disk,
+// adoptFromEarlierRun adopts the open problems that an earlier run of the daemon has announced. After a power cut or with a full disk,
 // the journal gets those only later, so call it again when the returned channel is closed.
-func (l *problemMonitor) inherit() <-chan struct{} {
+func (l *problemMonitor) adoptFromEarlierRun() <-chan struct{} {
 	_, grown := l.history.events.List(api.EventQuery{Last: 1}, nil)
 	l.takeOver(func(p problem.Problem) bool { return p.SeenBy == l.name && !l.history.handled[p.ID()] })
 	return grown
@@ -152,8 +152,8 @@ func (l *problemMonitor) absent(role responsibility) (nodes []string) {
 	return nodes
 }
 
-// answerFor takes over the critical problems that the absent nodes have announced, and drops those of nodes that are back.
-func (l *problemMonitor) answerFor(absent []string) {
+// adoptAbsentProblems takes over the critical problems that the absent nodes have announced, and drops those of nodes that are back.
+func (l *problemMonitor) adoptAbsentProblems(absent []string) {
 	l.mu.Lock()
 	l.book.Forget(func(p problem.Problem) bool { return !inCIB(p) && p.SeenBy != l.name })
 	l.mu.Unlock()
@@ -186,30 +186,30 @@ func (l *problemMonitor) noteQuorum(ctx context.Context) {
 }
 
 // evaluate finds the problems in the CIB. It returns last if that is still valid.
-func (l *problemMonitor) evaluate(role responsibility, last verdict) verdict {
+func (l *problemMonitor) evaluate(role responsibility, last cachedEvaluation) cachedEvaluation {
 	l.mu.Lock()
 	idle := role == following && !l.book.AwaitsRepair()
 	l.mu.Unlock()
 	if idle {
-		return verdict{}
+		return cachedEvaluation{}
 	}
 	s := l.store.Snapshot()
-	v, age := verdict{of: s.CIB, plan: l.view.snapshot.Load(), at: time.Now()}, time.Since(last.at)
+	v, age := cachedEvaluation{of: s.CIB, plan: l.view.snapshot.Load(), at: time.Now()}, time.Since(last.at)
 	v.alive = l.view.liveness.answering()
-	holds := judgeEvery
+	validFor := reevaluateEvery
 	if last.outdated {
-		holds = forecastEvery
+		validFor = forecastEvery
 	}
 	if slices.ContainsFunc(last.found, func(p problem.Problem) bool {
 		return p.ComingUp() || p.Severity == problem.Critical && p.Handling != problem.NeedsPerson
 	}) {
-		holds = judgeWorkEvery
+		validFor = reevaluateBusyEvery
 	}
-	unchanged := role != cutOff && v.of == last.of && v.plan == last.plan && slices.Equal(v.alive, last.alive) && age < holds
+	unchanged := role != cutOff && v.of == last.of && v.plan == last.plan && slices.Equal(v.alive, last.alive) && age < validFor
 	if unchanged || age < min(restFactor*last.took, longestRest) {
 		return last
 	}
-	v.judgement = l.judge(l.view.local.shownCIB(s), forecastEvery)
+	v.evaluation = l.findProblems(l.view.local.shownCIB(s), forecastEvery)
 	v.took = time.Since(v.at)
 	return v
 }

@@ -37,7 +37,7 @@ func (h *heartbeater) receive(all []transport.Datagram) {
 				h.prolong(b)
 			}
 			if !h.mode().Disconnected && (!fromDC(m) || !h.store.OnlyVoter()) {
-				h.take(m)
+				h.handleMessage(m)
 			}
 		}
 	}
@@ -74,8 +74,8 @@ func fromDC(m lease.Message) bool {
 	return false
 }
 
-// take handles one message of the lease protocol.
-func (h *heartbeater) take(m lease.Message) {
+// handleMessage handles one message of the lease protocol.
+func (h *heartbeater) handleMessage(m lease.Message) {
 	switch m := m.(type) {
 	case lease.Beat:
 		h.answer(m)

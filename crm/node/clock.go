@@ -25,7 +25,7 @@ func (l *problemMonitor) noteClock(ctx context.Context) {
 	l.mu.Lock()
 	last := l.skew
 	l.mu.Unlock()
-	if last.dc == now.dc && now.at.Sub(last.at) < judgeEvery {
+	if last.dc == now.dc && now.at.Sub(last.at) < reevaluateEvery {
 		return
 	}
 	if now.dc != "" && now.dc != l.name {

@@ -33,7 +33,7 @@ type configCache struct {
 func (k *configCache) with(c *cib.CIB, use func(*effective.View)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.followEdition(c.Root())
+	k.discardIfEditionChanged(c.Root())
 	var same bool
 	if k.view, same = k.view.Follow(c.Root(), time.Now()); !same {
 		k.stops, k.managed = map[string]time.Duration{}, map[string]bool{}
@@ -42,8 +42,8 @@ func (k *configCache) with(c *cib.CIB, use func(*effective.View)) {
 	use(k.view)
 }
 
-// followEdition discards the view when the cluster changes to another version (edition) of the agent tables in crm/control/risk.
-func (k *configCache) followEdition(root *cib.Element) {
+// discardIfEditionChanged discards the view when the cluster changes to another version (edition) of the agent tables in crm/control/risk.
+func (k *configCache) discardIfEditionChanged(root *cib.Element) {
 	if root == k.root {
 		return
 	}

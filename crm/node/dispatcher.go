@@ -71,11 +71,11 @@ type pendingOrder struct {
 // A temporary refusal is retried every orderRetry, for orderRetryFor. For example, a node that has just joined gets its first
 // lease one beat later, and an overloaded node accepts orders again when it has written its results.
 const (
-	orderRetry     = 20 * time.Millisecond
-	orderRetryFor  = 5 * time.Second
-	orderTimeout   = 5 * time.Second // for one attempt; a node answers at once or not at all
-	ordersTogether = 64              // orders in one request
-	ordersAtOnce   = 8               // requests in flight to all nodes together: the DC must have time left to answer beats
+	orderRetry          = 20 * time.Millisecond
+	orderRetryFor       = 5 * time.Second
+	orderTimeout        = 5 * time.Second // for one attempt; a node answers at once or not at all
+	maxOrdersPerRequest = 64              // orders in one request
+	maxOrderRequests    = 8               // requests in flight to all nodes together: the DC must have time left to answer beats
 )
 
 // begin starts a term as DC. All deliveries end when term is cancelled.
@@ -124,7 +124,7 @@ func (c *dispatcher) deliver(ctx context.Context, node string, r *route) {
 	for left := range r.waiting.Batches(ctx) {
 		for ctx.Err() == nil {
 			var again []*pendingOrder
-			for together := range slices.Chunk(c.dropWithdrawn(r, left), ordersTogether) {
+			for together := range slices.Chunk(c.dropWithdrawn(r, left), maxOrdersPerRequest) {
 				again = append(again, c.send(ctx, node, together)...)
 			}
 			if len(again) == 0 {

@@ -221,7 +221,7 @@ func (d *driver) commit(term context.Context, as controller.Elected, proposals *
 				if err == nil {
 					err = reply.Err()
 				}
-				if err != nil && !madeAlready(p.Change, err) {
+				if err != nil && !alreadyApplied(p.Change, err) {
 					done.OK, done.Reason = false, err.Error()
 					break
 				}
@@ -259,8 +259,8 @@ func mergeProposals(batch []controller.Propose) (p controller.Propose, ids []int
 	return p, ids
 }
 
-// madeAlready reports whether a change was refused only because what it deletes or updates no longer exists.
-func madeAlready(ch controller.Change, err error) bool {
+// alreadyApplied reports whether a change was refused only because what it deletes or updates no longer exists.
+func alreadyApplied(ch controller.Change, err error) bool {
 	switch ch.(type) {
 	case controller.ForgetHistory, controller.ForgetFailures, controller.NodeState:
 		return exit.Of(err) == exit.NoSuch

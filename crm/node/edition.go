@@ -14,8 +14,8 @@ import (
 // This file records in the CIB which version (edition) of the agent tables in crm/control/risk this release has, and
 // deletes the record of a node that was downgraded. The cluster goes by the oldest edition, so that all nodes agree.
 
-// renewsWithin is how long a restarted node may take to record its edition again. After that it counts as downgraded.
-const renewsWithin = 10 * time.Second
+// editionTimeout is how long a restarted node may take to record its edition again. After that it counts as downgraded.
+const editionTimeout = 10 * time.Second
 
 // editions is the state of keepEditions.
 type editions struct {
@@ -61,7 +61,7 @@ func (e *editions) correction(c *cib.CIB, now time.Time) (change *command.Node) 
 			}
 		case recorded.Number != 0 && recorded.Incarnation != r.Incarnation:
 			e.stale[r.Name] = cmp.Or(before[r.Name], now)
-			if now.Sub(e.stale[r.Name]) >= renewsWithin {
+			if now.Sub(e.stale[r.Name]) >= editionTimeout {
 				change = command.SetRiskEdition(r.Name, command.RiskEdition{})
 			}
 		}

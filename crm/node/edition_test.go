@@ -24,7 +24,7 @@ func TestEditionIsRenewedOrDeleted(t *testing.T) {
 	}{
 		{b, 0, command.SetRiskEdition("b", command.RiskEdition{Number: 2, Incarnation: 8, Auxiliaries: true})},
 		{a, 0, nil},
-		{a, renewsWithin, command.SetRiskEdition("b", command.RiskEdition{})},
+		{a, editionTimeout, command.SetRiskEdition("b", command.RiskEdition{})},
 	} {
 		if got := row.on.correction(doc, time.Unix(1e9, 0).Add(row.after)); !reflect.DeepEqual(got, row.want) {
 			t.Errorf("row %d: got %+v, want %+v", i, got, row.want)

@@ -75,7 +75,7 @@ func (f *fences) correction(ctx context.Context, r api.FenceRequest) (c fencing.
 	if c.Device, err = c.DeviceIn(f.setup(f.lastKnown(), r.Target), r.Target); err != nil {
 		return c, &api.Error{Code: api.CodeUsage, Message: err.Error()}
 	}
-	f.note(ctx, r.Target, false, fmt.Sprintf("replaced %s of fence device %s for one fencing", strings.Join(c.Names(), ", "), c.Device))
+	f.recordUserEvent(ctx, r.Target, false, fmt.Sprintf("replaced %s of fence device %s for one fencing", strings.Join(c.Names(), ", "), c.Device))
 	return c, nil
 }
 
@@ -92,13 +92,13 @@ func (f *fences) recentFencing(r api.FenceRequest) (api.FenceEvent, bool) {
 // fenceOnRequest fences a node for a user, and records the request and any failure as events.
 func (f *fences) fenceOnRequest(ctx context.Context, r api.FenceRequest, correction fencing.Correction) (api.FenceEvent, error) {
 	user := api.PeerFrom(ctx).User
-	f.note(ctx, r.Target, false, fmt.Sprintf("asked for node %s to be fenced (%s)", r.Target, r.Action))
+	f.recordUserEvent(ctx, r.Target, false, fmt.Sprintf("asked for node %s to be fenced (%s)", r.Target, r.Action))
 	lasting, release := f.proofs.Outlast(ctx, r.Target)
 	defer release()
 	request := fencing.Request{Target: r.Target, Action: r.Action, Timeout: r.Timeout.Duration(), Delay: r.Delay.Duration(), Correction: correction}
 	done, delegate := f.fenceNode(lasting, request, user, r.Reason)
 	if !done.OK {
-		f.note(ctx, r.Target, true, fmt.Sprintf("asked for node %s to be fenced (%s), but fencing failed: %s", r.Target, r.Action, done.Reason))
+		f.recordUserEvent(ctx, r.Target, true, fmt.Sprintf("asked for node %s to be fenced (%s), but fencing failed: %s", r.Target, r.Action, done.Reason))
 		return api.FenceEvent{}, &api.Error{Code: api.CodeError, Message: done.Reason}
 	}
 	f.post(done)
@@ -128,7 +128,7 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 		err := f.proofs.AwaitAlone(ctx)
 		f.addToHistory(e, "a human", err)
 		if err == nil {
-			f.note(ctx, target, false, confirmed)
+			f.recordUserEvent(ctx, target, false, confirmed)
 		}
 		return failed(err)
 	}
@@ -146,7 +146,7 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 			return struct{}{}, stillUp
 		}
 		f.addToHistory(e, "a human", nil)
-		f.note(ctx, target, false, confirmed)
+		f.recordUserEvent(ctx, target, false, confirmed)
 		f.heartbeater.fenced(target, f.lastRun(target))
 		f.post(controller.FenceDone{Target: target, OK: true, Reason: e.Reason, By: alerts.By(e)})
 		return struct{}{}, nil
@@ -162,8 +162,8 @@ func (f *fences) addToHistory(e fencing.Event, delegate string, err error) {
 	end(delegate, err, time.Now())
 }
 
-// note records an event that says what the user of a request did. target may be empty.
-func (f *fences) note(ctx context.Context, target string, warning bool, did string) {
+// recordUserEvent records an event that says what the user of a request did. target may be empty.
+func (f *fences) recordUserEvent(ctx context.Context, target string, warning bool, did string) {
 	p := api.PeerFrom(ctx)
 	t := command.Told{Kind: string(api.EventFencing), Time: time.Now(), Warning: warning, User: p.User, Text: p.Called() + " " + did}
 	if target != "" {
@@ -190,7 +190,7 @@ func (f *fences) FenceHistory(ctx context.Context, target string) ([]api.FenceEv
 func (f *fences) ForgetFenceHistory(ctx context.Context, target string) error {
 	_, err := ask(ctx, f.gateway, func() (struct{}, error) {
 		f.history.Forget(target)
-		f.note(ctx, target, false, "deleted the fencing history of "+cmp.Or(target, "all nodes"))
+		f.recordUserEvent(ctx, target, false, "deleted the fencing history of "+cmp.Or(target, "all nodes"))
 		return struct{}{}, nil
 	}, func(ctx context.Context, dc *api.Client) (struct{}, error) {
 		return struct{}{}, dc.ForgetFenceHistory(ctx, target)

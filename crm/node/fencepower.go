@@ -13,12 +13,12 @@ import (
 
 // This file compares what fence devices say about a machine's power with what the cluster sees.
 
-// answersWithin is how long a running node may take to answer an empty request.
-const answersWithin = 3 * time.Second
+// answerTimeout is how long a running node may take to answer an empty request.
+const answerTimeout = 3 * time.Second
 
 // Answers reports whether another node's daemon answers a request now.
 func (n *Node) Answers(ctx context.Context, node string) bool {
-	return n.api.fences.answers(ctx, node, answersWithin)
+	return n.api.fences.answers(ctx, node, answerTimeout)
 }
 
 func (f *fences) answers(ctx context.Context, node string, within time.Duration) bool {
@@ -32,7 +32,7 @@ func (f *fences) refute(ctx context.Context, call fencing.Call) bool {
 	if !f.stillAnswers(ctx, call.Target) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, answersWithin)
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	name, value := call.Device.MisreportAttribute(call.Target)
 	e := command.OwnEntry(command.KindAttrs, f.name, time.Now())

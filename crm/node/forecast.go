@@ -83,18 +83,18 @@ func (n *Node) Outage() (o forecast.Outage) {
 	return forecast.Depart(f, forecast.ShutDown, n.name)
 }
 
-// judgeOnce returns the problems and the forecast for a CIB. It reuses a result for the same CIB from a moment ago.
-func (l *problemMonitor) judgeOnce(c *cib.CIB) judgement {
+// findProblemsCached returns the problems and the forecast for a CIB. It reuses a result for the same CIB from a moment ago.
+func (l *problemMonitor) findProblemsCached(c *cib.CIB) evaluation {
 	v := l.recent.Load()
 	if v != nil && v.of == c && !v.outdated && time.Since(v.at) < announceEvery {
-		return v.judgement
+		return v.evaluation
 	}
-	return l.judge(c, 0)
+	return l.findProblems(c, 0)
 }
 
 // Failover implements api.Forecaster.
 func (l *problemMonitor) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
-	j := l.judgeOnce(l.view.local.shownCIB(l.view.gateway.caughtUp(ctx)))
+	j := l.findProblemsCached(l.view.local.shownCIB(l.view.gateway.caughtUp(ctx)))
 	if plain {
 		return j.forecast, nil
 	}

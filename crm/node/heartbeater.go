@@ -180,9 +180,9 @@ func (h *heartbeater) do(action func()) {
 // doWithBound is do after updating the give-up bound and the ride-out. Those are slow, so it computes them without the lock.
 func (h *heartbeater) doWithBound(action func()) {
 	h.requestRideOut()
-	giveUp, handsOff := h.bound(), h.unmanaged()
+	giveUp, onlyUnmanaged := h.bound(), h.unmanaged()
 	h.do(func() {
-		h.giveUp, h.onlyUnmanaged = giveUp, handsOff
+		h.giveUp, h.onlyUnmanaged = giveUp, onlyUnmanaged
 		action()
 	})
 }
@@ -362,7 +362,7 @@ func (h *heartbeater) follow() {
 		h.beginTerm(now)
 	}
 	if h.peerSuspect {
-		h.missPeer()
+		h.reportPeerLost()
 	}
 }
 

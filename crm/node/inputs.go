@@ -21,9 +21,9 @@ type savedInput struct {
 	cib  *cib.Element
 }
 
-// inputRest is how long to wait before an input is written. The decision must be carried out first: on a machine with one
+// inputWriteDelay is how long to wait before an input is written. The decision must be carried out first: on a machine with one
 // processor, compressing the input would delay a fence agent.
-const inputRest = time.Second
+const inputWriteDelay = time.Second
 
 // inputs keeps the scheduler's inputs on this node's disk, and answers the API's requests for them.
 type inputs struct {
@@ -47,7 +47,7 @@ func (s *inputs) save(name string, f controller.SaveInput) {
 func (s *inputs) run(ctx context.Context) {
 	failed := false
 	for batch := range s.waiting.Batches(ctx) {
-		wake.Sleep(ctx, inputRest) // or until the daemon ends
+		wake.Sleep(ctx, inputWriteDelay) // or until the daemon ends
 		for _, in := range batch {
 			err := s.to.Save(in.name, in.cib)
 			if err != nil && !failed {

@@ -29,7 +29,7 @@ func TestInputsAreSavedLater(t *testing.T) {
 		go s.run(ctx)
 		cib := testCIB(nil, 0, noFencing).Root()
 		s.waiting.Post(savedInput{"1", cib})
-		time.Sleep(inputRest - time.Millisecond)
+		time.Sleep(inputWriteDelay - time.Millisecond)
 		synctest.Wait()
 		if len(saved) > 0 {
 			t.Errorf("saved %q at once", <-saved)

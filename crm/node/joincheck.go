@@ -25,8 +25,8 @@ const (
 	pathDisk = "/rpc/disk" // asks an entrant whether its disk takes writes
 )
 
-// blockerLasts is how long the status shows a blocker (the reason why a node cannot join). A joining node retries every second.
-const blockerLasts = time.Minute
+// blockerShownFor is how long the status shows a blocker (the reason why a node cannot join). A joining node retries every second.
+const blockerShownFor = time.Minute
 
 // joinChecker tests the network and the disk of a joining node (the entrant), and remembers why it must wait.
 type joinChecker struct {
@@ -152,7 +152,7 @@ func (v *joinChecker) warnings() (out []string) {
 	members := v.store.Voters()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	maps.DeleteFunc(v.blockers, func(node string, o blocker) bool { return members.Has(node) || time.Since(o.found) > blockerLasts })
+	maps.DeleteFunc(v.blockers, func(node string, o blocker) bool { return members.Has(node) || time.Since(o.found) > blockerShownFor })
 	for _, node := range slices.Sorted(maps.Keys(v.blockers)) {
 		out = append(out, fmt.Sprintf("Node %s cannot join yet, so the cluster remains a pair: %s.", node, v.blockers[node].text))
 	}

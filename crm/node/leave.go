@@ -201,7 +201,7 @@ func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), e
 func (d *departure) awaitOrder(ctx context.Context) error {
 	for asked := false; ; asked = true {
 		s := d.gateway.caughtUp(ctx)
-		if _, stands := attributesOf(s.CIB)[attrs.Key{Node: d.name, Name: "shutdown"}]; !stands || !asked {
+		if _, requested := attributesOf(s.CIB)[attrs.Key{Node: d.name, Name: "shutdown"}]; !requested || !asked {
 			asking, cancel := context.WithTimeoutCause(ctx, 10*d.timing.DetectWithin, errNoDC)
 			err := d.gateway.askToShutDown(asking, d.name)
 			cancel()

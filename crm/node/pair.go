@@ -137,8 +137,8 @@ func (n *Node) reportPairHiccup(peer string, h pair.Hiccup) {
 	n.api.fences.deferredEvents.Post(event)
 }
 
-// missPeer reports the silent peer to the controller as lost, once the grace period for its return (the ride-out) is over.
-func (h *heartbeater) missPeer() {
+// reportPeerLost reports the silent peer to the controller as lost, once the grace period for its return (the ride-out) is over.
+func (h *heartbeater) reportPeerLost() {
 	r := h.mode()
 	if !r.RidingOut && r.Scope != nil {
 		h.peerSuspect = false

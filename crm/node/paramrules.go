@@ -38,11 +38,11 @@ func newParamCache(lookup func(resources.AgentID) (resources.Agent, error), log 
 }
 
 // ask begins to read an agent's metadata, unless that has begun before. With again, it repeats a read that has failed.
-func (m *paramCache) ask(id resources.AgentID, again bool) *reading {
+func (m *paramCache) ask(id resources.AgentID, retryFailed bool) *reading {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := m.known[id]
-	if r == nil || again && r.failed.Load() {
+	if r == nil || retryFailed && r.failed.Load() {
 		r = &reading{agent: id, done: make(chan struct{})}
 		m.known[id] = r
 		m.asked.Post(r)

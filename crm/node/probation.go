@@ -92,8 +92,8 @@ func (h *host) keepPair(ctx context.Context, heard map[string]beatInfo) {
 		switch {
 		case s.Voter:
 			h.probation.set(s.Node, attempt{})
-		case lacksThirdVote && h.stalls(s.Node, heard[s.Node].applied) && h.mayTurnAway(s.Node):
-			h.turnAway(ctx, s)
+		case lacksThirdVote && h.stalls(s.Node, heard[s.Node].applied) && h.mayEvict(s.Node):
+			h.evict(ctx, s)
 		}
 	}
 }
@@ -114,16 +114,16 @@ func (h *host) stalls(node string, applied uint64) bool {
 	return time.Since(a.advanced) > h.timing.Patience
 }
 
-// mayTurnAway reports whether a node is new, and is known to run nothing.
-func (h *host) mayTurnAway(node string) bool {
+// mayEvict reports whether a node is new, and is known to run nothing.
+func (h *host) mayEvict(node string) bool {
 	c := h.cib()
 	record := command.RecordOf(c, node)
 	isNew := record.Incarnation == 0 || h.probation.of(node).admitted
 	return isNew && (record.Silent() || command.IsWitness(nodeElement(c, node)))
 }
 
-// turnAway undoes Admit. The node keeps its certificate, and asks again.
-func (h *host) turnAway(ctx context.Context, s store.Server) {
+// evict undoes Admit. The node keeps its certificate, and asks again.
+func (h *host) evict(ctx context.Context, s store.Server) {
 	backoff := min(max(firstBackoff, 2*h.probation.of(s.Node).backoff), maxBackoff)
 	var err error
 	if hasSettings(nodeElement(h.cib(), s.Node)) {

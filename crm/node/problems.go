@@ -28,8 +28,8 @@ import (
 // This file finds what is wrong now, for "crm health". It collects the facts that crm/view/health evaluates, and adds the
 // problems that only this node sees.
 
-// startsWithin is how long a new daemon may be without a majority before that is a problem: the others may be booting.
-const startsWithin = 30 * time.Second
+// startupGrace is how long a new daemon may be without a majority before that is a problem: the others may be booting.
+const startupGrace = 30 * time.Second
 
 // problemMonitor finds problems, and announces them (announce.go). Nothing waits for it, and it needs no DC and no log.
 type problemMonitor struct {
@@ -47,7 +47,7 @@ type problemMonitor struct {
 	stayedOff func() []problem.Problem
 
 	forecaster forecaster
-	recent     atomic.Pointer[verdict] // the last one, whoever has asked for it
+	recent     atomic.Pointer[cachedEvaluation] // the last one, whoever has asked for it
 	services   atomic.Pointer[namedServices]
 
 	mu      sync.Mutex          // guards the rest; never held during an evaluation or a request
@@ -61,13 +61,13 @@ type problemMonitor struct {
 // Problems implements api.Backend.
 func (l *problemMonitor) Problems(ctx context.Context) ([]problem.Problem, error) {
 	l.noteServing(ctx)
-	found := l.judge(l.view.local.shownCIB(l.view.gateway.caughtUp(ctx)), 0).found
+	found := l.findProblems(l.view.local.shownCIB(l.view.gateway.caughtUp(ctx)), 0).found
 	return l.shown(slices.Concat(found, l.localProblems(), l.slow(), l.stillOff(ctx))), nil
 }
 
 // stillOff finds, after a restart of the whole cluster, the nodes that have not returned. The CIB still has them online.
 func (l *problemMonitor) stillOff(ctx context.Context) (all []problem.Problem) {
-	if time.Since(l.started) > startsWithin || !l.view.local.hasQuorum() || l.store.DC().Apart {
+	if time.Since(l.started) > startupGrace || !l.view.local.hasQuorum() || l.store.DC().Apart {
 		return nil
 	}
 	unheard := l.view.local.unheard()
@@ -112,15 +112,15 @@ func (l *problemMonitor) withServices(all []problem.Problem) []problem.Problem {
 	return all
 }
 
-// judgement is the result of evaluating one CIB.
-type judgement struct {
+// evaluation is the result of evaluating one CIB.
+type evaluation struct {
 	found    []problem.Problem
 	forecast forecast.Forecast
 	outdated bool // the forecast is that of an earlier CIB
 }
 
-// judge finds the problems in a CIB, reusing a forecast up to forecastAge old. A panic of the scheduler becomes a problem.
-func (l *problemMonitor) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
+// findProblems finds the problems in a CIB, reusing a forecast up to forecastAge old. A panic of the scheduler becomes a problem.
+func (l *problemMonitor) findProblems(c *cib.CIB, forecastAge time.Duration) (j evaluation) {
 	defer func() {
 		if panicked := recover(); panicked != nil {
 			j.found = l.fault("scheduler", "The state of the cluster cannot be determined", fmt.Sprintf("This is a bug in Systole; please report it. Details: %v.", panicked))
@@ -129,7 +129,7 @@ func (l *problemMonitor) judge(c *cib.CIB, forecastAge time.Duration) (j judgeme
 	v := l.view
 	f := health.Facts{Node: l.name, Now: time.Now(), Fencings: v.snapshot.Load().Fencings, Departed: l.history.events.Departed()}
 	l.mu.Lock()
-	f.Silent, f.Starting = l.silent, !l.quorate && time.Since(l.started) < startsWithin
+	f.Silent, f.Starting = l.silent, !l.quorate && time.Since(l.started) < startupGrace
 	f.Serving = l.serving
 	l.mu.Unlock()
 	f.RidingOut = v.permit.RidesOut()
@@ -150,7 +150,7 @@ func (l *problemMonitor) judge(c *cib.CIB, forecastAge time.Duration) (j judgeme
 		j.found = append(j.found, problem.Problem{Kind: problem.Down, Subject: "unmanaged resources", Severity: problem.Warning, Handling: problem.NeedsPerson,
 			Summary: "Unmanaged resources were stopped", Cause: strings.Join(w, " ")})
 	}
-	l.recent.Store(&verdict{judgement: j, of: c, at: time.Now()})
+	l.recent.Store(&cachedEvaluation{evaluation: j, of: c, at: time.Now()})
 	return j
 }
 

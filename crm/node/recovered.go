@@ -12,8 +12,8 @@ import (
 // This file delays the all-clear after an outage: a service that has started again counts as down until its virtual IP has
 // answered a client check.
 
-// servesWithin bounds that wait. An address that has not answered by then is a problem of its own.
-const servesWithin = 40 * time.Second
+// servingTimeout bounds that wait. An address that has not answered by then is a problem of its own.
+const servingTimeout = 40 * time.Second
 
 // lastOutages has the time at which each service was last found to be down.
 type lastOutages map[string]time.Time
@@ -27,7 +27,7 @@ func (l *problemMonitor) notYetServing(ctx context.Context, down lastOutages, fo
 		return nil
 	}
 	now := time.Now()
-	maps.DeleteFunc(down, func(_ string, at time.Time) bool { return now.Sub(at) > servesWithin })
+	maps.DeleteFunc(down, func(_ string, at time.Time) bool { return now.Sub(at) > servingTimeout })
 	started := maps.Clone(down)
 	for _, p := range found {
 		for _, name := range p.Services {

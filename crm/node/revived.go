@@ -49,7 +49,7 @@ func (v manualStarts) run(ctx context.Context) {
 		c := v.cib()
 		if c != seen {
 			seen = c
-			probes = v.pausing(c)
+			probes = v.awaitingRetry(c)
 		}
 		for _, probe := range probes {
 			v.probe(ctx, c, probe)
@@ -66,8 +66,8 @@ func (v manualStarts) run(ctx context.Context) {
 	}
 }
 
-// pausing returns a probe for each unit or init script that waits for its retry on this node. Only those are started by hand.
-func (v manualStarts) pausing(c *cib.CIB) (probes []resources.Op) {
+// awaitingRetry returns a probe for each unit or init script that waits for its retry on this node. Only those are started by hand.
+func (v manualStarts) awaitingRetry(c *cib.CIB) (probes []resources.Op) {
 	failed := v.failedUnits(c)
 	if len(failed) == 0 {
 		return nil

@@ -31,7 +31,7 @@ func (o *overview) reportSlowness(ctx context.Context) {
 				tick.Stop()
 			}
 		case length := <-o.store.LongStalls():
-			if time.Since(lastEvent) < stallsApart && length < 2*lastLength {
+			if time.Since(lastEvent) < stallEventInterval && length < 2*lastLength {
 				continue
 			}
 			lastEvent = time.Now()
@@ -42,5 +42,5 @@ func (o *overview) reportSlowness(ctx context.Context) {
 	}
 }
 
-// stallsApart is the least time between events about stalls of a similar length. Each event is a write, which may stall in turn.
-const stallsApart = 5 * time.Minute
+// stallEventInterval is the least time between events about stalls of a similar length. Each event is a write, which may stall in turn.
+const stallEventInterval = 5 * time.Minute

@@ -14,8 +14,8 @@ import (
 
 const pathUnfinished = "/rpc/unfinished"
 
-// unfinishedWithin is the request's timeout. It is short, because the DC cannot plan meanwhile. Without an answer, it probes.
-const unfinishedWithin = time.Second
+// unfinishedTimeout is the request's timeout. It is short, because the DC cannot plan meanwhile. Without an answer, it probes.
+const unfinishedTimeout = time.Second
 
 // inquirer sends that request for the DC, and answers it on each node.
 type inquirer struct {
@@ -26,7 +26,7 @@ type inquirer struct {
 }
 
 func (q inquirer) ask(ctx context.Context, i controller.Inquire) controller.Answered {
-	ctx, cancel := context.WithTimeout(ctx, unfinishedWithin)
+	ctx, cancel := context.WithTimeout(ctx, unfinishedTimeout)
 	defer cancel()
 	a := controller.Answered{Inquire: i}
 	var err error

@@ -56,7 +56,7 @@ func (e *voterManager) adjust(ctx context.Context, heard map[string]beatInfo) (s
 		if change.ID == e.store.ID() { // a DC that leaves hands over by itself
 			return slices.Contains(e.voteless(e.cib()), e.name)
 		}
-		if err := e.make(ctx, change); err != nil {
+		if err := e.applyChange(ctx, change); err != nil {
 			if ctx.Err() == nil {
 				e.log.Warn("a node's vote could not be changed", "server", change.ID, "step", change.Step.String(), "err", err)
 			}
@@ -66,8 +66,8 @@ func (e *voterManager) adjust(ctx context.Context, heard map[string]beatInfo) (s
 	}
 }
 
-// make carries out one change of raft's configuration.
-func (e *voterManager) make(ctx context.Context, change store.MemberChange) error {
+// applyChange carries out one change of raft's configuration.
+func (e *voterManager) applyChange(ctx context.Context, change store.MemberChange) error {
 	servers := e.store.Servers()
 	i := slices.IndexFunc(servers, func(s store.Server) bool { return s.ID == change.ID })
 	switch {

@@ -176,7 +176,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	fences.power = fencing.NewSwitchboard(fences.agent, fences.refute)
 	dispatcher := &dispatcher{name: n.name, cib: n.cib,
 		rpc: rpc, heard: heard, config: config, here: n.intake.acceptAll, post: post,
-		sending: make(chan struct{}, ordersAtOnce)}
+		sending: make(chan struct{}, maxOrderRequests)}
 	inputs := &inputs{wake.NewQueue[savedInput](), cfg.Inputs, cfg.Log}
 	n.driver = &driver{timing: n.timing, log: n.log, store: n.store,
 		ctl: controller.New(cfg.Name, n.pairLoop.Planner(cfg.Planner), events.Cause), events: forDriver, gateway: n.gateway, dispatcher: dispatcher,

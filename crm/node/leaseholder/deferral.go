@@ -29,7 +29,7 @@ func (r *Permit) Defer(resources lease.Primitives, index uint64) {
 
 // deferrable returns the resources whose stop is deferred under a policy. The caller holds r.mu.
 func (r *Permit) deferrable(policy lease.Policy) lease.Primitives {
-	if r.deferral.ended || policy != lease.PolicyStop || r.held > 0 {
+	if r.deferral.ended || policy != lease.PolicyStop || r.heldUntil > 0 {
 		return ""
 	}
 	return r.deferral.resources

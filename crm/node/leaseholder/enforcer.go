@@ -144,9 +144,9 @@ const LeaseEnded = "the node lease ended"
 // stop stops or demotes the resources on this node. Those that exceed their time are killed, and then stopped once more to clean
 // up, because without fencing another node starts them soon.
 func (k *Enforcer) stop(ctx context.Context, due time.Duration, demote bool) error {
-	all := k.exec.StopUnspared
+	stopAll := k.exec.StopUnspared
 	if demote {
-		all = k.exec.DemoteAll
+		stopAll = k.exec.DemoteAll
 	}
 	if k.limit == 0 && k.exec.Loaded(ctx) { // before that, nothing seems to run here that could take time
 		if grace := k.grace(k.exec.Active(), nil); grace > 0 {
@@ -154,7 +154,7 @@ func (k *Enforcer) stop(ctx context.Context, due time.Duration, demote bool) err
 		}
 	}
 	if k.limit == 0 {
-		return all(ctx, LeaseEnded)
+		return stopAll(ctx, LeaseEnded)
 	}
 	killed := make(chan struct{})
 	force := time.AfterFunc(k.limit-k.cfg.Clock(), func() {
@@ -163,12 +163,12 @@ func (k *Enforcer) stop(ctx context.Context, due time.Duration, demote bool) err
 			k.cfg.Log.Error("some resources could not be forcibly stopped", "err", err)
 		}
 	})
-	err := all(ctx, LeaseEnded)
+	err := stopAll(ctx, LeaseEnded)
 	if force.Stop() || ctx.Err() != nil {
 		return err
 	}
 	<-killed
-	return all(ctx, LeaseEnded)
+	return stopAll(ctx, LeaseEnded)
 }
 
 // delivered waits briefly for the results of all operations to be in the cluster's log, and reports whether they are. When a node

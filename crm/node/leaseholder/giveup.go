@@ -83,13 +83,13 @@ func (k *Enforcer) promiseTimeouts(running []*executor.Active, f Facts) allowanc
 	least := k.cfg.Timing.GiveUp
 	active, all := k.stops(running, f)
 	relied := k.bound.promise(f.Recorded, least+active, least+roundUp(all))
-	less := k.allowance().deduction() // as long as the DC may rely on what an earlier run has promised
+	deduction := k.allowance().deduction() // as long as the DC may rely on what an earlier run has promised
 	if f.Current {
 		relied = min(relied, f.Recorded)
-		less = 0
+		deduction = 0
 	}
 	inTime := min(k.grace(running, f.StopTimeout), forStops(max(0, relied-least)))
-	return allowance(max(less, k.grace(running, nil)-inTime))
+	return allowance(max(deduction, k.grace(running, nil)-inTime))
 }
 
 // promise switches to the wanted bound, and returns the bound that is promised now. While an earlier promise is not committed

@@ -92,10 +92,10 @@ type Permit struct {
 	index         uint64        // of the CIB that promises were read from last
 	promised      lease.Policy  // what the beats say
 	policyIndex   uint64        // log index of the first CIB with that policy, ride-out and deferral
-	heldBack      time.Duration // since when a new policy waits for a lease; 0 if none does
-	stricter      time.Duration // when the policy last changed without a lease
+	heldBackSince time.Duration // since when a new policy waits for a lease; 0 if none does
+	stricterSince time.Duration // when the policy last changed without a lease
 	ticked        time.Duration // the end of the lease at the last Tick
-	held          time.Duration // until when the daemon itself holds the permit; 0 if it does not (see Hold)
+	heldUntil     time.Duration // until when the daemon itself holds the permit; 0 if it does not (see Hold)
 	spared        lease.Spared  // see Spare
 	rideOutCap    time.Duration // see CapRideOut
 	guardReleased bool          // see ReleaseGuard
@@ -117,7 +117,7 @@ func New(cfg Config, incarnation uint64, policy lease.Policy, kept Saved) *Permi
 	if kept != (Saved{}) {
 		if kept.Held || kept.Spared != (lease.Spared{}) {
 			r.spared = kept.Spared
-			r.held, kept.Policy = kept.End, lease.PolicyIgnore
+			r.heldUntil, kept.Policy = kept.End, lease.PolicyIgnore
 		}
 		r.lease.Adopt(kept.End, kept.Usual, kept.Policy)
 		r.index, r.promised, r.policyIndex = kept.Index, kept.Policy, kept.Index
@@ -189,9 +189,9 @@ func (r *Permit) Granting() (bool, lease.Policy) {
 // its peer may take over without fencing: if the daemon hangs or dies, the permit ends and the resources stop.
 func (r *Permit) Hold(span time.Duration) {
 	r.change(func() {
-		r.held = 0
+		r.heldUntil = 0
 		if span > 0 {
-			r.held = r.cfg.Clock() + span
+			r.heldUntil = r.cfg.Clock() + span
 		}
 	})
 }
@@ -215,7 +215,7 @@ func (r *Permit) Spared() lease.Spared { return r.snapshot().spared }
 func (r *Permit) Held() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.held > 0
+	return r.heldUntil > 0
 }
 
 // End returns when the permit ends or has ended.
@@ -272,18 +272,18 @@ func (r *Permit) Promise(p lease.Record, index uint64) {
 	case index < r.index:
 		p.Policy = r.lease.Policy()
 	case p.Policy == r.promised:
-		r.index, r.heldBack = index, 0
+		r.index, r.heldBackSince = index, 0
 	case r.holdsBack(p.Policy):
 		p.Policy = r.promised
 	default:
-		r.index, r.heldBack, r.promised, r.policyIndex = index, 0, p.Policy, index
+		r.index, r.heldBackSince, r.promised, r.policyIndex = index, 0, p.Policy, index
 	}
 	r.lease.Promise(p)
 	if r.state().policy != before.policy && r.ended() && !before.policy.Proves() {
-		r.stricter = r.cfg.Clock()
+		r.stricterSince = r.cfg.Clock()
 	}
 	if r.state().spared != before.spared && r.ended() { // what was spared must stop before a beat promises that
-		r.stricter = r.cfg.Clock()
+		r.stricterSince = r.cfg.Clock()
 		r.done = lease.NoPolicy
 	}
 	after := r.state()
@@ -301,10 +301,10 @@ func (r *Permit) holdsBack(policy lease.Policy) bool {
 		return false
 	}
 	now := r.cfg.Clock()
-	if r.heldBack == 0 {
-		r.heldBack = now
+	if r.heldBackSince == 0 {
+		r.heldBackSince = now
 	}
-	return now < r.heldBack+max(2*r.cfg.Timing.DetectWithin, leastHoldBack)
+	return now < r.heldBackSince+max(2*r.cfg.Timing.DetectWithin, leastHoldBack)
 }
 
 // leastHoldBack is enough for an election, or for reading the rest of the log, on a busy machine.
@@ -357,7 +357,7 @@ func (r *Permit) change(f func()) {
 	after := r.state()
 	now := r.cfg.Clock()
 	if after.end > now {
-		r.done, r.heldBack = lease.NoPolicy, 0
+		r.done, r.heldBackSince = lease.NoPolicy, 0
 		r.deferral.ended = false
 	}
 	hadEnded := before.end <= now
@@ -420,12 +420,12 @@ func (r *Permit) snapshot() permitState {
 func (r *Permit) state() permitState {
 	end, policy := r.lease.End(), r.lease.Policy()
 	var spared lease.Spared
-	if r.held > 0 && policy == lease.PolicyIgnore {
+	if r.heldUntil > 0 && policy == lease.PolicyIgnore {
 		spared = r.spared
-		end, policy = max(end, r.held), lease.PolicyStop
+		end, policy = max(end, r.heldUntil), lease.PolicyStop
 	}
 	rideOut := r.lease.Reprieve()
-	if r.held > 0 && r.rideOutCap > 0 {
+	if r.heldUntil > 0 && r.rideOutCap > 0 {
 		rideOut.Span = min(rideOut.Span, max(r.rideOutCap-end, lease.Grain)) // a span of 0 would stop all resources at once
 	}
 	over := end + rideOut.Span
@@ -433,7 +433,7 @@ func (r *Permit) state() permitState {
 		end = r.lapse.end
 		rideOut.Quick = r.lapse.quick
 	}
-	return permitState{end, over, max(over, r.stricter), r.lease.Usual(), policy, r.policyIndex, r.guardReleased, spared, rideOut, r.deferrable(policy)}
+	return permitState{end, over, max(over, r.stricterSince), r.lease.Usual(), policy, r.policyIndex, r.guardReleased, spared, rideOut, r.deferrable(policy)}
 }
 
 func (r *Permit) wake() { wake.Nudge(r.changed) }

@@ -28,18 +28,18 @@ func (p *Loop) readTail(ctx context.Context) {
 
 // keepBranch begins the branch if there is none, and updates its scope for the new decision.
 func (p *Loop) keepBranch(d pair.Decision, n findings, peer string) {
-	was := p.scope // only the loop changes it
-	if was == nil {
-		if was = p.beginBranch(d.Facts, n, peer); was == nil {
+	current := p.scope // only the loop changes it
+	if current == nil {
+		if current = p.beginBranch(d.Facts, n, peer); current == nil {
 			return
 		}
 	}
-	scope := d.State.Scope(*was, d.Facts, d.DataWaitOver)
-	if len(p.dormant) > 0 && d.Facts.PeerHasNotTakenOver() {
-		scope = scope.Resume(p.dormant, effective.Read(p.cfg.Store.Snapshot().CIB.Root(), time.Now()), d.Facts)
-		p.dormant = nil
+	scope := d.State.Scope(*current, d.Facts, d.DataWaitOver)
+	if len(p.earlierOwned) > 0 && d.Facts.PeerHasNotTakenOver() {
+		scope = scope.Resume(p.earlierOwned, effective.Read(p.cfg.Store.Snapshot().CIB.Root(), time.Now()), d.Facts)
+		p.earlierOwned = nil
 	}
-	if scope.Equal(*was) {
+	if scope.Equal(*current) {
 		return
 	}
 	p.change(func() { p.scope = &scope })
@@ -63,9 +63,9 @@ func (p *Loop) beginBranch(f pair.Facts, n findings, peer string) *pair.Scope {
 		c, _ = command.Apply(c, p.replayEntry(c, earlier))
 		*scope = scope.Resume(earlier.Own, effective.Read(c.Root(), time.Now()), f)
 	}
-	p.dormant = nil
+	p.earlierOwned = nil
 	if p.dirty() {
-		p.dormant = p.owned()
+		p.earlierOwned = p.owned()
 		for _, e := range p.forgetEntries(c) {
 			c, _ = command.Apply(c, e)
 		}
@@ -152,7 +152,7 @@ func (p *Loop) force(ctx context.Context) {
 func (p *Loop) endBranch() {
 	p.jobs.end("take")
 	if c := p.cfg.Store.EndBranch(); c != nil {
-		p.carried = changes(command.RecordOf(p.cfg.Store.Snapshot().CIB, p.cfg.Name), command.RecordOf(c, p.cfg.Name))
+		p.pendingAttrs = changes(command.RecordOf(p.cfg.Store.Snapshot().CIB, p.cfg.Name), command.RecordOf(c, p.cfg.Name))
 	}
 	p.change(func() { p.scope = nil })
 }

@@ -126,20 +126,20 @@ func (n *findings) newestCIB(snap store.Snapshot) *cib.CIB {
 
 // loopState is what only the loop's goroutine uses.
 type loopState struct {
-	machine  pair.Machine
-	jobs     jobs
-	stepped  time.Duration        // when the last step was made
-	carried  []command.AttrChange // the attribute changes of the last branch, until the log has them
-	dormant  map[string]bool      // the instances that an earlier branch could run, until this one may too
-	settings settings
-	sparing  sparing
+	machine      pair.Machine
+	jobs         jobs
+	lastStepAt   time.Duration        // when the last step was made
+	pendingAttrs []command.AttrChange // the attribute changes of the last branch, until the log has them
+	earlierOwned map[string]bool      // the instances that an earlier branch could run, until this one may too
+	settings     settings
+	sparing      sparing
 }
 
 // New makes a Loop. The store must not run yet, because its log may be one that the peer must not get.
 func New(cfg Config) *Loop {
 	p := &Loop{cfg: cfg, wakeup: make(chan struct{}, 1), writing: make(chan struct{}, 1), amending: make(chan struct{}, 1), marks: cfg.Marks}
-	p.stepped = cfg.Clock()
-	p.detector = pair.NewDetector(cfg.Timing, cfg.Incarnation, p.stepped)
+	p.lastStepAt = cfg.Clock()
+	p.detector = pair.NewDetector(cfg.Timing, cfg.Incarnation, p.lastStepAt)
 	p.jobs.running = map[string]context.CancelFunc{}
 	p.jobs.life, p.end = context.WithCancel(context.Background())
 	role, peer := voteRoleOf(cfg.Store)
@@ -254,8 +254,8 @@ func (p *Loop) receive(from string, heartbeat pair.Heartbeat, take func(*pair.De
 	was := p.detector.Last.State
 	take(&p.detector, p.cfg.Clock(), heartbeat)
 	is := p.detector.Last.State
-	hurried := p.detector.Last.Seq >= p.sent.Echo.Seq+answerEvery
-	if was != is || hurried || f.Contact != pair.InTouch {
+	answerDue := p.detector.Last.Seq >= p.sent.Echo.Seq+answerEvery
+	if was != is || answerDue || f.Contact != pair.InTouch {
 		wake.Nudge(p.wakeup)
 	}
 }

@@ -137,10 +137,10 @@ func (p *Loop) meetOnce(ctx context.Context, n pair.Names) pair.MeetResult {
 		return pair.Unreached
 	}
 	p.receive(n.Peer, theirs.heartbeat(), (*pair.Detector).ReceiveInMeeting)
-	var twice []string
+	var duplicates []string
 	for _, a := range p.exclusive() {
 		if slices.Contains(theirs.Runs, a.ID) {
-			twice = append(twice, a.ID)
+			duplicates = append(duplicates, a.ID)
 		}
 	}
 	own, peers := mine.heartbeat(), theirs.heartbeat()
@@ -148,7 +148,7 @@ func (p *Loop) meetOnce(ctx context.Context, n pair.Names) pair.MeetResult {
 	own.Assessments = p.sent.Assessments
 	peers.Assessments = p.detector.Last.Assessments
 	p.mu.Unlock()
-	switch n.Settle(own, peers, len(twice) > 0 && p.cfg.DisabledRule != pair.SettleFirst) {
+	switch n.Settle(own, peers, len(duplicates) > 0 && p.cfg.DisabledRule != pair.SettleFirst) {
 	case pair.ShareTheLog:
 		return pair.Settled
 	case pair.StayApart:
@@ -158,7 +158,7 @@ func (p *Loop) meetOnce(ctx context.Context, n pair.Names) pair.MeetResult {
 			return pair.Settled
 		}
 	case pair.StopDuplicates:
-		p.stop(ctx, p.withUsers(twice), n.Peer)
+		p.stop(ctx, p.withUsers(duplicates), n.Peer)
 	}
 	return pair.Unsettled
 }
@@ -177,9 +177,9 @@ func (p *Loop) withUsers(instances []string) []*executor.Active {
 
 // stop stops resources one after the other. It first marks this machine as dirty, because a DC that planned before the
 // results are in the log would see the resources on both machines.
-func (p *Loop) stop(ctx context.Context, twice []*executor.Active, peer string) {
+func (p *Loop) stop(ctx context.Context, duplicates []*executor.Active, peer string) {
 	_ = p.markDirty() // they must stop even if the disk takes no writes
-	for _, a := range twice {
+	for _, a := range duplicates {
 		p.cfg.Log.Warn("a resource, or one that it needs, is running on both machines; stopping it here", "rsc", a.ID, "peer", peer)
 		op := a.Op
 		op.Action, op.Interval, op.Timeout = resources.ActionStop, 0, a.StopTimeout

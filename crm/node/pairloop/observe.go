@@ -18,8 +18,8 @@ import (
 // observe returns the observation, what the jobs have found, and the time since its last call.
 func (p *Loop) observe() (o pair.Observation, n findings, elapsed time.Duration) {
 	now, snap := p.cfg.Clock(), p.cfg.Store.Snapshot()
-	elapsed = now - p.stepped
-	p.stepped = now
+	elapsed = now - p.lastStepAt
+	p.lastStepAt = now
 
 	p.mu.Lock() // blocks new heartbeats, so that none is newer than the log state read here
 	role, peer := voteRoleOf(p.cfg.Store)

@@ -41,11 +41,11 @@ func (p *Loop) Outlast(ctx context.Context, node string) (_ context.Context, rel
 	}
 	lasting, cancel := context.WithCancelCause(p.jobs.life)
 	stop := context.AfterFunc(ctx, func() {
-		drained := p.cfg.Clock() + p.cfg.Timing.Beat // its last heartbeat may be on its way
+		lastInFlight := p.cfg.Clock() + p.cfg.Timing.Beat // its last heartbeat may be on its way
 		p.await(lasting, func() bool {
 			now := p.cfg.Clock()
 			lastHeard := now - p.detector.Silence(now)
-			return lastHeard > drained || p.decision.State.Sole()
+			return lastHeard > lastInFlight || p.decision.State.Sole()
 		})
 		cancel(context.Cause(ctx))
 	})

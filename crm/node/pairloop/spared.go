@@ -23,11 +23,11 @@ type sparing struct {
 
 // keepSpared passes the newest list to the permit. It restarts the job if the inputs of the list have changed.
 func (p *Loop) keepSpared(taker pair.Taker, c *cib.CIB) {
-	question := sparing{taker, c.Configuration(), risk.Common(c.Root())}
+	inputs := sparing{taker, c.Configuration(), risk.Common(c.Root())}
 	p.mu.Lock()
-	if question != p.sparing {
+	if inputs != p.sparing {
 		p.jobs.end("spare")
-		p.sparing = question
+		p.sparing = inputs
 		p.spared = taker.InterimSpared(p.cfg.Permit.Spared())
 	}
 	spared := p.spared

@@ -104,10 +104,10 @@ func (p *Loop) publish(d pair.Decision, o pair.Observation) pair.Report {
 		p.jobs.end("power")
 		p.power = pair.Power{}
 	}
-	p.turnEnds = p.stepped + d.TurnLasts
+	p.turnEnds = p.lastStepAt + d.TurnLasts
 	p.rideOutCap = 0
 	if d.RideOutCap.Set {
-		p.rideOutCap = p.stepped + d.RideOutCap.In
+		p.rideOutCap = p.lastStepAt + d.RideOutCap.In
 	}
 	if o.VoteRole != pair.OnlyVoter {
 		p.jobs.end("fork")
@@ -130,9 +130,9 @@ func (p *Loop) carryOut(d pair.Decision, o pair.Observation, n findings) {
 	if d.State.Apart() {
 		p.keepBranch(d, n, o.Peer)
 	} else if !o.Dirty && !d.State.Disconnected() {
-		p.carried = nil // the log now has the attribute changes that were made without the peer
+		p.pendingAttrs = nil // the log now has the attribute changes that were made without the peer
 	}
-	actions, carried := d.Actions, p.carried
+	actions, carried := d.Actions, p.pendingAttrs
 	p.jobs.ensure("marks", o.Armed || actions.Arm, p.keepArmed)
 	p.jobs.ensure("shared", d.State == pair.Together, p.keepShared)
 	p.jobs.ensure("fork", o.VoteRole == pair.OnlyVoter, p.readFork)
