@@ -30,7 +30,7 @@ const (
 var edits = []edit{
 	{"R1 the policy is due with the lease", "node/leaseholder/permit.go", "over := end + rideOut.Span", "over := end", hiccupStory + "pause"},
 	{"R1 quick resources ride out", "node/leaseholder/rideout.go", " && !quick.Has(instance)", ` && !quick.Has("")`, hiccupStory + "cut"},
-	{"R1 the deputy does not wait", "node/leaseholder/deputy.go", "r := New(", "kept.Reprieve.Span, due = 0, first\nr := New(", hiccupStory + "killed"},
+	{"R1 the deputy does not wait", "node/leaseholder/deputy.go", "r := New(", "kept.RideOut.Span, due = 0, firstStop\nr := New(", hiccupStory + "killed"},
 	{"R2 a stricter request does not bind", "lease/rideout.go", "n.rideOut = n.rideOut.stricter(r)", "", leaseClaim},
 	{"R2 an interim grant confirms", "lease/rideout.go", " && !g.Interim", "", leaseClaim},
 	{"R3 a grant opens the guard at once", "node/leaseholder/permit.go", "end = r.lapse.end", "", hiccupStory + "shedding"},
